@@ -1,0 +1,42 @@
+// Package damage describes corruption that a node has found in its own files. The components that
+// own the files produce reports; the scrub, the doctor and the metrics consume them.
+//
+// It is vocabulary: no I/O, no clock, no goroutine.
+package damage
+
+// State says what became of a corrupt file.
+type State string
+
+// The states of a Report.
+const (
+	// Repairing: the repair has started, or is about to.
+	Repairing State = "repairing"
+	// Waiting: no reachable node has a good copy, and an offline node may have one.
+	Waiting State = "waiting"
+	// Repaired: the file was rebuilt or copied from a verified source. Nothing was lost.
+	Repaired State = "repaired"
+	// Lost: no good copy exists. The damaged bytes are quarantined and the rest is served.
+	Lost State = "lost"
+	// Unrepairable: no good copy exists and the data must not be skipped. An admin has to act.
+	Unrepairable State = "unrepairable"
+)
+
+// Report is one corrupt file.
+type Report struct {
+	// Path is the file's path on the node that found the corruption.
+	Path string `json:"path"`
+	// Position is the byte offset in the file at which the corruption starts; 0 if it is unknown.
+	Position int64 `json:"position"`
+	// Cause says which check failed.
+	Cause string `json:"cause"`
+	State State  `json:"state"`
+	// Detail says how the file was repaired, what was lost, or what an admin has to do.
+	Detail string `json:"detail,omitempty"`
+}
+
+// Result is the outcome of verifying a set of files once.
+type Result struct {
+	Files   int      // files verified
+	Bytes   int64    // bytes read
+	Reports []Report // one for each corrupt file
+}
