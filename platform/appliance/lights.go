@@ -30,14 +30,28 @@ func (l lights) show(s sign) {
 		if !statusLight.MatchString(e.Name()) {
 			continue
 		}
-		set := func(file, text string) { _ = os.WriteFile(filepath.Join(l.dir, e.Name(), file), []byte(text), 0) } // the log says it too
+		light := filepath.Join(l.dir, e.Name())
 		if s == serving {
-			set("trigger", "default-on")
+			// The trigger default-on is a kernel module that the image does not have. The kernel
+			// reduces a brightness to the LED's maximum.
+			setAttribute(light, "trigger", "none")
+			setAttribute(light, "brightness", "255")
 			continue
 		}
-		set("trigger", "timer") // which makes the files for its times
+		setAttribute(light, "trigger", "timer") // which creates delay_on and delay_off
 		half := strconv.Itoa(map[sign]int{starting: 500, broken: 100}[s])
-		set("delay_on", half)
-		set("delay_off", half)
+		setAttribute(light, "delay_on", half)
+		setAttribute(light, "delay_off", half)
 	}
+}
+
+// setAttribute writes an existing sysfs attribute of a LED. Errors are ignored, because the log
+// reports the same state as the LED.
+func setAttribute(light, name, value string) {
+	f, err := os.OpenFile(filepath.Join(light, name), os.O_WRONLY|os.O_TRUNC, 0)
+	if err != nil {
+		return
+	}
+	_, _ = f.WriteString(value)
+	_ = f.Close()
 }

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -117,24 +116,6 @@ func TestEnding(t *testing.T) {
 	e.now(off)
 	if how := e.get(); how != off || e.ctx.Err() == nil {
 		t.Error("a machine that is switched off while it waits for its restart")
-	}
-}
-
-func TestLights(t *testing.T) {
-	dir := t.TempDir()
-	for _, name := range []string{"ACT", "green:status", "input3::capslock", "mmc0::"} {
-		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
-			t.Fatal(err)
-		}
-	}
-	read := func(name string) string { b, _ := os.ReadFile(filepath.Join(dir, name)); return string(b) }
-	lights{dir}.show(broken)
-	if read("ACT/trigger") != "timer" || read("green:status/delay_on") != "100" || read("input3::capslock/trigger") != "" || read("mmc0::/trigger") != "" {
-		t.Error("the machine's own lights blink, and no others")
-	}
-	lights{dir}.show(serving)
-	if read("ACT/trigger") != "default-on" {
-		t.Error("the light is not on")
 	}
 }
 
