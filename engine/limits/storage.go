@@ -18,7 +18,8 @@ type Storage struct {
 	OpenBatchBytesMax int
 	// SegmentsMax is how many segments one partition may have; the log refuses appends beyond it.
 	SegmentsMax int
-	// AbortedMax is how many aborted transactions one look-up returns.
+	// AbortedMax is how many aborted transactions a fetch lists for one partition. A fetch that
+	// would list more returns fewer bytes.
 	AbortedMax int
 	// ProducerStateBytesMax bounds one stored producer-state blob, in bytes.
 	ProducerStateBytesMax int

@@ -1,10 +1,8 @@
 package compact
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/seglog"
@@ -138,17 +136,16 @@ func (p *Pass) next() (*batch.Header, []byte, error) {
 	if h == nil {
 		p.close()
 		p.part++
+		return nil, nil, nil
 	}
 	p.done.Read += int64(len(whole))
-	return h, whole, nil
+	return h, whole, p.rules.txns.load(h)
 }
 
 // readKeys takes one batch of the dirty part into the map (Cleaner.buildOffsetMap).
 func (p *Pass) readKeys() error {
 	if p.rules.txns == nil {
-		if err := p.beginTransactions(p.w.Look.Dirty); err != nil {
-			return err
-		}
+		p.rules.txns = newTransactions(p.w.View)
 		for parts := p.w.View.Parts(); p.part < p.w.Look.segments && parts[p.part].End <= p.w.Look.Dirty; {
 			p.part++
 		}
@@ -173,20 +170,6 @@ func (p *Pass) readKeys() error {
 		return p.beginRewriting()
 	}
 	p.rules.end = max(p.rules.end, h.NextOffset())
-	return nil
-}
-
-// beginTransactions follows the transactions from an offset on.
-func (p *Pass) beginTransactions(from int64) error {
-	var aborted []seglog.AbortedTxn
-	if from < p.w.Look.Limit {
-		var err error
-		if aborted, err = p.w.View.Aborted(from, p.w.Look.Limit); err != nil {
-			return err
-		}
-	}
-	slices.SortStableFunc(aborted, func(a, b seglog.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-	p.rules.txns = newTransactions(aborted)
 	return nil
 }
 
@@ -240,7 +223,8 @@ func (p *Pass) beginRewriting() error {
 		return err
 	}
 	p.groups, p.part = append(make([]group, 0, len(all)), all...), 0
-	return p.beginTransactions(p.w.View.StartOffset())
+	p.rules.txns = newTransactions(p.w.View)
+	return nil
 }
 
 // rewrite takes one batch of the present group over, or seals its new segment.

@@ -5,40 +5,53 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
+// abortWindow is for how many offsets the rows of the transaction index are loaded at a time. It
+// bounds their memory: one row for each offset, and one for each transaction open at its end.
+const abortWindow = 4096
+
 // transactions follows the transactions of a log while its batches are walked in order
 // (CleanedTransactionMetadata): which records were aborted, and which markers end nothing any more.
 type transactions struct {
-	aborted   []seglog.AbortedTxn // still to come, by first offset
-	aborting  map[int64]*aborting // by producer: transactions that are being walked through and were aborted
-	committed map[int64]bool      // producers with a transaction that is walked through, was not aborted, and has batches
-	row       *seglog.AbortedTxn  // of the last marker, where its transaction still has batches
+	view      seglog.View
+	window    map[int64][]seglog.AbortedTxn // by producer, in order: those that overlap the window
+	windowEnd int64
+
+	aborting  map[int64]seglog.AbortedTxn // by producer: the open transaction was aborted, and has batches
+	committed map[int64]bool              // producers whose open transaction was not aborted, and has batches
+	row       *seglog.AbortedTxn          // of the last marker, where its transaction still has batches
 }
 
-type aborting struct {
-	txn  seglog.AbortedTxn
-	seen bool // a batch of it is there
-}
-
-// newTransactions takes the aborted transactions, by first offset.
-func newTransactions(aborted []seglog.AbortedTxn) *transactions {
-	return &transactions{aborted: aborted, aborting: map[int64]*aborting{}, committed: map[int64]bool{}}
-}
-
-func (t *transactions) upTo(offset int64) {
-	for len(t.aborted) > 0 && t.aborted[0].FirstOffset <= offset {
-		t.aborting[t.aborted[0].ProducerID] = &aborting{txn: t.aborted[0]}
-		t.aborted = t.aborted[1:]
+func newTransactions(v seglog.View) *transactions {
+	return &transactions{
+		view: v, window: map[int64][]seglog.AbortedTxn{}, aborting: map[int64]seglog.AbortedTxn{}, committed: map[int64]bool{},
 	}
+}
+
+// load moves the window on, if the batch needs it. It is called for each batch before data is.
+func (t *transactions) load(h *batch.Header) error {
+	if !h.Attributes.Transactional() || h.Attributes.Control() || h.LastOffset() < t.windowEnd {
+		return nil
+	}
+	clear(t.window)
+	t.windowEnd = h.LastOffset() + abortWindow
+	return t.view.EachAborted(h.LastOffset(), t.windowEnd, func(a seglog.AbortedTxn) bool {
+		t.window[a.ProducerID] = append(t.window[a.ProducerID], a)
+		return true
+	})
 }
 
 // data notes a data batch and reports whether it was aborted: its records go.
 func (t *transactions) data(h *batch.Header) bool {
-	t.upTo(h.LastOffset())
 	if !h.Attributes.Transactional() {
 		return false
 	}
-	if a := t.aborting[h.ProducerID]; a != nil {
-		a.seen = true
+	rows := t.window[h.ProducerID]
+	for len(rows) > 0 && rows[0].LastOffset < h.BaseOffset {
+		rows = rows[1:]
+		t.window[h.ProducerID] = rows
+	}
+	if len(rows) > 0 && rows[0].FirstOffset <= h.LastOffset() {
+		t.aborting[h.ProducerID] = rows[0]
 		return true
 	}
 	t.committed[h.ProducerID] = true
@@ -48,7 +61,6 @@ func (t *transactions) data(h *batch.Header) bool {
 // control notes a control batch and reports whether it ends a transaction of which nothing is left:
 // it may go, in time. One that is no marker stays for ever. whole are its bytes.
 func (t *transactions) control(h *batch.Header, whole []byte) bool {
-	t.upTo(h.LastOffset())
 	t.row = nil
 	if h.Count == 0 {
 		return true // its record went before
@@ -59,13 +71,12 @@ func (t *transactions) control(h *batch.Header, whole []byte) bool {
 	}
 	switch m.Type {
 	case batch.Abort:
-		a := t.aborting[h.ProducerID]
+		a, had := t.aborting[h.ProducerID]
 		delete(t.aborting, h.ProducerID)
-		if a != nil && a.seen {
-			t.row = &a.txn
-			return false
+		if had {
+			t.row = &a
 		}
-		return true
+		return !had
 	case batch.Commit:
 		had := t.committed[h.ProducerID]
 		delete(t.committed, h.ProducerID)

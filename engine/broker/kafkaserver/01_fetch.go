@@ -18,8 +18,8 @@ import (
 )
 
 // Fetch (1), versions 4 to 18: records of a number of partitions as file spans, up to the high
-// watermark, or the last stable offset for read_committed, which also gets the list of aborted
-// transactions.
+// watermark, or the last stable offset for read_committed, which also gets the aborted transactions
+// that overlap the batches returned.
 //
 // A request that finds less than its minimum of bytes, and no error, is parked until a high
 // watermark (not a log end) moves, leadership or health changes, or its time is over. Limits
@@ -328,11 +328,14 @@ func (f *fetch) readView(p *fetchPart, left int, atLeastOne bool) (err error) {
 	if p.offset >= limit {
 		return nil
 	}
-	p.span, err = v.Log.Read(p.offset, min(max(int(p.maxBytes), 0), left), limit, atLeastOne)
-	if err != nil || !f.committed || p.span.Length == 0 {
+	left = min(max(int(p.maxBytes), 0), left)
+	if !f.committed {
+		p.span, err = v.Log.Read(p.offset, left, limit, atLeastOne)
 		return err
 	}
-	rows, err := v.Log.Aborted(p.offset, limit)
+	var rows []seglog.AbortedTxn
+	p.span, rows, err = v.Log.ReadCommitted(p.offset, left, limit, atLeastOne)
+	p.aborted = slices.Grow(p.aborted, len(rows))
 	for _, row := range rows {
 		p.aborted = append(p.aborted, wire.FetchAborted{ProducerID: row.ProducerID, FirstOffset: row.FirstOffset})
 	}

@@ -51,6 +51,8 @@ type rig struct {
 	refuse   error    // what AutoCreate answers
 	ids      atomic.Int64
 	session  atomic.Int32
+
+	prefill func(*seglog.Log) // writes to a new log before its replica opens
 }
 
 const (
@@ -228,6 +230,9 @@ func (r *rig) lead(name string) {
 		log, err := r.dir.Create(tp, seglog.ID(t.ID), seglog.DefaultConfig())
 		if err != nil {
 			r.t.Fatal(err)
+		}
+		if r.prefill != nil {
+			r.prefill(log)
 		}
 		set := t.Settings
 		rep, err := r.shards.Open(log, 0, &replica.Config{

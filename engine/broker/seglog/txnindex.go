@@ -65,6 +65,7 @@ func (d *Dir) cutAborted(files *segmentFiles, offset int64) error {
 		return err
 	}
 	defer h.Release()
+	defer files.forgetAborted()
 	n, err := entries(h.File(), abortedSize)
 	if err != nil {
 		return err
@@ -119,6 +120,7 @@ func (d *Dir) cutTornAborted(files *segmentFiles, from int64) (there bool, err e
 		return false, err
 	}
 	defer h.Release()
+	defer files.forgetAborted()
 	n, err := entries(h.File(), abortedSize)
 	if err != nil {
 		return true, err
@@ -130,70 +132,4 @@ func (d *Dir) cutTornAborted(files *segmentFiles, from int64) (there bool, err e
 		}
 	}
 	return true, h.File().Truncate(keep * abortedSize)
-}
-
-// Aborted lists the aborted transactions whose records overlap [from, to)
-// (TransactionIndex.collectAbortedTxns). A reader of committed records needs all of them: where
-// they are more than limits allow it is ErrInvalid, and a narrower range is asked for.
-func (v View) Aborted(from, to int64) ([]AbortedTxn, error) {
-	var out []AbortedTxn
-	var last *segment
-	for i := max(segmentFor(v.segs, from), 0); i < len(v.segs); i++ {
-		s := v.segs[i].latest()
-		if s == last {
-			continue // one that replaces several
-		}
-		last = s
-		had := len(out)
-		done, err := v.abortedIn(s, from, to, &out)
-		for s.moved(err) {
-			s, out = s.latest(), out[:had]
-			done, err = v.abortedIn(s, from, to, &out)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("aborted transactions of %v from offset %d: %w", v.log.tp, from, err)
-		}
-		if done {
-			return out, nil
-		}
-	}
-	for _, a := range v.late {
-		if a.LastOffset >= from && a.FirstOffset < to {
-			out = append(out, a)
-		}
-	}
-	return out, nil
-}
-
-// abortedIn adds the rows of one segment. It reports true at a row that shows that no later one can
-// overlap.
-func (v View) abortedIn(s *segment, from, to int64, out *[]AbortedTxn) (bool, error) {
-	h, err := s.files.open(suffixTxn)
-	if isGone(err) && !s.moved(err) {
-		return false, nil
-	}
-	if err != nil {
-		return false, v.log.dir.check("open transaction index", err)
-	}
-	defer h.Release()
-	n, err := entries(h.File(), abortedSize)
-	if err != nil {
-		return false, v.log.dir.check("read transaction index", err)
-	}
-	for i := range n {
-		a, err := readAborted(h.File(), i)
-		if err != nil {
-			return false, &CorruptionError{s.files.name(suffixTxn), i * abortedSize, err}
-		}
-		if a.LastOffset >= from && a.FirstOffset < to {
-			if len(*out) >= v.log.dir.cfg.Limits.AbortedMax {
-				return false, fmt.Errorf("%w: more than %d", ErrInvalid, len(*out))
-			}
-			*out = append(*out, a)
-		}
-		if a.LastStableOffset >= to {
-			return true, nil
-		}
-	}
-	return false, nil
 }

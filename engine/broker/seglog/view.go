@@ -69,6 +69,7 @@ type Span struct {
 	Position int64    // byte in the file
 	Length   int
 	handle   *vfs.Handle
+	segment  *segment
 }
 
 // Release gives the span back. It is called exactly once; on an empty span it does nothing.
@@ -131,7 +132,7 @@ func (v View) readIn(s *segment, offset int64, maxBytes int, limit int64, atLeas
 		h.Release()
 		return Span{}, err == nil, err
 	}
-	return Span{File: h.File(), Position: from, Length: int(length), handle: h}, true, nil
+	return Span{File: h.File(), Position: from, Length: int(length), handle: h, segment: s}, true, nil
 }
 
 // limitPosition is the position at which the first batch begins that reaches limit, or the

@@ -1,0 +1,163 @@
+package seglog
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"cairn/platform/vfs"
+)
+
+// abortedPerBlock is how many rows of a transaction index are read at a time.
+const abortedPerBlock = chunkSize / abortedSize
+
+// Aborted lists the aborted transactions whose records overlap [from, to), in the order of their
+// markers. Where they are more than limits allow it is ErrInvalid: see EachAborted.
+func (v View) Aborted(from, to int64) ([]AbortedTxn, error) {
+	var out []AbortedTxn
+	limit := v.log.dir.cfg.Limits.AbortedMax
+	err := v.EachAborted(from, to, func(a AbortedTxn) bool {
+		out = append(out, a)
+		return len(out) <= limit
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(out) > limit {
+		return nil, fmt.Errorf("aborted transactions of %v from offset %d: %w: more than %d", v.log.tp, from, ErrInvalid, limit)
+	}
+	return out, nil
+}
+
+// EachAborted calls f, until it returns false, for each aborted transaction whose records overlap
+// [from, to), in the order of their markers (TransactionIndex.collectAbortedTxns). ErrOutOfRange
+// says that a segment was deleted or truncated since the view was taken.
+//
+// Rows are sorted by their markers, so the look-up has three steps:
+//
+//  1. A binary search finds the first marker at or beyond from.
+//  2. Rows are read in order until one has a last stable offset at or beyond to.
+//  3. A long transaction holds the last stable offset back. Beyond to, the look-up therefore reads
+//     only the blocks in which the segment's abortSummary shows a transaction that began before to.
+func (v View) EachAborted(from, to int64, f func(AbortedTxn) bool) error {
+	buf := v.log.dir.buffer()
+	defer v.log.dir.giveBack(buf)
+	q := abortQuery{next: from, to: to, yield: f, buf: *buf}
+	for i := max(segmentFor(v.segs, from), 0); i < len(v.segs) && !q.done; i++ {
+		s, sealed := v.segs[i].latest(), i < len(v.segs)-1
+		err := v.abortedIn(s, sealed, &q)
+		for s.moved(err) {
+			s = s.latest()
+			err = v.abortedIn(s, sealed, &q)
+		}
+		if err != nil {
+			return fmt.Errorf("aborted transactions of %v from offset %d: %w", v.log.tp, from, err)
+		}
+	}
+	for _, a := range v.late {
+		q.visit(a)
+	}
+	return nil
+}
+
+// abortQuery is a look-up under way.
+type abortQuery struct {
+	// next is the lowest marker offset still wanted. It rises with each row, so a row that is met
+	// twice (in a file and in View.late, or in a segment that replaces several) is listed once.
+	next  int64
+	to    int64
+	yield func(AbortedTxn) bool
+	done  bool
+	buf   []byte
+}
+
+func (q *abortQuery) visit(a AbortedTxn) {
+	if q.done || a.LastOffset < q.next {
+		return
+	}
+	q.next = a.LastOffset + 1
+	q.done = a.FirstOffset < q.to && !q.yield(a) || a.LastStableOffset >= q.to
+}
+
+// abortedIn continues a look-up in one segment's transaction index.
+func (v View) abortedIn(s *segment, sealed bool, q *abortQuery) error {
+	if sum := s.files.aborts.Load(); sum != nil && sum.firstOfAll() >= q.to && !s.files.gone.Load() {
+		return nil
+	}
+	h, err := s.files.open(suffixTxn)
+	switch {
+	case errors.Is(err, ErrOutOfRange):
+		return err
+	case errors.Is(err, vfs.ErrNotExist):
+		if sealed {
+			s.files.abortSummary().seal(math.MaxInt64)
+		}
+		return nil
+	case err != nil:
+		return v.log.dir.check("open transaction index", err)
+	}
+	defer h.Release()
+	// The summary is taken before anything is read: see forgetAborted.
+	x := txnIndex{dir: v.log.dir, files: s.files, file: h.File(), summary: s.files.abortSummary(), sealed: sealed, buf: q.buf}
+	if x.rows, err = entries(x.file, abortedSize); err != nil {
+		return v.log.dir.check("read transaction index", err)
+	}
+	block, err := x.blockOf(q.next)
+	for err == nil && block < x.blocks() {
+		if err = x.each(block, q.visit); err != nil || q.done {
+			break
+		}
+		if block++; q.next >= q.to {
+			block, err = x.nextBefore(block, q.to)
+		}
+	}
+	if err != nil && (s.files.gone.Load() || v.Cut()) {
+		return ErrOutOfRange
+	}
+	return err
+}
+
+// txnIndex is an open transaction index, read in blocks of abortedPerBlock rows.
+type txnIndex struct {
+	dir     *Dir
+	files   *segmentFiles
+	file    vfs.File
+	summary *abortSummary
+	sealed  bool // no row will be added
+	rows    int64
+	buf     []byte
+}
+
+func (x *txnIndex) blocks() int64 { return (x.rows + abortedPerBlock - 1) / abortedPerBlock }
+
+// blockOf is the block at which the rows with a marker at or beyond offset begin.
+func (x *txnIndex) blockOf(offset int64) (int64, error) {
+	return search(max(x.blocks()-1, 0), func(block int64) (beyond bool, err error) {
+		err = x.read((block+1)*abortedPerBlock-1, 1, func(last AbortedTxn) { beyond = last.LastOffset >= offset })
+		return beyond, err
+	})
+}
+
+// each calls f for the rows of a block.
+func (x *txnIndex) each(block int64, f func(AbortedTxn)) error {
+	first := block * abortedPerBlock
+	return x.read(first, min(abortedPerBlock, x.rows-first), f)
+}
+
+// read calls f for n rows from row first on; n is at most abortedPerBlock.
+func (x *txnIndex) read(first, n int64, f func(AbortedTxn)) error {
+	b := x.buf[:n*abortedSize]
+	if err := readFull(x.file, b, first*abortedSize); isShort(err) {
+		return &CorruptionError{x.files.name(suffixTxn), first * abortedSize, err}
+	} else if err != nil {
+		return x.dir.check("read transaction index", err)
+	}
+	for i := range n {
+		a, err := parseAborted(b[i*abortedSize:])
+		if err != nil {
+			return &CorruptionError{x.files.name(suffixTxn), (first + i) * abortedSize, err}
+		}
+		f(a)
+	}
+	return nil
+}

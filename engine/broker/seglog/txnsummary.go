@@ -1,0 +1,89 @@
+package seglog
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+)
+
+// summaryFanout is how many blocks of a transaction index make a group in its summary.
+const summaryFanout = 64
+
+// abortSummary tells which blocks of a transaction index have a transaction that began before a
+// given offset. It is kept in memory only, at 8 bytes for 120 aborts, and filled by the first
+// look-up that meets a long transaction.
+type abortSummary struct {
+	// first is the lowest first offset of all rows, plus one, once the segment is sealed and all of
+	// them were read; 0 before.
+	first atomic.Uint64
+
+	mu     sync.Mutex // protects blocks and groups; held while rows are read to extend them
+	blocks []int64    // lowest first offset in each block; of an active segment, in the full ones
+	groups []int64    // lowest of each summaryFanout blocks
+}
+
+// abortSummary returns the summary of the transaction index, which may still be empty.
+func (f *segmentFiles) abortSummary() *abortSummary {
+	for {
+		if s := f.aborts.Load(); s != nil {
+			return s
+		}
+		f.aborts.CompareAndSwap(nil, new(abortSummary))
+	}
+}
+
+// forgetAborted drops the summary. It is called after any change to the transaction index other
+// than an append to that of the active segment. A look-up that is under way fills the old summary,
+// which no later one uses.
+func (f *segmentFiles) forgetAborted() { f.aborts.Store(nil) }
+
+func (s *abortSummary) seal(first int64) { s.first.Store(uint64(first) + 1) }
+
+// firstOfAll is the lowest first offset of all rows, or -1 if it is not known.
+func (s *abortSummary) firstOfAll() int64 { return int64(s.first.Load() - 1) }
+
+// nextBefore is the first block from block on that may have a transaction which began before
+// offset, or a number beyond the last block.
+func (x *txnIndex) nextBefore(block, offset int64) (int64, error) {
+	s := x.summary
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := x.summarize(); err != nil {
+		return 0, err
+	}
+	for n := int64(len(s.blocks)); block < n && s.blocks[block] >= offset; {
+		if group := block / summaryFanout; s.groups[group] >= offset {
+			block = min((group+1)*summaryFanout, n)
+		} else {
+			block++
+		}
+	}
+	return block, nil
+}
+
+// summarize reads the blocks that the summary lacks. Its mutex is held.
+func (x *txnIndex) summarize() error {
+	s, n := x.summary, x.rows/abortedPerBlock
+	if x.sealed {
+		n = x.blocks()
+	}
+	for block := int64(len(s.blocks)); block < n; block++ {
+		first := int64(math.MaxInt64)
+		if err := x.each(block, func(a AbortedTxn) { first = min(first, a.FirstOffset) }); err != nil {
+			return err
+		}
+		if block%summaryFanout == 0 {
+			s.groups = append(s.groups, first)
+		}
+		s.blocks = append(s.blocks, first)
+		s.groups[block/summaryFanout] = min(s.groups[block/summaryFanout], first)
+	}
+	if x.sealed && s.firstOfAll() < 0 {
+		first := int64(math.MaxInt64)
+		for _, g := range s.groups {
+			first = min(first, g)
+		}
+		s.seal(first)
+	}
+	return nil
+}
