@@ -24,17 +24,22 @@ var dataCases = []struct {
 	name  string
 	nodes int
 	make  func(dir string, count int) (site, error)
+	since string // the first release that has what the site needs; empty: every one
 }{
-	{"one node", 1, newNodes},
-	{"one node with two log directories", 1, newNodeOfDirectories},
-	{"three nodes", 3, newNodes},
-	{"one server of a zoo.cfg", 1, newEnsemble},
-	{"three servers of a zoo.cfg", 3, newEnsemble},
+	{"one node", 1, newNodes, ""},
+	{"one node with two log directories", 1, newNodeOfDirectories, ""},
+	{"one node with users and ACLs", 1, newSecuredNode, secondRelease},
+	{"three nodes", 3, newNodes, ""},
+	{"one server of a zoo.cfg", 1, newEnsemble, ""},
+	{"three servers of a zoo.cfg", 3, newEnsemble, ""},
 }
 
 // checkData has the released build write, kills it, and opens the data with the new build.
 func (s *suite) checkData(ctx context.Context) error {
 	for i, c := range dataCases {
+		if !s.atLeast(c.since) {
+			continue
+		}
 		began := time.Now()
 		at, err := c.make(filepath.Join(s.dir, fmt.Sprintf("data-%d", i)), c.nodes)
 		if err != nil {
@@ -50,8 +55,8 @@ func (s *suite) checkData(ctx context.Context) error {
 	return nil
 }
 
-// open returns what of a site's data is not there in the new build. Two clients go on from the
-// one build to the other: a session and an idempotent producer.
+// open returns what of a site's data is not there in the new build. Some clients go on from the
+// one build to the other: a session, an idempotent producer and an open transaction.
 func (s *suite) open(ctx context.Context, at site) (lost []string, err error) {
 	if err := at.Start(ctx, s.old); err != nil {
 		return nil, err
@@ -75,7 +80,19 @@ func (s *suite) open(ctx context.Context, at site) (lost []string, err error) {
 		}
 		defer living.close()
 	}
-	before, err := readAll(ctx, at, session)
+	var open *kgo.Client
+	if s.hasTransactions(at) {
+		if open, err = writeTransactions(ctx, at.Kafka()); err != nil {
+			return nil, err
+		}
+		defer open.Close()
+	}
+	if secured, ok := at.(securedNode); ok {
+		if err := secured.writeAccess(ctx); err != nil {
+			return nil, err
+		}
+	}
+	before, err := s.readAll(ctx, at, session)
 	if err != nil {
 		return nil, fmt.Errorf("read from the released build: %w", err)
 	}
@@ -88,7 +105,7 @@ func (s *suite) open(ctx context.Context, at site) (lost []string, err error) {
 		if err := at.Start(ctx, s.new); err != nil {
 			return lost, fmt.Errorf("start %d of the new build: %w", start+1, err)
 		}
-		after, err := readAll(ctx, at, session)
+		after, err := s.readAll(ctx, at, session)
 		if err != nil {
 			return lost, fmt.Errorf("read after start %d of the new build: %w", start+1, err)
 		}
@@ -104,12 +121,17 @@ func (s *suite) open(ctx context.Context, at site) (lost []string, err error) {
 		delete(before, "znode "+sequenceRoot) // it has a new child
 		delete(before, "end of "+livingTopic+"-0")
 	}
-	return lost, nil
+	if open != nil {
+		err = commitOpen(ctx, at.Kafka(), open)
+	}
+	return lost, err
 }
+
+func (s *suite) hasTransactions(at site) bool { return at.Kafka() != nil && s.atLeast(secondRelease) }
 
 // readAll asks Kafka's clients and ZooKeeper's. A node that serves may not lead yet: until the time
 // is up, an error is asked again.
-func readAll(ctx context.Context, at site, session *zk.Conn) (Facts, error) {
+func (s *suite) readAll(ctx context.Context, at site, session *zk.Conn) (Facts, error) {
 	ctx, cancel := context.WithTimeout(ctx, kafkaMax)
 	defer cancel()
 	f := Facts{}
@@ -121,6 +143,16 @@ func readAll(ctx context.Context, at site, session *zk.Conn) (Facts, error) {
 		maps.Copy(f, tree)
 		if at.Kafka() == nil {
 			return nil
+		}
+		if s.hasTransactions(at) { // first: it waits until the markers are written
+			if err := readTransactions(ctx, at.Kafka(), f); err != nil {
+				return err
+			}
+		}
+		if secured, ok := at.(securedNode); ok {
+			if err := secured.readAccess(ctx, f); err != nil {
+				return err
+			}
 		}
 		kafka, err := readKafka(ctx, at.Kafka())
 		maps.Copy(f, kafka)

@@ -6,7 +6,8 @@
 //   - surface.go: every command, flag, setting, HTTP path and metric of the released build is there and does the same
 //
 // releases.txt lists the released commits, and differences.txt what is meant to differ, with the
-// reasons. The script `run` builds the commits from the repository's history.
+// reasons. Files with a commit in their name apply from that release on. The script `run` builds the
+// commits from the repository's history.
 //
 // The main goroutine starts and ends the nodes. It ends only processes that it started. The load
 // has goroutines of its own, which end with the part that started it.

@@ -139,7 +139,7 @@ func (c commands) use(words []string, used map[string]bool) {
 			short = word[1:]
 		}
 		switch {
-		case word == "cairn" || strings.HasSuffix(word, "$(cairn"):
+		case word == "cairn" || strings.HasSuffix(word, "='cairn") || strings.HasSuffix(word, "$(cairn"):
 			path, inside = "", true
 		case word == "serve":
 			path, inside = "start", true

@@ -274,7 +274,7 @@ func readSettings(ctx context.Context, admin *kadm.Client, topics []string, f Fa
 }
 
 // readTopics gives every record of topics up to the ends that there are now.
-func readTopics(ctx context.Context, admin *kadm.Client, seeds, topics []string, do func(*kgo.Record)) error {
+func readTopics(ctx context.Context, admin *kadm.Client, seeds, topics []string, do func(*kgo.Record), more ...kgo.Opt) error {
 	ends, err := admin.ListEndOffsets(ctx, topics...)
 	if err = errors.Join(err, ends.Error()); err != nil {
 		return fmt.Errorf("list ends: %w", err)
@@ -304,13 +304,15 @@ func readTopics(ctx context.Context, admin *kadm.Client, seeds, topics []string,
 				return fmt.Errorf("the ends of %v do not come: %w", open, ctx.Err())
 			}
 			fetches.EachRecord(func(r *kgo.Record) {
-				r.Value = bytes.Clone(r.Value)
-				do(r)
+				if !r.Attrs.IsControl() {
+					r.Value = bytes.Clone(r.Value)
+					do(r)
+				}
 				if at := (records.Place{Topic: r.Topic, Partition: r.Partition}); r.Offset+1 >= open[at] {
 					delete(open, at)
 				}
 			})
 		}
 		return nil
-	}, kgo.ConsumePartitions(from))
+	}, append(more, kgo.ConsumePartitions(from), kgo.KeepControlRecords())...) // a marker may be the last record
 }

@@ -16,6 +16,9 @@ import (
 //go:embed commands.txt
 var commandLines string
 
+//go:embed commands-1fd5b15.txt
+var secondReleaseLines string
+
 //go:embed ensemble.txt
 var ensembleLines string
 

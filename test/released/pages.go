@@ -75,7 +75,7 @@ var (
 )
 
 // dataLabels have values that are data.
-var dataLabels = map[string]bool{"dir": true, "device": true, "vmrange": true, "le": true, "quantile": true, "topic": true, "group": true, "partition": true, "version": true}
+var dataLabels = map[string]bool{"dir": true, "directory": true, "path": true, "device": true, "vmrange": true, "le": true, "quantile": true, "topic": true, "group": true, "partition": true, "version": true}
 
 // metrics notes each metric with its labels.
 func (f Facts) metrics(text string) {

@@ -19,6 +19,10 @@ import (
 var (
 	//go:embed settings.toml
 	settingsTOML string
+	//go:embed settings-1fd5b15.toml
+	secondReleaseTOML string
+	//go:embed settings-1fd5b15.cfg
+	secondReleaseCfg string
 	//go:embed settings.cfg
 	settingsCfg string
 )
@@ -26,7 +30,11 @@ var (
 // checkSettings starts the released build with settings that it accepts, and then the new one on
 // the same data. A setting that the new build cannot honour must not leave a machine down.
 func (s *suite) checkSettings(ctx context.Context) error {
-	for name, file := range map[string]string{"cairn.toml": settingsTOML, "zoo.cfg": settingsCfg} {
+	files := map[string]string{"cairn.toml": settingsTOML, "zoo.cfg": settingsCfg}
+	if s.atLeast(secondRelease) {
+		files["cairn.toml"], files["zoo.cfg"] = secondReleaseTOML, secondReleaseCfg
+	}
+	for name, file := range files {
 		began := time.Now()
 		dir := filepath.Join(s.dir, "settings-"+name)
 		node, err := configured(dir, name, file)

@@ -24,6 +24,9 @@ func (s *suite) checkSurface(ctx context.Context) error {
 		return err
 	}
 	lines, three := linesOf(commandLines), linesOf(ensembleLines)
+	if s.atLeast(secondRelease) {
+		lines = append(lines, linesOf(secondReleaseLines)...)
+	}
 	help, err := readHelp(ctx, s.old)
 	if err != nil {
 		return err

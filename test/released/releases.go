@@ -1,0 +1,22 @@
+package main
+
+import (
+	_ "embed" // the list
+	"slices"
+	"strings"
+)
+
+//go:embed releases.txt
+var releaseList string
+
+// secondRelease is the first one with users, ACLs, quotas and transactions.
+const secondRelease = "1fd5b15"
+
+// atLeast reports whether the released build is the given release or a later one.
+func (s *suite) atLeast(release string) bool {
+	var commits []string
+	for _, line := range linesOf(releaseList) {
+		commits = append(commits, strings.Fields(line)[0])
+	}
+	return slices.Index(commits, s.commit) >= slices.Index(commits, release)
+}
