@@ -3,6 +3,8 @@ package discovery
 import (
 	"context"
 	"log/slog"
+	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -17,7 +19,6 @@ const lookPause = 3 * time.Second
 type Announcer struct {
 	host   string
 	log    *slog.Logger
-	zone   zone
 	news   chan struct{} // holds one: Set was called
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -26,8 +27,14 @@ type Announcer struct {
 	services []Service
 
 	// What follows belongs to the goroutine of run.
-	station *station // nil while nothing is answered
-	said    string   // last, in the log
+	stations map[stationKey]*station
+	said     string // last, in the log
+}
+
+// stationKey is an interface, by its index, and an address family.
+type stationKey struct {
+	index int
+	ipv4  bool
 }
 
 // Announce begins to answer questions about this machine's services, which Set names. The machine
@@ -62,7 +69,7 @@ func (a *Announcer) Set(services []Service) {
 	}
 }
 
-// Close ends the answers. It returns nil.
+// Close withdraws the services. It returns nil.
 func (a *Announcer) Close() error {
 	a.cancel()
 	<-a.done
@@ -85,15 +92,17 @@ func (a *Announcer) run(ctx context.Context) {
 	}
 }
 
-// look opens the station, has it hear and say what this machine is now, or closes it.
+// look brings the stations up to date with the services and the interfaces.
 func (a *Announcer) look() {
+	a.mu.Lock()
+	services := a.services // Set replaces it whole
+	a.mu.Unlock()
 	interfaces, err := neighbourhoods()
-	services := a.ready()
 	if err != nil || len(interfaces) == 0 || len(services) == 0 {
 		a.stop()
 		return
 	}
-	others, err := a.others()
+	others, err := takers()
 	if err != nil {
 		a.stop()
 		a.say("cannot tell who has UDP port 5353, so this node does not announce itself", "error", err)
@@ -104,49 +113,50 @@ func (a *Announcer) look() {
 		a.say("another program has UDP port 5353: it is to announce this node, as Avahi does where it has /etc/avahi/services/cairn.service")
 		return
 	}
-	a.zone.set(services)
-	if a.station == nil {
-		if a.station, err = openStation(&a.zone); err != nil {
-			a.say("cannot announce this node on the network yet", "error", err)
-			return
-		}
+	if err := a.update(interfaces, services); len(a.stations) > 0 {
 		a.say("announcing this node on the network", "name", strings.TrimSuffix(a.host, "."))
+	} else if err != nil {
+		a.say("cannot announce this node on the network yet", "error", err)
 	}
-	a.station.hear(interfaces)
 }
 
-// ready are the services that can be announced now.
-func (a *Announcer) ready() []announced {
-	a.mu.Lock()
-	services := a.services // Set replaces it whole
-	a.mu.Unlock()
-	here := reachable()
-	var list []announced
-	for _, s := range services {
-		if s.Addresses == nil {
-			s.Addresses = here
+// update keeps one station for each interface and family that has an address. It returns the last
+// error of one that did not open; the next look retries it.
+func (a *Announcer) update(interfaces []net.Interface, services []Service) (last error) {
+	machine := reachable()
+	kept := map[stationKey]*station{}
+	for _, i := range interfaces {
+		near, _ := networks(i) // an interface that has gone has no addresses
+		var link []netip.Addr
+		for _, p := range near[:min(len(near), addressesMax)] {
+			link = append(link, p.Addr())
 		}
-		if one, err := s.announce(a.host); err == nil { // otherwise there is no address yet
-			list = append(list, one)
+		z := newZone(a.host, services, link, machine)
+		for _, group := range groups(near) {
+			key := stationKey{i.Index, group.To4() != nil}
+			s := a.stations[key]
+			if s == nil {
+				var err error
+				if s, err = openStation(i, group); err != nil {
+					last = err
+					continue
+				}
+			}
+			delete(a.stations, key)
+			kept[key] = s
+			s.set(z, near)
 		}
 	}
-	return list
-}
-
-// others are the sockets of other programs that get the unicast packets of the port.
-func (a *Announcer) others() ([]string, error) {
-	all, err := takers()
-	if a.station == nil {
-		return all, err
-	}
-	return slices.DeleteFunc(all, func(inode string) bool { return slices.Contains(a.station.own, inode) }), err
+	a.stop()
+	a.stations = kept
+	return last
 }
 
 func (a *Announcer) stop() {
-	if a.station != nil {
-		a.station.close()
-		a.station = nil
+	for _, s := range a.stations {
+		s.close()
 	}
+	a.stations = nil
 }
 
 // say logs what is news.

@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ const (
 	linksMax = 16
 	// packetBytesMax is the largest packet that a responder may send (RFC 6762, section 17).
 	packetBytesMax = 9000
-	// packetsMax is how many packets of one link are looked at. More than that is noise.
+	// packetsMax is how many responses about the queried name are read from one link.
 	packetsMax = 256
 )
 
@@ -29,7 +30,12 @@ const (
 // 6762, section 5.2, allows one a second at first.
 var repeats = []time.Duration{time.Second, 2 * time.Second}
 
-// link is one interface on which is asked, in one family.
+// link is a socket that queries on one interface, in one address family. There are two of each:
+//
+//   - One on port 5353 receives multicast responses. These pass a firewall that opens the port,
+//     whereas a stateful firewall cannot match a unicast response to a multicast query.
+//   - One on an ephemeral port receives unicast responses (RFC 6762, section 5.1). Releases up to
+//     1fd5b15 send no others, and Wi-Fi loses fewer of them.
 type link struct {
 	conn  *net.UDPConn
 	group *net.UDPAddr // where questions go
@@ -76,6 +82,13 @@ func openLinks() ([]*link, error) {
 			l, err := open(i, near)
 			if l != nil {
 				links = append(links, l)
+			}
+			errs = append(errs, err)
+		}
+		for _, group := range groups(near) {
+			c, err := joinGroup(i, group)
+			if err == nil {
+				links = append(links, &link{conn: c, group: &net.UDPAddr{IP: group, Port: port}, zone: i.Name, near: near})
 			}
 			errs = append(errs, err)
 		}
@@ -166,7 +179,7 @@ func ask(ctx context.Context, links []*link, name string, types []uint16, take t
 	var mu sync.Mutex // one answer at a time
 	for _, l := range links {
 		reading.Go(func() {
-			l.answers(func(from netip.Addr, m *dns.Msg) {
+			l.answers(name, func(from netip.Addr, m *dns.Msg) {
 				mu.Lock()
 				defer mu.Unlock()
 				if ctx.Err() == nil && take(l, from, m) {
@@ -201,7 +214,7 @@ type sender struct {
 func (s sender) send() {
 	for _, kind := range s.types {
 		m := new(dns.Msg).SetQuestion(s.name, kind)
-		m.RecursionDesired = false
+		m.Id, m.RecursionDesired = 0, false // RFC 6762, section 18
 		b, err := m.Pack()
 		if err != nil {
 			return // such a name cannot be asked for; Lookup has checked it
@@ -212,27 +225,45 @@ func (s sender) send() {
 	}
 }
 
-// answers gives f the answers that come in, until the socket is closed or too many packets have
-// come.
-func (l *link) answers(f func(from netip.Addr, m *dns.Msg)) {
+// answers gives f the responses that mention a name, until the socket is closed or packetsMax have
+// come. Port 5353 receives the traffic of all hosts, which is neither parsed nor counted.
+func (l *link) answers(name string, f func(from netip.Addr, m *dns.Msg)) {
 	b := make([]byte, packetBytesMax)
-	for range packetsMax {
+	if _, err := dns.PackDomainName(name, b, 0, nil, false); err != nil {
+		return
+	}
+	first := lowerASCII(nil, b[:1+b[0]]) // even with compression, a packet has the label once
+	var lower []byte
+	for count := 0; count < packetsMax; {
 		n, from, err := l.conn.ReadFromUDPAddrPort(b)
 		if err != nil {
 			return
 		}
+		if lower = lowerASCII(lower[:0], b[:n]); !isResponse(b[:n]) || !bytes.Contains(lower, first) {
+			continue
+		}
+		count++
 		if m := l.answer(b[:n], from); m != nil {
 			f(from.Addr().Unmap(), m)
 		}
 	}
 }
 
+// lowerASCII appends b in lower case. Unlike bytes.ToLower it leaves invalid UTF-8 as it is.
+func lowerASCII(to, b []byte) []byte {
+	for _, c := range b {
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		to = append(to, c)
+	}
+	return to
+}
+
 // answer is the packet if it is an answer from a neighbour. Packets that crossed a router are not:
 // RFC 6762, section 11.
 func (l *link) answer(b []byte, from netip.AddrPort) *dns.Msg {
-	address := from.Addr().Unmap()
-	on := func(p netip.Prefix) bool { return p.Contains(address.WithZone("")) }
-	if from.Port() != uint16(l.group.Port) || !address.IsLinkLocalUnicast() && !slices.ContainsFunc(l.near, on) {
+	if from.Port() != uint16(l.group.Port) || !onLink(l.near, from.Addr()) {
 		return nil
 	}
 	m := new(dns.Msg)

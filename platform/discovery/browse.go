@@ -80,7 +80,12 @@ func (b *browser) take(l *link, from netip.Addr, m *dns.Msg) (enough bool) {
 			k.Addresses = nil
 			b.known[key] = k
 		}
-		if k.learn(s.Addresses, from) {
+		// The first response may have been to another host's query, without the TXT record.
+		late := k.Text == nil && s.Text != nil
+		if late {
+			k.Text = s.Text
+		}
+		if k.learn(s.Addresses, from) || late {
 			b.give(k)
 		}
 	}

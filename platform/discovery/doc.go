@@ -15,10 +15,10 @@
 // to connect, never a reason to trust. The package checks answers before it uses them, and bounds
 // the memory that they can take.
 //
-// Questions leave from ports of their own, so that they pass beside Avahi and systemd-resolved, and
-// hear no announcements. Answers need port 5353. Linux gives a unicast packet to one socket of a
-// port only, so beside another program on that port the package would take packets from it. There
-// it answers nothing, and leaves announcing to that program.
+// Sockets on port 5353 are bound to the multicast group, so they take no unicast packets from Avahi
+// or systemd-resolved. Beside such a program the package sends queries but no responses, because a
+// host should have one responder (RFC 6762, section 15). hashicorp/mdns builds the DNS-SD records.
+// Its server is not used: it responds by unicast only, which a firewall drops and the RFC forbids.
 //
 // Goroutines run only while a question or a connection attempt is under way, and for each
 // Announcer until it is closed. The package must not know the protocol of a connection.

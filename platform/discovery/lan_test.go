@@ -27,7 +27,7 @@ func neighbour(t *testing.T, network, group, on string, answer func(*dns.Msg) []
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &responder{conn: c, answer: answer}
+	r := &stubResponder{conn: c, answer: answer}
 	done := make(chan struct{})
 	go func() { defer close(done); r.serve() }()
 	t.Cleanup(func() { _ = c.Close(); <-done })

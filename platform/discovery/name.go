@@ -65,8 +65,7 @@ func addresses(m *dns.Msg, name, zone string) []netip.Addr {
 	var list []netip.Addr
 	for _, rr := range slices.Concat(m.Answer, m.Extra) {
 		h := rr.Header()
-		const cacheFlush = 1 << 15 // the bit that mDNS adds to the class
-		if !strings.EqualFold(h.Name, name) || h.Class&^cacheFlush != dns.ClassINET || h.Ttl == 0 {
+		if !strings.EqualFold(h.Name, name) || h.Class&^topBit != dns.ClassINET || h.Ttl == 0 {
 			continue
 		}
 		var ip []byte

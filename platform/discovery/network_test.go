@@ -14,21 +14,21 @@ import (
 	"github.com/miekg/dns"
 )
 
-// responder answers on loopback as a neighbour does on the link.
-type responder struct {
+// stubResponder answers on loopback as a neighbour does on the link.
+type stubResponder struct {
 	conn  *net.UDPConn
 	asked atomic.Int32
 	// answer makes the packets for a question.
 	answer func(q *dns.Msg) []*dns.Msg
 }
 
-func respond(t *testing.T, answer func(q *dns.Msg) []*dns.Msg) *responder {
+func respond(t *testing.T, answer func(q *dns.Msg) []*dns.Msg) *stubResponder {
 	t.Helper()
 	c, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &responder{conn: c, answer: answer}
+	r := &stubResponder{conn: c, answer: answer}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -38,7 +38,7 @@ func respond(t *testing.T, answer func(q *dns.Msg) []*dns.Msg) *responder {
 	return r
 }
 
-func (r *responder) serve() {
+func (r *stubResponder) serve() {
 	b := make([]byte, packetBytesMax)
 	for {
 		n, from, err := r.conn.ReadFromUDP(b)
@@ -60,7 +60,7 @@ func (r *responder) serve() {
 }
 
 // links asks the responder alone.
-func (r *responder) links() ([]*link, error) {
+func (r *stubResponder) links() ([]*link, error) {
 	c, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		return nil, err

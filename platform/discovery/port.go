@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 )
 
@@ -35,22 +34,4 @@ func takers() ([]string, error) {
 		}
 	}
 	return inodes, nil
-}
-
-// ownSockets are those of some sockets that this process has.
-func ownSockets(inodes []string) ([]string, error) {
-	const dir = "/proc/self/fd"
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, err
-	}
-	var own []string
-	for _, e := range entries {
-		to, _ := os.Readlink(dir + "/" + e.Name()) // one that has just been closed leads nowhere
-		inode, ok := strings.CutPrefix(to, "socket:[")
-		if inode = strings.TrimSuffix(inode, "]"); ok && slices.Contains(inodes, inode) {
-			own = append(own, inode)
-		}
-	}
-	return own, nil
 }

@@ -64,7 +64,7 @@ func instances(m *dns.Msg, kind string) []string {
 	var names []string
 	for _, rr := range m.Answer {
 		ptr, ok := rr.(*dns.PTR)
-		if !ok || len(names) >= packetServicesMax {
+		if !ok || ptr.Hdr.Ttl == 0 || len(names) >= packetServicesMax {
 			continue
 		}
 		if _, ok := instanceOf(ptr.Ptr, kind); ok {

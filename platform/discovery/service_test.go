@@ -197,32 +197,6 @@ func TestAFloodOfServicesIsBounded(t *testing.T) {
 	}
 }
 
-func TestAnswersASecondAreBounded(t *testing.T) {
-	one, err := Service{Kind: "_cairn._tcp", Instance: "one", Port: 9601, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}.announce("cairn-ab12.local.")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var z zone
-	z.set([]announced{one})
-	foreign := dns.Question{Name: "_http._tcp.local.", Qtype: dns.TypePTR}
-	ours := dns.Question{Name: "_Cairn._tcp.local.", Qtype: dns.TypePTR}
-	answers := 0
-	for range 2 * answersMax {
-		if z.Records(foreign) != nil {
-			t.Fatal("answers for others")
-		}
-		if z.Records(ours) != nil {
-			answers++
-		}
-	}
-	if answers < answersMax || answers >= 2*answersMax {
-		t.Errorf("%d answers at once", answers)
-	}
-	if z.second = time.Now().Add(-time.Second); z.Records(ours) == nil {
-		t.Error("silent for good")
-	}
-}
-
 func FuzzServices(f *testing.F) {
 	for _, m := range []*dns.Msg{
 		message(f, "n._cairn._tcp.local. 120 SRV 0 0 9601 pi.local.", "pi.local. 120 A 192.0.2.7", `n._cairn._tcp.local. 120 TXT "a=1" "b"`),

@@ -1,73 +1,128 @@
 package discovery
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/hashicorp/mdns"
 	"github.com/miekg/dns"
 )
 
-// answersMax is how many questions a second are answered. Whoever asks more often, perhaps in
-// somebody else's name, gets nothing.
-const answersMax = 200
+// serviceTypes is the name that lists the types of services on a link (RFC 6763, section 9).
+const serviceTypes = "_services._dns-sd._udp.local."
 
-// zone is what the library's server asks for records.
-type zone struct {
-	mu       sync.Mutex // protects what follows; nothing is waited for while it is held
-	services []announced
-	second   time.Time // answered counts from then on
-	answered int
+// zone holds the records that this machine has on one link. No set is empty. It is immutable once
+// it is built.
+type zone map[setKey][]dns.RR
+
+// setKey identifies the records of one name and type.
+type setKey struct {
+	name string // in lower case
+	kind uint16
 }
 
-// announced is a service with the names that it answers to, as package dns writes them.
-type announced struct {
-	*mdns.MDNSService
-	names []string
+func keyFor(name string, kind uint16) setKey { return setKey{strings.ToLower(name), kind} }
+
+// shared reports whether other hosts have records of this name and type too.
+func (k setKey) shared() bool { return k.kind == dns.TypePTR }
+
+func (k setKey) compare(o setKey) int {
+	return cmp.Or(cmp.Compare(k.name, o.name), cmp.Compare(k.kind, o.kind))
 }
 
-// set replaces the services.
-func (z *zone) set(services []announced) {
-	z.mu.Lock()
-	defer z.mu.Unlock()
-	z.services = services
-}
+// recordTypes are the types that a zone has besides NSEC, in ascending order.
+var recordTypes = []uint16{dns.TypeA, dns.TypePTR, dns.TypeTXT, dns.TypeAAAA, dns.TypeSRV}
 
-// Records answers a question. The case of its name does not matter, unlike to the library.
-func (z *zone) Records(q dns.Question) []dns.RR {
-	z.mu.Lock()
-	defer z.mu.Unlock()
-	var records []dns.RR
-	for _, s := range z.services {
-		at := slices.IndexFunc(s.names, func(name string) bool { return strings.EqualFold(name, q.Name) })
-		if at < 0 {
-			continue
+// newZone builds the records of a host and its services. A service without addresses gets those of
+// the link as address records (RFC 6762, section 6.2), and those of the machine in its TXT record.
+func newZone(host string, services []Service, link, machine []netip.Addr) zone {
+	z := zone{}
+	for i, s := range services {
+		target, here, all := host, link, machine
+		if s.Addresses != nil {
+			here, all = s.Addresses, s.Addresses
 		}
-		if len(records) == 0 && !z.allow(time.Now()) {
-			return nil
+		if !slices.Equal(s.Addresses, services[0].Addresses) { // a name has one set of addresses
+			target = strings.Replace(host, ".", fmt.Sprintf("-%d.", i), 1)
 		}
-		q.Name = s.names[at]
-		records = append(records, s.Records(q)...)
-		if q.Name == s.HostName {
-			break // all have the same addresses
+		for _, rr := range s.records(target, here, all) {
+			if key := keyFor(rr.Header().Name, rr.Header().Rrtype); !holds(z[key], rr) {
+				z[key] = append(z[key], rr)
+			}
 		}
 	}
-	return records
+	for _, key := range sortedKeys(z) {
+		if !key.shared() {
+			z.addNSEC(z[key][0].Header())
+		}
+	}
+	return z
 }
 
-// allow counts an answer.
-func (z *zone) allow(now time.Time) bool {
-	if now.Sub(z.second) >= time.Second {
-		z.second, z.answered = now, 0
+// addNSEC adds the record that lists the types of a unique name. It is the negative response for
+// all other types, without which a resolver waits for its timeout (RFC 6762, section 6.1).
+func (z zone) addNSEC(of *dns.RR_Header) {
+	nsec := &dns.NSEC{Hdr: dns.RR_Header{Name: of.Name, Rrtype: dns.TypeNSEC, Class: dns.ClassINET, Ttl: of.Ttl}, NextDomain: of.Name}
+	for _, key := range z.present(of.Name, recordTypes...) {
+		nsec.TypeBitMap = append(nsec.TypeBitMap, key.kind)
 	}
-	z.answered++
-	return z.answered <= answersMax
+	z[keyFor(of.Name, dns.TypeNSEC)] = []dns.RR{nsec}
+}
+
+// match returns the record sets that answer a question.
+func (z zone) match(q dns.Question) []setKey {
+	if class := q.Qclass &^ topBit; class != dns.ClassINET && class != dns.ClassANY {
+		return nil
+	}
+	if q.Qtype == dns.TypeANY {
+		return z.present(q.Name, recordTypes...)
+	}
+	if keys := z.present(q.Name, q.Qtype); keys != nil {
+		return keys
+	}
+	return z.present(q.Name, dns.TypeNSEC)
+}
+
+// withAdditional appends the sets that a querier would ask for next (RFC 6763, section 12).
+func (z zone) withAdditional(keys []setKey) []setKey {
+	keys = slices.Clone(keys)
+	for i := 0; i < len(keys); i++ { // keys grows, at most to the size of the zone
+		for _, rr := range z[keys[i]] {
+			var more []setKey
+			switch rr := rr.(type) {
+			case *dns.PTR:
+				more = z.present(rr.Ptr, dns.TypeSRV)
+			case *dns.SRV:
+				more = append(z.present(rr.Hdr.Name, dns.TypeTXT), z.present(rr.Target, dns.TypeA, dns.TypeAAAA)...)
+			case *dns.A, *dns.AAAA:
+				more = z.present(rr.Header().Name, dns.TypeA, dns.TypeAAAA)
+			}
+			for _, key := range more {
+				if !slices.Contains(keys, key) {
+					keys = append(keys, key)
+				}
+			}
+		}
+	}
+	return keys
+}
+
+// present returns the keys of a name for those of the types that it has.
+func (z zone) present(name string, kinds ...uint16) (keys []setKey) {
+	for _, kind := range kinds {
+		if key := keyFor(name, kind); z[key] != nil {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+func holds(set []dns.RR, rr dns.RR) bool {
+	return slices.ContainsFunc(set, func(o dns.RR) bool { return dns.IsDuplicate(o, rr) })
 }
 
 // check says what is wrong with a service, apart from its addresses.
@@ -83,16 +138,18 @@ func (s Service) check() error {
 	return nil
 }
 
-// announce makes a service ready to be announced by a machine that answers to host. The error says
-// that it has no address.
-func (s Service) announce(host string) (announced, error) {
-	if len(s.Addresses) == 0 {
-		return announced{}, errors.New("no address")
+// records are the DNS-SD records of a service on a host with the addresses here. The TXT record
+// lists the addresses all. A service without an address has none.
+func (s Service) records(host string, here, all []netip.Addr) []dns.RR {
+	if len(here) == 0 {
+		return nil // the library would ask DNS for the host's addresses
 	}
 	var ips []net.IP
-	var texts []string
-	for _, a := range s.Addresses {
+	for _, a := range here {
 		ips = append(ips, a.AsSlice())
+	}
+	var texts []string
+	for _, a := range all {
 		texts = append(texts, a.WithZone("").String())
 	}
 	text := []string{entry("addresses", strings.Join(texts, " "))}
@@ -100,12 +157,11 @@ func (s Service) announce(host string) (announced, error) {
 		text = append(text, entry(key, value))
 	}
 	slices.Sort(text)
-	instance := label(s.Instance)
-	m, err := mdns.NewMDNSService(instance, s.Kind, "local.", host, s.Port, ips, text)
+	m, err := mdns.NewMDNSService(label(s.Instance), s.Kind, "local.", host, s.Port, ips, text)
 	if err != nil {
-		return announced{}, err
+		return nil // check has passed, so this does not happen
 	}
-	return announced{m, []string{host, domain(s.Kind), instance + "." + domain(s.Kind), "_services._dns-sd._udp.local."}}, nil
+	return append(m.Records(dns.Question{Name: domain(s.Kind), Qtype: dns.TypePTR}), m.Records(dns.Question{Name: serviceTypes, Qtype: dns.TypePTR})...)
 }
 
 // label is a name of at most 63 bytes as package dns writes it when it has read it.

@@ -149,9 +149,9 @@ func (l *lan) noise(ctx context.Context, nodes []*program) error {
 	if err != nil {
 		return err
 	}
-	var sent, asked, answered, heard int
+	var sent, asked, answered, heard, legacy int
 	_, line, _ := strings.Cut(said, "\n")
-	if _, err := fmt.Sscanf(line, "sent %d asked %d answered %d heard %d", &sent, &asked, &answered, &heard); err != nil {
+	if _, err := fmt.Sscanf(line, "sent %d asked %d answered %d heard %d %d", &sent, &asked, &answered, &heard, &legacy); err != nil {
 		return fmt.Errorf("%q: %w", line, err)
 	}
 	rate := float64(sent) / watched.Seconds()
@@ -162,7 +162,8 @@ func (l *lan) noise(ctx context.Context, nodes []*program) error {
 	for i, name := range []string{"beside Avahi, announcing", "alone, announcing", "beside Avahi, looking for nodes", "alone, looking for nodes"} {
 		l.judged(name+": processor time, of a core", used[i], " %", 2)
 	}
-	l.judged("questions, of which each search asks 3 in each family", float64(heard), "", 12)
+	l.judged("queries from port 5353: 3 a search in each family", float64(heard), "", 12)
+	l.judged("queries from other ports: 3 a search in each family", float64(legacy), "", 12)
 	l.judged(fmt.Sprintf("unicast questions to Avahi without an answer, of %d", asked), float64(asked-answered), "", 0)
 	return nil
 }

@@ -28,7 +28,7 @@ func noise(ctx context.Context, avahi string) error {
 	if err != nil {
 		return err
 	}
-	var heard atomic.Int32
+	var heard [2]atomic.Int32 // from port 5353, and from other ports
 	var work sync.WaitGroup
 	var senders []*net.UDPConn
 	for _, group := range groups {
@@ -104,21 +104,25 @@ func noise(ctx context.Context, avahi string) error {
 			last = nil
 		}
 	}
-	fmt.Println("sent", sent, "asked", asked, "answered", answered.Load(), "heard", heard.Load())
+	fmt.Println("sent", sent, "asked", asked, "answered", answered.Load(), "heard", heard[0].Load(), heard[1].Load())
 	return nil
 }
 
 // listen counts the questions that others ask.
-func listen(c *net.UDPConn, heard *atomic.Int32) {
+func listen(c *net.UDPConn, heard *[2]atomic.Int32) {
 	b := make([]byte, 9000)
 	for {
-		n, _, err := c.ReadFromUDPAddrPort(b)
+		n, from, err := c.ReadFromUDPAddrPort(b)
 		if err != nil {
 			return
 		}
 		var m dns.Msg
-		if err := m.Unpack(b[:n]); err == nil && !m.Response {
-			heard.Add(1)
+		switch {
+		case m.Unpack(b[:n]) != nil || m.Response:
+		case from.Port() == 5353:
+			heard[0].Add(1)
+		default:
+			heard[1].Add(1)
 		}
 	}
 }

@@ -1,0 +1,243 @@
+package discovery
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// Times and bounds of responses. The section numbers are those of RFC 6762.
+const (
+	// multicastPause is the least time between two multicasts of a record on a link (section 6).
+	multicastPause = time.Second
+	// A response that other hosts may send too waits sharedDelay and a random time below jitterMax
+	// (section 6). After a truncated query it waits truncatedDelay instead (section 7.2).
+	sharedDelay    = 20 * time.Millisecond
+	truncatedDelay = 400 * time.Millisecond
+	jitterMax      = 100 * time.Millisecond
+	// announcements is how often a new record is multicast without a query (section 8.3).
+	announcements = 2
+	// legacyTTL is the largest TTL in a response to a legacy query, in seconds (section 6.7).
+	legacyTTL = 10
+	// answersMax is how many unicast responses are sent in a second. Source addresses can be forged.
+	answersMax = 200
+	// responseBytesMax fits into an Ethernet frame with IPv6 (section 17).
+	responseBytesMax = 1400
+	// topBit of a class asks for a unicast response in a question (section 5.4), and is the
+	// cache-flush bit in a record (section 10.2).
+	topBit = 1 << 15
+)
+
+// responder decides which responses to send on one link, and when. It is pure: the caller passes
+// the time and sends the messages. The zero value has no records.
+//
+// It does not probe for its names (section 8.1): they derive from the machine's key.
+type responder struct {
+	zone     zone
+	sent     map[setKey]time.Time // the last multicast of each record set of the zone
+	pending  map[setKey]pending   // multicasts that wait; keys are in the zone
+	second   time.Time            // answered counts from then on
+	answered int
+}
+
+// pending is a multicast of a record set that is due at some time, and repeated after it.
+type pending struct {
+	at      time.Time
+	repeats int
+}
+
+// query is a received message.
+type query struct {
+	*dns.Msg
+	legacy bool          // its source port is not 5353 (section 6.7)
+	onLink bool          // its source address is a neighbour's
+	jitter time.Duration // random, below jitterMax
+}
+
+// set replaces the zone and schedules announcements of what has changed. It returns the goodbyes
+// for records that are gone (section 10.1), to be multicast now.
+func (r *responder) set(z zone, now time.Time) []*dns.Msg {
+	if r.sent == nil {
+		r.sent, r.pending = map[setKey]time.Time{}, map[setKey]pending{}
+	}
+	old := r.zone
+	r.zone = z
+	goodbye := response()
+	for _, key := range sortedKeys(old) {
+		if z[key] == nil {
+			delete(r.sent, key)
+			delete(r.pending, key)
+		}
+		// The cache-flush bit replaces a unique set. The list of service types is the same record
+		// on many hosts, and NSEC records are never announced.
+		if z[key] != nil && !key.shared() || key.name == serviceTypes || key.kind == dns.TypeNSEC {
+			continue
+		}
+		for _, rr := range old[key] {
+			if !holds(z[key], rr) {
+				rr = dns.Copy(rr)
+				rr.Header().Ttl = 0
+				goodbye.Answer = append(goodbye.Answer, rr)
+			}
+		}
+	}
+	for key, set := range z {
+		if key.kind != dns.TypeNSEC && !slices.EqualFunc(set, old[key], dns.IsDuplicate) {
+			r.schedule(key, now, announcements-1)
+		}
+	}
+	if len(goodbye.Answer) == 0 {
+		return nil
+	}
+	return []*dns.Msg{goodbye}
+}
+
+// receive handles a query. It returns the unicast responses to send now, and schedules the
+// multicast ones.
+func (r *responder) receive(q query, now time.Time) []*dns.Msg {
+	if q.Response || q.Opcode != dns.OpcodeQuery || q.Rcode != dns.RcodeSuccess { // section 18
+		return nil
+	}
+	var unicast []setKey
+	for _, question := range q.Question {
+		for _, key := range r.zone.match(question) {
+			switch {
+			case r.known(key, q.Answer):
+			case q.legacy, question.Qclass&topBit != 0 && q.onLink && r.fresh(key, now):
+				if !slices.Contains(unicast, key) {
+					unicast = append(unicast, key)
+				}
+			case q.Truncated:
+				r.schedule(key, now.Add(truncatedDelay+q.jitter), 0)
+			case key.shared() || len(q.Question) > 1: // section 6.3
+				r.schedule(key, now.Add(sharedDelay+q.jitter), 0)
+			default:
+				r.schedule(key, now, 0)
+			}
+		}
+	}
+	if len(unicast) == 0 || !q.onLink || !r.allow(now) {
+		return nil
+	}
+	if q.legacy {
+		return []*dns.Msg{r.legacyResponse(q, unicast)}
+	}
+	all := r.responses(unicast)
+	for _, m := range all {
+		m.Id = q.Id // section 18.1
+	}
+	return all
+}
+
+// due returns the messages to multicast now, and the time of the next ones, or zero.
+func (r *responder) due(now time.Time) (messages []*dns.Msg, next time.Time) {
+	var keys []setKey
+	for _, key := range sortedKeys(r.pending) {
+		p := r.pending[key]
+		if !p.at.After(now) {
+			keys, r.sent[key] = append(keys, key), now
+			delete(r.pending, key)
+			if p.repeats == 0 {
+				continue
+			}
+			p = pending{now.Add(multicastPause), p.repeats - 1}
+			r.pending[key] = p
+		}
+		if next.IsZero() || p.at.Before(next) {
+			next = p.at
+		}
+	}
+	return r.responses(keys), next
+}
+
+// schedule has a record set multicast at a time, or as soon after it as multicastPause allows. A
+// response that comes too early is postponed and not dropped: the querier may have missed the last.
+func (r *responder) schedule(key setKey, at time.Time, repeats int) {
+	if allowed := r.sent[key].Add(multicastPause); at.Before(allowed) {
+		at = allowed
+	}
+	p, waits := r.pending[key]
+	if !waits || at.Before(p.at) {
+		p.at = at
+	}
+	r.pending[key] = pending{p.at, max(p.repeats, repeats)}
+}
+
+// known reports whether the querier lists all records of a set with at least half of their TTL
+// (section 7.1).
+func (r *responder) known(key setKey, answers []dns.RR) bool {
+	for _, rr := range r.zone[key] {
+		if !slices.ContainsFunc(answers, func(a dns.RR) bool { return dns.IsDuplicate(a, rr) && a.Header().Ttl >= rr.Header().Ttl/2 }) {
+			return false
+		}
+	}
+	return true
+}
+
+// fresh reports whether a set was multicast within a quarter of its TTL. Otherwise it is multicast
+// even for a querier that asks for unicast (section 5.4).
+func (r *responder) fresh(key setKey, now time.Time) bool {
+	return now.Before(r.sent[key].Add(time.Duration(r.zone[key][0].Header().Ttl) * time.Second / 4))
+}
+
+// allow counts a unicast response.
+func (r *responder) allow(now time.Time) bool {
+	if now.Sub(r.second) >= time.Second {
+		r.second, r.answered = now, 0
+	}
+	r.answered++
+	return r.answered <= answersMax
+}
+
+// responses puts record sets into one message, or into several if it would be too large.
+func (r *responder) responses(keys []setKey) []*dns.Msg {
+	if len(keys) == 0 {
+		return nil
+	}
+	m := r.message(keys)
+	for _, rr := range slices.Concat(m.Answer, m.Extra) {
+		if h := rr.Header(); h.Rrtype != dns.TypePTR {
+			h.Class |= topBit
+		}
+	}
+	if half := len(keys) / 2; half > 0 && m.Len() > responseBytesMax {
+		return append(r.responses(keys[:half]), r.responses(keys[half:])...)
+	}
+	return []*dns.Msg{m}
+}
+
+// legacyResponse is what a unicast DNS server would send: the query's ID and questions, short TTLs,
+// and no cache-flush bit.
+func (r *responder) legacyResponse(q query, keys []setKey) *dns.Msg {
+	m := r.message(keys)
+	m.Id, m.Question = q.Id, q.Question
+	for _, rr := range slices.Concat(m.Answer, m.Extra) {
+		rr.Header().Ttl = min(rr.Header().Ttl, legacyTTL)
+	}
+	return m
+}
+
+// message has copies of record sets as answers, and of their additional records.
+func (r *responder) message(keys []setKey) *dns.Msg {
+	m := response()
+	for i, key := range r.zone.withAdditional(keys) {
+		section := &m.Answer
+		if i >= len(keys) {
+			section = &m.Extra
+		}
+		for _, rr := range r.zone[key] {
+			*section = append(*section, dns.Copy(rr))
+		}
+	}
+	return m
+}
+
+func response() *dns.Msg {
+	return &dns.Msg{MsgHdr: dns.MsgHdr{Response: true, Authoritative: true}, Compress: true}
+}
+
+func sortedKeys[V any](sets map[setKey]V) []setKey {
+	return slices.SortedFunc(maps.Keys(sets), setKey.compare)
+}
