@@ -143,6 +143,7 @@ func (l *life) serve(ctx context.Context, n *node.Node, busy []busyPort, ready f
 	looked := time.Now()
 	soon := n.Ready()
 	var turn chan error
+	l.announce(n, false)
 	for {
 		select {
 		case <-ctx.Done():
@@ -150,7 +151,7 @@ func (l *life) serve(ctx context.Context, n *node.Node, busy []busyPort, ready f
 		case <-soon:
 			soon = nil // said once
 			ready()
-			l.announce(n)
+			l.announce(n, true)
 		case <-l.restarts:
 			if turn == nil {
 				turn = make(chan error, 1)
@@ -167,17 +168,21 @@ func (l *life) serve(ctx context.Context, n *node.Node, busy []busyPort, ready f
 			if slices.ContainsFunc(busy, func(b busyPort) bool { return !inUse(b.address) }) {
 				return errPortFree
 			}
-			if soon == nil && time.Since(looked) >= presencePause {
+			if soon != nil || time.Since(looked) >= presencePause {
 				looked = time.Now()
-				l.announce(n)
+				l.announce(n, soon == nil)
 			}
 		}
 	}
 }
 
-// announce tells the LAN what the node is now.
-func (l *life) announce(n *node.Node) {
+// announce updates what the node announces on the LAN. Until it is ready, that is only its port for
+// other nodes: they may need it for a quorum, since all addresses can change in a power cut.
+func (l *life) announce(n *node.Node, ready bool) {
 	name, services := n.Presence()
+	if !ready {
+		services = slices.DeleteFunc(services, func(s discovery.Service) bool { return s.Kind != node.ServiceNode })
+	}
 	l.presence.set(l.site, l.log, name, services)
 }
 

@@ -35,6 +35,8 @@ var parts = []part{
 	{"hidden", (*suite).hidden, false},
 	{"strangers", (*suite).strangers, false},
 	{"late-link", (*suite).lateLink, true},
+	{"power-cut", (*suite).powerCut, true},
+	{"firewall", (*suite).firewall, true},
 	{"dies", (*suite).dies, true},
 	{"joins", (*suite).joins, true},
 	{"invites", (*suite).invites, true},
