@@ -3,15 +3,19 @@
 # Usage: ./install.sh            copies the files, and starts the service where there is systemd
 #        ./install.sh --remove   takes them away again; data and settings stay
 set -eu
+umask 022 # the user cairn must be able to enter the directories that are created here
 cd "$(dirname "$0")/root"
 if [ "$(id -u)" -ne 0 ]; then
 	echo "install.sh: run it as root: sudo $0" >&2
 	exit 1
 fi
-systemd() { [ -d /run/systemd/system ] && command -v systemctl >/dev/null; }
+# In a chroot, as image builders use it, systemd is installed but does not run.
+has_systemctl() { command -v systemctl >/dev/null; }
+systemd() { [ -d /run/systemd/system ] && has_systemctl; }
 
 if [ "${1:-}" = --remove ]; then
-	if systemd; then systemctl disable --now cairn.service || true; fi
+	if systemd; then systemctl stop cairn.service || true; fi
+	if has_systemctl; then systemctl disable cairn.service || true; fi
 	[ ! -e /var/lib/cairn-tune/journal.json ] || cairn tune revert || true
 	find . -type f ! -path './etc/cairn/*' | while read -r name; do rm -f "/$name"; done
 	if systemd; then systemctl daemon-reload; fi
@@ -22,16 +26,23 @@ elif [ $# -gt 0 ]; then
 	exit 2
 fi
 
+upgrade=false
+[ ! -e /usr/lib/systemd/system/cairn.service ] || upgrade=true
 find . -type f | while read -r name; do
 	mkdir -p "/$(dirname "$name")"
 	case $name in
 	./etc/*) [ ! -e "/$name" ] || continue ;; # settings are the administrator's
 	esac
 	cp "$name" "/$name.new"
+	chmod u=rwX,go=rX "/$name.new" # tar may have applied the umask of the user who unpacked it
 	mv "/$name.new" "/$name" # a program that runs keeps its old file
 done
 getent passwd cairn >/dev/null || useradd --system --user-group --home-dir /var/lib/cairn --no-create-home --shell /usr/sbin/nologin cairn
-if ! systemd; then
+if has_systemctl && ! systemd; then
+	$upgrade || systemctl enable cairn.service
+	echo "cairn is installed. systemd is not running, so the service was not started."
+	exit 0
+elif ! systemd; then
 	echo "cairn is installed. There is no systemd: have your system run"
 	echo "  cairn start --config /etc/cairn/cairn.toml"
 	echo "as the user cairn, who needs the directory /var/lib/cairn."

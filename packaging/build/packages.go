@@ -46,6 +46,7 @@ func (r *release) contents(a arch, deb bool) []file {
 		{r.binary(a), "/usr/bin/cairn", 0o755, files.TypeFile},
 		{static("cairn.service"), units + "cairn.service", 0o644, files.TypeFile},
 		{static("cairn-tune.service"), units + "cairn-tune.service", 0o644, files.TypeFile},
+		{static("cairn-retry.service"), units + "cairn-retry.service", 0o644, files.TypeFile},
 		{static("cairn.toml"), "/etc/cairn/cairn.toml", 0o644, files.TypeConfigNoReplace},
 		{static("avahi.service"), "/etc/avahi/services/cairn.service", 0o644, files.TypeConfigNoReplace},
 		{static("cairn.dnssd"), "/usr/lib/systemd/dnssd/cairn.dnssd", 0o644, files.TypeFile},

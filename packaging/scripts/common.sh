@@ -1,6 +1,8 @@
 # Functions of all maintainer scripts. The build puts a file in the place of its #include line.
 
-running_systemd() { [ -d /run/systemd/system ] && command -v systemctl >/dev/null; }
+has_systemctl() { command -v systemctl >/dev/null; }
+
+running_systemd() { [ -d /run/systemd/system ] && has_systemctl; }
 
 # data_dir is where the node's data are; `cairn data move` writes the file.
 data_dir() {
