@@ -10,7 +10,8 @@
 //  3. apply carries out the steps. Each prints as the ip command that would do the same.
 //
 // So a card may come later, lose its link or be changed by somebody else. Nothing here is removed
-// because a cable is pulled: addresses stay until their lease ends.
+// because a cable is pulled: addresses stay until their lease ends. Another card in the same
+// network takes over the traffic (failover.go).
 //
 // A Network is driven by the goroutine that calls Run. The goroutines that read sockets hand it what
 // they read. The package must not know what runs on the network.

@@ -27,6 +27,7 @@ import (
 type router struct {
 	t   *testing.T
 	net string // the first three bytes of its network
+	pid int    // of its shell, which names its namespace
 	in  io.Writer
 	out *bufio.Scanner
 	log string // what its DHCP server did
@@ -52,7 +53,7 @@ func connectTo(t *testing.T, card, network string) *router {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { in.Close(); c.Process.Kill(); c.Wait() })
-	r := &router{t: t, net: network, in: in, out: bufio.NewScanner(out), log: filepath.Join(t.TempDir(), "log")}
+	r := &router{t: t, net: network, pid: c.Process.Pid, in: in, out: bufio.NewScanner(out), log: filepath.Join(t.TempDir(), "log")}
 	r.run("echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad") // its addresses can be used at once
 	loopback.IP(t, "link add "+card+" type veth peer name lan netns "+fmt.Sprint(c.Process.Pid))
 	r.run("ip link set lo up && ip link set lan up && ip addr add " + network + ".1/24 dev lan")

@@ -71,14 +71,15 @@ type Network struct {
 	readers sync.WaitGroup
 
 	// What follows belongs to the goroutine of Run.
-	dirty    bool          // the kernel may have something else than it should
-	look     time.Duration // when to look at it anyway
-	name     string
-	first    net.HardwareAddr // of the first card, which names the machine to DHCPv6 servers
-	ports    map[string]*port // by name
-	saved    map[string]*lease.Lease
-	problems map[string]string // by what failed
-	written  map[string]string // files, by name
+	dirty     bool          // the kernel may have something else than it should
+	look      time.Duration // when to look at it anyway
+	name      string
+	first     net.HardwareAddr // of the first card, which names the machine to DHCPv6 servers
+	ports     map[string]*port // by name
+	saved     map[string]*lease.Lease
+	problems  map[string]string // by what failed
+	written   map[string]string // files, by name
+	announcer announcer
 	// published is the last state, as text: it has slices, which do not compare.
 	published string
 }
@@ -159,7 +160,7 @@ func prepare() error {
 	if err != nil {
 		return fmt.Errorf("set lo up: %w", err)
 	}
-	return os.WriteFile("/proc/sys/net/ipv4/conf/all/promote_secondaries", []byte("1"), 0o644)
+	return errors.Join(os.WriteFile("/proc/sys/net/ipv4/conf/all/promote_secondaries", []byte("1"), 0o644), ignoreDeadRoutes())
 }
 
 // watch tells the owner that the kernel changed something.
@@ -195,6 +196,10 @@ func (n *Network) turn() time.Duration {
 		next := n.look
 		for _, p := range n.ports {
 			next = min(next, n.tick(p, now))
+		}
+		n.announce(now.Mono)
+		if at, more := n.announcer.due(); more {
+			next = min(next, at)
 		}
 		if !n.dirty {
 			return max(next-now.Mono, time.Millisecond)
@@ -253,6 +258,7 @@ func (n *Network) settle(now clock.Now) {
 	}
 	n.problem("apply", errors.Join(errs...))
 	n.write("resolv.conf", resolver(wanted))
+	n.announcer.observe(now.Mono, links)
 	n.publish(links)
 }
 
