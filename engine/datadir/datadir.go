@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"cairn/engine/internal/smallfile"
 	"cairn/platform/vfs"
 )
 
@@ -47,16 +48,28 @@ const (
 	fileBytesMax = 4096
 )
 
-// Read reads the identity from a data directory. It returns an empty one if no node has run there
-// yet.
+// Protected describes the file for its verification and repair.
+var Protected = smallfile.File{
+	Name: File, BytesMax: fileBytesMax,
+	Validate: func(b []byte) error {
+		if _, err := parse(string(b)); !errors.Is(err, ErrNewer) {
+			return err
+		}
+		return nil
+	},
+	Remedy: "replace it with the two lines `format = 1` and `id = N`, where N is this node's number (1 for a single node)",
+}
+
+// Read reads the identity from a data directory, or from its redundant copy if the file is corrupt.
+// It returns an empty one if no node has run there yet.
 func Read(fs vfs.FS, dir string) (Identity, error) {
 	name := path.Join(dir, File)
-	b, err := vfs.ReadFile(fs, name, fileBytesMax)
+	b, err := Protected.Read(fs, dir)
 	if errors.Is(err, vfs.ErrNotExist) {
 		return Identity{}, nil
 	}
 	if err != nil {
-		return Identity{}, fmt.Errorf("read %s, which is not a box.toml or cannot be read: %w", name, err)
+		return Identity{}, fmt.Errorf("read the node's identity: %w", err)
 	}
 	id, err := parse(string(b))
 	if err != nil {
@@ -113,8 +126,7 @@ func makeIdentity(fs vfs.FS, dir string, number int32) (Identity, error) {
 	id := Identity{format: Format, Number: number, Cluster: newClusterID(), Strict: true}
 	text := fmt.Sprintf("# Who this node is. Written once by cairn; do not copy it to another node.\nformat = %d\nid = %d\ncluster = %q\nsettings = \"strict\"\n",
 		id.format, id.Number, id.Cluster)
-	name := path.Join(dir, File)
-	return id, vfs.WriteFile(fs, name, []byte(text))
+	return id, Protected.Write(fs, dir, []byte(text))
 }
 
 // Make makes a directory and its missing parents, and flushes all their names to stable storage.

@@ -47,6 +47,7 @@ type Ensemble struct {
 	wantsTree    atomic.Bool // this node's own differs from the others'
 	logWaits     atomic.Bool // for space on its device
 	metrics      *meters
+	verifier     verifier
 }
 
 // Write is one write of a client or of the node itself. Kind, Ops, Session, Auth and what else the

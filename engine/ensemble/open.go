@@ -180,5 +180,6 @@ func (e *Ensemble) Close() error {
 	}
 	e.box.Post(message{kind: msgClose})
 	e.box.Close()
+	e.verifier.close()
 	return e.log.Close()
 }

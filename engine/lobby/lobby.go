@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"cairn/engine/formation"
+	"cairn/engine/internal/smallfile"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/vfs"
@@ -118,10 +119,17 @@ type place struct {
 	answered time.Duration // or when it was found
 }
 
+// Protected describes File for its verification and repair.
+var Protected = smallfile.File{
+	Name: File, BytesMax: fileBytesMax,
+	Validate: func(b []byte) error { return json.Unmarshal(b, new(formation.Kept)) },
+	Remedy:   "delete the file once the cluster has been founded; before that, give the machine an empty data directory",
+}
+
 // Read is what a machine has promised.
 func Read(fs vfs.FS, dir string) (formation.Kept, error) {
 	var k formation.Kept
-	b, err := vfs.ReadFile(fs, path.Join(dir, File), fileBytesMax)
+	b, err := Protected.Read(fs, dir)
 	if errors.Is(err, vfs.ErrNotExist) {
 		return k, nil
 	}
@@ -274,7 +282,7 @@ func (o *owner) decide(now time.Duration) error {
 		return err
 	}
 	if !slices.Equal(b, o.kept) {
-		if err := vfs.WriteFile(o.deps.FS, path.Join(o.cfg.Dir, File), b); err != nil {
+		if err := Protected.Write(o.deps.FS, o.cfg.Dir, b); err != nil {
 			return err
 		}
 		o.kept = b

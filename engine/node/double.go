@@ -46,7 +46,7 @@ func (d *double) look(ctx context.Context) {
 		return
 	default:
 		d.since, d.place.Copy = 0, true
-		if err := writePlace(d.deps.FS, d.cfg.Data, d.place); err != nil {
+		if err := writePlace(d.files, d.place); err != nil {
 			d.deps.Observer.Log.Error("this disk is a copy of another machine's, and that cannot be written down", "error", err)
 			return
 		}
@@ -120,7 +120,7 @@ func (d *double) lastSecret() (s identity.Secret, ok bool) {
 
 // setCopyAside moves what a machine held under another one's key, and gives it its own. It may be
 // repeated. It tells whether the machine has such a copy.
-func (n *Node) setCopyAside(names []string) (copied bool, err error) {
+func (n placement) setCopyAside(names []string) (copied bool, err error) {
 	fs, aside := n.deps.FS, path.Join(n.cfg.Data, copyDir)
 	next := path.Join(n.cfg.Data, nextDir, identity.File)
 	if _, err := fs.Stat(next); err != nil {

@@ -61,6 +61,7 @@ func (n *Node) form(ctx context.Context, f Forming) error {
 	if err != nil {
 		return err
 	}
+	n.files.Verify(machineKeyFile) // makes the copy of a new key
 	host, text, err := net.SplitHostPort(f.Listen)
 	if err != nil {
 		return err
@@ -94,7 +95,7 @@ func (n *Node) form(ctx context.Context, f Forming) error {
 		return err
 	}
 	p.Anew, p.Listen = true, f.Listen
-	return writePlace(n.deps.FS, n.cfg.Data, p)
+	return writePlace(n.files, p)
 }
 
 // isUsed tells whether somebody uses this machine, which was alone. Its data directory is locked.
@@ -209,7 +210,7 @@ func (n gate) giveSecret() {
 	if err == nil {
 		n.founding.Store(false)
 		n.place.Founding = false
-		err = writePlace(n.deps.FS, n.cfg.Data, n.place)
+		err = writePlace(n.files, n.place)
 	}
 	if err != nil && !errors.Is(err, ensemble.ErrClosed) {
 		n.deps.Observer.Log.Warn("the cluster has no secret yet, so that nobody can join: the next start of a node tries again", "error", err)

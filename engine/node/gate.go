@@ -61,7 +61,7 @@ func (n gate) invite(ctx context.Context, address, listen string) (Invitation, e
 		p, err := formation.First(address)
 		p.Listen = listen
 		if err == nil {
-			err = writePlace(n.deps.FS, n.cfg.Data, p)
+			err = writePlace(n.files, p)
 		}
 		n.placed.Store(err == nil)
 		return Invitation{Again: true}, err

@@ -74,6 +74,7 @@ func (n *Node) apply(ctx context.Context, q Joining, s identity.Secret) error {
 	if err != nil {
 		return err
 	}
+	n.files.Verify(machineKeyFile) // makes the copy of a new key
 	return n.ask(ctx, key, q, s)
 }
 
@@ -98,7 +99,7 @@ func (n *Node) ask(ctx context.Context, key identity.Key, q Joining, s identity.
 		return fmt.Errorf("join: %s answers something else: %w", q.Address, err)
 	}
 	a.Place.Anew, a.Place.Listen = true, q.Listen
-	return writePlace(n.deps.FS, n.cfg.Data, a.Place)
+	return writePlace(n.files, a.Place)
 }
 
 // unused returns errUsed for a machine that somebody uses.

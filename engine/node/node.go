@@ -28,6 +28,7 @@ import (
 	"cairn/engine/ensemble/zkserver/zoocfg"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/formation"
+	"cairn/engine/internal/smallfile"
 	"cairn/engine/limits"
 	"cairn/engine/link"
 	"cairn/platform/clock"
@@ -139,6 +140,7 @@ type Node struct {
 	named    atomic.Pointer[string]          // the ensemble's id, once it is known
 	last     atomic.Pointer[identity.Secret] // the cluster's, as this node has heard of it last
 
+	files     *smallfile.Dir // of the data directory
 	syncer    *syncer.Syncer
 	peers     *peers      // nil when this box is alone
 	brokers   *peer.Peers // nil when this box is alone, or has no broker
@@ -230,7 +232,9 @@ func (n *Node) openData() error {
 		return fmt.Errorf("lock the data directory: %w", err)
 	}
 	n.closes("data lock", lock.Close)
-	if err := n.takePlace(); err != nil {
+	n.files = smallfile.NewDir(n.deps.FS, n.cfg.Data, n.deps.Observer.Log)
+	n.files.Verify(smallFiles...) // reading a file that has no good copy fails below
+	if err := (placement{n}).take(); err != nil {
 		return err
 	}
 	box := int32(1)
@@ -249,6 +253,7 @@ func (n *Node) openData() error {
 			return err
 		}
 	}
+	n.files.Verify(smallFiles...) // makes the copies of new files
 	n.openSyncer()
 	return nil
 }

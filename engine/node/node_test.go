@@ -210,6 +210,9 @@ func TestStartsThatAreRefused(t *testing.T) {
 	if _, err := Open(testConfig(dir), testDeps()); !errors.Is(err, datadir.ErrNewer) {
 		t.Errorf("data of a newer version: %v", err)
 	}
+	if err := os.Remove(filepath.Join(dir, datadir.File+".copy")); err != nil { // else it repairs the file
+		t.Fatal(err)
+	}
 	for _, text := range []string{"", "format = 1\n", "format = x\nid = 1\n"} {
 		if err := os.WriteFile(filepath.Join(dir, datadir.File), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

@@ -8,19 +8,23 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/datadir"
 	"cairn/engine/formation"
+	"cairn/engine/internal/smallfile"
 	"cairn/engine/link"
 	"cairn/platform/identity"
 	"cairn/platform/vfs"
 )
 
-// takePlace has the box be what it was told when it joined, unless its settings say who the others
+// placement applies and writes cluster.json.
+type placement struct{ *Node }
+
+// take has the box be what it was told when it joined, unless its settings say who the others
 // are. The data directory is locked.
-func (n *Node) takePlace() error {
+func (n placement) take() error {
 	if n.cfg.Ensemble != nil || n.byFile() {
 		return nil
 	}
 	name := path.Join(n.cfg.Data, placeFile)
-	b, err := vfs.ReadFile(n.deps.FS, name, placeMax)
+	b, err := clusterFile.Read(n.deps.FS, n.cfg.Data)
 	if errors.Is(err, vfs.ErrNotExist) {
 		return nil
 	}
@@ -48,7 +52,7 @@ func (n *Node) takePlace() error {
 	}
 	n.founding.Store(p.Founding && n.cfg.Secret != nil)
 	if n.deps.Networks != nil {
-		n.where = &whereabouts{Node: n, config: n.cfg.Ensemble.Servers}
+		n.where = &whereabouts{Node: n.Node, config: n.cfg.Ensemble.Servers}
 	}
 	return nil
 }
@@ -68,7 +72,7 @@ func keysOf(p formation.Place) link.Keys {
 // that are not the node's stay, such as data that were set aside. Clients were served until a
 // moment ago, or for long where another setting hid the place: a machine that somebody uses keeps
 // what it has, and its place is void.
-func (n *Node) beginAnew(p formation.Place) (void bool, err error) {
+func (n placement) beginAnew(p formation.Place) (void bool, err error) {
 	fs, held := n.deps.FS, path.Join(n.cfg.Data, ensembleDir)
 	names := []string{ensembleDir, broker.TopicsDir, spoolDir, datadir.File}
 	copied, err := n.setCopyAside(names)
@@ -92,16 +96,16 @@ func (n *Node) beginAnew(p formation.Place) (void bool, err error) {
 			return false, err
 		}
 	}
-	return false, writePlace(fs, n.cfg.Data, p)
+	return false, writePlace(n.files, p)
 }
 
 // goneSuffix is added to the name of a directory that is being removed.
 const goneSuffix = ".gone"
 
-func writePlace(fs vfs.FS, dir string, p formation.Place) error {
+func writePlace(files *smallfile.Dir, p formation.Place) error {
 	b, err := p.Marshal()
 	if err != nil {
 		return err
 	}
-	return vfs.WriteFile(fs, path.Join(dir, placeFile), b)
+	return files.Write(clusterFile, b)
 }

@@ -30,17 +30,34 @@ func ReadOrMake(fs vfs.FS, dir string, random io.Reader) (Key, error) {
 	if err != nil {
 		return Key{}, fmt.Errorf("read the machine's key: %w", err)
 	}
+	k, err := parseKey(b)
+	if err != nil {
+		return Key{}, fmt.Errorf("%s is damaged: %w: %s", name, err, KeyFileRemedy)
+	}
+	return k, nil
+}
+
+// KeyFileRemedy tells an admin what to do about a key file that is corrupt and has no good copy.
+const KeyFileRemedy = "restore the file from a backup of this machine, or give the node an empty data directory and run `cairn join`"
+
+// ValidateKeyFile returns an error unless b is the content of a key file.
+func ValidateKeyFile(b []byte) error {
+	_, err := parseKey(b)
+	return err
+}
+
+func parseKey(b []byte) (Key, error) {
 	block, _ := pem.Decode(b)
 	if block == nil || block.Type != pemType {
-		return Key{}, fmt.Errorf("%s is damaged: it has no %s", name, pemType)
+		return Key{}, fmt.Errorf("it has no %s", pemType)
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
-		return Key{}, fmt.Errorf("%s is damaged: %w", name, err)
+		return Key{}, err
 	}
 	private, ok := parsed.(ed25519.PrivateKey)
 	if !ok {
-		return Key{}, fmt.Errorf("%s has a key of another kind: want Ed25519", name)
+		return Key{}, errors.New("it has a key of another kind: want Ed25519")
 	}
 	return Key{private}, nil
 }

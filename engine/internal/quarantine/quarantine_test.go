@@ -1,0 +1,40 @@
+package quarantine
+
+import (
+	"errors"
+	"testing"
+
+	"cairn/platform/vfs"
+)
+
+func TestTheNewestCopiesAreKept(t *testing.T) {
+	m := vfs.NewMem()
+	for i := range 3 * filesMax {
+		if err := vfs.WriteFile(m, "/f", []byte{byte(i)}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Copy(m, "/", "/f"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	kept, err := vfs.Files(m, "/"+Dir)
+	if err != nil || len(kept) != filesMax {
+		t.Fatalf("kept %v, %v", kept, err)
+	}
+	for i, f := range kept {
+		if b, err := vfs.ReadFile(m, f.Name, 1); err != nil || int(b[0]) != 2*filesMax+i {
+			t.Errorf("%s holds %v, %v", f.Name, b, err)
+		}
+	}
+}
+
+func TestNoCopyFillsTheDevice(t *testing.T) {
+	m := vfs.NewMem()
+	m.SetCapacity(1, 1<<20)
+	if err := vfs.WriteFile(m, "/f", make([]byte, 300<<10)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Copy(m, "/", "/f"); !errors.Is(err, vfs.ErrNoSpace) {
+		t.Errorf("Copy: %v", err)
+	}
+}
