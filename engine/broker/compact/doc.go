@@ -45,6 +45,7 @@
 //
 //   - A batch that cannot be decompressed within the limits stays whole, and its records replace
 //     nothing.
+//   - While a follower copies the compacted part of the log, tombstones and markers stay longer.
 //   - A damaged batch ends the pass.
 //   - If the log is cut, the pass ends too: the cut may have removed the very records that replaced
 //     others.

@@ -31,6 +31,8 @@ type Work struct {
 	Producers map[int64]Last
 	Now       Time
 	Bounds    Bounds
+	// KeepPurgeable keeps tombstones and markers whose time is over: a follower is copying the log.
+	KeepPurgeable bool
 }
 
 // Done is what a pass, or a step of it, has done.
@@ -65,6 +67,7 @@ type Pass struct {
 func NewPass(w Work) *Pass {
 	p := &Pass{w: w}
 	p.rules = rules{producers: w.Producers, now: w.Now, horizon: w.Now.Ms + w.Settings.DeleteRetention.Milliseconds(), end: w.Look.Dirty}
+	p.rules.keep = w.KeepPurgeable
 	p.rules.latest = NewOffsetMap(w.Look.Limit-w.Look.Dirty, w.Bounds.MapBytesMax, w.Bounds.MapLoad)
 	return p
 }
@@ -94,7 +97,11 @@ func (p *Pass) Advance(budget int64) (ready *seglog.Rewrite, over bool, err erro
 }
 
 // Replaced says that the Rewrite which Advance returned is in its place.
-func (p *Pass) Replaced() { p.out, p.ready = nil, false }
+func (p *Pass) Replaced() { p.out, p.ready, p.rules.purged = nil, false, 0 }
+
+// Purged is the offset after the last tombstone or marker whose time was over, and which the Rewrite
+// that Advance returned therefore lacks; 0 if there is none.
+func (p *Pass) Purged() int64 { return p.rules.purged }
 
 // Abort gives up what is not in place, and lets go of all files.
 func (p *Pass) Abort() error {

@@ -22,6 +22,8 @@ type rules struct {
 	// unseen: a batch that is too large to unpack stays whole. What it has of a deleted key would
 	// be back without the tombstone.
 	unseen bool
+	keep   bool  // Work.KeepPurgeable
+	purged int64 // Pass.Purged
 }
 
 // fate is what becomes of a batch.
@@ -38,7 +40,7 @@ func (r *rules) batch(h *batch.Header, whole []byte) fate {
 	var f fate
 	if h.Attributes.Control() {
 		f.marker = r.txns.control(h, whole)
-		f.drop = f.marker && r.past(h) || h.Count == 0
+		f.drop = h.Count == 0 || f.marker && r.purge(h, h.LastOffset())
 	} else {
 		f.drop = r.txns.data(h) || h.Count == 0
 	}
@@ -46,9 +48,14 @@ func (r *rules) batch(h *batch.Header, whole []byte) fate {
 	return f
 }
 
-// past reports whether the batch's horizon is.
-func (r *rules) past(h *batch.Header) bool {
-	return h.Attributes.DeleteHorizon() && r.now.Good && r.now.Ms >= h.BaseTimestamp
+// purge reports whether the tombstone or marker at an offset of the batch goes, because the batch's
+// horizon has passed, and notes it if so.
+func (r *rules) purge(h *batch.Header, offset int64) bool {
+	if r.keep || !h.Attributes.DeleteHorizon() || !r.now.Good || r.now.Ms < h.BaseTimestamp {
+		return false
+	}
+	r.purged = offset + 1
+	return true
 }
 
 // lastOfProducer reports whether the batch is all that tells where an active producer stands: its
@@ -78,7 +85,7 @@ func (r *rules) record(h *batch.Header, rec *batch.Record) bool {
 	case offset < r.latest.Get(rec.Key):
 		return false
 	}
-	return rec.Value != nil || r.unseen || !r.past(h)
+	return rec.Value != nil || r.unseen || !r.purge(h, offset)
 }
 
 // dates reports whether a batch that keeps a tombstone, or is a marker that ends nothing, is given

@@ -342,6 +342,8 @@ func (o *owner) copied(p *part, c *replica.CopyRequest) {
 	case c.Err == nil:
 	case errors.Is(c.Err, partition.ErrFenced), errors.Is(c.Err, replica.ErrClosed): // the topics room says what follows
 		p.retryAt = o.now + o.cfg.Backoff
+	case errors.Is(c.Err, partition.ErrOutdated): // package topics replaces the replica
+		p.retryAt = o.now + 5*o.cfg.Backoff
 	default:
 		p.retryAt = o.now + 5*o.cfg.Backoff
 		kind := tp.String()

@@ -9,6 +9,7 @@ import (
 	"cairn/engine/access/acl"
 	"cairn/engine/access/quota"
 	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
 	"cairn/engine/broker/wire"
@@ -66,6 +67,7 @@ type fetchPart struct {
 	highWatermark, lastStable, logStart int64
 	span                                seglog.Span
 	aborted                             []wire.FetchAborted
+	purges                              partition.Purges // of a follower's span
 	diverging                           *wire.FetchEpochEnd
 	preferred                           int32 // the replica to read from instead, or -1
 	led                                 bool  // this box was found to lead: whoever waits for a leader is not left with a follower
@@ -365,7 +367,7 @@ func (f *fetch) readFollower(p *fetchPart, left int, atLeastOne bool) error {
 	case a.Diverging != nil:
 		p.diverging = &wire.FetchEpochEnd{Epoch: a.Diverging.Epoch, EndOffset: a.Diverging.End}
 	}
-	p.span = a.Span
+	p.span, p.purges = a.Span, a.Purges
 	return nil
 }
 

@@ -26,6 +26,9 @@ func (f *fetch) encode() ([]sockio.Part, error) {
 			}
 			if p.span.Length > 0 {
 				out.Records = sockio.Part{File: p.span.File, Position: p.span.Position, Length: int64(p.span.Length)}
+				if p.purges.Known {
+					out.Purges = &wire.FetchPurges{End: p.purges.End, Generation: p.purges.Generation}
+				}
 			}
 			if f.version >= 16 {
 				if leader, epoch, ok := f.s.currentLeader(f.snap, p.topic, p.partition, p.code); ok {

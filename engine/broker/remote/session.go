@@ -9,6 +9,7 @@ import (
 
 	"cairn/engine/broker/fetcher"
 	"cairn/engine/broker/partition"
+	"cairn/engine/broker/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -159,6 +160,11 @@ func (s *session) answer(q fetcher.Question, frame []byte) ([]fetcher.Answer, er
 func answerOf(p fetcher.Part, r *kmsg.FetchResponseTopicPartition) fetcher.Answer {
 	a := fetcher.Answer{Part: p, Batches: r.RecordBatches}
 	a.HighWatermark, a.LogStart = r.HighWatermark, r.LogStartOffset
+	r.UnknownTags.Each(func(tag uint32, value []byte) {
+		if x, ok := wire.ParseFetchPurges(value); ok && tag == wire.FetchPurgesTag {
+			a.Purges = partition.Purges{Known: true, End: x.End, Generation: x.Generation}
+		}
+	})
 	switch {
 	case r.ErrorCode == kerr.OffsetOutOfRange.Code && r.LogStartOffset >= 0 && (p.Offset < r.LogStartOffset || p.LastEpoch < 0):
 		a.Beyond = true

@@ -16,10 +16,12 @@ const (
 	RecallCommits
 	// RefuseMarkers refuses an end that comes once more (KAFKA-19999).
 	RefuseMarkers
+	// IgnorePurges has followers copy on, whatever tombstones and markers they have missed.
+	IgnorePurges
 )
 
 // bugs are those that were asked for.
-type bugs [RefuseMarkers + 1]bool
+type bugs [IgnorePurges + 1]bool
 
 // WithBug returns the configuration with a bug. It wants a test to be given, so that nothing else
 // can ask for it.

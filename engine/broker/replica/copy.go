@@ -39,6 +39,8 @@ type Answer struct {
 	// Span is what comes next, up to the log's end; it may end inside a batch. The caller releases
 	// it.
 	Span seglog.Span
+	// Purges says which tombstones and markers the span may lack.
+	Purges partition.Purges
 }
 
 // Answer answers a follower, as the leader, with at most bytesMax bytes; atLeastOne lets a first
@@ -71,7 +73,7 @@ func (v *View) Answer(p Position, bytesMax int, atLeastOne bool) (a Answer, err 
 			return a, nil
 		}
 	}
-	a.Span, err = v.Log.Read(p.Offset, bytesMax, v.End, atLeastOne)
+	a.Span, a.Purges, err = v.readForFollower(p.Offset, bytesMax, atLeastOne)
 	return a, err
 }
 
@@ -129,6 +131,9 @@ func (s *shard) takeCopy(r *Replica, c *CopyRequest) error {
 	if err := s.copyBatches(r, c); err != nil {
 		return err
 	}
+	if o.state.End() >= c.HighWatermark && o.state.End() >= c.Purges.End {
+		o.lineage.CaughtUp()
+	}
 	o.changed = true
 	if o.state.Fetched(c.HighWatermark) {
 		s.acknowledged(r)
@@ -172,6 +177,9 @@ func (s *shard) copyBatches(r *Replica, c *CopyRequest) error {
 	}
 	if size == 0 {
 		return nil
+	}
+	if err := s.checkLineage(r, c, c.Batches[:size], inside); err != nil {
+		return err
 	}
 	if inside {
 		return s.startInside(r, c.Batches[:size])
@@ -221,6 +229,10 @@ func (s *shard) truncate(r *Replica, leader partition.EpochEnd) error {
 	}, o.state.End())
 	if err != nil {
 		return err
+	}
+	if o.behind && to > o.state.Start() && to < o.log.Cleaned() && s.deps.Outdated != nil {
+		// An unclean election: records before the cut have given way to records behind it.
+		return s.outdated(r, fmt.Errorf("%w: the log is compacted beyond offset %d, where the leader's differs", partition.ErrOutdated, to))
 	}
 	if to < o.state.HighWatermark() {
 		s.deps.Observer.Log.Error("records that were acknowledged are cut: the leader was elected without them",

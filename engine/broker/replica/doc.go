@@ -20,6 +20,9 @@
 //  4. Its View says up to which offset it vouches for its log, because that much is on stable
 //     storage. The leader is told.
 //
+// A follower refuses records if its leader has meanwhile removed tombstones or markers that the
+// follower never received (purge.go). Package topics then has it copied again.
+//
 // The leader's high watermark depends only on what followers vouch for, never on the offset from
 // which they fetch. Other packages carry the questions and the answers.
 //

@@ -83,6 +83,7 @@ type Replica struct {
 	shard   *shard
 	view    atomic.Pointer[View]
 	counts  counts
+	purges  purges
 
 	own owned // the shard's
 }
@@ -91,6 +92,7 @@ type Replica struct {
 type owned struct {
 	log       *seglog.Log
 	state     partition.State
+	lineage   partition.Lineage
 	config    *Config
 	err       error            // why the partition is unusable
 	incoming  []*AppendRequest // of the present step, not yet written

@@ -228,7 +228,7 @@ func (r *Replica) publish() {
 	v := &View{
 		Err: o.err, Leader: leader && o.err == nil, LeaderEpoch: epoch, InSync: o.state.InSync(), PartitionEpoch: o.state.PartitionEpoch(),
 		Start: o.state.Start(), LastStable: o.state.LastStable(), HighWatermark: o.state.HighWatermark(), End: o.state.End(),
-		Log: o.log.View(), Config: o.config, Vouches: -1, LeadStart: o.leadStart,
+		Log: o.log.View(), Config: o.config, Vouches: -1, LeadStart: o.leadStart, purges: &r.purges,
 	}
 	if offset, ok := r.shard.vouches(o); ok {
 		v.Vouches = offset
@@ -439,7 +439,7 @@ func (s *shard) onCompaction(r *Replica, m *message) {
 	if m.kind == msgCompacted {
 		err = o.log.SetCleaned(*m.compacted, m.offset)
 	} else {
-		err = o.log.Replace(m.rewrite)
+		err = r.purges.replace(o.log, m.rewrite, m.offset)
 	}
 	if err == nil {
 		o.changed = true // older views read on in the new segment, and keep the old ones in memory

@@ -37,6 +37,8 @@ type Deps struct {
 	Moved func()
 	// Failed is called when a replica has become unusable. It may be nil.
 	Failed func(r *Replica)
+	// Outdated is called when a follower has to be copied again (partition.ErrOutdated). It may be nil.
+	Outdated func(r *Replica)
 	// Vouched is called when a follower may vouch for more of its log (View.Vouches). It may be
 	// nil.
 	Vouched func(r *Replica)
@@ -83,6 +85,7 @@ func (s *Shards) Open(log *seglog.Log, highWatermark int64, cfg *Config) (*Repli
 	r.own.leadStart = -1
 	r.own.state.Open(view.StartOffset(), view.EndOffset(), view.LatestEpoch(), highWatermark)
 	r.own.state.SetDurability(cfg.Durability)
+	r.purges.open(log, cfg)
 	log.KeepState(r.own.producersAt)
 	if err := loadProducers(&r.own.state.Producers, log, anyRow); err != nil {
 		return nil, fmt.Errorf("open %s-%d: %w", r.tp.Topic, r.tp.Partition, err)

@@ -60,6 +60,8 @@ type View struct {
 	// Log reads the bytes.
 	Log    seglog.View
 	Config *Config
+
+	purges *purges
 }
 
 // moved reports whether somebody who has seen old has something new to look at.

@@ -215,6 +215,9 @@ func (d *Dir) knownAs(retired string) (tps []TopicPartition) {
 }
 
 func (d *Dir) retiredName(tp TopicPartition, suffix string) (from, to string, err error) {
+	if suffix == suffixDirOutdated {
+		return d.cfg.Path + "/" + tp.String(), d.outdatedPath(tp), nil
+	}
 	d.mu.Lock()
 	id, err := d.newID()
 	d.mu.Unlock()

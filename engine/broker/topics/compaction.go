@@ -60,9 +60,9 @@ type looked struct {
 
 // compactMetrics are what Kafka's cleaner tells.
 type compactMetrics struct {
-	passes, read, written, out, failures *observe.Counter
-	ratio                                atomic.Uint64 // bits of the greatest dirty ratio at the last look
-	uncleanable                          atomic.Int64
+	passes, read, written, out, failures, recopied *observe.Counter
+	ratio                                          atomic.Uint64 // bits of the greatest dirty ratio at the last look
+	uncleanable                                    atomic.Int64
 }
 
 func (o *owner) initCompaction() {
@@ -73,6 +73,7 @@ func (o *owner) initCompaction() {
 	c.written = m.Counter("cairn_log_compaction_written_bytes_total")
 	c.out = m.Counter("cairn_log_compaction_removed_records_total")
 	c.failures = m.Counter("cairn_log_compaction_failures_total")
+	c.recopied = m.Counter("cairn_replication_outdated_replicas_total")
 	m.Gauge("cairn_log_compaction_dirty_ratio_max", func() float64 { return math.Float64frombits(c.ratio.Load()) })
 	m.Gauge("cairn_log_compaction_uncleanable_partitions", func() float64 { return float64(c.uncleanable.Load()) })
 	for _, dir := range o.deps.Dirs {
@@ -155,7 +156,8 @@ func (o *owner) compactionOf(p *part, v *replica.View) *compaction {
 	good := o.deps.GoodClock != nil && o.deps.GoodClock(o.now)
 	return &compaction{part: p, begun: o.now, work: compact.Work{
 		View: v.Log, Settings: s, Now: compact.Time{Ms: o.now.UnixMilli(), Good: good},
-		Look: compact.Look{Limit: v.LastStable}, // until run has looked
+		KeepPurgeable: p.copiers.hold(o.now.Mono, p.replica.BeingCopied()),
+		Look:          compact.Look{Limit: v.LastStable}, // until run has looked
 		Bounds: compact.Bounds{
 			MapBytesMax:  min(o.cfg.CompactMapBytesMax, settings.Int("log.cleaner.dedupe.buffer.size")),
 			MapLoad:      settings.Real("log.cleaner.io.buffer.load.factor"),
@@ -284,7 +286,9 @@ func (o *owner) onCompacted(c *compactor, err error) {
 		o.compactEnd(c, err)
 	case x.ready != nil:
 		c.busy = true
-		x.part.replica.Replace(x.ready, func(err error) { o.box.Post(message{kind: msgCompactReplaced, compactor: c, err: err}) })
+		x.part.replica.ReplacePurged(x.ready, x.pass.Purged(), func(err error) {
+			o.box.Post(message{kind: msgCompactReplaced, compactor: c, err: err})
+		})
 	case x.over:
 		c.busy = true
 		x.part.replica.Compacted(x.work.View, x.pass.CleanedTo(), func(err error) { o.box.Post(message{kind: msgCompactOver, compactor: c, err: err}) })

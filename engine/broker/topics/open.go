@@ -35,6 +35,7 @@ func (o *owner) openNext() {
 		o.opening++
 		o.held++
 		work := opening{dir: dir, shards: o.deps.Shards, tp: p.tp, topicID: seglog.ID(p.topicID), config: p.config, remove: p.remove, anew: p.anew}
+		work.outdated = o.takeOutdated(p)
 		if p.topic.Partition(p.tp.Partition).CountsOn(o.cfg.BrokerID) {
 			work.others = slices.DeleteFunc(slices.Clone(o.deps.Dirs), func(d *seglog.Dir) bool { return d == dir })
 		}
@@ -64,13 +65,14 @@ func (o *owner) openRefused() {
 
 // opening is the opening of one partition, off the owner.
 type opening struct {
-	dir     *seglog.Dir
-	shards  *replica.Shards
-	tp      seglog.TopicPartition
-	topicID seglog.ID
-	config  *replica.Config
-	remove  bool // it is to be deleted instead
-	anew    bool // what is there is damaged or lost, and others have all of it
+	dir      *seglog.Dir
+	shards   *replica.Shards
+	tp       seglog.TopicPartition
+	topicID  seglog.ID
+	config   *replica.Config
+	remove   bool // it is to be deleted instead
+	anew     bool // what is there is damaged or lost, and others have all of it
+	outdated bool // see outdated.go
 	// others are the other log directories of the box, where the catalog counts on the replica.
 	others []*seglog.Dir
 }
@@ -94,6 +96,9 @@ func (w *opening) run() (*replica.Replica, error) {
 func (w *opening) openLog() (*seglog.Log, error) {
 	if w.remove {
 		return nil, w.delete()
+	}
+	if w.outdated {
+		return w.replaceOutdated()
 	}
 	if w.anew {
 		return w.beginAnew("what is damaged, and others have")
@@ -191,6 +196,7 @@ func (o *owner) onOpened(p *part, r *replica.Replica, err error) {
 		return
 	}
 	p.phase, p.replica, p.anew = phaseOpen, r, false
+	p.keepsOutdated = r.View().Log.Dir().HasOutdated(p.tp)
 	o.serves(p, true)
 	if p.remove || o.stopping != nil {
 		o.closePart(p)
@@ -245,6 +251,9 @@ func (o *owner) closePart(p *part) {
 		o.tell(p, false)
 	}
 	o.followNobody(p)
+	if p.remove {
+		o.dropOutdated(p)
+	}
 	closed := func(err error) { o.box.Post(message{kind: msgClosed, part: p, err: err}) }
 	if o.stopping != nil && !p.remove {
 		p.replica.Stop(o.now.Mono+closeTime, closed)
@@ -301,7 +310,7 @@ func (o *owner) forget(p *part) {
 	}
 	if t := o.applied.Topic(p.tp.Topic); t != nil && !t.Deleting {
 		if cp := t.Partition(p.tp.Partition); cp.Holds(o.cfg.BrokerID) && cp.HasState {
-			o.add(p.tp, t, o.configOf(t))
+			o.add(p.tp, t, o.configOf(t)).outdated = p.outdated && !p.remove
 		}
 	}
 }

@@ -34,6 +34,7 @@ const (
 	msgStop
 	msgSettled
 	msgDropped
+	msgOutdated
 	msgCompactLooked
 	msgCompactProducers
 	msgCompacted
@@ -97,6 +98,7 @@ type part struct {
 	settings any          // the topic's settings that config was made from
 	// uncleanable says that compaction has failed here.
 	uncleanable bool
+	recopy      // see outdated.go
 }
 
 // following is what Follow was told last of a partition. The zero value is not: nothing was told.
@@ -184,6 +186,8 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 			o.compactSoon()
 		case msgFailed:
 			o.onFailed(m.replica)
+		case msgOutdated:
+			o.onOutdated(m.replica)
 		case msgOpened:
 			o.onOpened(m.part, m.replica, m.err)
 		case msgClosed:
@@ -397,6 +401,7 @@ func (o *owner) applyLeadership(p *part) {
 	if cp == nil {
 		return
 	}
+	o.settleOutdated(p, cp)
 	lead := o.registered() && o.applied.LeaderOf(cp) == o.cfg.BrokerID
 	if p.epoch == cp.LeaderEpoch && p.leading == lead {
 		if !lead {

@@ -25,6 +25,25 @@ type FetchPartition struct {
 	Diverging     *FetchEpochEnd // where the fetcher's log parted from this one (KIP-595)
 	CurrentLeader *FetchLeader   // who leads instead (KIP-951)
 	SnapshotID    *FetchEpochEnd // the snapshot to fetch instead; Kafka's metadata topic alone uses it
+	// Purges is cairn's own tag, for its followers: see FetchPurgesTag.
+	Purges *FetchPurges
+}
+
+// FetchPurgesTag is the tagged field of a partition in which a leader sends FetchPurges to a
+// follower: | end int64 | generation int64 |. It is far above Kafka's tags. Followers of older builds
+// skip it, and clients never get it.
+const FetchPurgesTag = 10_000
+
+// FetchPurges says which tombstones and markers compaction has removed from a leader's log.
+type FetchPurges struct{ End, Generation int64 }
+
+// ParseFetchPurges reads the value of the tag; ok is false if it is too short. A longer value is a
+// later build's.
+func ParseFetchPurges(b []byte) (p FetchPurges, ok bool) {
+	if len(b) < 8+8 {
+		return p, false
+	}
+	return FetchPurges{int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:]))}, true
 }
 
 // FetchAborted is an aborted transaction of a Fetch response.
@@ -137,7 +156,7 @@ func (e *FetchEncoder) aborted(list []FetchAborted) {
 
 func (e *FetchEncoder) partitionTags(p *FetchPartition) {
 	n := byte(0)
-	for _, is := range [...]bool{p.Diverging != nil, p.CurrentLeader != nil, p.SnapshotID != nil} {
+	for _, is := range [...]bool{p.Diverging != nil, p.CurrentLeader != nil, p.SnapshotID != nil, p.Purges != nil} {
 		if is {
 			n++
 		}
@@ -160,6 +179,11 @@ func (e *FetchEncoder) partitionTags(p *FetchPartition) {
 		e.int64(s.EndOffset)
 		e.int32(s.Epoch)
 		e.noTags()
+	}
+	if x := p.Purges; x != nil {
+		e.buf = append(binary.AppendUvarint(e.buf, FetchPurgesTag), 8+8)
+		e.int64(x.End)
+		e.int64(x.Generation)
 	}
 }
 
