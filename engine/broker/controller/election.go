@@ -116,7 +116,7 @@ func firstState(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32) (s
 //
 // The rules are KIP-966's: a replica whose broker or log directory is gone leaves the ISR; while
 // the ISR is smaller than min.insync.replicas, those that left it stay eligible (ELR); so does one
-// that is about to stop, or whose log directory is full, unless no other is in it. One that may
+// that is about to stop, or whose log directory is full (see staying). One that may
 // have forgotten what it acknowledged leaves both, unless that is all of them. A leader comes from
 // the ISR, else from the ELR, else, where the topic allows unclean election, from any replica that
 // lives. A leader of an earlier registration does not count: it is elected again, with a new epoch.
@@ -133,9 +133,7 @@ func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 		know, forgets = next.ISR, func(int32) bool { return false } // nobody knows more
 	}
 	next.ISR = know
-	if stay := without(next.ISR, func(r int32) bool { return f.leaving.has(s, r) || s.ReplicaFull(p, r) }); len(stay) > 0 {
-		next.ISR = stay
-	}
+	next.ISR = staying(s, f, t, p, next.ISR)
 	next.ELR = without(eligibleLeaders(t, p, next.ISR), forgets)
 	var waiting bool
 	if next.Leader, waiting = choose(s, f, t, p, &next, kind); waiting {
@@ -170,7 +168,10 @@ func choose(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partitio
 		b := s.Broker(r)
 		return b != nil && f.epochs.known(b) && s.ReplicaOnline(p, r)
 	}
-	inSync := func(r int32) bool { return alive(r) && slices.Contains(next.ISR, r) }
+	allFull := !slices.ContainsFunc(next.ISR, func(r int32) bool { return !s.ReplicaFull(p, r) })
+	inSync := func(r int32) bool {
+		return alive(r) && slices.Contains(next.ISR, r) && (allFull || !s.ReplicaFull(p, r))
+	}
 	if kind == preferredElection && inSync(p.Replicas[0]) {
 		return p.Replicas[0], false
 	}

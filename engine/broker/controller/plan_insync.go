@@ -115,7 +115,7 @@ func (a *inSyncAlteration) alter(w *work, f *facts, at int, change *InSyncChange
 			return refuse(kerr.IneligibleReplica, "Broker %d is not registered under epoch %d, or its log directory is gone.", r.Broker, r.Epoch)
 		} else if joins && f.leaving.has(w.now, r.Broker) {
 			return refuse(kerr.IneligibleReplica, "Broker %d is about to stop.", r.Broker)
-		} else if joins && w.now.ReplicaFull(p, r.Broker) {
+		} else if joins && tooFullToJoin(w.now, t, p, r.Broker) {
 			return refuse(kerr.IneligibleReplica, "The log directory of broker %d is full.", r.Broker)
 		} else if joins && p.Directory(r.Broker).Reserved() && whereabouts(f, w.now.Broker(r.Broker), t.ID, change.Partition).IsZero() {
 			return refuse(kerr.IneligibleReplica, "Nobody knows in which log directory broker %d has %s-%d.", r.Broker, t.Name, change.Partition)

@@ -27,11 +27,13 @@ type Membership struct {
 	// nothing more is acknowledged to all, and the high watermark rests, so that every in-sync or
 	// eligible replica has all that lies below it (KIP-966).
 	InSyncMin int
+	// Full is how many followers in the ISR have a full log directory.
+	Full int
 }
 
 // Equal compares.
 func (m Membership) Equal(n Membership) bool {
-	return m.Epoch == n.Epoch && m.InSyncMin == n.InSyncMin && slices.Equal(m.Replicas, n.Replicas) && slices.Equal(m.InSync, n.InSync)
+	return m.Epoch == n.Epoch && m.InSyncMin == n.InSyncMin && m.Full == n.Full && slices.Equal(m.Replicas, n.Replicas) && slices.Equal(m.InSync, n.InSync)
 }
 
 // noBound is the bound of a partition without followers in sync.
@@ -44,6 +46,7 @@ type followers struct {
 	epoch    int32 // the partition epoch that the catalog showed last
 	list     []follower
 	inSync   int // replicas in sync by the catalog, the leader included
+	full     int // Membership.Full
 	min      int
 	proposed bool // a change of the ISR, from epoch on, is on its way
 }
@@ -78,7 +81,7 @@ func (f *followers) set(m Membership, now time.Duration) {
 		f.proposed = false
 	}
 	old := f.list
-	f.epoch, f.min, f.inSync = m.Epoch, m.InSyncMin, len(m.InSync)
+	f.epoch, f.min, f.inSync, f.full = m.Epoch, m.InSyncMin, len(m.InSync), m.Full
 	f.list = make([]follower, 0, len(m.Replicas))
 	for _, r := range m.Replicas {
 		next := follower{Member: r, vouched: -1, caughtUp: now, toldAt: now, inSync: slices.Contains(m.InSync, r.Broker)}

@@ -128,9 +128,13 @@ func (s *shard) prepare(r *Replica, a *AppendRequest, at int64) (retry bool, err
 	if err := o.state.CheckEpoch(a.ExpectedEpoch); err != nil {
 		return false, err
 	}
-	if enough := max(o.config.InSyncMin, o.state.InSyncMin()); a.Acks == -1 && o.state.InSync() < enough {
+	inSync := o.state.InSync()
+	if !a.Internal { // replicas on full disks take only markers and the coordinators' records
+		inSync = o.state.InSyncWithSpace()
+	}
+	if enough := max(o.config.InSyncMin, o.state.InSyncMin()); a.Acks == -1 && inSync < enough {
 		s.comesAgain(r, a)
-		return false, fmt.Errorf("%w: %d in sync, min.insync.replicas is %d", partition.ErrNotEnoughReplicas, o.state.InSync(), enough)
+		return false, fmt.Errorf("%w: %d in sync, min.insync.replicas is %d", partition.ErrNotEnoughReplicas, inSync, enough)
 	}
 	if a.Behind != nil {
 		o.state.Producers.Refused(a.Behind, s.now.Mono)

@@ -186,7 +186,7 @@ func (s *shard) copyBatches(r *Replica, c *CopyRequest) error {
 	}
 	for rest := c.Batches[:size]; len(rest) > 0; {
 		n := o.log.Portion(rest, s.now) // what a new segment's snapshot describes is what was written before
-		if err := s.copyPortion(r, rest[:n]); err != nil {
+		if err := s.copyPortion(r, rest[:n], o.state.End() >= c.HighWatermark); err != nil {
 			return err
 		}
 		rest = rest[n:]
@@ -195,10 +195,15 @@ func (s *shard) copyBatches(r *Replica, c *CopyRequest) error {
 	return nil
 }
 
-// copyPortion appends batches that one segment takes.
-func (s *shard) copyPortion(r *Replica, b []byte) error {
+// copyPortion appends batches that one segment takes. inSync says that the replica has all that is
+// acknowledged.
+func (s *shard) copyPortion(r *Replica, b []byte, inSync bool) error {
 	o := &r.own
-	info, err := o.log.Append(s.now, b)
+	write := o.log.Append
+	if inSync {
+		write = o.log.AppendInSync
+	}
+	info, err := write(s.now, b)
 	if err != nil {
 		return errors.Join(err, s.reload(r))
 	}

@@ -90,6 +90,7 @@ func (s *Shards) Open(log *seglog.Log, highWatermark int64, cfg *Config) (*Repli
 	if err := loadProducers(&r.own.state.Producers, log, anyRow); err != nil {
 		return nil, fmt.Errorf("open %s-%d: %w", r.tp.Topic, r.tp.Partition, err)
 	}
+	log.ReserveMarkers(r.own.state.Producers.OpenTransactions)
 	// What ended below the high watermark is decided; the next append may be long in coming.
 	r.own.state.Producers.PassedHighWatermark(r.own.state.HighWatermark())
 	r.publish()

@@ -40,6 +40,9 @@ type Config struct {
 	// Vital lets appends and compaction use the space that those to other logs leave alone: nobody
 	// can read in a group whose offsets cannot be written.
 	Vital bool
+	// TransactionState gives appends the space of transaction markers: no transaction ends unless
+	// its coordinator can write to this log.
+	TransactionState bool
 	// UnflushedBytesMax is how much may be appended before the log asks for a flush by itself. It
 	// bounds what a start after a crash has to read on topics whose producers do not wait for
 	// flushes.

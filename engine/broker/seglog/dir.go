@@ -84,7 +84,8 @@ type Dir struct {
 	failed atomic.Pointer[error]
 	// room is how many bytes may be appended before free space is looked at again.
 	room    atomic.Int64
-	refuses atomic.Bool // appends, for want of space
+	leeway  atomic.Int64 // bytes of the reserve that takeLeeway has given
+	refuses atomic.Bool  // appends, for want of space
 	// segmentBytesMax is the share of a log's active segment. It is set by shareOut.
 	segmentBytesMax atomic.Int64
 	// dirtyBytes were flushed and not yet vouched for by a checkpoint; asked says that one is under

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -35,6 +36,7 @@ type Log struct {
 	snapshots []int64                // offsets of producer-state snapshots, ascending
 	sinceSave int64                  // bytes appended since the last of them
 	state     func(end int64) []byte // see KeepState
+	markers   markerSpace
 	closed    bool
 
 	// highWatermark is what the next checkpoint writes; -1 means nothing yet.
@@ -156,7 +158,9 @@ func (l *Log) usable() error {
 // pwrite, unless it crosses into a new segment. After an error nothing of the failing segment's
 // part is visible or in the file; the info tells what an earlier segment took. Nothing is durable
 // before a Flush. Errors: ErrFull, ErrInvalid, ErrFailed, ErrClosed.
-func (l *Log) Append(now clock.Now, b []byte) (AppendInfo, error) {
+func (l *Log) Append(now clock.Now, b []byte) (AppendInfo, error) { return l.append(now, b, false) }
+
+func (l *Log) append(now clock.Now, b []byte, inSync bool) (AppendInfo, error) {
 	info := AppendInfo{FirstOffset: -1, LastOffset: -1, MaxTimestamp: batch.NoTimestamp}
 	if err := l.usable(); err != nil {
 		return info, err
@@ -164,23 +168,24 @@ func (l *Log) Append(now clock.Now, b []byte) (AppendInfo, error) {
 	if err := l.checkAppend(b); err != nil {
 		return info, fmt.Errorf("append %v at offset %d: %w", l.tp, l.tail.next, err)
 	}
-	if err := l.dir.take(int64(len(b)), l.cfg.Vital); err != nil {
+	leeway, err := l.admit(b, inSync)
+	if err != nil {
 		return info, fmt.Errorf("append %v at offset %d: %w", l.tp, l.tail.next, err)
 	}
 	for len(b) > 0 {
 		run := l.fitting(b, now)
 		if run == 0 {
-			if err := l.rollFor(b, now); err != nil {
-				return info, fmt.Errorf("append %v at offset %d: %w", l.tp, l.tail.next, err)
-			}
-			info.Rolled = true
-			info.StateDue = info.StateDue || !l.HasProducerState(l.tail.next)
-			run = l.fitting(b, now)
+			run, err = l.rollOrStay(b, now, &info)
 		}
-		if err := l.write(b[:run], &info); err != nil {
+		if err == nil {
+			err = l.writeWithBallast(b[:run], &info)
+		}
+		if err != nil {
 			return info, fmt.Errorf("append %v at offset %d: %w", l.tp, l.tail.next, err)
 		}
-		b = b[run:]
+		if b = b[run:]; leeway {
+			l.dir.leeway.Add(int64(run))
+		}
 	}
 	info.StateDue = info.StateDue || l.sinceSave >= l.dir.cfg.Limits.DirtyBytesMax/2
 	l.askFlush(info.Rolled)
@@ -237,6 +242,9 @@ func (l *Log) Portion(b []byte, now clock.Now) int {
 	if s := batch.Scan(b); n == 0 && s.Next() {
 		n = s.Header().Size()
 	}
+	if markers := leadingMarkers(b[:n]); markers > 0 && l.dir.refuses.Load() {
+		return markers // they have space where the records behind them have none
+	}
 	return n
 }
 
@@ -255,8 +263,9 @@ func (l *Log) old(timestamp int64, now clock.Now) bool {
 
 // write appends batches that fit the active segment and publishes them.
 func (l *Log) write(b []byte, info *AppendInfo) error {
+	markers := leadingMarkers(b) == len(b)
 	if len(l.tail.index) >= pendingEntriesMax {
-		if err := l.writeIndexes(); err != nil {
+		if err := l.writeIndexes(); err != nil && !(markers && errors.Is(err, ErrFull)) {
 			return err
 		}
 	}
@@ -265,6 +274,9 @@ func (l *Log) write(b []byte, info *AppendInfo) error {
 	}
 	f := l.writer.File()
 	l.preallocate(f, l.tail.size+int64(len(b)))
+	if err := l.holdMarkerSpace(b); err != nil && !l.endsTransactions(b) {
+		return l.dir.check("reserve space for transaction markers", err)
+	}
 	if _, err := f.WriteAt(b, l.tail.size); err != nil {
 		return l.takeBack(f, err)
 	}
@@ -301,7 +313,7 @@ func (l *Log) takeBack(f vfs.File, cause error) error {
 	if l.dir.Failed() != nil {
 		return err
 	}
-	l.reserved = 0
+	l.reserved, l.markers.end = 0, 0
 	size, cutErr := f.Size()
 	if cutErr == nil && size > l.tail.size {
 		if cutErr = f.Truncate(l.tail.size); cutErr == nil {

@@ -103,12 +103,16 @@ func (l *Log) release() error {
 			return l.dir.fail("release preallocated space", err)
 		}
 	}
-	l.reserved = 0
+	l.reserved, l.markers.end = 0, 0
+	l.closeWriter()
+	return nil
+}
+
+func (l *Log) closeWriter() {
 	if l.writer != nil {
 		l.writer.Release()
 		l.writer = nil
 	}
-	return nil
 }
 
 // createFiles makes the three empty files of a segment. Leftovers of index files are emptied.
@@ -201,7 +205,9 @@ func (l *Log) Rest() error {
 	if err := l.writeIndexes(); err != nil {
 		return fmt.Errorf("rest %v: %w", l.tp, err)
 	}
-	if err := l.release(); err != nil {
+	if l.openTransactions() > 0 {
+		l.closeWriter() // the space for their markers stays
+	} else if err := l.release(); err != nil {
 		return fmt.Errorf("rest %v: %w", l.tp, err)
 	}
 	for _, suffix := range [...]string{suffixLog, suffixIndex, suffixTime} {

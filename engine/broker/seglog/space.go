@@ -109,9 +109,45 @@ func (d *Dir) take(n int64, vital bool) error {
 		d.room.Store(0)
 		return fmt.Errorf("%w: %d bytes free, %d reserved", ErrFull, u.Free, kept)
 	}
+	if left > d.reserve(u.Total)/2 {
+		d.leeway.Store(0)
+	}
 	d.room.Store(min(left, roomStep, int64(u.Total/128)))
 	if float64(u.Total-min(u.Free, u.Total)) > d.cfg.BudgetFraction*float64(u.Total) {
 		d.askSweep()
 	}
 	return nil
+}
+
+// takeVital is take for an append to a vital log. It leaves alone what the second half of the
+// ballast has released: that is for markers, checkpoints and deletions.
+func (d *Dir) takeVital(n int64) error {
+	if err := d.take(n, true); err != nil || d.ballast.Lacks() == 0 || d.room.Load() > 0 {
+		return err
+	}
+	u, err := d.fs.Usage(d.cfg.Path)
+	if err != nil {
+		return d.check("read free space", err)
+	}
+	if kept := d.ballast.Lacks() - d.reserve(u.Total)/4; kept > 0 && int64(min(u.Free, 1<<62))-n < kept {
+		d.full.Inc()
+		return fmt.Errorf("%w: %d bytes free, %d reserved", ErrFull, u.Free, kept)
+	}
+	return nil
+}
+
+// takeLeeway is take for records that a marker may be waiting behind, after take has refused them.
+// From one time that the device is full to the next they get an eighth of the reserve.
+func (d *Dir) takeLeeway(n int64) bool {
+	u, err := d.fs.Usage(d.cfg.Path)
+	if err != nil || d.leeway.Load()+n > d.reserve(u.Total)/8 {
+		return false
+	}
+	return d.takeVital(n) == nil
+}
+
+// short reports whether the device is down to its reserve, whether or not an append was refused.
+func (d *Dir) short() bool {
+	u, err := d.fs.Usage(d.cfg.Path)
+	return err == nil && int64(min(u.Free, 1<<62)) <= d.kept(u.Total)
 }

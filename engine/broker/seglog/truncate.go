@@ -81,7 +81,7 @@ func (l *Log) hide(cut *segmentFiles, size int64, gone []*segment) {
 		l.writer.Release()
 		l.writer = nil
 	}
-	l.reserved = 0
+	l.reserved, l.markers.end = 0, 0
 }
 
 // removeNow unlinks segments, newest first, and makes that durable.

@@ -26,6 +26,7 @@ func (o *owner) configOf(t *catalog.Topic) *replica.Config {
 	log.RetentionBytes = s.RetentionBytes
 	log.RefuseWhenFull = s.RefuseWhenFull
 	log.Vital = t.Internal() // a full disk takes the offsets of consumer groups
+	log.TransactionState = t.Name == catalog.TransactionStateTopic
 	c := &replica.Config{
 		Log:                log,
 		Durability:         partition.Flushed,

@@ -465,6 +465,10 @@ func (o *owner) membership(p *part, cp *catalog.Partition) partition.Membership 
 			member.Epoch = b.Epoch
 		}
 		m.Replicas = append(m.Replicas, member)
+		// Where the leader is full too, its own error says more.
+		if slices.Contains(cp.ISR, id) && o.applied.ReplicaFull(cp, id) && !o.applied.ReplicaFull(cp, o.cfg.BrokerID) {
+			m.Full++
+		}
 	}
 	return m
 }
