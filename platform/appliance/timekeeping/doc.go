@@ -1,11 +1,13 @@
 // Package timekeeping sets the clock of a machine whose only program is cairn.
 //
-//   - Start raises the clock to its floor: the time of the build, or the time last remembered,
-//     whichever is later. Many small machines have no battery and begin in 1970. A clock that is
-//     decades ahead gets that time too.
+//   - Start gives a clock that cannot be right the time of the build, or the time last remembered,
+//     whichever is later. Many small machines have no battery and begin in 1970. Only a remembered
+//     time that was synchronised overrules a plausible hardware clock.
 //   - Run asks NTP servers (RFC 5905), compares their answers, and corrects the clock. It steps the
 //     clock at first and slews it later. The kernel then counts the clock as synchronised, which is
 //     what platform/clock reads.
+//   - Without NTP, Run follows the cluster's nodes that have it, or takes the time from an admin
+//     (fallback.go).
 //
 // One wrong server does not decide: more than half of the servers that answer must agree.
 //

@@ -12,27 +12,54 @@ import (
 // 2070 (EDK2, PcatRealTimeClockRuntimeDxe), and records would then have times that never get old.
 const useMax = 20 * 365 * 24 * time.Hour
 
-// Start gives a clock that cannot be right its floor: the time of the build or the time that
-// Remember left in a file, whichever is later. It returns what it has added, and 0 if it left the
-// clock alone. A file that is missing counts as no time.
+// synchronisedSuffix names the file, next to the one of Remember, that has the last time at which
+// the clock was known to be right.
+const synchronisedSuffix = "-synchronised"
+
+// Start corrects a clock that cannot be right: one that is before the build or before the last
+// synchronised time, or decades after the build. Such a clock continues as Resume says. Start
+// returns what it has added, and 0 if it left the clock alone. A missing file counts as no time.
 //
-// It may be called again when the file can be read at last, as the data partition is mounted later
-// than a clock is needed.
+// A clock that is merely before the time that Remember left in file is left alone. That time may
+// have come from a hardware clock that was ahead and has been corrected since.
 func Start(c Clock, built time.Time, file string) (added time.Duration, err error) {
-	late := func(t time.Time) bool { return !built.IsZero() && t.Sub(built) > useMax }
-	floor := built
-	info, err := os.Stat(file)
-	if err == nil && info.ModTime().After(floor) && !late(info.ModTime()) {
-		floor = info.ModTime()
+	floor, err := latest(built, file+synchronisedSuffix)
+	if now := c.Now(); !now.Before(floor) && !tooLate(now, built) {
+		return 0, err
 	}
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
+	return Resume(c, built, file)
+}
+
+// Resume advances a clock that does not know the time to the latest time that is on record: that
+// of the build, or one remembered in file. It returns what it has added.
+//
+// A clock is needed before the data partition is mounted. If Start had to set the clock without the
+// file, call Resume once the file can be read.
+func Resume(c Clock, built time.Time, file string) (added time.Duration, err error) {
+	floor, err := latest(built, file, file+synchronisedSuffix)
 	now := c.Now()
-	if !now.Before(floor) && !late(now) {
+	if !now.Before(floor) && !tooLate(now, built) {
 		return 0, err
 	}
 	return floor.Sub(now), errors.Join(err, c.Set(floor))
+}
+
+func tooLate(t, built time.Time) bool { return !built.IsZero() && t.Sub(built) > useMax }
+
+// latest returns the latest of built and the plausible times that Remember left in files.
+func latest(built time.Time, files ...string) (time.Time, error) {
+	last := built
+	var errs []error
+	for _, file := range files {
+		info, err := os.Stat(file)
+		if err == nil && info.ModTime().After(last) && !tooLate(info.ModTime(), built) {
+			last = info.ModTime()
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, err)
+		}
+	}
+	return last, errors.Join(errs...)
 }
 
 // Remember leaves the time in a file, as the time at which it was changed. The file stays empty, so

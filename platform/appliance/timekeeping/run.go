@@ -53,6 +53,13 @@ type Config struct {
 	Changed <-chan struct{}
 	// Report is told what became of a round, in one line, whenever that differs from the one before.
 	Report func(what string)
+	// Peers returns the offsets to those nodes of the cluster whose clocks are synchronised. It is
+	// called when no NTP server gives the time, and may be nil.
+	Peers func() []Answer
+	// Requests set the clock by hand. It may be nil.
+	Requests <-chan Request
+	// Synchronised is called whenever a source has set or confirmed the clock. It may be nil.
+	Synchronised func(Source)
 }
 
 // Run keeps the clock right until ctx ends.
@@ -70,6 +77,9 @@ func Run(ctx context.Context, c Config) {
 		case <-remember.C:
 			k.remember()
 			continue
+		case r := <-c.Requests:
+			r.Done <- k.setByHand(r)
+			continue
 		case <-c.Changed:
 			if k.discipline.Set() {
 				continue
@@ -86,6 +96,8 @@ type keeper struct {
 	Config
 	discipline Discipline
 	reported   string
+	following  Source // that gave the time in the last round; "": none did
+	verified   bool   // some source has set or confirmed the clock
 }
 
 func (k *keeper) report(what string) {
@@ -105,9 +117,11 @@ func (k *keeper) round(ctx context.Context) {
 	best, wrong, ok := Agree(answers)
 	if !ok {
 		k.discipline.Failed()
-		k.report(disagreement(answers, errs))
+		k.following = ""
+		k.report(disagreement(answers, errs) + k.followPeers())
 		return
 	}
+	k.following = NTP
 	var err error
 	switch k.discipline.Agreed(best.Offset) {
 	case Step:
@@ -129,6 +143,7 @@ func (k *keeper) round(ctx context.Context) {
 		what += "; these are wrong: " + strings.Join(wrong, ", ")
 	}
 	k.report(what)
+	k.confirm(NTP)
 	if first {
 		k.remember()
 	}
@@ -152,6 +167,9 @@ func (k *keeper) remember() {
 	var errs []error
 	if k.File != "" {
 		errs = append(errs, Remember(k.Clock, k.File))
+	}
+	if k.File != "" && k.verified {
+		errs = append(errs, Remember(k.Clock, k.File+synchronisedSuffix))
 	}
 	if k.discipline.Set() {
 		errs = append(errs, k.Clock.Keep())

@@ -1,0 +1,91 @@
+package timekeeping
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Source is where a clock got the time.
+type Source string
+
+// Sources, in order of precedence.
+const (
+	NTP     Source = "ntp"
+	Cluster Source = "cluster"
+	Admin   Source = "admin"
+)
+
+// Request sets the clock by hand.
+type Request struct {
+	// Time is the right time at the moment Received, which has a monotonic reading.
+	Time, Received time.Time
+	// Done gets the result. It must have a buffer.
+	Done chan<- error
+}
+
+// setByHand handles a Request.
+func (k *keeper) setByHand(r Request) error {
+	switch k.following {
+	case NTP:
+		return errors.New("the clock follows NTP servers, which would undo the change: correct them, or set time-servers")
+	case Cluster:
+		return errors.New("the clock follows other nodes, which would undo the change: correct their time source")
+	}
+	if err := k.set(r.Time.Add(time.Since(r.Received)), Admin); err != nil {
+		return err
+	}
+	k.report("an admin set the clock to " + r.Time.UTC().Format(time.RFC3339))
+	return nil
+}
+
+// followPeers takes the time from the synchronised nodes of the cluster, if most of them agree. It
+// returns the outcome as a suffix for the round's report.
+//
+// The kernel does not count a clock that was set in this way as synchronised. So this node never
+// becomes a source for others, and no group of nodes can confirm its own wrong time.
+func (k *keeper) followPeers() string {
+	if k.Peers == nil {
+		return ""
+	}
+	peers := k.Peers()
+	if len(peers) == 0 {
+		return ""
+	}
+	best, _, ok := Agree(peers)
+	if !ok {
+		return "; the clocks of the other nodes disagree"
+	}
+	if best.Offset.Abs() <= 2*best.Error { // stepping by less could chase the error of the measurement
+		k.confirm(Cluster)
+	} else if err := k.set(k.Clock.Now().Add(best.Offset), Cluster); err != nil {
+		return fmt.Sprintf("; cannot follow %s: %v", best.Server, err)
+	}
+	k.following = Cluster
+	return "; the clock follows other nodes of the cluster"
+}
+
+// set steps the clock to a time that does not come from NTP, and stores that time for the next start.
+func (k *keeper) set(t time.Time, source Source) error {
+	if t.Before(k.Built) || tooLate(t, k.Built) || t.Unix() <= 0 {
+		return fmt.Errorf("time %s is out of range: want one from %s, when this version was built, to %s",
+			t.UTC().Format(time.RFC3339), k.Built.UTC().Format(time.RFC3339), k.Built.Add(useMax).UTC().Format(time.DateOnly))
+	}
+	if err := k.Clock.Set(t); err != nil {
+		return err
+	}
+	k.confirm(source)
+	k.remember()
+	if err := k.Clock.Keep(); err != nil {
+		return fmt.Errorf("the clock is set, but the hardware clock is not: %w", err)
+	}
+	return nil
+}
+
+// confirm records that a source has set the clock, or found it right.
+func (k *keeper) confirm(source Source) {
+	k.verified = true
+	if k.Synchronised != nil {
+		k.Synchronised(source)
+	}
+}
