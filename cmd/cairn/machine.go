@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -21,7 +22,7 @@ func machineCommand() *cobra.Command {
 	}
 	addHTTP(c)
 	group(c)
-	c.AddCommand(machineStatus(), machineLog(), machineSettings(),
+	c.AddCommand(machineStatus(), machineLog(), machineSettings(), machineSetTime(),
 		machineTell("confirm", "Keep the changed settings", status.Confirm, "the settings stay"),
 		machineTell("restart", "Restart the machine when its cluster can do without it", status.Restart, "the machine restarts when its cluster can do without it"),
 		machineTell("off", "Switch the machine off when its cluster can do without it", status.Off, "the machine switches itself off when its cluster can do without it"),
@@ -31,7 +32,7 @@ func machineCommand() *cobra.Command {
 
 func machineStatus() *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Show the machine's version, network and last update", Args: cobra.NoArgs,
+		Use: "status", Short: "Show the machine's version, clock, network and last update", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got status.Status
 			if err := consoleCall(c, http.MethodGet, status.Machine, nil, &got); err != nil {
@@ -51,6 +52,9 @@ func machineStatus() *cobra.Command {
 			}
 			if got.Undone > 0 {
 				out.line(fmt.Sprintf("the settings are undone in %v, unless `cairn machine confirm` keeps them", time.Duration(got.Undone)*time.Second))
+			}
+			if !got.Time.IsZero() {
+				out.line(describeMachineClock(got))
 			}
 			out.line(strings.TrimSpace(got.Network))
 			return nil
@@ -102,6 +106,41 @@ func machineSettings() *cobra.Command {
 			}
 			newPrinter(c).line("the node starts anew. Keep the settings within five minutes: cairn machine confirm")
 			return nil
+		},
+	}
+}
+
+// describeMachineClock says what a machine's clock shows, and what has set it.
+func describeMachineClock(s status.Status) string {
+	source := map[string]string{
+		"": "not synchronised; `cairn machine set-time` sets it", "ntp": "from NTP", "cluster": "from other nodes", "admin": "set by an admin",
+	}[s.TimeSource]
+	return fmt.Sprintf("clock %s, %s", s.Time.Format(time.RFC3339), cmp.Or(source, "from an unknown source"))
+}
+
+func machineSetTime() *cobra.Command {
+	return &cobra.Command{
+		Use: "set-time [TIME]", Short: "Set the clock of a machine that has no time server", Args: cobra.MaximumNArgs(1),
+		Long: "Set the machine's clock and its hardware clock to TIME, in the format of RFC 3339, or to this computer's\n" +
+			"time. A machine that gets the time from NTP or from other nodes refuses. Retention follows the clock:\n" +
+			"a time in the future deletes records early.",
+		Example: "  cairn machine set-time\n  cairn machine set-time 2027-03-01T14:30:00+01:00",
+		RunE: func(c *cobra.Command, args []string) error {
+			request := status.TimeRequest{Time: time.Now()}
+			if len(args) > 0 {
+				var err error
+				if request.Time, err = time.Parse(time.RFC3339, args[0]); err != nil {
+					return usage("invalid time %q: want a date, a time and a zone, such as 2027-03-01T14:30:00Z", args[0])
+				}
+			}
+			body, err := json.Marshal(request)
+			if err == nil {
+				err = consoleCall(c, http.MethodPost, status.Time, body, nil)
+			}
+			if err == nil {
+				newPrinter(c).line("the machine's clock is set to " + request.Time.UTC().Format(time.RFC3339))
+			}
+			return err
 		},
 	}
 }

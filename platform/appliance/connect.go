@@ -4,7 +4,6 @@ import (
 	"context"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -19,20 +18,11 @@ const (
 	timeFile   = "time"
 )
 
-// setClock corrects a clock that cannot be right.
-func (m *machine) setClock() {
-	added, err := timekeeping.Start(timekeeping.System(), clock.Built(), filepath.Join(dataDir, timeFile))
-	if err != nil {
-		m.log.Warn("the clock is not known to be right", "error", err)
-	} else if added != 0 {
-		m.log.Info("the clock cannot be right: it goes on from what is known", "added", added.Round(time.Second))
-	}
-}
-
 // connect has the machine find its place in the network, and the right time there. Both go on for as
 // long as it runs.
 func (m *machine) connect() {
 	changed := make(chan struct{}, 1)
+	m.clock.requests = make(chan timekeeping.Request)
 	n := network.New(network.Config{
 		Settings: m.wishes.settings.Network, Etc: "/etc", Leases: filepath.Join(dataDir, leasesFile), Machine: m.disk.table.ID.String(),
 		Named: func(name string) {
@@ -66,6 +56,8 @@ func (m *machine) connect() {
 			}
 			return timekeeping.Servers{Set: s.TimeServers}
 		},
-		Report: func(what string) { m.log.Info("clock: " + what) },
+		Peers: m.peerClocks, Requests: m.clock.requests,
+		Synchronised: func(s timekeeping.Source) { m.clock.source.Store(&s) },
+		Report:       func(what string) { m.log.Info("clock: " + what) },
 	})
 }

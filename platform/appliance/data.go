@@ -36,11 +36,15 @@ const (
 // ownDisk waits for the disk that the machine was started from.
 func (m *machine) ownDisk() (disk, error) {
 	for began := time.Now(); ; m.ending.wait(diskPoll) {
-		d, err := own(disks("/sys", "/dev"), cmp.Or(os.Getenv(bootedVariable), bootedFrom("/sys")))
+		d, err := findOwnDisk()
 		if err == nil || time.Since(began) > diskPatience || m.ending.ctx.Err() != nil {
 			return d, err
 		}
 	}
+}
+
+func findOwnDisk() (disk, error) {
+	return own(disks("/sys", "/dev"), cmp.Or(os.Getenv(bootedVariable), bootedFrom("/sys")))
 }
 
 // openData mounts the data partition, after it has got all of the disk.
@@ -64,10 +68,8 @@ func (m *machine) openData() error {
 	if err := mountAll([]mount{{device, dataDir, "ext4", quiet | unix.MS_NOATIME, ""}}); err != nil {
 		return err
 	}
-	// After an error the kernel closes the file system (ext4/template.go), and it stays so for each new
-	// process. Only a restart of the machine mounts it anew.
-	if !writable(dataDir) {
-		return errors.New("the kernel has found an error on the data partition, and lets nobody write to it")
+	if err := m.data.check(); err != nil {
+		return err
 	}
 	size := m.disk.table.Partitions[number-1].Size()
 	go func() { // which takes minutes on a disk of some terabytes, and the node need not wait

@@ -39,6 +39,11 @@ func ofRelease(log *slog.Logger) (*hardware, error) {
 	return &hardware{index: index, load: loadModule, done: map[string]bool{}, log: log}, nil
 }
 
+// clone returns a loader for another goroutine. The kernel refuses to load a module twice.
+func (h *hardware) clone() *hardware {
+	return &hardware{index: h.index, load: h.load, done: map[string]bool{}, log: h.log}
+}
+
 // want loads modules, each after those that it needs. A module that does not find its device says
 // so, and is no fault.
 func (h *hardware) want(names ...string) {

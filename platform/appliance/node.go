@@ -14,8 +14,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/slot"
 	"cairn/platform/unixsocket"
@@ -106,7 +104,7 @@ func (l *local) ask(path string, question, answer any) error {
 
 // health is how the machine does, as its node and its network say.
 func (m *machine) health() slot.Health {
-	h := slot.Health{Data: writable(dataDir)}
+	h := slot.Health{Data: m.data.attached() == nil}
 	if s := m.network.Load(); s != nil {
 		link, address, router := s.Reaches()
 		for bit, is := range map[slot.Network]bool{slot.Link: link, slot.Address: address, slot.Router: router} {
@@ -133,12 +131,6 @@ func (m *machine) health() slot.Health {
 	return h
 }
 
-// writable reports whether the kernel lets anybody write to a file system: it does not after an error.
-func writable(dir string) bool {
-	var s unix.Statfs_t
-	return unix.Statfs(dir, &s) == nil && s.Flags&unix.ST_RDONLY == 0
-}
-
 // attendNode looks after what takes time: a version on trial, settings on trial, the first admin, and
 // a machine that nobody reaches.
 func (m *machine) attendNode() {
@@ -148,6 +140,9 @@ func (m *machine) attendNode() {
 		if now := map[bool]sign{true: serving, false: starting}[h.Joined]; now != shown {
 			shown = now
 			m.lights.show(now)
+		}
+		if m.versions.trial != nil { // only a trial is worth a write every few seconds
+			h.Data = m.data.check() == nil
 		}
 		m.versions.look(uptime(), h)
 		if m.wishes.undo() {
@@ -208,7 +203,13 @@ type user struct {
 // computer. It is written when something went wrong alone: cards wear out. So a node that ends again
 // and again, for weeks, has it written once an hour.
 func (m *machine) report(why string) {
-	if m.boot == nil || lately(m.reported, uptime()) {
+	if !lately(m.reported, uptime()) {
+		m.writeReport(m.boot, why)
+	}
+}
+
+func (m *machine) writeReport(boot *bootPartition, why string) {
+	if boot == nil {
 		return
 	}
 	if err := os.Setenv(reportedVariable, uptime().String()); err != nil {
@@ -219,7 +220,7 @@ func (m *machine) report(why string) {
 		m.log.Error("the log cannot be read", "error", err)
 	}
 	text = append([]byte(why+"\n\n"), text[max(len(text)-reportBytes, 0):]...)
-	err = m.boot.change(func() error {
+	err = boot.change(func() error {
 		f, err := os.Create(filepath.Join(bootDir, reportName))
 		if err != nil {
 			return err
@@ -236,6 +237,17 @@ func (m *machine) report(why string) {
 func lately(reported string, now time.Duration) bool {
 	before, err := time.ParseDuration(reported)
 	return err == nil && now-before < reportPause
+}
+
+// repeatsReport reports whether file has a report with the same cause that is less than reportPause
+// old. It limits the writes of a machine that restarts again and again.
+func repeatsReport(file, why string, now time.Time) bool {
+	info, err := os.Stat(file)
+	if err != nil || now.Sub(info.ModTime()).Abs() >= reportPause {
+		return false
+	}
+	text, _ := os.ReadFile(file) // an unreadable report is replaced
+	return bytes.HasPrefix(text, []byte(why+"\n\n"))
 }
 
 const (

@@ -36,6 +36,7 @@ func (m *machine) pages() []Page {
 		{Path: status.Confirm, Handler: post("", func(io.Reader) error { return m.wishes.confirm() })},
 		{Path: status.Restart, Handler: post("", func(io.Reader) error { m.ending.inTurn(restart); return nil })},
 		{Path: status.Off, Handler: post("", func(io.Reader) error { m.ending.inTurn(off); return nil })},
+		{Path: status.Time, Handler: post("", m.setTime)},
 		{Path: status.Reset, Handler: post("", m.reset)},
 	}
 }
@@ -106,7 +107,10 @@ func (m *machine) serveStatus(w http.ResponseWriter) error {
 	v := m.versions
 	s := status.Status{
 		Version: v.release.Version, Board: v.release.Board, Slot: v.booted.String(), Kept: true, Failure: v.failed.Load(),
-		Undone: int(m.wishes.left() / time.Second), Up: int(uptime() / time.Second),
+		Undone: int(m.wishes.left() / time.Second), Up: int(uptime() / time.Second), Time: time.Now().UTC(),
+	}
+	if source := m.clock.source.Load(); source != nil {
+		s.TimeSource = string(*source)
 	}
 	if why := v.waits.Load(); why != nil {
 		s.Kept, s.Trial = false, *why

@@ -30,7 +30,6 @@ type Program struct {
 }
 
 const (
-	feedPause = 3 * time.Second
 	// startPause is how long the node is left alone that has ended by itself.
 	startPause = 5 * time.Second
 	// brokenPause is how long a machine that cannot start shows why, before it tries again.
@@ -47,6 +46,7 @@ type machine struct {
 	log      *slog.Logger
 	hardware *hardware
 	disk     disk
+	data     volume
 	boot     *bootPartition // nil: the disk has none that works
 	versions *versions
 	wishes   *wishes
@@ -59,6 +59,7 @@ type machine struct {
 	ending  *ending
 	node    *local
 	network atomic.Pointer[network.State] // nil until the first card is there
+	clock   wallClock
 	lights  lights
 }
 
@@ -74,6 +75,7 @@ func Run(program Program) {
 		panic(errors.Join(mounted, err)) // the kernel shows it, and restarts the machine
 	}
 	m := &machine{program: program, log: slog.New(slog.NewTextHandler(out, nil)), began: time.Now(), reported: os.Getenv(reportedVariable), ending: newEnding(), lights: lights{"/sys/class/leds"}, node: newLocal()}
+	m.data = dataVolume
 	if mounted != nil {
 		m.log.Error("the kernel's file systems are not all there", "error", mounted)
 	}
@@ -90,11 +92,7 @@ func Run(program Program) {
 	if m.ending.ctx.Err() == nil {
 		code = m.program.Run(m.ending.ctx, m.pages(), m.wishes.commandLine(m.log), out, out)
 	}
-	if m.ending.get() == again {
-		m.log.Warn("the node has ended and starts again", "code", code)
-		m.report("the node has ended")
-		m.ending.wait(startPause)
-	}
+	m.afterExit(code)
 	if how := m.ending.get(); how >= restart { // the button may be pressed during the pause too
 		leave(how, []string{dataDir, bootDir}, m.log)
 	}
@@ -115,11 +113,17 @@ func (m *machine) prepare() (err error) {
 	m.hardware.want(always...)
 	m.hardware.look("/sys")
 	go m.attend(devices)
-	go m.guard()
+	m.expectProgress(diskPatience + stopMax) // a disk can hang at any of the steps below
+	go m.guard(m.hardware.clone())
 	m.lights.show(starting)
 	// The kernel's own file system for variables of the firmware has a place below /sys.
 	_ = mountAll([]mount{{"efivarfs", "/sys/firmware/efi/efivars", "efivarfs", quiet, ""}}) // not every machine has them
-	m.setClock()
+	guessed := m.setClock(false)
+	if mounted(dataDir) { // by the previous process
+		if err := m.data.attached(); err != nil {
+			return err
+		}
+	}
 	if m.disk, err = m.ownDisk(); err != nil {
 		return err
 	}
@@ -132,7 +136,7 @@ func (m *machine) prepare() (err error) {
 	if err := m.openData(); err != nil {
 		return fmt.Errorf("%w. Nothing on the data partition was changed; a factory reset erases it", err)
 	}
-	m.setClock() // now with what the data partition remembers
+	m.setClock(guessed) // now with what the data partition remembers
 	m.wishes = m.openWishes()
 	m.tune()
 	m.connect()
@@ -140,6 +144,8 @@ func (m *machine) prepare() (err error) {
 		return err
 	}
 	go m.attendNode()
+	m.expectProgress(0) // the node may take any time to open its data
+	go m.watchData()
 	return nil
 }
 
@@ -150,8 +156,14 @@ func (m *machine) fail(err error) {
 	if m.versions != nil {
 		m.versions.goBack(err.Error())
 	}
-	m.report(err.Error())
-	m.ending.wait(brokenPause)
+	m.expectProgress(brokenPause + stopMax)
+	if errors.Is(err, errDiskRemoved) {
+		m.restartForDisk(err)
+	} else {
+		m.report(err.Error())
+		m.ending.wait(brokenPause)
+	}
+	m.expectProgress(stopMax)
 	leave(max(m.ending.get(), restart), []string{dataDir, bootDir}, m.log)
 }
 
@@ -178,36 +190,6 @@ func (m *machine) attend(devices events) {
 		}
 		if device["SUBSYSTEM"] == "input" && device["DEVNAME"] != "" {
 			go awaitButton("/dev/"+device["DEVNAME"], push)
-		}
-	}
-}
-
-// guard feeds the machine's watchdog for as long as the node makes progress.
-func (m *machine) guard() {
-	var dog *watchdog
-	given := false // up
-	for ; ; time.Sleep(feedPause) {
-		if dog == nil {
-			var err error
-			if dog, err = armWatchdog("/dev/watchdog"); err != nil {
-				continue // its module may come later
-			}
-			m.log.Info("watchdog armed", "restarts after", dog.Time)
-		}
-		m.mu.Lock()
-		alive := m.service.alive(time.Since(m.began))
-		m.mu.Unlock()
-		// The file stays open: closed, it is a sign of life, and stops some hardware for good
-		// (drivers/watchdog/watchdog_dev.c, watchdog_release).
-		if !alive {
-			if !given {
-				m.log.Error("the node makes no progress: the watchdog restarts the machine", "within", dog.Time)
-			}
-			given = true
-			continue
-		}
-		if err := dog.feed(); err != nil {
-			m.log.Error("the watchdog takes no sign of life", "error", err)
 		}
 	}
 }

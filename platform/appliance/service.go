@@ -25,6 +25,10 @@ type service struct {
 	progress time.Duration
 	watched  bool
 	stopping time.Duration // since when; 0: it does not stop
+
+	// The machine's own work can hang on a disk too, while the node is not running or is idle.
+	deadline time.Duration // of the current step; 0: none
+	probing  time.Duration // when the running write test began; 0: none is running
 }
 
 // hear takes one message.
@@ -40,9 +44,22 @@ func (s *service) hear(message string, now time.Duration) {
 	}
 }
 
+// expect starts a step of the machine's own that must end within limit; 0: there is no such step.
+// Meanwhile the node's messages do not count: it is not running, or was told to stop.
+func (s *service) expect(now, limit time.Duration) {
+	s.deadline = 0
+	if limit > 0 {
+		s.deadline = now + limit
+	}
+}
+
 // alive tells whether the machine should go on.
 func (s *service) alive(now time.Duration) bool {
-	return (!s.watched || now-s.progress < silenceMax) && (s.stopping == 0 || now-s.stopping < stopMax)
+	if s.deadline != 0 {
+		return now < s.deadline
+	}
+	return (!s.watched || now-s.progress < silenceMax) && (s.stopping == 0 || now-s.stopping < stopMax) &&
+		(s.probing == 0 || now-s.probing < stopMax)
 }
 
 // environment is what tells the node that somebody listens, and what they want to hear.

@@ -14,7 +14,9 @@ const watchdogTime = 15 * time.Second
 
 // watchdog is the machine's hardware that restarts it when nobody tells it not to.
 type watchdog struct {
-	file *os.File
+	file     *os.File
+	device   string
+	identity string // the driver's name for it
 	// Time is how long it really waits, which the hardware may have rounded.
 	Time time.Duration
 }
@@ -33,8 +35,18 @@ func armWatchdog(device string) (*watchdog, error) {
 	if err != nil || seconds <= 0 {
 		seconds = int(watchdogTime / time.Second)
 	}
-	return &watchdog{file: f, Time: time.Duration(seconds) * time.Second}, nil
+	w := &watchdog{file: f, device: device, Time: time.Duration(seconds) * time.Second}
+	if info, err := unix.IoctlGetWatchdogInfo(fd); err == nil {
+		w.identity = unix.ByteSliceToString(info.Identity[:])
+	}
+	return w, nil
 }
+
+// softwareIdentity is the identity of the kernel's timer-based watchdog (drivers/watchdog/softdog.c).
+const softwareIdentity = "Software Watchdog"
+
+// software reports whether the watchdog is a kernel timer, which does not fire if the kernel freezes.
+func (w *watchdog) software() bool { return w.identity == softwareIdentity }
 
 // feed gives the machine its time anew. A letter does it, except for V, which would let a watchdog
 // be switched off (Documentation/watchdog/watchdog-api.rst).

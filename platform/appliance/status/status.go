@@ -1,6 +1,8 @@
 // Package status is what a machine whose only program is cairn says of itself over HTTP, and where.
-// Commands on other machines know it too, so it imports nothing.
+// Commands on other machines know it too, so it imports nothing of cairn.
 package status
+
+import "time"
 
 // Paths at the node's HTTP port. But for Machine and Log, they take a POST.
 const (
@@ -12,6 +14,7 @@ const (
 	Restart  = "/machine/restart"
 	Off      = "/machine/off"
 	Reset    = "/machine/reset" // the body is an Erasing: erase the data, and restart
+	Time     = "/machine/time"  // the body is a TimeRequest
 )
 
 // UpdateType and SettingsType are the content types of the bodies. No web page of another site can
@@ -40,12 +43,22 @@ type Status struct {
 	Undone int `json:"undone_seconds,omitempty"`
 	// Up is for how many seconds the machine has run.
 	Up int `json:"up_seconds"`
+	// Time is what the machine's clock shows. Older versions do not report it.
+	Time time.Time `json:"time,omitzero"`
+	// TimeSource is what last synchronised the clock since the node started: "ntp", "cluster" or
+	// "admin". It is empty if nothing did.
+	TimeSource string `json:"time_source,omitempty"`
 }
 
 // Failure is an update that was not kept.
 type Failure struct {
 	Version string `json:"version"`
 	Why     string `json:"why"`
+}
+
+// TimeRequest sets the machine's clock.
+type TimeRequest struct {
+	Time time.Time `json:"time"`
 }
 
 // Erasing is a wish for a factory reset.

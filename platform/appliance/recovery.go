@@ -1,0 +1,136 @@
+package appliance
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// attachedInterval is how often the machine checks that its disk is still connected.
+	attachedInterval = 2 * time.Second
+	// probeInterval is how often it tests the data partition with a write, which wears flash. It
+	// also does so whenever the node exits, so this only matters to a node that writes nothing.
+	probeInterval = 10 * time.Minute
+	// reconnectTimeout is how long the machine waits for a disconnected disk before it restarts.
+	// Most firmware gives up for good when it finds no disk, so waiting comes first. But only a
+	// restart resets a controller that has died.
+	reconnectTimeout = 10 * time.Minute
+	reconnectPoll    = time.Second
+
+	// exitsMax is the number of consecutive unplanned exits of the node that restart the machine.
+	exitsMax = 5
+	// stableAfter is how long the node must run for earlier exits to be forgotten.
+	stableAfter = 10 * time.Minute
+	// exitsVariable passes the number of consecutive exits to the next process.
+	exitsVariable = "APPLIANCE_EXITS"
+)
+
+// watchData stops the node and restarts the machine when the data partition fails.
+func (m *machine) watchData() {
+	probed := time.Now()
+	for m.ending.wait(attachedInterval); m.ending.ctx.Err() == nil; m.ending.wait(attachedInterval) {
+		err := m.data.attached()
+		if err == nil && time.Since(probed) >= probeInterval {
+			probed = time.Now()
+			m.updateService(func(s *service, now time.Duration) { s.probing = now })
+			err = m.data.check()
+			m.updateService(func(s *service, _ time.Duration) { s.probing = 0 })
+		}
+		if err != nil {
+			m.log.Error("stopping the node", "error", err)
+			m.expectProgress(stopMax)
+			m.ending.now(restart)
+		}
+	}
+}
+
+// afterExit decides what follows an exit of the node, and leaves the decision in m.ending.
+func (m *machine) afterExit(code int) {
+	m.expectProgress(stopMax)
+	if m.ending.get() == off {
+		return
+	}
+	err := m.data.check()
+	if err == nil && m.ending.get() == again {
+		m.countExit(code)
+		m.ending.wait(startPause)
+		err = m.data.attached()
+	}
+	if err != nil {
+		m.restartForDisk(err)
+	}
+}
+
+// countExit handles an unplanned exit of the node while the data partition works.
+func (m *machine) countExit(code int) {
+	before, _ := strconv.Atoi(os.Getenv(exitsVariable)) // unset in the first process
+	exits := consecutiveExits(before, time.Since(m.began))
+	if err := os.Setenv(exitsVariable, strconv.Itoa(exits)); err != nil {
+		m.log.Error("cannot count the node's exits", "error", err)
+	}
+	if exitsNeedRestart(exits, uptime(), m.versions.waits.Load() != nil) {
+		m.log.Error("the node keeps exiting: restarting the machine", "exits", exits, "code", code)
+		m.ending.set(restart)
+	} else {
+		m.log.Warn("the node has ended and starts again", "code", code)
+	}
+	m.report("the node has ended")
+}
+
+// consecutiveExits counts one more exit, of a node that ran for the given time.
+func consecutiveExits(before int, ran time.Duration) int {
+	if ran >= stableAfter {
+		return 1
+	}
+	return before + 1
+}
+
+// exitsNeedRestart reports whether to restart the machine instead of only the node. If restarts do
+// not help, they happen once per brokenPause. A version on trial is left to its probation, which
+// records why it was rolled back.
+func exitsNeedRestart(exits int, up time.Duration, onTrial bool) bool {
+	return exits >= exitsMax && up >= brokenPause && !onTrial
+}
+
+// restartForDisk prepares a restart after the data partition has failed. A new process would not
+// help: it inherits the dead mount.
+func (m *machine) restartForDisk(cause error) {
+	m.log.Error("the machine restarts to mount its data partition again", "error", cause)
+	m.ending.now(restart)
+	m.lights.show(broken)
+	boot := m.boot
+	if errors.Is(cause, errDiskRemoved) {
+		m.log.Warn("waiting for the disk to reconnect", "timeout", reconnectTimeout)
+		m.expectProgress(reconnectTimeout + stopMax)
+		var err error
+		if boot, err = m.reopenBoot(); err != nil {
+			m.log.Error("cannot leave a log on the boot partition", "error", err)
+		}
+	}
+	if !repeatsReport(filepath.Join(bootDir, reportName), cause.Error(), time.Now()) {
+		m.writeReport(boot, cause.Error())
+	}
+}
+
+// reopenBoot waits for the machine's disk to reconnect, and mounts its boot partition again.
+func (m *machine) reopenBoot() (*bootPartition, error) {
+	began := time.Now()
+	d, err := findOwnDisk()
+	for err != nil && time.Since(began) < reconnectTimeout && m.ending.get() != off {
+		time.Sleep(reconnectPoll) // m.ending.wait would return at once
+		d, err = findOwnDisk()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Unmount(bootDir, unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) { // EINVAL: not mounted
+		return nil, fmt.Errorf("unmount %s: %w", bootDir, err)
+	}
+	return openBoot(d)
+}

@@ -1,0 +1,75 @@
+package appliance
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+// Failures of the data partition that only a restart of the machine clears.
+var (
+	errDiskRemoved = errors.New("the disk with the data partition was disconnected")
+	errDataFailed  = errors.New("the data partition cannot be written")
+)
+
+// probeName is the file that volume.check writes.
+const probeName = "write-test"
+
+// volume is a mounted file system whose health can be checked.
+type volume struct {
+	dir string // the mount point
+	sys string // /sys
+}
+
+var dataVolume = volume{dir: dataDir, sys: "/sys"}
+
+// attached returns errDiskRemoved if the kernel no longer has the volume's block device. It does no
+// disk I/O. A disk that reconnects gets another device number, because the mount still holds the
+// old one.
+func (v volume) attached() error {
+	var s unix.Stat_t
+	if err := unix.Stat(v.dir, &s); err != nil {
+		return writeFailure(err)
+	}
+	device := fmt.Sprintf("%d:%d", unix.Major(uint64(s.Dev)), unix.Minor(uint64(s.Dev))) //nolint:unconvert // 32 bits on some systems
+	if _, err := os.Stat(filepath.Join(v.sys, "dev/block", device)); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w (block device %s)", errDiskRemoved, device)
+	}
+	return nil
+}
+
+// check tests the volume with a write and an fsync, and returns errDiskRemoved or errDataFailed. The
+// mount flags cannot tell: ext4 aborts its journal without marking the file system read-only
+// (ext4_handle_error in fs/ext4/super.c).
+func (v volume) check() error {
+	if err := v.attached(); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(filepath.Join(v.dir, probeName), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err == nil {
+		_, err = f.WriteString("ok\n")
+		err = errors.Join(err, f.Sync(), f.Close())
+	}
+	if err == nil {
+		return nil
+	}
+	if removed := v.attached(); removed != nil { // during the write
+		return removed
+	}
+	return writeFailure(err)
+}
+
+// writeFailure wraps an error in errDataFailed, or returns nil if it only reports a shortage. The
+// node handles a full disk, and a restart would not free it.
+func writeFailure(err error) error {
+	for _, shortage := range []error{unix.ENOSPC, unix.EDQUOT, unix.EMFILE, unix.ENFILE, unix.ENOMEM} {
+		if errors.Is(err, shortage) {
+			return nil
+		}
+	}
+	return fmt.Errorf("%w: %w", errDataFailed, err)
+}
