@@ -45,6 +45,7 @@ var parts = []part{
 	{"arm64", (*suite).arm64, false, false},
 	{"small", (*suite).small, false, false},
 	{"armv7", (*suite).armv7, false, false},
+	{"recovery", (*suite).recovery, false, false},
 	{"three", (*suite).three, false, false},
 	{"cuts", (*suite).cuts, false, false},
 	{"blackouts", (*suite).blackouts, false, false},

@@ -30,6 +30,7 @@ type Disk struct {
 
 	mu      sync.Mutex // protects what follows; a leaf
 	off     bool
+	failing bool          // writes and flushes return an error
 	hung    chan struct{} // closed when the disk answers again; nil while it does
 	medium  pages         // what a cut leaves for certain; its pages are never changed, only replaced
 	cache   pages         // what was written since the last flush, on top of medium
@@ -102,6 +103,9 @@ func (d *Disk) take(w write) error {
 	defer d.mu.Unlock()
 	if d.off {
 		return errOff
+	}
+	if d.failing {
+		return errors.New("the disk fails writes")
 	}
 	if d.history != nil {
 		d.history.writes = append(d.history.writes, w)
@@ -186,6 +190,13 @@ func (d *Disk) Resume() {
 	defer d.mu.Unlock()
 	close(d.hung)
 	d.hung = nil
+}
+
+// FailWrites sets whether writes and flushes fail with an I/O error. Reads go on.
+func (d *Disk) FailWrites(fail bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.failing = fail
 }
 
 // wait returns once the disk answers.

@@ -20,7 +20,7 @@ import (
 
 // Config says what a machine is made of.
 type Config struct {
-	Board  string // amd64, arm64 or armv7
+	Board  string // amd64, usb-pc, arm64 or armv7
 	Memory int    // MB
 	// Processors is how many it has; 2 without a number.
 	Processors int
@@ -38,6 +38,8 @@ type Machine struct {
 	Address string // in the LAN
 	Serial  *Serial
 	Monitor *Monitor
+	// HardwareClock is what the machine's clock shows when On is called; zero: the right time.
+	HardwareClock time.Time
 
 	cfg     Config
 	place   Place
@@ -128,6 +130,9 @@ func (m *Machine) arguments() ([]string, error) {
 		"-qmp", "unix:"+m.file("monitor")+",server=on,wait=off",
 		"-blockdev", "driver=nbd,node-name=disk,server.type=unix,server.path="+m.file("disk"), "-device", b.disk+",drive=disk",
 		"-netdev", "tap,id=lan,script=no,downscript=no,ifname="+m.place.Tap, "-device", b.card+",netdev=lan,mac="+m.place.MAC)
+	if !m.HardwareClock.IsZero() {
+		args = append(args, "-rtc", "base="+m.HardwareClock.UTC().Format("2006-01-02T15:04:05"))
+	}
 	if m.cfg.Watchdog {
 		args = append(args, "-device", "i6300esb", "-action", "watchdog=reset")
 	}
@@ -167,6 +172,16 @@ func (m *Machine) Kill() {
 
 // Disk is the one that it has.
 func (m *Machine) Disk() *disk.Disk { return m.cfg.Disk }
+
+// UnplugDisk disconnects the disk of the board usb-pc.
+func (m *Machine) UnplugDisk() error {
+	return m.Monitor.Do("device_del", map[string]any{"id": usbDisk})
+}
+
+// PlugDisk connects it again at the same port, where the firmware looks first.
+func (m *Machine) PlugDisk() error {
+	return m.Monitor.Do("device_add", map[string]any{"driver": "usb-storage", "id": usbDisk, "drive": "disk", "port": "1", "bootindex": 0})
+}
 
 // Ended waits until a machine that was told to is off.
 func (m *Machine) Ended(ctx context.Context) error {
