@@ -174,6 +174,12 @@ func (b *Broker) logDirs() (list []catalog.LogDir) {
 	return list
 }
 
+// LogDirFailed reports whether a log directory has failed since the broker opened it. Its partitions
+// stay offline until the broker restarts.
+func (b *Broker) LogDirFailed() bool {
+	return slices.ContainsFunc(b.opened(), func(d *seglog.Dir) bool { return d.Failed() != nil })
+}
+
 // partitionsOffline is told by the topics room which partitions this box cannot serve, and tells
 // the cluster, which has others lead them.
 func (b *Broker) partitionsOffline(list map[catalog.UUID][]int32) {

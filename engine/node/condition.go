@@ -37,6 +37,8 @@ type Condition struct {
 	// Needed is a partition that would have too few replicas in sync without the node; "": there is
 	// none.
 	Needed string `json:"needed,omitempty"`
+	// LogDirFailed says that a log directory is offline until the node restarts.
+	LogDirFailed bool `json:"log_dir_failed,omitempty"`
 }
 
 // conditionAsked is the question to another node. Older builds answer nothing.
@@ -59,6 +61,7 @@ func (n *Node) condition() Condition {
 	if n.broker != nil {
 		c.Partitions, c.Leads = replicasOn(n.broker.Catalog(), n.id.Number)
 		c.Needed = n.broker.Catalog().Needed(n.id.Number)
+		c.LogDirFailed = n.broker.LogDirFailed()
 	}
 	text := func(at net.Addr) string {
 		if at == nil {

@@ -70,6 +70,9 @@ func TestAFailedLogDirectoryHandsOn(t *testing.T) {
 	if s.nodes[box].Failed() != nil || own == nil || own.Epoch != epoch || own.HasDirectory(catalog.UUID(s.nodes[box].broker.Rooms(t).Dirs[0].ID())) {
 		t.Errorf("the node has failed: %v; it is registered as %+v", s.nodes[box].Failed(), own)
 	}
+	if !s.nodes[box].condition().LogDirFailed || other.condition().LogDirFailed {
+		t.Error("/cluster/nodes does not say which node's log directory has failed")
+	}
 }
 
 // A replica whose log is lost while its box is down does not lead and is not in sync, however the

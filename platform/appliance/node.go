@@ -145,6 +145,9 @@ func (m *machine) attendNode() {
 			h.Data = m.data.check() == nil
 		}
 		m.versions.look(uptime(), h)
+		if h.Joined {
+			m.restartIfLogDirFailed(uptime())
+		}
 		if m.wishes.undo() {
 			m.log.Warn("the changed settings were not confirmed, and are undone")
 			if h.Joined {

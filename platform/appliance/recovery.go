@@ -50,6 +50,22 @@ func (m *machine) watchData() {
 	}
 }
 
+// restartIfLogDirFailed restarts the machine when the node has lost its log directory. The node does
+// not exit then, and keeps its partitions offline even if the I/O error was temporary. If restarts
+// do not help, they happen once per brokenPause.
+func (m *machine) restartIfLogDirFailed(up time.Duration) {
+	var nodes []struct { // the first is this node
+		Failed bool `json:"log_dir_failed"`
+	}
+	if up < brokenPause || m.node.ask("/cluster/nodes", nil, &nodes) != nil || len(nodes) == 0 || !nodes[0].Failed {
+		return
+	}
+	m.log.Error("the node's log directory has failed: restarting the machine")
+	m.expectProgress(stopMax)
+	m.report("the node's log directory has failed")
+	m.ending.now(restart)
+}
+
 // afterExit decides what follows an exit of the node, and leaves the decision in m.ending.
 func (m *machine) afterExit(code int) {
 	m.expectProgress(stopMax)

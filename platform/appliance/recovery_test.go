@@ -3,11 +3,14 @@ package appliance
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,6 +78,32 @@ func TestFailedDataRestartsTheMachine(t *testing.T) {
 	if m.afterExit(0); m.ending.get() != anew {
 		t.Error("a machine with a working disk restarts for new settings")
 	}
+}
+
+func TestFailedLogDirRestartsTheMachine(t *testing.T) {
+	for _, c := range []struct {
+		nodes string
+		up    time.Duration
+		want  end
+	}{
+		{`[{"log_dir_failed":true},{}]`, time.Hour, restart},
+		{`[{"log_dir_failed":true},{}]`, time.Minute, again},
+		{`[{},{"log_dir_failed":true}]`, time.Hour, again},
+		{`[]`, time.Hour, again},
+	} {
+		m := someMachine(t)
+		m.node.client.Transport = fixedResponse(c.nodes)
+		if m.restartIfLogDirFailed(c.up); m.ending.get() != c.want {
+			t.Errorf("%s after %v: ending %d, want %d", c.nodes, c.up, m.ending.get(), c.want)
+		}
+	}
+}
+
+// fixedResponse is a node that returns the same body for every request.
+type fixedResponse string
+
+func (body fixedResponse) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(string(body)))}, nil
 }
 
 func TestRepeatedExitsRestartTheMachine(t *testing.T) {
