@@ -15,6 +15,8 @@ type Limits struct {
 	ZooKeeper ZooKeeper
 	Storage   Storage
 	Group     Group
+
+	ClientState ClientState
 }
 
 // MemoryMin is the least memory that a box is laid out for. A box with less is given this and may
@@ -32,6 +34,8 @@ func Derive(memory uint64) Limits {
 		ZooKeeper: deriveZooKeeper(memory),
 		Storage:   deriveStorage(memory),
 		Group:     deriveGroup(memory),
+
+		ClientState: deriveClientState(memory),
 	}
 }
 
@@ -41,7 +45,7 @@ func (l Limits) Check() error {
 	if l.GarbageBytesMax < 4<<20 || l.GarbageBytesMax > l.Memory/4 {
 		return fmt.Errorf("limits for %d MiB of memory: %d bytes of garbage", l.Memory>>20, l.GarbageBytesMax)
 	}
-	for _, check := range []func(uint64) error{l.Kafka.check, l.ZooKeeper.check, l.Storage.check, l.Group.check} {
+	for _, check := range []func(uint64) error{l.Kafka.check, l.ZooKeeper.check, l.Storage.check, l.Group.check, l.ClientState.check} {
 		if err := check(l.Memory); err != nil {
 			return fmt.Errorf("limits for %d MiB of memory: %w", l.Memory>>20, err)
 		}

@@ -26,7 +26,8 @@ type Storage struct {
 	// PartitionsMax is how many partitions this box holds, and how many the cluster may have while
 	// one box could have to.
 	PartitionsMax int
-	// ProducersMax is how many producer ids one partition remembers; the longest silent go first.
+	// ProducersMax is the number of producer ids above which a partition evicts idle ones even if
+	// the node's budget (ClientState) is not used up. It keeps the partition's snapshots small.
 	ProducersMax int
 	// ShardQueueMax is how many messages may wait at one shard of partitions.
 	ShardQueueMax int
@@ -47,9 +48,9 @@ func deriveStorage(memory uint64) Storage {
 		OpenBatchBytesMax:     int(clamp(memory/8, 8<<20, 256<<20)),
 		SegmentsMax:           1 << 16,
 		AbortedMax:            100_000,
-		ProducerStateBytesMax: int(clamp(memory/16, 4<<20, 64<<20)),
+		ProducerStateBytesMax: deriveClientState(memory).producerSnapshotBytesMax(),
 		PartitionsMax:         int(clamp(memory/(40<<10), 1000, 100_000)),
-		ProducersMax:          int(clamp(memory/(64<<10), 1000, 50_000)),
+		ProducersMax:          int(clamp(memory/(1<<10), 1000, 250_000)),
 		ShardQueueMax:         int(clamp(memory/(64<<10), 1024, 16384)),
 		StageBytesMax:         256 << 10,
 		CompactMapBytesMax:    int64(clamp(memory/32, 1<<20, 128<<20)),

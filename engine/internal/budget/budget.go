@@ -1,0 +1,191 @@
+// Package budget counts, in bytes per node, the state that Kafka clients leave behind: producer
+// state in partitions, transactional ids, and consumer groups with their offsets.
+//
+// The budget is divided into one Account per kind of state, so that a flood of one kind neither
+// evicts nor locks out another. The owners of the state report their size through a Holder, and
+// act on these levels of an account:
+//
+//	 75 %  eviction stops; also the most that state replayed from a log may take
+//	 90 %  eviction of idle state starts (Selector)
+//	100 %  newcomers are refused with a retriable error
+//	125 %  clients that the node already knows may not add state
+//	200 %  ceiling for state that cannot be refused, such as what a follower replicates
+//
+// The package owns no goroutine, evicts nothing itself and reads no clock. All types but Selector
+// are safe for concurrent use.
+package budget
+
+import (
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Config holds the limits of the accounts, in bytes.
+type Config struct {
+	Producers, TransactionalIDs, Groups int64
+	// RetryWindow returns how long state is protected from eviction after its last use.
+	RetryWindow func() time.Duration
+	Log         *slog.Logger
+}
+
+// Budget is the memory for client state of one node.
+type Budget struct {
+	Producers, TransactionalIDs, Groups *Account
+	// Replayed is the part of Producers that was read from a log, so that its age is unknown.
+	Replayed *Pool
+	// Connections knows which producers are connected to this node.
+	Connections *Connections
+
+	retryWindow func() time.Duration
+}
+
+// The names of the accounts, as metrics and log lines show them.
+const (
+	Producers        = "producers"
+	TransactionalIDs = "transactional_ids"
+	Groups           = "groups"
+)
+
+// New returns an empty budget.
+func New(cfg Config) *Budget {
+	account := func(name string, limit int64) *Account { return &Account{name: name, limit: limit, log: cfg.Log} }
+	return &Budget{
+		Producers: account(Producers, cfg.Producers), TransactionalIDs: account(TransactionalIDs, cfg.TransactionalIDs),
+		Groups: account(Groups, cfg.Groups), Replayed: &Pool{}, Connections: &Connections{}, retryWindow: cfg.RetryWindow,
+	}
+}
+
+// Unlimited returns a budget that never fills, for a component that is used on its own.
+func Unlimited() *Budget {
+	const plenty = 1 << 50
+	return New(Config{plenty, plenty, plenty, func() time.Duration { return 0 }, slog.New(slog.DiscardHandler)})
+}
+
+// Accounts returns all accounts, in a fixed order.
+func (b *Budget) Accounts() []*Account { return []*Account{b.Producers, b.TransactionalIDs, b.Groups} }
+
+// EvictionPause is the least time between two eviction passes over an account. A pass visits every
+// entry, and may find that all of them are protected.
+func (b *Budget) EvictionPause() time.Duration { return min(time.Second, b.retryWindow()/8) }
+
+// Level is a fraction of an account's limit, in percent.
+type Level int64
+
+// The levels that the package comment describes.
+const (
+	Target    Level = 75
+	Evicting  Level = 90
+	Newcomers Level = 100
+	Known     Level = 125
+	Ceiling   Level = 200
+)
+
+// Account is the share of the budget for one kind of state.
+type Account struct {
+	Pool
+	name  string
+	limit int64
+	log   *slog.Logger
+
+	evicted, evictedEarly, refused event
+	nextPass                       atomic.Int64 // monotonic time
+}
+
+// Bytes converts a level to bytes.
+func (a *Account) Bytes(l Level) int64 { return a.limit * int64(l) / 100 }
+
+// Below reports whether the account is used to less than the level.
+func (a *Account) Below(l Level) bool { return a.Used() < a.Bytes(l) }
+
+// Excess is how many bytes an eviction pass should free.
+func (a *Account) Excess() int64 {
+	if a.Below(Evicting) {
+		return 0
+	}
+	return a.Used() - a.Bytes(Target)
+}
+
+// StartPass reports whether the caller may start an eviction pass. If so, it returns false to all
+// callers for the length of the pause.
+func (a *Account) StartPass(now, pause time.Duration) bool {
+	next := a.nextPass.Load()
+	return int64(now) >= next && a.nextPass.CompareAndSwap(next, int64(now+pause))
+}
+
+// Evicted counts and logs the eviction of n idle entries. now is the monotonic clock.
+func (a *Account) Evicted(now time.Duration, n int) {
+	if total, due := a.evicted.add(now, n); due {
+		a.log.Info("evicted idle client state", a.attributes(total)...)
+	}
+}
+
+// EvictedEarly counts and logs the eviction of n entries that were within the retry window.
+func (a *Account) EvictedEarly(now time.Duration, n int) {
+	if total, due := a.evictedEarly.add(now, n); due {
+		a.log.Warn("evicted replicated client state within the retry window; give this node as much memory as the others", a.attributes(total)...)
+	}
+}
+
+// Refused counts and logs n requests that were refused because the account is full.
+func (a *Account) Refused(now time.Duration, n int) {
+	if total, due := a.refused.add(now, n); due {
+		a.log.Warn("memory for client state is full and new clients are refused; run `cairn doctor`", a.attributes(total)...)
+	}
+}
+
+func (a *Account) attributes(total int64) []any {
+	return []any{"kind", a.name, "total", total, "bytes", a.Used(), "limit", a.limit}
+}
+
+// Usage is a reading of an account. Nodes send it to each other as JSON.
+type Usage struct {
+	Node        int32 // set by the caller of Account.Usage
+	Kind        string
+	Used, Limit int64 // bytes
+	// Evicted, EvictedEarly and Refused count since the node started.
+	Evicted, EvictedEarly, Refused int64
+	// Refusing and EvictingEarly report whether that happened in the last ten minutes.
+	Refusing, EvictingEarly bool
+}
+
+// Usage reads the account.
+func (a *Account) Usage(now time.Duration) Usage {
+	u := Usage{Kind: a.name, Used: a.Used(), Limit: a.limit}
+	u.Evicted, _ = a.evicted.read(now)
+	u.EvictedEarly, u.EvictingEarly = a.evictedEarly.read(now)
+	u.Refused, u.Refusing = a.refused.read(now)
+	return u
+}
+
+const (
+	logPause  = time.Minute
+	recentFor = 10 * time.Minute
+)
+
+// event counts occurrences, and limits how often they are logged.
+type event struct {
+	mu            sync.Mutex // protects the fields below
+	total         int64
+	last, nextLog time.Duration
+}
+
+func (e *event) add(now time.Duration, n int) (total int64, logDue bool) {
+	if n == 0 {
+		return 0, false
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.total, e.last = e.total+int64(n), now
+	if logDue = now >= e.nextLog; logDue {
+		e.nextLog = now + logPause
+	}
+	return e.total, logDue
+}
+
+func (e *event) read(now time.Duration) (total int64, recent bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.total, e.total > 0 && now-e.last < recentFor
+}

@@ -1,0 +1,78 @@
+package budget
+
+import (
+	"math/bits"
+	"time"
+)
+
+// Entry describes a piece of state that has no open transaction and might be evicted.
+type Entry struct {
+	Producer int64 // producer id
+	// Reused is false for single-use state: one batch in a partition, or one transaction.
+	Reused bool
+	Idle   time.Duration // since the last use
+	Bytes  int64
+}
+
+// Idle times are sorted into buckets, eight for each doubling.
+const (
+	bucketBits = 3
+	ageBuckets = 64 << bucketBits
+)
+
+// Selector chooses the entries that one eviction pass removes: single-use entries before reused
+// ones, and within each class the longest idle first. It never chooses an entry within the retry
+// window, or one of a connected producer.
+//
+// The owner shows it all entries with Add, calls Choose, and then evicts the entries for which
+// Chosen is true. The selector keeps a histogram instead of the entries, so a pass takes constant
+// memory and does not depend on their order. It may therefore choose more than it was asked for:
+// entries whose idle times are within an eighth of each other are evicted together.
+type Selector struct {
+	window    time.Duration
+	connected map[int64]int
+	bytes     [2 * ageBuckets]int64 // by rank
+	lowest    int                   // the lowest rank that is chosen
+}
+
+// NewSelector starts an eviction pass.
+func (b *Budget) NewSelector() *Selector {
+	return &Selector{window: b.retryWindow(), connected: b.Connections.snapshot(), lowest: 2 * ageBuckets}
+}
+
+// Add records a candidate.
+func (s *Selector) Add(e Entry) {
+	if !s.protected(e) {
+		s.bytes[rank(e)] += e.Bytes
+	}
+}
+
+// Choose selects at least the given number of bytes, or all unprotected entries if they are fewer.
+func (s *Selector) Choose(bytes int64) {
+	for s.lowest = len(s.bytes); bytes > 0 && s.lowest > 0; {
+		s.lowest--
+		bytes -= s.bytes[s.lowest]
+	}
+}
+
+// Chosen reports whether an entry is to be evicted.
+func (s *Selector) Chosen(e Entry) bool { return rank(e) >= s.lowest && !s.protected(e) }
+
+// IgnoreRetryWindow lets the selector choose recently used entries, too. It is for state that can
+// be read back from the log.
+func (s *Selector) IgnoreRetryWindow() { s.window = 0 }
+
+func (s *Selector) protected(e Entry) bool {
+	return max(e.Idle, 0) < s.window || s.connected[e.Producer] > 0
+}
+
+// rank orders entries for eviction; the highest goes first.
+func rank(e Entry) int {
+	idle := uint64(max(e.Idle, 1<<bucketBits))
+	exponent := bits.Len64(idle) - 1
+	r := exponent<<bucketBits | int(idle>>(exponent-bucketBits))&(1<<bucketBits-1)
+	if !e.Reused {
+		r += ageBuckets
+	}
+	return r
+}

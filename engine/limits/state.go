@@ -1,0 +1,34 @@
+package limits
+
+import "fmt"
+
+// ClientState are the shares of a node's budget for state that Kafka clients leave behind. The
+// third share, that of consumer groups, is Group.BytesMax.
+type ClientState struct {
+	// ProducerBytesMax bounds the producer state of all partitions on the node, in bytes.
+	ProducerBytesMax int64
+	// TransactionalIDBytesMax bounds the transactional ids that the node keeps in memory, in bytes.
+	TransactionalIDBytesMax int64
+	// UsersMax is how many users may be created. They are znodes, and must leave space for others.
+	UsersMax int
+}
+
+func deriveClientState(memory uint64) ClientState {
+	return ClientState{
+		ProducerBytesMax:        int64(min(memory/8, 512<<20)),
+		TransactionalIDBytesMax: int64(min(memory/16, 256<<20)),
+		UsersMax:                int(min(memory/(8<<10), 1<<20)),
+	}
+}
+
+// producerSnapshotBytesMax is the size of a snapshot that holds all producer state of a node. The
+// state may reach twice its share on a follower, and takes no more bytes on disk than in memory.
+func (c ClientState) producerSnapshotBytesMax() int { return int(c.ProducerBytesMax / 4 * 9) }
+
+func (c ClientState) check(memory uint64) error {
+	if c.ProducerBytesMax < 1 || c.TransactionalIDBytesMax < 1 || uint64(c.ProducerBytesMax+c.TransactionalIDBytesMax) > memory/4 {
+		return fmt.Errorf("%d bytes of producer state and %d of transactional ids must be positive, and together at most a quarter of the memory",
+			c.ProducerBytesMax, c.TransactionalIDBytesMax)
+	}
+	return nil
+}
