@@ -159,27 +159,3 @@ func groupReset() *cobra.Command {
 	}
 	return c
 }
-
-func groupDelete() *cobra.Command {
-	return &cobra.Command{
-		Use: "delete GROUP…", Short: "Delete groups and their offsets", Args: cobra.MinimumNArgs(1),
-		RunE: func(c *cobra.Command, names []string) error {
-			adm, err := admin(c)
-			if err != nil {
-				return err
-			}
-			defer adm.Close()
-			deleted, err := adm.DeleteGroups(c.Context(), names...)
-			if err != nil {
-				return fmt.Errorf("delete groups: %w", err)
-			}
-			var failed []error
-			for _, g := range deleted.Sorted() {
-				if g.Err != nil {
-					failed = append(failed, fmt.Errorf("delete group %s: %w", g.Group, g.Err))
-				}
-			}
-			return errors.Join(failed...)
-		},
-	}
-}

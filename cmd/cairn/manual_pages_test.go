@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/configs"
+	"cairn/engine/broker/controller"
 	"cairn/engine/broker/settings"
 	"cairn/engine/ensemble/zkserver/zkadmin"
 	"cairn/engine/ensemble/zkserver/zoocfg"
@@ -398,9 +399,12 @@ func limitsTable() string {
 		{"partitions on a node", func(l limits.Limits) string { return fmt.Sprint(l.Storage.PartitionsMax) }},
 		{"Kafka connections", func(l limits.Limits) string { return fmt.Sprint(l.Kafka.ConnectionsMax) }},
 		{"largest request to produce", func(l limits.Limits) string { return bytesText(int64(l.Kafka.FrameBytesMax)) }},
-		{"consumer groups in a partition of `__consumer_offsets`", func(l limits.Limits) string { return fmt.Sprint(l.Group.GroupsMax) }},
+		{"producer state", func(l limits.Limits) string { return bytesText(l.ClientState.ProducerBytesMax) }},
+		{"transactional ids in memory", func(l limits.Limits) string { return bytesText(l.ClientState.TransactionalIDBytesMax) }},
+		{"consumer groups with their offsets", func(l limits.Limits) string { return bytesText(l.Group.BytesMax) }},
+		{"offsets of a group", func(l limits.Limits) string { return fmt.Sprint(l.Group.OffsetsMax) }},
 		{"members of a group", func(l limits.Limits) string { return fmt.Sprint(l.Group.MembersMax) }},
-		{"producers that a partition remembers", func(l limits.Limits) string { return fmt.Sprint(l.Storage.ProducersMax) }},
+		{"users", func(l limits.Limits) string { return fmt.Sprint(l.ClientState.UsersMax) }},
 		{"znodes with their data", func(l limits.Limits) string { return bytesText(l.ZooKeeper.TreeBytesMax) }},
 		{"ZooKeeper connections", func(l limits.Limits) string { return fmt.Sprint(l.ZooKeeper.ConnectionsMax) }},
 		{"ZooKeeper sessions", func(l limits.Limits) string { return fmt.Sprint(l.ZooKeeper.SessionsMax) }},
@@ -414,8 +418,8 @@ func limitsTable() string {
 	}
 	l := limits.Derive(1 << 30)
 	p.say("")
-	p.prose("Whatever the memory: %d connections of ZooKeeper clients from one address (`maxClientCnxns`), requests of ZooKeeper clients of at most %s (`-Djute.maxbuffer`), and %d nodes in a cluster.",
-		l.ZooKeeper.ConnectionsPerAddressMax, bytesText(int64(l.ZooKeeper.FrameBytesMax)+1), configs.JoinMax)
+	p.prose("Whatever the memory: %d ACLs, %d client quotas, %d connections of ZooKeeper clients from one address (`maxClientCnxns`), requests of ZooKeeper clients of at most %s (`-Djute.maxbuffer`), and %d nodes in a cluster.",
+		controller.ACLsMax, controller.QuotasMax, l.ZooKeeper.ConnectionsPerAddressMax, bytesText(int64(l.ZooKeeper.FrameBytesMax)+1), configs.JoinMax)
 	return p.text()
 }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -37,6 +38,8 @@ var (
 	ErrAgain   = errors.New("the user was changed meanwhile")
 	ErrExists  = errors.New("there is a user of that name already")
 	ErrUnknown = errors.New("there is no user of that name")
+	// ErrTooManyUsers means that creating a user would exceed Users.Max.
+	ErrTooManyUsers = errors.New("too many users")
 )
 
 // Client is a user who has logged in. One who was deleted and made anew is somebody else.
@@ -89,6 +92,8 @@ type Users struct {
 	// Tokens are those that clients may log in with by SCRAM; nil: there are none. It is set before
 	// the first login.
 	Tokens *Delegations
+	// Max is how many users may be created; 0 means any number. It is set before the first change.
+	Max int
 
 	tree  Tree
 	decoy [32]byte // see decoyKey
@@ -160,6 +165,9 @@ func (u *Users) RoleOf(c Client) Role {
 // Any tells whether there are users.
 func (u *Users) Any() bool { return u.tree.Any() }
 
+// Count is the number of users.
+func (u *Users) Count() int { return len(u.tree.Keys()) }
+
 // Alter changes a user, or makes or deletes one: change is given the user as it is, who may not
 // exist, and may be called more than once. It returns when this node shows the change.
 func (u *Users) Alter(ctx context.Context, name string, change func(User) (User, error)) error {
@@ -182,6 +190,9 @@ func (u *Users) Alter(ctx context.Context, name string, change func(User) (User,
 		next, err := change(now)
 		if err != nil {
 			return err
+		}
+		if was == nil && next.Exists() && u.Max > 0 && u.Count() >= u.Max {
+			return fmt.Errorf("%w: the limit is %d; delete some, or give cairn more memory with --memory", ErrTooManyUsers, u.Max)
 		}
 		var data []byte
 		if next.Exists() {

@@ -147,6 +147,7 @@ type Broker struct {
 	care         topics.Care
 	fetcher      *fetcher.Fetcher // nil where there are no other brokers
 	trim         *trim.Trim
+	clientState  clientState
 	groups       *coordinator.Coordinator
 	producerIDs  *controller.ProducerIDs
 	transactions transactions
@@ -295,7 +296,7 @@ func (b *Broker) openServer() error {
 		ProducerIDs: b.producerIDs, Transactions: b.transactions, AutoCreator: b.controller,
 		LogDirs: local{b}, Groups: b.groups, Controller: forwarding{b}, ACLs: forwarding{b}, Configs: b.catalog,
 		Settings: b.settings, SessionID: b.sessionID, GoodClock: b.deps.KeptClock, Recent: b.recent, AwaitLeader: b.topics.AwaitLeader,
-		Serving: b.deps.Serving, Quorum: b.deps.Quorum, Users: b.deps.Users,
+		Serving: b.deps.Serving, Quorum: b.deps.Quorum, Users: b.deps.Users, TrackProducers: b.clientState.track,
 	}
 	if b.deps.Peers != nil {
 		b.trim = &trim.Trim{Deps: trim.Deps{

@@ -37,7 +37,7 @@ func (b *Broker) openFetcher() error {
 
 // replicaDeps is the outside of the shards.
 func (b *Broker) replicaDeps() replica.Deps {
-	deps := replica.Deps{Runtime: b.deps.Runtime, Observer: b.deps.Observer, Moved: func() { b.topics.Moved() },
+	deps := replica.Deps{Runtime: b.deps.Runtime, Observer: b.deps.Observer, Budget: b.clientState.Budget, Moved: func() { b.topics.Moved() },
 		Failed: func(r *replica.Replica) { b.topics.Failed(r) }, Outdated: func(r *replica.Replica) { b.topics.Outdated(r) }}
 	if b.fetcher != nil {
 		deps.Vouched, deps.Propose = b.fetcher.Vouched, b.proposeInSync

@@ -14,10 +14,11 @@ import (
 // openGroups opens the coordinator of consumer groups. It follows the leadership of
 // __consumer_offsets (see led) and the deletion of topics.
 func (b *Broker) openGroups() error {
+	b.clientState = newClientState(b)
 	b.groups = coordinator.New(
 		coordinator.Config{Limits: b.cfg.Limits.Group},
 		coordinator.Deps{
-			Runtime: b.deps.Runtime, Observer: b.deps.Observer, Settings: b.groupSettings,
+			Runtime: b.deps.Runtime, Observer: b.deps.Observer, Settings: b.groupSettings, Budget: b.clientState.Budget,
 			PartitionFor: func(id string) int32 { return b.internal(catalog.GroupOffsetsTopic).PartitionFor(id) }, GoodClock: b.deps.GoodClock, Unique: uuid,
 		})
 	b.closes("coordinator", func() error { b.groups.Close(); return nil })

@@ -67,7 +67,7 @@ func (b *Broker) openTransactionsFor(least time.Duration) []string {
 	ctx, cancel := context.WithTimeout(b.running, metricsTime)
 	defer cancel()
 	found := make(chan []*txn.Described, 1)
-	b.transactions.List(ctx, func(all []*txn.Described, _ *kerr.Error) { found <- all })
+	b.transactions.ListOpen(ctx, func(all []*txn.Described, _ *kerr.Error) { found <- all })
 	select {
 	case all := <-found:
 		return openFor(all, b.deps.Clock.Now().UnixMilli(), least)

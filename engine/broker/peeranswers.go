@@ -43,6 +43,7 @@ func (b *Broker) handlers() *peer.Handlers {
 			questionForward:         peer.Answer(b.answerForward),
 			questionJoin:            peer.Answer(b.answerJoin),
 			questionMark:            peer.Answer(b.answerMark),
+			questionClientState:     peer.Answer(b.clientState.answer),
 			questionHeldBack:        peer.Answer(b.answerHeldBack),
 			requestEnsure.name:      requestEnsure.answered(b),
 			requestProducerIDs.name: requestProducerIDs.answered(b),

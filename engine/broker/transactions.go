@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -31,7 +32,7 @@ func (b *Broker) openTransactions() error {
 	b.transactions = transactions{b: b, Transactions: coordinator.NewTransactions(b.cfg.Limits.Group, coordinator.TransactionsDeps{
 		Runtime: b.deps.Runtime, Observer: b.deps.Observer, Settings: b.transactionSettings,
 		PartitionFor: func(id string) int32 { return b.internal(catalog.TransactionStateTopic).PartitionFor(id) },
-		GoodClock:    b.deps.GoodClock, ProducerID: b.producerIDs.Next, Mark: b.mark,
+		GoodClock:    b.deps.GoodClock, ProducerID: b.producerIDs.Next, Mark: b.mark, Budget: b.clientState.Budget,
 	})}
 	b.closes("transaction coordinator", func() error { b.transactions.Close(); return nil })
 	return nil
@@ -40,10 +41,11 @@ func (b *Broker) openTransactions() error {
 func (b *Broker) transactionSettings() txn.Settings {
 	s := b.catalog.Current()
 	return txn.Settings{
-		TimeoutMax: s.Settings.Milliseconds("transaction.max.timeout.ms"),
-		Expiration: s.Settings.Milliseconds("transactional.id.expiration.ms"),
-		Version:    txn.Version(s.Level(catalog.Transactions)),
-		IDsMax:     b.cfg.Limits.Group.GroupsMax, PartitionsMax: transactionPartitionsMax,
+		TimeoutMax:    s.Settings.Milliseconds("transaction.max.timeout.ms"),
+		Expiration:    s.Settings.Milliseconds("transactional.id.expiration.ms"),
+		Version:       txn.Version(s.Level(catalog.Transactions)),
+		IDsMax:        math.MaxInt, // the budget bounds them in bytes
+		PartitionsMax: transactionPartitionsMax,
 	}
 }
 

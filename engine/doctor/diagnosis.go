@@ -19,6 +19,7 @@ import (
 	"cairn/engine/broker/txn"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/quorum"
+	"cairn/engine/internal/budget"
 	"cairn/engine/strain"
 )
 
@@ -66,6 +67,9 @@ type Facts struct {
 	GoodClock bool
 	// NeedsClock are the ways to log in that are closed without a GoodClock.
 	NeedsClock []string
+	// Limits are those of this node, and ClientState is the budget of every broker that responded.
+	Limits      []Limit
+	ClientState []budget.Usage
 }
 
 // LongTransaction is how long a transaction may be open before a person is told.
@@ -93,6 +97,7 @@ func Diagnose(f *Facts) []Finding {
 	}
 	d.settings(f)
 	d.space(f)
+	d.limits(f)
 	d.machine(&f.Machine)
 	d.time(f)
 	d.certificate(f)

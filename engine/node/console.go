@@ -140,6 +140,7 @@ func (n *Node) serveMetrics(w http.ResponseWriter, r *http.Request) {
 		n.zookeeper.WriteMetrics(w)
 	}
 	n.writeState(w)
+	writeLimits(w, limitsOf(n))
 	observe.WriteProcess(w)
 }
 

@@ -40,9 +40,9 @@ func (n *Node) facts() *doctor.Facts {
 			f.Doors[KafkaLogin+" "+door] = at // it asks for a login too
 		}
 	}
-	f.Unkept = n.unkept()
+	f.Unkept, f.Limits = n.unkept(), limitsOf(n)
 	if n.broker != nil {
-		f.Catalog = n.broker.Catalog()
+		f.Catalog, f.ClientState = n.broker.Catalog(), n.broker.ClientState()
 		f.Unkept = append(f.Unkept, n.broker.Unkept()...)
 		held := n.broker.HeldBack(doctor.LongTransaction)
 		f.Late, f.Long = held.Late, held.Long

@@ -24,6 +24,7 @@ type userDesk struct{ *Node }
 func (n userDesk) open() error {
 	users, tokens := &hidden{n: n.Node, path: usersPath}, &hidden{n: n.Node, path: tokensPath}
 	n.users, n.tokens = access.New(users), tokens
+	n.users.Max = n.cfg.Limits.ClientState.UsersMax
 	_, err := n.ensemble.Subscribe(usersPath, func(b ensemble.Batch) { users.follow(b); n.users.Changed() })
 	if err == nil {
 		_, err = n.ensemble.Subscribe(tokensPath, tokens.follow)

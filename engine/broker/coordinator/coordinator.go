@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/group"
+	"cairn/engine/internal/budget"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
@@ -35,6 +36,8 @@ type Deps struct {
 	GoodClock func(clock.Now) bool
 	// Unique draws a random UUID for a new member's id.
 	Unique func() string
+	// Budget counts the memory of the groups. Default: a budget of Limits.BytesMax for them alone.
+	Budget *budget.Budget
 }
 
 // Coordinator is the handle of the owner. Its methods may be called from any goroutine.
@@ -64,6 +67,9 @@ func New(cfg Config, deps Deps) *Coordinator {
 	}
 	if deps.GoodClock == nil {
 		deps.GoodClock = func(clock.Now) bool { return true }
+	}
+	if deps.Budget == nil {
+		deps.Budget = budget.New(budget.Config{Groups: cfg.Limits.BytesMax, RetryWindow: func() time.Duration { return time.Minute }, Log: deps.Observer.Log})
 	}
 	c := &Coordinator{deps: deps, kind: newGroupKind(cfg, deps)}
 	c.owner = newOwner("group", groupMetrics, cfg.Limits, deps.Runtime, deps.Observer, c.kind)

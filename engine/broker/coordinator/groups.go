@@ -7,6 +7,7 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/group"
+	"cairn/engine/internal/budget"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
 
@@ -17,6 +18,7 @@ import (
 type groupKind struct {
 	cfg      Config
 	deps     Deps
+	budget   *budget.Budget
 	now      clock.Now
 	settings group.Settings
 	// deletions are by partition. They outlast a load.
@@ -29,7 +31,7 @@ type groupKind struct {
 func newGroupKind(cfg Config, deps Deps) *groupKind {
 	m := deps.Observer.Metrics
 	k := &groupKind{
-		cfg: cfg, deps: deps, deletions: map[int32]*deletions{},
+		cfg: cfg, deps: deps, budget: deps.Budget, deletions: map[int32]*deletions{},
 		expired: m.Counter("cairn_group_offsets_expired_total"), rebalances: m.Counter("cairn_group_rebalances_total"),
 	}
 	for name, v := range map[string]*atomic.Int64{"cairn_groups": &k.groups, "cairn_group_offsets": &k.offsets, "cairn_group_memory_bytes": &k.bytes} {
@@ -49,7 +51,9 @@ func (k *groupKind) open(partition, _ int32, now clock.Now) ledger[group.Request
 	if k.deletions[partition] == nil {
 		k.deletions[partition] = &deletions{}
 	}
-	return &groups{Groups: group.New(k.settings, k.cfg.Limits), kind: k, gone: k.deletions[partition], at: groupTime(now)}
+	return &groups{
+		Groups: group.New(k.settings, k.cfg.Limits), kind: k, gone: k.deletions[partition], at: groupTime(now), holder: k.budget.Groups.NewHolder(),
+	}
 }
 
 func (k *groupKind) forget(partition int32) { delete(k.deletions, partition) }
@@ -61,8 +65,6 @@ func (k *groupKind) begin(now clock.Now, o *owner[group.Request, group.Answer]) 
 		l.(*groups).Configure(k.settings, k.spare())
 	}
 }
-
-func (k *groupKind) spare() int64 { return k.cfg.Limits.BytesMax - k.bytes.Load() }
 
 func (k *groupKind) end(all iter.Seq[ledger[group.Request, group.Answer]]) {
 	var bytes, offsets, count int64
@@ -112,11 +114,18 @@ type groups struct {
 	gone  *deletions
 	at    group.Time // of the load
 	sweep sweep
+
+	holder     *budget.Holder
+	evictAfter time.Duration
 }
 
 func (g *groups) replay(offset, producer int64, r *batch.Record) error {
-	return g.Replay(g.at, offset, producer, r.Key, r.Value)
+	err := g.Replay(g.at, offset, producer, r.Key, r.Value)
+	g.holder.Set(g.Bytes())
+	return err
 }
+
+func (g *groups) release() { g.holder.Release() }
 
 func (g *groups) endTransaction(producer int64, commit bool) { g.EndTransaction(producer, commit) }
 
@@ -130,7 +139,12 @@ func (g *groups) loaded(now clock.Now) []any {
 
 func (g *groups) ask(now clock.Now, to ticket, q group.Request) {
 	group.SetTicket(q, group.Ticket(to))
+	g.Configure(g.kind.settings, g.kind.spare())
 	g.Step(groupTime(now), q)
+	g.holder.Set(g.Bytes())
+	if group.MemoryOf(g.Groups).Refused() {
+		g.kind.budget.Groups.Refused(now.Mono, 1)
+	}
 }
 
 func (g *groups) answers() (all []outgoing[group.Answer]) {
@@ -145,6 +159,8 @@ func (g *groups) tick(now clock.Now) time.Duration {
 	if g.sweep.due(now.Mono, g.kind.cfg.ExpireInterval, g.Len()) && g.kind.deps.GoodClock(now) {
 		g.Expire(groupTime(now))
 	}
+	g.holder.Set(g.Bytes())
+	g.kind.evict(g)
 	return sooner(wake, g.sweep.at)
 }
 
@@ -206,7 +222,7 @@ func (c *Coordinator) list(states []string) (all []group.Listed, err *kerr.Error
 		if p.phase != active {
 			return nil, kerr.CoordinatorLoadInProgress
 		}
-		all = p.ledger.(*groups).List(all, states)
+		all = group.MemoryOf(p.ledger.(*groups).Groups).List(groupTime(c.kind.now), all, states)
 	}
 	return all, nil
 }

@@ -31,6 +31,8 @@ type ledger[Q, A any] interface {
 	committed(now clock.Now, number uint64)
 	// settled is called whenever the owner has done with the partition for now: for what else follows.
 	settled()
+	// release is called when the owner discards the ledger. A load may still be replaying into it.
+	release()
 }
 
 // ticket names a request that waits for its answer.

@@ -69,6 +69,10 @@ func (o *owner[Q, A]) begin(p *part[Q, A]) {
 func (o *owner[Q, A]) unload(p *part[Q, A]) {
 	if p.load != nil {
 		p.load.stop.Store(true)
+		p.load.ledger.release()
+	}
+	if p.ledger != nil {
+		p.ledger.release()
 	}
 	o.lives++
 	p.life, p.load, p.ledger, p.inFlight = o.lives, nil, nil, 0

@@ -9,6 +9,7 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/txn"
+	"cairn/engine/internal/budget"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
@@ -33,6 +34,8 @@ type TransactionsDeps struct {
 	// Mark has partitions write the end of their transaction. done is called once, from any goroutine,
 	// with those that have it durably, or are no more. The others are asked again.
 	Mark func(m txn.Markers, coordinatorEpoch int32, done func([]txn.Partition))
+	// Budget bounds the transactional ids in memory. Default: no bound.
+	Budget *budget.Budget
 }
 
 // Transactions is the handle of the owner of the transactions whose partitions of __transaction_state
@@ -53,7 +56,10 @@ var transactionMetrics = metricNames{
 // NewTransactions makes a coordinator that leads nothing yet.
 func NewTransactions(l limits.Group, deps TransactionsDeps) *Transactions {
 	t := &Transactions{deps: deps}
-	t.kind = &txnKind{t: t}
+	if deps.Budget == nil {
+		deps.Budget = budget.Unlimited()
+	}
+	t.kind = &txnKind{t: t, budget: deps.Budget, restored: deps.Observer.Metrics.Counter("cairn_transactional_ids_restored_total")}
 	t.owner = newOwner("transaction", transactionMetrics, l, deps.Runtime, deps.Observer, t.kind)
 	deps.Observer.Metrics.Gauge("cairn_transactional_ids", func() float64 { return float64(t.kind.ids.Load()) })
 	deps.Observer.Metrics.Gauge("cairn_transactions_open", func() float64 { return float64(t.kind.underWay.Load()) })
@@ -65,9 +71,18 @@ func (t *Transactions) Ask(ctx context.Context, q txn.Request, done func(txn.Ans
 	t.ask(ctx, t.deps.PartitionFor(q.TransactionalID()), q, done)
 }
 
-// List calls done once with all transactions that this node coordinates. While a partition is being
-// loaded it fails with COORDINATOR_LOAD_IN_PROGRESS.
+// List calls done once with all transactional ids that this node has in memory. While a partition
+// is being loaded it fails with COORDINATOR_LOAD_IN_PROGRESS.
 func (t *Transactions) List(ctx context.Context, done func([]*txn.Described, *kerr.Error)) {
+	t.list(ctx, (*txn.Transactions).All, done)
+}
+
+// ListOpen is List for the ids that have a transaction in progress.
+func (t *Transactions) ListOpen(ctx context.Context, done func([]*txn.Described, *kerr.Error)) {
+	t.list(ctx, (*txn.Transactions).AllOpen, done)
+}
+
+func (t *Transactions) list(ctx context.Context, each func(*txn.Transactions, func(*txn.Described)), done func([]*txn.Described, *kerr.Error)) {
 	err := t.owner.box.Put(ctx, txnMessage{what: msgDo, do: func() {
 		var all []*txn.Described
 		for _, p := range t.owner.parts {
@@ -75,7 +90,7 @@ func (t *Transactions) List(ctx context.Context, done func([]*txn.Described, *ke
 				done(nil, kerr.CoordinatorLoadInProgress)
 				return
 			}
-			p.ledger.(*transactions).All(func(d *txn.Described) { all = append(all, d) })
+			each(p.ledger.(*transactions).Transactions, func(d *txn.Described) { all = append(all, d) })
 		}
 		done(all, nil)
 	}})
@@ -105,17 +120,27 @@ type txnKind struct {
 	drawing   int     // that are on their way
 	drawAfter time.Duration
 
+	owner   *txnOwner
+	budget  *budget.Budget
+	scanner scanner
+
 	ids, underWay atomic.Int64
+	restored      *observe.Counter
 }
 
-func (k *txnKind) open(_, epoch int32, _ clock.Now) ledger[txn.Request, txn.Answer] {
-	return &transactions{Transactions: txn.New(k.settings, k.draw), kind: k, epoch: epoch}
+func (k *txnKind) open(_, epoch int32, now clock.Now) ledger[txn.Request, txn.Answer] {
+	t := &transactions{
+		Transactions: txn.New(k.settings, k.draw), kind: k, epoch: epoch, opened: txnTime(now), holder: k.budget.TransactionalIDs.NewHolder(),
+	}
+	t.SetAdmission(t.admits)
+	t.BeginReplay(t.opened)
+	return t
 }
 
 func (k *txnKind) forget(int32) {}
 
 func (k *txnKind) begin(now clock.Now, o *owner[txn.Request, txn.Answer]) {
-	k.now, k.settings = now, k.t.deps.Settings()
+	k.owner, k.now, k.settings = o, now, k.t.deps.Settings()
 	for l := range o.active {
 		l.(*transactions).Configure(k.settings)
 	}
@@ -125,6 +150,8 @@ func (k *txnKind) begin(now clock.Now, o *owner[txn.Request, txn.Answer]) {
 }
 
 func (k *txnKind) end(all iter.Seq[ledger[txn.Request, txn.Answer]]) {
+	k.evict(all)
+	k.startScan(k.owner)
 	ids, open := 0, 0
 	for l := range all {
 		ids += l.(*transactions).Len()
@@ -170,6 +197,11 @@ type transactions struct {
 	epoch int32
 	again []again
 	sweep sweep
+
+	holder   *budget.Holder
+	opened   txn.Time // when the load began
+	checkAt  int64    // see boundReplay
+	stopScan func()   // nil unless a scan is in progress
 }
 
 // again are markers that some partitions have not taken yet.
@@ -180,8 +212,19 @@ type again struct {
 
 func txnTime(now clock.Now) txn.Time { return txn.Time{Mono: now.Mono, Wall: now.UnixMilli()} }
 
-func (t *transactions) replay(_, _ int64, r *batch.Record) error { return t.Replay(r.Key, r.Value) }
-func (t *transactions) endTransaction(int64, bool)               {} // nobody writes here in a transaction
+func (t *transactions) replay(_, _ int64, r *batch.Record) error {
+	defer t.boundReplay()
+	return t.Replay(r.Key, r.Value)
+}
+
+func (t *transactions) endTransaction(int64, bool) {} // nobody writes here in a transaction
+
+func (t *transactions) release() {
+	t.holder.Release()
+	if t.stopScan != nil {
+		t.stopScan()
+	}
+}
 
 func (t *transactions) loaded(now clock.Now) []any {
 	t.Configure(t.kind.settings)
@@ -190,6 +233,7 @@ func (t *transactions) loaded(now clock.Now) []any {
 }
 
 func (t *transactions) ask(now clock.Now, to ticket, q txn.Request) {
+	t.kind.evict(t.kind.owner.active)
 	txn.SetTicket(q, txn.Ticket(to))
 	t.Step(txnTime(now), q)
 }
@@ -203,7 +247,11 @@ func (t *transactions) answers() (all []outgoing[txn.Answer]) {
 
 func (t *transactions) tick(now clock.Now) time.Duration {
 	wake := t.Tick(txnTime(now))
-	if t.sweep.due(now.Mono, expirePause, t.Len()) && t.kind.t.deps.GoodClock(now) {
+	count := t.Len()
+	if t.HasEvicted() {
+		count++
+	}
+	if t.sweep.due(now.Mono, expirePause, count) && t.kind.t.deps.GoodClock(now) {
 		t.Expire(txnTime(now))
 	}
 	t.again = slices.DeleteFunc(t.again, func(a again) bool {
@@ -215,6 +263,9 @@ func (t *transactions) tick(now clock.Now) time.Duration {
 		}
 		return due
 	})
+	if after := t.kind.scanner.after; after > now.Mono {
+		wake = sooner(wake, after)
+	}
 	return sooner(wake, t.sweep.at)
 }
 
@@ -223,6 +274,7 @@ func (t *transactions) committed(now clock.Now, number uint64) { t.Committed(txn
 
 // settled sends the markers of transactions whose outcome is committed.
 func (t *transactions) settled() {
+	t.holder.Set(t.Bytes())
 	for _, m := range t.TakeMarkers() {
 		t.mark(m)
 	}

@@ -34,7 +34,7 @@ func (s *Groups) describe(q *Describe) {
 func (s *Groups) List(list []Listed, states []string) []Listed {
 	start := len(list)
 	for _, g := range s.groups {
-		if state := g.shownState(); inStates(state, states) {
+		if state := g.shownState(); inStates(state, states) || MemoryOf(s).matchesIdle(g, states) {
 			list = append(list, Listed{Group: g.id, ProtocolType: g.protocolType, State: state, Served: g.served != nil})
 		}
 	}

@@ -58,6 +58,8 @@ type group struct {
 	offsets     map[string]map[int32]*offset
 	offsetCount int
 	txnOffsets  int // pending offsets of transactions
+	// lastCommit is in milliseconds since 1970. It includes commits that changed nothing.
+	lastCommit int64
 
 	// persisted says that the log has a record for the group, so that its removal needs a
 	// tombstone.

@@ -33,6 +33,7 @@ type Groups struct {
 	position int64
 	// bytes is about what the groups take in memory; spare is by how much they may still grow.
 	bytes, spare int64
+	refused      bool // see Memory.Refused
 	// offsets counts the committed offsets of all groups.
 	offsets int
 	// unknownSince is when a good clock first looked at offsets that were stamped by a bad one.
@@ -53,7 +54,7 @@ func (s *Groups) Configure(settings Settings, spare int64) { s.settings, s.spare
 
 // Step handles one request at one moment. The answer comes in Replies, perhaps after other steps.
 func (s *Groups) Step(now Time, q Request) {
-	s.now = now
+	s.now, s.refused = now, false
 	if err := s.check(q); err != nil {
 		s.reply(q.target().Ticket, 0, Refuse(q, err))
 		return
@@ -190,7 +191,10 @@ func (s *Groups) write(g *group, r Record) {
 
 // create makes a group, or says that there are too many.
 func (s *Groups) create(id string) (*group, *kerr.Error) {
-	if len(s.groups) >= s.limits.GroupsMax || s.spare < int64(groupBytes+len(id)) {
+	if len(s.groups) >= s.limits.GroupsMax {
+		return nil, kerr.GroupMaxSizeReached
+	}
+	if !MemoryOf(s).admits(newcomer, int64(groupBytes+len(id))) {
 		return nil, kerr.GroupMaxSizeReached
 	}
 	return s.add(id), nil

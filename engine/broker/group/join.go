@@ -76,7 +76,10 @@ func (s *Groups) checkJoin(q *Join) *kerr.Error {
 	} else if g.served != nil && g.served.members[q.MemberID] != nil {
 		need -= int64(g.served.members[q.MemberID].bytes)
 	}
-	if need > 0 && (need > s.spare || g != nil && g.bytes-g.offsetBytes+need > s.limits.GroupBytesMax) {
+	if need > 0 && g != nil && g.bytes-g.offsetBytes+need > s.limits.GroupBytesMax {
+		return kerr.GroupMaxSizeReached
+	}
+	if !MemoryOf(s).admitsMember(g, need) {
 		return kerr.GroupMaxSizeReached
 	}
 	return nil

@@ -40,6 +40,7 @@ func (s *Groups) commit(q *Commit) {
 	if m := g.member[q.MemberID]; m != nil && (g.state == Stable || g.state == PreparingRebalance) {
 		s.keepAlive(g, m, m.session)
 	}
+	g.lastCommit = s.now.Wall
 	expire := int64(-1)
 	if q.Retention >= 0 {
 		expire = s.now.Wall + q.Retention.Milliseconds()
@@ -110,7 +111,7 @@ func (s *Groups) commitOne(g *group, topic string, partition int32, o *offset, o
 		return kerr.OffsetMetadataTooLarge
 	}
 	old := g.offsets[topic][partition]
-	if old == nil && g.offsetCount >= s.limits.OffsetsMax || int64(o.size()+topicBytes) > s.spare {
+	if old == nil && g.offsetCount >= s.limits.OffsetsMax || !MemoryOf(s).admitsOffset(old, o, of != batch.Txn{}) {
 		return kerr.PolicyViolation
 	}
 	if of == (batch.Txn{}) {

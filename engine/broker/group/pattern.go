@@ -9,13 +9,13 @@ import (
 )
 
 // pattern is a regular expression by which members read topics, in RE2's syntax, for whole names.
-// It is resolved when the first member brings it, and again when there are other topics.
+// It is resolved when the first member brings it, and again when there are other topics. The
+// compiled expression is not kept: a few bytes of counted repeats compile to hundreds of kilobytes.
 type pattern struct {
-	expression *regexp.Regexp // nil: it was read from the log, and not needed since
-	topics     map[string]struct{}
-	version    int64 // of the cluster's topics
-	at         time.Duration
-	bytes      int
+	topics  map[string]struct{}
+	version int64 // of the cluster's topics
+	at      time.Duration
+	bytes   int
 }
 
 // setPattern stores what an expression stands for; nil forgets it.
@@ -67,12 +67,10 @@ func (s serving) match(g *group, m *consumer, sees func(string) bool) {
 	if p == nil {
 		p = &pattern{}
 	}
-	if p.expression == nil {
-		p.expression, _ = compile(m.pattern) // it was looked at when it came; who else has written one into the log may know more
-	}
+	expression, _ := compile(m.pattern) // it was looked at when it came; who else has written one into the log may know more
 	found := map[string]struct{}{}
 	for name := range topics.Names() {
-		if p.expression != nil && p.expression.MatchString(name) && (sees == nil || sees(name)) {
+		if expression != nil && expression.MatchString(name) && (sees == nil || sees(name)) {
 			found[name] = struct{}{}
 		}
 	}
@@ -88,6 +86,10 @@ func (s serving) match(g *group, m *consumer, sees func(string) bool) {
 
 // patternWeightMax is how much an expression may unfold to. Every plain text fits.
 const patternWeightMax = 1 << 15
+
+// CompilePattern compiles a client's regular expression for whole names. It refuses one that would
+// take much memory.
+func CompilePattern(text string) (*regexp.Regexp, error) { return compile(text) }
 
 func compile(text string) (*regexp.Regexp, error) {
 	parsed, err := syntax.Parse(text, syntax.Perl)

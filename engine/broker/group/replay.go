@@ -160,7 +160,7 @@ func (s *Groups) Expire(now Time) {
 		if n > 0 {
 			s.event(OffsetsGone, g, n, "expired")
 		}
-		if g.state == Empty && g.offsetCount == 0 && g.txnOffsets == 0 && len(g.pendingJoin) == 0 {
+		if g.unused() {
 			s.remove(g, "nothing left to keep")
 		}
 	}

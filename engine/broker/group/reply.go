@@ -62,6 +62,7 @@ type SyncAnswer struct {
 // BeatAnswer answers a Beat.
 type BeatAnswer struct {
 	Outcome
+	Message  string // says more about Err, if not empty
 	MemberID string
 	Epoch    int32
 	Interval time.Duration // to the next heartbeat

@@ -131,6 +131,9 @@ func (q *Beat) whole() bool {
 // size is about what a new member takes in memory.
 func (q *Beat) size() int64 {
 	n := memberBytes + 2*len(q.MemberID)
+	if q.Pattern != nil {
+		n += len(*q.Pattern)
+	}
 	for _, t := range q.Topics {
 		n += 16 + len(t)
 	}

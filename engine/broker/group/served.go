@@ -67,7 +67,11 @@ func (s serving) beat(q *Beat) {
 		err = s.serveMember(g, q, a)
 	}
 	if err != nil {
-		s.reply(q.Ticket, 0, Refuse(q, err))
+		refusal := Refuse(q, err).(*BeatAnswer)
+		if s.refused {
+			refusal.Message = memoryFull
+		}
+		s.reply(q.Ticket, 0, refusal)
 		if g != nil {
 			s.dropUnused(g)
 		}
@@ -98,22 +102,31 @@ func (s serving) servedGroup(q *Beat) (*group, *kerr.Error) {
 	case g.state == Empty:
 		s.serve(g)
 		return g, nil
-	case !s.room(len(g.members), q):
-		return g, kerr.GroupMaxSizeReached
+	}
+	if err := s.admitsMember(g, len(g.members), q); err != nil {
+		return g, err
 	}
 	return g, s.upgrade(g)
 }
 
-// room reports whether a group with so many members can take one more.
-func (s serving) room(members int, q *Beat) bool {
-	return members < min(s.settings.ConsumersMax, s.limits.MembersMax) && s.spare >= q.size()
+// admitsMember decides whether a group with so many members can take one more.
+func (s serving) admitsMember(g *group, members int, q *Beat) *kerr.Error {
+	switch {
+	case members >= min(s.settings.ConsumersMax, s.limits.MembersMax):
+		return kerr.GroupMaxSizeReached
+	case !MemoryOf(s.Groups).admitsMember(g, q.size()):
+		return kerr.GroupMaxSizeReached
+	}
+	return nil
 }
 
 func (s serving) serveMember(g *group, q *Beat, a *BeatAnswer) *kerr.Error {
 	v := g.served
-	if old := v.members[q.MemberID]; old == nil && !s.room(len(v.members), q) {
-		return kerr.GroupMaxSizeReached
-	} else if old != nil && q.size() > int64(old.bytes) && q.size()-int64(old.bytes) > s.spare {
+	if old := v.members[q.MemberID]; old == nil {
+		if err := s.admitsMember(g, len(v.members), q); err != nil {
+			return err
+		}
+	} else if !MemoryOf(s.Groups).admitsMember(g, q.size()-int64(old.bytes)) {
 		return kerr.GroupMaxSizeReached
 	}
 	m, err := s.servedMember(g, q)

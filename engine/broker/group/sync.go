@@ -53,7 +53,11 @@ func (s *Groups) assign(g *group, assignments []Assignment) {
 	for _, a := range assignments {
 		bytes += int64(len(a.Data))
 	}
-	if bytes > s.spare || g.bytes-g.offsetBytes+bytes > s.limits.GroupBytesMax {
+	grows := bytes
+	for _, m := range g.members {
+		grows -= int64(len(m.assignment))
+	}
+	if g.bytes-g.offsetBytes+bytes > s.limits.GroupBytesMax || !MemoryOf(s).admitsMember(g, grows) {
 		// Kafka refuses a group record that is too large in the same way.
 		s.dropAssignment(g, kerr.UnknownServerError)
 		s.prepareRebalance(g, "assignment too large")

@@ -12,6 +12,7 @@ import (
 	"cairn/engine/access/quota"
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
 
@@ -141,6 +142,7 @@ func (s *Server) handle00Produce(r *request) {
 			p.done1()
 			continue
 		}
+		r.conn.useProducerOf(a.Batch)
 		a.Behind = r.conn.refused.before(a)
 		a.leader.Append(r.context(), &a.AppendRequest)
 	}
@@ -236,6 +238,7 @@ func (a *produceAppend) fail(code int16, err error) {
 			kmsg.ProduceResponseTopicPartitionErrorRecord{RelativeOffset: int32(record.Index), ErrorMessage: &text})
 	case errors.Is(err, seglog.ErrFull):
 		err = errDiskFull
+	case errors.Is(err, partition.ErrProducerStateFull):
 	case err != nil && (code == kerr.InvalidRecord.Code || code == kerr.InvalidTimestamp.Code || code == kerr.MessageTooLarge.Code):
 	default:
 		return

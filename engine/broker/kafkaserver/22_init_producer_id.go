@@ -61,6 +61,7 @@ func (s transactional) begin(r *request, req *kmsg.InitProducerIDRequest, resp *
 		q.Producer, q.Epoch = -1, -1
 	}
 	s.deps.Transactions.Ask(r.context(), q, func(a txn.Answer) {
+		r.conn.producers.Use(a.Producer)
 		resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = fencedCode(a.Err, r.version < 4), a.Producer, a.Epoch
 		r.respondOwned(resp)
 	})

@@ -20,6 +20,7 @@ func (s transactional) handle26EndTxn(r *request) {
 		r.respond(resp)
 		return
 	}
+	r.conn.producers.Use(req.ProducerID)
 	q := &txn.End{Target: txn.Target{ID: req.TransactionalID}, Producer: req.ProducerID, Epoch: req.ProducerEpoch, Commit: req.Commit}
 	if r.version >= 5 {
 		q.Version = txn.BumpsEpoch

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"cairn/engine/access/acl"
+	"cairn/engine/broker/group"
 	"cairn/engine/broker/txn"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,7 +16,7 @@ import (
 // ListTransactions (66), versions 0 to 2: the transactional ids that this node coordinates
 // (KIP-664), by their state, their producer, how long their transaction has lasted (version 1), or
 // a regular expression for the whole id (version 2). States that nobody knows are named in the
-// answer.
+// answer. Idle ids that were evicted from memory are not listed.
 
 func (s transactional) handle66ListTransactions(r *request) {
 	req := r.body.(*kmsg.ListTransactionsRequest)
@@ -28,7 +29,7 @@ func (s transactional) handle66ListTransactions(r *request) {
 	var pattern *regexp.Regexp
 	if text := orEmpty(req.TransactionalIDPattern); text != "" {
 		var err error
-		if pattern, err = regexp.Compile("^(?:" + text + ")$"); err != nil {
+		if pattern, err = group.CompilePattern(text); err != nil {
 			resp.ErrorCode = kerr.InvalidRegularExpression.Code
 			r.respond(resp)
 			return

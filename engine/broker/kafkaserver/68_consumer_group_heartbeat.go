@@ -70,6 +70,9 @@ func handle68ConsumerGroupHeartbeat(s *Server, r *request) {
 		if a.Err != nil {
 			resp.ErrorCode, resp.ErrorMessage = a.Err.Code, &a.Err.Description
 		}
+		if a.Message != "" {
+			resp.ErrorMessage = &a.Message
+		}
 		if a.Assigned {
 			resp.Assignment = heartbeatAssignment(a.Partitions)
 		}

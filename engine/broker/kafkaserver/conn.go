@@ -41,6 +41,7 @@ type conn struct {
 	shownID    atomic.Pointer[string] // the same for the log, and what the client says that it is; nil before it does
 	software   atomic.Pointer[string]
 	login      login
+	producers  ConnectedProducers
 	rights     atomic.Pointer[acl.Client] // who the client is to the authorizer, once it was asked
 
 	work  chan struct{} // wakes the responder; holds at most one
@@ -70,6 +71,7 @@ func newConn(s *Server, l *listener, nc net.Conn) *conn {
 		work:   make(chan struct{}, 1),
 		moved:  make(chan struct{}, 1),
 	}
+	c.producers = s.deps.trackProducers()
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.clientAddr = addrOf(nc.RemoteAddr())
 	if local, ok := nc.LocalAddr().(*net.TCPAddr); ok {
@@ -422,6 +424,7 @@ func (c *conn) shut(reason error) {
 	}
 	c.mu.Unlock()
 	c.cancel()
+	c.producers.Close()
 	_ = c.net.Close()
 	now := c.server.deps.Clock.Now().Mono
 	for _, r := range unsent {

@@ -35,6 +35,8 @@ type Deps struct {
 	ACLs ACLs
 	// Users are those who may log in; nil where no listener asks for it.
 	Users *access.Users
+	// TrackProducers is called for each new connection. It may be nil.
+	TrackProducers func() ConnectedProducers
 	// Settings returns the broker's settings as they are now; they change while running.
 	Settings func() Settings
 	// GoodClock says whether something keeps the wall clock right; without it no record is refused

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"cairn/engine/access"
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/partition"
@@ -30,6 +31,7 @@ var errorCodes = []struct {
 	{partition.ErrUnknownEpoch, kerr.UnknownLeaderEpoch.Code},
 	{partition.ErrStaleEpoch, kerr.NotLeaderForPartition.Code},
 	{partition.ErrNotEnoughReplicas, kerr.NotEnoughReplicas.Code},
+	{partition.ErrProducerStateFull, kerr.NotEnoughReplicas.Code}, // every client retries it, at the same leader
 	{partition.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber.Code},
 	{partition.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch.Code},
 	{partition.ErrInvalidTxnState, kerr.InvalidTxnState.Code},
@@ -54,6 +56,8 @@ var errorCodes = []struct {
 	{batch.ErrCodec, kerr.CorruptMessage.Code},
 	{batch.ErrTruncated, kerr.CorruptMessage.Code},
 	{batch.ErrCorrupt, kerr.CorruptMessage.Code},
+
+	{access.ErrTooManyUsers, kerr.PolicyViolation.Code},
 
 	{catalog.ErrNotLeader, kerr.NotController.Code},
 	{catalog.ErrNoQuorum, kerr.RequestTimedOut.Code},

@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -58,6 +59,7 @@ func subtractSequence(sequence, n int32) int32 {
 type Producer struct {
 	ID               int64
 	Epoch            int16
+	reused           bool  // it has written more than one batch
 	CoordinatorEpoch int32 // of the last transaction marker, -1 before any
 	LastTimestamp    int64 // milliseconds; of the last batch or marker
 	TxnFirstOffset   int64 // of the open transaction, -1 when there is none
@@ -114,9 +116,15 @@ func (p *Producer) find(h *batch.Header) (Batch, bool) {
 
 // Producers are the producers of one partition. The zero value is empty and ready.
 type Producers struct {
-	byID map[int64]*Producer
-	// refused are first batches that will come again, by producer; see Refused.
-	refused map[int64]refused
+	// A producer is in single while it is packable, and in byID otherwise.
+	byID   map[int64]*Producer
+	single packedTable
+	replay replay
+	bound  Bound // may be nil
+	// refused are first batches that will come again, by producer, and refusals counts them; see
+	// Refused.
+	refused  map[int64]refused
+	refusals uint64
 	// open are the transactions that have no marker yet, by first offset, ascending.
 	open []openTxn
 	// undecided are transactions whose marker is in the log but not below the high watermark:
@@ -146,21 +154,35 @@ type Aborted struct {
 }
 
 // Forget forgets what the log tells anew.
-func (s *Producers) Forget() { *s = Producers{refused: s.refused, verified: s.verified} }
+func (s *Producers) Forget() {
+	*s = Producers{refused: s.refused, refusals: s.refusals, verified: s.verified, bound: s.bound}
+}
 
 // Len is the number of producers that are remembered.
-func (s *Producers) Len() int { return len(s.byID) }
+func (s *Producers) Len() int { return len(s.byID) + s.single.len }
 
 // Get is the producer of that id, nil when unknown. It is borrowed until the next change.
-func (s *Producers) Get(id int64) *Producer { return s.byID[id] }
-
-// All calls f for every producer in the order of their ids.
-func (s *Producers) All(f func(*Producer)) {
-	ids := make([]int64, 0, len(s.byID))
-	for id := range s.byID {
-		ids = append(ids, id)
+func (s *Producers) Get(id int64) *Producer {
+	if p := s.byID[id]; p != nil {
+		return p
 	}
-	slices.Sort(ids)
+	if e := s.single.get(id); e != nil {
+		return e.unpack(new(Producer))
+	}
+	return nil
+}
+
+// All calls f for every producer in the order of their ids. The producer is borrowed until f
+// returns.
+func (s *Producers) All(f func(*Producer)) {
+	ids := slices.Sorted(maps.Keys(s.byID))
+	var unpacked Producer
+	for e := range s.single.all() {
+		for ; len(ids) > 0 && ids[0] < e.id; ids = ids[1:] {
+			f(s.byID[ids[0]])
+		}
+		f(e.unpack(&unpacked))
+	}
 	for _, id := range ids {
 		f(s.byID[id])
 	}
@@ -175,7 +197,7 @@ func (s *Producers) Check(h *batch.Header) (Batch, bool, error) {
 	if !h.HasProducerID() {
 		return Batch{}, false, nil
 	}
-	p := s.byID[h.ProducerID]
+	p := s.Get(h.ProducerID)
 	if p == nil {
 		return Batch{}, false, s.checkFirst(h)
 	}
@@ -203,7 +225,7 @@ func (s *Producers) Check(h *batch.Header) (Batch, bool, error) {
 // says nothing: all offsets that one transaction commits come with sequence 0 (ProducerAppendInfo.
 // maybeValidateDataBatch, CoordinatorRuntime).
 func (s *Producers) CheckEpoch(h *batch.Header) error {
-	if p := s.byID[h.ProducerID]; p != nil && h.ProducerEpoch < p.Epoch {
+	if p := s.Get(h.ProducerID); p != nil && h.ProducerEpoch < p.Epoch {
 		return fmt.Errorf("%w: producer %d has epoch %d here, the batch %d", ErrInvalidProducerEpoch, p.ID, p.Epoch, h.ProducerEpoch)
 	}
 	return nil
@@ -213,6 +235,7 @@ func (s *Producers) CheckEpoch(h *batch.Header) error {
 type refused struct {
 	epoch    int16
 	sequence int32
+	number   uint64 // see Producers.refusals
 	at       time.Duration
 }
 
@@ -221,6 +244,8 @@ const (
 	// two minutes (delivery.timeout.ms), and begin a new epoch then.
 	refusedMax = 1000
 	refusedFor = 5 * time.Minute
+	// refusedMin replaces refusedMax while the node has no memory to spare.
+	refusedMin = 32
 )
 
 // Refused notes that a batch was not taken for now, as while too few replicas are in sync. The
@@ -228,16 +253,29 @@ const (
 // known its sequences keep the order. One that is not may begin anywhere, so that a later batch would
 // take the place of this one, which could then never come in. (Kafka's brokers let that happen.)
 func (s *Producers) Refused(h *batch.Header, now time.Duration) {
-	if !h.HasProducerID() || s.byID[h.ProducerID] != nil {
+	if !h.HasProducerID() || s.Known(h.ProducerID) {
 		return
 	}
 	if r, ok := s.refused[h.ProducerID]; ok && r.epoch == h.ProducerEpoch && r.sequence != h.BaseSequence && now-r.at < refusedFor {
 		return // it is behind that one
 	}
-	if s.refused == nil || len(s.refused) >= refusedMax {
+	if n := len(s.refused); n >= refusedMax || n >= refusedMin && s.exhausted() {
+		s.dropOlderRefusals()
+	}
+	if s.refused == nil {
 		s.refused = map[int64]refused{}
 	}
-	s.refused[h.ProducerID] = refused{h.ProducerEpoch, h.BaseSequence, now}
+	s.refusals++
+	s.refused[h.ProducerID] = refused{h.ProducerEpoch, h.BaseSequence, s.refusals, now}
+}
+
+func (s *Producers) exhausted() bool { return s.bound != nil && s.bound.Exhausted() }
+
+// dropOlderRefusals keeps the newer half. The batches in flight behind a refused one arrive right
+// after it, so the newest refusals are the ones that matter.
+func (s *Producers) dropOlderRefusals() {
+	keep := uint64(len(s.refused) / 2)
+	s.refused = without(s.refused, func(r refused) bool { return s.refusals-r.number >= keep })
 }
 
 // checkFirst decides on the first batch of a producer.
@@ -248,15 +286,20 @@ func (s *Producers) checkFirst(h *batch.Header) error {
 	return nil
 }
 
-// Appended notes a data batch that is in the log: appended by this leader, fetched, or found at
-// recovery.
-func (s *Producers) Appended(h *batch.Header) {
+// Appended notes a data batch that is in the log and whose age is unknown: found at recovery, or
+// fetched by a follower that is catching up.
+func (s *Producers) Appended(h *batch.Header) { s.AppendedAt(h, 0) }
+
+// AppendedAt is Appended for a batch that came just now, by the monotonic clock.
+func (s *Producers) AppendedAt(h *batch.Header, now time.Duration) {
 	if !h.HasProducerID() || h.Attributes.Control() {
 		return
 	}
 	delete(s.refused, h.ProducerID)
 	delete(s.verifying, h.ProducerID)
-	p := s.at(h.ProducerID, h.ProducerEpoch)
+	p, known := s.take(h.ProducerID, h.ProducerEpoch, now)
+	defer s.put(p)
+	p.reused = p.reused || known
 	if h.BaseSequence >= 0 {
 		// A leader that knew nothing of the producer, because its records were deleted, has taken a retry
 		// for new. What the producer sent behind it comes again too.
@@ -272,28 +315,51 @@ func (s *Producers) Appended(h *batch.Header) {
 	}
 }
 
-// AppendedAt is Appended for a batch that came just now, by the monotonic clock.
-func (s *Producers) AppendedAt(h *batch.Header, now time.Duration) {
-	s.Appended(h)
-	if p := s.byID[h.ProducerID]; p != nil {
-		p.heard = now
+// Heard restarts the idle time of a known producer, as after a retry.
+func (s *Producers) Heard(id int64, now time.Duration) {
+	if known := s.Get(id); known != nil {
+		p, _ := s.take(id, known.Epoch, now)
+		s.put(p)
 	}
 }
 
-// at is the producer in that epoch, made or moved to the epoch where needed.
-func (s *Producers) at(id int64, epoch int16) *Producer {
-	if s.byID == nil {
-		s.byID = make(map[int64]*Producer)
+// take returns a producer for a change, created or moved to the epoch where needed. heard is zero
+// during replay. The caller must pass the producer to put afterwards.
+func (s *Producers) take(id int64, epoch int16, heard time.Duration) (p *Producer, known bool) {
+	bytes := int64(producerBytes)
+	if p = s.byID[id]; p == nil {
+		p, bytes = s.Get(id), packedBytes
+		s.single.remove(id)
 	}
-	p := s.byID[id]
-	if p == nil {
+	if known = p != nil; !known {
+		s.boundReplay()
 		p = &Producer{ID: id, Epoch: epoch, CoordinatorEpoch: -1, TxnFirstOffset: noOffset}
-		s.byID[id] = p
+	} else if p.heard == 0 {
+		s.replay.bytes -= bytes
 	}
-	if p.Epoch != epoch {
+	if p.heard = heard; p.Epoch != epoch {
 		p.Epoch, p.count = epoch, 0
 	}
-	return p
+	return p, known
+}
+
+// put stores a producer in the form that fits it.
+func (s *Producers) put(p *Producer) {
+	bytes := int64(producerBytes)
+	if p.packable() {
+		bytes = packedBytes
+		delete(s.byID, p.ID)
+		s.single.insert(p.pack())
+	} else {
+		if s.byID == nil {
+			s.byID = map[int64]*Producer{}
+		}
+		s.byID[p.ID] = p
+	}
+	if p.heard == 0 {
+		s.replay.bytes += bytes
+		s.replay.undated = true
+	}
 }
 
 // CheckMarker decides on a transaction marker that a coordinator wants to append.
@@ -302,7 +368,7 @@ func (s *Producers) at(id int64, epoch int16) *Producer {
 // or equal where nothing is open: it comes once more. An equal one amid a transaction is late, and that
 // of the transaction before. Epoch 32767 is the last there is (ProducerAppendInfo.checkProducerEpoch).
 func (s *Producers) CheckMarker(h *batch.Header, coordinatorEpoch int32, bumps bool) error {
-	p := s.byID[h.ProducerID]
+	p := s.Get(h.ProducerID)
 	switch {
 	case p == nil:
 	case bumps && h.ProducerEpoch == p.Epoch && p.TxnFirstOffset != noOffset && p.Epoch != math.MaxInt16:
@@ -318,7 +384,13 @@ func (s *Producers) CheckMarker(h *batch.Header, coordinatorEpoch int32, bumps b
 // Marked notes a transaction marker that is in the log, and returns the entry for the transaction
 // index when the marker aborted records.
 func (s *Producers) Marked(h *batch.Header, commit bool, coordinatorEpoch int32) (Aborted, bool) {
-	p := s.at(h.ProducerID, h.ProducerEpoch)
+	return s.MarkedAt(h, commit, coordinatorEpoch, 0)
+}
+
+// MarkedAt is Marked for a marker that came just now, by the monotonic clock.
+func (s *Producers) MarkedAt(h *batch.Header, commit bool, coordinatorEpoch int32, now time.Duration) (Aborted, bool) {
+	p, _ := s.take(h.ProducerID, h.ProducerEpoch, now)
+	defer s.put(p)
 	p.CoordinatorEpoch, p.LastTimestamp = coordinatorEpoch, h.MaxTimestamp
 	s.marked(h.ProducerID, h.ProducerEpoch)
 	first := p.TxnFirstOffset
@@ -358,7 +430,7 @@ func (s *Producers) FirstUnstable() int64 {
 func (s *Producers) Late(now, after time.Duration) bool {
 	return slices.ContainsFunc(s.open, func(t openTxn) bool {
 		p := s.byID[t.producer]
-		return p != nil && p.heard != 0 && now-p.heard > after
+		return p != nil && s.idle(p.heard, now) > after
 	})
 }
 
@@ -374,56 +446,4 @@ func (s *Producers) PassedHighWatermark(highWatermark int64) {
 // DeleteRecords. Producers stay until they expire: their sequences go on.
 func (s *Producers) StartMoved(start int64) {
 	s.undecided = slices.DeleteFunc(s.undecided, func(t completedTxn) bool { return t.markerOffset < start })
-}
-
-// Expire forgets producers that have written nothing for the given time (producer.id.expiration.ms)
-// and have no open transaction. now is the monotonic clock. For those that were read from disk the
-// time begins with the first call. It returns how many.
-func (s *Producers) Expire(now, after time.Duration) int {
-	for id, r := range s.refused {
-		if now-r.at >= refusedFor {
-			delete(s.refused, id)
-		}
-	}
-	for id, v := range s.verifying {
-		if now-v.at >= after {
-			delete(s.verifying, id)
-		}
-	}
-	n := 0
-	for id, p := range s.byID {
-		if p.heard == 0 {
-			p.heard = now
-		}
-		if p.TxnFirstOffset == noOffset && now-p.heard >= after {
-			delete(s.byID, id)
-			n++
-		}
-	}
-	return n
-}
-
-// EvictOldest forgets the n producers without open transaction that wrote least recently: what a
-// partition does at its maximum of producer ids. It returns how many it could.
-func (s *Producers) EvictOldest(n int) int {
-	idle := make([]*Producer, 0, len(s.byID))
-	for _, p := range s.byID {
-		if p.TxnFirstOffset == noOffset {
-			idle = append(idle, p)
-		}
-	}
-	slices.SortFunc(idle, func(a, b *Producer) int {
-		if a.LastOffset() != b.LastOffset() {
-			if a.LastOffset() < b.LastOffset() {
-				return -1
-			}
-			return 1
-		}
-		return int(min(max(a.ID-b.ID, -1), 1))
-	})
-	n = min(n, len(idle))
-	for _, p := range idle[:n] {
-		delete(s.byID, p.ID)
-	}
-	return n
 }

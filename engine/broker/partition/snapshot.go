@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 )
 
 // Kafka's producer snapshot, the content of a .snapshot file (ProducerStateManager), all integers
@@ -39,6 +40,7 @@ var ErrSnapshot = errors.New("damaged producer snapshot")
 // MarshalSnapshot appends the snapshot of the producers to b.
 func (s *Producers) MarshalSnapshot(b []byte) []byte {
 	start := len(b)
+	b = slices.Grow(b, snapshotHeaderSize+(s.single.len+retainedBatches*len(s.byID))*snapshotEntrySize)
 	b = append(b, make([]byte, snapshotHeaderSize)...)
 	count := 0
 	s.All(func(p *Producer) {
@@ -93,7 +95,9 @@ func (s *Producers) UnmarshalSnapshot(b []byte) error {
 }
 
 func (s *Producers) load(e []byte) {
-	p := s.at(int64(binary.BigEndian.Uint64(e)), int16(binary.BigEndian.Uint16(e[8:])))
+	p, known := s.take(int64(binary.BigEndian.Uint64(e)), int16(binary.BigEndian.Uint16(e[8:])), 0)
+	defer s.put(p)
+	p.reused = p.reused || known
 	b := Batch{
 		LastSequence: int32(binary.BigEndian.Uint32(e[10:])),
 		LastOffset:   int64(binary.BigEndian.Uint64(e[14:])),

@@ -40,10 +40,14 @@ func (s *Producers) Verify(h *batch.Header, bumps bool, now time.Duration) (uint
 	if _, again := s.find(h); again { // it is answered from memory
 		return 0, nil
 	}
-	if bumps && s.byID[h.ProducerID] == nil && h.BaseSequence > 0 {
+	if bumps && !s.Known(h.ProducerID) && h.BaseSequence > 0 {
 		return 0, fmt.Errorf("%w: producer %d begins a transaction with sequence %d", ErrOutOfOrderSequence, h.ProducerID, h.BaseSequence)
 	}
 	v, known := s.verifying[h.ProducerID]
+	if !known && s.Grows(h.ProducerID) && s.exhausted() {
+		s.Refused(h, now)
+		return 0, ErrProducerStateFull
+	}
 	if !known || v.epoch != h.ProducerEpoch || v.bumps != bumps {
 		s.verified++
 		v = verification{number: s.verified, epoch: h.ProducerEpoch, bumps: bumps, sequence: h.BaseSequence}
@@ -58,7 +62,7 @@ func (s *Producers) Verify(h *batch.Header, bumps bool, now time.Duration) (uint
 
 // find finds a batch that was appended before.
 func (s *Producers) find(h *batch.Header) (Batch, bool) {
-	if p := s.byID[h.ProducerID]; p != nil {
+	if p := s.Get(h.ProducerID); p != nil {
 		return p.find(h)
 	}
 	return Batch{}, false

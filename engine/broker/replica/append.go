@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"time"
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
@@ -170,11 +171,10 @@ func (s *shard) prepare(r *Replica, a *AppendRequest, at int64) (retry bool, err
 			if o.config.LogAppendTime {
 				a.LogAppendTime = known.Timestamp
 			}
+			o.state.Producers.Heard(h.ProducerID, s.now.Mono)
 			return true, nil
-		} else if h.Attributes.Transactional() {
-			if err := o.state.Producers.CheckVerified(h, a.Verified); err != nil {
-				return false, err
-			}
+		} else if err := s.checkNew(r, a, h); err != nil {
+			return false, err
 		}
 		if o.config.LogAppendTime {
 			a.LogAppendTime = s.now.UnixMilli()
@@ -184,7 +184,6 @@ func (s *shard) prepare(r *Replica, a *AppendRequest, at int64) (retry bool, err
 		o.state.Stamp(b, h, at)
 		at = h.NextOffset()
 		if !h.Attributes.Control() {
-			s.makeRoom(r, h)
 			o.state.Producers.AppendedAt(h, s.now.Mono)
 		}
 	}
@@ -193,6 +192,25 @@ func (s *shard) prepare(r *Replica, a *AppendRequest, at int64) (retry bool, err
 	}
 	a.end = at
 	return false, nil
+}
+
+// checkNew decides on a client's batch that is in sequence and not a retry.
+func (s *shard) checkNew(r *Replica, a *AppendRequest, h *batch.Header) error {
+	if h.Attributes.Transactional() {
+		if err := r.own.state.Producers.CheckVerified(h, a.Verified); err != nil {
+			return err
+		}
+	}
+	return s.evictor.admit(r, h, s.now.Mono)
+}
+
+// heard is the time at which a batch that is appended now was produced. It is zero, for unknown, on
+// a follower that is catching up.
+func (s *shard) heard(r *Replica) time.Duration {
+	if r.own.behind {
+		return 0
+	}
+	return s.now.Mono
 }
 
 // comesAgain notes that a producer will send an append once more.
@@ -211,15 +229,6 @@ func (s *shard) checkMarker(r *Replica, a *AppendRequest, h *batch.Header, b []b
 		return partition.ErrInvalidTxnState
 	}
 	return r.own.state.Producers.CheckMarker(h, marker.CoordinatorEpoch, a.Bumps)
-}
-
-// makeRoom keeps a partition's producers within their maximum: a tenth of them goes at a time,
-// those silent longest.
-func (s *shard) makeRoom(r *Replica, h *batch.Header) {
-	p, limit := &r.own.state.Producers, r.own.config.ProducersMax
-	if limit > 0 && h.HasProducerID() && p.Len() >= limit && p.Get(h.ProducerID) == nil {
-		p.EvictOldest(limit/10 + 1)
-	}
 }
 
 // commit writes the staged appends, which lie end to end in scratch, and parks them.
@@ -295,7 +304,7 @@ func (s *shard) noteMarkers(r *Replica, b []byte) {
 // noteMarker tells it of one, and the transaction index of what that aborted.
 func (s *shard) noteMarker(r *Replica, h *batch.Header, b []byte) {
 	o := &r.own
-	if aborted, ok := note(&o.state.Producers, h, b); ok {
+	if aborted, ok := noteAt(&o.state.Producers, h, b, s.heard(r)); ok {
 		if err := o.log.AppendAborted(seglog.AbortedTxn(aborted)); err != nil {
 			s.fail(r, err)
 		}

@@ -213,8 +213,7 @@ func (s *shard) copyPortion(r *Replica, b []byte, inSync bool) error {
 		if h.Attributes.Control() {
 			s.noteMarker(r, h, scan.Bytes())
 		} else {
-			s.makeRoom(r, h)
-			o.state.Producers.AppendedAt(h, s.now.Mono)
+			o.state.Producers.AppendedAt(h, s.heard(r))
 		}
 		end, epoch = h.NextOffset(), h.LeaderEpoch
 	}

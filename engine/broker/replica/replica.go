@@ -93,6 +93,7 @@ type owned struct {
 	log       *seglog.Log
 	state     partition.State
 	lineage   partition.Lineage
+	account   producerAccount
 	config    *Config
 	err       error            // why the partition is unusable
 	incoming  []*AppendRequest // of the present step, not yet written

@@ -25,6 +25,7 @@ const (
 	msgStartFollowed
 	msgAwaitStart
 	msgProducers
+	msgEvict
 	msgLead
 	msgResign
 	msgCopy
@@ -87,6 +88,7 @@ type shard struct {
 	active  []*Replica // written to lately, or waiting for a replica in sync
 	scratch []byte     // gathers one write
 	tick    time.Duration
+	evictor *evictor
 
 	appends, bytes, refused *observe.Counter
 }
@@ -134,6 +136,10 @@ func (s *shard) Step(now clock.Now, batch []message) time.Duration {
 
 func (s *shard) handle(m *message) {
 	r := m.replica
+	if m.kind == msgEvict {
+		s.evictor.handle(r, s.now.Mono)
+		return
+	}
 	s.touch(r)
 	if m.kind == msgAppend {
 		r.own.incoming = append(r.own.incoming, m.append)
@@ -201,6 +207,7 @@ func (s *shard) settle(r *Replica) {
 		r.publish()
 	}
 	s.answer(r)
+	s.evictor.update(r, s.now.Mono)
 	if cap(o.incoming) > 64 {
 		o.incoming = nil // a burst's memory is given back
 	}

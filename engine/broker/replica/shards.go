@@ -9,6 +9,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/budget"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 )
@@ -49,6 +50,8 @@ type Deps struct {
 	// LagMax is replica.lag.time.max.ms: how long a follower may lag behind and still be in sync.
 	// Default 30 s.
 	LagMax time.Duration
+	// Budget bounds the producer state of all partitions. Default: no bound.
+	Budget *budget.Budget
 }
 
 // Shards owns all partitions of a node.
@@ -61,9 +64,13 @@ func NewShards(cfg ShardsConfig, deps Deps) *Shards {
 	if deps.LagMax <= 0 {
 		deps.LagMax = 30 * time.Second
 	}
+	if deps.Budget == nil {
+		deps.Budget = budget.Unlimited()
+	}
 	s := &Shards{}
 	for i := range max(cfg.Count, 1) {
 		s.shards = append(s.shards, newShard(i, cfg, deps))
+		s.shards[i].evictor = &evictor{budget: deps.Budget, shards: s}
 	}
 	return s
 }
@@ -87,13 +94,14 @@ func (s *Shards) Open(log *seglog.Log, highWatermark int64, cfg *Config) (*Repli
 	r.own.state.SetDurability(cfg.Durability)
 	r.purges.open(log, cfg)
 	log.KeepState(r.own.producersAt)
-	if err := loadProducers(&r.own.state.Producers, log, anyRow); err != nil {
+	if err := r.shard.evictor.loadProducers(r); err != nil {
 		return nil, fmt.Errorf("open %s-%d: %w", r.tp.Topic, r.tp.Partition, err)
 	}
 	log.ReserveMarkers(r.own.state.Producers.OpenTransactions)
 	// What ended below the high watermark is decided; the next append may be long in coming.
 	r.own.state.Producers.PassedHighWatermark(r.own.state.HighWatermark())
 	r.publish()
+	r.shard.evictor.opened(r)
 	return r, nil
 }
 
@@ -171,13 +179,18 @@ func loadProducers(p *partition.Producers, log *seglog.Log, lacks int64) error {
 // note updates the producers' state with a batch of the log. If the batch is a marker that aborted
 // something, it returns the row for the transaction index.
 func note(p *partition.Producers, h *batch.Header, control []byte) (partition.Aborted, bool) {
+	return noteAt(p, h, control, 0)
+}
+
+// noteAt is note for a batch that was produced at a known time of the monotonic clock.
+func noteAt(p *partition.Producers, h *batch.Header, control []byte, heard time.Duration) (partition.Aborted, bool) {
 	if control == nil {
-		p.Appended(h)
+		p.AppendedAt(h, heard)
 		return partition.Aborted{}, false
 	}
 	marker, err := batch.ReadMarker(h, control)
 	if err != nil || marker.Type != batch.Commit && marker.Type != batch.Abort {
 		return partition.Aborted{}, false // another control record, such as a leader change: no producer's
 	}
-	return p.Marked(h, marker.Type == batch.Commit, marker.CoordinatorEpoch)
+	return p.MarkedAt(h, marker.Type == batch.Commit, marker.CoordinatorEpoch, heard)
 }

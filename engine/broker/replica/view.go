@@ -31,7 +31,8 @@ type Config struct {
 	// ProducerExpiration is how long a silent producer id is remembered
 	// (producer.id.expiration.ms).
 	ProducerExpiration time.Duration
-	// ProducersMax bounds the producer ids of a partition; the longest silent one goes.
+	// ProducersMax is the number of producer ids above which the partition evicts idle ones, even
+	// if the node's budget is not used up.
 	ProducersMax int
 	// Internal marks a topic that only coordinators write.
 	Internal bool

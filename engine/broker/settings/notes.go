@@ -16,6 +16,7 @@ cairn.validate.compressed	BOOLEAN	false
 // cairnBrokerTable are the broker settings that Kafka 4 does not have any more and tools still look
 // for, and our own.
 const cairnBrokerTable = `cairn.rebalance.away.ms	LONG	600000	[1,...]	cluster-wide
+cairn.retry.window.ms	LONG	900000	[1,...,86400000]	cluster-wide
 leader.imbalance.per.broker.percentage	INT	10		read-only
 leader.replication.throttled.rate	LONG	9223372036854775807	[0,...]	cluster-wide
 follower.replication.throttled.rate	LONG	9223372036854775807	[0,...]	cluster-wide
@@ -67,6 +68,7 @@ var brokerNotes = map[string]note{
 	"broker.rack":                                                 {Effective, "Where this broker stands."},
 	"replica.selector.class":                                      {Effective, "Which replica consumers read from: " + RackAwareSelector + " sends those that name their rack to an in-sync replica in it. Without it they read from the leader."},
 	"cairn.rebalance.away.ms":                                     {Effective, "How long a node stays away before the replicas on it are made anew on others, in milliseconds. The controller that counts begins anew when another node becomes it."},
+	"cairn.retry.window.ms":                                       {Effective, "How long the state of a producer or a transactional id is protected from eviction after its last use, in milliseconds. Keep it above the producers' delivery.timeout.ms. A shorter window lets a node serve more short-lived producers."},
 	"compression.type":                                            {NoEffect, "cairn always stores a batch as its producer compressed it, which is what producer means."},
 	"connection.failed.authentication.delay.ms":                   {Effective, "How long a client waits for the answer to a login that failed, in milliseconds."},
 	"connections.max.reauth.ms":                                   {Effective, "After what time clients must log in again, in milliseconds; 0 means never. Without a listener that asks for a login it stops the start."},

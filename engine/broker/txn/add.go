@@ -1,6 +1,10 @@
 package txn
 
-import "github.com/twmb/franz-go/pkg/kerr"
+import (
+	"cairn/engine/internal/budget"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
 
 // add takes partitions into a transaction, which begins with the first of them
 // (TransactionCoordinator.handleAddPartitionsToTransaction and handleVerifyPartitionsInTransaction).
@@ -28,6 +32,9 @@ func (s *Transactions) add(t *transaction, q *Add) *kerr.Error {
 	case t.state == Ongoing && t.has(q.Partitions):
 		s.reply(q.Ticket, Answer{Producer: noProducer, Epoch: noEpoch})
 		return nil
+	}
+	if err := s.admit(budget.Ceiling); err != nil {
+		return err
 	}
 	next := t.metadata
 	next.partitions = with(t.partitions, q.Partitions)

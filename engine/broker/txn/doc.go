@@ -18,6 +18,9 @@
 //     that: whoever leads the partition next finds the same record, and sends them again.
 //  4. Marked: once all partitions have their marker, the transaction is complete.
 //
+// Idle ids are evicted from memory when the node's budget is short, and read back from the log on
+// demand (evict.go, scan.go).
+//
 // If an append fails, the owner discards the Transactions and replays the log: the log decides.
 //
 // The package owns no goroutine. It must not do I/O, read a clock, draw random numbers or lock

@@ -1,6 +1,10 @@
 package txn
 
-import "github.com/twmb/franz-go/pkg/kerr"
+import (
+	"cairn/engine/internal/budget"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
 
 // init gives a producer its id and the next epoch (TransactionCoordinator.handleInitProducerId).
 func (s *Transactions) init(t *transaction, q *Init) *kerr.Error {
@@ -58,12 +62,15 @@ func (s *Transactions) initNew(q *Init) *kerr.Error {
 	if len(s.ids) >= s.settings.IDsMax {
 		return kerr.CoordinatorNotAvailable
 	}
+	if err := s.admit(budget.Newcomers); err != nil {
+		return err
+	}
 	fresh, err := s.fresh()
 	if err != nil {
 		return err
 	}
 	t := &transaction{id: q.ID, metadata: metadata{producer: fresh, previous: noProducer, epoch: noEpoch, last: noEpoch, next: noProducer, started: noTime, timeout: q.Timeout}}
-	s.ids[q.ID] = t
+	s.store(t)
 	s.decide(t, q.Ticket, metadata{producer: fresh, epoch: 0, last: noEpoch, next: noProducer, timeout: q.Timeout, started: noTime}, incarnation)
 	return nil
 }

@@ -84,6 +84,7 @@ func (t *transaction) due() (at time.Duration) {
 // right.
 func (s *Transactions) Expire(now Time) {
 	s.now = now
+	s.expireEvicted()
 	for _, t := range s.ids {
 		idle := t.state == Empty || t.state == CompleteCommit || t.state == CompleteAbort
 		if idle && t.pending == nil && t.updated+s.settings.Expiration.Milliseconds() <= now.Wall {

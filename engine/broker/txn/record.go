@@ -127,24 +127,35 @@ func (m *metadata) appendTopics(b []byte, flexible bool) []byte {
 // means that the record is skipped; kinds of records that this version does not know are skipped
 // silently.
 func (s *Transactions) Replay(key, value []byte) error {
-	r := kbin.Reader{Src: key}
-	if version := r.Int16(); r.Ok() && version != keyVersion {
-		return nil
+	name, err := parseKey(key)
+	if name == nil {
+		return err
 	}
-	id := r.String()
-	if !r.Ok() || id == "" {
-		return fmt.Errorf("%w: key of %d bytes", ErrRecord, len(key))
-	}
+	id := string(name)
 	if value == nil {
-		delete(s.ids, id)
+		s.forget(id)
 		return nil
 	}
 	m, known, err := parse(value)
 	if err != nil || !known {
 		return err
 	}
-	s.ids[id] = &transaction{id: id, metadata: m}
+	s.store(s.replayed(id, m))
 	return nil
+}
+
+// parseKey returns the transactional id, as a part of key. It is nil for an error, and for a kind of
+// record that this version does not know.
+func parseKey(key []byte) ([]byte, error) {
+	r := kbin.Reader{Src: key}
+	if version := r.Int16(); r.Ok() && version != keyVersion {
+		return nil, nil
+	}
+	id := r.Span(int(r.Int16()))
+	if !r.Ok() || len(id) == 0 {
+		return nil, fmt.Errorf("%w: key of %d bytes", ErrRecord, len(key))
+	}
+	return id, nil
 }
 
 // Loaded ends the replay. Transactions whose outcome is decided get their markers again, and those

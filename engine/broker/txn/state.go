@@ -106,6 +106,11 @@ type transaction struct {
 	since time.Duration
 	// early is the last commit that was told to come once more, behind the transaction's records.
 	early *End
+
+	used      time.Duration // the last request or change, by the monotonic clock
+	bytes     int32         // counted in Transactions.bytes
+	changedIn uint32        // cold.scans at the last change
+	reused    bool          // it has had more than one transaction
 }
 
 // busy means that a change is on its way, which everybody else waits for. The one to complete begins

@@ -3,6 +3,8 @@ package txn
 import (
 	"time"
 
+	"cairn/engine/internal/budget"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -32,7 +34,11 @@ type Transactions struct {
 	draw     func() (int64, bool)
 	now      Time
 
-	ids map[string]*transaction
+	admits func(budget.Level) bool // may be nil
+
+	ids   map[string]*transaction
+	bytes int64 // of ids
+	cold  cold
 	// lively are those that have a transaction under way, or requests that wait.
 	lively map[*transaction]struct{}
 	open   int // that have a transaction under way
@@ -87,6 +93,12 @@ func (s *Transactions) handle(q Request, until time.Duration) {
 		return
 	}
 	t := s.ids[target.ID]
+	if t == nil && s.awaitsScan(q) {
+		return
+	}
+	if _, describes := q.(*Describe); t != nil && !describes {
+		t.used = s.now.Mono
+	}
 	var err *kerr.Error
 	switch q := q.(type) {
 	case *Init:
@@ -130,14 +142,14 @@ func (t *transaction) describe() *Described {
 	return &Described{t.id, t.producer, t.epoch, t.state, t.timeout, t.started, t.partitions}
 }
 
-// All calls f for every transactional id, in no order.
+// All calls f for every transactional id in memory, in no order.
 func (s *Transactions) All(f func(*Described)) {
 	for _, t := range s.ids {
 		f(t.describe())
 	}
 }
 
-// Len is the number of transactional ids.
+// Len is the number of transactional ids in memory.
 func (s *Transactions) Len() int { return len(s.ids) }
 
 func (s *Transactions) reply(to Ticket, a Answer) {
@@ -151,6 +163,7 @@ func (s *Transactions) decide(t *transaction, to Ticket, m metadata, answer func
 	m.updated = s.now.Wall
 	m.previous = t.producer // also where it stays the same (TransactionMetadata.prepareTransitionTo)
 	t.pending = &change{metadata: m, after: s.batch, to: to, answer: answer}
+	s.resize(t)
 	s.waiting = append(s.waiting, t)
 	s.records = append(s.records, s.record(t.id, &t.pending.metadata))
 }
@@ -181,7 +194,10 @@ func (s *Transactions) Committed(now Time, number uint64) {
 func (s *Transactions) take(t *transaction) {
 	c := t.pending
 	began, was := t.state != Ongoing && c.state == Ongoing, t.state.open()
+	t.reused = t.reused || began && t.state != Empty
 	t.metadata, t.pending = c.metadata, nil
+	t.used, t.changedIn = s.now.Mono, s.cold.scans
+	s.resize(t)
 	if began {
 		t.since = s.now.Mono
 	}
@@ -190,7 +206,7 @@ func (s *Transactions) take(t *transaction) {
 		s.reply(c.to, c.answer(t))
 	}
 	if t.state == Dead {
-		delete(s.ids, t.id)
+		s.forget(t.id)
 	}
 	if t.state.preparing() {
 		s.mark(t)

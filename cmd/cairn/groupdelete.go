@@ -1,0 +1,92 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	groups "cairn/engine/broker/group"
+)
+
+func groupDelete() *cobra.Command {
+	c := &cobra.Command{
+		Use: "delete GROUP…", Short: "Delete groups and their offsets",
+		Example: "  cairn group delete readers\n  cairn group delete --idle 24h --dry-run",
+	}
+	idle := c.Flags().Duration("idle", 0, "instead of named groups, all that have had no member and no commit for this long")
+	dryRun := c.Flags().Bool("dry-run", false, "with --idle: list the groups and delete nothing")
+	c.Args = func(c *cobra.Command, names []string) error {
+		switch byIdle := c.Flags().Changed("idle"); {
+		case byIdle && len(names) > 0:
+			return usage("give either group names or --idle")
+		case *idle < 0:
+			return usage("--idle %v, want 0s or more", *idle)
+		case byIdle:
+			return nil
+		case *dryRun:
+			return usage("--dry-run needs --idle")
+		}
+		return cobra.MinimumNArgs(1)(c, names)
+	}
+	c.RunE = func(c *cobra.Command, names []string) error {
+		adm, err := admin(c)
+		if err != nil {
+			return err
+		}
+		defer adm.Close()
+		if len(names) == 0 {
+			return deleteIdleGroups(c, adm, *idle, *dryRun)
+		}
+		_, err = deleteGroups(c.Context(), adm, names, func(error) bool { return false })
+		return err
+	}
+	return c
+}
+
+// deleteIdleGroups prints the groups that it has deleted, or would delete.
+func deleteIdleGroups(c *cobra.Command, adm *kadm.Client, idle time.Duration, dryRun bool) error {
+	listed, err := adm.ListGroups(c.Context(), groups.IdleFilter(idle))
+	if err != nil {
+		return fmt.Errorf("list idle groups: %w", err)
+	}
+	names := listed.Groups()
+	if !dryRun {
+		changedSince := func(err error) bool {
+			return errors.Is(err, kerr.NonEmptyGroup) || errors.Is(err, kerr.GroupIDNotFound)
+		}
+		names, err = deleteGroups(c.Context(), adm, names, changedSince)
+	}
+	var rows [][]any
+	for _, name := range names {
+		rows = append(rows, []any{name})
+	}
+	return errors.Join(err, newPrinter(c).table([]string{"GROUP"}, rows))
+}
+
+// groupsPerDeletion keeps a request, and the tombstones that it makes, small.
+const groupsPerDeletion = 100
+
+// deleteGroups returns the groups that it has deleted, and the errors that are not to be ignored.
+func deleteGroups(ctx context.Context, adm *kadm.Client, names []string, ignore func(error) bool) (deleted []string, _ error) {
+	var failed []error
+	for chunk := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(names))), groupsPerDeletion) {
+		results, err := adm.DeleteGroups(ctx, chunk...)
+		if err != nil {
+			return deleted, errors.Join(append(failed, fmt.Errorf("delete groups: %w", err))...)
+		}
+		for _, g := range results.Sorted() {
+			if g.Err == nil {
+				deleted = append(deleted, g.Group)
+			} else if !ignore(g.Err) {
+				failed = append(failed, fmt.Errorf("delete group %s: %w", g.Group, g.Err))
+			}
+		}
+	}
+	return deleted, errors.Join(failed...)
+}

@@ -1,0 +1,128 @@
+package group
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Committed offsets are user data and are never evicted. When the node's memory for groups is used
+// up, new groups are refused, and existing ones draw on a reserve beyond it.
+
+// claim says who asks for memory. Each claim may use a further quarter of limits.Group.BytesMax.
+type claim int64
+
+const (
+	newcomer    claim = iota // a new group, or a member of a group that has no offsets
+	growth                   // new offsets of a group, so that its first commit is stored whole
+	established              // members and assignments of a group that has offsets
+	replacement              // longer metadata or a transactional commit for a stored offset
+)
+
+// memoryFull explains GROUP_MAX_SIZE_REACHED in the one response that has an error message.
+const memoryFull = "The node's memory for consumer groups is full. Delete unused groups with `cairn group delete --idle 24h`."
+
+// Memory is the view of the groups that decides what may grow and what may go.
+type Memory struct{ s *Groups }
+
+// admits reports whether the groups may grow by that many bytes, and notes a refusal if not.
+func (m Memory) admits(c claim, bytes int64) bool {
+	if bytes <= 0 || bytes <= m.s.spare+int64(c)*(m.s.limits.BytesMax/4) {
+		return true
+	}
+	m.s.refused = true
+	return false
+}
+
+// admitsMember is admits for members and their assignments. g is nil for a new group.
+func (m Memory) admitsMember(g *group, bytes int64) bool {
+	if g != nil && g.offsetCount > 0 {
+		return m.admits(established, bytes)
+	}
+	return m.admits(newcomer, bytes)
+}
+
+// admitsOffset is admits for a committed offset. old is the stored one, or nil. A commit that takes
+// no more memory than the offset that it replaces always succeeds.
+func (m Memory) admitsOffset(old, o *offset, transactional bool) bool {
+	switch {
+	case old == nil:
+		return m.admits(growth, int64(o.size()+topicBytes))
+	case transactional: // both are kept until the transaction ends
+		return m.admits(replacement, int64(o.size()))
+	}
+	return m.admits(replacement, int64(o.size()-old.size()))
+}
+
+// Refused reports whether the last Step refused something for lack of memory.
+func (m Memory) Refused() bool { return m.s.refused }
+
+// RemoveUnused removes the groups that have neither members nor offsets, and returns their number.
+func (m Memory) RemoveUnused(now Time) int {
+	s := m.s
+	s.now = now
+	unused := map[string]*group{}
+	for id, g := range s.groups {
+		if g.unused() {
+			unused[id] = g
+		}
+	}
+	for _, id := range inOrder(unused) {
+		s.remove(unused[id], "no members and no offsets, and memory is short")
+	}
+	return len(unused)
+}
+
+// MemoryOf returns the memory view of the groups.
+func MemoryOf(s *Groups) Memory { return Memory{s} }
+
+func (g *group) unused() bool {
+	return g.state == Empty && g.offsetCount == 0 && g.txnOffsets == 0 && len(g.pendingJoin) == 0
+}
+
+// idlePrefix starts a state filter of ListGroups that only cairn knows: "Idle:" and a number of
+// milliseconds. A server that does not know the filter lists no group for it.
+const idlePrefix = "Idle:"
+
+// IdleFilter returns the state filter for the groups that have had neither a member nor a commit
+// for at least the given time.
+func IdleFilter(least time.Duration) string {
+	return idlePrefix + strconv.FormatInt(least.Milliseconds(), 10)
+}
+
+// List is Groups.List at a given time, which an IdleFilter needs.
+func (m Memory) List(now Time, list []Listed, states []string) []Listed {
+	m.s.now = now
+	return m.s.List(list, states)
+}
+
+// matchesIdle reports whether one of the filters is an IdleFilter that the group satisfies.
+func (m Memory) matchesIdle(g *group, filters []string) bool {
+	for _, filter := range filters {
+		text, ok := strings.CutPrefix(filter, idlePrefix)
+		if !ok {
+			continue
+		}
+		if least, err := strconv.ParseInt(text, 10, 64); err == nil && g.state == Empty && g.txnOffsets == 0 && len(g.pendingJoin) == 0 {
+			return m.idleMillis(g) >= least
+		}
+	}
+	return false
+}
+
+// idleMillis is the time since a group without members was last used. A timestamp from a clock that
+// was not set counts from when a good clock first saw it, as for expiry.
+func (m Memory) idleMillis(g *group) int64 {
+	last := max(g.since, g.lastCommit)
+	for _, partitions := range g.offsets {
+		for _, o := range partitions {
+			last = max(last, o.committed)
+		}
+	}
+	if now := m.s.now.Wall; last < wallMin && now >= wallMin {
+		if last = m.s.unknownSince; last == 0 {
+			return 0
+		}
+	}
+	return max(m.s.now.Wall-last, 0)
+}

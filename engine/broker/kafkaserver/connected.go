@@ -1,0 +1,34 @@
+package kafkaserver
+
+import "cairn/engine/broker/batch"
+
+// ConnectedProducers protects the state of one connection's producers from eviction while the
+// connection is open. Its methods may be called from any goroutine.
+type ConnectedProducers interface {
+	// Use records that the connection carries requests of a producer. Negative ids are ignored.
+	Use(producer int64)
+	Close()
+}
+
+// untracked is the ConnectedProducers of a server without Deps.TrackProducers.
+type untracked struct{}
+
+func (untracked) Use(int64) {}
+func (untracked) Close()    {}
+
+func (d *Deps) trackProducers() ConnectedProducers {
+	if d.TrackProducers == nil {
+		return untracked{}
+	}
+	return d.TrackProducers()
+}
+
+// useProducerOf records the producer of a batch.
+func (c *conn) useProducerOf(b []byte) {
+	if h, err := batch.Parse(b); err == nil {
+		c.producers.Use(h.ProducerID)
+	}
+}
+
+// OpenConnections is the number of a server's open connections.
+func OpenConnections(s *Server) int64 { return s.open.Load() }

@@ -1,0 +1,253 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/broker/partition"
+	"cairn/engine/internal/budget"
+)
+
+// The producer state of all partitions counts against one account of the node's budget. Three
+// mechanisms keep it there:
+//
+//  1. Eviction. When the account is nearly full, every shard evicts idle producers in proportion
+//     to its use. Producers within the retry window, connected ones and open transactions stay.
+//  2. Admission. If that frees too little, a leader refuses batches that would add state.
+//  3. Trimming. Replay and replication cannot refuse anything. They drop the producers that wrote
+//     first, from the partitions that have the most: replay above budget.Target, which leaves space
+//     for newcomers after a restart, and replication above budget.Ceiling.
+
+// producerAccount is a replica's part of the budget. It is the partition.Bound of its producers.
+type producerAccount struct {
+	evictor       *evictor
+	all, replayed *budget.Holder
+	reported      int64 // bytes, at the last update
+	listed        bool  // in evictor.replicas
+}
+
+// Replayed implements partition.Bound. During Shards.Open it runs off the shard.
+func (a *producerAccount) Replayed(bytes int64) (keep int64) {
+	b := a.evictor.budget
+	a.replayed.Set(bytes)
+	if b.Replayed.Used() <= b.Producers.Bytes(budget.Target) {
+		return bytes
+	}
+	keep = min(bytes, a.evictor.replayShare())
+	a.replayed.Set(keep)
+	a.evictor.wakeAll()
+	return keep
+}
+
+// Exhausted implements partition.Bound.
+func (a *producerAccount) Exhausted() bool { return !a.evictor.budget.Producers.Below(budget.Known) }
+
+func (a *producerAccount) release() {
+	a.all.Release()
+	a.replayed.Release()
+}
+
+// evictor keeps the producer state of one shard's replicas within the budget.
+type evictor struct {
+	budget *budget.Budget
+	shards *Shards
+	woken  atomic.Bool // a msgEvict is on its way
+
+	replicas []*Replica // that have had producer state; closed ones leave at the next pass
+	closed   int        // of replicas
+	grown    int64      // bytes added above budget.Ceiling since the last pass
+}
+
+// loadProducers reads the producer state of a replica that is being opened, within the budget. It
+// runs off the shard.
+func (e *evictor) loadProducers(r *Replica) error {
+	o := &r.own
+	o.account = producerAccount{evictor: e, all: e.budget.Producers.NewHolder(), replayed: e.budget.Replayed.NewHolder()}
+	o.state.Producers.SetBound(&o.account)
+	err := loadProducers(&o.state.Producers, o.log, anyRow)
+	if err != nil {
+		o.account.release()
+	}
+	return err
+}
+
+// opened hands a replica's loaded state to its shard. The caller may not touch r.own afterwards.
+func (e *evictor) opened(r *Replica) {
+	if r.own.state.Producers.Len() > 0 {
+		r.shard.box.Post(message{kind: msgEvict, replica: r})
+	}
+}
+
+// handle takes a msgEvict: a replica was opened, or a shard has asked all for a pass.
+func (e *evictor) handle(r *Replica, now time.Duration) {
+	if r != nil {
+		e.update(r, now)
+		return
+	}
+	e.woken.Store(false)
+	e.pass(now)
+}
+
+func (e *evictor) wakeAll() {
+	for _, s := range e.shards.shards {
+		if !s.evictor.woken.Swap(true) {
+			s.box.Post(message{kind: msgEvict})
+		}
+	}
+}
+
+// update reports a replica's state to the budget, and starts a pass if the state has grown too far.
+func (e *evictor) update(r *Replica, now time.Duration) {
+	o, account := &r.own, e.budget.Producers
+	if errors.Is(o.err, ErrClosed) {
+		e.remove(r)
+		return
+	}
+	o.state.Producers.DateReplayed(now)
+	growth := e.report(r)
+	switch {
+	case growth <= 0:
+	case !account.Below(budget.Ceiling):
+		if e.grown += growth; e.grown >= account.Bytes(budget.Newcomers)/32 {
+			e.pass(now)
+			e.wakeAll()
+		}
+	case account.Excess() > 0 || surplus(r) > 0:
+		e.passIfDue(now)
+	}
+}
+
+// report sets a replica's holders, and returns by how many bytes its state has grown.
+func (e *evictor) report(r *Replica) (growth int64) {
+	a, p := &r.own.account, &r.own.state.Producers
+	bytes := p.Bytes()
+	growth, a.reported = bytes-a.reported, bytes
+	a.all.Set(bytes)
+	a.replayed.Set(p.ReplayedBytes())
+	if bytes > 0 && !a.listed {
+		a.listed = true
+		e.replicas = append(e.replicas, r)
+	}
+	return growth
+}
+
+// remove releases the bytes of a closed replica.
+func (e *evictor) remove(r *Replica) {
+	a := &r.own.account
+	a.release()
+	r.own.state.Producers.Forget()
+	if !a.listed {
+		return
+	}
+	a.listed = false
+	if e.closed++; e.closed*2 > len(e.replicas) {
+		e.dropClosed()
+	}
+}
+
+func (e *evictor) dropClosed() {
+	e.replicas, e.closed = slices.DeleteFunc(e.replicas, func(r *Replica) bool { return !r.own.account.listed }), 0
+}
+
+// admit decides whether a client's batch may add producer state. Producers that are already at work
+// may use a reserve: those that the partition knows or has evicted, and those in a transaction,
+// which their coordinator has admitted.
+func (e *evictor) admit(r *Replica, h *batch.Header, now time.Duration) error {
+	p, account := &r.own.state.Producers, e.budget.Producers
+	if !h.HasProducerID() || !p.Grows(h.ProducerID) {
+		return nil
+	}
+	level := budget.Newcomers
+	if h.BaseSequence != 0 || h.Attributes.Transactional() || p.Known(h.ProducerID) {
+		level = budget.Known
+	}
+	if e.report(r); account.Excess() > 0 || surplus(r) > 0 {
+		e.passIfDue(now)
+	}
+	if account.Below(level) {
+		return nil
+	}
+	p.Refused(h, now)
+	account.Refused(now, 1)
+	return partition.ErrProducerStateFull
+}
+
+func (e *evictor) passIfDue(now time.Duration) {
+	if e.budget.Producers.StartPass(now, e.budget.EvictionPause()) {
+		e.pass(now)
+		e.wakeAll()
+	}
+}
+
+// pass evicts and trims the state of the shard's replicas, as far as the budget calls for.
+func (e *evictor) pass(now time.Duration) {
+	e.dropClosed()
+	e.grown = 0
+	account := e.budget.Producers
+	share := e.replayShare()
+	account.Evicted(now, e.each(func(r *Replica) int { return r.own.state.Producers.TrimReplayed(share) }))
+	account.Evicted(now, e.each(func(r *Replica) int { return e.evict(now, surplus(r), r) }))
+
+	if excess := account.Excess(); excess > 0 {
+		var own int64
+		for _, r := range e.replicas {
+			own += r.own.account.reported
+		}
+		part := float64(own) / float64(max(account.Used(), own, 1))
+		account.Evicted(now, e.evict(now, int64(float64(excess)*part), e.replicas...))
+	}
+
+	if !account.Below(budget.Ceiling) {
+		share := account.FairShare(account.Bytes((budget.Known + budget.Ceiling) / 2))
+		account.EvictedEarly(now, e.each(func(r *Replica) int {
+			leader, _ := r.own.state.Leader()
+			return r.own.state.Producers.Trim(share, leader)
+		}))
+	}
+}
+
+// replayShare is how many bytes of replayed state each partition may keep. It aims below
+// budget.Target, so that trimming does not start again with the next batch.
+func (e *evictor) replayShare() int64 {
+	return e.budget.Replayed.FairShare(e.budget.Producers.Bytes(budget.Target) / 8 * 7)
+}
+
+// each calls evict for every replica, and returns the sum of evicted producers.
+func (e *evictor) each(evict func(*Replica) int) (total int) {
+	for _, r := range e.replicas {
+		if n := evict(r); n > 0 {
+			total += n
+			e.report(r)
+		}
+	}
+	return total
+}
+
+// evict frees bytes from the idle producers of some replicas, and returns their number.
+func (e *evictor) evict(now time.Duration, bytes int64, replicas ...*Replica) (n int) {
+	if bytes <= 0 {
+		return 0
+	}
+	selector := e.budget.NewSelector()
+	for _, r := range replicas {
+		r.own.state.Producers.Survey(now, selector)
+	}
+	selector.Choose(bytes)
+	for _, r := range replicas {
+		n += r.own.state.Producers.EvictChosen(now, selector)
+		e.report(r)
+	}
+	return n
+}
+
+// surplus is how many bytes a partition should free because it exceeds Config.ProducersMax.
+func surplus(r *Replica) int64 {
+	p, limit := &r.own.state.Producers, r.own.config.ProducersMax
+	if limit <= 0 || p.Len() <= limit {
+		return 0
+	}
+	return p.Bytes() / int64(p.Len()) * int64(p.Len()-limit/4*3)
+}

@@ -1,0 +1,196 @@
+package txn
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"cairn/engine/internal/budget"
+)
+
+// cold is what is known about the ids that are in the log but not in memory.
+type cold struct {
+	any    bool
+	oldest int64 // no evicted id was updated before this, in milliseconds of the wall clock
+	// waiting are the requests that name a producer of an id that is not in memory, by id.
+	waiting map[string][]delayed
+	absent  string // the id that a scan has just failed to find
+	// expireBefore is not zero while evicted ids that were last updated before it are being expired.
+	// Records before the offset expireFrom have been dealt with.
+	expireBefore, expireFrom int64
+
+	scan  *Scan  // in progress, or nil
+	scans uint32 // counts them
+}
+
+func (c *cold) add(updated int64) {
+	if !c.any {
+		c.any, c.oldest = true, updated
+	}
+	c.oldest = min(c.oldest, updated)
+}
+
+// awaitsScan parks a request for an id that is not in memory if the log may have the id. A producer
+// that starts anew does not wait: it gets a new producer id, which fences any earlier producer.
+func (s *Transactions) awaitsScan(q Request) bool {
+	c, id := &s.cold, q.TransactionalID()
+	if !c.any || id == c.absent {
+		return false
+	}
+	switch q := q.(type) {
+	case *Describe:
+		return false
+	case *Init:
+		if q.Producer == noProducer {
+			return false
+		}
+	}
+	if c.waiting == nil {
+		c.waiting = map[string][]delayed{}
+	}
+	c.waiting[id] = append(c.waiting[id], delayed{Request: q})
+	return true
+}
+
+// expireEvicted asks for a scan once evicted ids are overdue by an eighth of their expiration time,
+// so that the log is read at most eight times in that period.
+func (s *Transactions) expireEvicted() {
+	c, expiration := &s.cold, s.settings.Expiration.Milliseconds()
+	if c.any && c.expireBefore == 0 && c.oldest <= s.now.Wall-expiration-expiration/8 {
+		c.expireBefore, c.expireFrom, c.oldest = s.now.Wall-expiration, 0, math.MaxInt64
+	}
+}
+
+// The bounds of what one scan collects for expiry. Further scans take the rest.
+const (
+	expiredBytesMax = 1 << 20
+	expiredBytes    = 48 // of one entry, without the id
+)
+
+// Scan is one pass over the partition's log. It finds the last records of evicted ids whose
+// producers have returned, and evicted ids that have expired. It shares nothing with the
+// Transactions, so the owner may feed it on another goroutine.
+type Scan struct {
+	found map[string]*metadata // the ids that requests wait for; nil: not in the log
+
+	expireBefore, expireFrom int64
+	expired                  map[string]struct{}
+	expiredBytes             int
+	resumeAt                 int64 // the offset of the first record that expired had no space for, or -1
+	oldest                   int64 // the oldest update that has not expired
+}
+
+// BeginScan returns the scan that is due, or nil if there is none or one is in progress. The owner
+// shows it the log from its start to its present end with Replay, and then passes it to EndScan. If
+// the log cannot be read, the owner discards the Transactions.
+func (s *Transactions) BeginScan() *Scan {
+	c := &s.cold
+	if c.scan != nil || len(c.waiting) == 0 && c.expireBefore == 0 {
+		return nil
+	}
+	c.scans++
+	c.scan = &Scan{
+		found: map[string]*metadata{}, expireBefore: c.expireBefore, expireFrom: c.expireFrom,
+		expired: map[string]struct{}{}, resumeAt: -1, oldest: math.MaxInt64,
+	}
+	for id := range c.waiting {
+		c.scan.found[id] = nil
+	}
+	return c.scan
+}
+
+// Replay takes one record, in the order of the log. key and value are borrowed. It skips the
+// records that Transactions.Replay skips.
+func (c *Scan) Replay(offset int64, key, value []byte) {
+	id, err := parseKey(key)
+	_, wanted := c.found[string(id)]
+	expiring := c.expireBefore != 0 && offset >= c.expireFrom
+	if err != nil || id == nil || !wanted && !expiring {
+		return
+	}
+	var last *metadata
+	if value != nil {
+		m, known, _ := parse(value)
+		if !known {
+			return
+		}
+		last = &m
+	}
+	if wanted {
+		c.found[string(id)] = last
+	}
+	if expiring {
+		c.collect(offset, id, last)
+	}
+}
+
+// collect keeps the ids whose last record so far has expired.
+func (c *Scan) collect(offset int64, id []byte, last *metadata) {
+	idle := last != nil && !last.state.open()
+	expired := idle && last.updated <= c.expireBefore
+	if idle && !expired {
+		c.oldest = min(c.oldest, last.updated)
+	}
+	switch _, listed := c.expired[string(id)]; {
+	case listed && !expired:
+		delete(c.expired, string(id))
+		c.expiredBytes -= expiredBytes + len(id)
+	case listed || !expired:
+	case c.expiredBytes < expiredBytesMax:
+		c.expired[string(id)] = struct{}{}
+		c.expiredBytes += expiredBytes + len(id)
+	case c.resumeAt < 0:
+		c.resumeAt = offset
+	}
+}
+
+// EndScan restores the ids that a scan has found, handles the requests that waited for them, and
+// writes tombstones for the expired ones. An id that is in memory by now is newer than the scan's
+// result. EndScan returns the number of restored ids.
+func (s *Transactions) EndScan(now Time, scan *Scan) (restored int) {
+	s.now = now
+	c := &s.cold
+	c.scan = nil
+	for _, id := range slices.Sorted(maps.Keys(scan.found)) {
+		if s.restore(id, scan.found[id]) {
+			restored++
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(scan.expired)) {
+		if s.ids[id] == nil {
+			s.records = append(s.records, s.record(id, &metadata{state: Dead}))
+		}
+	}
+	if scan.expireBefore != 0 {
+		c.oldest, c.expireFrom = min(c.oldest, scan.oldest), scan.resumeAt
+		if scan.resumeAt < 0 {
+			c.expireBefore = 0
+		}
+	}
+	return restored
+}
+
+// restore brings an id back from its last record, if it has one, and handles its requests.
+func (s *Transactions) restore(id string, last *metadata) (restored bool) {
+	c := &s.cold
+	waiting := c.waiting[id]
+	if delete(c.waiting, id); len(c.waiting) == 0 {
+		c.waiting = nil
+	}
+	// Only idle ids are evicted. An open one that is not in memory has expired since it was read.
+	if restored = s.ids[id] == nil && last != nil && !last.state.open(); restored {
+		if err := s.admit(budget.Known); err != nil {
+			for _, d := range waiting {
+				s.reply(d.target().Ticket, refusal(err))
+			}
+			return false
+		}
+		s.store(&transaction{id: id, metadata: *last, used: s.now.Mono, reused: true})
+	}
+	c.absent = id
+	for _, d := range waiting {
+		s.handle(d.Request, s.now.Mono+patience)
+	}
+	c.absent = ""
+	return restored
+}

@@ -1,0 +1,90 @@
+package doctor
+
+import (
+	"fmt"
+
+	"cairn/engine/internal/budget"
+	"cairn/engine/strain"
+)
+
+// Limit is a maximum of the node or the cluster that clients can reach, and how much of it is used.
+type Limit struct {
+	Name      string // one of the constants below; the label in metrics
+	Used, Max int64
+}
+
+// The names of the limits.
+const (
+	LimitPartitions           = "partitions"
+	LimitKafkaConnections     = "kafka_connections"
+	LimitACLs                 = "acls"
+	LimitQuotas               = "quotas"
+	LimitUsers                = "users"
+	LimitZnodeBytes           = "znode_bytes"
+	LimitZooKeeperConnections = "zookeeper_connections"
+	LimitZooKeeperSessions    = "zookeeper_sessions"
+	LimitZooKeeperWatches     = "zookeeper_watches"
+)
+
+const moreMemory = "give cairn more memory with --memory"
+
+// limitTexts say what a limit counts and what to do about it. Znodes have a finding of their own.
+var limitTexts = map[string]struct{ what, advice string }{
+	LimitPartitions:           {"partitions", "delete topics, or " + moreMemory},
+	LimitKafkaConnections:     {"Kafka connections on this node", "look for clients that leak connections, or " + moreMemory},
+	LimitACLs:                 {"ACLs", "delete some, or use prefixed resources"},
+	LimitQuotas:               {"client quotas", "delete some, or use default quotas"},
+	LimitUsers:                {"users", "delete some with `cairn user delete`, or " + moreMemory},
+	LimitZooKeeperConnections: {"ZooKeeper connections on this node", "look for clients that leak connections, or " + moreMemory},
+	LimitZooKeeperSessions:    {"ZooKeeper sessions", "look for clients that leak sessions, or " + moreMemory},
+	LimitZooKeeperWatches:     {"ZooKeeper watches on this node", "look for clients that leak watches, or " + moreMemory},
+}
+
+// limits warns of every limit that is used to 80 % or more.
+func (d *diagnosis) limits(f *Facts) {
+	for _, l := range f.Limits {
+		text, ok := limitTexts[l.Name]
+		switch {
+		case !ok || l.Max <= 0:
+		case l.Used >= l.Max:
+			d.say(Bad, "the limit of %d %s is reached, and new ones are refused: %s", l.Max, text.what, text.advice)
+		case l.Used*100/l.Max >= strain.FullPercentLow:
+			d.say(Note, "there are %d %s, %d %% of the limit of %d: %s", l.Used, text.what, l.Used*100/l.Max, l.Max, text.advice)
+		}
+	}
+	for _, u := range f.ClientState {
+		d.clientState(u)
+	}
+}
+
+// clientState judges one account of one node. Producers and transactional ids are evicted without
+// an operator, so a nearly full account is a problem only if new clients are refused.
+func (d *diagnosis) clientState(u budget.Usage) {
+	if u.EvictingEarly {
+		d.say(Bad, "node %d replicates more producer state than fits its memory, so retries may cause duplicates after it becomes a leader: "+
+			"give it as much --memory as the other nodes", u.Node)
+	}
+	if u.Limit <= 0 || u.Used*100/u.Limit < strain.FullPercentLow {
+		return
+	}
+	use := fmt.Sprintf("on node %d use %d %% of their %.1f MiB", u.Node, u.Used*100/u.Limit, float64(u.Limit)/(1<<20))
+	if u.Kind == budget.Groups {
+		const advice = "delete idle groups with `cairn group delete --idle 24h`, or " + moreMemory
+		if u.Refusing || u.Used >= u.Limit {
+			d.say(Bad, "consumer groups %s, and new groups are refused: %s", use, advice)
+		} else {
+			d.say(Note, "consumer groups %s, and new groups are refused at 100 %%: %s", use, advice)
+		}
+		return
+	}
+	what := "producers"
+	if u.Kind == budget.TransactionalIDs {
+		what = "transactional ids"
+	}
+	if u.Refusing {
+		d.say(Bad, "%s %s, and new ones had to wait in the last ten minutes: make applications reuse their %s, lower cairn.retry.window.ms, or %s",
+			what, use, what, moreMemory)
+	} else {
+		d.say(Note, "%s %s; idle ones are evicted as needed (%d so far)", what, use, u.Evicted)
+	}
+}
