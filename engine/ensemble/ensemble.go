@@ -48,6 +48,11 @@ type Ensemble struct {
 	logWaits     atomic.Bool // for space on its device
 	metrics      *meters
 	verifier     verifier
+	supplier     supplier
+	salvaging    bool // log is a scratch log: see salvage.go
+	// keys is what KeepKeys was given last, and keptKeys what KeptKeys returns.
+	keys     atomic.Pointer[[]byte]
+	keptKeys []byte
 }
 
 // Write is one write of a client or of the node itself. Kind, Ops, Session, Auth and what else the

@@ -13,8 +13,12 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// OpenSnapshot opens a snapshot that raft wants to be sent to another node.
+// OpenSnapshot opens a snapshot that raft wants to be sent to another node. It reads the whole file
+// first, and refuses a corrupt one, which is then replaced.
 func (e *Ensemble) OpenSnapshot(index uint64) (*raftlog.SnapshotSource, error) {
+	if err := e.verifyBeforeSending(index); err != nil {
+		return nil, err
+	}
 	return e.log.OpenSnapshot(index)
 }
 

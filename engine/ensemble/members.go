@@ -67,6 +67,7 @@ func (o *owner) newMembers(disk membership.Disk) *membership.Members {
 	return membership.New(membership.Config{
 		Server: cfg.Box, Dir: cfg.Dir, Voters: cfg.Voters, Learners: cfg.Learners, Servers: cfg.Servers, Admit: cfg.Admit, AwayMax: cfg.VoterAwayMax,
 		VotersMin: cfg.VotersMin, Rules: cfg.Rules, Build: cfg.Build, Heartbeat: cfg.HeartbeatInterval, Beat: cfg.stateBeat(), Unnamed: cfg.unnamed,
+		Salvaging: o.e.salvaging,
 	}, d, &o.raft, disk)
 }
 
@@ -213,6 +214,16 @@ func (e *Ensemble) Answer(from uint64, question []byte, done func([]byte)) {
 	}
 }
 
+// respond responds to another server's question.
+func (o *owner) respond(q *membership.Question, reply func([]byte)) {
+	response := o.answer(q)
+	if q.Entries != nil && !q.Cluster && o.members.MaySupply(q) {
+		o.e.supply(*q.Entries, response, reply)
+		return
+	}
+	reply(response)
+}
+
 // answer judges one who asks.
 func (o *owner) answer(q *membership.Question) []byte {
 	if q.Cluster {
@@ -250,4 +261,24 @@ func (o *owner) learn() {
 		shared := all
 		o.e.learners.Store(&shared)
 	}
+}
+
+// KeepKeys has the keys by which the servers authenticate each other, as JSON, kept beside the log.
+// It does not block.
+func (e *Ensemble) KeepKeys(keys []byte) { e.keys.Store(&keys) }
+
+// KeptKeys returns the keys that were kept if corruption has left this node without a tree, and
+// otherwise nil.
+func (e *Ensemble) KeptKeys() []byte { return e.keptKeys }
+
+// writeDisk brings the disk's file up to date.
+func (l *loop) writeDisk() {
+	if l.e.serving.Load() {
+		var keys []byte
+		if p := l.e.keys.Load(); p != nil {
+			keys = *p
+		}
+		l.members.KeepPeers(keys)
+	}
+	l.members.WriteDisk()
 }

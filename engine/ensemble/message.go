@@ -39,6 +39,7 @@ const (
 	msgAnswer
 	msgCluster
 	msgTransfer
+	msgCall
 	msgClose
 )
 
@@ -80,6 +81,7 @@ type occasion struct {
 	restore    *restoring
 	frame      []byte
 	trusted    raftlog.SnapshotID
+	call       func(*owner)
 }
 
 // take handles one message.
@@ -130,7 +132,7 @@ func (o *owner) take(m *message) {
 	case msgDeadlines:
 		o.sessions.deadlines(m.deadlines)
 	case msgAsk:
-		m.reply(o.answer(&m.question))
+		o.respond(&m.question, m.reply)
 	case msgAnswer:
 		o.do(o.members.Answered(m.box, m.purpose, m.answer, m.err))
 		o.again = o.again || o.members.DiskDue()
@@ -138,6 +140,8 @@ func (o *owner) take(m *message) {
 		o.cluster(m.cluster)
 	case msgTransfer:
 		o.transfer(m.box, m.fault)
+	case msgCall:
+		m.call(o)
 	case msgClose:
 		o.end(ErrClosed)
 	}

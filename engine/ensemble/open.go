@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 
 	"go.etcd.io/raft/v3"
 
 	"cairn/engine/ensemble/membership"
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/raftlog"
-	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/smallfile"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 )
@@ -33,21 +34,23 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	if err := e.drawLocals(); err != nil {
 		return nil, err
 	}
+	e.verifier.files = smallfile.NewDir(deps.FS, cfg.Dir, deps.Observer.Log)
 	var disk membership.Disk
 	if deps.Ask != nil {
 		var err error
-		if disk, err = membership.ReadDisk(directory(cfg, deps)); err != nil {
+		in := directory(cfg, deps)
+		in.Files = e.verifier.files
+		if disk, err = membership.ReadDisk(in); err != nil {
 			return nil, fmt.Errorf("open the ensemble in %s: %w", cfg.Dir, err)
 		}
 	}
 	began := deps.Runtime.Clock().Now().Mono
-	log, recovered, tree, err := openLog(cfg, deps)
+	log, recovered, salvager, err := e.openEitherLog(&disk)
 	if err != nil {
 		return nil, err
 	}
 	e.metrics.opened.Add((deps.Runtime.Clock().Now().Mono - began).Milliseconds())
 	e.metrics.loaded.Add(int64(len(recovered.Entries)))
-	e.tree = tree
 	o, err := e.start(log, recovered, disk)
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
@@ -57,8 +60,9 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	if c := recovered.Cut; c.File != "" {
 		deps.Observer.Log.Info("the end of the log was cut", "file", c.File, "at", c.At, "bytes", c.Bytes, "reason", c.Reason)
 	}
-	for _, name := range recovered.Fallbacks {
-		deps.Observer.Log.Error("snapshot damaged and set aside", "file", name)
+	e.report(recovered.Repairs...)
+	if salvager != nil {
+		o.salvager, salvager.loop = salvager, o.loop
 	}
 	e.log = log
 	e.measureSpace()
@@ -67,23 +71,24 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	return e, nil
 }
 
-// openLog opens the log in the ensemble's directory, with the tree of its newest snapshot.
-func openLog(cfg Config, deps Deps) (*raftlog.Log, *raftlog.Recovered, *znode.Tree, error) {
-	tree := znode.New()
-	log, recovered, err := raftlog.Open(
-		raftlog.Config{
-			Dir: cfg.Dir, SegmentBytes: cfg.Limits.LogSegmentBytes,
-			PayloadBytesMax: cfg.Limits.ProposalBytesMax + originBytes, BallastBytes: cfg.Limits.BallastBytes,
-		},
-		raftlog.Deps{FS: deps.FS, Clock: deps.Runtime.Clock(), Observer: deps.Observer},
-		func(_ raftlog.SnapshotMeta, r io.Reader) (err error) {
-			tree, err = znode.Restore(r)
-			return err
-		})
-	if err != nil {
-		return nil, nil, nil, fmt.Errorf("open the ensemble in %s: %w", cfg.Dir, err)
+// openEitherLog opens the log, or a scratch log for a salvager if the log is corrupt.
+func (e *Ensemble) openEitherLog(disk *membership.Disk) (log *raftlog.Log, r *raftlog.Recovered, s *salvager, err error) {
+	if err := e.finishSalvage(); err != nil {
+		return nil, nil, nil, fmt.Errorf("open the ensemble in %s: %w", e.cfg.Dir, err)
 	}
-	return log, recovered, tree, nil
+	log, r, e.tree, err = openLog(e.cfg, e.deps)
+	if corrupt := (*corruptLog)(nil); errors.As(err, &corrupt) {
+		if s, err = e.openSalvaging(corrupt, disk); err != nil {
+			return nil, nil, nil, err
+		}
+		scratch := e.cfg
+		scratch.Dir, scratch.Limits.BallastBytes = path.Join(e.cfg.Dir, salvageDir), 0
+		log, r, e.tree, err = openLog(scratch, e.deps)
+	}
+	if e.salvaging || disk.Corrupt {
+		e.keptKeys = disk.Keys
+	}
+	return log, r, s, err
 }
 
 // start builds the owner around what was recovered.
@@ -136,6 +141,9 @@ func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership
 // empty.
 func (e *Ensemble) enter(log *raftlog.Log, r *raftlog.Recovered, disk *membership.Disk) (uint64, error) {
 	id := quorum.RaftID(e.cfg.Box, 0)
+	if e.salvaging {
+		return id, nil
+	}
 	if e.deps.Ask != nil {
 		begun, err := disk.Recall(e.cfg.Box, r.Fresh)
 		if err != nil || !begun {

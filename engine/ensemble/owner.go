@@ -23,6 +23,7 @@ type owner struct {
 	reads     reads
 	snap      *snapshots
 	trees     *repair.Trees
+	salvager  *salvager  // nil unless the log is corrupt
 	restore   *restoring // on its way; nil when none is
 	dropped   []uint64   // restores that failed, whose parts are to be unstaged
 
@@ -49,7 +50,7 @@ func newOwner(e *Ensemble, log *raftlog.Log, r *raftlog.Recovered, keep *keeper.
 	o.elections = &elections{loop: l, writes: o.writes, ended: make(map[uint64]bool)}
 	o.sessions = &sessions{loop: l, writes: o.writes, reads: &o.reads, keep: keep}
 	o.trees = repair.NewTrees(e.cfg.Box, &l.raft)
-	o.snap = &snapshots{loop: l, reads: &o.reads, flushes: o.flushes}
+	o.snap = &snapshots{loop: l, reads: &o.reads, flushes: o.flushes, repair: memoryRepair{loop: l, flushes: o.flushes}}
 	return o
 }
 
@@ -133,6 +134,9 @@ func (o *owner) tick() {
 	mute := o.members.Mute()
 	o.elections.missLeader()
 	o.do(o.members.Ask())
+	if o.salvager != nil {
+		o.salvager.ask()
+	}
 	o.awaitLeader()
 	o.writes.answerSettled(false)
 	if !mute {
@@ -204,7 +208,7 @@ func (o *owner) tend() {
 	o.judge()
 	o.mend()
 	o.snap.writeIfDue()
-	o.members.WriteDisk()
+	o.writeDisk()
 	o.do(o.members.StandForDisk())
 	o.tellPromises()
 	o.snap.backupIfDue()

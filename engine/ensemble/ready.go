@@ -43,9 +43,8 @@ func (o *owner) append(m *pb.Message) {
 			return
 		}
 	}
-	batch := raftlog.Batch{Entries: make([]raftlog.Entry, len(m.GetEntries()))}
-	for i, e := range m.GetEntries() {
-		batch.Entries[i] = raftlog.Entry{Index: e.GetIndex(), Term: e.GetTerm(), Type: uint8(e.GetType()), Data: e.GetData()}
+	batch := raftlog.Batch{Entries: logEntries(m.GetEntries())}
+	for _, e := range m.GetEntries() {
 		o.snap.logBytes += int64(len(e.GetData()))
 	}
 	promised := len(m.GetEntries()) > 0
@@ -76,4 +75,13 @@ func (o *owner) append(m *pb.Message) {
 	}
 	o.flushes.unsynced = o.flushes.unsynced || promised
 	o.flushes.owe(m.GetResponses())
+}
+
+// logEntries converts raft's entries for the log. The data is shared.
+func logEntries(entries []*pb.Entry) []raftlog.Entry {
+	out := make([]raftlog.Entry, len(entries))
+	for i, e := range entries {
+		out[i] = raftlog.Entry{Index: e.GetIndex(), Term: e.GetTerm(), Type: uint8(e.GetType()), Data: e.GetData()}
+	}
+	return out
 }

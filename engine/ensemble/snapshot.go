@@ -16,6 +16,7 @@ type snapshots struct {
 	*loop
 	reads   *reads
 	flushes *flushes
+	repair  memoryRepair
 
 	entries  uint64 // applied since the last snapshot was cut
 	logBytes int64  // appended since then
@@ -49,6 +50,8 @@ type writtenSnapshot struct {
 	at    time.Time
 	began time.Duration
 	bytes int64
+	// repairs: a memoryRepair waits for it.
+	repairs bool
 }
 
 // writeIfDue cuts the tree at the applied index, without stopping: from here on the first change of
@@ -58,7 +61,8 @@ func (s *snapshots) writeIfDue() {
 	limits := &s.e.cfg.Limits
 	wanted := s.disk.wanted && s.now.Mono >= s.restUntil
 	due := s.entries >= limits.SnapshotEntries || s.logBytes >= s.compactAt() || wanted
-	if s.wrong() || s.running || s.entries < s.retryAt && !s.hasRoom() || !due || s.applied == s.last.Index {
+	repairs := s.repair.due()
+	if s.wrong() || s.running || !repairs && (s.entries < s.retryAt && !s.hasRoom() || !due || s.applied == s.last.Index) {
 		return
 	}
 	if s.disk.awaited = nothingHeld; s.disk.wanted {
@@ -78,7 +82,10 @@ func (s *snapshots) writeIfDue() {
 		s.doom(fmt.Errorf("cut a snapshot at index %d: %w", s.applied, err)) // one at a time: a bug
 		return
 	}
-	w := &writtenSnapshot{tree: tree, cut: cut, zxid: tree.Zxid(), at: s.now.Wall, began: s.now.Mono}
+	w := &writtenSnapshot{tree: tree, cut: cut, zxid: tree.Zxid(), at: s.now.Wall, began: s.now.Mono, repairs: repairs}
+	if repairs {
+		s.repair.begin()
+	}
 	w.meta = raftlog.SnapshotMeta{SnapshotID: raftlog.SnapshotID{Index: s.applied, Term: term}, ConfState: s.raft.Conf.Clone()}
 	s.running, s.entries, s.logBytes, s.retryAt, s.roomAt = true, 0, 0, 0, 0
 	e, log := s.e, s.log
@@ -148,11 +155,17 @@ func (s *snapshots) written(w *writtenSnapshot, err error) {
 	took := s.now.Mono - w.began
 	if errors.Is(err, errReplaced) || s.e.tree != w.tree || s.wrong() {
 		s.again, s.disk.awaited = true, nothingHeld
+		if w.repairs {
+			s.repair.snapshotWritten(w.meta.SnapshotID, errReplaced)
+		}
 		return // what was written nevertheless is set aside with the others
 	}
 	if err == nil {
 		err = s.log.MarkSnapshot(w.meta.SnapshotID)
 		s.flushes.unsynced = true
+	}
+	if w.repairs {
+		s.repair.snapshotWritten(w.meta.SnapshotID, err)
 	}
 	s.restUntil = s.now.Mono + snapshotRest*took
 	if err != nil {

@@ -37,6 +37,8 @@ type storage struct {
 	// held is the index behind which entries stay for a tree that is to come; nothingHeld when none
 	// is. The bound is the same.
 	held uint64
+	// rewriting is the same for the snapshot that a memoryRepair waits for.
+	rewriting uint64
 
 	room room // on the device
 }
@@ -65,7 +67,7 @@ func (s *storage) Snapshot() (*pb.Snapshot, error) {
 // newStorage fills the memory from what was recovered. raft finds the membership in the snapshot
 // that begins the log; changes of it that follow in the log are applied again.
 func newStorage(r *raftlog.Recovered) (*storage, error) {
-	s := &storage{MemoryStorage: raft.NewMemoryStorage(), sending: make(map[uint64]uint64), catching: make(map[uint64]uint64), held: nothingHeld, awaited: nothingHeld}
+	s := &storage{MemoryStorage: raft.NewMemoryStorage(), sending: make(map[uint64]uint64), catching: make(map[uint64]uint64), held: nothingHeld, awaited: nothingHeld, rewriting: nothingHeld}
 	s.latest = raftlog.SnapshotMeta{SnapshotID: r.Snapshot, ConfState: r.ConfState}
 	begin := &pb.Snapshot{Metadata: &pb.SnapshotMetadata{
 		ConfState: raftConf(r.ConfState), Index: new(r.Snapshot.Index), Term: new(r.Snapshot.Term),
@@ -139,7 +141,7 @@ func (s *storage) compact(applied, keep uint64, bytesMax int64) error {
 
 // heldFor is the least index behind which somebody needs the log.
 func (s *storage) heldFor() uint64 {
-	held := min(s.held, s.awaited)
+	held := min(s.held, s.awaited, s.rewriting)
 	for _, index := range s.catching {
 		held = min(held, index)
 	}

@@ -1,14 +1,20 @@
 package ensemble
 
 import (
+	"slices"
 	"sync"
 
+	"cairn/engine/ensemble/membership"
+	"cairn/engine/ensemble/raftlog"
 	"cairn/engine/internal/damage"
+	"cairn/engine/internal/quarantine"
+	"cairn/engine/internal/smallfile"
 )
 
-// verifier runs verifications of the files off the loop.
+// verifier is what verifications of the files, which run off the loop, share.
 type verifier struct {
-	history damage.History
+	files   *smallfile.Dir // of the ensemble's directory
+	history damage.History // of the log and the snapshots
 
 	mu     sync.Mutex // held while a verification runs, so that none touches a file after Close
 	closed bool
@@ -20,18 +26,81 @@ type verifier struct {
 func (e *Ensemble) Verify(also func() damage.Result, done func(damage.Result)) {
 	var total damage.Result
 	e.deps.Runtime.Spawn("verify", func() {
-		e.verifier.mu.Lock()
-		defer e.verifier.mu.Unlock()
-		if e.verifier.closed {
-			return
-		}
-		total = also()
+		e.verifier.run(func() {
+			for _, r := range []damage.Result{also(), e.verifier.files.Verify(membership.Protected), e.verifyLog()} {
+				total.Files, total.Bytes = total.Files+r.Files, total.Bytes+r.Bytes
+				total.Reports = append(total.Reports, r.Reports...)
+			}
+		})
 	}, func() { done(total) })
 }
 
 // Damage lists the current and the recently repaired corruption of the ensemble's files, including
 // what Open found.
-func (e *Ensemble) Damage() []damage.Report { return e.verifier.history.Reports() }
+func (e *Ensemble) Damage() []damage.Report {
+	return slices.Concat(e.verifier.files.Reports(), e.verifier.history.Reports())
+}
+
+func (e *Ensemble) verifyLog() damage.Result {
+	if e.salvaging {
+		return damage.Result{Reports: e.verifier.history.Reports()} // Open has read all of it
+	}
+	v := e.log.Verify()
+	return damage.Result{Files: v.Files, Bytes: v.Bytes, Reports: e.startRepair(slices.Concat(v.Segments, v.Snapshots), len(v.Segments) > 0)}
+}
+
+// verifyBeforeSending checks a snapshot that another node is about to get. That node would refuse a
+// corrupt one again and again, and only this node can replace it.
+func (e *Ensemble) verifyBeforeSending(index uint64) error {
+	_, bad := e.log.VerifySnapshot(index)
+	if bad == nil {
+		return nil
+	}
+	e.verifier.run(func() { e.startRepair([]*raftlog.CorruptError{bad}, false) })
+	return bad
+}
+
+// startRepair quarantines corrupt files and has the owner repair them. It runs off the loop.
+func (e *Ensemble) startRepair(corrupt []*raftlog.CorruptError, inLog bool) (reports []damage.Report) {
+	known := e.verifier.history.Reports()
+	var found []damage.Report
+	for _, bad := range corrupt {
+		r := bad.Report()
+		if i := slices.IndexFunc(known, func(k damage.Report) bool { return k.Path == r.Path && k.State == damage.Repairing }); i >= 0 {
+			reports = append(reports, known[i])
+			continue
+		}
+		r.Detail = quarantine.Describe(e.deps.FS, e.cfg.Dir, r.Path)
+		found = append(found, r)
+	}
+	if len(found) > 0 {
+		e.report(found...)
+		e.onLoop(func(o *owner) { o.snap.repair.add(found, inLog) })
+	}
+	return append(reports, found...)
+}
+
+// report logs and records the state of corrupt files.
+func (e *Ensemble) report(reports ...damage.Report) {
+	for _, r := range reports {
+		e.deps.Observer.Log.Error("corrupt file", "file", r.Path, "position", r.Position, "cause", r.Cause, "state", r.State, "detail", r.Detail)
+	}
+	e.verifier.history.Add(reports...)
+}
+
+// onLoop has the owner call f, unless the ensemble has ended.
+func (e *Ensemble) onLoop(f func(*owner)) {
+	e.box.Post(message{kind: msgCall, occasion: &occasion{call: f}})
+}
+
+// run calls f unless the ensemble is closed.
+func (v *verifier) run(f func()) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if !v.closed {
+		f()
+	}
+}
 
 // close waits for the verification under way, and prevents further ones.
 func (v *verifier) close() {

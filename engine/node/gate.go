@@ -29,6 +29,9 @@ func (n gate) open() error {
 	if n.peers == nil {
 		return nil
 	}
+	if err := n.keepKeys(); err != nil {
+		return err
+	}
 	n.peers.link.HandleJoining(n)
 	n.peers.link.Start()
 	n.tellKey()

@@ -1,12 +1,16 @@
 package node
 
 import (
+	"encoding/json"
+	"fmt"
 	"slices"
 
 	"cairn/engine/datadir"
+	"cairn/engine/ensemble"
 	"cairn/engine/formation"
 	"cairn/engine/internal/damage"
 	"cairn/engine/internal/smallfile"
+	"cairn/engine/link"
 	"cairn/engine/lobby"
 	"cairn/platform/identity"
 	"cairn/platform/probe"
@@ -35,4 +39,25 @@ func (n *Node) verifyOwnFiles(done func(damage.Result)) {
 // ownDamage lists the current and the recently repaired corruption of the node's own files.
 func (n *Node) ownDamage() []damage.Report {
 	return slices.Concat(n.files.Reports(), n.ensemble.Damage())
+}
+
+// keepKeys has the ensemble keep a copy of the nodes' keys beside its log, and uses that copy if
+// corruption has left the node without a tree: it must still authenticate the nodes that repair it.
+func (n gate) keepKeys() error {
+	var kept *link.Keys
+	if b := n.ensemble.KeptKeys(); b != nil {
+		if err := json.Unmarshal(b, &kept); err != nil {
+			return fmt.Errorf("read the copy of the nodes' keys: %w", err)
+		}
+	}
+	_, err := n.ensemble.Subscribe(keysPath, func(batch ensemble.Batch) { // it runs after keys.follow
+		if kept != nil {
+			n.keys.told, n.keys.now, kept = *kept, *kept, nil
+			n.keys.follow(batch)
+		}
+		if b, err := json.Marshal(n.keys.now); err == nil {
+			n.ensemble.KeepKeys(b)
+		}
+	})
+	return err
 }

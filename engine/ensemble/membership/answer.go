@@ -19,6 +19,7 @@ func (m *Members) Answer(q *Question, t Tree) ([]byte, Action) {
 	a, act := m.stand(q, t)
 	a.Disk, a.Ensemble = m.disk.Name, m.disk.Ensemble
 	a.Kin, a.Led = m.relation(q) == relationSame, m.raft.Lead != 0
+	a.Leads = new(m.raft.Ready)
 	if len(m.servers.Servers) > 0 && !t.Wrong {
 		a.Servers, a.Given, a.Changed = m.servers.Text(), m.roster.Given, m.roster.Changed
 	}
@@ -80,7 +81,7 @@ func (m *Members) standEmpty(q *Question) (Answer, Action) {
 
 // meet is the answer of one that is as empty: it writes down whom it has met before it says so.
 func (m *Members) meet(q *Question) (Answer, Action) {
-	if q.Raft != 0 {
+	if q.Raft != 0 || m.cfg.Salvaging || m.disk.Corrupt {
 		return Answer{Standing: StandingWait}, Action{}
 	}
 	if m.disk.hear(q.Server, q.Disk) {

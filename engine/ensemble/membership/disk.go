@@ -11,6 +11,7 @@ import (
 
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/raftlog"
+	"cairn/engine/internal/smallfile"
 	"cairn/platform/vfs"
 )
 
@@ -37,6 +38,13 @@ type Disk struct {
 	// Left is the ensemble whose data this node's operator has discarded: it joins another one, if
 	// there is one.
 	Left string `json:"left,omitempty"`
+	// Servers, Changed and Keys are a copy of what the tree says about the servers; see corrupt.go.
+	Servers string          `json:"servers,omitempty"`
+	Changed bool            `json:"changed,omitempty"`
+	Keys    json.RawMessage `json:"keys,omitempty"`
+	// Corrupt says that the log was set aside, or is to be, because it was corrupt. The ensemble
+	// exists, so this node does not found one, nor help others to.
+	Corrupt bool `json:"corrupt,omitempty"`
 
 	in        Directory
 	unwritten bool // Ensemble is not in the file yet
@@ -48,6 +56,15 @@ type Directory struct {
 	Path   string
 	Random io.Reader
 	Log    *slog.Logger
+	// Files verifies the file beside this package's writes; nil if nothing else does.
+	Files *smallfile.Dir
+}
+
+// Protected describes the file for its verification and repair.
+var Protected = smallfile.File{
+	Name: diskFile, BytesMax: 64 << 10,
+	Validate: func(b []byte) error { return json.Unmarshal(b, new(Disk)) },
+	Remedy:   "make sure that the other nodes have a quorum, move the directory that holds the file away, and start the node again",
 }
 
 // ErrRejoin: this node's log is not to be gone on with, and its directory says so. Opened once
@@ -63,9 +80,13 @@ var ErrRemoved = errors.New("the ensemble has no place for this node's disk any 
 // before the log is opened.
 func ReadDisk(in Directory) (Disk, error) {
 	name := path.Join(in.Path, diskFile)
-	b, err := vfs.ReadFile(in.FS, name, 64<<10)
+	if in.Files == nil {
+		in.Files = smallfile.NewDir(in.FS, in.Path, in.Log)
+	}
+	in.Files.Verify(Protected)
+	b, err := Protected.Read(in.FS, in.Path)
 	if errors.Is(err, vfs.ErrNotExist) {
-		return newDisk(in, "")
+		return newDisk(in, Disk{})
 	}
 	d := Disk{in: in}
 	if err == nil {
@@ -81,16 +102,19 @@ func ReadDisk(in Directory) (Disk, error) {
 	if err := in.setAside(); err != nil {
 		return d, fmt.Errorf("set the log aside: %w", err)
 	}
-	return newDisk(in, d.Left)
+	if d.Corrupt {
+		return newDisk(in, Disk{Corrupt: true, Servers: d.Servers, Changed: d.Changed, Keys: d.Keys})
+	}
+	return newDisk(in, Disk{Left: d.Left})
 }
 
-// newDisk names the disk. left is the ensemble that it does not come back to.
-func newDisk(in Directory, left string) (Disk, error) {
+// newDisk names the disk. d is what it keeps of the one before.
+func newDisk(in Directory, d Disk) (Disk, error) {
 	var name [16]byte
 	if _, err := io.ReadFull(in.Random, name[:]); err != nil {
 		return Disk{}, fmt.Errorf("name this disk: %w", err)
 	}
-	d := Disk{Name: hex.EncodeToString(name[:]), Left: left, in: in}
+	d.Name, d.in = hex.EncodeToString(name[:]), in
 	if err := in.FS.MkdirAll(in.Path); err != nil {
 		return d, fmt.Errorf("make the ensemble's directory: %w", err)
 	}
@@ -103,7 +127,7 @@ func (d *Disk) Write() error {
 	if err != nil {
 		return fmt.Errorf("write %s: %w", diskFile, err)
 	}
-	return vfs.WriteFile(d.in.FS, path.Join(d.in.Path, diskFile), b)
+	return d.in.Files.Write(Protected, b)
 }
 
 // Discard has the node's log set aside at its next start, which joins the others anew. The node
@@ -112,7 +136,7 @@ func (d *Disk) Discard() error {
 	if _, err := d.in.FS.Stat(path.Join(d.in.Path, raftlog.Directories[0])); err != nil {
 		return fmt.Errorf("there is no log to discard: this node joins the others as it is: %w", err)
 	}
-	d.Rejoin, d.Left = "its operator discards what it holds", d.Ensemble
+	d.Rejoin, d.Left, d.Corrupt = "its operator discards what it holds", d.Ensemble, false
 	return d.Write()
 }
 
@@ -127,7 +151,7 @@ func (d *Disk) Recall(server uint64, fresh bool) (bool, error) {
 		return true, d.Write()
 	case d.Begun:
 		d.in.Log.Warn("this node had a log and has none any more: it joins anew", "dir", d.in.Path)
-		lost, err := newDisk(d.in, "")
+		lost, err := newDisk(d.in, Disk{})
 		*d = lost
 		return false, err
 	}

@@ -61,12 +61,12 @@ type Beginning struct {
 }
 
 // Limbo tells whether this node takes no part in raft yet.
-func (m *Members) Limbo() bool { return !m.disk.Begun && m.deps.Ask != nil }
+func (m *Members) Limbo() bool { return !m.disk.Begun && m.deps.Ask != nil || m.cfg.Salvaging }
 
 // Ask asks the others when it is time. A node that has begun asks only when nobody leads for long,
 // or when it does not know its ensemble's id.
 func (m *Members) Ask() Action {
-	if m.deps.Ask == nil || !m.Limbo() && !m.outside() && !m.nameless() {
+	if m.deps.Ask == nil || m.cfg.Salvaging || !m.Limbo() && !m.outside() && !m.nameless() {
 		m.joining = joining{}
 		return Action{}
 	}
@@ -94,7 +94,9 @@ func (m *Members) Ask() Action {
 }
 
 // Question is what this node asks: how it stands, or how the ensemble does.
-func (m *Members) Question(cluster bool) []byte {
+func (m *Members) Question(cluster bool) []byte { return encode(m.question(cluster)) }
+
+func (m *Members) question(cluster bool) Question {
 	q := Question{Server: m.cfg.Server, Disk: m.disk.Name, Raft: m.disk.Raft, Rules: m.cfg.Rules, Cluster: cluster}
 	if q.Ensemble = m.disk.Ensemble; q.Ensemble == "" && q.Raft != 0 {
 		q.Kin = m.kin()
@@ -102,7 +104,7 @@ func (m *Members) Question(cluster bool) []byte {
 	if s, ok := m.cfg.Servers.Server(int64(q.Server)); ok && m.cfg.Admit {
 		q.Line = s.Text()
 	}
-	return encode(q)
+	return q
 }
 
 // outside tells whether this node has begun and is alone with it.
@@ -118,7 +120,7 @@ func (m *Members) nameless() bool { return m.disk.Ensemble == "" && m.raft.Follo
 // others are the servers to ask.
 func (m *Members) others() []uint64 {
 	var ids []uint64
-	for _, s := range slices.Concat(m.cfg.Servers.Servers, m.servers.Servers) {
+	for _, s := range slices.Concat(m.cfg.Servers.Servers, m.servers.Servers, m.recalled.Servers) {
 		ids = append(ids, uint64(s.ID))
 	}
 	ids = append(ids, m.joining.more...)
@@ -207,6 +209,9 @@ func (m *Members) say(server uint64, a Answer) {
 
 // Waits is what keeps this node out of its ensemble, for people; empty when nothing does.
 func (m *Members) Waits() string {
+	if m.cfg.Salvaging {
+		return "this server's log is corrupt: it waits for other servers to supply the lost entries, or to elect a leader"
+	}
 	if m.Limbo() {
 		return "this server does not belong to an ensemble yet: " + m.why()
 	}
@@ -275,7 +280,7 @@ func (m *Members) left(a *Answer) bool {
 // without the rest.
 func (m *Members) mayFound() bool {
 	voters := m.cfg.Voters
-	if !slices.Contains(voters, m.cfg.Server) {
+	if m.disk.Corrupt || !slices.Contains(voters, m.cfg.Server) {
 		return false
 	}
 	empty, all := 1, true // this node is one

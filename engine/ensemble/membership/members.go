@@ -35,6 +35,8 @@ type Config struct {
 	Heartbeat, Beat time.Duration
 	// Unnamed leaves the ensemble without an id, as builds did that knew none; tests set it.
 	Unnamed bool
+	// Salvaging: the log is corrupt. The node takes no part in raft, and its owner asks the others.
+	Salvaging bool
 }
 
 // Deps are what Members are given. None of the functions may block.
@@ -86,6 +88,9 @@ type Members struct {
 	servers  quorum.Config
 	roster   quorum.Roster
 
+	recalled   quorum.Config // from the disk's copy, while corruption has left the node without a tree
+	peersStale bool          // that copy may differ from the tree
+
 	joining   joining
 	promises  promises
 	changes   changes
@@ -127,6 +132,9 @@ const (
 func New(cfg Config, deps Deps, raft *Raft, disk Disk) *Members {
 	m := &Members{cfg: cfg, deps: deps, raft: raft, disk: disk, heard: map[uint64]time.Duration{}}
 	m.named(disk.Ensemble)
+	if cfg.Salvaging || disk.Corrupt {
+		m.recallPeers()
+	}
 	return m
 }
 
@@ -139,8 +147,11 @@ func (m *Members) Read(t *znode.Tree) error {
 	if err != nil || !known {
 		return err
 	}
-	m.roster, m.servers = roster, servers
+	m.roster, m.servers, m.peersStale = roster, servers, true
 	m.changes.next = 0
+	if m.disk.Corrupt && servers.Version < m.recalled.Version {
+		return nil // the tree is still catching up, and may not know the leader yet
+	}
 	m.tellPeers(roster.WithLeavers(servers), roster.Changed)
 	return nil
 }

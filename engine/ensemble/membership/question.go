@@ -18,6 +18,8 @@ type Question struct {
 	Kin      []string `json:"kin,omitempty"`
 	// Cluster asks for the ensemble as the leader sees it instead.
 	Cluster bool `json:"cluster,omitempty"`
+	// Entries are wanted for the asker's corrupt log. Older builds ignore the request.
+	Entries *EntriesRequest `json:"entries,omitempty"`
 }
 
 // Purpose is why a node asks.
@@ -67,6 +69,11 @@ type Answer struct {
 	Ensemble string `json:"ensemble,omitempty"`
 	Led      bool   `json:"led,omitempty"`
 	Kin      bool   `json:"kin,omitempty"`
+	// Leads tells whether the responder is that leader; older builds leave it out.
+	Leads *bool `json:"leads,omitempty"`
+	// Entries is a piece of the EntriesBytes bytes that Question.Entries requests.
+	Entries      []byte `json:"entries,omitempty"`
+	EntriesBytes int    `json:"entries_bytes,omitempty"`
 }
 
 func encode(v any) []byte {

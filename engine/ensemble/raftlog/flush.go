@@ -18,14 +18,15 @@ import (
 func (l *Log) Flush() error {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
-	frames, ends, drop, err := l.take()
+	taken, drop, rewrite, err := l.take()
 	if err != nil {
 		return err
 	}
+	frames, ends := taken.bytes, taken.ends
 	if len(ends) > 0 {
 		began := l.deps.Clock.Now().Mono
 		if err := l.writeOrWait(frames, ends); errors.Is(err, ErrNoRoom) {
-			l.putBack(frames, ends, drop)
+			l.putBack(frames, ends, drop, rewrite)
 			return err
 		} else if err != nil {
 			return l.fail(err)
@@ -35,6 +36,11 @@ func (l *Log) Flush() error {
 		l.fsyncTime.Add(took.Milliseconds())
 		l.flushed.Inc()
 		l.appended.Add(len(frames))
+	}
+	if rewrite != nil {
+		if err := l.replaceSegments(rewrite, taken); err != nil {
+			return l.fail(err)
+		}
 	}
 	l.spare, l.spareEnd = frames[:0], ends[:0]
 	if cap(l.spare) > 4<<20 {
@@ -50,16 +56,16 @@ func (l *Log) Flush() error {
 }
 
 // take swaps the queue for an empty one.
-func (l *Log) take() (frames []byte, ends []int, drop uint64, err error) {
+func (l *Log) take() (taken frames, drop uint64, r *rewrite, err error) {
 	l.pendingMu.Lock()
 	defer l.pendingMu.Unlock()
 	if err := l.refuse(); err != nil {
-		return nil, nil, 0, err
+		return frames{}, 0, nil, err
 	}
-	frames, ends, drop = l.pending, l.ends, l.drop
-	l.pending, l.ends, l.drop = l.spare, l.spareEnd, 0
+	taken, drop, r = frames{l.pending, l.ends}, l.drop, l.rewrite
+	l.pending, l.ends, l.drop, l.rewrite = l.spare, l.spareEnd, 0, nil
 	l.spare, l.spareEnd = nil, nil
-	return frames, ends, drop, nil
+	return taken, drop, r, nil
 }
 
 // write seals the frames, hands them over as one batch, and flushes: the data, and the directory
@@ -73,6 +79,7 @@ func (l *Log) write(frames []byte, ends []int) error {
 	began := 0
 	for i, end := range ends {
 		b := frames[began:end]
+		binary.BigEndian.PutUint64(b[16:], synced.Seq+uint64(i)+1)
 		seal(b, uint32(i))
 		l.batch.Write(synced.Seq+uint64(i)+1, b)
 		began = end
@@ -83,6 +90,7 @@ func (l *Log) write(frames []byte, ends []int) error {
 		return fmt.Errorf("write %d records after record %d: %w", len(ends), synced.Seq, err)
 	}
 	added := l.follow(frames, ends)
+	l.unproven = true
 	if len(added) > 0 {
 		if err := l.settle(added); err != nil {
 			return err
@@ -120,6 +128,8 @@ func (l *Log) follow(frames []byte, ends []int) (added []uint64) {
 		switch f := header(b); f.kind {
 		case kindEntry:
 			tail.indexMax = max(tail.indexMax, f.index)
+		case kindHardState:
+			l.durableHardState = HardState{Term: f.term, Vote: binary.BigEndian.Uint64(b[headerBytes:]), Commit: f.index}
 		case kindMarker:
 			l.markSeq = f.seq
 		}

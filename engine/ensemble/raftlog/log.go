@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidwall/wal"
 
+	"cairn/engine/internal/damage"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
 	"cairn/platform/vfs"
@@ -33,6 +34,10 @@ type Config struct {
 	// BallastBytes of the device are held for the log, for when everything else is full; 0 holds
 	// none.
 	BallastBytes int64
+	// Correct has Open correct single flipped bits in records and snapshots by their checksums.
+	// Without it they are treated like any other corruption. It also has Close append a record that
+	// proves that the last write was flushed.
+	Correct bool
 }
 
 // Directories are where the log and its snapshots lie, below Config.Dir.
@@ -68,6 +73,8 @@ type Recovered struct {
 	Distrusted bool
 	// Fallbacks names snapshots that were damaged and set aside.
 	Fallbacks []string
+	// Repairs describes each corrupt file that Open has corrected or set aside.
+	Repairs []damage.Report
 }
 
 // Batch is what one step of the raft loop wants to be durable, in the order in which it is written.
@@ -93,15 +100,19 @@ type Log struct {
 	walDir  string
 	snapDir string
 	lock    io.Closer
+	nextSeq uint64          // of the record after those that Open found
+	repairs []damage.Report // made by Open
 
 	pendingMu sync.Mutex // protects the block below; nothing is called while it is held
 	pending   []byte     // frames that no flush has taken yet, end to end
 	ends      []int      // where each of them ends in pending
 	drop      uint64     // entries up to here are covered by every kept snapshot
-	nextSeq   uint64
-	hardState HardState // the last one appended
+	rewrite   *rewrite   // for the next Flush
+	hardState HardState  // the last one appended
 	synced    Position
 	good      []SnapshotID // snapshots that are kept, ascending; at most snapshotsKept
+	corrupt   []uint64     // indexes of those in good that have failed a verification
+	commits   uint64       // of snapshots
 	failed    error
 	closed    bool
 
@@ -113,6 +124,9 @@ type Log struct {
 	spareEnd []int
 	segments []segment // the last one is being written
 	markSeq  uint64    // a hard state, membership and marker are durable from here on
+	// durableHardState is the last one that was written. unproven: this process has written records.
+	durableHardState HardState
+	unproven         bool
 
 	appended, flushed *observe.Counter
 	flushSeconds      *observe.Histogram
@@ -127,23 +141,11 @@ type Log struct {
 // again when a snapshot turns out damaged while it is read, and must then forget what it has read.
 // A restore that fails on sound bytes ends Open with its error.
 func Open(cfg Config, deps Deps, restore func(SnapshotMeta, io.Reader) error) (*Log, *Recovered, error) {
-	if cfg.SegmentBytes <= 0 {
-		cfg.SegmentBytes = 2 << 20
-	}
-	if cfg.PayloadBytesMax <= 0 {
-		cfg.PayloadBytesMax = 16 << 20
-	}
-	if deps.Clock == nil {
-		deps.Clock = clock.System()
-	}
-	if deps.Observer == nil {
-		deps.Observer = observe.Discard()
-	}
-	l := &Log{cfg: cfg, deps: deps, walDir: path.Join(cfg.Dir, Directories[0]), snapDir: path.Join(cfg.Dir, Directories[1])}
-	l.appended = deps.Observer.Metrics.Counter("cairn_raftlog_appended_bytes_total")
-	l.flushed = deps.Observer.Metrics.Counter("cairn_raftlog_flushes_total")
-	l.flushSeconds = deps.Observer.Metrics.Histogram("cairn_raftlog_flush_seconds")
-	l.fsyncTime = deps.Observer.Metrics.Summary("fsynctime")
+	l := newLog(cfg, deps)
+	l.appended = l.deps.Observer.Metrics.Counter("cairn_raftlog_appended_bytes_total")
+	l.flushed = l.deps.Observer.Metrics.Counter("cairn_raftlog_flushes_total")
+	l.flushSeconds = l.deps.Observer.Metrics.Histogram("cairn_raftlog_flush_seconds")
+	l.fsyncTime = l.deps.Observer.Metrics.Summary("fsynctime")
 	for _, dir := range []string{l.walDir, l.snapDir} {
 		if err := deps.FS.MkdirAll(dir); err != nil {
 			return nil, nil, fmt.Errorf("make the ensemble's directory: %w", err)
@@ -161,6 +163,25 @@ func Open(cfg Config, deps Deps, restore func(SnapshotMeta, io.Reader) error) (*
 	return l, r, nil
 }
 
+// newLog returns a log that is not open.
+func newLog(cfg Config, deps Deps) *Log {
+	if cfg.SegmentBytes <= 0 {
+		cfg.SegmentBytes = 2 << 20
+	}
+	if cfg.PayloadBytesMax <= 0 {
+		cfg.PayloadBytesMax = 16 << 20
+	}
+	if deps.Clock == nil {
+		deps.Clock = clock.System()
+	}
+	if deps.Observer == nil {
+		deps.Observer = observe.Discard()
+	}
+	return &Log{cfg: cfg, deps: deps, walDir: walDirOf(cfg.Dir), snapDir: path.Join(cfg.Dir, Directories[1])}
+}
+
+func walDirOf(dir string) string { return path.Join(dir, Directories[0]) }
+
 // recover does Open's work under the lock.
 func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, error) {
 	if err := tidy(l.deps.FS, l.walDir); err != nil {
@@ -172,9 +193,17 @@ func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, 
 		return nil, err
 	}
 	r := &Recovered{Cut: cut, HardState: log.hardState, ConfState: log.confState}
-	if err := l.restoreNewest(&log, r, restore); err != nil {
+	err = l.restoreNewest(&log, r, restore)
+	if errors.Is(err, ErrCorrupt) && l.cfg.Correct {
+		// An older snapshot is preferred to a correction, since it involves no guess at all.
+		if _, err = l.correctSnapshots(); err == nil {
+			err = l.restoreNewest(&log, r, restore)
+		}
+	}
+	if err != nil {
 		return nil, err
 	}
+	r.Repairs = l.repairs
 	if r.Distrusted, err = l.distrusted(); err != nil {
 		return nil, fmt.Errorf("look whether the snapshots are to be trusted: %w", err)
 	}
@@ -187,7 +216,7 @@ func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, 
 		return nil, err
 	}
 	r.Fresh = log.records == 0 && r.Snapshot == SnapshotID{}
-	l.hardState = r.HardState
+	l.hardState, l.durableHardState = r.HardState, r.HardState
 	r.LastSeq = l.nextSeq - 1
 	r.ShorterThanPromised = r.LastSeq < l.cfg.PromisedSeq
 	if log.unmarked {
@@ -213,7 +242,10 @@ func (l *Log) validateAll(log *replay) (cut Cut, loose bool, err error) {
 			return Cut{}, false, &CorruptError{Dir: l.walDir, File: segmentName(first), Position: -1,
 				Reason: fmt.Sprintf("it begins with record %d, the segment before it ends with %d", first, l.nextSeq-1)}
 		}
-		s, err := validate(l.deps.FS, l.walDir, segmentName(first), first, i == len(found.segments)-1, log.add)
+		s, err := validate(l.deps.FS, l.walDir, segmentName(first), first, i == len(found.segments)-1, l.cfg.Correct, log.add)
+		if err == nil {
+			err = l.writeCorrections(path.Join(l.walDir, segmentName(first)), s.flips)
+		}
 		if err != nil {
 			return Cut{}, false, err
 		}
@@ -292,10 +324,8 @@ func (l *Log) refuse() error {
 	return nil
 }
 
-// push queues one frame. pendingMu is held.
+// push queues one frame; write gives it its sequence. pendingMu is held.
 func (l *Log) push(f frame) {
-	f.seq = l.nextSeq
-	l.nextSeq++
 	l.pending = appendFrame(l.pending, &f)
 	l.ends = append(l.ends, len(l.pending))
 }
@@ -343,7 +373,24 @@ func (l *Log) Close() error {
 	l.closed = true
 	l.pending, l.ends = nil, nil
 	l.pendingMu.Unlock()
+	l.proveLastWrite()
 	return l.release()
+}
+
+// proveLastWrite repeats the durable hard state as a write of its own. Recovery can then tell
+// corruption of the last acknowledged records from a torn write. fileMu is held.
+func (l *Log) proveLastWrite() {
+	if !l.cfg.Correct || !l.unproven || l.Failed() != nil {
+		return
+	}
+	var proof frames
+	proof.add(hardStateFrame(l.durableHardState))
+	if err := l.write(proof.bytes, proof.ends); err != nil {
+		// At worst a torn tail is left, and nothing acknowledged is in that.
+		_ = l.fail(err)
+		_ = l.wal.Close()
+		l.wal = nil
+	}
 }
 
 // release lets go of the files and the lock. fileMu is held, or nobody else knows the log yet.

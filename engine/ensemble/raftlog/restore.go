@@ -8,6 +8,7 @@ import (
 	"io"
 	"path"
 
+	"cairn/engine/internal/damage"
 	"cairn/platform/vfs"
 )
 
@@ -49,12 +50,12 @@ func (l *Log) restoreNewest(log *replay, r *Recovered, restore func(SnapshotMeta
 		if r.HardState.Term < meta.Term {
 			r.HardState.Term, r.HardState.Vote = meta.Term, 0 // the vote was one of the older term
 		}
-		return l.adopt(indexes[:i], indexes[i:], meta.SnapshotID, r)
+		return l.adopt(indexes[:i], indexes[i:], meta.SnapshotID, r, damages)
 	}
 	if entries, covered := log.after(0); covered && log.base == 0 {
 		// The log goes back to the first entry: it needs no snapshot.
 		r.Entries = entries
-		return l.adopt(indexes, nil, SnapshotID{}, r)
+		return l.adopt(indexes, nil, SnapshotID{}, r, damages)
 	}
 	if len(damages) > 0 {
 		return errors.Join(damages...)
@@ -64,7 +65,19 @@ func (l *Log) restoreNewest(log *replay, r *Recovered, restore func(SnapshotMeta
 }
 
 // adopt sets the damaged snapshots aside and notes those that are kept.
-func (l *Log) adopt(damaged, kept []uint64, newest SnapshotID, r *Recovered) error {
+func (l *Log) adopt(damaged, kept []uint64, newest SnapshotID, r *Recovered, causes []error) error {
+	if len(damaged) > 0 {
+		if err := l.removeDamaged(); err != nil {
+			return fmt.Errorf("remove what was set aside earlier: %w", err)
+		}
+	}
+	for _, cause := range causes {
+		if bad := (*CorruptError)(nil); errors.As(cause, &bad) {
+			report := bad.Report()
+			report.State, report.Detail = damage.Repaired, "the tree was rebuilt from older data; the corrupt file is kept with the suffix .damaged"
+			l.repairs = append(l.repairs, report)
+		}
+	}
 	for _, index := range damaged {
 		if err := l.setAside(index); err != nil {
 			return fmt.Errorf("set a damaged snapshot aside: %w", err)

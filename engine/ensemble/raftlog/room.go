@@ -73,11 +73,16 @@ func (l *Log) takeDrop() uint64 {
 }
 
 // putBack queues frames again, before those that came since.
-func (l *Log) putBack(frames []byte, ends []int, drop uint64) {
+func (l *Log) putBack(frames []byte, ends []int, drop uint64, r *rewrite) {
 	l.pendingMu.Lock()
 	defer l.pendingMu.Unlock()
 	if l.closed {
 		return
+	}
+	if l.rewrite != nil {
+		l.rewrite.covers += len(ends)
+	} else {
+		l.rewrite = r
 	}
 	began := len(frames)
 	frames = append(frames, l.pending...)

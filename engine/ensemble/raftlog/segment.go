@@ -76,8 +76,8 @@ func list(fs vfs.FS, dir string) (listing, error) {
 	return l, nil
 }
 
-// tidy finishes what an interrupted truncation left behind. This package never truncates through
-// the library, but a directory may have been handled by something that did. A START file replaces
+// tidy finishes a rewrite, or what an interrupted truncation left behind. This package never truncates
+// through the library, but something else may have done so. A START file replaces
 // everything before it, an END file everything after it; both at once contradict each other, and
 // neither is believed before all its records are valid.
 func tidy(fs vfs.FS, dir string) error {
@@ -102,7 +102,7 @@ func tidy(fs vfs.FS, dir string) error {
 	}
 	for _, name := range append(append([]string{}, l.starts...), l.ends...) {
 		first := l.firstOfName[name]
-		if _, err := validate(fs, dir, name, first, false, nil); err != nil {
+		if _, err := validate(fs, dir, name, first, false, false, nil); err != nil {
 			return err
 		}
 		isStart := strings.HasSuffix(name, startSuffix)
@@ -112,6 +112,10 @@ func tidy(fs vfs.FS, dir string) error {
 					return fmt.Errorf("remove a truncated segment of the raft log: %w", err)
 				}
 			}
+		}
+		// The removals come first: without its suffix the file no longer replaces what is left.
+		if err := fs.SyncDir(dir); err != nil {
+			return fmt.Errorf("flush the raft log's directory: %w", err)
 		}
 		if err := fs.Rename(path.Join(dir, name), path.Join(dir, segmentName(first))); err != nil {
 			return fmt.Errorf("finish a truncation of the raft log: %w", err)
@@ -142,13 +146,16 @@ type scanned struct {
 	cut Cut
 	// loose: the file goes on behind the records, with zeros or with what cut tells of.
 	loose bool
+	// flips are the bits that must be inverted in the file.
+	flips []flip
 }
 
 // validate reads one segment, checks every record and hands it to visit (payloads alias the file's
 // bytes). In the last segment nothing but zeros behind the records is what it was filled with ahead
 // of them, and otherwise the tail may be cut: at the first bad record, and only if no record that
-// follows proves that the bad one had been durable. The file itself is not touched.
-func validate(fs vfs.FS, dir, name string, first uint64, last bool, visit func(frame) error) (scanned, error) {
+// follows proves that the bad one had been durable. With correct, a record with one flipped bit
+// counts as corrected. The file itself is not touched.
+func validate(fs vfs.FS, dir, name string, first uint64, last, correct bool, visit func(frame) error) (scanned, error) {
 	b, err := readFile(fs, dir, name)
 	if err != nil {
 		return scanned{}, err
@@ -161,6 +168,12 @@ func validate(fs vfs.FS, dir, name string, first uint64, last bool, visit func(f
 	position := 0
 	for position < size {
 		f, n, err := decodeRecord(b[position:])
+		if err != nil && correct {
+			if found, ok := correctRecord(b, position, s.next(), last); ok {
+				s.flips = append(s.flips, found)
+				continue
+			}
+		}
 		if err == nil && f.seq != s.next() {
 			err = fmt.Errorf("sequence %d where %d is due", f.seq, s.next())
 		}

@@ -196,6 +196,14 @@ func (l *Log) discard(temp string) {
 func (l *Log) keep(id SnapshotID) error {
 	l.pendingMu.Lock()
 	var drop []SnapshotID
+	l.commits++
+	l.corrupt = slices.DeleteFunc(l.corrupt, func(index uint64) bool {
+		if index < id.Index { // it goes before any valid one
+			l.good = slices.DeleteFunc(l.good, func(s SnapshotID) bool { return s.Index == index })
+			drop = append(drop, SnapshotID{Index: index})
+		}
+		return index <= id.Index
+	})
 	at, again := slices.BinarySearchFunc(l.good, id.Index, func(s SnapshotID, index uint64) int { return cmp.Compare(s.Index, index) })
 	if again {
 		l.good[at] = id // the same index written again

@@ -1,0 +1,152 @@
+package raftlog
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"path"
+
+	"cairn/platform/vfs"
+)
+
+// frames are unsealed frames, end to end.
+type frames struct {
+	bytes []byte
+	ends  []int
+}
+
+func (fs *frames) add(f frame) {
+	fs.bytes = appendFrame(fs.bytes, &f)
+	fs.ends = append(fs.ends, len(fs.bytes))
+}
+
+func (fs *frames) addEntries(entries []Entry) {
+	for i := range entries {
+		e := &entries[i]
+		fs.add(frame{kind: kindEntry, sub: e.Type, term: e.Term, index: e.Index, payload: e.Data})
+	}
+}
+
+// each seals the frames, numbered from first, and calls visit with each as a record. Every frame is
+// a write of its own: the file appears whole, so a bad record in it is never a torn one.
+func (fs *frames) each(first uint64, visit func(length, frame []byte)) {
+	var length []byte
+	began := 0
+	for i, end := range fs.ends {
+		b := fs.bytes[began:end]
+		began = end
+		binary.BigEndian.PutUint64(b[16:], first+uint64(i))
+		seal(b, 0)
+		length = binary.AppendUvarint(length[:0], uint64(len(b)))
+		visit(length, b)
+	}
+}
+
+// rewrite is a request to replace all segments.
+type rewrite struct {
+	frames
+	// covers is how many of the pending frames were appended before the request.
+	covers int
+	done   func(error)
+}
+
+// Rewrite has the next Flush replace all segments, atomically, by one that continues a committed
+// snapshot with entries, which must be all that were appended after it. That repairs corrupt segments
+// from memory. Appending the entries again would not be safe: after a torn write, the first of them
+// would cut off the acknowledged ones that follow it.
+//
+// Flush calls done, which must not block. After an error the old segments still count, unless the log
+// has failed. A request that is still waiting is replaced, and its done is not called.
+func (l *Log) Rewrite(snapshot SnapshotID, entries []Entry, done func(error)) {
+	r := &rewrite{done: done}
+	r.add(frame{kind: kindMarker, index: snapshot.Index, term: snapshot.Term})
+	r.addEntries(entries)
+	l.pendingMu.Lock()
+	defer l.pendingMu.Unlock()
+	r.add(hardStateFrame(l.hardState))
+	r.covers, l.rewrite = len(l.ends), r
+}
+
+// replaceSegments does a rewrite once the frames that were taken with it are durable. An error is
+// final. fileMu is held.
+func (l *Log) replaceSegments(r *rewrite, taken frames) error {
+	for i := r.covers; i < len(taken.ends); i++ {
+		began := 0
+		if i > 0 {
+			began = taken.ends[i-1]
+		}
+		r.bytes = append(r.bytes, taken.bytes[began:taken.ends[i]]...)
+		r.ends = append(r.ends, len(r.bytes))
+	}
+	first := l.Synced().Seq + 1
+	if err := writeReplacement(l.deps.FS, l.walDir, first, &r.frames); err != nil {
+		r.done(err)
+		return nil
+	}
+	err := l.switchTo(first)
+	r.done(err)
+	return err
+}
+
+// switchTo makes the written replacement the only segment, and reopens the library on it.
+func (l *Log) switchTo(first uint64) error {
+	err := l.wal.Close()
+	l.wal = nil
+	if err != nil {
+		return err
+	}
+	if err := commitReplacement(l.deps.FS, l.walDir, first); err != nil {
+		return err
+	}
+	s, err := validate(l.deps.FS, l.walDir, segmentName(first), first, false, false, nil)
+	if err != nil {
+		return err
+	}
+	l.segments, l.markSeq = []segment{s.segment}, 0
+	if err := errors.Join(l.openTail(), l.openWAL(s.next()-1)); err != nil {
+		return err
+	}
+	l.pendingMu.Lock()
+	defer l.pendingMu.Unlock()
+	l.synced = Position{File: segmentName(first), Length: s.bytes, Seq: s.next() - 1}
+	return nil
+}
+
+// writeReplacement writes and flushes a segment under a name that recovery removes.
+func writeReplacement(fs vfs.FS, dir string, first uint64, records *frames) error {
+	name := path.Join(dir, segmentName(first)+tempSuffix)
+	if size := len(records.bytes) + len(records.ends)*varintBytesMax; size > segmentBytesMax/2 {
+		return fmt.Errorf("rewrite the raft log: %d bytes do not fit into one segment", size)
+	}
+	f, err := fs.Open(name, vfs.Create)
+	if err != nil {
+		return fmt.Errorf("rewrite the raft log: %w", err)
+	}
+	if err = f.Truncate(0); err == nil {
+		out := bufio.NewWriterSize(vfs.Appender(f), 64<<10)
+		records.each(first, func(length, frame []byte) {
+			_, _ = out.Write(length) // Flush returns the first error
+			_, _ = out.Write(frame)
+		})
+		err = errors.Join(out.Flush(), f.Sync())
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		_ = fs.Remove(name) // or at the next Open
+		return fmt.Errorf("rewrite the raft log: %w", err)
+	}
+	return nil
+}
+
+// commitReplacement renames the written segment to a START file, which replaces all segments before
+// it. Every release finishes that after a crash.
+func commitReplacement(fs vfs.FS, dir string, first uint64) error {
+	name := path.Join(dir, segmentName(first))
+	if err := fs.Rename(name+tempSuffix, name+startSuffix); err != nil {
+		return fmt.Errorf("rewrite the raft log: %w", err)
+	}
+	if err := fs.SyncDir(dir); err != nil {
+		return fmt.Errorf("flush directory %s: %w", dir, err)
+	}
+	return tidy(fs, dir)
+}

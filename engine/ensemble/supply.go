@@ -1,0 +1,52 @@
+package ensemble
+
+import (
+	"encoding/json"
+	"sync"
+
+	"cairn/engine/ensemble/membership"
+	"cairn/engine/ensemble/raftlog"
+)
+
+// supplyPieceBytes is how much one response carries; in base64 it must fit into the link's 64 KiB.
+const supplyPieceBytes = 32 << 10
+
+// supplier responds to servers that request entries for their corrupt logs; see salvage.go. It reads
+// the files rather than raft's memory, so it also works while this node's own log is corrupt.
+type supplier struct {
+	mu      sync.Mutex // one read of the log at a time; protects the fields below
+	before  raftlog.EntryID
+	entries []byte // that precede it, until their last piece is sent
+}
+
+// supply adds a piece of the requested entries to a response. It reads the log off the loop.
+func (e *Ensemble) supply(want membership.EntriesRequest, response []byte, reply func([]byte)) {
+	e.deps.Runtime.Spawn("supply", func() {
+		var a membership.Answer
+		if json.Unmarshal(response, &a) != nil {
+			return
+		}
+		a.Servers = ""
+		a.Entries, a.EntriesBytes = e.supplier.piece(e, want)
+		response, _ = json.Marshal(a) // numbers and strings only
+	}, func() { reply(response) })
+}
+
+func (s *supplier) piece(e *Ensemble, want membership.EntriesRequest) (piece []byte, total int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if before := (raftlog.EntryID{Index: want.Index, Term: want.Term}); s.entries == nil || s.before != before {
+		var err error
+		s.before = before
+		if s.entries, err = raftlog.Predecessors(e.deps.FS, e.cfg.Dir, before); err != nil {
+			e.deps.Observer.Log.Warn("entries for another node's corrupt log cannot be read", "error", err)
+		}
+	}
+	total = len(s.entries)
+	from := min(max(want.Skip, 0), total)
+	piece = s.entries[from:min(from+supplyPieceBytes, total)]
+	if from+len(piece) == total {
+		s.entries = nil
+	}
+	return piece, total
+}
