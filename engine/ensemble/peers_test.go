@@ -10,6 +10,7 @@ import (
 
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/quorum"
+	"cairn/engine/ensemble/raftlog"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/limits"
 	"cairn/platform/mailbox"
@@ -147,7 +148,9 @@ func (p port) SendSnapshot(to uint64, index uint64, message []byte) {
 func (b *box) carry(to *box, index uint64, message []byte) bool {
 	src, err := b.OpenSnapshot(index)
 	if err != nil {
-		b.t.Error(err)
+		if !errors.Is(err, raftlog.ErrCorrupt) {
+			b.t.Error(err)
+		}
 		return false
 	}
 	defer src.Close()

@@ -29,9 +29,10 @@ const (
 	salvageDir, salvageReports = "salvage", "reports.json"
 	// salvagePause is the first pause after a round that brought no entries. It doubles up to
 	// salvagePauseMax, since each request makes a server read its log.
-	salvagePause, salvagePauseMax = 250 * time.Millisecond, 16 * time.Second
-	// ledMin is how long a server must lead. One that needed this node's vote steps down well before.
-	ledMin = 5 * time.Second
+	salvagePause, salvagePauseMax = 250 * time.Millisecond, 8 * time.Second
+	// ledTicks is for how many heartbeats a server must lead. A leader that has no quorum without this
+	// node steps down within two election timeouts.
+	ledTicks = 4 * electionTicks
 )
 
 // salvager is that procedure. It runs on the loop, which has nothing else to do.
@@ -110,13 +111,16 @@ func (s *salvager) answered(b []byte, err error) membership.Action {
 	case !s.members.LeadsOwnEnsemble(&a):
 		delete(s.ledSince, server)
 	case !led:
-		s.ledSince[server], s.pause = s.now.Mono, salvagePause
-	case s.now.Mono-since >= ledMin:
+		s.ledSince[server] = s.now.Mono
+	case s.now.Mono-since >= ledTicks*s.e.cfg.HeartbeatInterval:
 		s.leaveReports(s.describe(damage.Repaired, fmt.Sprintf("the log was moved to %s, and the node has rejoined with a copy from the leader",
 			path.Join(s.e.cfg.Dir, membership.AsideDir))))
 		return s.members.RejoinCorrupt(s.cause)
 	}
 	if s.round, s.received = s.round[1:], nil; len(s.round) == 0 {
+		if s.salvage == nil || len(s.ledSince) > 0 {
+			s.pause = 2 * salvagePause // no log is read, or the end is near
+		}
 		s.nextAt, s.pause = s.now.Mono+s.pause, min(2*s.pause, salvagePauseMax)
 	}
 	return membership.Action{}

@@ -6,6 +6,7 @@ import (
 	"cairn/engine/broker/replica"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/zkserver"
+	"cairn/engine/internal/damage"
 )
 
 // Adjust is what a simulation changes of the configurations that a box makes for its rooms; a nil
@@ -29,6 +30,8 @@ func (c Config) With(t helper, a Adjust) Config {
 // Rooms are a box's rooms, for a simulation to look into.
 type Rooms struct {
 	Ensemble *ensemble.Ensemble
+	// VerifyOwnFiles scrubs the files that are not below a Kafka log directory.
+	VerifyOwnFiles func(done func(damage.Result))
 	// Catalog is what the box knows of the broker's facts, and Replicas calls its argument with
 	// each partition that is open; nil without a broker.
 	Catalog  func() *catalog.Snapshot
@@ -38,7 +41,7 @@ type Rooms struct {
 // Rooms shows them.
 func (n *Node) Rooms(t helper) Rooms {
 	t.Helper()
-	r := Rooms{Ensemble: n.ensemble}
+	r := Rooms{Ensemble: n.ensemble, VerifyOwnFiles: n.verifyOwnFiles}
 	if n.broker != nil {
 		r.Catalog, r.Replicas = n.broker.Catalog, n.broker.Rooms(t).Topics.All
 	}

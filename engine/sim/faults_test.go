@@ -18,6 +18,7 @@ type faults struct {
 	partitions bool
 	ended      bool
 	counts     map[string]int
+	own        ownFlips
 }
 
 // start chooses the kinds of this run: some runs know one kind only, others all.
@@ -49,6 +50,7 @@ func (f *faults) start(w *world) {
 		w.net.delay = time.Duration(1+r.IntN(30)) * time.Millisecond
 	}
 	f.schedule()
+	f.own.start(f)
 }
 
 func (f *faults) schedule() {
@@ -283,7 +285,7 @@ func (f *faults) resign() {
 // promises anything when the next disk goes before the ensemble is whole again.
 func (f *faults) loseDisk() {
 	b := f.someBox()
-	if b == nil || f.counts["lost disk"] > 0 {
+	if b == nil || f.counts["lost disk"] > 0 || f.own.garbled != nil {
 		return
 	}
 	for _, id := range f.w.ids {

@@ -281,7 +281,7 @@ func (w *world) look(b *box) {
 		w.kafka.look(b)
 	}
 	if err := b.proc.Ensemble.Failed(); err != nil {
-		if !b.proc.faulty() {
+		if !b.proc.faulty() && !w.faults.own.excuses(b, err) {
 			w.failf("box %d failed: %v", b.id, err)
 		}
 		w.trace("box %d failed", b.id)
@@ -375,6 +375,7 @@ func (w *world) run() {
 	w.runUntil(time.Duration(w.cfg.seconds)*time.Second, func() bool { return false })
 	w.calmDown()
 	w.settle()
+	w.faults.own.judge()
 	w.over = true
 	w.end()
 }
