@@ -31,8 +31,8 @@ const (
 	// salvagePauseMax, since each request makes a server read its log.
 	salvagePause, salvagePauseMax = 250 * time.Millisecond, 8 * time.Second
 	// ledTicks is for how many heartbeats a server must lead. A leader that has no quorum without this
-	// node steps down within two election timeouts.
-	ledTicks = 4 * electionTicks
+	// node steps down within two election timeouts, which are twice as long on a slow network.
+	ledTicks = 6 * electionTicks
 )
 
 // salvager is that procedure. It runs on the loop, which has nothing else to do.
