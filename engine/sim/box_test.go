@@ -189,6 +189,7 @@ func (w *world) nodeConfig(b *box) node.Config {
 	}
 	if w.kafka != nil {
 		adjust.Broker.Topics = func(c *topics.Config) { c.RetentionInterval = time.Second }
+		w.kafka.outages.configure(&cfg, &adjust)
 	}
 	if w.cfg.bug != nil {
 		w.cfg.bug(&adjust)

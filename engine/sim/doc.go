@@ -8,7 +8,9 @@
 //     clients saw.
 //   - TestBrokers runs nodes with a broker. Its clients are idempotent and transactional producers,
 //     consumers that commit their offsets, a reader of committed records, and an admin that moves
-//     partitions. kafkatruth_test.go says what must hold.
+//     partitions. kafkatruth_test.go says what must hold. In every third seed nodes also stay away
+//     for longer than delete.retention.ms, and no deleted or aborted record may return in a compacted
+//     topic (kafkaoutage_test.go).
 //   - TestFounding runs nodes that know a secret and how many they are. They found a cluster, under TLS,
 //     while connections fail and power is lost. Then it goes on as TestSeeds does.
 //

@@ -317,7 +317,7 @@ func (w *world) era() time.Time {
 func (f *faults) jump() {
 	r := f.w.rand()
 	b := f.someBox()
-	if b == nil {
+	if b == nil || f.w.cfg.outages { // trusted clocks would remove what the clients expect
 		return
 	}
 	to := f.w.era()
@@ -340,7 +340,7 @@ func (f *faults) jump() {
 // would bring the clocks to the day of this binary, from which on retention by time may believe
 // them.
 func (f *faults) year() {
-	if f.w.rand().IntN(4) != 0 || f.counts["year"] == 2 {
+	if f.w.rand().IntN(4) != 0 || f.counts["year"] == 2 || f.w.cfg.outages {
 		return
 	}
 	f.count("year")

@@ -20,6 +20,7 @@ func TestBrokers(t *testing.T) {
 		total["moves"] += w.kafka.admin.moves
 		total["deletions"] += w.kafka.deletions
 		total["transactions committed"] += w.kafka.commits
+		w.kafka.outages.count(total)
 	})
 }
 

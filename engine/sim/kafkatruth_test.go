@@ -26,6 +26,7 @@ type kafka struct {
 	reader       *reader
 	transactions map[string]*transaction
 	admin        *admin
+	outages      *outages         // nil in a run without
 	ids          map[int64]string // whose a producer id is
 	looked       map[*replica.Replica]*replica.View
 	all          []*replica.Replica // of the present look
@@ -91,6 +92,7 @@ func newKafka(w *world) *kafka {
 			}
 		}
 	}
+	k.outages = newOutages(w)
 	k.transactions, k.topics = map[string]*transaction{}, append(k.topics, "t")
 	k.atomic = []partitionName{{"t", 0}, {"t", 1}}
 	all := slices.Concat(k.partitions, k.atomic)
@@ -118,11 +120,13 @@ func (k *kafka) start() {
 		k.transactors = append(k.transactors, newTransactor(k.w, n))
 	}
 	k.reader = newReader(k.w, 0)
+	k.outages.start()
 }
 
 // drain has nothing new begin.
 func (k *kafka) drain() {
 	k.admin.calm = true
+	k.outages.drain()
 	for _, p := range k.producers {
 		p.draining = true
 	}
@@ -221,6 +225,7 @@ func (k *kafka) look(b *box) {
 		v, old := r.View(), k.looked[r]
 		k.looked[r] = v
 		k.changed(b, r, old, v)
+		k.outages.changed(b, r, old, v)
 	}
 }
 
@@ -341,7 +346,7 @@ func (k *kafka) whole() bool {
 func (k *kafka) inSync() bool { return k.lacks(false) == "" }
 
 // describe says what is missing for everybody to have everything.
-func (k *kafka) describe() string { return k.lacks(true) }
+func (k *kafka) describe() string { return k.lacks(true) + k.outages.lacks() }
 
 func (k *kafka) lacks(records bool) string {
 	var lacks []string
@@ -385,6 +390,7 @@ func (k *kafka) lacks(records bool) string {
 // judge compares all replicas with what was acknowledged and read, and with each other.
 func (k *kafka) judge() {
 	k.judgeTransactions()
+	k.outages.judge()
 	for _, p := range k.partitions {
 		var boxes []uint64
 		var start int64 // from where on all have it

@@ -71,7 +71,7 @@ func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]in
 	for seed := *from; seed < *from+uint64(n); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			cfg.seed = seed
-			w := simulate(t, cfg)
+			w := simulate(t, withOutages(cfg))
 			if *traces != "" {
 				if err := os.WriteFile(filepath.Join(*traces, fmt.Sprint(w.testName(), seed)), []byte(w.lines.String()), 0o600); err != nil {
 					t.Error(err)

@@ -88,6 +88,8 @@ type config struct {
 	power bool
 	// brokers: the boxes have the broker's wing, and Kafka's clients use it.
 	brokers bool
+	// outages: nodes also stay away for long, while compaction purges. See kafkaoutage_test.go.
+	outages bool
 	// founds: the boxes know a secret and how many they are, and found a cluster.
 	founds bool
 	// began is what the clocks say at first; zero: a time before the binary's day, at which they

@@ -156,7 +156,7 @@ func (o *owner) compactionOf(p *part, v *replica.View) *compaction {
 	good := o.deps.GoodClock != nil && o.deps.GoodClock(o.now)
 	return &compaction{part: p, begun: o.now, work: compact.Work{
 		View: v.Log, Settings: s, Now: compact.Time{Ms: o.now.UnixMilli(), Good: good},
-		KeepPurgeable: p.copiers.hold(o.now.Mono, p.replica.BeingCopied()),
+		KeepPurgeable: p.copiers.hold(o.now.Mono, settings.Milliseconds("log.cleaner.backoff.ms"), p.replica.BeingCopied()),
 		Look:          compact.Look{Limit: v.LastStable}, // until run has looked
 		Bounds: compact.Bounds{
 			MapBytesMax:  min(o.cfg.CompactMapBytesMax, settings.Int("log.cleaner.dedupe.buffer.size")),

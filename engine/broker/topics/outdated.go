@@ -27,8 +27,9 @@ type recopy struct {
 }
 
 const (
-	// copyPauseMax is how long after its last fetch a follower still counts as copying.
-	copyPauseMax = time.Minute
+	// copyPauses is for how many log.cleaner.backoff.ms after its last fetch a follower still counts
+	// as copying: a minute by default.
+	copyPauses = 4
 	// purgeDelayMax is how long copying followers can hold back purges. One that never finishes, as on
 	// a full disk, must not make the leader's log grow for ever.
 	purgeDelayMax = 7 * 24 * time.Hour
@@ -42,13 +43,13 @@ type copiers struct {
 }
 
 // hold takes whether a follower has fetched since the last call, and reports whether purges wait.
-func (c *copiers) hold(now time.Duration, fetched bool) bool {
+func (c *copiers) hold(now, backoff time.Duration, fetched bool) bool {
 	switch {
 	case fetched && !c.seen:
 		*c = copiers{true, now, now}
 	case fetched:
 		c.last = now
-	case now-c.last > copyPauseMax:
+	case now-c.last > copyPauses*backoff:
 		c.seen = false
 	}
 	return c.seen && now-c.since < purgeDelayMax

@@ -148,11 +148,11 @@ func TestPurgesWaitForACopyingFollower(t *testing.T) {
 func TestAFollowerThatNeverFinishesDelaysPurgesForALimitedTime(t *testing.T) {
 	var c copiers
 	for now := time.Hour; now < 2*purgeDelayMax; now += time.Hour {
-		if got, want := c.hold(now, true), now < time.Hour+purgeDelayMax; got != want {
+		if got, want := c.hold(now, time.Second, true), now < time.Hour+purgeDelayMax; got != want {
 			t.Fatalf("after %v purges wait: %v", now, got)
 		}
 	}
-	if c.hold(3*purgeDelayMax, false) || !c.hold(4*purgeDelayMax, true) {
+	if c.hold(3*purgeDelayMax, time.Second, false) || !c.hold(4*purgeDelayMax, time.Second, true) {
 		t.Error("a later copy does not count by itself")
 	}
 }
