@@ -57,7 +57,7 @@ func rootCommand() *cobra.Command {
 	root.PersistentFlags().Bool("json", false, "print JSON for machines, one value a line")
 	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(startCommand(), topicCommand(), groupCommand(), produceCommand(), consumeCommand(), zkCommand(), clusterCommand(), machineCommand(), joinCommand(), userCommand(), aclCommand(), quotaCommand(), clientConfigCommand(),
-		dataCommand(), dumpCommand(), backupCommand(), restoreCommand(), doctorCommand(), probeCommand(), tuneCommand(), versionCommand())
+		dataCommand(), dumpCommand(), backupCommand(), restoreCommand(), doctorCommand(), scrubCommand(), probeCommand(), tuneCommand(), versionCommand())
 	group(root)
 	checkArgs(root)
 	return root

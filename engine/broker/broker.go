@@ -268,7 +268,7 @@ func (b *Broker) openLogs() error {
 	cfg := topics.Config{
 		BrokerID: b.cfg.ID, Incarnation: b.incarnation, PartitionsMax: b.cfg.Limits.Storage.PartitionsMax, Log: seglog.DefaultConfig(),
 		ProducersMax: b.cfg.Limits.Storage.ProducersMax, CompactMapBytesMax: b.cfg.Limits.Storage.CompactMapBytesMax,
-		OpenBatchBytesMax: b.cfg.Limits.Storage.OpenBatchBytesMax,
+		OpenBatchBytesMax: b.cfg.Limits.Storage.OpenBatchBytesMax, Repair: true,
 		RetentionInterval: b.catalog.Current().Settings.Milliseconds("log.retention.check.interval.ms"),
 	}
 	if b.cfg.Adjust.Topics != nil {
@@ -277,7 +277,7 @@ func (b *Broker) openLogs() error {
 	b.topics = topics.New(cfg, topics.Deps{
 		Runtime: b.deps.Runtime, Observer: b.deps.Observer, Catalog: b.catalog, Dirs: b.opened(), Shards: b.shards,
 		GoodClock: b.deps.GoodClock, Led: b.led, Follow: b.followPartition, Offline: b.partitionsOffline, Opened: b.register,
-		Care: &b.care,
+		Care: &b.care, ReadIntact: b.readIntact,
 	})
 	b.closes("topics", b.topics.Close)
 	return nil

@@ -81,6 +81,7 @@ func (b *Broker) openDirs() error {
 			seglog.DirConfig{
 				Path: p, NodeID: b.cfg.ID, Limits: b.cfg.Limits.Storage, BudgetFraction: seglog.BudgetFraction / float64(share),
 				OnFailed: func(err error) { b.dirFailed(p, err) }, OnSweep: b.sweepDue, OnFull: b.fullSoon,
+				OnCorrupt: func(tp seglog.TopicPartition, cause *seglog.CorruptionError) { b.topics.Corrupt(tp, cause) },
 			},
 			seglog.Deps{FS: b.deps.FS, Files: files, Syncer: b.syncerOf(devices[i], p), Random: b.deps.Random, Observer: b.deps.Observer})
 		if err != nil && (len(paths) == 1 || errors.Is(err, vfs.ErrLocked) || errors.Is(err, seglog.ErrForeign)) {

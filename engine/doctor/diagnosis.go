@@ -55,8 +55,10 @@ type Facts struct {
 	// Late are partitions with a transaction that nobody ends, and Long transactions that have been open
 	// for LongTransaction.
 	Late, Long txn.Some
-	Doors      map[string]net.Addr
-	Machine    strain.Machine
+	// Scrubs say what corruption each node has found.
+	Scrubs  []ScrubStatus
+	Doors   map[string]net.Addr
+	Machine strain.Machine
 	// Certificate is when the first of the operator's certificates ends that clients are shown; zero:
 	// there is none. The cluster's own do not end.
 	Certificate time.Time
@@ -83,6 +85,7 @@ func Diagnose(f *Facts) []Finding {
 	d := &diagnosis{}
 	d.process(f)
 	d.members(f.Cluster)
+	d.corruption(f.Scrubs)
 	if f.Catalog != nil && f.Cluster.Leader != 0 { // else it shows what was, and not what is
 		d.partitions(f.Catalog)
 		d.brokers(f.Catalog)

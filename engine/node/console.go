@@ -29,6 +29,7 @@ func (n *Node) openConsole() error {
 	}
 	sections = append(sections, n.clusterSections()...)
 	sections = append(sections, n.rebalanceSections()...)
+	sections = append(sections, scrubSections(n.scrub)...)
 	sections = append(sections, userDesk{n}.sections()...)
 	sections = append(sections, console.Profiles())
 	sections = append(sections, n.deps.Sections...)
@@ -165,6 +166,7 @@ func (n *Node) writeState(out io.Writer) {
 		fmt.Fprintf(w, "%s 1\n", observe.Series("cairn_setting_without_effect", "setting", u.Name))
 	}
 	n.machine.writeMetrics(w)
+	n.scrub.WriteMetrics(w)
 	_, _ = io.WriteString(out, w.String()) // who asked has gone if it fails
 }
 

@@ -28,6 +28,8 @@ func (n *Node) facts() *doctor.Facts {
 		Failed: n.Failed(), Unready: n.unready(), Ensemble: n.ensemble.Status(), Doors: n.Addresses(),
 		Clock: now.Wall, Credible: credible(now.Wall), GoodClock: n.keptClock(now),
 	}
+	scrubs := make(chan []doctor.ScrubStatus, 1) // beside the other requests to unreachable nodes
+	go func() { scrubs <- n.scrub.ClusterStatus().Nodes }()
 	ctx, cancel := context.WithTimeoutCause(context.Background(), doctorTime, fmt.Errorf("the ensemble did not answer within %v", doctorTime))
 	defer cancel()
 	var err error
@@ -53,7 +55,7 @@ func (n *Node) facts() *doctor.Facts {
 			f.Certificate = ends
 		}
 	}
-	f.Machine = n.machine.now()
+	f.Machine, f.Scrubs = n.machine.now(), <-scrubs
 	f.Space, _ = n.ensemble.Space() // what cannot be looked at is said of the disks
 	return f
 }

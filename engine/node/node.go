@@ -28,6 +28,7 @@ import (
 	"cairn/engine/ensemble/zkserver/zoocfg"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/formation"
+	"cairn/engine/internal/scrub"
 	"cairn/engine/internal/smallfile"
 	"cairn/engine/limits"
 	"cairn/engine/link"
@@ -154,6 +155,7 @@ type Node struct {
 	console   *console.Console
 	machine   *machine
 	spool     *spool.Spool
+	scrub     *scrub.Scrubber
 
 	peersDoor, clientsDoor, secureDoor *door.Door     // nil where there is none
 	storedKeys                         *keystore.Keys // of a zoo.cfg; nil: there are none
@@ -199,7 +201,7 @@ func Open(cfg Config, deps Deps) (*Node, error) {
 }
 
 func (n *Node) open() error {
-	for _, step := range []func() error{n.checkDirectory, n.openData, n.heedFile, n.openDoors, n.openLink, n.openSpool, n.openEnsemble, userDesk{n}.open, gate{n}.open, n.openZooKeeper, n.openBroker, n.openMachine, n.openConsole, n.openPrometheus} {
+	for _, step := range []func() error{n.checkDirectory, n.openData, n.heedFile, n.openDoors, n.openLink, n.openSpool, n.openEnsemble, userDesk{n}.open, gate{n}.open, n.openZooKeeper, n.openBroker, n.openScrub, n.openMachine, n.openConsole, n.openPrometheus} {
 		if err := step(); err != nil {
 			return err
 		}

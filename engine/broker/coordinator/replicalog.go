@@ -34,7 +34,7 @@ func (l replicaLog) View(epoch int32) (View, error) {
 }
 
 func (l replicaLog) Read(offset int64, bytesMax int, buf []byte) ([]byte, error) {
-	span, err := l.r.View().Log.Read(offset, bytesMax, math.MaxInt64, true)
+	span, err := l.r.View().Log.ReadVerified(seglog.Replica, offset, bytesMax, math.MaxInt64, true)
 	if err != nil {
 		return nil, asLogError(err)
 	}

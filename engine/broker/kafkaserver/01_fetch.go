@@ -332,7 +332,7 @@ func (f *fetch) readView(p *fetchPart, left int, atLeastOne bool) (err error) {
 	}
 	left = min(max(int(p.maxBytes), 0), left)
 	if !f.committed {
-		p.span, err = v.Log.Read(p.offset, left, limit, atLeastOne)
+		p.span, err = v.Log.ReadVerified(seglog.Consumer, p.offset, left, limit, atLeastOne)
 		return err
 	}
 	var rows []seglog.AbortedTxn

@@ -51,11 +51,11 @@ func (r *Replica) BeingCopied() bool { return r.purges.copied.Swap(false) }
 // readForFollower reads up to the log's end, and says what was purged from the records read.
 func (v *View) readForFollower(offset int64, bytesMax int, atLeastOne bool) (seglog.Span, partition.Purges, error) {
 	if v.purges == nil {
-		span, err := v.Log.Read(offset, bytesMax, v.End, atLeastOne)
+		span, err := v.Log.ReadVerified(seglog.Replica, offset, bytesMax, v.End, atLeastOne)
 		return span, partition.Purges{}, err
 	}
 	before := v.purges.sequence.Load()
-	span, err := v.Log.Read(offset, bytesMax, v.End, atLeastOne)
+	span, err := v.Log.ReadVerified(seglog.Replica, offset, bytesMax, v.End, atLeastOne)
 	p := partition.Purges{Known: true, End: v.purges.end.Load(), Generation: before / 2}
 	if before%2 == 1 || v.purges.sequence.Load() != before {
 		p.Generation = -1

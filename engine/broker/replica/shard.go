@@ -468,6 +468,8 @@ func (s *shard) onClose(r *Replica, remove bool, until time.Duration, done func(
 	switch {
 	case remove:
 		o.log.Delete(done)
+	case errors.Is(failed, seglog.ErrCorrupt):
+		done(o.log.Close()) // for its repair; the producers' state is incomplete and is not saved
 	case failed != nil:
 		done(nil) // the directory has failed: there is nothing to save
 	case until > 0 && s.deps.Runtime.Clock().Now().Mono >= until:
@@ -508,6 +510,7 @@ func (s *shard) onTick() {
 		o.written.timeOut(s.now.Mono)
 		o.parked.timeOut(s.now.Mono)
 		o.idle++
+		o.log.Age()
 		if o.startDue && o.err == nil {
 			if err := s.followStart(r); err != nil {
 				s.fail(r, err)

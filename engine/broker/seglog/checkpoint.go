@@ -13,6 +13,12 @@ import (
 // checkpointSizeMax bounds what is read of a checkpoint file, in bytes: a million partitions.
 const checkpointSizeMax = 64 << 20
 
+// The same for partition.metadata and meta.properties.
+const (
+	topicIDSizeMax = 4096
+	metaSizeMax    = 64 << 10
+)
+
 // writeFile replaces a small file: written beside, synced, renamed. The name is durable after
 // SyncDir of its directory.
 func writeFile(fs vfs.FS, name string, content []byte) error {
@@ -90,11 +96,7 @@ func checkpointLines(name string, b []byte) ([]string, error) {
 // line.
 type offsets map[TopicPartition]int64
 
-func readOffsets(fs vfs.FS, name string) (offsets, error) {
-	b, err := readFile(fs, name, checkpointSizeMax)
-	if err != nil {
-		return nil, err
-	}
+func parseOffsets(name string, b []byte) (offsets, error) {
 	lines, err := checkpointLines(name, b)
 	if err != nil {
 		return nil, err
@@ -104,6 +106,9 @@ func readOffsets(fs vfs.FS, name string) (offsets, error) {
 		parts := strings.Fields(line)
 		if len(parts) != 3 {
 			return nil, &CorruptionError{name, int64(i), fmt.Errorf("entry %d: %q", i, line)}
+		}
+		if parts[0] == trailerName {
+			continue
 		}
 		p, perr := strconv.ParseInt(parts[1], 10, 32)
 		o, oerr := strconv.ParseInt(parts[2], 10, 64)
@@ -121,15 +126,11 @@ func (o offsets) encode() []byte {
 		lines = append(lines, fmt.Sprintf("%s %d %d\n", tp.Topic, tp.Partition, offset))
 	}
 	sort.Strings(lines)
-	return []byte(fmt.Sprintf("0\n%d\n", len(lines)) + strings.Join(lines, ""))
+	return withTrailer(fmt.Appendf(nil, "0\n%d\n%s", len(lines)+1, strings.Join(lines, "")))
 }
 
-// readEpochs reads a leader-epoch-checkpoint: "epoch offset" in each line, both ascending.
-func readEpochs(fs vfs.FS, name string) (epochs, error) {
-	b, err := readFile(fs, name, checkpointSizeMax)
-	if err != nil {
-		return nil, err
-	}
+// parseEpochs reads a leader-epoch-checkpoint: "epoch offset" in each line, both ascending.
+func parseEpochs(name string, b []byte) (epochs, error) {
 	lines, err := checkpointLines(name, b)
 	if err != nil {
 		return nil, err
@@ -159,10 +160,14 @@ func (e epochs) encode() []byte {
 
 // readTopicID reads partition.metadata.
 func readTopicID(fs vfs.FS, name string) (ID, error) {
-	b, err := readFile(fs, name, 4096)
+	b, err := readFile(fs, name, topicIDSizeMax)
 	if err != nil {
 		return ID{}, err
 	}
+	return parseTopicID(name, b)
+}
+
+func parseTopicID(name string, b []byte) (ID, error) {
 	for _, line := range strings.Split(string(b), "\n") {
 		key, value, _ := strings.Cut(line, ": ")
 		switch key {
@@ -187,11 +192,7 @@ func encodeTopicID(id ID) []byte { return []byte("version: 0\ntopic_id: " + id.S
 // key=value, comments.
 type properties map[string]string
 
-func readProperties(fs vfs.FS, name string) (properties, error) {
-	b, err := readFile(fs, name, 64<<10)
-	if err != nil {
-		return nil, err
-	}
+func parseProperties(name string, b []byte) (properties, error) {
 	out := properties{}
 	for _, line := range strings.Split(string(b), "\n") {
 		line = strings.TrimSpace(line)
@@ -221,5 +222,5 @@ func (p properties) encode() []byte {
 	for _, k := range keys {
 		fmt.Fprintf(&b, "%s=%s\n", k, p[k])
 	}
-	return b.Bytes()
+	return withTrailer(b.Bytes())
 }

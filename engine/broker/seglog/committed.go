@@ -7,12 +7,12 @@ import (
 	"cairn/engine/broker/batch"
 )
 
-// ReadCommitted is Read for a consumer of committed records. It also lists the aborted transactions
+// ReadCommitted is ReadVerified for a consumer of committed records. It also lists the aborted transactions
 // that overlap the whole batches in the span. Where those are more than Limits.AbortedMax, the span
 // is shorter than maxBytes allows.
 func (v View) ReadCommitted(offset int64, maxBytes int, limitOffset int64, atLeastOne bool) (Span, []AbortedTxn, error) {
 	for {
-		span, err := v.Read(offset, maxBytes, limitOffset, atLeastOne)
+		span, err := v.ReadVerified(Consumer, offset, maxBytes, limitOffset, atLeastOne)
 		if err != nil || span.Length == 0 {
 			return span, nil, err
 		}

@@ -29,6 +29,8 @@ type Config struct {
 	PreallocateStep int64
 	// DeleteOld (cleanup.policy has delete) lets retention and the device's budget remove segments.
 	DeleteOld bool
+	// Compact (cleanup.policy has compact) says that gaps between offsets are no sign of damage.
+	Compact bool
 	// Retention (retention.ms) is the age at which a segment is removed; negative means never.
 	Retention time.Duration
 	// RetentionBytes (retention.bytes) is the size in bytes beyond which oldest segments are

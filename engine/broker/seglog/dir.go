@@ -42,6 +42,10 @@ type DirConfig struct {
 	// device further than logs may, from any goroutine; it must only post. Sweep and PlanBudget are
 	// due.
 	OnSweep func()
+	// OnCorrupt, if set, is called when a read finds damage in a file of an open log, from any
+	// goroutine; it must only post. It also says that the owner repairs logs (see Salvage): Open then
+	// refuses a flipped bit beyond the recovery point with ErrCorrupt instead of cutting there.
+	OnCorrupt func(TopicPartition, *CorruptionError)
 }
 
 // Deps is the outside of a log directory.
@@ -73,7 +77,8 @@ type Dir struct {
 	syncer    *syncer.Syncer
 	lock      io.Closer
 	id        ID
-	clean     bool // the last stop was clean
+	meta      []byte // what meta.properties holds
+	clean     bool   // the last stop was clean
 	job       checkpointJob
 	startsJob checkpointJob
 	retireJob retireJob
@@ -95,7 +100,10 @@ type Dir struct {
 
 	// checkpointing is held while the checkpoint files are decided upon and written, which is
 	// short. A log's indexing is taken before it; mu and a log's mu may be taken while it is held.
+	// It protects corrected and unwritten.
 	checkpointing sync.Mutex
+	corrected     Rewritten // by OpenDir, and not reported yet
+	unwritten     bool      // the last checkpoint failed half-way
 	// sweeping is held while files of removed segments are unlinked by name, so that the name is
 	// not given to a new file meanwhile. mu may be taken while it is held.
 	sweeping sync.Mutex
@@ -122,6 +130,7 @@ type Dir struct {
 // final is what a closed log leaves for the next checkpoint.
 type final struct {
 	point, start, high, cleaned int64
+	epochSum                    int64
 	empty                       bool // it never had a record: there is nothing to say
 }
 
@@ -242,8 +251,18 @@ func (d *Dir) makePath(name string) error {
 // readCheckpoint reads a checkpoint file. A damaged one is taken for empty: everything is verified,
 // nothing is deleted.
 func (d *Dir) readCheckpoint(name string) (offsets, error) {
-	out, err := readOffsets(d.fs, d.cfg.Path+"/"+name)
+	b, state, err := readText(d.fs, d.cfg.Path+"/"+name, checkpointSizeMax)
+	if state == trailerWrong {
+		err = &CorruptionError{d.cfg.Path + "/" + name, 0, errWrongTrailer}
+	}
+	var out offsets
+	if err == nil {
+		out, err = parseOffsets(d.cfg.Path+"/"+name, b)
+	}
 	switch {
+	case err == nil && state == trailerCorrected:
+		d.correct(name, b)
+		return out, nil
 	case err == nil:
 		return out, nil
 	case errors.Is(err, ErrCorrupt) || isShort(err):
@@ -253,6 +272,13 @@ func (d *Dir) readCheckpoint(name string) (offsets, error) {
 		return offsets{}, nil
 	}
 	return nil, err
+}
+
+// correct writes back a file in which OpenDir has undone a flipped bit. If that fails, the scrub
+// finds the file again.
+func (d *Dir) correct(name string, content []byte) {
+	err := d.rewrite(d.cfg.Path, name, content, &d.corrected)
+	d.log.Warn("a flipped bit was corrected by the file's checksum", "file", name, "written", err == nil)
 }
 
 // random is a number from 0 to below n; 0 if n is not positive.
@@ -326,10 +352,6 @@ func (d *Dir) buffer() *[]byte { return d.pool.Get().(*[]byte) }
 
 func (d *Dir) giveBack(b *[]byte) { d.pool.Put(b) }
 
-// misled counts an index that did not lead to its batch. Reads go on without it; the next start
-// rebuilds it.
-func (d *Dir) misled(*segment) { d.misleading.Inc() }
-
 // Partitions lists the partition directories, sorted by name; those marked for deletion and strays
 // are not among them.
 func (d *Dir) Partitions() ([]Found, error) {
@@ -380,8 +402,11 @@ func (d *Dir) register(l *Log) error {
 // forget is called when a log is closed or deleted. What a cleanly closed one has flushed, its
 // start and its high watermark are what the next checkpoint says of it.
 func (d *Dir) forget(l *Log, clean, keep bool) {
+	l.indexing.Lock()
+	sum := l.savedSum()
+	l.indexing.Unlock()
 	l.mu.Lock()
-	last := final{point: l.flushedEnd.Load(), start: l.view.start, high: l.highWatermark.Load(), cleaned: l.cleaned.Load()}
+	last := final{epochSum: sum, point: l.flushedEnd.Load(), start: l.view.start, high: l.highWatermark.Load(), cleaned: l.cleaned.Load()}
 	last.empty = last.point == 0 && last.start == 0
 	l.mu.Unlock()
 	d.mu.Lock()

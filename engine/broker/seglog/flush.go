@@ -197,7 +197,7 @@ func (l *Log) isDeleted() bool {
 
 func (l *Log) syncIndexFiles(files []*segmentFiles) error {
 	for _, f := range files {
-		for _, suffix := range [...]string{suffixIndex, suffixTime, suffixTxn} {
+		for _, suffix := range [...]string{suffixIndex, suffixTime, suffixTxnSum, suffixTxn} {
 			if f.gone.Load() {
 				break
 			}

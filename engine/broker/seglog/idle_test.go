@@ -194,3 +194,11 @@ func TestANewPartitionCostsNoCopyOfTheCheckpoints(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+func readEpochs(fs vfs.FS, name string) (epochs, error) {
+	b, err := readFile(fs, name, checkpointSizeMax)
+	if err != nil {
+		return nil, err
+	}
+	return parseEpochs(name, b)
+}

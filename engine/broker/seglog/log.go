@@ -38,6 +38,15 @@ type Log struct {
 	state     func(end int64) []byte // see KeepState
 	markers   markerSpace
 	closed    bool
+	aging     int64 // the end at the last call of Age
+
+	// Set by Open.
+	abortedUnchecked, hasLosses bool
+
+	recent atomic.Int64 // offset from which records were appended a moment ago; see Age
+	// saving is held while a snapshot of producers is written, or read by the scrub. mu may be
+	// taken while it is held.
+	saving sync.Mutex
 
 	// highWatermark is what the next checkpoint writes; -1 means nothing yet.
 	highWatermark atomic.Int64
@@ -110,7 +119,7 @@ func (l *Log) SetConfig(cfg Config) error {
 	}
 	l.cfg = cfg
 	l.mu.Lock()
-	l.view.removable, l.view.vital = cfg.DeleteOld && !cfg.RefuseWhenFull, cfg.Vital
+	l.view.configure(cfg)
 	l.mu.Unlock()
 	return nil
 }

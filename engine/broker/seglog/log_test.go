@@ -84,11 +84,11 @@ func TestFilesAreKafkas(t *testing.T) {
 	for name, want := range map[string]string{
 		"/data/orders-0/partition.metadata":      "version: 0\ntopic_id: AQIDAAAAAAAAAAAAAAAAAA",
 		"/data/orders-0/leader-epoch-checkpoint": "0\n1\n1 1\n",
-		"/data/recovery-point-offset-checkpoint": "0\n1\norders 0 4\n",
-		"/data/log-start-offset-checkpoint":      "0\n1\norders 0 1\n",
-		"/data/replication-offset-checkpoint":    "0\n1\norders 0 3\n",
+		"/data/recovery-point-offset-checkpoint": "0\n2\norders 0 4\n#crc32c\t0\t2308534249\n",
+		"/data/log-start-offset-checkpoint":      "0\n2\norders 0 1\n#crc32c\t0\t3568408130\n",
+		"/data/replication-offset-checkpoint":    "0\n2\norders 0 3\n#crc32c\t0\t4092896940\n",
 		"/data/.kafka_cleanshutdown":             `{"version":0,"brokerEpoch":-1}`,
-		"/data/meta.properties":                  "#\ncluster.id=cluster\ndirectory.id=" + r.dir.ID().String() + "\nnode.id=1\nversion=1\n",
+		"/data/meta.properties":                  "#\ncluster.id=cluster\ndirectory.id=" + r.dir.ID().String() + "\nnode.id=1\nversion=1\n#crc32c\t0\t2624708811\n",
 	} {
 		if got := string(readWhole(t, mem, name)); got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)

@@ -14,10 +14,12 @@ import (
 // (org.apache.kafka.metadata.properties.MetaProperties).
 func (d *Dir) readMeta() error {
 	name := d.cfg.Path + "/" + nameMeta
-	meta, err := readProperties(d.fs, name)
-	if errors.Is(err, vfs.ErrNotExist) {
-		meta = properties{}
-	} else if err != nil {
+	text, state, err := readText(d.fs, name, metaSizeMax)
+	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
+		return err
+	}
+	meta, err := parseProperties(name, text)
+	if err != nil {
 		return err
 	}
 	before := len(meta)
@@ -40,6 +42,14 @@ func (d *Dir) readMeta() error {
 	}
 	complete := meta["version"] == "1" && meta["node.id"] != "" && !d.id.IsZero() && (meta["cluster.id"] != "" || d.cfg.ClusterID == "")
 	if complete {
+		switch d.meta = text; state {
+		case trailerCorrected:
+			d.correct(nameMeta, text)
+		case trailerMissing, trailerWrong: // by an earlier build or an editor; without space it stays so
+			if writeFile(d.fs, name, meta.encode()) == nil {
+				d.meta = meta.encode()
+			}
+		}
 		return nil
 	}
 	if d.id.IsZero() {
@@ -52,7 +62,8 @@ func (d *Dir) readMeta() error {
 	if d.cfg.ClusterID != "" {
 		meta["cluster.id"] = d.cfg.ClusterID
 	}
-	if err := writeFile(d.fs, name, meta.encode()); err != nil {
+	d.meta = meta.encode()
+	if err := writeFile(d.fs, name, d.meta); err != nil {
 		return err
 	}
 	return syncDir(d.fs, d.cfg.Path)

@@ -18,6 +18,14 @@ const (
 	suffixCleaned  = ".cleaned"
 	suffixSwap     = ".swap"
 
+	// cairn's own files, which Kafka and earlier builds ignore.
+	suffixTxnSum     = ".txnsum"
+	suffixOffsetSum  = ".offsetsum"
+	suffixLost       = ".lost"
+	suffixQuarantine = ".quarantine"
+	nameStaleAborts  = "txnindex-stale"
+	nameEpochSums    = "leader-epoch-checksums"
+
 	suffixDirDelete = "-delete"
 	suffixDirStray  = "-stray"
 

@@ -85,7 +85,7 @@ func (d *Dir) newLog(tp TopicPartition, id ID, cfg Config) *Log {
 	l.job.l = l
 	l.highWatermark.Store(-1)
 	l.view.log = l
-	l.view.removable, l.view.vital = cfg.DeleteOld && !cfg.RefuseWhenFull, cfg.Vital
+	l.view.configure(cfg)
 	return l
 }
 
@@ -211,7 +211,7 @@ func (o *opening) run() error {
 // readEpochs reads the leader-epoch checkpoint. A missing or damaged one is rebuilt from the
 // headers of all batches.
 func (o *opening) readEpochs(segments int) error {
-	known, err := readEpochs(o.d.fs, o.l.path+"/"+nameEpochs)
+	known, err := o.d.readCheckedEpochs(o.l.tp)
 	switch {
 	case err == nil:
 		// Epochs beyond the recovery point come from the batches again.
@@ -316,6 +316,7 @@ func (o *opening) readSegments(bases []int64, found foundFiles) error {
 func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole, indexed bool) (int64, error) {
 	d, l := o.d, o.l
 	p := loadPlan{base: base, size: size, verify: o.point, vouched: min(o.must, next), before: next, epochs: o.collect}
+	p.point, p.gaps, p.last = o.must, l.cfg.Compact || l.Cleaned() > 0, next == math.MaxInt64
 	if d.clean {
 		p.verify = math.MaxInt64
 	}
@@ -334,6 +335,14 @@ func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole
 	if !whole && base < o.must && got.tail.next < p.vouched {
 		return 0, &CorruptionError{files.logName, got.tail.size,
 			fmt.Errorf("the log ends at offset %d, records up to %d are vouched for", got.tail.next, p.vouched)}
+	}
+	if d.clean && p.last && o.must > 0 && got.tail.next > o.must && d.cfg.OnCorrupt != nil {
+		// A clean stop leaves the end at the recovery point. One of the headers just read is wrong,
+		// or the checkpoint is older than the log; the checksums tell which.
+		p.verify = o.must
+		if got, err = d.load(files, l.cfg.IndexInterval, p); err != nil {
+			return 0, err
+		}
 	}
 	o.report.Verified += got.verified
 	if got.cut != nil {
@@ -451,6 +460,13 @@ func (o *opening) finish(files foundFiles) error {
 			}
 		}
 	}
+	torn := o.point
+	if d.clean {
+		torn = -1
+	}
+	l.abortedUnchecked, l.hasLosses = files.uncheckedAborts(o.segs, torn), len(files.losses) > 0
+	l.recent.Store(end)
+	l.aging = end
 	l.flushedEnd.Store(end)
 	l.vouched = min(o.point, end)
 	l.hint = hint{files: l.active, offset: end, position: l.tail.size}

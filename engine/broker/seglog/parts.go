@@ -88,6 +88,7 @@ type Batches struct {
 	s     *segment
 	h     *vfs.Handle
 	r     batchReader
+	q     sequence
 	whole []byte
 }
 
@@ -99,15 +100,18 @@ func (v View) Batches(i int) (*Batches, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read segment %d of %v: %w", s.base, v.log.tp, v.readError(s, 0, err))
 	}
-	return &Batches{v: v, s: s, h: h, r: newBatchReader(h.File(), 0, s.size, make([]byte, scanSize))}, nil
+	return &Batches{v: v, s: s, h: h, q: v.sequence(s), r: newBatchReader(h.File(), 0, s.size, make([]byte, scanSize))}, nil
 }
 
-// Next returns the next whole batch, its CRC checked, or nil at the end. Header and bytes are valid
+// Next returns the next whole batch, verified, or nil at the end. Header and bytes are valid
 // until the next call.
 func (b *Batches) Next() (*batch.Header, []byte, error) {
 	ok, err := b.r.next()
-	if err != nil || !ok {
+	if err != nil {
 		return nil, nil, b.explain(err)
+	}
+	if !ok {
+		return nil, nil, b.v.checkSums(b.s, &b.q)
 	}
 	var whole []byte
 	if b.r.size <= int64(len(b.r.buf)) {
@@ -119,6 +123,8 @@ func (b *Batches) Next() (*batch.Header, []byte, error) {
 	if err == nil {
 		if invalid := batch.VerifyCRC(whole); invalid != nil {
 			err = fmt.Errorf("%w: %w", errDamaged, invalid)
+		} else {
+			err = b.q.check(&b.r.h)
 		}
 	}
 	if err != nil {

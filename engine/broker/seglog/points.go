@@ -15,10 +15,11 @@ const (
 	starts            // log starts; 0 is left out
 	highs             // high watermarks
 	cleaned           // where the part begins that was never compacted; 0 is left out
+	epochSums         // checksums of the leader-epoch checkpoints; not one of Kafka's
 	kindsCount        // of checkpoint files
 )
 
-var checkpointNames = [kindsCount]string{nameRecoveryPoints, nameLogStarts, nameHighWatermarks, nameCleaned}
+var checkpointNames = [kindsCount]string{nameRecoveryPoints, nameLogStarts, nameHighWatermarks, nameCleaned, nameEpochSums}
 
 // checkpoints are the contents of all of them. A map that others may read is not changed.
 type checkpoints [kindsCount]offsets
@@ -143,6 +144,7 @@ func (d *Dir) tryCheckpoint(logs []*Log) error {
 			now[highs][tp] = f.high
 		}
 		set(now[cleaned], tp, f.cleaned)
+		set(now[epochSums], tp, f.epochSum)
 	}
 	d.mu.Unlock()
 	for _, v := range vouched {
@@ -168,6 +170,7 @@ type voucher struct {
 	log        *Log
 	cuts       int
 	end, start int64
+	epochSum   int64
 }
 
 // vouch makes that so. Of a log without records there is nothing to vouch for: it costs nothing,
@@ -176,7 +179,7 @@ func (l *Log) vouch() (v voucher, ok bool, err error) {
 	l.indexing.Lock()
 	defer l.indexing.Unlock()
 	l.mu.Lock()
-	v = voucher{l, l.view.cuts, l.flushedEnd.Load(), l.view.start}
+	v = voucher{log: l, cuts: l.view.cuts, end: l.flushedEnd.Load(), start: l.view.start}
 	if late := l.view.late; len(late) > 0 {
 		v.end = min(v.end, max(late[0].LastOffset, v.start)) // the recovery is to make its row
 	}
@@ -185,7 +188,9 @@ func (l *Log) vouch() (v voucher, ok bool, err error) {
 	if !ok {
 		return v, false, nil
 	}
-	return v, true, l.syncIndexes(v.end)
+	err = l.syncIndexes(v.end)
+	v.epochSum = l.savedSum()
+	return v, true, err
 }
 
 // enter adds it to the checkpoints. What has happened to the log since counts: a point or a start
@@ -201,6 +206,7 @@ func (v voucher) enter(now checkpoints) {
 	if l.view.cuts == v.cuts {
 		now[points][l.tp] = max(v.end, l.vouched)
 		set(now[cleaned], l.tp, l.cleaned.Load())
+		set(now[epochSums], l.tp, v.epochSum)
 	}
 	if v.start <= l.view.start {
 		set(now[starts], l.tp, max(v.start, now[starts][l.tp]))
@@ -227,14 +233,16 @@ func (d *Dir) writePoints(now checkpoints) error {
 	d.mu.Unlock()
 	wrote := false
 	for i, name := range checkpointNames {
-		if maps.Equal(was[i], now[i]) {
+		if maps.Equal(was[i], now[i]) && !d.unwritten {
 			continue
 		}
 		if err := d.insist(func() error { return writeFile(d.fs, d.cfg.Path+"/"+name, now[i].encode()) }); err != nil {
+			d.unwritten = d.unwritten || wrote
 			return d.check("write checkpoint", err)
 		}
 		wrote = true
 	}
+	d.unwritten = false
 	if !wrote {
 		return nil
 	}

@@ -24,6 +24,11 @@ type loadPlan struct {
 	before int64
 	// epochs are collected if set.
 	epochs *epochs
+	// point is the recovery point if this is the log's last segment, and gaps says that the log is
+	// compacted. With them a wrong offset shows in the last batch, which no other confirms.
+	point int64
+	gaps  bool
+	last  bool
 }
 
 // loaded is a segment whose tail is known.
@@ -54,7 +59,8 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 		t = newTail(p.base) // without it the greatest timestamp is known to the batches alone
 	}
 	r := newBatchReader(h.File(), t.size, p.size, buf)
-	verified := int64(0)
+	verified, repairs := int64(0), d.cfg.OnCorrupt != nil
+	epoch, moved := int32(-1), int64(-1) // of the batch before; moved is its position if its offset looks too high
 	for {
 		ok, err := r.next()
 		if err == nil && ok {
@@ -67,21 +73,35 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 			err = r.verify()
 			verified += r.size
 		}
+		if err == nil && ok && repairs && r.h.LeaderEpoch < epoch {
+			err = fmt.Errorf("%w: leader epoch %d after %d", errDamaged, r.h.LeaderEpoch, epoch)
+		}
 		switch {
 		case err != nil && !errors.Is(err, errDamaged):
 			return loaded{}, err
-		case err != nil && t.next < p.vouched:
+		case err != nil && (t.next < p.vouched || repairs && isFlipped(h.File(), r.pos, p.size)):
 			return loaded{}, &CorruptionError{files.logName, r.pos, err}
+		case (err != nil || !ok) && repairs && moved >= 0:
+			return loaded{}, &CorruptionError{files.logName, moved, errors.New("the last batch has a wrong base offset")}
 		case err != nil:
 			return loaded{t, err, verified}, nil
 		case !ok:
 			return loaded{t, nil, verified}, nil
 		}
+		if epoch, moved = r.h.LeaderEpoch, -1; p.last && movedUp(&r.h, t.next, p.point, p.gaps) {
+			moved = r.pos
+		}
 		t.add(&r.h, interval)
-		if p.epochs != nil {
+		// Below the recovery point the checkpoint has the epochs, and a header may be damaged.
+		if p.epochs != nil && (!repairs || r.h.LastOffset() >= p.vouched) {
 			*p.epochs = p.epochs.assign(r.h.LeaderEpoch, r.h.BaseOffset)
 		}
 	}
+}
+
+func isFlipped(f vfs.File, position, size int64) bool {
+	_, flipped := flippedBatch(f, position, size)
+	return flipped
 }
 
 // checkNext refuses a batch that cannot follow what is there.
@@ -237,6 +257,10 @@ type foundFiles struct {
 	swaps     []int64  // base offsets of .log.swap files
 	swapped   []string // all files with .swap
 	orphans   []string // index files without a log
+	losses    []int64  // offsets of .lost files
+	// Sizes by offset: of .txnindex, .txnsum and .snapshot files.
+	rowBytes, sumBytes, snapshotBytes map[int64]int64
+	staleAborts                       bool // see Salvage.Commit
 }
 
 // listPartition sorts out the names in a partition's directory. What it does not know it leaves
@@ -247,9 +271,11 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 		return foundFiles{}, err
 	}
 	f := foundFiles{logs: map[int64]int64{}, index: map[int64]bool{}}
+	f.rowBytes, f.sumBytes, f.snapshotBytes = map[int64]int64{}, map[int64]int64{}, map[int64]int64{}
 	cleaned := int64(math.MaxInt64) // the least offset of a .cleaned file
 	indexes, times, others := map[int64]bool{}, map[int64]bool{}, map[string]int64{}
 	for _, info := range infos {
+		f.staleAborts = f.staleAborts || info.Name == nameStaleAborts
 		offset, suffix, ok := parseOffsetName(info.Name)
 		if !ok || info.IsDir {
 			continue
@@ -264,9 +290,15 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 			times[offset] = true
 			others[info.Name] = offset
 		case suffixTxn:
+			others[info.Name], f.rowBytes[offset] = offset, info.Size
+		case suffixTxnSum:
+			others[info.Name], f.sumBytes[offset] = offset, info.Size
+		case suffixOffsetSum:
 			others[info.Name] = offset
 		case suffixSnapshot:
-			f.snapshots = append(f.snapshots, offset)
+			f.snapshots, f.snapshotBytes[offset] = append(f.snapshots, offset), info.Size
+		case suffixLost:
+			f.losses = append(f.losses, offset)
 		default:
 			switch {
 			case hasSuffix(suffix, suffixCleaned):

@@ -10,7 +10,7 @@ import (
 
 // swapOrder is the order in which a segment's files change their names. The log is last: where its
 // name has changed, so have the others.
-var swapOrder = [...]string{suffixTxn, suffixTime, suffixIndex, suffixLog}
+var swapOrder = [...]string{suffixOffsetSum, suffixTxnSum, suffixTxn, suffixTime, suffixIndex, suffixLog}
 
 // Replace puts a sealed Rewrite in the place of the segments that it was made from
 // (LocalLog.replaceSegments). Views from before read on, in the new one. ErrOutOfRange says that

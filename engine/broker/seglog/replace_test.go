@@ -103,6 +103,9 @@ func TestEveryStepOfAReplacement(t *testing.T) {
 	var steps [][2]string
 	add := func(base, from, to string) {
 		for _, suffix := range swapOrder {
+			if suffix == suffixOffsetSum && from == "" {
+				continue // the old segments have no gaps
+			}
 			steps = append(steps, [2]string{base + suffix + from, base + suffix + to})
 		}
 	}
@@ -267,7 +270,7 @@ func TestCleanedCheckpoint(t *testing.T) {
 	if err := r.checkpoint(); err != nil {
 		t.Fatal(err)
 	}
-	if b, err := readFile(mem, "/data/"+nameCleaned, 1000); err != nil || string(b) != "0\n1\norders 0 12\n" {
+	if b, err := readFile(mem, "/data/"+nameCleaned, 1000); err != nil || string(b) != "0\n2\norders 0 12\n#crc32c\t0\t1146189455\n" {
 		t.Fatalf("%q %v", b, err)
 	}
 	r, err := newRig(t, mem.CrashStrict(), 2)

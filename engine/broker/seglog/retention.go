@@ -31,6 +31,7 @@ func (l *Log) Retention(now clock.Now, goodClock bool, bound int64) (Removed, er
 	if err := l.usable(); err != nil {
 		return Removed{}, err
 	}
+	l.forgetVerified()
 	v := &l.view
 	n := 0
 	for n < len(v.segs) && l.endOf(n) <= v.start && (n+1 < len(v.segs) || l.tail.size > 0) {

@@ -21,6 +21,8 @@ type Rewrite struct {
 	files    *segmentFiles
 	tail     tail
 	out      map[string]vfs.File
+	sums     offsetSums
+	gaps     bool // some batch does not follow the one before it
 	sealed   bool
 }
 
@@ -104,6 +106,8 @@ func (w *Rewrite) Append(b []byte) error {
 	if err != nil {
 		return fmt.Errorf("rewrite segment %d of %v: %w", w.tail.base, w.log.tp, err)
 	}
+	w.gaps = w.gaps || h.BaseOffset > w.tail.next
+	w.sums.add(&h)
 	w.tail.add(&h, w.interval)
 	if len(w.tail.index) >= rewriteEntriesMax {
 		return w.writeIndexes()
@@ -113,14 +117,27 @@ func (w *Rewrite) Append(b []byte) error {
 
 // AppendAborted adds a row to the transaction index.
 func (w *Rewrite) AppendAborted(txn AbortedTxn) error {
-	f, err := w.file(suffixTxn)
+	sums, err := w.file(suffixTxnSum)
 	if err != nil {
 		return err
 	}
-	n, err := entries(f, abortedSize)
-	if err == nil {
-		_, err = f.WriteAt(txn.append(nil), n*abortedSize)
+	index, err := w.file(suffixTxn)
+	if err != nil {
+		return err
 	}
+	return w.log.checkGone(appendRows(index, sums, txn.append(nil)))
+}
+
+// writeSums writes the sums of the base offsets, which only a segment with gaps needs.
+func (w *Rewrite) writeSums() error {
+	if !w.gaps {
+		return nil
+	}
+	f, err := w.file(suffixOffsetSum)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(w.sums.encode(), 0)
 	return w.log.checkGone(err)
 }
 
@@ -147,7 +164,10 @@ func (w *Rewrite) Seal() error {
 	if err := w.writeIndexes(); err != nil {
 		return err
 	}
-	for _, suffix := range [...]string{suffixTxn, suffixTime, suffixIndex, suffixLog} {
+	if err := w.writeSums(); err != nil {
+		return err
+	}
+	for _, suffix := range swapOrder {
 		f := w.out[suffix]
 		if f == nil {
 			continue

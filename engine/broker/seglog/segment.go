@@ -26,6 +26,8 @@ type segmentFiles struct {
 	// cut is the length of the .log file that is still valid for older views: they may have seen a
 	// longer one.
 	cut atomic.Int64
+	// verified are the bytes of the .log file that a read has verified lately.
+	verified ranges
 	// aborts summarizes the transaction index; nil until a look-up has needed it.
 	aborts atomic.Pointer[abortSummary]
 }

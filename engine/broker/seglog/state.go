@@ -19,6 +19,8 @@ func (l *Log) SaveProducerState(offset int64, blob []byte) error {
 		return fmt.Errorf("producer state of %v at offset %d of %d, %d bytes: %w", l.tp, offset, l.tail.next, len(blob), ErrInvalid)
 	}
 	name := l.snapshotName(offset)
+	l.saving.Lock()
+	defer l.saving.Unlock()
 	err := l.dir.insist(func() error {
 		f, err := l.dir.fs.Open(name, vfs.Create)
 		if err == nil {

@@ -46,6 +46,9 @@ func (v View) newestOnDisk(s *segment) (timeEntry, error) {
 	if err == nil && n > 0 {
 		e, err = readTimeEntry(h.File(), s.base, n-1)
 	}
+	if err == nil {
+		err = v.checkTime(s, e)
+	}
 	if err != nil {
 		return e, err
 	}
@@ -59,6 +62,9 @@ func (v View) newestOnDisk(s *segment) (timeEntry, error) {
 // header is a little too old is opened as well: see TimestampDoubt.
 func (v View) OffsetForTimestamp(ts, limit int64) (TimestampOffset, bool, error) {
 	limit = min(limit, v.end)
+	if err := v.checkActiveTime(); err != nil {
+		return TimestampOffset{}, false, fmt.Errorf("look up time %d in %v: %w", ts, v.log.tp, err)
+	}
 	for _, s := range v.segs {
 		if s.base >= limit {
 			break
@@ -104,9 +110,9 @@ func (v View) timestampIn(s *segment, ts, limit int64) (TimestampOffset, bool, e
 		return none, false, err
 	}
 	size, _ := v.extent(s)
-	r := newBatchReader(h.File(), position, size, buf)
+	r, q := newBatchReader(h.File(), position, size, buf), v.sequence(s)
 	for {
-		ok, err := r.next()
+		ok, err := q.nextVerified(&r)
 		if err != nil {
 			return none, false, v.readError(s, r.pos, err)
 		}
@@ -150,6 +156,9 @@ func (v View) timeFloor(s *segment, ts int64) (int64, error) {
 	e, _, ok, err := floorTime(h.File(), onDisk, s.base, func(e timeEntry) bool { return e.timestamp >= ts })
 	if isShort(err) || err == nil && (!ok || e.offset < s.base) {
 		return s.base, nil
+	}
+	if err == nil {
+		err = v.checkTime(s, e)
 	}
 	return e.offset, err
 }
@@ -196,6 +205,9 @@ var errFound = errors.New("found")
 // MaxTimestamp finds the first record below limit with the greatest timestamp (KIP-734).
 func (v View) MaxTimestamp(limit int64) (TimestampOffset, bool, error) {
 	limit = min(limit, v.end)
+	if err := v.checkActiveTime(); err != nil {
+		return TimestampOffset{}, false, fmt.Errorf("greatest timestamp of %v: %w", v.log.tp, err)
+	}
 	var best timeEntry
 	var in *segment
 	for _, s := range v.segs {
@@ -242,8 +254,8 @@ func (v View) maxIn(s *segment, best timeEntry) (TimestampOffset, bool, error) {
 		return TimestampOffset{}, false, err
 	}
 	size, _ := v.extent(s)
-	r := newBatchReader(h.File(), position, size, buf)
-	if ok, err := r.next(); err != nil || !ok {
+	r, q := newBatchReader(h.File(), position, size, buf), v.sequence(s)
+	if ok, err := q.nextVerified(&r); err != nil || !ok {
 		return TimestampOffset{}, false, v.readError(s, position, err)
 	}
 	greatest := int64(math.MinInt64) // the header's may be a little too old

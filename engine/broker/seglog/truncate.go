@@ -41,6 +41,13 @@ func (l *Log) truncate(offset int64) error {
 	if at.files == l.active {
 		size = l.tail.size
 	}
+	// Damage must show before anything is cut: a wrong header would cut too much.
+	if err := l.View().verifyRange(at, offset, 0); err != nil {
+		return err
+	}
+	if _, err := l.View().verifyAborted(at); err != nil {
+		return err
+	}
 	got, err := l.dir.load(at.files, l.cfg.IndexInterval, loadPlan{
 		base: at.base, size: size, verify: math.MaxInt64, vouched: math.MaxInt64, before: offset})
 	if err != nil {
@@ -106,7 +113,7 @@ func (l *Log) cut(at *segment, i int, t tail, size int64) error {
 	if err := l.dir.insist(func() error { return l.dir.commitTail(at.files, &t, size, true) }); err != nil {
 		return l.unfinished("cut "+at.files.logName, err)
 	}
-	if err := l.dir.insist(func() error { return l.dir.cutAborted(at.files, t.next) }); err != nil {
+	if err := l.dir.insist(func() error { _, err := l.cutAborted(at.files, t.next); return err }); err != nil {
 		return l.unfinished("cut "+at.files.name(suffixTxn), err)
 	}
 	files, err := l.insistFiles(t.next)
@@ -140,7 +147,7 @@ func (l *Log) replace(at *segment, i int) error {
 			}
 		}
 		if err == nil {
-			err = l.dir.cutAborted(files, at.base)
+			_, err = l.cutAborted(files, at.base)
 		}
 		if err == nil {
 			err = l.dir.fs.Rename(temporary, files.logName)

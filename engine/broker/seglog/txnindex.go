@@ -30,22 +30,21 @@ func (l *Log) writeAborted() error {
 	if len(late) == 0 {
 		return nil
 	}
-	h, err := l.dir.files.Acquire(l.dir.fs, l.active.name(suffixTxn), vfs.Create)
+	sums, err := l.dir.files.Acquire(l.dir.fs, l.active.name(suffixTxnSum), vfs.Create)
 	if err != nil {
 		return l.dir.check("open transaction index", err)
 	}
-	defer h.Release()
-	n, err := entries(h.File(), abortedSize)
-	if err == nil {
-		var b []byte
-		for _, txn := range late {
-			b = txn.append(b)
-		}
-		if _, err = h.File().WriteAt(b, n*abortedSize); err != nil {
-			_ = h.File().Truncate(n * abortedSize)
-		}
-	}
+	defer sums.Release()
+	index, err := l.dir.files.Acquire(l.dir.fs, l.active.name(suffixTxn), vfs.Create)
 	if err != nil {
+		return l.dir.check("open transaction index", err)
+	}
+	defer index.Release()
+	var rows []byte
+	for _, txn := range late {
+		rows = txn.append(rows)
+	}
+	if err := appendRows(index.File(), sums.File(), rows); err != nil {
 		return l.dir.check("write transaction index", err)
 	}
 	l.markUnindexed(l.active) // before they are gone from the view: see vouch
@@ -55,29 +54,23 @@ func (l *Log) writeAborted() error {
 	return nil
 }
 
-// cutAborted removes rows of transactions that end at or beyond offset.
-func (d *Dir) cutAborted(files *segmentFiles, offset int64) error {
-	h, err := d.files.Acquire(d.fs, files.name(suffixTxn), vfs.ReadWrite)
+// cutAborted removes the rows of transactions that end at or beyond offset, and what a crash has
+// torn behind them. It reports whether there is an index.
+func (l *Log) cutAborted(files *segmentFiles, offset int64) (there bool, err error) {
+	h, err := l.dir.files.Acquire(l.dir.fs, files.name(suffixTxn), vfs.ReadWrite)
 	if isGone(err) {
-		return nil
+		return false, nil
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer h.Release()
 	defer files.forgetAborted()
-	n, err := entries(h.File(), abortedSize)
+	keep, err := files.rowsBefore(h.File(), offset, !l.abortedUnchecked)
 	if err != nil {
-		return err
+		return true, err
 	}
-	keep, err := search(n, func(i int64) (bool, error) {
-		a, err := readAborted(h.File(), i)
-		return a.LastOffset >= offset, err
-	})
-	if err != nil {
-		return err
-	}
-	return h.File().Truncate(keep * abortedSize)
+	return true, files.cutRows(h.File(), keep)
 }
 
 func readAborted(f vfs.File, i int64) (AbortedTxn, error) {
@@ -98,38 +91,14 @@ func (l *Log) ResetAborted(from int64) error {
 	}
 	for i := max(segmentFor(l.view.segs, from), 0); i < len(l.view.segs); i++ {
 		files := l.view.segs[i].files
-		there, err := l.dir.cutTornAborted(files, from)
+		there, err := l.cutAborted(files, from)
 		if err != nil {
-			return fmt.Errorf("reset aborted transactions of %v from offset %d: %w", l.tp, from, l.dir.check("cut transaction index", err))
+			err = l.View().indexError(l.view.segs[i], l.dir.check("cut transaction index", err))
+			return fmt.Errorf("reset aborted transactions of %v from offset %d: %w", l.tp, from, err)
 		}
 		if there { // most logs never had one, and every start comes here
 			l.markUnindexed(files)
 		}
 	}
 	return nil
-}
-
-// cutTornAborted keeps the leading whole rows that end below from. It reports whether there is an
-// index.
-func (d *Dir) cutTornAborted(files *segmentFiles, from int64) (there bool, err error) {
-	h, err := d.files.Acquire(d.fs, files.name(suffixTxn), vfs.ReadWrite)
-	if isGone(err) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	defer h.Release()
-	defer files.forgetAborted()
-	n, err := entries(h.File(), abortedSize)
-	if err != nil {
-		return true, err
-	}
-	keep := int64(0)
-	for ; keep < n; keep++ {
-		if a, err := readAborted(h.File(), keep); err != nil || a.LastOffset >= from {
-			break
-		}
-	}
-	return true, h.File().Truncate(keep * abortedSize)
 }

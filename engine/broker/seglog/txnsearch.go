@@ -99,6 +99,7 @@ func (v View) abortedIn(s *segment, sealed bool, q *abortQuery) error {
 	defer h.Release()
 	// The summary is taken before anything is read: see forgetAborted.
 	x := txnIndex{dir: v.log.dir, files: s.files, file: h.File(), summary: s.files.abortSummary(), sealed: sealed, buf: q.buf}
+	x.checked = !v.log.abortedUnchecked
 	if x.rows, err = entries(x.file, abortedSize); err != nil {
 		return v.log.dir.check("read transaction index", err)
 	}
@@ -111,10 +112,7 @@ func (v View) abortedIn(s *segment, sealed bool, q *abortQuery) error {
 			block, err = x.nextBefore(block, q.to)
 		}
 	}
-	if err != nil && (s.files.gone.Load() || v.Cut()) {
-		return ErrOutOfRange
-	}
-	return err
+	return v.indexError(s, err)
 }
 
 // txnIndex is an open transaction index, read in blocks of abortedPerBlock rows.
@@ -124,6 +122,7 @@ type txnIndex struct {
 	file    vfs.File
 	summary *abortSummary
 	sealed  bool // no row will be added
+	checked bool // rows are compared with their sums
 	rows    int64
 	buf     []byte
 }
@@ -151,6 +150,13 @@ func (x *txnIndex) read(first, n int64, f func(AbortedTxn)) error {
 		return &CorruptionError{x.files.name(suffixTxn), first * abortedSize, err}
 	} else if err != nil {
 		return x.dir.check("read transaction index", err)
+	}
+	if x.checked {
+		if good, _, err := x.files.checkRows(first, b); err != nil && !isShort(err) {
+			return x.dir.check("read transaction index", err)
+		} else if good < n {
+			return &CorruptionError{x.files.name(suffixTxn), (first + good) * abortedSize, errWrongRow}
+		}
 	}
 	for i := range n {
 		a, err := parseAborted(b[i*abortedSize:])

@@ -22,8 +22,14 @@ type View struct {
 	tail        tail         // of the active segment
 	late        []AbortedTxn // whose rows of the transaction index wait for space
 	hint        hint
-	removable   bool // the device's budget may remove segments
-	vital       bool // Config.Vital
+	removable   bool  // the device's budget may remove segments
+	vital       bool  // Config.Vital
+	compact     bool  // Config.Compact
+	settled     int64 // of a view that a repair reads: no write before this offset can be torn
+}
+
+func (v *View) configure(cfg Config) {
+	v.removable, v.vital, v.compact = cfg.DeleteOld && !cfg.RefuseWhenFull, cfg.Vital, cfg.Compact
 }
 
 // hint is an offset of the active segment whose position is known: where the last flush ended,
@@ -176,7 +182,7 @@ func (v View) locate(s *segment, f vfs.File, offset int64, buf []byte) (int64, *
 		}
 		if errors.Is(err, errDamaged) && check >= 0 {
 			// The index is wrong, or the log is. Without the index it will show.
-			v.log.dir.misled(s)
+			v.misled(s)
 			r, check = newBatchReader(f, 0, size, buf), -1
 			continue
 		}
@@ -200,7 +206,7 @@ func (v View) readError(s *segment, position int64, err error) error {
 	case s.files.gone.Load() || position >= s.files.cut.Load() || errors.Is(err, ErrOutOfRange):
 		return ErrOutOfRange
 	case errors.Is(err, errDamaged) || isShort(err):
-		return &CorruptionError{s.files.logName, position, err}
+		return v.corrupt(s.files.logName, position, err)
 	}
 	return v.log.dir.check("read the log", err)
 }
@@ -217,7 +223,7 @@ func (v View) floor(s *segment, offset int64, buf []byte) (position, lastOffset 
 	}
 	h, err := s.files.open(suffixIndex)
 	if isGone(err) && !s.files.gone.Load() {
-		v.log.dir.misled(s)
+		v.misled(s)
 		return 0, -1, nil
 	}
 	if err != nil {
@@ -245,7 +251,7 @@ func (v View) floor(s *segment, offset int64, buf []byte) (position, lastOffset 
 
 // Scan calls f for each batch from the one that holds from on, while they begin before to. control
 // is the whole batch for control batches and nil otherwise; both arguments are valid during the
-// call only. An error of f ends the scan and is returned. from is at or above the first offset.
+// call only. Each batch is verified. An error of f ends the scan and is returned. from is at or above the first offset.
 func (v View) Scan(from, to int64, f func(h *batch.Header, control []byte) error) error {
 	if from < min(v.start, v.FirstOffset()) || from > v.end {
 		return fmt.Errorf("scan %v from offset %d of %d..%d: %w", v.log.tp, from, v.start, v.end, ErrOutOfRange)
@@ -281,19 +287,25 @@ func (v View) scanSegment(s *segment, from, to int64, buf, whole []byte, f func(
 		return whole, v.readError(s, 0, err)
 	}
 	defer h.Release()
-	at, first, err := v.locate(s, h.File(), from, buf)
-	if err != nil || first == nil {
-		return whole, err
+	if _, end := v.extent(s); from >= end {
+		return whole, nil
+	}
+	at, err := v.checkedFloor(s, h.File(), from, buf)
+	if err != nil {
+		return whole, v.readError(s, 0, err)
 	}
 	size, _ := v.extent(s)
-	r := newBatchReader(h.File(), at, size, buf)
+	r, q := newBatchReader(h.File(), at, size, buf), v.sequence(s)
 	for {
-		ok, err := r.next()
+		ok, err := q.nextVerified(&r)
 		if err != nil {
 			return whole, v.readError(s, r.pos, err)
 		}
 		if !ok || r.h.BaseOffset >= to {
 			return whole, nil
+		}
+		if r.h.LastOffset() < from {
+			continue
 		}
 		var control []byte
 		if r.h.Attributes.Control() && r.size <= controlSizeMax {

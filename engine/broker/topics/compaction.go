@@ -354,7 +354,7 @@ func (o *owner) compactFailed(c *compactor, p *part, err error) {
 	case errors.Is(err, errLeft), errors.Is(err, seglog.ErrClosed), errors.Is(err, replica.ErrClosed), errors.Is(err, seglog.ErrFailed):
 		o.compactSoon() // others may be due
 		return
-	case errors.Is(err, seglog.ErrOutOfRange):
+	case errors.Is(err, seglog.ErrOutOfRange), o.cfg.Repair && errors.Is(err, seglog.ErrCorrupt) && !p.waitsForRepair():
 		c.lookAt = o.now.Mono + compactRetry
 		return
 	}

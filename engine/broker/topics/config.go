@@ -21,7 +21,7 @@ func (o *owner) configOf(t *catalog.Topic) *replica.Config {
 	log.SegmentJitter = max(s.SegmentJitter, 0)
 	log.IndexBytes = int64(s.IndexBytes)
 	log.IndexInterval = int(s.IndexIntervalBytes)
-	log.DeleteOld = s.Delete
+	log.DeleteOld, log.Compact = s.Delete, s.Compact
 	log.Retention = s.Retention
 	log.RetentionBytes = s.RetentionBytes
 	log.RefuseWhenFull = s.RefuseWhenFull

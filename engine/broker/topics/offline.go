@@ -49,11 +49,11 @@ func (o *owner) sayOffline() {
 // errLost says that a replica's log is not where it should be.
 var errLost = errors.New("the log is lost")
 
-// renew has a replica that is damaged or lost begin anew, once the catalog says that nobody counts
+// renew has a replica that is lost, or cannot be repaired in place, begin anew, once the catalog says that nobody counts
 // on it: another leads, and it is neither in sync nor eligible. It was told offline then, and comes
 // back into the ISR by what it copies alone.
 func (o *owner) renew(p *part) {
-	if p.phase != phaseOffline || p.remove || !(errors.Is(p.err, seglog.ErrCorrupt) || errors.Is(p.err, errLost)) || !o.registered() {
+	if p.phase != phaseOffline || p.remove || p.repairing() || !(errors.Is(p.err, seglog.ErrCorrupt) || errors.Is(p.err, errLost)) || !o.registered() {
 		return
 	}
 	cp := p.topic.Partition(p.tp.Partition)
@@ -61,6 +61,7 @@ func (o *owner) renew(p *part) {
 		return
 	}
 	o.deps.Observer.Log.Warn("a replica that is damaged or lost begins anew from its leader", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", p.err)
+	o.forgetDamage(p)
 	p.phase, p.err, p.anew = phaseQueued, nil, true
 	o.queue = append(o.queue, p)
 }

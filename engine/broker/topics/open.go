@@ -11,6 +11,7 @@ import (
 
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/logrepair"
 )
 
 // openNext opens as many queued partitions as may be opened at the same time.
@@ -36,6 +37,7 @@ func (o *owner) openNext() {
 		o.held++
 		work := opening{dir: dir, shards: o.deps.Shards, tp: p.tp, topicID: seglog.ID(p.topicID), config: p.config, remove: p.remove, anew: p.anew}
 		work.outdated = o.takeOutdated(p)
+		work.reports, work.stop = o.reports, o.repairs.stop
 		if p.topic.Partition(p.tp.Partition).CountsOn(o.cfg.BrokerID) {
 			work.others = slices.DeleteFunc(slices.Clone(o.deps.Dirs), func(d *seglog.Dir) bool { return d == dir })
 		}
@@ -75,13 +77,23 @@ type opening struct {
 	outdated bool // see outdated.go
 	// others are the other log directories of the box, where the catalog counts on the replica.
 	others []*seglog.Dir
+
+	reports *reports
+	stop    <-chan struct{}
 }
 
 // run opens the partition's log, or creates the log of a replica that is new here.
 func (w *opening) run() (*replica.Replica, error) {
 	log, err := w.openLog()
+	if err == nil && log.AbortedUnchecked() {
+		log, err = w.rebuildAborted(log)
+	}
 	if err != nil {
 		return nil, err
+	}
+	if log.HasLosses() {
+		losses, _ := w.dir.Losses(w.tp) // the scrub lists them again
+		w.reports.setLosses(w.tp, losses)
 	}
 	hw, _ := w.dir.HighWatermark(w.tp)
 	r, err := w.shards.Open(log, hw, w.config)
@@ -89,6 +101,18 @@ func (w *opening) run() (*replica.Replica, error) {
 		return nil, errors.Join(err, log.Close())
 	}
 	return r, nil
+}
+
+// rebuildAborted closes a log, rebuilds its transaction indexes, and opens it again.
+func (w *opening) rebuildAborted(log *seglog.Log) (*seglog.Log, error) {
+	w.reports.observer.Log.Info("transaction indexes without checksums are rebuilt from the log", "topic", w.tp.Topic, "partition", w.tp.Partition)
+	if err := log.Close(); err != nil {
+		return nil, err
+	}
+	if err := logrepair.RebuildAborted(w.dir, w.tp, w.config.Log, w.stop); err != nil {
+		return nil, err
+	}
+	return w.dir.Open(w.tp, w.config.Log)
 }
 
 // openLog opens the log. A partition that the directory's checkpoint knows but that is not there
@@ -103,6 +127,7 @@ func (w *opening) openLog() (*seglog.Log, error) {
 	if w.anew {
 		return w.beginAnew("what is damaged, and others have")
 	}
+	restoreTopicID(w.dir, w.tp, w.topicID, w.reports)
 	log, err := w.dir.Open(w.tp, w.config.Log)
 	_, known := w.dir.HighWatermark(w.tp)
 	switch {
@@ -197,7 +222,9 @@ func (o *owner) onOpened(p *part, r *replica.Replica, err error) {
 	}
 	p.phase, p.replica, p.anew = phaseOpen, r, false
 	p.keepsOutdated = r.View().Log.Dir().HasOutdated(p.tp)
+	p.epoch, p.damage.repaired = -1, nil // a replica that was opened again has been told nothing
 	o.serves(p, true)
+	o.markUncleanable(p, false)
 	if p.remove || o.stopping != nil {
 		o.closePart(p)
 		return
@@ -236,6 +263,7 @@ func (o *owner) offline(p *part, err error) {
 		o.refusedAt = o.now.Mono + refusedAgain
 	}
 	o.deps.Observer.Log.Log(context.Background(), level, "partition is offline", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
+	o.noteDamage(p, err)
 	if !again {
 		o.renew(p)
 	}
@@ -275,6 +303,10 @@ func (o *owner) onClosed(p *part, err error) {
 			o.stopErr = errors.Join(o.stopErr, err)
 		}
 	}
+	if p.damage.closing && o.stopping == nil {
+		o.closedForRepair(p)
+		return
+	}
 	if p.remove && o.stopping == nil {
 		o.sweep()
 	}
@@ -304,6 +336,7 @@ func (o *owner) forget(p *part) {
 		delete(o.found, p.tp)
 	}
 	o.markUncleanable(p, false)
+	o.forgetDamage(p)
 	o.table.remove(p.tp.Topic, p.tp.Partition)
 	if o.stopping != nil {
 		return
@@ -317,6 +350,9 @@ func (o *owner) forget(p *part) {
 
 // stop closes everything, and answers when the last one is closed.
 func (o *owner) stop(stopped func(error)) {
+	if o.stopping == nil {
+		close(o.repairs.stop)
+	}
 	o.stopping = stopped
 	for _, p := range o.queue {
 		if p != nil && p.phase == phaseQueued {
@@ -337,7 +373,7 @@ func (o *owner) stop(stopped func(error)) {
 }
 
 func (o *owner) finishStop() {
-	if o.opening == 0 && o.closing == 0 && !o.sweeping && len(o.dating) == 0 && o.stopping != nil && o.compactStop() {
+	if o.opening == 0 && o.closing == 0 && o.repairs.running == nil && !o.sweeping && len(o.dating) == 0 && o.stopping != nil && o.compactStop() {
 		stopped := o.stopping
 		o.stopping = func(error) {}
 		stopped(o.stopErr)

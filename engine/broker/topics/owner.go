@@ -35,6 +35,10 @@ const (
 	msgSettled
 	msgDropped
 	msgOutdated
+	msgCorrupt
+	msgRepaired
+	msgAwaitRepairs
+	msgRetryRepairs
 	msgCompactLooked
 	msgCompactProducers
 	msgCompacted
@@ -58,6 +62,9 @@ type message struct {
 	settled  func()
 	awaiting *leaderWaiter
 
+	selection Selection
+	repaired  *repaired
+
 	compactor *compactor
 	looked    *looked
 	producers map[int64]compact.Last
@@ -72,6 +79,7 @@ const (
 	phaseOpen
 	phaseOffline // cannot be opened; see err
 	phaseClosing
+	phaseRepairing // offline, and its files are being repaired off the owner
 )
 
 // part is one partition that this box holds, or is letting go of.
@@ -99,6 +107,7 @@ type part struct {
 	// uncleanable says that compaction has failed here.
 	uncleanable bool
 	recopy      // see outdated.go
+	damage      partDamage
 }
 
 // following is what Follow was told last of a partition. The zero value is not: nothing was told.
@@ -137,6 +146,8 @@ type owner struct {
 	dating     []dating       // what retention has to look at; the first is being looked at
 	compactors []*compactor
 	compacted  compactMetrics
+	repairs    repairs
+	reports    *reports
 
 	retainAt, checkpointAt time.Duration
 	offlineMoved           bool          // parts have become, or are no more, unserved
@@ -151,6 +162,7 @@ func newOwner(cfg Config, deps Deps, t *table) *owner {
 		parts:   make(map[seglog.TopicPartition]*part),
 		found:   make(map[seglog.TopicPartition]*seglog.Dir),
 	}
+	o.repairs.stop, o.reports = make(chan struct{}), newReports(deps.Observer)
 	m := deps.Observer.Metrics
 	o.removedBytes = m.Counter("cairn_log_removed_bytes_total")
 	for _, dir := range deps.Dirs {
@@ -212,6 +224,8 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 			o.settling = append(o.settling, m.settled)
 		case msgDropped:
 			o.dropping = append(o.dropping, *m)
+		case msgCorrupt, msgRepaired, msgAwaitRepairs, msgRetryRepairs:
+			o.onRepairMessage(m)
 		default:
 			o.onCompaction(m)
 		}
@@ -219,13 +233,18 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	if catalogMoved && o.started && o.stopping == nil {
 		o.follow()
 	}
+	retryAt := o.tendRepairs()
 	o.openNext()
 	o.sayOffline() // before what tells the node to register
 	o.sayOpened()
 	o.saySettled()
 	o.sayDropped()
 	o.sayLed()
-	return o.timers()
+	wake := o.timers()
+	if retryAt > 0 && retryAt < wake {
+		return retryAt
+	}
+	return wake
 }
 
 // onCompaction takes what comes back of a compaction.
@@ -265,6 +284,9 @@ func (o *owner) start() {
 			continue
 		}
 		for _, f := range found {
+			if t := snapshot.Topic(f.Topic); t != nil && f.TopicID != seglog.ID(t.ID) && restoreTopicID(dir, f.TopicPartition, seglog.ID(t.ID), o.reports) {
+				f.TopicID = seglog.ID(t.ID)
+			}
 			if o.belongs(snapshot, f, dir) {
 				if t := snapshot.Topic(f.Topic); t.Deleting {
 					o.add(f.TopicPartition, t, o.configOf(t)).remove = true
@@ -524,7 +546,7 @@ func (o *owner) saySettled() {
 		return
 	}
 	for _, p := range o.parts {
-		if p.phase == phaseOffline || p.broken {
+		if p.phase == phaseOffline || p.phase == phaseRepairing || p.broken {
 			continue // it may stay so for long, and the others are there
 		}
 		if p.phase != phaseOpen || !p.led && o.mayLead(p) {

@@ -50,6 +50,9 @@ type Config struct {
 	// of keys, and what one batch may unpack to. Defaults 1 MiB and 8 MiB.
 	CompactMapBytesMax int64
 	OpenBatchBytesMax  int
+	// Repair has damaged logs repaired in place. Without it, a log that does not open is set aside
+	// and copied whole from its leader.
+	Repair bool
 }
 
 // Deps is the outside of the room.
@@ -72,6 +75,9 @@ type Deps struct {
 	// by topic, whenever that has changed: not those of a log directory that has failed or is not
 	// there. It only posts, and keeps the map. Nil where nobody asks.
 	Offline func(map[catalog.UUID][]int32)
+	// ReadIntact reads verified batches of another broker's replica, for a repair. It blocks, off
+	// the owner; the errors are those of logrepair.Peer. Nil where there are no other brokers.
+	ReadIntact func(broker int32, topic catalog.UUID, partition int32, offset int64) (seglog.Intact, error)
 	// Care is what the machine needs; nil: nothing.
 	Care *Care
 	// Opened is called once, when everything that the catalog gave this box at Start is open or
@@ -100,6 +106,7 @@ type Topics struct {
 	table   table
 	catalog *catalog.Catalog
 	broker  int32
+	reports *reports
 
 	closing sync.Once
 	result  error // of Close
@@ -170,7 +177,7 @@ func New(cfg Config, deps Deps) *Topics {
 	t := &Topics{table: table{topics: make(map[string][]entry)}, catalog: deps.Catalog, broker: cfg.BrokerID}
 	o := newOwner(cfg, deps, &t.table)
 	t.box = mailbox.New[message](deps.Runtime, "topics", 1<<16, o)
-	o.box = t.box
+	o.box, t.reports = t.box, o.reports
 	deps.Catalog.OnChange(func(_, _ *catalog.Snapshot) { t.box.Post(message{kind: msgCatalog}) })
 	return t
 }

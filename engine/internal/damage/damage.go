@@ -23,6 +23,8 @@ const (
 
 // Report is one corrupt file.
 type Report struct {
+	// Partition is "topic-number" if the file belongs to a Kafka partition.
+	Partition string `json:"partition,omitempty"`
 	// Path is the file's path on the node that found the corruption.
 	Path string `json:"path"`
 	// Position is the byte offset in the file at which the corruption starts; 0 if it is unknown.
@@ -33,6 +35,20 @@ type Report struct {
 	// Detail says how the file was repaired, what was lost, or what an admin has to do.
 	Detail string `json:"detail,omitempty"`
 }
+
+// Subject is the partition that the file belongs to, or else its path.
+func (r Report) Subject() string {
+	if r.Partition != "" {
+		return r.Partition
+	}
+	return r.Path
+}
+
+// Repaired reports whether the file is whole again and nothing was lost.
+func (r Report) Repaired() bool { return r.State == Repaired }
+
+// Repairing reports whether the outcome is still open.
+func (r Report) Repairing() bool { return r.State == Repairing }
 
 // Result is the outcome of verifying a set of files once.
 type Result struct {

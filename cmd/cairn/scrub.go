@@ -1,0 +1,228 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/engine/doctor"
+)
+
+func scrubCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "scrub [TOPIC]", Short: "Verify the stored data of all nodes now, and repair what is corrupt", Args: cobra.MaximumNArgs(1),
+		Long: "Verify every file of every running node, or the replicas of one topic, and repair corruption from good copies.\n" +
+			"Nodes also do this by themselves, once a week by default. The scrub continues if this command is interrupted.\n" +
+			"The exit code is 1 if corruption remains, records were lost, or something could not be verified.",
+	}
+	addHTTP(c)
+	status := c.Flags().Bool("status", false, "show each node's progress and the corruption it has found, and start nothing")
+	accept := c.Flags().Bool("accept-loss", false, "give up the records of TOPIC of which no reachable replica has a good copy, and clear its loss reports")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		request := doctor.ScrubRequest{AcceptLoss: *accept}
+		if len(args) > 0 {
+			request.Topic = args[0]
+		}
+		switch {
+		case *status && (*accept || len(args) > 0):
+			return usage("--status takes no topic and no --accept-loss")
+		case (*accept || len(args) > 0) && request.Topic == "":
+			return usage("name a topic: cairn scrub [--accept-loss] TOPIC")
+		case *status:
+			return scrubStatus(c)
+		}
+		return scrubNow(c, request)
+	}
+	return c
+}
+
+func scrubCall(c *cobra.Command, method, path string, body []byte) (nodes []doctor.ScrubStatus, err error) {
+	var got struct {
+		Nodes []doctor.ScrubStatus `json:"nodes"`
+	}
+	err = consoleCall(c, method, path, body, &got)
+	if no := (*saidNo)(nil); errors.As(err, &no) && no.status == http.StatusNotFound {
+		err = errors.New("the node runs an older version of cairn, which has no scrub: upgrade it")
+	}
+	return got.Nodes, err
+}
+
+func scrubStatus(c *cobra.Command) error {
+	nodes, err := scrubCall(c, http.MethodGet, "/scrub", nil)
+	if err != nil {
+		return err
+	}
+	return printScrub(newPrinter(c), nodes, false)
+}
+
+const (
+	scrubPollInterval = 200 * time.Millisecond
+	// scrubProgressInterval is how often a line of progress is printed.
+	scrubProgressInterval = 2 * time.Second
+	// scrubPatience is how long a node may fail to respond, or go on with a repair after its pass.
+	scrubPatience = 30 * time.Second
+)
+
+// scrubNow starts a pass and follows it to its end.
+func scrubNow(c *cobra.Command, request doctor.ScrubRequest) error {
+	body, err := json.Marshal(request)
+	if err != nil {
+		return err
+	}
+	started, err := scrubCall(c, http.MethodPost, "/scrub/start", body)
+	if err != nil {
+		return err
+	}
+	nodes := slices.Clone(started)
+	poll := time.NewTicker(scrubPollInterval)
+	defer poll.Stop()
+	for printed, active := time.Now(), time.Now(); ; {
+		select {
+		case <-poll.C:
+		case <-c.Context().Done():
+			return c.Context().Err()
+		}
+		now, err := scrubCall(c, http.MethodGet, "/scrub", nil)
+		if err != nil && time.Since(active) > scrubPatience {
+			return err
+		}
+		running, unsettled := followScrub(started, now, nodes)
+		if running {
+			active = time.Now()
+		}
+		if !running && (!unsettled || time.Since(active) > scrubPatience) {
+			return printScrub(newPrinter(c), nodes, true)
+		}
+		if time.Since(printed) >= scrubProgressInterval {
+			printed = time.Now()
+			_, _ = fmt.Fprintln(c.ErrOrStderr(), scrubProgress(nodes))
+		}
+	}
+}
+
+// followScrub brings nodes up to date with a poll. Repairs from before the start are left out.
+// running says that a node is at work on the request, and unsettled that one did not respond or is
+// still repairing.
+func followScrub(started, polled, nodes []doctor.ScrubStatus) (running, unsettled bool) {
+	for i, before := range started {
+		j := slices.IndexFunc(polled, func(s doctor.ScrubStatus) bool { return s.Node == before.Node })
+		switch {
+		case before.Error != "":
+			continue
+		case j < 0:
+			nodes[i].Error, unsettled = "the node stopped responding", true
+			continue
+		}
+		s := polled[j]
+		for _, old := range before.Damage {
+			if k := slices.Index(s.Damage, old); k >= 0 && old.Repaired() {
+				s.Damage = slices.Delete(s.Damage, k, k+1)
+			}
+		}
+		running = running || s.Running && s.Requested
+		unsettled = unsettled || s.Error != "" || slices.ContainsFunc(s.Damage, doctor.DamageReport.Repairing)
+		if s.Error == "" && !s.Requested && s.Passes <= before.Passes {
+			s.Error = "the node was restarted during the scrub"
+		}
+		nodes[i] = s
+	}
+	return running, unsettled
+}
+
+func scrubProgress(nodes []doctor.ScrubStatus) string {
+	var parts []string
+	for _, s := range nodes {
+		if s.Error == "" {
+			parts = append(parts, fmt.Sprintf("node %d: %s", s.Node, verifiedOf(s)))
+		}
+	}
+	return strings.Join(parts, "; ")
+}
+
+func verifiedOf(s doctor.ScrubStatus) string {
+	if !s.Running {
+		return mebibytes(s.Bytes)
+	}
+	return fmt.Sprintf("%s of %s (%d %%)", mebibytes(s.Bytes), mebibytes(s.BytesTotal), 100*s.Bytes/max(s.BytesTotal, 1))
+}
+
+func mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
+
+// printScrub prints a row for each node and a line for each finding. ended says that a requested
+// pass is over.
+func printScrub(out printer, nodes []doctor.ScrubStatus, ended bool) error {
+	var rows [][]any
+	var lines []string
+	problems := 0
+	for _, s := range nodes {
+		findings, bad := scrubFindings(s)
+		lines, problems = append(lines, findings...), problems+bad
+		state, completed := "idle", "never"
+		switch {
+		case s.Error != "":
+			state, completed = "unknown", "-"
+		case ended:
+			state = "done"
+		case s.Running:
+			state = "running"
+		}
+		if !s.Completed.IsZero() {
+			completed = s.Completed.Format(time.RFC3339)
+		}
+		rows = append(rows, []any{s.Node, state, verifiedOf(s), completed})
+		if out.json {
+			if err := out.object(s); err != nil {
+				return err
+			}
+		}
+	}
+	if !out.json {
+		if err := out.table([]string{"NODE", "STATE", "VERIFIED", "LAST FULL SCRUB"}, rows); err != nil {
+			return err
+		}
+	}
+	if ended && len(lines) == 0 {
+		lines = []string{"no corruption found"}
+	}
+	for _, line := range lines {
+		out.line(line)
+	}
+	switch problems {
+	case 0:
+		return nil
+	case 1:
+		return errors.New("1 problem remains")
+	}
+	return fmt.Errorf("%d problems remain", problems)
+}
+
+func scrubFindings(s doctor.ScrubStatus) (lines []string, problems int) {
+	add := func(problem bool, format string, args ...any) {
+		lines = append(lines, fmt.Sprintf("node %d: ", s.Node)+fmt.Sprintf(format, args...))
+		if problem {
+			problems++
+		}
+	}
+	if s.Error != "" {
+		add(true, "not verified: %s", s.Error)
+	}
+	for _, r := range s.Damage {
+		add(!r.Repaired(), "%s", doctor.DescribeDamage(r))
+	}
+	for _, r := range s.Accepted {
+		add(false, "loss accepted in partition %s: %s", r.Partition, r.Detail)
+	}
+	if s.Omitted > 0 {
+		add(false, "further reports, which the node's log has: %d", s.Omitted)
+	}
+	if s.Skipped > 0 {
+		add(true, "partitions that are offline or still damaged, and were not verified completely: %d", s.Skipped)
+	}
+	return lines, problems
+}

@@ -1,0 +1,126 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/controller"
+	"cairn/engine/broker/peer"
+	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/logrepair"
+)
+
+// questionIntact asks a broker for verified batches of its replica, for the repair of another.
+const questionIntact = "intact batches"
+
+// intactBytesMax is how many bytes of batches one response has. In base64 they must fit the 64 KiB
+// of a message on the link, so a longer batch takes several requests.
+const intactBytesMax = 44 << 10
+
+type (
+	intactRequest struct {
+		Topic     catalog.UUID
+		Partition int32
+		Offset    int64
+		Skip      int // bytes of the batches that were received before
+	}
+	intactResponse struct {
+		seglog.Intact
+		Size   int  // of all the batches, of which Intact has a part
+		NoCopy bool `json:",omitempty"`
+	}
+)
+
+func (b *Broker) answerIntact(_ int32, q intactRequest, done func(intactResponse, error)) {
+	got, err := b.intact(q)
+	switch {
+	case errors.Is(err, seglog.ErrNotExist):
+		done(intactResponse{NoCopy: true}, nil)
+	case err != nil:
+		done(intactResponse{}, &controller.Error{Kind: kerr.KafkaStorageError, Message: err.Error()})
+	default:
+		size := len(got.Batches)
+		from := min(max(q.Skip, 0), size)
+		got.Batches = got.Batches[from:min(from+intactBytesMax, size)]
+		done(intactResponse{Intact: got, Size: size}, nil)
+	}
+}
+
+// intact reads from the log directory that has the replica. It reports seglog.ErrNotExist only if
+// every log directory could be searched.
+func (b *Broker) intact(q intactRequest) (seglog.Intact, error) {
+	t := b.catalog.Current().TopicByID(q.Topic)
+	if t == nil || t.Partition(q.Partition) == nil {
+		return seglog.Intact{}, errors.New("this broker does not know the partition yet")
+	}
+	tp, failure := seglog.TopicPartition{Topic: t.Name, Partition: q.Partition}, seglog.ErrNotExist
+	if id := t.Partition(q.Partition).Directory(b.cfg.ID); !id.Reserved() &&
+		!slices.ContainsFunc(b.opened(), func(d *seglog.Dir) bool { return catalog.UUID(d.ID()) == id }) {
+		failure = fmt.Errorf("log directory %s is missing", id)
+	}
+	for _, d := range b.dirs {
+		if d.dir == nil {
+			failure = fmt.Errorf("log directory %s is not open", d.path)
+			continue
+		}
+		got, err := d.dir.ReadIntact(tp, seglog.ID(q.Topic), q.Offset, intactBytesMax)
+		if err == nil {
+			return got, nil
+		}
+		if !errors.Is(err, seglog.ErrNotExist) {
+			failure = err
+		}
+	}
+	return seglog.Intact{}, failure
+}
+
+// readIntact implements topics.Deps.ReadIntact.
+func (b *Broker) readIntact(broker int32, topic catalog.UUID, partition int32, offset int64) (seglog.Intact, error) {
+	q := intactRequest{Topic: topic, Partition: partition, Offset: offset}
+	var batches []byte
+	for {
+		r, err := await[intactResponse](b, broker, questionIntact, q)
+		switch {
+		case errors.Is(err, kerr.UnsupportedVersion):
+			return seglog.Intact{}, logrepair.ErrUnsupported
+		case err != nil:
+			return seglog.Intact{}, err
+		case r.NoCopy:
+			return seglog.Intact{}, logrepair.ErrNoCopy
+		case r.Size > b.cfg.Limits.Kafka.FrameBytesMax || len(r.Batches) == 0 && len(batches) < r.Size:
+			return seglog.Intact{}, fmt.Errorf("node %d announces %d bytes of batches and sends %d", broker, r.Size, len(batches))
+		}
+		if batches = append(batches, r.Batches...); len(batches) >= r.Size {
+			r.Batches = batches
+			return r.Intact, nil
+		}
+		q.Skip = len(batches)
+	}
+}
+
+// await sends a request to another broker and waits for its response, or until this broker stops.
+func await[R, Q any](b *Broker, broker int32, what string, q Q) (R, error) {
+	type result struct {
+		response R
+		err      error
+	}
+	var none R
+	if b.deps.Peers == nil {
+		return none, errAlone
+	}
+	if b.running.Err() != nil {
+		return none, logrepair.ErrStopped
+	}
+	results := make(chan result, 1)
+	peer.Ask(b.deps.Peers, broker, what, q, func(r R, err error) { results <- result{r, err} })
+	select {
+	case r := <-results:
+		return r.response, r.err
+	case <-b.running.Done():
+		return none, logrepair.ErrStopped
+	}
+}

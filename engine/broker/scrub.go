@@ -1,0 +1,31 @@
+package broker
+
+import (
+	"cairn/engine/internal/scrub"
+)
+
+// OpenScrub starts the node's scrub with this broker's logs, and serves the other brokers' requests
+// about it. The caller closes it before the broker.
+func (b *Broker) OpenScrub(deps scrub.Deps) *scrub.Scrubber {
+	deps.Kafka = &scrub.Kafka{
+		Topics: b.topics, Dirs: b.opened(), Peers: b.deps.Peers,
+		Settings: func() scrub.Settings {
+			s := b.catalog.Current().BrokerSettings(b.cfg.ID)
+			return scrub.Settings{Interval: s.Milliseconds("cairn.scrub.interval.ms"), BytesPerSecond: s.Int("cairn.scrub.bytes.per.second")}
+		},
+		HasTopic: func(name string) bool { return b.catalog.Current().Topic(name) != nil },
+		Brokers: func() (ids []int32) {
+			for other := range b.catalog.Current().Brokers() {
+				ids = append(ids, other.ID)
+			}
+			return ids
+		},
+	}
+	s := scrub.Open(deps)
+	if b.deps.Peers != nil {
+		h := b.handlers()
+		h.Questions[scrub.Question] = s.Answer()
+		b.deps.Peers.Serve(h)
+	}
+	return s
+}

@@ -1,0 +1,161 @@
+package seglog
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"cairn/engine/broker/batch"
+	"cairn/platform/vfs"
+)
+
+// Intact is what a log has of the offsets that another replica asks for.
+type Intact struct {
+	// Batches are verified batches without a hole between them. The first is the first of the log
+	// that reaches the offset asked for.
+	Batches []byte
+	// Resume is set if there are none because this log is damaged there too, or begins later: it is
+	// the next offset worth asking for.
+	Resume int64
+	// Start is the log start offset, and Cleaned is Log.Cleaned.
+	Start, Cleaned int64
+}
+
+// ReadIntact reads verified batches of a partition for the repair of another replica, from the one
+// that holds offset on: at least one, and more while they fit bytesMax. The log may be open, or
+// closed because it is damaged elsewhere. It waits for the device. Errors: ErrNotExist, ErrFailed;
+// after any other, a later call may succeed.
+func (d *Dir) ReadIntact(tp TopicPartition, id ID, offset int64, bytesMax int) (Intact, error) {
+	v, err := d.inspect(tp, id)
+	if err != nil {
+		return Intact{}, fmt.Errorf("read verified batches of %v: %w", tp, err)
+	}
+	out := Intact{Start: v.start, Cleaned: v.Cleaned()}
+	if offset < v.FirstOffset() {
+		out.Resume = v.FirstOffset()
+		return out, nil
+	}
+	for i := segmentFor(v.segs, offset); i < len(v.segs) && len(out.Batches) == 0 && out.Resume == 0; i++ {
+		if err := v.intactIn(v.segs[i], offset, bytesMax, &out); err != nil {
+			return Intact{}, fmt.Errorf("read verified batches of %v at offset %d: %w", tp, offset, err)
+		}
+	}
+	return out, nil
+}
+
+func (v View) intactIn(s *segment, offset int64, bytesMax int, out *Intact) error {
+	h, err := s.files.open(suffixLog)
+	if err != nil {
+		return err
+	}
+	defer h.Release()
+	position, err := v.checkedFloor(s, h.File(), offset, make([]byte, chunkSize))
+	if err != nil {
+		return err
+	}
+	survey := v.survey(s, h.File(), position)
+	survey.each(func(p Piece) bool {
+		if p.Damage != nil && !p.Torn {
+			if err = v.readError(s, p.Position, p.Damage); !errors.Is(err, ErrCorrupt) {
+				return false
+			}
+			err = nil
+		}
+		have := len(out.Batches)
+		switch {
+		case p.Torn:
+			return false
+		case p.To <= offset:
+			return true
+		case p.Damage != nil || IsFiller(&p.Header):
+			if have == 0 {
+				out.Resume = p.To
+			}
+			return false
+		case have > 0 && int64(have)+p.Size > int64(bytesMax):
+			return false
+		}
+		out.Batches = slices.Grow(out.Batches, int(p.Size))[:have+int(p.Size)]
+		err = readFull(survey.file, out.Batches[have:], p.Position)
+		return err == nil
+	})
+	return err
+}
+
+// inspect is the view of an open log, or one made from the files of a closed log.
+func (d *Dir) inspect(tp TopicPartition, id ID) (View, error) {
+	if err := d.Failed(); err != nil {
+		return View{}, err
+	}
+	d.mu.Lock()
+	l := d.logs[tp]
+	d.mu.Unlock()
+	if l != nil && l.TopicID() == id {
+		v := l.View()
+		v.settled = v.end
+		return v, nil
+	}
+	if found, err := d.TopicID(tp); errors.Is(err, vfs.ErrNotExist) || err == nil && found != id && !d.flippedTopicID(tp, id) {
+		return View{}, ErrNotExist
+	}
+	return d.closedView(tp, Config{Compact: true})
+}
+
+// closedView describes a log that is not open by the names and sizes of its files. The end of its
+// last segment is unknown.
+func (d *Dir) closedView(tp TopicPartition, cfg Config) (View, error) {
+	l := d.newLog(tp, ID{}, cfg)
+	found, err := listPartition(d.fs, l.path)
+	switch {
+	case errors.Is(err, vfs.ErrNotExist) || err == nil && len(found.logs) == 0:
+		return View{}, ErrNotExist
+	case err != nil:
+		return View{}, d.check("list "+l.path, err)
+	case len(found.swapped) > 0:
+		return View{}, fmt.Errorf("segments are being replaced: %w", ErrOutOfRange)
+	}
+	v := &l.view
+	v.start, v.settled = d.pointsOf(tp)
+	l.cleaned.Store(d.cleanedOf(tp))
+	l.abortedUnchecked = found.staleAborts
+	bases := slices.Sorted(maps.Keys(found.logs))
+	for len(bases) > 1 && bases[1] <= v.start {
+		bases = bases[1:]
+	}
+	for i, base := range bases {
+		s := &segment{base: base, end: math.MaxInt64, size: found.logs[base], files: newSegmentFiles(d, l.path, base)}
+		if i+1 < len(bases) {
+			s.end = bases[i+1]
+		}
+		v.segs = append(v.segs, s)
+	}
+	last := v.segs[len(v.segs)-1]
+	if v.settled <= v.start {
+		v.settled = min(v.settled, last.base) // all before it was deleted, and need not be there
+	}
+	v.end, v.tail = math.MaxInt64, tail{base: last.base, next: math.MaxInt64, size: last.size}
+	if info, err := d.fs.Stat(last.files.name(suffixIndex)); err == nil {
+		v.tail.indexOnDisk = info.Size / indexEntrySize
+	}
+	v.epochs, _ = d.readCheckedEpochs(tp) // without them, batches are judged by their neighbours
+	return *v, nil
+}
+
+// AppendFiller appends a batch without records that stands for lost offsets, from inclusive to
+// exclusive. Clients skip it as they skip a batch that compaction has emptied.
+func AppendFiller(dst []byte, from, to int64, epoch int32) []byte {
+	return batch.AppendEmpty(dst, &batch.Header{
+		BaseOffset: from, LeaderEpoch: epoch, LastOffsetDelta: int32(to - from - 1), MaxTimestamp: batch.NoTimestamp,
+		ProducerID: batch.NoProducerID, ProducerEpoch: fillerProducerEpoch, BaseSequence: batch.NoSequence,
+	})
+}
+
+// fillerProducerEpoch tells a filler from an emptied batch, which without a producer id has -1.
+const fillerProducerEpoch = -2
+
+// IsFiller reports whether a batch was made by AppendFiller. It is no copy of the lost records.
+func IsFiller(h *batch.Header) bool {
+	return h.Count == 0 && !h.HasProducerID() && h.ProducerEpoch == fillerProducerEpoch
+}

@@ -1,0 +1,116 @@
+package seglog
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"cairn/platform/vfs"
+)
+
+// Loss records offsets of which no replica had a good copy. It is kept in <From>.lost, and the
+// damaged bytes in <From>.quarantine, until the log start offset has passed To.
+type Loss struct {
+	// From and To are the offsets whose records are lost. To is exclusive.
+	From int64 `json:"from"`
+	To   int64 `json:"to"`
+	// Aborted are transactions whose marker may have been among the lost records. They count as
+	// aborted, which hides their records before From too.
+	Aborted []LostTxn `json:"aborted,omitempty"`
+	// Acknowledged says that an admin has seen the report.
+	Acknowledged bool `json:"acknowledged,omitempty"`
+	// Path is the file with the damaged bytes. Losses sets it.
+	Path string `json:"-"`
+}
+
+// LostTxn is a transaction whose outcome is lost.
+type LostTxn struct {
+	ProducerID  int64 `json:"producer_id"`
+	FirstOffset int64 `json:"first_offset"`
+}
+
+// lossSizeMax bounds a .lost file, in bytes.
+const lossSizeMax = 1 << 20
+
+func (l Loss) encode() []byte {
+	b, _ := json.Marshal(l) // numbers only
+	return withTrailer(append(b, '\n'))
+}
+
+// readLoss reads a .lost file. Of one that cannot be understood only the first offset is known.
+func (d *Dir) readLoss(path string, from int64) (loss Loss, intact bool) {
+	b, state, err := readText(d.fs, path+"/"+offsetName(from)+suffixLost, lossSizeMax)
+	if err != nil || state != trailerIntact && state != trailerCorrected || json.Unmarshal(b[:len(b)-trailerSize], &loss) != nil {
+		return Loss{From: from, To: from + 1}, false
+	}
+	return loss, state == trailerIntact
+}
+
+// Losses are the recorded losses of a partition, by offset. It waits for the device.
+func (d *Dir) Losses(tp TopicPartition) ([]Loss, error) {
+	path := d.cfg.Path + "/" + tp.String()
+	found, err := listPartition(d.fs, path)
+	if err != nil {
+		return nil, fmt.Errorf("list the losses of %v: %w", tp, err)
+	}
+	slices.Sort(found.losses)
+	all := make([]Loss, len(found.losses))
+	for i, from := range found.losses {
+		all[i], _ = d.readLoss(path, from)
+		all[i].Path = path + "/" + offsetName(from) + suffixQuarantine
+	}
+	return all, nil
+}
+
+// HasLosses reports whether the partition had a recorded loss when its log was opened.
+func (l *Log) HasLosses() bool { return l.hasLosses }
+
+// RecordLoss writes the record of a loss durably, or replaces it.
+func (d *Dir) RecordLoss(tp TopicPartition, loss Loss) error {
+	path := d.cfg.Path + "/" + tp.String()
+	err := d.insist(func() error { return writeFile(d.fs, path+"/"+offsetName(loss.From)+suffixLost, loss.encode()) })
+	if err == nil {
+		err = syncDir(d.fs, path)
+	}
+	return d.check("record a loss of "+tp.String(), err)
+}
+
+// Quarantine copies the bytes of a hole of segment i to a file of their own, and records the loss.
+func (s *Salvage) Quarantine(i int, hole Piece, loss Loss) error {
+	l := s.view.log
+	h, err := s.view.segs[i].files.open(suffixLog)
+	if err != nil {
+		return l.dir.check("open segment", err)
+	}
+	defer h.Release()
+	err = vfs.ReplaceFile(l.dir.fs, l.path+"/"+offsetName(loss.From)+suffixQuarantine, func(w io.Writer) error {
+		_, err := io.Copy(w, io.NewSectionReader(tolerant{File: h.File()}, hole.Position, hole.Size))
+		return err
+	})
+	if err != nil {
+		return l.dir.check("quarantine damaged bytes", err)
+	}
+	return l.dir.RecordLoss(l.tp, loss)
+}
+
+// verifyLosses writes damaged .lost files again, and removes the files of losses before start.
+func (d *Dir) verifyLosses(path string, found foundFiles, start int64, all *Rewritten) error {
+	for _, from := range found.losses {
+		loss, intact := d.readLoss(path, from)
+		switch {
+		case loss.To <= start:
+			for _, suffix := range [...]string{suffixQuarantine, suffixLost} {
+				if err := d.fs.Remove(path + "/" + offsetName(from) + suffix); err != nil && !errors.Is(err, vfs.ErrNotExist) {
+					return err
+				}
+			}
+		case !intact:
+			if err := d.rewrite(path, offsetName(from)+suffixLost, loss.encode(), all); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

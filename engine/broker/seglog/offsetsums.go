@@ -1,0 +1,128 @@
+package seglog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/internal/bitflip"
+	"cairn/platform/vfs"
+)
+
+// offsetSums protect the base offsets of a compacted segment. A base offset lies outside the batch
+// CRC, and where compaction has left a gap its neighbours do not determine it either. If one base
+// offset is off by d, plain is off by d and weighted by d times the batch's number, which locates it.
+type offsetSums struct {
+	batches  uint64
+	crcs     uint64 // with batches: identifies the segment that the sums were made for
+	plain    uint64
+	weighted uint64
+}
+
+// offsetSumsSize is the length of an .offsetsum file: the four sums and their CRC-32C.
+const offsetSumsSize = 4*8 + 4
+
+func (s *offsetSums) add(h *batch.Header) {
+	s.batches++
+	s.crcs += uint64(h.CRC)
+	s.plain += uint64(h.BaseOffset)
+	s.weighted += s.batches * uint64(h.BaseOffset)
+}
+
+func (s offsetSums) encode() []byte {
+	b := make([]byte, 0, offsetSumsSize)
+	for _, sum := range [...]uint64{s.batches, s.crcs, s.plain, s.weighted} {
+		b = binary.BigEndian.AppendUint64(b, sum)
+	}
+	return binary.BigEndian.AppendUint32(b, bitflip.Checksum(b))
+}
+
+// storedSums reads the sums of a segment; ok is false if it has none. A damaged file is ErrCorrupt.
+func (f *segmentFiles) storedSums() (s offsetSums, ok bool, err error) {
+	name := f.name(suffixOffsetSum)
+	b, err := readFile(f.dir.fs, name, offsetSumsSize)
+	if errors.Is(err, vfs.ErrNotExist) {
+		return s, false, nil
+	}
+	if err != nil {
+		return s, false, err
+	}
+	if len(b) != offsetSumsSize || bitflip.Checksum(b[:32]) != binary.BigEndian.Uint32(b[32:]) {
+		return s, false, &CorruptionError{name, 0, errors.New("wrong checksum")}
+	}
+	at := func(i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
+	return offsetSums{at(0), at(1), at(2), at(3)}, true, nil
+}
+
+// describes reports whether both sums are of the same batches. A truncation, a repair or a build
+// that does not know the file may have changed the segment since the file was written.
+func (s offsetSums) describes(found offsetSums) bool {
+	return s.batches == found.batches && s.crcs == found.crcs
+}
+
+// checkSums is called after all batches of a sealed segment have passed q.
+func (v View) checkSums(s *segment, q *sequence) error {
+	stored, ok, err := s.files.storedSums()
+	var damage *CorruptionError
+	switch {
+	case s.files.gone.Load():
+		return ErrOutOfRange
+	case errors.As(err, &damage):
+		return v.corrupt(damage.File, damage.Position, damage.Err)
+	case err != nil:
+		return v.readError(s, 0, err)
+	case ok && stored.describes(q.sums) && stored != q.sums:
+		return v.corrupt(s.files.logName, 0, fmt.Errorf("the base offsets do not add up to their sum in %s", suffixOffsetSum))
+	}
+	return nil
+}
+
+// restoreBaseOffset corrects the one base offset of a segment that its sums show to be wrong, and
+// writes a damaged sums file again. The log is closed. Any other damage is left as it is.
+func (f *segmentFiles) restoreBaseOffset(size int64) error {
+	stored, ok, err := f.storedSums()
+	damaged := errors.Is(err, ErrCorrupt)
+	if !ok && !damaged {
+		return err
+	}
+	h, err := f.open(suffixLog)
+	if err != nil {
+		return err
+	}
+	defer h.Release()
+	var found offsetSums
+	walk := func(visit func(r *batchReader) bool) bool {
+		r := newBatchReader(tolerant{File: h.File()}, 0, size, make([]byte, scanSize))
+		for {
+			if ok, err := r.next(); err != nil || !ok || !visit(&r) {
+				return err == nil
+			}
+		}
+	}
+	if !walk(func(r *batchReader) bool { found.add(&r.h); return true }) {
+		return nil
+	}
+	if damaged {
+		return writeFile(f.dir.fs, f.name(suffixOffsetSum), found.encode())
+	}
+	off, number := found.plain-stored.plain, uint64(0)
+	if !stored.describes(found) || off == 0 {
+		return nil
+	}
+	var matches [][2]int64 // position and right base offset; a high bit matches many numbers
+	walk(func(r *batchReader) bool {
+		number++
+		if base := r.h.BaseOffset - int64(off); number*off == found.weighted-stored.weighted && base >= 0 {
+			matches = append(matches, [2]int64{r.pos, base})
+		}
+		return len(matches) < 2
+	})
+	if len(matches) != 1 {
+		return f.dir.fs.Remove(f.name(suffixOffsetSum)) // they cannot help, and would fail every later check
+	}
+	if _, err := h.File().WriteAt(binary.BigEndian.AppendUint64(nil, uint64(matches[0][1])), matches[0][0]); err != nil {
+		return err
+	}
+	return synced(h.File().Sync())
+}

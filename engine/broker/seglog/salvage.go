@@ -1,0 +1,351 @@
+package seglog
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"path"
+	"slices"
+
+	"cairn/platform/vfs"
+)
+
+// Salvage gives a repair access to the files of a log that is closed. It belongs to one goroutine,
+// and all its methods wait for the device. FORMAT.md, "Repair", has the order of writes.
+type Salvage struct {
+	view    View
+	pending []pendingSegment // written by Rewrite, by base offset
+}
+
+type pendingSegment struct {
+	files *segmentFiles
+	file  vfs.File
+}
+
+// Salvage starts the repair of a log. Errors: ErrExist if it is open, ErrNotExist if it has no
+// segment, ErrFailed.
+func (d *Dir) Salvage(tp TopicPartition, cfg Config) (*Salvage, error) {
+	d.mu.Lock()
+	open := d.logs[tp] != nil
+	d.mu.Unlock()
+	err := d.Failed()
+	if err == nil && open {
+		err = ErrExist
+	}
+	s := &Salvage{}
+	if err == nil {
+		if _, err = d.tidy(d.cfg.Path + "/" + tp.String()); errors.Is(err, vfs.ErrNotExist) {
+			err = ErrNotExist
+		} else if err = d.check("remove leftovers", err); err == nil {
+			s.view, err = d.closedView(tp, cfg)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("salvage %v: %w", tp, err)
+	}
+	return s, nil
+}
+
+// Segments are all segments, oldest first. The End of the last one is math.MaxInt64.
+func (s *Salvage) Segments() []Part {
+	out := make([]Part, len(s.view.segs))
+	for i, seg := range s.view.segs {
+		out[i] = Part{seg.base, seg.end, seg.size}
+	}
+	return out
+}
+
+// File is the path of the .log file of segment i.
+func (s *Salvage) File(i int) string { return s.view.segs[i].files.logName }
+
+// StartOffset is the log start offset.
+func (s *Salvage) StartOffset() int64 { return s.view.start }
+
+// EpochFor is the leader epoch of an offset, or -1 if the leader-epoch checkpoint does not say.
+func (s *Salvage) EpochFor(offset int64) int32 {
+	if offset >= s.view.settled {
+		return -1
+	}
+	return s.view.epochs.at(offset)
+}
+
+// Snapshot is the snapshot of producers at an offset, unverified, or nil.
+func (s *Salvage) Snapshot(offset int64) []byte {
+	l := s.view.log
+	b, _ := readFile(l.dir.fs, l.snapshotName(offset), int64(l.dir.cfg.Limits.ProducerStateBytesMax))
+	return b
+}
+
+// AbortedWithin are the producers with an abort marker at offsets from to to-1, as far as the
+// transaction index can be read.
+func (s *Salvage) AbortedWithin(from, to int64) (producers []int64) {
+	_ = s.view.EachAborted(from, to, func(a AbortedTxn) bool {
+		if a.LastOffset < to {
+			producers = append(producers, a.ProducerID)
+		}
+		return a.LastOffset < to
+	})
+	return producers
+}
+
+// Blame says what damage in a file of the log means.
+type Blame struct {
+	// Segment is the segment to verify, or -1.
+	Segment int
+	// Aborted says that the transaction indexes have to be rebuilt.
+	Aborted bool
+}
+
+// Begin takes the first step for a damaged file: it removes a snapshot of producers, which the
+// log's owner makes again, or restores a base offset that the segment's sums show to be wrong. ok
+// is false if the file is none that a repair can deal with.
+func (s *Salvage) Begin(file string) (blame Blame, ok bool, err error) {
+	l := s.view.log
+	offset, suffix, ok := parseOffsetName(path.Base(file))
+	blame = Blame{Segment: -1, Aborted: suffix == suffixTxn || suffix == suffixTxnSum || l.abortedUnchecked}
+	i := segmentFor(s.view.segs, offset)
+	switch {
+	case !ok:
+		return blame, false, nil
+	case suffix == suffixSnapshot:
+		err = l.removeFile(l.snapshotName(offset))
+	case suffix == suffixTxn || suffix == suffixTxnSum || i < 0:
+	default:
+		blame.Segment = i
+		err = s.view.segs[i].files.restoreBaseOffset(s.view.segs[i].size)
+	}
+	return blame, true, l.dir.check("repair "+file, err)
+}
+
+// DropIndexes removes the offset index and the time index of segment i. Open rebuilds them.
+func (s *Salvage) DropIndexes(i int) error {
+	return s.view.log.dir.check("remove indexes", s.removeIndexes(s.view.segs[i].files))
+}
+
+// removeIndexes removes the offset index first: a segment without it counts as not indexed.
+func (s *Salvage) removeIndexes(files *segmentFiles) error {
+	l := s.view.log
+	return errors.Join(l.removeFile(files.name(suffixIndex)), l.removeFile(files.name(suffixTime)), syncDir(l.dir.fs, l.path))
+}
+
+func (l *Log) removeFile(name string) error {
+	err := l.dir.fs.Remove(name)
+	l.dir.files.Forget(l.dir.fs, name)
+	if errors.Is(err, vfs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// Survey calls visit for the pieces of segment i in order, until it returns an error. file reads
+// the segment during the call. If the batches contradict the leader-epoch checkpoint, the
+// checkpoint is removed, and Open rebuilds it.
+func (s *Salvage) Survey(i int, visit func(p Piece, file io.ReaderAt) error) error {
+	l := s.view.log
+	h, err := s.view.segs[i].files.open(suffixLog)
+	if err != nil {
+		return l.dir.check("open segment", err)
+	}
+	defer h.Release()
+	survey := s.view.survey(s.view.segs[i], h.File(), 0)
+	survey.each(func(p Piece) bool {
+		err = visit(p, survey.file)
+		return err == nil
+	})
+	if err == nil && survey.epochsWrong {
+		s.view.epochs = nil
+		err = l.dir.check("remove leader epochs", l.removeFile(l.path+"/"+nameEpochs))
+	}
+	return err
+}
+
+// Rewrite writes a new .log file for segment i beside the old one. Segments are rewritten in
+// ascending order, and take effect with Commit.
+func (s *Salvage) Rewrite(i int, write func(w io.Writer) error) error {
+	l, seg := s.view.log, s.view.segs[i]
+	if err := l.dir.take(seg.size, true); err != nil {
+		return err
+	}
+	f, err := l.dir.fs.Open(seg.files.logName+suffixCleaned, vfs.CreateNew)
+	if err != nil {
+		return l.dir.check("rewrite segment", err)
+	}
+	s.pending = append(s.pending, pendingSegment{seg.files, f})
+	out := &segmentWriter{dir: l.dir, to: vfs.Appender(f)}
+	w := bufio.NewWriterSize(out, scanSize)
+	if err := write(w); err != nil {
+		return err
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	return l.dir.check("sync rewritten segment", synced(f.Sync()))
+}
+
+// segmentWriter bounds a segment's size and sorts the errors of the device.
+type segmentWriter struct {
+	dir  *Dir
+	to   io.Writer
+	size int64
+}
+
+func (w *segmentWriter) Write(p []byte) (int, error) {
+	if w.size += int64(len(p)); w.size > math.MaxInt32 {
+		return 0, fmt.Errorf("%w: a segment of more than %d bytes", ErrInvalid, math.MaxInt32)
+	}
+	n, err := w.to.Write(p)
+	return n, w.dir.check("rewrite segment", err)
+}
+
+// Commit puts the rewritten segments in the place of the old ones: all or none, also across a
+// crash. same says that they have the very batches that the old ones had; otherwise RewriteAborted
+// must follow, on a new Salvage.
+func (s *Salvage) Commit(same bool) error {
+	l := s.view.log
+	err := l.dir.insist(func() error {
+		if same && len(s.pending) == 1 {
+			return nil
+		}
+		return s.markAbortsStale()
+	})
+	if err == nil {
+		err = s.swap()
+	}
+	return l.dir.check("replace repaired segments", err)
+}
+
+func (s *Salvage) swap() error {
+	l := s.view.log
+	pending := s.pending
+	for _, p := range pending {
+		if err := s.removeIndexes(p.files); err != nil {
+			return err
+		}
+	}
+	// While the lowest one is named .cleaned, a start removes all of them: see sortSwapped. A single
+	// segment needs no .swap name, which would cost it its transaction index.
+	ending := suffixSwap
+	if len(pending) == 1 {
+		ending = ""
+	}
+	for _, p := range slices.Backward(pending) {
+		err := l.dir.fs.Rename(p.files.logName+suffixCleaned, p.files.logName+ending)
+		l.dir.files.Forget(l.dir.fs, p.files.logName)
+		if err = errors.Join(err, syncDir(l.dir.fs, l.path)); err != nil {
+			return err
+		}
+	}
+	s.closePending()
+	_, err := l.dir.tidy(l.path)
+	l.dir.files.ForgetTrees(l.dir.fs, []string{l.path})
+	return err
+}
+
+func (s *Salvage) closePending() {
+	for _, p := range s.pending {
+		_ = p.file.Close() // it was synced, or is given up
+	}
+	s.pending = nil
+}
+
+// Close removes rewritten segments that were not committed.
+func (s *Salvage) Close() {
+	if l := s.view.log; len(s.pending) > 0 {
+		s.closePending()
+		_, _ = l.dir.tidy(l.path) // else the next start removes them
+	}
+}
+
+// ResetCleaned has the log compacted from its start again, after its segments were replaced by
+// another replica's.
+func (s *Salvage) ResetCleaned() error {
+	d, tp := s.view.log.dir, s.view.log.tp
+	d.checkpointing.Lock()
+	defer d.checkpointing.Unlock()
+	d.mu.Lock()
+	now := d.says.clone()
+	if f, ok := d.finals[tp]; ok {
+		f.cleaned = 0
+		d.finals[tp] = f
+	}
+	d.mu.Unlock()
+	delete(now[cleaned], tp)
+	return d.writePoints(now)
+}
+
+func (s *Salvage) markAbortsStale() error {
+	l := s.view.log
+	if err := writeFile(l.dir.fs, l.path+"/"+nameStaleAborts, nil); err != nil {
+		return err
+	}
+	return syncDir(l.dir.fs, l.path)
+}
+
+// RewriteAborted replaces the transaction indexes of all segments. rows is called for each segment
+// in order, and adds the aborted transactions whose markers are in it.
+func (s *Salvage) RewriteAborted(rows func(segment int, add func(AbortedTxn) error) error) error {
+	l := s.view.log
+	if err := l.dir.insist(s.markAbortsStale); err != nil {
+		return l.dir.check("rebuild transaction indexes", err)
+	}
+	for i, seg := range s.view.segs {
+		w := rowWriter{log: l, files: seg.files}
+		err := l.dir.check("remove transaction index", errors.Join(l.removeFile(seg.files.name(suffixTxn)), l.removeFile(seg.files.name(suffixTxnSum))))
+		if err == nil {
+			err = rows(i, w.add)
+		}
+		if err = errors.Join(err, w.close()); err != nil {
+			return err
+		}
+	}
+	err := syncDir(l.dir.fs, l.path)
+	if err == nil {
+		err = errors.Join(l.removeFile(l.path+"/"+nameStaleAborts), syncDir(l.dir.fs, l.path))
+	}
+	return l.dir.check("rebuild transaction indexes", err)
+}
+
+// rowWriter writes a new transaction index. Its files are made with the first row.
+type rowWriter struct {
+	log         *Log
+	files       *segmentFiles
+	index, sums vfs.File
+	rows        []byte
+}
+
+func (w *rowWriter) add(a AbortedTxn) error {
+	if w.rows = a.append(w.rows); len(w.rows) < scanSize {
+		return nil
+	}
+	return w.flush()
+}
+
+func (w *rowWriter) flush() (err error) {
+	fs := w.log.dir.fs
+	if len(w.rows) > 0 && w.index == nil {
+		if w.sums, err = fs.Open(w.files.name(suffixTxnSum), vfs.Create); err == nil {
+			w.index, err = fs.Open(w.files.name(suffixTxn), vfs.Create)
+		}
+	}
+	if len(w.rows) > 0 && err == nil {
+		err = appendRows(w.index, w.sums, w.rows)
+	}
+	w.rows = w.rows[:0]
+	return w.log.dir.check("write transaction index", err)
+}
+
+func (w *rowWriter) close() error {
+	err := w.flush()
+	for _, f := range [...]vfs.File{w.sums, w.index} {
+		if f == nil {
+			continue
+		}
+		if err == nil {
+			err = w.log.dir.check("sync transaction index", synced(f.Sync()))
+		}
+		_ = f.Close()
+	}
+	return err
+}

@@ -1,0 +1,182 @@
+package seglog
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"cairn/engine/broker/batch"
+	"cairn/platform/vfs"
+)
+
+// SegmentCheck verifies one segment and its indexes against the device, in steps. It keeps the
+// files open until Close, and belongs to one goroutine at a time.
+type SegmentCheck struct {
+	v       View
+	s       *segment
+	handles []*vfs.Handle
+	log     vfs.File
+	r       batchReader
+	q       sequence
+	index   entryReader
+	times   entryReader
+	newest  timeEntry // of the batches so far
+	timed   timeEntry // last entry of the time index so far
+}
+
+// SegmentEnd is the offset after the segment that holds offset, or after the first one. last says
+// that it is the active segment.
+func (v View) SegmentEnd(offset int64) (end int64, last bool) {
+	if i := max(segmentFor(v.segs, offset), 0) + 1; i < len(v.segs) {
+		return v.segs[i].base, false
+	}
+	return v.end, true
+}
+
+// CheckSegment starts to verify the segment that holds offset, or the first one. ErrOutOfRange says
+// that it was removed or replaced since the view was taken.
+func (v View) CheckSegment(offset int64) (*SegmentCheck, error) {
+	s := v.segs[max(segmentFor(v.segs, offset), 0)]
+	none := timeEntry{batch.NoTimestamp, s.base}
+	c := &SegmentCheck{v: v, s: s, q: v.sequence(s), newest: none, timed: none}
+	for _, suffix := range [...]string{suffixLog, suffixIndex, suffixTime} {
+		h, err := s.files.open(suffix)
+		if errors.Is(err, vfs.ErrNotExist) {
+			err = v.indexError(s, &CorruptionError{s.files.name(suffix), 0, errors.New("the file is missing")})
+		} else if err != nil {
+			err = v.readError(s, 0, err)
+		}
+		if err != nil {
+			c.Close()
+			return nil, fmt.Errorf("verify segment %d of %v: %w", s.base, v.log.tp, err)
+		}
+		c.handles = append(c.handles, h)
+	}
+	size, _ := v.extent(s)
+	c.log = c.handles[0].File()
+	c.r = newBatchReader(tolerant{File: c.log}, 0, size, make([]byte, scanSize))
+	c.index = c.entries(1, suffixIndex, indexEntrySize, v.tail.indexOnDisk)
+	c.times = c.entries(2, suffixTime, timeEntrySize, v.tail.timesOnDisk)
+	return c, nil
+}
+
+func (c *SegmentCheck) sealed() bool { return c.s != c.v.segs[len(c.v.segs)-1] }
+
+func (c *SegmentCheck) entries(handle int, suffix string, size int, active int64) entryReader {
+	f := c.handles[handle].File()
+	vfs.DropCache(f, 0, 0)
+	length := active * int64(size)
+	if c.sealed() {
+		length, _ = f.Size() // an error shows as an index without entries
+	}
+	return entryReader{name: c.s.files.name(suffix), size: size, left: length, from: bufio.NewReader(io.NewSectionReader(tolerant{File: f}, 0, length))}
+}
+
+// Step verifies about bytesMax further bytes and returns how many it has read. Damage is ErrCorrupt,
+// and is reported to DirConfig.OnCorrupt. Other errors: ErrOutOfRange, ErrFailed.
+func (c *SegmentCheck) Step(bytesMax int64) (read int64, done bool, err error) {
+	from := c.r.pos + c.r.size
+	// The device is to be read, and afterwards the page cache is left to the data that clients use.
+	// What was appended recently is such data.
+	old := c.sealed() || c.q.next < c.v.log.recent.Load() && from+2*bytesMax < c.r.end
+	if old {
+		vfs.DropCache(c.log, from, bytesMax)
+		defer func() { vfs.DropCache(c.log, from, max(read, 1)) }()
+	}
+	for ok := true; c.r.pos+c.r.size < from+bytesMax; {
+		if ok, err = c.q.nextVerified(&c.r); err != nil {
+			return read, false, c.v.readError(c.s, c.r.pos, err)
+		}
+		if !ok {
+			n, err := c.finish()
+			return read + n, true, err
+		}
+		read += c.r.size
+		if err := c.checkEntries(); err != nil {
+			return read, false, c.v.indexError(c.s, err)
+		}
+	}
+	return read, false, nil
+}
+
+// checkEntries compares the index entries that name the present batch, or an earlier one, with it.
+func (c *SegmentCheck) checkEntries() error {
+	h := &c.r.h
+	if h.MaxTimestamp > c.newest.timestamp {
+		c.newest = timeEntry{h.MaxTimestamp, h.LastOffset()}
+	}
+	if b := c.index.peek(); b != nil && int64(binary.BigEndian.Uint32(b[4:])) <= c.r.pos {
+		if int64(binary.BigEndian.Uint32(b[4:])) != c.r.pos || c.s.base+int64(binary.BigEndian.Uint32(b)) != h.LastOffset() {
+			return c.index.wrong()
+		}
+		c.index.skip()
+	}
+	if b := c.times.peek(); b != nil {
+		e := timeEntry{int64(binary.BigEndian.Uint64(b)), c.s.base + int64(binary.BigEndian.Uint32(b[8:]))}
+		if e.offset > h.LastOffset() {
+			return nil
+		}
+		if e != c.newest {
+			return c.times.wrong()
+		}
+		c.timed = e
+		c.times.skip()
+	}
+	return nil
+}
+
+// finish checks what can only be known after the last batch.
+func (c *SegmentCheck) finish() (int64, error) {
+	if err := c.v.checkEnd(c.s, &c.q); err != nil {
+		return 0, c.v.readError(c.s, c.r.pos, err)
+	}
+	if c.sealed() {
+		if err := c.v.checkSums(c.s, &c.q); err != nil {
+			return 0, err
+		}
+	}
+	switch {
+	case c.index.left > 0:
+		return 0, c.v.indexError(c.s, c.index.wrong())
+	case c.times.left > 0 || c.sealed() && c.timed != c.newest:
+		return 0, c.v.indexError(c.s, c.times.wrong())
+	}
+	n, err := c.v.verifyAborted(c.s)
+	return n + c.index.position + c.times.position, err
+}
+
+// Close releases the files.
+func (c *SegmentCheck) Close() {
+	for _, h := range c.handles {
+		h.Release()
+	}
+	c.handles = nil
+}
+
+// entryReader reads the entries of an index file in order.
+type entryReader struct {
+	name           string
+	size           int
+	position, left int64 // bytes
+	from           *bufio.Reader
+}
+
+// peek is the next entry, or nil if there is no whole one.
+func (e *entryReader) peek() []byte {
+	b, err := e.from.Peek(e.size)
+	if err != nil {
+		return nil
+	}
+	return b
+}
+
+func (e *entryReader) skip() {
+	n, _ := e.from.Discard(e.size) // it was peeked
+	e.position, e.left = e.position+int64(n), e.left-int64(n)
+}
+
+func (e *entryReader) wrong() error {
+	return &CorruptionError{e.name, e.position, errors.New("the entry does not match the log")}
+}

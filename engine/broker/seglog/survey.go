@@ -1,0 +1,295 @@
+package seglog
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"math/bits"
+	"slices"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/internal/bitflip"
+	"cairn/platform/vfs"
+)
+
+// Piece is a part of a segment file: one verified batch, or a hole. A hole is all that lies between
+// two verified batches.
+type Piece struct {
+	Position, Size int64 // bytes in the file; a hole at the end of a file that is too short has none
+	// From and To are the batch's offsets, or those that the hole may have held. To is exclusive.
+	From, To int64
+	// Header is that of a verified batch.
+	Header batch.Header
+	// Damage is nil for a verified batch. For a hole it says what is wrong at its first byte.
+	Damage error
+	// EpochMin and EpochMax are the leader epochs of the batches before and after a hole, or -1
+	// and math.MaxInt32 where the segment has none.
+	EpochMin, EpochMax int32
+	// Torn marks a hole that an interrupted write explains: it lies beyond the recovery point and
+	// is no flipped bit. It is the last piece, and recovery cuts the log there.
+	Torn bool
+}
+
+// survey walks a segment file and goes on after damage.
+type survey struct {
+	file      vfs.File
+	size      int64
+	buf       []byte
+	end       int64 // offset after the segment; math.MaxInt64 if it is not known
+	point     int64 // recovery point
+	endsEarly bool  // see View.mayEndEarly
+	epochs    epochs
+	epochsEnd int64 // offset up to which epochs is complete
+	// epochsWrong is set once two batches in a row agree with each other against epochs.
+	epochsWrong bool
+
+	position int64
+	next     int64 // offset after the last verified batch
+	epoch    int32 // of the last verified batch
+}
+
+// survey starts at a position at which a batch begins.
+func (v View) survey(s *segment, f vfs.File, position int64) *survey {
+	size, end := v.extent(s)
+	return &survey{
+		file: tolerant{File: f}, size: size, buf: make([]byte, scanSize), end: end, point: v.settled, endsEarly: v.mayEndEarly(s),
+		epochs: v.epochs, epochsEnd: v.settled, position: position, next: s.base, epoch: -1,
+	}
+}
+
+// each calls visit for the pieces in order, until it returns false.
+func (s *survey) each(visit func(Piece) bool) {
+	r := newBatchReader(s.file, 0, s.size, s.buf)
+	for s.position < s.size {
+		p := s.examine(&r, s.position)
+		if p.Damage != nil {
+			p = s.hole(&r, p)
+		} else {
+			s.epoch = p.Header.LeaderEpoch
+		}
+		s.position, s.next = p.Position+p.Size, p.To
+		if !visit(p) || p.Torn {
+			return
+		}
+	}
+	if must := s.mustReach(); s.next < must {
+		visit(Piece{
+			Position: s.size, From: s.next, To: must, EpochMin: s.epoch, EpochMax: math.MaxInt32, Torn: s.next >= s.point,
+			Damage: fmt.Errorf("%w: the segment ends at offset %d instead of %d", errDamaged, s.next, must),
+		})
+	}
+}
+
+// mustReach is the offset before which the segment must not end.
+func (s *survey) mustReach() int64 {
+	switch {
+	case s.end == math.MaxInt64:
+		return s.point
+	case s.endsEarly:
+		return 0
+	}
+	return s.end
+}
+
+// examine verifies the batch at a position.
+func (s *survey) examine(r *batchReader, position int64) Piece {
+	r.pos, r.size = position, 0
+	_, err := r.next()
+	if err == nil {
+		err = r.verify()
+	}
+	if err == nil {
+		err = s.judge(&r.h, r.pos+r.size)
+	}
+	if err != nil {
+		return Piece{Position: position, Damage: err}
+	}
+	return Piece{Position: position, Size: r.size, From: r.h.BaseOffset, To: r.h.NextOffset(), Header: r.h}
+}
+
+// judge checks the base offset and the leader epoch of a batch against those of its neighbours. Of
+// two batches that overlap, the first is wrong only if there is a gap before it.
+func (s *survey) judge(h *batch.Header, after int64) error {
+	gap := h.BaseOffset > s.next
+	var following batch.Header
+	follows := false
+	want := s.epochs.at(h.LastOffset())
+	if h.LastOffset() >= s.epochsEnd || s.epochsWrong {
+		want = -1
+	}
+	if gap || h.LeaderEpoch != want && h.LeaderEpoch != s.epoch || want >= 0 && h.LeaderEpoch != want {
+		following, follows = s.headerAt(after)
+	}
+	switch {
+	case h.BaseOffset < s.next || h.NextOffset() > s.end,
+		gap && follows && following.BaseOffset >= s.next && following.BaseOffset < h.NextOffset(),
+		s.end == math.MaxInt64 && !follows && movedUp(h, s.next, s.point, s.endsEarly):
+		return fmt.Errorf("%w: batch at offset %d after offset %d", errDamaged, h.BaseOffset, s.next)
+	case want >= 0 && h.LeaderEpoch != want && follows && following.LeaderEpoch == h.LeaderEpoch && s.epochs.at(following.LastOffset()) != h.LeaderEpoch:
+		s.epochsWrong = true
+	case want >= 0 && h.LeaderEpoch != want,
+		want < 0 && h.LeaderEpoch < s.epoch,
+		want < 0 && follows && s.epoch >= 0 && following.LeaderEpoch >= s.epoch && following.LeaderEpoch < h.LeaderEpoch:
+		return fmt.Errorf("%w: batch at offset %d has leader epoch %d", errDamaged, h.BaseOffset, h.LeaderEpoch)
+	}
+	return nil
+}
+
+// movedUp reports whether the last batch of a log, which no other confirms, has a base offset that
+// is too high: it reaches across the recovery point, which lies between two batches, or it is one
+// bit away from next in a log without gaps.
+func movedUp(h *batch.Header, next, point int64, gaps bool) bool {
+	return h.BaseOffset > next && (next < point && point < h.NextOffset() || !gaps && bits.OnesCount64(uint64(h.BaseOffset^next)) == 1)
+}
+
+func (s *survey) headerAt(position int64) (batch.Header, bool) {
+	var b [batch.HeaderSize]byte
+	if position+batch.HeaderSize > s.size || readFull(s.file, b[:], position) != nil {
+		return batch.Header{}, false
+	}
+	h, err := batch.Parse(b[:])
+	return h, err == nil
+}
+
+// hole extends the damage at p to the next verified batch.
+func (s *survey) hole(r *batchReader, p Piece) Piece {
+	p.From, p.To, p.Size, p.EpochMin, p.EpochMax = s.next, s.end, s.size-p.Position, s.epoch, math.MaxInt32
+	first, flipped := flippedBatch(s.file, p.Position, s.size)
+	if p.Torn = !flipped && p.From >= s.point; p.Torn {
+		return p
+	}
+	for at := s.skip(r, p.Position); at < s.size; at = s.skip(r, at) {
+		if good := s.examine(r, at); good.Damage == nil {
+			p.To, p.Size, p.EpochMax = good.From, at-p.Position, good.Header.LeaderEpoch
+			return p
+		}
+	}
+	if s.end == math.MaxInt64 {
+		p.To = max(p.From, s.point)
+		if to := p.From + int64(first.LastOffsetDelta) + 1; flipped && to >= p.To {
+			p.To, p.Size = to, int64(first.Size())
+		}
+	}
+	return p
+}
+
+// skip finds the next position at which a batch may begin, after a damaged one. A record's value
+// may itself hold a batch, so the bytes are searched only if the damaged batch's length is lost.
+func (s *survey) skip(r *batchReader, position int64) int64 {
+	if h, ok := flippedBatch(s.file, position, s.size); ok {
+		return position + int64(h.Size())
+	}
+	if h, ok := s.headerAt(position); ok {
+		after := position + int64(h.Size())
+		if _, follows := s.headerAt(after); follows || after == s.size {
+			return after
+		}
+	}
+	for r.pos = position + 1; r.pos+batch.HeaderSize <= s.size; r.pos++ {
+		b, err := r.bytes(batch.HeaderSize)
+		if err != nil {
+			break
+		}
+		if b[magicPosition] != batch.Magic {
+			continue
+		}
+		if h, err := batch.Parse(b); err == nil && h.BaseOffset >= s.next && h.NextOffset() <= s.end && r.pos+int64(h.Size()) <= s.size {
+			return r.pos
+		}
+	}
+	return s.size
+}
+
+// Positions in a batch header: see package batch.
+const (
+	lengthPosition = 8
+	magicPosition  = 16
+	crcPosition    = 17
+)
+
+// flippedBytesMax bounds the batches that flippedBatch recognises.
+const flippedBytesMax = 16 << 20
+
+// flippedBatch reports whether the bytes at a position are a whole batch whose only damage is one
+// flipped bit, or lies outside its CRC. It returns the header with the length and the fields inside
+// the CRC corrected. A torn write changes whole sectors and does not look like that.
+func flippedBatch(f vfs.File, position, size int64) (batch.Header, bool) {
+	head := make([]byte, batch.HeaderSize)
+	if readFull(f, head, position) != nil {
+		return batch.Header{}, false
+	}
+	stated, stored := binary.BigEndian.Uint32(head[lengthPosition:]), binary.BigEndian.Uint32(head[crcPosition:])
+	lengths := []uint32{stated}
+	for bit := range 32 {
+		lengths = append(lengths, stated^1<<bit)
+	}
+	slices.Sort(lengths)
+	r := newBatchReader(f, position+batch.ChecksumStart, size, make([]byte, scanSize))
+	crc := uint32(0)
+	for _, length := range lengths {
+		end := position + batch.PrefixSize + int64(length)
+		if end < position+batch.HeaderSize || end > min(size, position+flippedBytesMax) {
+			continue
+		}
+		for r.pos < end {
+			b, err := r.piece(end)
+			if err != nil {
+				return batch.Header{}, false
+			}
+			crc, r.pos = batch.UpdateChecksum(crc, b), r.pos+int64(len(b))
+		}
+		if crc != stored {
+			if length != stated {
+				continue
+			}
+			at, mask, ok := bitflip.Locate(crc, stored, end-position-batch.ChecksumStart)
+			if !ok {
+				continue
+			}
+			if at != bitflip.InChecksum && at+batch.ChecksumStart < batch.HeaderSize {
+				head[at+batch.ChecksumStart] ^= mask
+			}
+		}
+		// Zeros in front of an intact CRC are a sector that was never written.
+		if bytes.Equal(head[:magicPosition+1], make([]byte, magicPosition+1)) {
+			break
+		}
+		batch.Stamp(head, 0, 0)
+		binary.BigEndian.PutUint32(head[lengthPosition:], length)
+		head[magicPosition] = batch.Magic
+		h, err := batch.Parse(head)
+		return h, err == nil
+	}
+	return batch.Header{}, false
+}
+
+// tolerant reads zeros in place of blocks that the device cannot read. A bad sector is then damage
+// in one file, to be repaired, and not a failure of the log directory.
+type tolerant struct{ vfs.File }
+
+// readAttempts is how often an unreadable block is tried.
+const readAttempts = 3
+
+func (t tolerant) ReadAt(p []byte, at int64) (int, error) {
+	n, err := t.File.ReadAt(p, at)
+	for failures := 0; n < len(p) && err != nil && !errors.Is(err, io.EOF); {
+		block := p[n:min(len(p), n+chunkSize-int((at+int64(n))%chunkSize))]
+		got, blockErr := t.File.ReadAt(block, at+int64(n))
+		switch failures++; {
+		case got == len(block):
+			n, failures = n+got, 0
+		case errors.Is(blockErr, io.EOF):
+			return n + got, blockErr
+		case failures == readAttempts:
+			clear(block)
+			n, failures = n+len(block), 0
+		}
+	}
+	if n == len(p) {
+		return n, nil
+	}
+	return n, err
+}

@@ -1,0 +1,188 @@
+package seglog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"cairn/engine/internal/bitflip"
+	"cairn/platform/vfs"
+)
+
+// The transaction index decides which records a consumer discards, and Kafka's format has no
+// checksum. A .txnsum file beside it holds the CRC-32C of each row, in the same order. Sums are
+// written before their rows and cut after them, so a reader never finds a row without its sum.
+const txnSumSize = 4
+
+// errWrongRow is the cause of a CorruptionError about a row of the transaction index.
+var errWrongRow = errors.New("the row does not match its checksum")
+
+// appendRowSums appends the sums of encoded rows.
+func appendRowSums(sums, rows []byte) []byte {
+	for ; len(rows) > 0; rows = rows[abortedSize:] {
+		sums = binary.BigEndian.AppendUint32(sums, bitflip.Checksum(rows[:abortedSize]))
+	}
+	return sums
+}
+
+// appendRows adds encoded rows to a transaction index and their sums to its .txnsum file. After an
+// error both are as they were.
+func appendRows(index, sums vfs.File, rows []byte) error {
+	n, err := entries(index, abortedSize)
+	if err != nil {
+		return err
+	}
+	if _, err = sums.WriteAt(appendRowSums(nil, rows), n*txnSumSize); err == nil {
+		_, err = index.WriteAt(rows, n*abortedSize)
+	}
+	if err != nil {
+		_ = index.Truncate(n * abortedSize)
+		_ = sums.Truncate(n * txnSumSize)
+	}
+	return err
+}
+
+// cutRows keeps the first n rows of a segment's transaction index, which is open, and their sums.
+func (f *segmentFiles) cutRows(index vfs.File, n int64) error {
+	if err := index.Truncate(n * abortedSize); err != nil {
+		return err
+	}
+	h, err := f.dir.files.Acquire(f.dir.fs, f.name(suffixTxnSum), vfs.ReadWrite)
+	if isGone(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer h.Release()
+	if has, err := entries(h.File(), txnSumSize); err != nil || has < n {
+		return err
+	}
+	return h.File().Truncate(n * txnSumSize)
+}
+
+// checkRows compares encoded rows, of which the first has that number, with their sums. It returns
+// how many of them match before the first that does not, and whether that one is a single flipped
+// bit away from its sum. There are at most abortedPerBlock rows.
+func (f *segmentFiles) checkRows(first int64, rows []byte) (good int64, flipped bool, err error) {
+	h, err := f.open(suffixTxnSum)
+	if errors.Is(err, vfs.ErrNotExist) {
+		return 0, false, nil
+	}
+	if err != nil {
+		return 0, false, err
+	}
+	defer h.Release()
+	has, err := entries(h.File(), txnSumSize)
+	n := min(int64(len(rows)/abortedSize), has-first)
+	if err != nil || n <= 0 {
+		return 0, false, err
+	}
+	sums := make([]byte, n*txnSumSize)
+	if err := readFull(h.File(), sums, first*txnSumSize); err != nil {
+		return 0, false, err
+	}
+	for ; good < n; good++ {
+		computed, stored := bitflip.Checksum(rows[good*abortedSize:][:abortedSize]), binary.BigEndian.Uint32(sums[good*txnSumSize:])
+		if computed != stored {
+			_, _, flipped = bitflip.Locate(computed, stored, abortedSize)
+			break
+		}
+	}
+	return good, flipped, nil
+}
+
+// rowsBefore counts the leading rows of a transaction index that end below from. What follows them
+// may be torn by a crash. A bad row that a crash does not explain is ErrCorrupt.
+func (f *segmentFiles) rowsBefore(index vfs.File, from int64, checked bool) (int64, error) {
+	n, err := entries(index, abortedSize)
+	if err != nil {
+		return 0, err
+	}
+	keep, ended := int64(0), false
+	buf := make([]byte, abortedPerBlock*abortedSize)
+	for at := int64(0); at < n; {
+		rows := buf[:min(abortedPerBlock, n-at)*abortedSize]
+		if err := readFull(index, rows, at*abortedSize); err != nil {
+			return 0, err
+		}
+		good, flipped := int64(len(rows)/abortedSize), false
+		if checked && !ended {
+			if good, flipped, err = f.checkRows(at, rows); err != nil {
+				return 0, err
+			}
+		}
+		for i := int64(0); len(rows) > 0; i, at, rows = i+1, at+1, rows[abortedSize:] {
+			a, err := parseAborted(rows)
+			durable := err == nil && a.LastOffset < from
+			switch {
+			case !ended && i < good && durable:
+				keep++
+			case !checked || !ended && i < good:
+				return keep, nil
+			case durable || !ended && flipped:
+				return 0, &CorruptionError{f.name(suffixTxn), keep * abortedSize, errWrongRow}
+			default:
+				ended = true
+			}
+		}
+	}
+	return keep, nil
+}
+
+// AbortedUnchecked reports whether the transaction indexes have to be rebuilt from the log before
+// they are used (Salvage.RewriteAborted): they were written without checksums, by Kafka or by an
+// earlier build, or a repair has changed the log and was interrupted. Any goroutine.
+func (l *Log) AbortedUnchecked() bool { return l.abortedUnchecked }
+
+// uncheckedAborts finds that out from the sizes of the files. Rows of a segment that reaches
+// offset torn or beyond may be incomplete after a crash; ResetAborted deals with those.
+func (f foundFiles) uncheckedAborts(segs []*segment, torn int64) bool {
+	for i, s := range segs {
+		rows, hasRows := f.rowBytes[s.base]
+		sums, hasSums := f.sumBytes[s.base]
+		whole := torn < 0 || i+1 < len(segs) && segs[i+1].base < torn
+		if hasRows && rows > 0 && !hasSums || whole && rows*txnSumSize != sums*abortedSize {
+			return true
+		}
+	}
+	return f.staleAborts
+}
+
+// verifyAborted reads all rows of a segment's transaction index. It returns the bytes read.
+func (v View) verifyAborted(s *segment) (int64, error) {
+	h, err := s.files.open(suffixTxn)
+	if errors.Is(err, vfs.ErrNotExist) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, v.readError(s, 0, err)
+	}
+	defer h.Release()
+	vfs.DropCache(h.File(), 0, 0)
+	if sums, err := s.files.open(suffixTxnSum); err == nil {
+		vfs.DropCache(sums.File(), 0, 0)
+		sums.Release()
+	}
+	x := txnIndex{dir: v.log.dir, files: s.files, file: h.File(), buf: make([]byte, chunkSize), checked: !v.log.abortedUnchecked}
+	x.rows, err = entries(x.file, abortedSize)
+	for block := int64(0); err == nil && block < x.blocks(); block++ {
+		err = x.each(block, func(AbortedTxn) {})
+	}
+	if err != nil {
+		return 0, fmt.Errorf("verify %s: %w", s.files.name(suffixTxn), v.indexError(s, err))
+	}
+	return x.rows * (abortedSize + txnSumSize), nil
+}
+
+// indexError tells a view that is too old from damage in a segment's index, which it reports.
+func (v View) indexError(s *segment, err error) error {
+	var damage *CorruptionError
+	switch {
+	case err != nil && (s.files.gone.Load() || v.Cut()):
+		return ErrOutOfRange
+	case errors.As(err, &damage):
+		return v.corrupt(damage.File, damage.Position, damage.Err)
+	}
+	return err
+}

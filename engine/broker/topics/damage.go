@@ -1,0 +1,168 @@
+package topics
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/damage"
+	"cairn/engine/internal/logrepair"
+	"cairn/platform/observe"
+)
+
+// Selection names partitions: all of the node, all of a topic, or one.
+type Selection struct {
+	Topic     string // empty for all
+	Partition int32  // -1 for all of the topic
+}
+
+func (s Selection) has(tp seglog.TopicPartition) bool {
+	return s.Topic == "" || s.Topic == tp.Topic && (s.Partition < 0 || s.Partition == tp.Partition)
+}
+
+// Corrupt says that a read has found damage in an open log; it only posts.
+func (t *Topics) Corrupt(tp seglog.TopicPartition, cause *seglog.CorruptionError) {
+	t.box.Post(message{kind: msgCorrupt, selection: Selection{tp.Topic, tp.Partition}, err: cause})
+}
+
+// AwaitRepairs calls done once no repair of the selected partitions is due or under way, and those
+// that can be opened are. done only posts.
+func (t *Topics) AwaitRepairs(s Selection, done func()) {
+	t.box.Post(message{kind: msgAwaitRepairs, selection: s, settled: done})
+}
+
+// RetryRepairs attempts the repairs again that have failed or wait, and then is AwaitRepairs. With
+// acceptLoss they give up what no reachable replica has.
+func (t *Topics) RetryRepairs(s Selection, acceptLoss bool, done func()) {
+	t.box.Post(message{kind: msgRetryRepairs, selection: s, more: acceptLoss, settled: done})
+}
+
+// CountOffline is the number of selected partitions that this node holds and cannot serve.
+func (t *Topics) CountOffline(s Selection) (n int) {
+	t.table.mu.RLock()
+	defer t.table.mu.RUnlock()
+	for topic, list := range t.table.topics {
+		for i, e := range list {
+			if errors.Is(e.err, ErrOffline) && s.has(seglog.TopicPartition{Topic: topic, Partition: int32(i)}) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// LossesChanged gives the recorded losses of a partition after some were acknowledged or removed.
+func (t *Topics) LossesChanged(tp seglog.TopicPartition, losses []seglog.Loss) {
+	t.reports.setLosses(tp, losses)
+}
+
+// Damage lists the corruption that is not repaired, the losses that no admin has acknowledged, and
+// the latest repairs. Any goroutine.
+func (t *Topics) Damage() []damage.Report { return t.reports.list() }
+
+// Rewritten records that small files were damaged and have been written again. Any goroutine.
+func (t *Topics) Rewritten(tp seglog.TopicPartition, files seglog.Rewritten) {
+	t.reports.rewritten(tp, files...)
+}
+
+// reports is what the node has to say about corruption of its logs.
+type reports struct {
+	observer        *observe.Observer
+	detected, fixed *observe.Counter
+	lost            *observe.Counter
+
+	mu      sync.Mutex // protects the fields below; nothing is called while it is held
+	current map[seglog.TopicPartition][]damage.Report
+	losses  map[seglog.TopicPartition][]seglog.Loss
+	recent  []damage.Report // repaired, oldest first
+}
+
+// recentMax is how many repairs are remembered.
+const recentMax = 64
+
+func newReports(o *observe.Observer) *reports {
+	return &reports{
+		observer: o, detected: o.Metrics.Counter("cairn_log_corruptions_total"), fixed: o.Metrics.Counter("cairn_log_repairs_total"),
+		lost:    o.Metrics.Counter("cairn_log_lost_offsets_total"),
+		current: map[seglog.TopicPartition][]damage.Report{}, losses: map[seglog.TopicPartition][]seglog.Loss{},
+	}
+}
+
+func reportOf(tp seglog.TopicPartition, cause *seglog.CorruptionError, out logrepair.Outcome) damage.Report {
+	r := damage.Report{Path: cause.File, Position: cause.Position, Cause: fmt.Sprint(cause.Err), State: cmp.Or(out.State, damage.Repairing), Detail: out.Detail}
+	if tp.Topic != "" {
+		r.Partition = tp.String()
+	}
+	return r
+}
+
+func (r *reports) found(tp seglog.TopicPartition, cause *seglog.CorruptionError) {
+	r.detected.Inc()
+	r.observer.Log.Error("corruption detected", "topic", tp.Topic, "partition", tp.Partition, "file", cause.File, "position", cause.Position, "cause", cause.Err)
+}
+
+// ended records the outcome of an attempt.
+func (r *reports) ended(tp seglog.TopicPartition, cause *seglog.CorruptionError, out logrepair.Outcome) {
+	log := r.observer.Log.With("topic", tp.Topic, "partition", tp.Partition, "file", cause.File, "detail", out.Detail)
+	switch out.State {
+	case damage.Repaired:
+		r.fixed.Inc()
+		log.Warn("corruption repaired")
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.recent = append(r.recent[max(len(r.recent)+1-recentMax, 0):], reportOf(tp, cause, out))
+	case damage.Lost:
+		r.lost.Add(int(out.LostOffsets))
+		log.Error("records lost to corruption; the damaged bytes are quarantined")
+	default:
+		log.Error("corruption not repaired", "state", out.State)
+	}
+}
+
+func (r *reports) rewritten(tp seglog.TopicPartition, files ...*seglog.CorruptionError) {
+	for _, cause := range files {
+		r.found(tp, cause)
+		r.ended(tp, cause, logrepair.Outcome{State: damage.Repaired, Detail: "written again"})
+	}
+}
+
+func (r *reports) setLosses(tp seglog.TopicPartition, losses []seglog.Loss) {
+	losses = slices.DeleteFunc(slices.Clone(losses), func(l seglog.Loss) bool { return l.Acknowledged })
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.losses[tp] = losses; len(losses) == 0 {
+		delete(r.losses, tp)
+	}
+}
+
+// publishDamage makes the incidents of a partition visible to Damage.
+func (o *owner) publishDamage(p *part) {
+	var list []damage.Report
+	for _, x := range p.damage.incidents {
+		list = append(list, reportOf(p.tp, x.cause, x.outcome))
+	}
+	r := o.reports
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.current[p.tp] = list; len(list) == 0 {
+		delete(r.current, p.tp)
+	}
+}
+
+func (r *reports) list() (all []damage.Report) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, tp := range slices.SortedFunc(maps.Keys(r.current), seglog.TopicPartition.Compare) {
+		all = append(all, r.current[tp]...)
+	}
+	for _, tp := range slices.SortedFunc(maps.Keys(r.losses), seglog.TopicPartition.Compare) {
+		for _, loss := range r.losses[tp] {
+			all = append(all, logrepair.LossReport(tp, loss))
+		}
+	}
+	return append(all, r.recent...)
+}

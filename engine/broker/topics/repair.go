@@ -1,0 +1,324 @@
+package topics
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/damage"
+	"cairn/engine/internal/logrepair"
+)
+
+// How damage in a log is handled:
+//
+//  1. A read or the opening of the log finds it (seglog.DirConfig.OnCorrupt).
+//  2. The replica is closed and reported offline, so that the controller elects another leader.
+//  3. logrepair runs off the owner, for one replica of the node at a time.
+//  4. The replica is opened again, once it no longer leads in the epoch in which it was closed.
+//
+// If the repair has to wait for another replica, the log is opened as it is, and serves all but the
+// damaged batches. It is closed again when that replica is back.
+
+// incident is damage in one file of a log that is not repaired yet.
+type incident struct {
+	cause   *seglog.CorruptionError
+	outcome logrepair.Outcome // of the last attempt; zero before the first
+	due     bool              // an attempt is to be made now
+	retryAt time.Duration     // not before this, unless a replica has come back
+	backoff time.Duration
+	waitFor map[int32]int64 // broker epochs at the last attempt; 0 for a broker that was away
+	accept  bool            // an admin has accepted the loss
+}
+
+// repairs is the state of all repairs of the node.
+type repairs struct {
+	damaged  []*part // that have incidents or wait to be opened again, oldest first
+	running  *part
+	stop     chan struct{}
+	settling []message // of AwaitRepairs
+}
+
+// partDamage is the state of one partition's repairs.
+type partDamage struct {
+	incidents []*incident
+	closing   bool // it is being closed for a repair
+	reopen    bool // it is to be opened once it has lost its leadership
+	// repaired is the damage that was repaired last, while the log has not opened since. If the same
+	// damage keeps it from opening, the repair does not help.
+	repaired *seglog.CorruptionError
+	hopeless bool // no repair in place is possible
+}
+
+const (
+	repairBackoffMin = 2 * time.Second
+	repairBackoffMax = time.Hour
+)
+
+// repairing reports whether the damage that keeps a partition offline is being repaired in place.
+func (p *part) repairing() bool {
+	return len(p.damage.incidents) > 0 && !p.damage.hopeless || p.damage.reopen
+}
+
+// waitsForRepair reports whether the log has damage that a repair has had to leave.
+func (p *part) waitsForRepair() bool {
+	return slices.ContainsFunc(p.damage.incidents, func(x *incident) bool { return x.outcome.State != "" })
+}
+
+func (o *owner) onRepairMessage(m *message) {
+	switch m.kind {
+	case msgCorrupt:
+		if p := o.parts[seglog.TopicPartition(m.selection)]; p != nil && p.phase == phaseOpen {
+			o.noteDamage(p, m.err)
+		}
+	case msgRepaired:
+		o.onRepaired(m.part, m.repaired)
+	case msgRetryRepairs:
+		o.onRetryRepairs(m)
+	case msgAwaitRepairs:
+		o.repairs.settling = append(o.repairs.settling, *m)
+	}
+}
+
+// restoreTopicID undoes a flipped bit in the topic id of a partition's directory, and reports
+// whether there was one.
+func restoreTopicID(dir *seglog.Dir, tp seglog.TopicPartition, id seglog.ID, to *reports) bool {
+	cause, err := dir.RestoreTopicID(tp, id)
+	if cause != nil {
+		to.rewritten(tp, cause)
+	}
+	return cause != nil || err != nil // the id is this topic's, also if it could not be written
+}
+
+// noteDamage makes an incident of an error about damage in a file, unless the file has one.
+func (o *owner) noteDamage(p *part, err error) {
+	d := &p.damage
+	var cause *seglog.CorruptionError
+	if !o.cfg.Repair || !errors.As(err, &cause) || slices.ContainsFunc(d.incidents, func(x *incident) bool { return x.cause.File == cause.File }) {
+		return
+	}
+	x := &incident{cause: cause, due: true, backoff: repairBackoffMin}
+	if d.repaired != nil && d.repaired.File == cause.File && d.repaired.Position == cause.Position {
+		x.due, d.hopeless = false, true
+		x.outcome = logrepair.Outcome{State: damage.Unrepairable, Detail: "the log does not open after its repair"}
+	}
+	d.incidents = append(d.incidents, x)
+	if !slices.Contains(o.repairs.damaged, p) {
+		o.repairs.damaged = append(o.repairs.damaged, p)
+	}
+	o.reports.found(p.tp, cause)
+	o.publishDamage(p)
+}
+
+// tendRepairs starts what is due, and returns when the next retry is; 0 if there is none.
+func (o *owner) tendRepairs() (wake time.Duration) {
+	for _, p := range slices.Clone(o.repairs.damaged) {
+		d := &p.damage
+		if o.parts[p.tp] != p || len(d.incidents) == 0 && !d.reopen {
+			o.repairs.damaged = slices.DeleteFunc(o.repairs.damaged, func(other *part) bool { return other == p })
+			continue
+		}
+		if p.remove || o.stopping != nil || p == o.repairs.running {
+			continue
+		}
+		for _, x := range d.incidents {
+			if at := o.retryDue(p, x); at > 0 && (wake == 0 || at < wake) {
+				wake = at
+			}
+		}
+		i := slices.IndexFunc(d.incidents, func(x *incident) bool { return x.due })
+		switch {
+		case i >= 0 && p.phase == phaseOpen:
+			o.closeForRepair(p)
+		case i >= 0 && p.phase == phaseOffline && o.repairs.running == nil:
+			o.startRepair(p, d.incidents[i])
+		case i < 0 && p.phase == phaseOffline && d.reopen && !o.leadsAsBefore(p):
+			d.reopen, p.phase, p.err = false, phaseQueued, nil
+			o.queue = append(o.queue, p)
+		}
+	}
+	o.sayRepaired()
+	return wake
+}
+
+// retryDue marks an incident as due if another attempt may succeed now. It returns when to look
+// again, or 0 if only a change of the catalog or an admin can help.
+func (o *owner) retryDue(p *part, x *incident) time.Duration {
+	if x.due || x.outcome.State == damage.Unrepairable {
+		return 0
+	}
+	reachable := len(x.waitFor) == 0
+	for id, before := range x.waitFor {
+		now := o.brokerEpoch(id)
+		x.due = x.due || now != 0 && now != before || !p.topic.Partition(p.tp.Partition).Holds(id)
+		reachable = reachable || now != 0
+	}
+	if x.due = x.due || reachable && o.now.Mono >= x.retryAt; x.due || !reachable {
+		return 0
+	}
+	return x.retryAt
+}
+
+func (o *owner) brokerEpoch(id int32) int64 {
+	if b := o.applied.Broker(id); b != nil {
+		return b.Epoch
+	}
+	return 0
+}
+
+// leadsAsBefore reports whether the catalog still names this node as the leader in an epoch that
+// the log already has. A log that is opened again cannot lead in it.
+func (o *owner) leadsAsBefore(p *part) bool {
+	cp := p.topic.Partition(p.tp.Partition)
+	return cp != nil && o.applied.LeaderOf(cp) == o.cfg.BrokerID && cp.LeaderEpoch == p.epoch
+}
+
+func (o *owner) closeForRepair(p *part) {
+	p.damage.closing = true
+	o.serves(p, false)
+	o.closePart(p)
+	o.table.set(p.tp.Topic, p.tp.Partition, entry{err: fmt.Errorf("%w: %s is being repaired", ErrOffline, p.describe())})
+}
+
+// closedForRepair is the end of closeForRepair.
+func (o *owner) closedForRepair(p *part) {
+	p.damage.closing, p.replica = false, nil
+	p.phase, p.err = phaseOffline, fmt.Errorf("%w: %s: %w", ErrOffline, p.describe(), p.damage.incidents[0].cause)
+	if p.remove {
+		o.letGo(p)
+	}
+}
+
+func (o *owner) startRepair(p *part, x *incident) {
+	dir := o.directory(p.placed)
+	if x.due = false; dir == nil {
+		return
+	}
+	req := logrepair.Request{
+		Dir: dir, Partition: p.tp, TopicID: seglog.ID(p.topicID), Config: p.config.Log, File: x.cause.File,
+		Peers: o.peersOf(p), Internal: p.config.Internal, AcceptLoss: x.accept, Stop: o.repairs.stop,
+	}
+	x.waitFor = map[int32]int64{}
+	for _, peer := range req.Peers {
+		x.waitFor[peer.ID] = o.brokerEpoch(peer.ID)
+	}
+	p.phase, o.repairs.running = phaseRepairing, p
+	done := &repaired{incident: x}
+	// It waits for other nodes, so it is no leaf work for Runtime.Spawn. The stop waits for it.
+	go func() {
+		done.outcome, done.err = logrepair.Repair(req)
+		o.box.Post(message{kind: msgRepaired, part: p, repaired: done})
+	}()
+}
+
+// repaired is the result of one attempt.
+type repaired struct {
+	incident *incident
+	outcome  logrepair.Outcome
+	err      error
+}
+
+// errAway is what a replica answers whose broker is not registered.
+var errAway = errors.New("the broker is not registered")
+
+// peersOf are the other replicas of a partition: the leader first, then those in sync.
+func (o *owner) peersOf(p *part) (peers []logrepair.Peer) {
+	cp := p.topic.Partition(p.tp.Partition)
+	if cp == nil {
+		return nil
+	}
+	leader, topic, index := o.applied.LeaderOf(cp), p.topicID, p.tp.Partition
+	for _, id := range slices.Concat([]int32{leader}, cp.ISR, cp.Replicas) {
+		if id == catalog.NoLeader || id == o.cfg.BrokerID || slices.ContainsFunc(peers, func(x logrepair.Peer) bool { return x.ID == id }) {
+			continue
+		}
+		peer := logrepair.Peer{ID: id, LeaderEpoch: -1, Read: func(int64) (seglog.Intact, error) { return seglog.Intact{}, errAway }}
+		if id == leader {
+			peer.LeaderEpoch = cp.LeaderEpoch
+		}
+		if read := o.deps.ReadIntact; read != nil && o.applied.Broker(id) != nil {
+			peer.Read = func(offset int64) (seglog.Intact, error) { return read(id, topic, index, offset) }
+		}
+		peers = append(peers, peer)
+	}
+	return peers
+}
+
+func (o *owner) onRepaired(p *part, r *repaired) {
+	p.phase, o.repairs.running = phaseOffline, nil
+	switch {
+	case o.stopping != nil:
+		o.forget(p)
+		o.finishStop()
+		return
+	case p.remove:
+		o.letGo(p)
+		return
+	}
+	d, x, before := &p.damage, r.incident, r.incident.outcome
+	x.outcome, d.reopen = r.outcome, true
+	switch {
+	case errors.Is(r.err, logrepair.ErrNotRepairable) || errors.Is(r.err, seglog.ErrFailed):
+		x.outcome = logrepair.Outcome{State: damage.Unrepairable, Detail: r.err.Error()}
+		d.hopeless, d.reopen = true, false
+	case r.err != nil:
+		x.outcome = logrepair.Outcome{State: damage.Repairing, Detail: "the repair failed and will be retried: " + r.err.Error()}
+		o.noteDamage(p, r.err)
+	case r.outcome.LeaderUnsupported:
+		d.hopeless = true // if the log does not open, it is copied whole, as that build does it
+	case r.outcome.State == damage.Repaired || r.outcome.State == damage.Lost:
+		d.incidents = slices.DeleteFunc(d.incidents, func(other *incident) bool { return other == x })
+		d.repaired, d.hopeless = x.cause, false
+	}
+	for id := range x.waitFor {
+		if !slices.Contains(x.outcome.WaitFor, id) {
+			delete(x.waitFor, id)
+		}
+	}
+	x.retryAt, x.backoff = o.now.Mono+x.backoff, min(2*x.backoff, repairBackoffMax)
+	x.accept = x.accept && (r.err != nil || x.due)
+	if x.outcome.State != before.State || x.outcome.Detail != before.Detail {
+		o.reports.ended(p.tp, x.cause, x.outcome)
+	}
+	o.publishDamage(p)
+	if o.misplaced(p) {
+		o.moveTo(p)
+	}
+	o.renew(p)
+}
+
+// forgetDamage is called when a replica's log is given up or left behind.
+func (o *owner) forgetDamage(p *part) {
+	p.damage = partDamage{}
+	o.reports.setLosses(p.tp, nil)
+	o.publishDamage(p)
+}
+
+// onRetryRepairs has the repairs of the selected partitions attempted again now.
+func (o *owner) onRetryRepairs(m *message) {
+	for _, p := range o.repairs.damaged {
+		for _, x := range p.damage.incidents {
+			if m.selection.has(p.tp) {
+				x.due, x.accept = true, x.accept || m.more
+			}
+		}
+	}
+	o.repairs.settling = append(o.repairs.settling, *m)
+}
+
+// sayRepaired answers those who wait until the repairs of some partitions have been attempted.
+func (o *owner) sayRepaired() {
+	o.repairs.settling = slices.DeleteFunc(o.repairs.settling, func(m message) bool {
+		for _, p := range o.parts {
+			busy := p.damage.reopen || p.phase == phaseQueued || p.phase == phaseOpening || p.phase == phaseRepairing ||
+				slices.ContainsFunc(p.damage.incidents, func(x *incident) bool { return x.due })
+			if busy && m.selection.has(p.tp) && o.stopping == nil {
+				return false
+			}
+		}
+		m.settled()
+		return true
+	})
+}

@@ -1,0 +1,75 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+
+	"cairn/engine/internal/damage"
+)
+
+// damagedMax is how many findings one node's corruption may make.
+const damagedMax = 10
+
+// corruption names each file that is not repaired, and counts the repairs.
+func (d *diagnosis) corruption(nodes []ScrubStatus) {
+	for _, n := range nodes {
+		var repaired []string
+		open := 0
+		for _, r := range n.Damage {
+			if r.State == damage.Repaired {
+				repaired = append(repaired, r.Subject())
+			} else if open++; open <= damagedMax {
+				d.say(Bad, "node %d: %s", n.Node, DescribeDamage(r))
+			}
+		}
+		if open > damagedMax {
+			d.say(Bad, "node %d has more corruption: `cairn scrub --status` lists it", n.Node)
+		}
+		if len(repaired) > 0 {
+			d.say(Note, "node %d has repaired corruption in %s; nothing was lost, but replace its disk if this recurs", n.Node, few(repaired))
+		}
+	}
+}
+
+// DescribeDamage says what is wrong with a file, what came of it, and what an admin can do.
+func DescribeDamage(r damage.Report) string {
+	accept := ""
+	if i := strings.LastIndexByte(r.Partition, '-'); i > 0 {
+		accept = fmt.Sprintf("`cairn scrub --accept-loss %s`", shellWord(r.Partition[:i]))
+	}
+	where := fmt.Sprintf("%s at byte %d (%s)", r.Path, r.Position, r.Cause)
+	if r.Partition != "" {
+		where = fmt.Sprintf("partition %s, in %s", r.Partition, where)
+	}
+	switch {
+	case r.State == damage.Repaired:
+		return fmt.Sprintf("repaired corruption in %s: %s", where, r.Detail)
+	case r.State == damage.Lost && accept != "":
+		return fmt.Sprintf("partition %s was corrupt and %s: %s. The damaged bytes are in %s. %s clears this report", r.Partition, r.Cause, r.Detail, r.Path, accept)
+	case r.State == damage.Waiting && accept != "":
+		return fmt.Sprintf("corruption in %s: %s. The repair continues when a good copy is reachable; %s gives the records up", where, r.Detail, accept)
+	case r.State == damage.Unrepairable && accept != "":
+		return fmt.Sprintf("corruption in %s: %s. Restore the file from a backup, or give the records up with %s", where, r.Detail, accept)
+	case r.State == damage.Repairing && r.Detail == "":
+		return fmt.Sprintf("corruption in %s is being repaired", where)
+	}
+	return fmt.Sprintf("corruption in %s: %s", where, r.Detail)
+}
+
+// shellWord keeps a topic whose name begins with a dash from being read as a flag.
+func shellWord(topic string) string {
+	if strings.HasPrefix(topic, "-") {
+		return "-- " + topic
+	}
+	return topic
+}
+
+// The JSON of /scrub, for the command line, which cannot import the engine's internal packages.
+type (
+	// DamageReport is one corrupt file.
+	DamageReport = damage.Report
+	// ScrubRequest is the body of POST /scrub/start.
+	ScrubRequest = damage.ScrubRequest
+	// ScrubStatus is the state of one node's scrub.
+	ScrubStatus = damage.ScrubStatus
+)

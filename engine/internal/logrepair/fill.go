@@ -1,0 +1,180 @@
+package logrepair
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/broker/seglog"
+)
+
+// missing are offsets of which no source has a verified copy.
+type missing struct {
+	span
+	unreachable       []int32 // replicas that could not be asked
+	leaderUnsupported bool
+	// obsolete says that nothing is lost with them: they were deleted, or a later leader was
+	// elected without them.
+	obsolete bool
+}
+
+// filling collects the batches of a range of offsets from several sources.
+type filling struct {
+	span
+	sources []Peer // asked in this order
+	// ours reports whether a source's batch belongs to this replica's history. Two batches with the
+	// same offset and leader epoch were written by the same leader, and so were all before them.
+	ours func(source int32, h *batch.Header) bool
+	// epoch is the highest leader epoch that the range may have had.
+	epoch int32
+	start int64 // this replica's log start offset
+	stop  <-chan struct{}
+
+	onBatch   func(source int32, h *batch.Header, whole []byte) error
+	onMissing func(missing) error
+
+	failed  map[int32]error // sources that are not asked again
+	cleaned map[int32]int64 // what each has said of its compaction
+}
+
+// errChanged means that a source was compacted while it was being read.
+var errChanged = errors.New("another replica's log changed during the repair")
+
+// run calls onBatch and onMissing in the order of the offsets.
+func (f *filling) run() error {
+	f.failed = map[int32]error{}
+	if f.cleaned == nil {
+		f.cleaned = map[int32]int64{}
+	}
+	for at := f.from; at < f.to; {
+		if err := stopped(f.stop); err != nil {
+			return err
+		}
+		next, err := f.step(at)
+		if err != nil {
+			return err
+		}
+		at = next
+	}
+	return nil
+}
+
+// step takes what the first source has that has anything at an offset, and returns the offset after
+// it.
+func (f *filling) step(at int64) (int64, error) {
+	m := missing{span: span{at, f.to}}
+	deleted := f.start
+	for _, source := range f.sources {
+		got, err := f.read(source, at)
+		if errors.Is(err, errChanged) || errors.Is(err, ErrStopped) {
+			return 0, err
+		}
+		if err != nil {
+			if !errors.Is(err, ErrNoCopy) {
+				m.unreachable = append(m.unreachable, source.ID)
+				m.leaderUnsupported = m.leaderUnsupported || source.LeaderEpoch >= 0 && errors.Is(err, ErrUnsupported)
+			}
+			continue
+		}
+		next, foreign, err := f.take(source.ID, at, got.Batches)
+		if err != nil || next > at {
+			return next, err
+		}
+		deleted = max(deleted, got.Start)
+		if got.Resume > at {
+			m.to = min(m.to, got.Resume)
+		} else if source.LeaderEpoch > f.epoch && (foreign || len(got.Batches) == 0) {
+			m.obsolete = true
+		}
+	}
+	if at < deleted {
+		m.to, m.obsolete = min(m.to, deleted), true
+	}
+	return m.to, f.onMissing(m)
+}
+
+// read asks a source, and verifies its response: it has crossed a network and another node's memory.
+func (f *filling) read(source Peer, at int64) (seglog.Intact, error) {
+	if err := f.failed[source.ID]; err != nil {
+		return seglog.Intact{}, err
+	}
+	got, err := source.Read(at)
+	if err == nil {
+		err = verify(got.Batches)
+	}
+	if err != nil {
+		f.failed[source.ID] = err
+		return got, err
+	}
+	if before, ok := f.cleaned[source.ID]; ok && before != got.Cleaned {
+		return got, errChanged
+	}
+	f.cleaned[source.ID] = got.Cleaned
+	return got, nil
+}
+
+func verify(batches []byte) error {
+	s := batch.Scan(batches)
+	for s.Next() {
+		if err := batch.VerifyCRC(s.Bytes()); err != nil {
+			return err
+		}
+	}
+	if s.Err() == nil && s.Tail() > 0 {
+		return fmt.Errorf("%d bytes after the last batch: %w", s.Tail(), batch.ErrTruncated)
+	}
+	return s.Err()
+}
+
+// take passes on the batches that fit the range from an offset on, and returns the offset up to
+// which the source has accounted for it. A batch beyond the range shows that compaction has removed
+// the rest. foreign says that the source has a batch of another history there.
+func (f *filling) take(source int32, at int64, batches []byte) (next int64, foreign bool, err error) {
+	for s := batch.Scan(batches); at < f.to && s.Next(); {
+		h := s.Header()
+		switch {
+		case !f.ours(source, h):
+			return at, true, nil
+		case h.BaseOffset >= f.to:
+			return f.to, false, nil
+		case h.BaseOffset < at || h.NextOffset() > f.to:
+			return at, false, nil
+		}
+		if err := f.onBatch(source, h, s.Bytes()); err != nil {
+			return at, false, err
+		}
+		at = h.NextOffset()
+	}
+	return at, false, nil
+}
+
+// filling prepares the collection of a hole's batches from the other replicas.
+func (r *repair) filling(h *hole) *filling {
+	ours := func(_ int32, b *batch.Header) bool {
+		if want := r.salvage.EpochFor(b.LastOffset()); want >= 0 {
+			return b.LeaderEpoch == want
+		}
+		if b.BaseOffset >= h.To {
+			return b.LeaderEpoch == h.EpochMax
+		}
+		return b.LeaderEpoch == h.epoch
+	}
+	return &filling{span: span{h.From, h.To}, sources: r.Peers, ours: ours, epoch: h.epoch, start: r.salvage.StartOffset(), stop: r.Stop}
+}
+
+// self is the source id of this replica's own intact batches.
+const self = math.MinInt32
+
+// readBytesMax is how much of its own log a repair reads at a time.
+const readBytesMax = 256 << 10
+
+// sourcesFrom orders the sources so that donor comes first, and this replica second.
+func (r *repair) sourcesFrom(donor Peer) []Peer {
+	own := Peer{ID: self, LeaderEpoch: -1, Read: func(offset int64) (seglog.Intact, error) {
+		return r.Dir.ReadIntact(r.Partition, r.TopicID, offset, readBytesMax)
+	}}
+	others := slices.DeleteFunc(slices.Clone(r.Peers), func(p Peer) bool { return p.ID == donor.ID })
+	return append([]Peer{donor, own}, others...)
+}

@@ -1,0 +1,236 @@
+// Package logrepair repairs the damaged log of one replica in place, from verified batches of the
+// other replicas. It replaces only what is damaged, so the replica's intact batches stay available
+// to others that are damaged elsewhere.
+//
+// A repair has these steps:
+//
+//  1. The damaged segment is surveyed: verified batches, and holes between them.
+//  2. Each hole is resolved. Its batches come from other replicas, or from its own bytes if the
+//     damage lies outside the CRC. If neither works and an unreachable replica may have a copy, the
+//     repair ends here and changes nothing.
+//  3. The segment is written anew. Offsets that no replica has get a filler, and their damaged bytes
+//     are quarantined. Transactions whose marker may be among them are aborted.
+//  4. Indexes are rebuilt from the log.
+//
+// The log is closed meanwhile. The package starts no goroutine: Repair blocks on the device and on
+// the other replicas. It must not know the catalog or who leads; its caller says so.
+package logrepair
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+
+	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/damage"
+)
+
+// Errors that callers and peers tell apart with errors.Is.
+var (
+	// ErrNoCopy is returned by Peer.Read if the replica has no log of the partition.
+	ErrNoCopy = errors.New("the replica has no log")
+	// ErrUnsupported is returned by Peer.Read if the replica runs a build that serves no repairs.
+	ErrUnsupported = errors.New("the replica does not serve repairs")
+	// ErrNotRepairable is returned by Repair for damage that it has no method for, such as a log
+	// without segments.
+	ErrNotRepairable = errors.New("the log cannot be repaired in place")
+	// ErrStopped is returned by Repair once Request.Stop is closed.
+	ErrStopped = errors.New("repair stopped")
+)
+
+// Peer is another replica of the partition.
+type Peer struct {
+	ID int32
+	// LeaderEpoch is the epoch in which it leads the partition, or -1.
+	LeaderEpoch int32
+	// Read is seglog's Dir.ReadIntact on that replica. Any error but ErrNoCopy means that it may
+	// have a copy that cannot be read now.
+	Read func(offset int64) (seglog.Intact, error)
+}
+
+// Request describes one repair.
+type Request struct {
+	Dir       *seglog.Dir
+	Partition seglog.TopicPartition
+	TopicID   seglog.ID
+	Config    seglog.Config
+	// File is the damaged file, as a seglog.CorruptionError names it.
+	File  string
+	Peers []Peer
+	// Internal marks a coordinator's topic. Its records are given up only with AcceptLoss.
+	Internal bool
+	// AcceptLoss gives up what no reachable replica has.
+	AcceptLoss bool
+	// Stop, if not nil, ends the repair early when it is closed.
+	Stop <-chan struct{}
+}
+
+// Outcome is what became of the damage.
+type Outcome struct {
+	// State is Repaired, Lost, Waiting or Unrepairable. The last two leave the log as it was.
+	State  damage.State
+	Detail string
+	// WaitFor are the replicas that may have a good copy and could not be read.
+	WaitFor []int32
+	// LeaderUnsupported says that the leader is among them because it runs an older build.
+	LeaderUnsupported bool
+	// LostOffsets is how many offsets were given up.
+	LostOffsets int64
+}
+
+// Repair repairs the file and what depends on it. An error leaves a log that a later repair can
+// continue with. It is one of this package's, or of seglog: ErrFull, ErrFailed, or ErrCorrupt about
+// another file that has to be repaired first.
+func Repair(req Request) (Outcome, error) {
+	s, err := req.Dir.Salvage(req.Partition, req.Config)
+	if errors.Is(err, seglog.ErrNotExist) {
+		err = fmt.Errorf("%w: %w", ErrNotRepairable, err)
+	}
+	if err != nil {
+		return Outcome{}, err
+	}
+	defer s.Close()
+	blame, ok, err := s.Begin(req.File)
+	if err != nil {
+		return Outcome{}, err
+	}
+	if !ok {
+		return Outcome{}, fmt.Errorf("%w: %s", ErrNotRepairable, path.Base(req.File))
+	}
+	r := &repair{Request: req, salvage: s}
+	out := Outcome{State: damage.Repaired, Detail: "rebuilt from the log"}
+	if blame.Segment >= 0 {
+		if out, err = r.segment(blame.Segment); err != nil || out.State == damage.Waiting || out.State == damage.Unrepairable {
+			return out, err
+		}
+	}
+	if blame.Aborted || r.abortsChanged {
+		err = RebuildAborted(req.Dir, req.Partition, req.Config, req.Stop)
+	}
+	return out, err
+}
+
+// repair is one run of Repair.
+type repair struct {
+	Request
+	salvage       *seglog.Salvage
+	abortsChanged bool // the transaction indexes no longer describe the log
+}
+
+func stopped(stop <-chan struct{}) error {
+	select {
+	case <-stop:
+		return ErrStopped
+	default:
+		return nil
+	}
+}
+
+// holesMax bounds the holes of one segment that a repair keeps track of.
+const holesMax = 10_000
+
+// segment verifies segment i and rewrites it if it has holes.
+func (r *repair) segment(i int) (Outcome, error) {
+	var holes []*hole
+	err := r.salvage.Survey(i, func(p seglog.Piece, file io.ReaderAt) error {
+		if p.Damage == nil || p.Torn {
+			return stopped(r.Stop)
+		}
+		if len(holes) == holesMax {
+			return fmt.Errorf("%w: more than %d damaged places in one segment", ErrNotRepairable, holesMax)
+		}
+		h, err := r.resolve(p, file)
+		holes = append(holes, h)
+		return err
+	})
+	if err != nil {
+		return Outcome{}, err
+	}
+	if len(holes) == 0 {
+		return Outcome{State: damage.Repaired, Detail: "rebuilt from the log"}, r.salvage.DropIndexes(i)
+	}
+	if out, blocked := r.blocked(holes); blocked {
+		return out, nil
+	}
+	if donor := r.donor(holes); donor != nil {
+		if err := r.resync(*donor); !errors.Is(err, errIncomplete) {
+			return Outcome{State: damage.Repaired, Detail: fmt.Sprintf("the compacted log was copied from node %d", donor.ID)}, err
+		}
+		r.salvage.Close()
+	}
+	return r.splice(i, holes)
+}
+
+// blocked reports whether records would be lost that may not be given up yet.
+func (r *repair) blocked(holes []*hole) (Outcome, bool) {
+	var out Outcome
+	var ranges []span
+	for _, h := range holes {
+		for _, m := range h.missing {
+			if !m.obsolete {
+				ranges = append(ranges, m.span)
+				out.WaitFor = append(out.WaitFor, m.unreachable...)
+				out.LeaderUnsupported = out.LeaderUnsupported || m.leaderUnsupported
+			}
+		}
+	}
+	slices.Sort(out.WaitFor)
+	out.WaitFor = slices.Compact(out.WaitFor)
+	switch {
+	case len(ranges) == 0 || r.AcceptLoss:
+		return Outcome{}, false
+	case len(out.WaitFor) > 0:
+		out.State = damage.Waiting
+		out.Detail = fmt.Sprintf("no reachable replica has a good copy of %s; %s may have one", describe(ranges), nodes(out.WaitFor))
+	case r.Internal:
+		out.State = damage.Unrepairable
+		out.Detail = fmt.Sprintf("no replica has a good copy of %s, and a coordinator's records are not skipped automatically", describe(ranges))
+	default:
+		return Outcome{}, false
+	}
+	return out, true
+}
+
+// span is a range of offsets; to is exclusive.
+type span struct{ from, to int64 }
+
+// listedMax is how many ranges a message lists.
+const listedMax = 10
+
+func describe(ranges []span) string {
+	var parts []string
+	for _, s := range ranges[:min(len(ranges), listedMax)] {
+		if s.to-s.from == 1 {
+			parts = append(parts, fmt.Sprintf("offset %d", s.from))
+		} else {
+			parts = append(parts, fmt.Sprintf("offsets %d to %d", s.from, s.to-1))
+		}
+	}
+	if more := len(ranges) - len(parts); more > 0 {
+		parts = append(parts, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// LossReport is the report of a recorded loss.
+func LossReport(tp seglog.TopicPartition, loss seglog.Loss) damage.Report {
+	return damage.Report{Partition: tp.String(), Path: loss.Path, Cause: "no replica had a good copy", State: damage.Lost, Detail: describeLoss(loss)}
+}
+
+func describeLoss(loss seglog.Loss) string {
+	text := "lost " + describe([]span{{loss.From, loss.To}})
+	for _, t := range loss.Aborted[:min(len(loss.Aborted), listedMax)] {
+		text += fmt.Sprintf("; the transaction of producer %d from offset %d counts as aborted", t.ProducerID, t.FirstOffset)
+	}
+	return text
+}
+
+func nodes(ids []int32) string {
+	if len(ids) == 1 {
+		return fmt.Sprint("node ", ids[0])
+	}
+	return "nodes " + strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
+}

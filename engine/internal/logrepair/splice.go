@@ -1,0 +1,277 @@
+package logrepair
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/damage"
+)
+
+// splicing writes a segment anew: its own verified batches, and those that fill its holes.
+type splicing struct {
+	*repair
+	out    io.Writer
+	next   int64 // offset after the last batch written
+	open   *openTxns
+	losses []lostHole
+}
+
+type lostHole struct {
+	hole seglog.Piece
+	loss seglog.Loss
+}
+
+// splice rewrites segment i, whose holes were resolved in this order.
+func (r *repair) splice(i int, holes []*hole) (Outcome, error) {
+	s := &splicing{repair: r, open: newOpenTxns()}
+	if slices.ContainsFunc(holes, func(h *hole) bool { return len(h.missing) > 0 && !h.noMarker }) {
+		var err error
+		if s.open, err = r.openBefore(i); err != nil {
+			return Outcome{}, err
+		}
+	}
+	size, left := r.salvage.Segments()[i].Size, holes
+	err := r.salvage.Rewrite(i, func(w io.Writer) error {
+		s.out = w
+		return r.salvage.Survey(i, func(p seglog.Piece, file io.ReaderAt) error {
+			switch {
+			case p.Torn:
+				_, err := io.Copy(w, io.NewSectionReader(file, p.Position, size-p.Position))
+				return err
+			case p.Damage == nil:
+				return s.keep(p, file)
+			case len(left) == 0 || left[0].Position != p.Position || left[0].Size != p.Size:
+				return &seglog.CorruptionError{File: r.salvage.File(i), Position: p.Position, Err: p.Damage} // it is new
+			}
+			h := left[0]
+			left = left[1:]
+			return s.fill(h)
+		})
+	})
+	for _, l := range s.losses {
+		if err == nil {
+			err = r.salvage.Quarantine(i, l.hole, l.loss)
+		}
+	}
+	if err == nil {
+		err = r.salvage.Commit(!r.abortsChanged)
+	}
+	return s.outcome(holes), err
+}
+
+func (s *splicing) keep(p seglog.Piece, file io.ReaderAt) error {
+	if _, _, err := s.open.observePiece(p, file); err != nil {
+		return err
+	}
+	s.next = p.To
+	if _, err := io.Copy(s.out, io.NewSectionReader(file, p.Position, p.Size)); err != nil {
+		return err
+	}
+	return stopped(s.Stop)
+}
+
+// write appends one whole batch.
+func (s *splicing) write(whole []byte) error {
+	h, err := batch.Parse(whole)
+	if err != nil {
+		return err
+	}
+	s.open.observe(&h, whole)
+	s.next = h.NextOffset()
+	_, err = s.out.Write(whole)
+	return err
+}
+
+// fill writes the batches of a hole. The other replicas are read again, so that no hole has to fit
+// in memory.
+func (s *splicing) fill(h *hole) error {
+	if h.restored != nil {
+		return s.write(h.restored)
+	}
+	f := s.filling(h)
+	f.onBatch = func(_ int32, _ *batch.Header, whole []byte) error { return s.write(whole) }
+	f.onMissing = func(m missing) error {
+		if !slices.ContainsFunc(h.missing, func(was missing) bool { return was.span == m.span && was.obsolete == m.obsolete }) {
+			return errChanged
+		}
+		return s.giveUp(h, m)
+	}
+	if err := f.run(); err != nil || s.next >= h.To || h.From == h.To {
+		return err
+	}
+	return s.write(appendEmpty(h.To, s.epochAt(h, h.To-1)))
+}
+
+// appendEmpty makes a batch without records at the last offset before end. A segment has to end
+// where the next one begins, also if compaction has removed its last records on another replica.
+func appendEmpty(end int64, epoch int32) []byte {
+	return batch.AppendEmpty(nil, &batch.Header{
+		BaseOffset: end - 1, LeaderEpoch: epoch, MaxTimestamp: batch.NoTimestamp,
+		ProducerID: batch.NoProducerID, ProducerEpoch: batch.NoProducerEpoch, BaseSequence: batch.NoSequence,
+	})
+}
+
+func (s *splicing) epochAt(h *hole, offset int64) int32 {
+	if epoch := s.salvage.EpochFor(offset); epoch >= 0 {
+		return epoch
+	}
+	return h.epoch
+}
+
+// giveUp writes what stands for lost offsets: an abort marker for each transaction that may have
+// ended there, and a filler. Without the markers, a later commit of the same producer would expose
+// aborted records.
+func (s *splicing) giveUp(h *hole, m missing) error {
+	loss := seglog.Loss{From: m.from, To: m.to}
+	at := m.from
+	if !h.noMarker {
+		s.abortsChanged = true
+		doubtful := s.doubtful(h, m)
+		for _, t := range doubtful[:min(int64(len(doubtful)), m.to-m.from)] {
+			opts := batch.NewOptions()
+			opts.ProducerID, opts.ProducerEpoch = t.producer, t.epoch
+			marker, err := batch.BuildMarker(nil, opts, batch.NoTimestamp, batch.Marker{Type: batch.Abort})
+			if err != nil {
+				return err
+			}
+			batch.Stamp(marker, at, s.epochAt(h, at))
+			if err := s.write(marker); err != nil {
+				return err
+			}
+			at++
+			loss.Aborted = append(loss.Aborted, seglog.LostTxn{ProducerID: t.producer, FirstOffset: t.first})
+		}
+	}
+	if !m.obsolete {
+		s.losses = append(s.losses, lostHole{h.Piece, loss})
+	}
+	if at == m.to {
+		return nil
+	}
+	return s.write(seglog.AppendFiller(nil, max(at, m.to-math.MaxInt32), m.to, s.epochAt(h, m.to-1)))
+}
+
+// doubtful are the open transactions, those first that most likely ended in the missing offsets:
+// by the transaction index, and then by the damaged header. There may be fewer offsets than
+// transactions, but never fewer than markers.
+func (s *splicing) doubtful(h *hole, m missing) []openTxn {
+	rank := map[int64]int{h.head.ProducerID: 1}
+	for _, producer := range s.salvage.AbortedWithin(m.from, m.to) {
+		rank[producer] = 2
+	}
+	all := s.open.list()
+	slices.SortStableFunc(all, func(a, b openTxn) int { return cmp.Compare(rank[b.producer], rank[a.producer]) })
+	return all
+}
+
+func (s *splicing) outcome(holes []*hole) Outcome {
+	out := Outcome{State: damage.Repaired}
+	var details []string
+	for _, l := range s.losses {
+		out.State, out.LostOffsets = damage.Lost, out.LostOffsets+l.loss.To-l.loss.From
+		details = append(details, describeLoss(l.loss))
+	}
+	var sources []int32
+	for _, h := range holes {
+		if h.restored == nil {
+			sources = append(sources, h.sources...)
+		}
+	}
+	slices.Sort(sources)
+	switch {
+	case len(details) > 0:
+		out.Detail = strings.Join(details[:min(len(details), listedMax)], "; ")
+	case len(sources) > 0:
+		out.Detail = "copied from " + nodes(slices.Compact(sources))
+	default:
+		out.Detail = "restored from the replica's own data"
+	}
+	return out
+}
+
+// errIncomplete ends a resync that finds offsets which no replica has.
+var errIncomplete = errors.New("no complete copy")
+
+// donor is the replica whose whole log has to be copied, or nil. Each replica compacts by itself.
+// If another one has not the very batches that were damaged, it may have dropped a tombstone or a
+// marker whose records are still here, or may have kept a record whose tombstone is gone here.
+// Splicing the two would bring deleted or aborted records back.
+func (r *repair) donor(holes []*hole) *Peer {
+	if !r.Config.Compact || slices.ContainsFunc(holes, func(h *hole) bool { return len(h.missing) > 0 }) {
+		return nil
+	}
+	i := slices.IndexFunc(holes, func(h *hole) bool { return h.restored == nil && h.bytes != h.Size && h.From < h.To })
+	if i < 0 {
+		return nil
+	}
+	// Peers are asked in order, so without a source the first reachable one has dropped it all.
+	for j, p := range r.Peers {
+		if slices.Contains(holes[i].sources, p.ID) {
+			return &r.Peers[j]
+		}
+		if _, err := p.Read(holes[i].From); err == nil && len(holes[i].sources) == 0 {
+			return &r.Peers[j]
+		}
+	}
+	return nil
+}
+
+// resync replaces all segments by the donor's batches. Where the donor is damaged or behind, this
+// replica's own stay.
+func (r *repair) resync(donor Peer) error {
+	ours := func(source int32, h *batch.Header) bool {
+		return source == self || h.LeaderEpoch == r.salvage.EpochFor(h.LastOffset()) || h.LastOffset() < r.salvage.StartOffset()
+	}
+	cleaned := map[int32]int64{}
+	for i, part := range r.salvage.Segments() {
+		end, epoch, torn := part.Base, int32(0), false
+		err := r.salvage.Survey(i, func(p seglog.Piece, _ io.ReaderAt) error {
+			if torn = p.Torn; !torn {
+				end, epoch = p.To, max(epoch, p.Header.LeaderEpoch)
+			}
+			return stopped(r.Stop)
+		})
+		if err == nil && end > part.Base {
+			f := &filling{span: span{part.Base, end}, sources: r.sourcesFrom(donor), ours: ours, epoch: math.MaxInt32, start: r.salvage.StartOffset(), stop: r.Stop, cleaned: cleaned}
+			err = r.salvage.Rewrite(i, func(w io.Writer) error { return r.copyRange(f, w, max(epoch, r.salvage.EpochFor(end-1))) })
+		}
+		if err != nil {
+			return err
+		}
+		if torn {
+			break
+		}
+	}
+	if err := r.salvage.ResetCleaned(); err != nil {
+		return err
+	}
+	r.abortsChanged = true
+	return r.salvage.Commit(false)
+}
+
+func (r *repair) copyRange(f *filling, w io.Writer, lastEpoch int32) error {
+	next := f.from
+	f.onBatch = func(_ int32, h *batch.Header, whole []byte) error {
+		next = h.NextOffset()
+		_, err := w.Write(whole)
+		return err
+	}
+	f.onMissing = func(m missing) error {
+		if m.obsolete {
+			return nil
+		}
+		return fmt.Errorf("%s: %w", describe([]span{m.span}), errIncomplete)
+	}
+	if err := f.run(); err != nil || next == f.to {
+		return err
+	}
+	_, err := w.Write(appendEmpty(f.to, lastEpoch))
+	return err
+}

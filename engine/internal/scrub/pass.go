@@ -1,0 +1,322 @@
+package scrub
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"cairn/engine/broker/partition"
+	"cairn/engine/broker/replica"
+	"cairn/engine/broker/seglog"
+	"cairn/engine/broker/topics"
+	"cairn/engine/internal/damage"
+	"cairn/engine/internal/logrepair"
+)
+
+const (
+	// stepBytes is how much is read without a pause. A flush may have to wait that long.
+	stepBytes = 128 << 10
+	// filesBytes is what a partition's or a segment's small files count for in the rate.
+	filesBytes = 16 << 10
+	// restFactor is how many times as long as it has read a pass rests, whatever its rate allows:
+	// a slow or busy device is used a quarter of the time.
+	restFactor = 3
+	// requestedSpeedup multiplies the rate of a pass that an admin waits for.
+	requestedSpeedup = 4
+	// pauseMin is the shortest pause that is worth a timer.
+	pauseMin = 2 * time.Millisecond
+	// repairsMax bounds how often one segment is repaired and verified again. Each of its files
+	// may need a repair of its own.
+	repairsMax = 6
+)
+
+// pass is one run over the files.
+type pass struct {
+	*Scrubber
+	plan      *schedule
+	request   Request
+	requested bool
+	stepped   time.Duration // when the present step began
+	owed      time.Duration // rest that was too short to take
+	saved     time.Duration // when the position was written
+}
+
+func newPass(s *Scrubber, plan *schedule, wanted *Request) *pass {
+	now := s.deps.Clock.Now().Mono
+	p := &pass{Scrubber: s, plan: plan, requested: wanted != nil, stepped: now, saved: now}
+	if wanted != nil {
+		p.request = *wanted
+	}
+	return p
+}
+
+// whole reports whether the pass covers all files, and so counts for the schedule.
+func (p *pass) whole() bool { return p.request.Topic == "" }
+
+// run returns an error only if ctx has ended.
+func (p *pass) run(ctx context.Context) error {
+	if p.request.AcceptLoss {
+		return p.acceptLoss(ctx)
+	}
+	from := position{}
+	if p.whole() && !p.requested && p.plan.Resume != nil {
+		from = *p.plan.Resume
+	}
+	log := p.deps.Observer.Log
+	log.Info("scrub started", "topic", p.request.Topic, "requested", p.requested, "resumed", from != position{})
+	err := p.ownFiles(ctx)
+	if err == nil && p.deps.Kafka != nil {
+		err = p.logs(ctx, from)
+	}
+	if err == nil {
+		status := p.Status()
+		log.Info("scrub completed", "bytes", status.Bytes, "skipped_partitions", status.Skipped)
+	}
+	if err == nil && p.whole() {
+		now := p.deps.Clock.Now()
+		p.plan.Completed, p.plan.completed, p.plan.Resume = now.Wall.UTC().Truncate(time.Second), now.Mono, nil
+		p.passes.Inc()
+	}
+	if p.whole() {
+		p.save()
+	}
+	return err
+}
+
+func (p *pass) save() {
+	p.saved = p.deps.Clock.Now().Mono
+	if err := p.plan.save(p.deps.FS, p.deps.Data); err != nil {
+		p.deps.Observer.Log.Warn("the scrub's position was not saved; a restart repeats some of its work", "error", err)
+	}
+}
+
+// reached notes the first segment that is not verified yet.
+func (p *pass) reached(tp seglog.TopicPartition, offset int64) {
+	if !p.whole() {
+		return
+	}
+	p.plan.Resume = &position{tp.Topic, tp.Partition, offset}
+	if p.deps.Clock.Now().Mono-p.saved >= saveInterval {
+		p.save()
+	}
+}
+
+// wait starts something and waits until it calls done.
+func wait(ctx context.Context, start func(done func())) error {
+	over := make(chan struct{})
+	start(func() { close(over) })
+	select {
+	case <-over:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// count adds verified bytes to the progress.
+func (p *pass) count(bytes int64) {
+	p.verified.Add(int(bytes))
+	p.update(func(s *Status) {
+		s.Bytes += bytes
+		s.BytesTotal = max(s.BytesTotal, s.Bytes)
+	})
+}
+
+// pace rests after a step that has read so many bytes.
+func (p *pass) pace(ctx context.Context, bytes int64) error {
+	rate := float64(max(p.settings().BytesPerSecond, 1))
+	if p.requested {
+		rate *= requestedSpeedup
+	}
+	p.owed += rest(p.deps.Clock.Now().Mono-p.stepped, bytes, rate)
+	if p.owed >= pauseMin {
+		timer := time.NewTimer(p.owed)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+		p.owed = 0
+	}
+	p.stepped = p.deps.Clock.Now().Mono
+	return ctx.Err()
+}
+
+// restMax bounds the rest for a step that took long because the machine stood still.
+const restMax = 10 * time.Second
+
+// rest is the pause after a step that took so long to read so many bytes, at a rate in bytes a second.
+func rest(took time.Duration, bytes int64, rate float64) time.Duration {
+	return max(time.Duration(float64(bytes)/rate*float64(time.Second))-took, min(restFactor*took, restMax))
+}
+
+func (p *pass) ownFiles(ctx context.Context) error {
+	p.update(func(s *Status) { s.BytesTotal = 0 })
+	if !p.whole() {
+		return nil
+	}
+	result := make(chan damage.Result, 1)
+	err := wait(ctx, func(done func()) { p.deps.VerifyOwn(func(r damage.Result) { result <- r; done() }) })
+	if err == nil {
+		p.count((<-result).Bytes)
+	}
+	return err
+}
+
+// partitions are the open partitions of the request from a position on, by name, and their size.
+func (p *pass) partitions(from position) (list []seglog.TopicPartition, bytes int64) {
+	p.deps.Kafka.Topics.All(func(r *replica.Replica) {
+		tp := r.TopicPartition()
+		if (p.whole() || tp.Topic == p.request.Topic) && tp.Compare(seglog.TopicPartition{Topic: from.Topic, Partition: from.Partition}) >= 0 {
+			list, bytes = append(list, tp), bytes+r.View().Log.Size()
+		}
+	})
+	slices.SortFunc(list, seglog.TopicPartition.Compare)
+	return list, bytes
+}
+
+func (p *pass) logs(ctx context.Context, from position) error {
+	k := p.deps.Kafka
+	selection := topics.Selection{Topic: p.request.Topic, Partition: -1}
+	if err := wait(ctx, func(done func()) { k.Topics.RetryRepairs(selection, false, done) }); err != nil {
+		return err
+	}
+	for _, dir := range k.Dirs {
+		rewritten, err := dir.VerifyFiles()
+		k.Topics.Rewritten(seglog.TopicPartition{}, rewritten)
+		if err != nil {
+			p.deps.Observer.Log.Warn("the scrub cannot verify a log directory", "directory", dir.Path(), "error", err)
+		}
+	}
+	list, bytes := p.partitions(from)
+	offline := k.Topics.CountOffline(selection)
+	p.update(func(s *Status) { s.BytesTotal, s.Skipped = s.Bytes+bytes, offline })
+	p.stepped = p.deps.Clock.Now().Mono
+	for _, tp := range list {
+		offset := int64(0)
+		if tp.Topic == from.Topic && tp.Partition == from.Partition {
+			offset = from.Offset
+		}
+		err := p.partition(ctx, tp, offset)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil && !errors.Is(err, topics.ErrUnknown) {
+			p.update(func(s *Status) { s.Skipped++ })
+			p.deps.Observer.Log.Warn("the scrub has not verified all of a partition", "topic", tp.Topic, "partition", tp.Partition, "error", err)
+		}
+	}
+	p.update(func(s *Status) { s.BytesTotal = s.Bytes })
+	return nil
+}
+
+// partition verifies a partition's small files, and its segments from an offset on. Damage that
+// stays does not end it; the first such error is returned.
+func (p *pass) partition(ctx context.Context, tp seglog.TopicPartition, offset int64) error {
+	p.reached(tp, offset)
+	end := int64(0) // of the log when the scrub came to it: a busy log must not hold the pass
+	first := p.attempt(ctx, tp, func(v seglog.View) error {
+		end = v.EndOffset()
+		return p.smallFiles(ctx, tp, v)
+	})
+	for last := false; !last && offset <= end && ctx.Err() == nil; p.reached(tp, offset) {
+		next := offset
+		err := p.attempt(ctx, tp, func(v seglog.View) (err error) {
+			next, last = v.SegmentEnd(offset)
+			return p.segment(ctx, v, offset)
+		})
+		if first == nil {
+			first = err
+		}
+		if next <= offset || ctx.Err() != nil {
+			break
+		}
+		offset = next
+	}
+	return first
+}
+
+// attempt calls verify with a view of the partition. After damage, or a change of the log, it waits
+// for the repair and calls it again with a new view.
+func (p *pass) attempt(ctx context.Context, tp seglog.TopicPartition, verify func(seglog.View) error) error {
+	t := p.deps.Kafka.Topics
+	var err, before error
+	for range repairsMax {
+		var r *replica.Replica
+		if r, err = t.Lookup(tp.Topic, tp.Partition); err == nil {
+			err = verify(r.View().Log)
+		}
+		if err == nil || ctx.Err() != nil || errors.Is(err, seglog.ErrFailed) || errors.Is(err, seglog.ErrCorrupt) && before != nil && before.Error() == err.Error() {
+			break
+		}
+		before = err
+		if err := wait(ctx, func(done func()) { t.AwaitRepairs(topics.Selection(tp), done) }); err != nil {
+			return err
+		}
+		p.stepped = p.deps.Clock.Now().Mono
+	}
+	return err
+}
+
+func (p *pass) smallFiles(ctx context.Context, tp seglog.TopicPartition, v seglog.View) error {
+	t := p.deps.Kafka.Topics
+	rewritten, read, err := v.VerifyFiles(partition.ValidSnapshot)
+	t.Rewritten(tp, rewritten)
+	if err != nil {
+		return err
+	}
+	if losses, err := v.Dir().Losses(tp); err == nil {
+		t.LossesChanged(tp, losses)
+	}
+	return p.pace(ctx, read+filesBytes)
+}
+
+func (p *pass) segment(ctx context.Context, v seglog.View, offset int64) error {
+	check, err := v.CheckSegment(offset)
+	if err != nil {
+		return err
+	}
+	defer check.Close()
+	for done := false; !done && err == nil; {
+		var read int64
+		read, done, err = check.Step(stepBytes)
+		if p.count(read); err == nil {
+			err = p.pace(ctx, max(read, filesBytes))
+		}
+	}
+	return err
+}
+
+// acceptLoss gives up what the topic's repairs wait for, and acknowledges its recorded losses.
+func (p *pass) acceptLoss(ctx context.Context) error {
+	t := p.deps.Kafka.Topics
+	selection := topics.Selection{Topic: p.request.Topic, Partition: -1}
+	if err := wait(ctx, func(done func()) { t.RetryRepairs(selection, true, done) }); err != nil {
+		return err
+	}
+	var accepted []damage.Report
+	list, _ := p.partitions(position{})
+	for _, tp := range list {
+		r, err := t.Lookup(tp.Topic, tp.Partition)
+		if err != nil {
+			continue // it was deleted meanwhile
+		}
+		dir := r.View().Log.Dir()
+		losses, err := dir.Losses(tp)
+		for i, loss := range losses {
+			if loss.Acknowledged {
+				continue
+			}
+			if loss.Acknowledged = true; dir.RecordLoss(tp, loss) == nil { // else it stays in the reports
+				losses[i], accepted = loss, append(accepted, logrepair.LossReport(tp, loss))
+			}
+		}
+		if err == nil {
+			t.LossesChanged(tp, losses)
+		}
+	}
+	accepted, _ = mostUrgent(accepted)
+	p.update(func(s *Status) { s.Accepted, s.BytesTotal = accepted, 0 })
+	return nil
+}

@@ -1,0 +1,95 @@
+package scrub
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"path"
+	"time"
+
+	"cairn/engine/internal/bitflip"
+	"cairn/platform/clock"
+	"cairn/platform/vfs"
+)
+
+// File is the name of the schedule in the data directory: a line of JSON, and a line with its
+// CRC-32C in hexadecimal. A missing or damaged file means that a pass is due.
+const File = "scrub.state"
+
+const (
+	fileBytesMax = 4096
+	// startDelay keeps a pass out of the way of a node's start.
+	startDelay = 10 * time.Minute
+	// resumeDelay is the same for a pass that a stop has interrupted. It is short, so that a machine
+	// which is never on for long still gets through.
+	resumeDelay = time.Minute
+	// saveInterval is how often the position of a pass is written at most.
+	saveInterval = time.Minute
+	never        = time.Duration(1<<63 - 1)
+)
+
+// position is the first segment that a pass has not verified.
+type position struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
+// schedule says when the next pass over all files is due, and where it begins.
+type schedule struct {
+	// Completed is the wall time at which the last pass ended.
+	Completed time.Time `json:"completed,omitzero"`
+	// Resume is set while a pass is unfinished.
+	Resume *position `json:"resume,omitempty"`
+
+	started   time.Duration // monotonic time at which the node started
+	completed time.Duration // the same of Completed; 0 if that was before the start
+}
+
+func loadSchedule(fs vfs.FS, data string, now clock.Now) *schedule {
+	b, _ := vfs.ReadFile(fs, path.Join(data, File), fileBytesMax)
+	s := parseSchedule(b)
+	s.started = now.Mono
+	return s
+}
+
+func parseSchedule(b []byte) *schedule {
+	s := &schedule{}
+	text, _, _ := bytes.Cut(b, []byte("\n"))
+	if !bytes.Equal(b, withChecksum(text)) || json.Unmarshal(text, s) != nil {
+		return &schedule{}
+	}
+	return s
+}
+
+func withChecksum(text []byte) []byte {
+	return fmt.Appendf(nil, "%s\n%08x\n", text, bitflip.Checksum(text))
+}
+
+func (s *schedule) save(fs vfs.FS, data string) error {
+	text, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	return vfs.WriteFile(fs, path.Join(data, File), withChecksum(text))
+}
+
+// wait is the time until the next pass is due. The wall clock may be wrong, so every doubt makes a
+// pass earlier: one that ended in the future counts as never run, and while the node runs only the
+// monotonic clock counts.
+func (s *schedule) wait(now clock.Now, interval time.Duration) time.Duration {
+	up := now.Mono - s.started
+	switch {
+	case interval <= 0:
+		return never
+	case s.Resume != nil:
+		return max(min(resumeDelay, interval)-up, 0)
+	case s.completed != 0:
+		return max(interval-(now.Mono-s.completed), 0)
+	}
+	left := time.Duration(0)
+	if age := now.Wall.Sub(s.Completed); age >= 0 && !s.Completed.IsZero() {
+		left = interval - max(age, up)
+	}
+	return max(left, min(startDelay, interval)-up, 0)
+}
