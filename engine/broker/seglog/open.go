@@ -316,7 +316,7 @@ func (o *opening) readSegments(bases []int64, found foundFiles) error {
 func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole, indexed bool) (int64, error) {
 	d, l := o.d, o.l
 	p := loadPlan{base: base, size: size, verify: o.point, vouched: min(o.must, next), before: next, epochs: o.collect}
-	p.point, p.gaps, p.last = o.must, l.cfg.Compact || l.Cleaned() > 0, next == math.MaxInt64
+	p.opens, p.point, p.gaps = true, o.must, l.cfg.Compact || l.Cleaned() > 0
 	if d.clean {
 		p.verify = math.MaxInt64
 	}
@@ -336,7 +336,7 @@ func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole
 		return 0, &CorruptionError{files.logName, got.tail.size,
 			fmt.Errorf("the log ends at offset %d, records up to %d are vouched for", got.tail.next, p.vouched)}
 	}
-	if d.clean && p.last && o.must > 0 && got.tail.next > o.must && d.cfg.OnCorrupt != nil {
+	if d.clean && next == math.MaxInt64 && o.must > 0 && got.tail.next > o.must && d.cfg.OnCorrupt != nil {
 		// A clean stop leaves the end at the recovery point. One of the headers just read is wrong,
 		// or the checkpoint is older than the log; the checksums tell which.
 		p.verify = o.must

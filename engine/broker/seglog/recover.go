@@ -24,11 +24,12 @@ type loadPlan struct {
 	before int64
 	// epochs are collected if set.
 	epochs *epochs
-	// point is the recovery point if this is the log's last segment, and gaps says that the log is
-	// compacted. With them a wrong offset shows in the last batch, which no other confirms.
+	// opens says that the log is being opened: before is where the next segment begins, if there is
+	// one. The recovery point and gaps (the log is compacted) then show a wrong offset in the log's
+	// last batch, which no other confirms.
+	opens bool
 	point int64
 	gaps  bool
-	last  bool
 }
 
 // loaded is a segment whose tail is known.
@@ -67,6 +68,9 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 			err = checkNext(&t, &r.h)
 		}
 		if err == nil && ok && r.h.LastOffset() >= p.before {
+			if repairs && p.opens && t.next < p.before && isFlipped(h.File(), r.pos, p.size) {
+				return loaded{}, &CorruptionError{files.logName, r.pos, errors.New("the batch reaches into the next segment")}
+			}
 			return loaded{t, fmt.Errorf("offset %d is cut away", r.h.LastOffset()), verified}, nil
 		}
 		if err == nil && ok && r.h.LastOffset() >= p.verify {
@@ -88,7 +92,7 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 		case !ok:
 			return loaded{t, nil, verified}, nil
 		}
-		if epoch, moved = r.h.LeaderEpoch, -1; p.last && movedUp(&r.h, t.next, p.point, p.gaps) {
+		if epoch, moved = r.h.LeaderEpoch, -1; p.opens && p.before == math.MaxInt64 && movedUp(&r.h, t.next, p.point, p.gaps) {
 			moved = r.pos
 		}
 		t.add(&r.h, interval)

@@ -78,6 +78,16 @@ func (s *Salvage) Snapshot(offset int64) []byte {
 	return b
 }
 
+// DropSnapshots removes the snapshots of producers beyond an offset, durably.
+func (s *Salvage) DropSnapshots(offset int64) error {
+	l := s.view.log
+	found, err := listPartition(l.dir.fs, l.path)
+	if err == nil {
+		err = l.keepSnapshots(found.snapshots, offset)
+	}
+	return l.dir.check("remove snapshots", err)
+}
+
 // AbortedWithin are the producers with an abort marker at offsets from to to-1, as far as the
 // transaction index can be read.
 func (s *Salvage) AbortedWithin(from, to int64) (producers []int64) {

@@ -21,6 +21,9 @@ type splicing struct {
 	next   int64 // offset after the last batch written
 	open   *openTxns
 	losses []lostHole
+	// firstMarker is the offset of the first abort marker that the repair has made up. Snapshots of
+	// producers behind it may show its transaction as open.
+	firstMarker int64
 }
 
 type lostHole struct {
@@ -30,7 +33,7 @@ type lostHole struct {
 
 // splice rewrites segment i, whose holes were resolved in this order.
 func (r *repair) splice(i int, holes []*hole) (Outcome, error) {
-	s := &splicing{repair: r, open: newOpenTxns()}
+	s := &splicing{repair: r, open: newOpenTxns(), firstMarker: math.MaxInt64}
 	if slices.ContainsFunc(holes, func(h *hole) bool { return len(h.missing) > 0 && !h.noMarker }) {
 		var err error
 		if s.open, err = r.openBefore(i); err != nil {
@@ -59,6 +62,9 @@ func (r *repair) splice(i int, holes []*hole) (Outcome, error) {
 		if err == nil {
 			err = r.salvage.Quarantine(i, l.hole, l.loss)
 		}
+	}
+	if err == nil && s.firstMarker < math.MaxInt64 {
+		err = r.salvage.DropSnapshots(s.firstMarker)
 	}
 	if err == nil {
 		err = r.salvage.Commit(!r.abortsChanged)
@@ -146,6 +152,7 @@ func (s *splicing) giveUp(h *hole, m missing) error {
 				return err
 			}
 			at++
+			s.firstMarker = min(s.firstMarker, m.from)
 			loss.Aborted = append(loss.Aborted, seglog.LostTxn{ProducerID: t.producer, FirstOffset: t.first})
 		}
 	}
