@@ -88,16 +88,14 @@ func (s *Salvage) DropSnapshots(offset int64) error {
 	return l.dir.check("remove snapshots", err)
 }
 
-// AbortedWithin are the producers with an abort marker at offsets from to to-1, as far as the
-// transaction index can be read.
-func (s *Salvage) AbortedWithin(from, to int64) (producers []int64) {
-	_ = s.view.EachAborted(from, to, func(a AbortedTxn) bool {
-		if a.LastOffset < to {
-			producers = append(producers, a.ProducerID)
-		}
-		return a.LastOffset < to
-	})
-	return producers
+// Aborted lists the aborted transactions that overlap [from, to), by the transaction index. ok is
+// false if the index cannot be trusted.
+func (s *Salvage) Aborted(from, to int64) (rows []AbortedTxn, ok bool) {
+	if s.view.log.abortedUnchecked {
+		return nil, false
+	}
+	rows, err := s.view.Aborted(from, to)
+	return rows, err == nil
 }
 
 // Blame says what damage in a file of the log means.

@@ -38,6 +38,7 @@ type survey struct {
 	file      vfs.File
 	size      int64
 	buf       []byte
+	base      int64
 	end       int64 // offset after the segment; math.MaxInt64 if it is not known
 	point     int64 // recovery point
 	endsEarly bool  // see View.mayEndEarly
@@ -55,7 +56,7 @@ type survey struct {
 func (v View) survey(s *segment, f vfs.File, position int64) *survey {
 	size, end := v.extent(s)
 	return &survey{
-		file: tolerant{File: f}, size: size, buf: make([]byte, scanSize), end: end, point: v.settled, endsEarly: v.mayEndEarly(s),
+		file: tolerant{File: f}, size: size, buf: make([]byte, scanSize), base: s.base, end: end, point: v.settled, endsEarly: v.mayEndEarly(s),
 		epochs: v.epochs, epochsEnd: v.settled, position: position, next: s.base, epoch: -1,
 	}
 }
@@ -113,7 +114,7 @@ func (s *survey) examine(r *batchReader, position int64) Piece {
 // judge checks the base offset and the leader epoch of a batch against those of its neighbours. Of
 // two batches that overlap, the first is wrong only if there is a gap before it.
 func (s *survey) judge(h *batch.Header, after int64) error {
-	gap := h.BaseOffset > s.next
+	gap, afterHole := h.BaseOffset > s.next, after-int64(h.Size()) > s.position
 	var following batch.Header
 	follows := false
 	want := s.epochs.at(h.LastOffset())
@@ -124,9 +125,9 @@ func (s *survey) judge(h *batch.Header, after int64) error {
 		following, follows = s.headerAt(after)
 	}
 	switch {
-	case h.BaseOffset < s.next || h.NextOffset() > s.end,
+	case h.BaseOffset < s.next || h.NextOffset() > s.end || h.LastOffset()-s.base > math.MaxInt32,
 		gap && follows && following.BaseOffset >= s.next && following.BaseOffset < h.NextOffset(),
-		s.end == math.MaxInt64 && !follows && movedUp(h, s.next, s.point, s.endsEarly):
+		s.end == math.MaxInt64 && !follows && movedUp(h, s.next, s.point, s.endsEarly || afterHole):
 		return fmt.Errorf("%w: batch at offset %d after offset %d", errDamaged, h.BaseOffset, s.next)
 	case want >= 0 && h.LeaderEpoch != want && follows && following.LeaderEpoch == h.LeaderEpoch && s.epochs.at(following.LastOffset()) != h.LeaderEpoch:
 		s.epochsWrong = true

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"cairn/engine/broker/batch"
 	"cairn/platform/vfs"
 )
 
@@ -81,6 +82,22 @@ func readAborted(f vfs.File, i int64) (AbortedTxn, error) {
 	return parseAborted(b[:])
 }
 
+// verifyBeforeReset verifies the batches from an offset to the recovery point, if there are rows to
+// be made from them. Should a marker be lost, its row is all that tells which transaction it ended.
+func (l *Log) verifyBeforeReset(from int64) error {
+	v := l.View()
+	l.mu.Lock()
+	point := l.vouched
+	l.mu.Unlock()
+	from = max(from, v.FirstOffset())
+	for _, s := range v.segs[segmentFor(v.segs, from):] {
+		if _, err := l.dir.fs.Stat(s.files.name(suffixTxn)); from < point && err == nil {
+			return v.Scan(from, point, func(*batch.Header, []byte) error { return nil })
+		}
+	}
+	return nil
+}
+
 // ResetAborted removes the rows of transactions that end at or beyond from, before the caller walks
 // the batches from there again and appends the aborted ones anew: after an unclean stop, rows
 // beyond the recovery point may be missing or torn. The new rows go to the active segment's index,
@@ -88,6 +105,9 @@ func readAborted(f vfs.File, i int64) (AbortedTxn, error) {
 func (l *Log) ResetAborted(from int64) error {
 	if err := l.usable(); err != nil {
 		return err
+	}
+	if err := l.verifyBeforeReset(from); err != nil {
+		return fmt.Errorf("reset aborted transactions of %v from offset %d: %w", l.tp, from, err)
 	}
 	for i := max(segmentFor(l.view.segs, from), 0); i < len(l.view.segs); i++ {
 		files := l.view.segs[i].files

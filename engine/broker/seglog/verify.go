@@ -54,7 +54,7 @@ func (q *sequence) nextVerified(r *batchReader) (bool, error) {
 // Kafka's compaction leaves such segments.
 func (v View) mayEndEarly(s *segment) bool {
 	_, end := v.extent(s)
-	return v.compact || v.Cleaned() > 0 || farBehind(s.base, end)
+	return v.compact || v.Cleaned() > 0 || end < math.MaxInt64 && farBehind(s.base, end)
 }
 
 // checkEnd is called after the last batch of a segment.

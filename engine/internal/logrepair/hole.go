@@ -15,8 +15,8 @@ import (
 type hole struct {
 	seglog.Piece
 	epoch int32 // the leader epoch that its last batch most likely had
-	// head is the first header as it is stored, with the fields that no CRC confirms.
-	head batch.Header
+	// producer is the producer id in its first header, which may be garbage.
+	producer int64
 	// restored is the batch made from the hole's own bytes, if that is how it is filled.
 	restored []byte
 	sources  []int32 // replicas that have its batches
@@ -28,10 +28,11 @@ type hole struct {
 
 // Positions in a batch header: see package batch.
 const (
-	lengthPosition = 8
-	epochPosition  = 12
-	magicPosition  = 16
-	crcPosition    = 17
+	lengthPosition   = 8
+	epochPosition    = 12
+	magicPosition    = 16
+	crcPosition      = 17
+	producerPosition = 43
 )
 
 const (
@@ -95,6 +96,7 @@ func (h *hole) examine(raw []byte, internal bool) {
 	if raw == nil {
 		return
 	}
+	h.producer = int64(binary.BigEndian.Uint64(raw[producerPosition:]))
 	statedSize := batch.PrefixSize + int64(binary.BigEndian.Uint32(raw[lengthPosition:]))
 	binary.BigEndian.PutUint32(raw[lengthPosition:], uint32(len(raw)-batch.PrefixSize))
 	raw[magicPosition] = batch.Magic
@@ -107,7 +109,6 @@ func (h *hole) examine(raw []byte, internal bool) {
 	if err != nil {
 		return
 	}
-	h.head = head
 	if one := corrected || statedSize == h.Size && h.Size != markerSize; one && !head.Attributes.Control() {
 		h.noMarker = true
 	}

@@ -91,8 +91,11 @@ func TestFlipBeyondTheRecoveryPoint(t *testing.T) {
 		name, position := n.place(headerOf(h.batches[i]).BaseOffset)
 		n.must(n.mem.FlipBit(name, position+at, r.UintN(8)))
 		n.boot(n.mem)
-		n.heal()
-		n.isWhole(h, 0, fmt.Sprintf("seed %d, byte %d of batch %d of %d", seed, at, i, len(h.batches)))
+		context := fmt.Sprintf("seed %d, byte %d of batch %d of %d, in %s at %d", seed, at, i, len(h.batches), name, position)
+		if err := n.healBy(func() error { _, err := n.scrub(); return err }); err != nil {
+			t.Fatalf("%s: %v", context, err)
+		}
+		n.isWhole(h, 0, context)
 	}
 }
 
@@ -149,7 +152,7 @@ func TestLossIsExactAndHidesAbortedRecords(t *testing.T) {
 		})
 		got, err := n.consume()
 		if slices.ContainsFunc(got, func(offset int64) bool { return h.aborted[offset] }) || err != nil {
-			t.Fatalf("seed %d: aborted records are served: %v, %v", seed, got, err)
+			t.Fatalf("seed %d: bytes from %d of %+v, %+v: aborted records are served: %v, %v; want %v", seed, from, head, losses, got, err, want)
 		}
 		if !slices.Equal(got, want) {
 			t.Fatalf("seed %d: bytes from %d of %+v, %+v: a consumer gets %v, want %v", seed, from, head, losses, got, want)

@@ -309,6 +309,7 @@ func (n *node) repair(cause *seglog.CorruptionError) (Outcome, error) {
 // healBy opens the log and repairs it until look finds no damage, or a repair has to leave some.
 func (n *node) healBy(look func() error) error {
 	var err error
+	var cause *seglog.CorruptionError
 	for range 30 {
 		if n.log == nil && err == nil {
 			err = n.open()
@@ -316,7 +317,6 @@ func (n *node) healBy(look func() error) error {
 		if err == nil {
 			err = look()
 		}
-		var cause *seglog.CorruptionError
 		if !errors.As(err, &cause) {
 			return err
 		}
@@ -327,7 +327,7 @@ func (n *node) healBy(look func() error) error {
 			}
 		}
 	}
-	return fmt.Errorf("the repairs do not end: %+v, %w", n.outcomes, err)
+	return fmt.Errorf("the repairs of %w do not end", cause)
 }
 
 func (n *node) heal() {
@@ -406,7 +406,14 @@ func (n *node) isWhole(h *history, start int64, context string) {
 		n.t.Fatalf("%s: node %d: a second scrub rewrites %d files: %v", context, n.id, rewritten, err)
 	}
 	v := n.log.View()
-	if !bytes.Equal(n.content(), bytes.Join(h.batches, nil)) || v.StartOffset() != start || n.log.TopicID() != testID {
+	want, got := bytes.Join(h.batches, nil), n.content()
+	deleted := 0 // bytes; the leader epochs of deleted batches are recorded nowhere else
+	for _, b := range h.batches {
+		if headerOf(b).LastOffset() < start {
+			deleted += len(b)
+		}
+	}
+	if len(got) != len(want) || !bytes.Equal(got[deleted:], want[deleted:]) || v.StartOffset() != start || n.log.TopicID() != testID {
 		n.t.Fatalf("%s: node %d has other batches, or begins at %d; repairs: %+v", context, n.id, v.StartOffset(), n.outcomes)
 	}
 	for _, b := range h.batches {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/bits"
 	"slices"
 	"strings"
 
@@ -58,6 +59,9 @@ func (r *repair) splice(i int, holes []*hole) (Outcome, error) {
 			return s.fill(h)
 		})
 	})
+	if errors.Is(err, errUndecided) {
+		return Outcome{State: damage.Unrepairable, Detail: err.Error()}, nil
+	}
 	for _, l := range s.losses {
 		if err == nil {
 			err = r.salvage.Quarantine(i, l.hole, l.loss)
@@ -139,8 +143,11 @@ func (s *splicing) giveUp(h *hole, m missing) error {
 	at := m.from
 	if !h.noMarker {
 		s.abortsChanged = true
-		doubtful := s.doubtful(h, m)
-		for _, t := range doubtful[:min(int64(len(doubtful)), m.to-m.from)] {
+		doubtful, err := s.doubtful(h, m)
+		if err != nil {
+			return err
+		}
+		for _, t := range doubtful {
 			opts := batch.NewOptions()
 			opts.ProducerID, opts.ProducerEpoch = t.producer, t.epoch
 			marker, err := batch.BuildMarker(nil, opts, batch.NoTimestamp, batch.Marker{Type: batch.Abort})
@@ -165,17 +172,29 @@ func (s *splicing) giveUp(h *hole, m missing) error {
 	return s.write(seglog.AppendFiller(nil, max(at, m.to-math.MaxInt32), m.to, s.epochAt(h, m.to-1)))
 }
 
-// doubtful are the open transactions, those first that most likely ended in the missing offsets:
-// by the transaction index, and then by the damaged header. There may be fewer offsets than
-// transactions, but never fewer than markers.
-func (s *splicing) doubtful(h *hole, m missing) []openTxn {
-	rank := map[int64]int{h.head.ProducerID: 1}
-	for _, producer := range s.salvage.AbortedWithin(m.from, m.to) {
-		rank[producer] = 2
+// errUndecided ends a repair that cannot abort all transactions that may have been aborted.
+var errUndecided = errors.New("a transaction marker is lost, and the transaction index does not say whose it was")
+
+// doubtful are the transactions that get an abort marker in the missing offsets. There may be fewer
+// offsets than open transactions, but never fewer than lost markers. Those come first that the
+// transaction index shows as aborted there, and then those whose producer id is closest to what is
+// left of the header.
+func (s *splicing) doubtful(h *hole, m missing) ([]openTxn, error) {
+	rows, indexed := s.salvage.Aborted(m.from, m.to)
+	distance := map[int64]int{}
+	all := slices.DeleteFunc(s.open.list(), func(t openTxn) bool {
+		distance[t.producer] = bits.OnesCount64(uint64(t.producer ^ h.producer))
+		i := slices.IndexFunc(rows, func(row seglog.AbortedTxn) bool { return row.ProducerID == t.producer && row.FirstOffset <= t.first })
+		if i >= 0 {
+			distance[t.producer] = -1
+		}
+		return i >= 0 && rows[i].LastOffset >= m.to // its marker is intact
+	})
+	if int64(len(all)) > m.to-m.from && !indexed && !s.AcceptLoss {
+		return nil, errUndecided
 	}
-	all := s.open.list()
-	slices.SortStableFunc(all, func(a, b openTxn) int { return cmp.Compare(rank[b.producer], rank[a.producer]) })
-	return all
+	slices.SortStableFunc(all, func(a, b openTxn) int { return cmp.Compare(distance[a.producer], distance[b.producer]) })
+	return all[:min(int64(len(all)), m.to-m.from)], nil
 }
 
 func (s *splicing) outcome(holes []*hole) Outcome {

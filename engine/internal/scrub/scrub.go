@@ -177,7 +177,7 @@ func (s *Scrubber) WriteMetrics(w io.Writer) {
 	if !status.Completed.IsZero() {
 		completed = status.Completed.Unix()
 	}
-	_, _ = fmt.Fprintf(w, "cairn_corruption_unresolved %d\ncairn_scrub_completed_timestamp_seconds %d\n", open, completed)
+	_, _ = fmt.Fprintf(w, "%s %d\n%s %d\n", "cairn_corruption_unresolved", open, "cairn_scrub_completed_timestamp_seconds", completed)
 }
 
 func (s *Scrubber) update(change func(*Status)) {
