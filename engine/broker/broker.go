@@ -277,7 +277,7 @@ func (b *Broker) openLogs() error {
 	b.topics = topics.New(cfg, topics.Deps{
 		Runtime: b.deps.Runtime, Observer: b.deps.Observer, Catalog: b.catalog, Dirs: b.opened(), Shards: b.shards,
 		GoodClock: b.deps.GoodClock, Led: b.led, Follow: b.followPartition, Offline: b.partitionsOffline, Opened: b.register,
-		Care: &b.care, ReadIntact: b.readIntact,
+		Care: &b.care, ReadIntact: intactBatches{b}.read,
 	})
 	b.closes("topics", b.topics.Close)
 	return nil

@@ -35,8 +35,11 @@ type (
 	}
 )
 
-func (b *Broker) answerIntact(_ int32, q intactRequest, done func(intactResponse, error)) {
-	got, err := b.intact(q)
+// intactBatches is both ends of questionIntact.
+type intactBatches struct{ b *Broker }
+
+func (x intactBatches) answer(_ int32, q intactRequest, done func(intactResponse, error)) {
+	got, err := x.local(q)
 	switch {
 	case errors.Is(err, seglog.ErrNotExist):
 		done(intactResponse{NoCopy: true}, nil)
@@ -50,9 +53,10 @@ func (b *Broker) answerIntact(_ int32, q intactRequest, done func(intactResponse
 	}
 }
 
-// intact reads from the log directory that has the replica. It reports seglog.ErrNotExist only if
+// local reads from the log directory that has the replica. It reports seglog.ErrNotExist only if
 // every log directory could be searched.
-func (b *Broker) intact(q intactRequest) (seglog.Intact, error) {
+func (x intactBatches) local(q intactRequest) (seglog.Intact, error) {
+	b := x.b
 	t := b.catalog.Current().TopicByID(q.Topic)
 	if t == nil || t.Partition(q.Partition) == nil {
 		return seglog.Intact{}, errors.New("this broker does not know the partition yet")
@@ -67,7 +71,7 @@ func (b *Broker) intact(q intactRequest) (seglog.Intact, error) {
 			failure = fmt.Errorf("log directory %s is not open", d.path)
 			continue
 		}
-		got, err := d.dir.ReadIntact(tp, seglog.ID(q.Topic), q.Offset, intactBytesMax)
+		got, err := d.dir.Integrity.ReadIntact(tp, seglog.ID(q.Topic), q.Offset, intactBytesMax)
 		if err == nil {
 			return got, nil
 		}
@@ -78,8 +82,9 @@ func (b *Broker) intact(q intactRequest) (seglog.Intact, error) {
 	return seglog.Intact{}, failure
 }
 
-// readIntact implements topics.Deps.ReadIntact.
-func (b *Broker) readIntact(broker int32, topic catalog.UUID, partition int32, offset int64) (seglog.Intact, error) {
+// read implements topics.Deps.ReadIntact.
+func (x intactBatches) read(broker int32, topic catalog.UUID, partition int32, offset int64) (seglog.Intact, error) {
+	b := x.b
 	q := intactRequest{Topic: topic, Partition: partition, Offset: offset}
 	var batches []byte
 	for {

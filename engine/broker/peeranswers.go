@@ -44,7 +44,7 @@ func (b *Broker) handlers() *peer.Handlers {
 			questionJoin:            peer.Answer(b.answerJoin),
 			questionMark:            peer.Answer(b.answerMark),
 			questionClientState:     peer.Answer(b.clientState.answer),
-			questionIntact:          peer.Answer(b.answerIntact),
+			questionIntact:          peer.Answer(intactBatches{b}.answer),
 			questionHeldBack:        peer.Answer(b.answerHeldBack),
 			requestEnsure.name:      requestEnsure.answered(b),
 			requestProducerIDs.name: requestProducerIDs.answered(b),

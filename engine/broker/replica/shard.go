@@ -510,7 +510,7 @@ func (s *shard) onTick() {
 		o.written.timeOut(s.now.Mono)
 		o.parked.timeOut(s.now.Mono)
 		o.idle++
-		o.log.Age()
+		o.log.Recent.Age(o.state.End())
 		if o.startDue && o.err == nil {
 			if err := s.followStart(r); err != nil {
 				s.fail(r, err)

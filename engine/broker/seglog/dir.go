@@ -70,6 +70,9 @@ type Found struct {
 
 // Dir is one log directory. Its methods may be called from any goroutine.
 type Dir struct {
+	// Integrity verifies and repairs the files of the directory.
+	Integrity Integrity
+
 	cfg       DirConfig
 	fs        vfs.FS
 	files     *vfs.Cache
@@ -77,8 +80,7 @@ type Dir struct {
 	syncer    *syncer.Syncer
 	lock      io.Closer
 	id        ID
-	meta      []byte // what meta.properties holds
-	clean     bool   // the last stop was clean
+	clean     bool // the last stop was clean
 	job       checkpointJob
 	startsJob checkpointJob
 	retireJob retireJob
@@ -100,10 +102,7 @@ type Dir struct {
 
 	// checkpointing is held while the checkpoint files are decided upon and written, which is
 	// short. A log's indexing is taken before it; mu and a log's mu may be taken while it is held.
-	// It protects corrected and unwritten.
 	checkpointing sync.Mutex
-	corrected     Rewritten // by OpenDir, and not reported yet
-	unwritten     bool      // the last checkpoint failed half-way
 	// sweeping is held while files of removed segments are unlinked by name, so that the name is
 	// not given to a new file meanwhile. mu may be taken while it is held.
 	sweeping sync.Mutex
@@ -122,7 +121,12 @@ type Dir struct {
 	leaving []leaving                // deleted partitions whose directories are to be renamed
 	planned map[*Log]int64           // offsets of trims that are under way
 
-	log                           *slog.Logger
+	log *slog.Logger
+	counters
+}
+
+// counters are a directory's metrics.
+type counters struct {
 	cutBytes, removed, rebuilt    *observe.Counter
 	checkpoints, full, misleading *observe.Counter
 }
@@ -160,6 +164,8 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 	d := &Dir{
 		cfg: cfg, fs: deps.FS, files: deps.Files, syncer: deps.Syncer, entropy: deps.Random,
 		logs: map[TopicPartition]*Log{}, finals: map[TopicPartition]final{}, planned: map[*Log]int64{}, log: deps.Observer.Log.With("dir", cfg.Path),
+	}
+	d.counters = counters{
 		cutBytes:    metrics.Counter("cairn_log_cut_bytes_total", "dir", cfg.Path),
 		removed:     metrics.Counter("cairn_log_removed_segments_total", "dir", cfg.Path),
 		rebuilt:     metrics.Counter("cairn_log_rebuilt_indexes_total", "dir", cfg.Path),
@@ -167,6 +173,7 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 		full:        metrics.Counter("cairn_log_refused_full_total", "dir", cfg.Path),
 		misleading:  metrics.Counter("cairn_log_misleading_indexes_total", "dir", cfg.Path),
 	}
+	d.Integrity.dir = d
 	d.job.d, d.startsJob, d.retireJob.d = d, checkpointJob{d, true}, d
 	d.pool.New = func() any { b := make([]byte, chunkSize); return &b }
 	if d.files == nil {
@@ -261,7 +268,7 @@ func (d *Dir) readCheckpoint(name string) (offsets, error) {
 	}
 	switch {
 	case err == nil && state == trailerCorrected:
-		d.correct(name, b)
+		d.Integrity.correct(name, b)
 		return out, nil
 	case err == nil:
 		return out, nil
@@ -272,13 +279,6 @@ func (d *Dir) readCheckpoint(name string) (offsets, error) {
 		return offsets{}, nil
 	}
 	return nil, err
-}
-
-// correct writes back a file in which OpenDir has undone a flipped bit. If that fails, the scrub
-// finds the file again.
-func (d *Dir) correct(name string, content []byte) {
-	err := d.rewrite(d.cfg.Path, name, content, &d.corrected)
-	d.log.Warn("a flipped bit was corrected by the file's checksum", "file", name, "written", err == nil)
 }
 
 // random is a number from 0 to below n; 0 if n is not positive.
@@ -403,7 +403,7 @@ func (d *Dir) register(l *Log) error {
 // start and its high watermark are what the next checkpoint says of it.
 func (d *Dir) forget(l *Log, clean, keep bool) {
 	l.indexing.Lock()
-	sum := l.savedSum()
+	sum := l.saved.sum(l.hasEpochs)
 	l.indexing.Unlock()
 	l.mu.Lock()
 	last := final{epochSum: sum, point: l.flushedEnd.Load(), start: l.view.start, high: l.highWatermark.Load(), cleaned: l.cleaned.Load()}

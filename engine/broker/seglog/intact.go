@@ -27,8 +27,8 @@ type Intact struct {
 // that holds offset on: at least one, and more while they fit bytesMax. The log may be open, or
 // closed because it is damaged elsewhere. It waits for the device. Errors: ErrNotExist, ErrFailed;
 // after any other, a later call may succeed.
-func (d *Dir) ReadIntact(tp TopicPartition, id ID, offset int64, bytesMax int) (Intact, error) {
-	v, err := d.inspect(tp, id)
+func (g *Integrity) ReadIntact(tp TopicPartition, id ID, offset int64, bytesMax int) (Intact, error) {
+	v, err := g.inspect(tp, id)
 	if err != nil {
 		return Intact{}, fmt.Errorf("read verified batches of %v: %w", tp, err)
 	}
@@ -85,7 +85,8 @@ func (v View) intactIn(s *segment, offset int64, bytesMax int, out *Intact) erro
 }
 
 // inspect is the view of an open log, or one made from the files of a closed log.
-func (d *Dir) inspect(tp TopicPartition, id ID) (View, error) {
+func (g *Integrity) inspect(tp TopicPartition, id ID) (View, error) {
+	d := g.dir
 	if err := d.Failed(); err != nil {
 		return View{}, err
 	}
@@ -97,15 +98,16 @@ func (d *Dir) inspect(tp TopicPartition, id ID) (View, error) {
 		v.settled = v.end
 		return v, nil
 	}
-	if found, err := d.TopicID(tp); errors.Is(err, vfs.ErrNotExist) || err == nil && found != id && !d.flippedTopicID(tp, id) {
+	if found, err := d.TopicID(tp); errors.Is(err, vfs.ErrNotExist) || err == nil && found != id && !g.flippedTopicID(tp, id) {
 		return View{}, ErrNotExist
 	}
-	return d.closedView(tp, Config{Compact: true})
+	return g.closedView(tp, Config{Compact: true})
 }
 
 // closedView describes a log that is not open by the names and sizes of its files. The end of its
 // last segment is unknown.
-func (d *Dir) closedView(tp TopicPartition, cfg Config) (View, error) {
+func (g *Integrity) closedView(tp TopicPartition, cfg Config) (View, error) {
+	d := g.dir
 	l := d.newLog(tp, ID{}, cfg)
 	found, err := listPartition(d.fs, l.path)
 	switch {
@@ -119,7 +121,7 @@ func (d *Dir) closedView(tp TopicPartition, cfg Config) (View, error) {
 	v := &l.view
 	v.start, v.settled = d.pointsOf(tp)
 	l.cleaned.Store(d.cleanedOf(tp))
-	l.abortedUnchecked = found.staleAborts
+	l.recovery.AbortedUnchecked = found.staleAborts
 	bases := slices.Sorted(maps.Keys(found.logs))
 	for len(bases) > 1 && bases[1] <= v.start {
 		bases = bases[1:]
@@ -139,7 +141,7 @@ func (d *Dir) closedView(tp TopicPartition, cfg Config) (View, error) {
 	if info, err := d.fs.Stat(last.files.name(suffixIndex)); err == nil {
 		v.tail.indexOnDisk = info.Size / indexEntrySize
 	}
-	v.epochs, _ = d.readCheckedEpochs(tp) // without them, batches are judged by their neighbours
+	v.epochs, _ = g.readCheckedEpochs(tp) // without them, batches are judged by their neighbours
 	return *v, nil
 }
 

@@ -26,27 +26,19 @@ type Log struct {
 	job  flushJob
 
 	// The owner's.
-	tail      tail
-	active    *segmentFiles
-	writer    *vfs.Handle // on the active .log file; nil at rest
-	reserved  int64       // bytes of the active .log file up to which space is preallocated
-	created   int64       // wall time in ms at which the active segment was begun, 0 if not known
-	jitter    int64       // ms taken off segment.ms for the active segment
-	recovery  Recovery
-	snapshots []int64                // offsets of producer-state snapshots, ascending
-	sinceSave int64                  // bytes appended since the last of them
-	state     func(end int64) []byte // see KeepState
-	markers   markerSpace
-	closed    bool
-	aging     int64 // the end at the last call of Age
+	tail     tail
+	active   *segmentFiles
+	writer   *vfs.Handle // on the active .log file; nil at rest
+	reserved int64       // bytes of the active .log file up to which space is preallocated
+	created  int64       // wall time in ms at which the active segment was begun, 0 if not known
+	jitter   int64       // ms taken off segment.ms for the active segment
+	recovery Recovery
+	markers  markerSpace
+	snapshotFiles
+	closed bool
 
-	// Set by Open.
-	abortedUnchecked, hasLosses bool
-
-	recent atomic.Int64 // offset from which records were appended a moment ago; see Age
-	// saving is held while a snapshot of producers is written, or read by the scrub. mu may be
-	// taken while it is held.
-	saving sync.Mutex
+	// Recent tells the records that are served without verification from older ones.
+	Recent Recent
 
 	// highWatermark is what the next checkpoint writes; -1 means nothing yet.
 	highWatermark atomic.Int64
@@ -177,17 +169,17 @@ func (l *Log) append(now clock.Now, b []byte, inSync bool) (AppendInfo, error) {
 	if err := l.checkAppend(b); err != nil {
 		return info, fmt.Errorf("append %v at offset %d: %w", l.tp, l.tail.next, err)
 	}
-	leeway, err := l.admit(b, inSync)
+	leeway, err := l.markers.admit(b, inSync)
 	if err != nil {
 		return info, fmt.Errorf("append %v at offset %d: %w", l.tp, l.tail.next, err)
 	}
 	for len(b) > 0 {
 		run := l.fitting(b, now)
 		if run == 0 {
-			run, err = l.rollOrStay(b, now, &info)
+			run, err = l.markers.rollOrStay(b, now, &info)
 		}
 		if err == nil {
-			err = l.writeWithBallast(b[:run], &info)
+			err = l.markers.writeWithBallast(b[:run], &info)
 		}
 		if err != nil {
 			return info, fmt.Errorf("append %v at offset %d: %w", l.tp, l.tail.next, err)
@@ -283,7 +275,7 @@ func (l *Log) write(b []byte, info *AppendInfo) error {
 	}
 	f := l.writer.File()
 	l.preallocate(f, l.tail.size+int64(len(b)))
-	if err := l.holdMarkerSpace(b); err != nil && !l.endsTransactions(b) {
+	if err := l.markers.hold(b); err != nil && !l.markers.endsTransactions(b) {
 		return l.dir.check("reserve space for transaction markers", err)
 	}
 	if _, err := f.WriteAt(b, l.tail.size); err != nil {

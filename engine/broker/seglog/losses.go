@@ -40,7 +40,8 @@ func (l Loss) encode() []byte {
 }
 
 // readLoss reads a .lost file. Of one that cannot be understood only the first offset is known.
-func (d *Dir) readLoss(path string, from int64) (loss Loss, intact bool) {
+func (g *Integrity) readLoss(path string, from int64) (loss Loss, intact bool) {
+	d := g.dir
 	b, state, err := readText(d.fs, path+"/"+offsetName(from)+suffixLost, lossSizeMax)
 	if err != nil || state != trailerIntact && state != trailerCorrected || json.Unmarshal(b[:len(b)-trailerSize], &loss) != nil {
 		return Loss{From: from, To: from + 1}, false
@@ -49,7 +50,8 @@ func (d *Dir) readLoss(path string, from int64) (loss Loss, intact bool) {
 }
 
 // Losses are the recorded losses of a partition, by offset. It waits for the device.
-func (d *Dir) Losses(tp TopicPartition) ([]Loss, error) {
+func (g *Integrity) Losses(tp TopicPartition) ([]Loss, error) {
+	d := g.dir
 	path := d.cfg.Path + "/" + tp.String()
 	found, err := listPartition(d.fs, path)
 	if err != nil {
@@ -58,17 +60,15 @@ func (d *Dir) Losses(tp TopicPartition) ([]Loss, error) {
 	slices.Sort(found.losses)
 	all := make([]Loss, len(found.losses))
 	for i, from := range found.losses {
-		all[i], _ = d.readLoss(path, from)
+		all[i], _ = g.readLoss(path, from)
 		all[i].Path = path + "/" + offsetName(from) + suffixQuarantine
 	}
 	return all, nil
 }
 
-// HasLosses reports whether the partition had a recorded loss when its log was opened.
-func (l *Log) HasLosses() bool { return l.hasLosses }
-
 // RecordLoss writes the record of a loss durably, or replaces it.
-func (d *Dir) RecordLoss(tp TopicPartition, loss Loss) error {
+func (g *Integrity) RecordLoss(tp TopicPartition, loss Loss) error {
+	d := g.dir
 	path := d.cfg.Path + "/" + tp.String()
 	err := d.insist(func() error { return writeFile(d.fs, path+"/"+offsetName(loss.From)+suffixLost, loss.encode()) })
 	if err == nil {
@@ -92,13 +92,14 @@ func (s *Salvage) Quarantine(i int, hole Piece, loss Loss) error {
 	if err != nil {
 		return l.dir.check("quarantine damaged bytes", err)
 	}
-	return l.dir.RecordLoss(l.tp, loss)
+	return l.dir.Integrity.RecordLoss(l.tp, loss)
 }
 
 // verifyLosses writes damaged .lost files again, and removes the files of losses before start.
-func (d *Dir) verifyLosses(path string, found foundFiles, start int64, all *Rewritten) error {
+func (g *Integrity) verifyLosses(path string, found foundFiles, start int64, all *Rewritten) error {
+	d := g.dir
 	for _, from := range found.losses {
-		loss, intact := d.readLoss(path, from)
+		loss, intact := g.readLoss(path, from)
 		switch {
 		case loss.To <= start:
 			for _, suffix := range [...]string{suffixQuarantine, suffixLost} {
@@ -107,7 +108,7 @@ func (d *Dir) verifyLosses(path string, found foundFiles, start int64, all *Rewr
 				}
 			}
 		case !intact:
-			if err := d.rewrite(path, offsetName(from)+suffixLost, loss.encode(), all); err != nil {
+			if err := g.rewrite(path, offsetName(from)+suffixLost, loss.encode(), all); err != nil {
 				return err
 			}
 		}

@@ -27,8 +27,9 @@ const (
 	ballastKeptFromMarkers = 2
 )
 
-// markerSpace is the owner's.
+// markerSpace decides which appends a nearly full device still takes. It is the owner's.
 type markerSpace struct {
+	log  *Log
 	open func() int // see ReserveMarkers
 	end  int64      // position in the active .log file up to which preallocation has succeeded
 }
@@ -37,37 +38,38 @@ type markerSpace struct {
 // counts them, on the owner's goroutine.
 func (l *Log) ReserveMarkers(open func() int) {
 	l.markers.open = open
-	if l.openTransactions() > 0 && l.openWriter() == nil {
-		_ = l.holdMarkerSpace(nil) // the ballast remains
+	if l.markers.openTransactions() > 0 && l.openWriter() == nil {
+		_ = l.markers.hold(nil) // the ballast remains
 		l.closeWriter()
 	}
 }
 
-func (l *Log) openTransactions() int {
-	if l.markers.open == nil {
+func (m *markerSpace) openTransactions() int {
+	if m.open == nil {
 		return 0
 	}
-	return l.markers.open()
+	return m.open()
 }
 
-// holdMarkerSpace preallocates space for b, and behind it for the markers of the transactions that
+// hold preallocates space for b, and behind it for the markers of the transactions that
 // are open or may begin in b. The writer is open. The only error is vfs.ErrNoSpace.
-func (l *Log) holdMarkerSpace(b []byte) error {
-	n := l.openTransactions()
+func (m *markerSpace) hold(b []byte) error {
+	l := m.log
+	n := m.openTransactions()
 	for s := batch.Scan(b); s.Next(); {
 		if a := s.Header().Attributes; a.Transactional() && !a.Control() {
 			n++
 		}
 	}
 	need := l.tail.size + int64(len(b)) + int64(n)*markerBytes
-	if n == 0 || need <= l.markers.end {
+	if n == 0 || need <= m.end {
 		return nil
 	}
 	need = (need + blockBytes - 1) / blockBytes * blockBytes
 	var err error
 	for _, end := range [...]int64{max(need, l.reserved), need} { // preallocate may have done it, or failed
 		if err = l.writer.File().Preallocate(l.tail.size, end-l.tail.size); !errors.Is(err, vfs.ErrNoSpace) {
-			l.markers.end, l.reserved = end, max(l.reserved, end)
+			m.end, l.reserved = end, max(l.reserved, end)
 			return nil // other errors show in the write, if they matter
 		}
 	}
@@ -83,29 +85,31 @@ func leadingMarkers(b []byte) (n int) {
 }
 
 // endsTransactions reports whether b is what transactions need to end.
-func (l *Log) endsTransactions(b []byte) bool {
+func (m *markerSpace) endsTransactions(b []byte) bool {
+	l := m.log
 	return l.cfg.TransactionState || leadingMarkers(b) == len(b)
 }
 
 // admit decides whether the device has space for an append. leeway says that it is in the reserve.
-func (l *Log) admit(b []byte, inSync bool) (leeway bool, err error) {
+func (m *markerSpace) admit(b []byte, inSync bool) (leeway bool, err error) {
+	l := m.log
 	n := int64(len(b))
 	switch {
-	case l.endsTransactions(b):
+	case m.endsTransactions(b):
 		return false, l.dir.take(n, true)
 	case l.cfg.Vital:
 		return false, l.dir.takeVital(n)
 	}
 	err = l.dir.take(n, false)
-	if errors.Is(err, ErrFull) && inSync && l.inTransaction(b) && l.dir.takeLeeway(n) {
+	if errors.Is(err, ErrFull) && inSync && m.inTransaction(b) && l.dir.takeLeeway(n) {
 		return true, nil
 	}
 	return false, err
 }
 
-func (l *Log) inTransaction(b []byte) bool {
+func (m *markerSpace) inTransaction(b []byte) bool {
 	s := batch.Scan(b)
-	return l.openTransactions() > 0 || s.Next() && s.Header().Attributes.Transactional()
+	return m.openTransactions() > 0 || s.Next() && s.Header().Attributes.Transactional()
 }
 
 // AppendInSync is Append for a follower that has all acknowledged records. Its leader may have taken
@@ -118,8 +122,9 @@ func (l *Log) AppendInSync(now clock.Now, b []byte) (AppendInfo, error) {
 // rollOrStay begins the segment that is due for b, and returns how many bytes of b go into it. On a
 // full device markers stay in the active segment: a roll needs space, and gives up what was
 // preallocated.
-func (l *Log) rollOrStay(b []byte, now clock.Now, info *AppendInfo) (int, error) {
-	stays := l.mayStay(b)
+func (m *markerSpace) rollOrStay(b []byte, now clock.Now, info *AppendInfo) (int, error) {
+	l := m.log
+	stays := m.mayStay(b)
 	if stays && l.dir.short() {
 		return len(b), nil
 	}
@@ -134,7 +139,8 @@ func (l *Log) rollOrStay(b []byte, now clock.Now, info *AppendInfo) (int, error)
 }
 
 // mayStay reports whether b is markers that the active segment can address.
-func (l *Log) mayStay(b []byte) bool {
+func (m *markerSpace) mayStay(b []byte) bool {
+	l := m.log
 	if leadingMarkers(b) != len(b) || l.tail.size+int64(len(b)) > math.MaxInt32 {
 		return false
 	}
@@ -147,11 +153,12 @@ func (l *Log) mayStay(b []byte) bool {
 }
 
 // writeWithBallast is write. What ends transactions gets ballast until it has space.
-func (l *Log) writeWithBallast(b []byte, info *AppendInfo) error {
+func (m *markerSpace) writeWithBallast(b []byte, info *AppendInfo) error {
+	l := m.log
 	for {
 		lacked := l.dir.ballast.Lacks()
 		err := l.write(b, info)
-		if !errors.Is(err, ErrFull) || !l.endsTransactions(b) {
+		if !errors.Is(err, ErrFull) || !m.endsTransactions(b) {
 			return err
 		}
 		if l.dir.ballast.Lacks() <= lacked && !l.dir.ballast.Release(ballastKeptFromMarkers) {

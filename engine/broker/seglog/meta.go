@@ -42,12 +42,12 @@ func (d *Dir) readMeta() error {
 	}
 	complete := meta["version"] == "1" && meta["node.id"] != "" && !d.id.IsZero() && (meta["cluster.id"] != "" || d.cfg.ClusterID == "")
 	if complete {
-		switch d.meta = text; state {
+		switch d.Integrity.meta = text; state {
 		case trailerCorrected:
-			d.correct(nameMeta, text)
+			d.Integrity.correct(nameMeta, text)
 		case trailerMissing, trailerWrong: // by an earlier build or an editor; without space it stays so
 			if writeFile(d.fs, name, meta.encode()) == nil {
-				d.meta = meta.encode()
+				d.Integrity.meta = meta.encode()
 			}
 		}
 		return nil
@@ -62,8 +62,8 @@ func (d *Dir) readMeta() error {
 	if d.cfg.ClusterID != "" {
 		meta["cluster.id"] = d.cfg.ClusterID
 	}
-	d.meta = meta.encode()
-	if err := writeFile(d.fs, name, d.meta); err != nil {
+	d.Integrity.meta = meta.encode()
+	if err := writeFile(d.fs, name, d.Integrity.meta); err != nil {
 		return err
 	}
 	return syncDir(d.fs, d.cfg.Path)

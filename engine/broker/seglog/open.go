@@ -82,7 +82,7 @@ func (d *Dir) undoCreate(path string, err error) error {
 
 func (d *Dir) newLog(tp TopicPartition, id ID, cfg Config) *Log {
 	l := &Log{dir: d, tp: tp, id: id, cfg: cfg, path: d.cfg.Path + "/" + tp.String()}
-	l.job.l = l
+	l.job.l, l.markers.log = l, l
 	l.highWatermark.Store(-1)
 	l.view.log = l
 	l.view.configure(cfg)
@@ -102,6 +102,12 @@ type Recovery struct {
 	// read with their CRC.
 	Rebuilt  int
 	Verified int64
+	// AbortedUnchecked says that the transaction indexes have to be rebuilt from the log before they
+	// are used (Salvage.RewriteAborted): they were written without checksums, by Kafka or by an
+	// earlier build, or a repair has changed the log and was interrupted.
+	AbortedUnchecked bool
+	// HasLosses says that Integrity.Losses lists something.
+	HasLosses bool
 }
 
 // Open opens and recovers a log. After a clean stop it reads the end of the newest segment alone;
@@ -211,7 +217,7 @@ func (o *opening) run() error {
 // readEpochs reads the leader-epoch checkpoint. A missing or damaged one is rebuilt from the
 // headers of all batches.
 func (o *opening) readEpochs(segments int) error {
-	known, err := o.d.readCheckedEpochs(o.l.tp)
+	known, err := o.d.Integrity.readCheckedEpochs(o.l.tp)
 	switch {
 	case err == nil:
 		// Epochs beyond the recovery point come from the batches again.
@@ -464,9 +470,9 @@ func (o *opening) finish(files foundFiles) error {
 	if d.clean {
 		torn = -1
 	}
-	l.abortedUnchecked, l.hasLosses = files.uncheckedAborts(o.segs, torn), len(files.losses) > 0
-	l.recent.Store(end)
-	l.aging = end
+	o.report.AbortedUnchecked, o.report.HasLosses = files.uncheckedAborts(o.segs, torn), len(files.losses) > 0
+	l.Recent.from.Store(end)
+	l.Recent.next = end
 	l.flushedEnd.Store(end)
 	l.vouched = min(o.point, end)
 	l.hint = hint{files: l.active, offset: end, position: l.tail.size}

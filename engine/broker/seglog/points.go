@@ -189,7 +189,7 @@ func (l *Log) vouch() (v voucher, ok bool, err error) {
 		return v, false, nil
 	}
 	err = l.syncIndexes(v.end)
-	v.epochSum = l.savedSum()
+	v.epochSum = l.saved.sum(l.hasEpochs)
 	return v, true, err
 }
 
@@ -233,16 +233,16 @@ func (d *Dir) writePoints(now checkpoints) error {
 	d.mu.Unlock()
 	wrote := false
 	for i, name := range checkpointNames {
-		if maps.Equal(was[i], now[i]) && !d.unwritten {
+		if maps.Equal(was[i], now[i]) && !d.Integrity.unwritten {
 			continue
 		}
 		if err := d.insist(func() error { return writeFile(d.fs, d.cfg.Path+"/"+name, now[i].encode()) }); err != nil {
-			d.unwritten = d.unwritten || wrote
+			d.Integrity.unwritten = d.Integrity.unwritten || wrote
 			return d.check("write checkpoint", err)
 		}
 		wrote = true
 	}
-	d.unwritten = false
+	d.Integrity.unwritten = false
 	if !wrote {
 		return nil
 	}

@@ -31,10 +31,10 @@ func (l *Log) Retention(now clock.Now, goodClock bool, bound int64) (Removed, er
 	if err := l.usable(); err != nil {
 		return Removed{}, err
 	}
-	l.forgetVerified()
+	l.View().forgetVerified()
 	v := &l.view
 	n := 0
-	for n < len(v.segs) && l.endOf(n) <= v.start && (n+1 < len(v.segs) || l.tail.size > 0) {
+	for n < len(v.segs) && l.view.endOf(n) <= v.start && (n+1 < len(v.segs) || l.tail.size > 0) {
 		n++
 	}
 	old := aged{doubtful: -1}
@@ -48,8 +48,8 @@ func (l *Log) Retention(now clock.Now, goodClock bool, bound int64) (Removed, er
 	if l.cfg.DeleteOld && l.cfg.RetentionBytes >= 0 {
 		over := v.Size() - l.cfg.RetentionBytes
 		k := 0
-		for k < len(v.segs) && over-l.sizeOf(k) >= 0 && l.sizeOf(k) > 0 {
-			over -= l.sizeOf(k)
+		for k < len(v.segs) && over-l.view.sizeOf(k) >= 0 && l.view.sizeOf(k) > 0 {
+			over -= l.view.sizeOf(k)
 			k++
 		}
 		n = max(n, k)
@@ -73,29 +73,29 @@ func (l *Log) TrimTo(now clock.Now, offset, bound int64) (Removed, error) {
 		return Removed{}, err
 	}
 	n := 0
-	for n < len(l.view.segs) && l.endOf(n) <= offset {
+	for n < len(l.view.segs) && l.view.endOf(n) <= offset {
 		n++
 	}
 	return l.remove(now, n, bound)
 }
 
-func (l *Log) endOf(i int) int64 {
-	if i+1 < len(l.view.segs) {
-		return l.view.segs[i+1].base
+func (v *View) endOf(i int) int64 {
+	if i+1 < len(v.segs) {
+		return v.segs[i+1].base
 	}
-	return l.tail.next
+	return v.tail.next
 }
 
-func (l *Log) sizeOf(i int) int64 {
-	if i+1 < len(l.view.segs) {
-		return l.view.segs[i].size
+func (v *View) sizeOf(i int) int64 {
+	if i+1 < len(v.segs) {
+		return v.segs[i].size
 	}
-	return l.tail.size
+	return v.tail.size
 }
 
 // remove takes n segments off the front, as far as bound allows.
 func (l *Log) remove(now clock.Now, n int, bound int64) (Removed, error) {
-	for n > 0 && l.endOf(n-1) > bound {
+	for n > 0 && l.view.endOf(n-1) > bound {
 		n--
 	}
 	if n == len(l.view.segs) {
@@ -118,7 +118,7 @@ func (l *Log) remove(now clock.Now, n int, bound int64) (Removed, error) {
 	gone := l.view.segs[:n]
 	segments := make([]doomed, n)
 	for i, s := range gone {
-		segments[i] = doomed{log: l, files: s.files, end: l.endOf(i), bytes: s.size}
+		segments[i] = doomed{log: l, files: s.files, end: l.view.endOf(i), bytes: s.size}
 		out.Bytes += s.size
 	}
 	out.Segments = n

@@ -205,7 +205,7 @@ func (l *Log) Rest() error {
 	if err := l.writeIndexes(); err != nil {
 		return fmt.Errorf("rest %v: %w", l.tp, err)
 	}
-	if l.openTransactions() > 0 {
+	if l.markers.openTransactions() > 0 {
 		l.closeWriter() // the space for their markers stays
 	} else if err := l.release(); err != nil {
 		return fmt.Errorf("rest %v: %w", l.tp, err)

@@ -26,7 +26,8 @@ type pendingSegment struct {
 
 // Salvage starts the repair of a log. Errors: ErrExist if it is open, ErrNotExist if it has no
 // segment, ErrFailed.
-func (d *Dir) Salvage(tp TopicPartition, cfg Config) (*Salvage, error) {
+func (g *Integrity) Salvage(tp TopicPartition, cfg Config) (*Salvage, error) {
+	d := g.dir
 	d.mu.Lock()
 	open := d.logs[tp] != nil
 	d.mu.Unlock()
@@ -39,7 +40,7 @@ func (d *Dir) Salvage(tp TopicPartition, cfg Config) (*Salvage, error) {
 		if _, err = d.tidy(d.cfg.Path + "/" + tp.String()); errors.Is(err, vfs.ErrNotExist) {
 			err = ErrNotExist
 		} else if err = d.check("remove leftovers", err); err == nil {
-			s.view, err = d.closedView(tp, cfg)
+			s.view, err = g.closedView(tp, cfg)
 		}
 	}
 	if err != nil {
@@ -91,7 +92,7 @@ func (s *Salvage) DropSnapshots(offset int64) error {
 // Aborted lists the aborted transactions that overlap [from, to), by the transaction index. ok is
 // false if the index cannot be trusted.
 func (s *Salvage) Aborted(from, to int64) (rows []AbortedTxn, ok bool) {
-	if s.view.log.abortedUnchecked {
+	if s.view.log.recovery.AbortedUnchecked {
 		return nil, false
 	}
 	rows, err := s.view.Aborted(from, to)
@@ -112,13 +113,13 @@ type Blame struct {
 func (s *Salvage) Begin(file string) (blame Blame, ok bool, err error) {
 	l := s.view.log
 	offset, suffix, ok := parseOffsetName(path.Base(file))
-	blame = Blame{Segment: -1, Aborted: suffix == suffixTxn || suffix == suffixTxnSum || l.abortedUnchecked}
+	blame = Blame{Segment: -1, Aborted: suffix == suffixTxn || suffix == suffixTxnSum || l.recovery.AbortedUnchecked}
 	i := segmentFor(s.view.segs, offset)
 	switch {
 	case !ok:
 		return blame, false, nil
 	case suffix == suffixSnapshot:
-		err = l.removeFile(l.snapshotName(offset))
+		err = s.removeFile(l.snapshotName(offset))
 	case suffix == suffixTxn || suffix == suffixTxnSum || i < 0:
 	default:
 		blame.Segment = i
@@ -135,12 +136,14 @@ func (s *Salvage) DropIndexes(i int) error {
 // removeIndexes removes the offset index first: a segment without it counts as not indexed.
 func (s *Salvage) removeIndexes(files *segmentFiles) error {
 	l := s.view.log
-	return errors.Join(l.removeFile(files.name(suffixIndex)), l.removeFile(files.name(suffixTime)), syncDir(l.dir.fs, l.path))
+	return errors.Join(s.removeFile(files.name(suffixIndex)), s.removeFile(files.name(suffixTime)), syncDir(l.dir.fs, l.path))
 }
 
-func (l *Log) removeFile(name string) error {
-	err := l.dir.fs.Remove(name)
-	l.dir.files.Forget(l.dir.fs, name)
+// removeFile removes a file of the log, if it is there.
+func (s *Salvage) removeFile(name string) error {
+	d := s.view.log.dir
+	err := d.fs.Remove(name)
+	d.files.Forget(d.fs, name)
 	if errors.Is(err, vfs.ErrNotExist) {
 		return nil
 	}
@@ -164,7 +167,7 @@ func (s *Salvage) Survey(i int, visit func(p Piece, file io.ReaderAt) error) err
 	})
 	if err == nil && survey.epochsWrong {
 		s.view.epochs = nil
-		err = l.dir.check("remove leader epochs", l.removeFile(l.path+"/"+nameEpochs))
+		err = l.dir.check("remove leader epochs", s.removeFile(l.path+"/"+nameEpochs))
 	}
 	return err
 }
@@ -300,7 +303,7 @@ func (s *Salvage) RewriteAborted(rows func(segment int, add func(AbortedTxn) err
 	}
 	for i, seg := range s.view.segs {
 		w := rowWriter{log: l, files: seg.files}
-		err := l.dir.check("remove transaction index", errors.Join(l.removeFile(seg.files.name(suffixTxn)), l.removeFile(seg.files.name(suffixTxnSum))))
+		err := l.dir.check("remove transaction index", errors.Join(s.removeFile(seg.files.name(suffixTxn)), s.removeFile(seg.files.name(suffixTxnSum))))
 		if err == nil {
 			err = rows(i, w.add)
 		}
@@ -310,7 +313,7 @@ func (s *Salvage) RewriteAborted(rows func(segment int, add func(AbortedTxn) err
 	}
 	err := syncDir(l.dir.fs, l.path)
 	if err == nil {
-		err = errors.Join(l.removeFile(l.path+"/"+nameStaleAborts), syncDir(l.dir.fs, l.path))
+		err = errors.Join(s.removeFile(l.path+"/"+nameStaleAborts), syncDir(l.dir.fs, l.path))
 	}
 	return l.dir.check("rebuild transaction indexes", err)
 }

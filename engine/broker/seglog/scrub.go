@@ -80,7 +80,7 @@ func (c *SegmentCheck) Step(bytesMax int64) (read int64, done bool, err error) {
 	from := c.r.pos + c.r.size
 	// The device is to be read, and afterwards the page cache is left to the data that clients use.
 	// What was appended recently is such data.
-	old := c.sealed() || c.q.next < c.v.log.recent.Load() && from+2*bytesMax < c.r.end
+	old := c.sealed() || c.q.next < c.v.log.Recent.from.Load() && from+2*bytesMax < c.r.end
 	if old {
 		vfs.DropCache(c.log, from, bytesMax)
 		defer func() { vfs.DropCache(c.log, from, max(read, 1)) }()

@@ -11,13 +11,25 @@ import (
 	"cairn/platform/vfs"
 )
 
+// Integrity is the part of a Dir that verifies its small files, keeps the record of losses, and opens
+// logs for repairs. Its methods may be called from any goroutine.
+type Integrity struct {
+	dir  *Dir
+	meta []byte // what meta.properties holds
+
+	// Dir.checkpointing protects these.
+	corrected Rewritten // by OpenDir, and not reported yet
+	unwritten bool      // the last checkpoint failed half-way
+}
+
 // Rewritten are damaged files that were written again from what is in memory.
 type Rewritten []*CorruptionError
 
 var errDiffers = errors.New("the file differs from what was written to it")
 
 // readStored reads a small file from the device. A file that is missing or cannot be read is nil.
-func (d *Dir) readStored(name string, bytesMax int64) []byte {
+func (g *Integrity) readStored(name string, bytesMax int64) []byte {
+	d := g.dir
 	if f, err := d.fs.Open(name, vfs.ReadOnly); err == nil {
 		vfs.DropCache(f, 0, 0)
 		_ = f.Close()
@@ -27,7 +39,8 @@ func (d *Dir) readStored(name string, bytesMax int64) []byte {
 }
 
 // rewrite replaces a damaged file in directory dir, durably.
-func (d *Dir) rewrite(dir, name string, content []byte, all *Rewritten) error {
+func (g *Integrity) rewrite(dir, name string, content []byte, all *Rewritten) error {
+	d := g.dir
 	err := d.insist(func() error { return writeFile(d.fs, dir+"/"+name, content) })
 	if err == nil {
 		err = syncDir(d.fs, dir)
@@ -38,36 +51,45 @@ func (d *Dir) rewrite(dir, name string, content []byte, all *Rewritten) error {
 	return err
 }
 
+// correct writes back a file in which OpenDir has undone a flipped bit. If that fails, the scrub
+// finds the file again.
+func (g *Integrity) correct(name string, content []byte) {
+	d := g.dir
+	err := g.rewrite(d.cfg.Path, name, content, &g.corrected)
+	d.log.Warn("a flipped bit was corrected by the file's checksum", "file", name, "written", err == nil)
+}
+
 // VerifyFiles verifies the log directory's own files, meta.properties and the checkpoints, and
 // writes damaged ones again. The result includes those that OpenDir has corrected. It waits for the
 // device. Errors: ErrFull, ErrFailed.
-func (d *Dir) VerifyFiles() (Rewritten, error) {
+func (g *Integrity) VerifyFiles() (Rewritten, error) {
+	d := g.dir
 	if err := d.Failed(); err != nil {
 		return nil, err
 	}
 	d.checkpointing.Lock()
 	defer d.checkpointing.Unlock()
-	all := d.corrected
-	d.corrected = nil
+	all := g.corrected
+	g.corrected = nil
 	d.mu.Lock()
 	says := d.says
 	d.mu.Unlock()
 	for i, name := range checkpointNames {
-		b := d.readStored(d.cfg.Path+"/"+name, checkpointSizeMax)
+		b := g.readStored(d.cfg.Path+"/"+name, checkpointSizeMax)
 		state := checkTrailer(b)
 		found, err := parseOffsets(name, b)
 		if err == nil && (state == trailerIntact || state == trailerMissing) && maps.Equal(found, says[i]) {
 			continue
 		}
-		if d.unwritten {
+		if g.unwritten {
 			continue // some files are newer than what is in memory; the next checkpoint writes them
 		}
-		if err := d.rewrite(d.cfg.Path, name, says[i].encode(), &all); err != nil {
+		if err := g.rewrite(d.cfg.Path, name, says[i].encode(), &all); err != nil {
 			return all, d.check("write checkpoint", err)
 		}
 	}
-	if !bytes.Equal(d.readStored(d.cfg.Path+"/"+nameMeta, metaSizeMax), d.meta) {
-		return all, d.check("write "+nameMeta, d.rewrite(d.cfg.Path, nameMeta, d.meta, &all))
+	if !bytes.Equal(g.readStored(d.cfg.Path+"/"+nameMeta, metaSizeMax), g.meta) {
+		return all, d.check("write "+nameMeta, g.rewrite(d.cfg.Path, nameMeta, g.meta, &all))
 	}
 	return all, nil
 }
@@ -78,7 +100,7 @@ func (d *Dir) VerifyFiles() (Rewritten, error) {
 // bytes read.
 func (v View) VerifyFiles(valid func(snapshot []byte) bool) (all Rewritten, read int64, err error) {
 	l, d := v.log, v.log.dir
-	if err := l.verifyMetadata(&all); err != nil {
+	if err := v.verifyMetadata(&all); err != nil {
 		return all, 0, l.checkGone(err)
 	}
 	found, err := listPartition(d.fs, l.path)
@@ -89,26 +111,27 @@ func (v View) VerifyFiles(valid func(snapshot []byte) bool) (all Rewritten, read
 		name := l.snapshotName(offset)
 		// The owner writes snapshots in place, so one that is being written looks damaged.
 		l.saving.Lock()
-		b := d.readStored(name, found.snapshotBytes[offset]+1<<20)
+		b := d.Integrity.readStored(name, found.snapshotBytes[offset]+1<<20)
 		_, statErr := d.fs.Stat(name)
 		l.saving.Unlock()
 		if read += int64(len(b)); statErr == nil && b != nil && !valid(b) {
 			return all, read, v.corrupt(name, 0, errors.New("wrong checksum"))
 		}
 	}
-	return all, read, l.checkGone(d.verifyLosses(l.path, found, v.start, &all))
+	return all, read, l.checkGone(d.Integrity.verifyLosses(l.path, found, v.start, &all))
 }
 
-func (l *Log) verifyMetadata(all *Rewritten) error {
+func (v View) verifyMetadata(all *Rewritten) error {
+	l := v.log
 	l.indexing.Lock()
 	defer l.indexing.Unlock()
 	d := l.dir
 	if l.isDeleted() {
 		return ErrClosed
 	}
-	b := d.readStored(l.path+"/"+namePartition, topicIDSizeMax)
+	b := d.Integrity.readStored(l.path+"/"+namePartition, topicIDSizeMax)
 	if id, err := parseTopicID(namePartition, b); err != nil || id != l.id || bitflip.OneApart(b, encodeTopicID(l.id)) {
-		if err := d.rewrite(l.path, namePartition, encodeTopicID(l.id), all); err != nil {
+		if err := d.Integrity.rewrite(l.path, namePartition, encodeTopicID(l.id), all); err != nil {
 			return err
 		}
 	}
@@ -118,14 +141,15 @@ func (l *Log) verifyMetadata(all *Rewritten) error {
 	if !l.hasEpochs || changing {
 		return nil
 	}
-	if found, err := parseEpochs(nameEpochs, d.readStored(l.path+"/"+nameEpochs, checkpointSizeMax)); err != nil || !slices.Equal(found, l.saved) {
-		return d.rewrite(l.path, nameEpochs, l.saved.encode(), all)
+	if found, err := parseEpochs(nameEpochs, d.Integrity.readStored(l.path+"/"+nameEpochs, checkpointSizeMax)); err != nil || !slices.Equal(found, l.saved) {
+		return d.Integrity.rewrite(l.path, nameEpochs, l.saved.encode(), all)
 	}
 	return nil
 }
 
 // flippedTopicID reports whether a partition's partition.metadata is one bit away from naming id.
-func (d *Dir) flippedTopicID(tp TopicPartition, id ID) bool {
+func (g *Integrity) flippedTopicID(tp TopicPartition, id ID) bool {
+	d := g.dir
 	b, err := readFile(d.fs, d.cfg.Path+"/"+tp.String()+"/"+namePartition, topicIDSizeMax)
 	return err == nil && bitflip.OneApart(b, encodeTopicID(id))
 }
@@ -133,30 +157,31 @@ func (d *Dir) flippedTopicID(tp TopicPartition, id ID) bool {
 // RestoreTopicID writes partition.metadata of a partition that is not open again if it is one
 // flipped bit away from naming id. The directory would otherwise count as another topic's. It
 // returns the damage that it has repaired, or nil.
-func (d *Dir) RestoreTopicID(tp TopicPartition, id ID) (*CorruptionError, error) {
-	if d.Failed() != nil || !d.flippedTopicID(tp, id) {
+func (g *Integrity) RestoreTopicID(tp TopicPartition, id ID) (*CorruptionError, error) {
+	d := g.dir
+	if d.Failed() != nil || !g.flippedTopicID(tp, id) {
 		return nil, nil
 	}
 	var all Rewritten
-	if err := d.rewrite(d.cfg.Path+"/"+tp.String(), namePartition, encodeTopicID(id), &all); err != nil {
+	if err := g.rewrite(d.cfg.Path+"/"+tp.String(), namePartition, encodeTopicID(id), &all); err != nil {
 		return nil, fmt.Errorf("restore the topic id of %v: %w", tp, d.check("write "+namePartition, err))
 	}
 	return all[0], nil
 }
 
-// savedSum is the CRC-32C of the leader-epoch checkpoint plus 1, or 0 if there is no such file.
-// l.indexing is held.
-func (l *Log) savedSum() int64 {
-	if !l.hasEpochs {
+// sum is the CRC-32C of the leader-epoch checkpoint plus 1, or 0 if the file was not written.
+func (e epochs) sum(written bool) int64 {
+	if !written {
 		return 0
 	}
-	return int64(bitflip.Checksum(l.saved.encode())) + 1
+	return int64(bitflip.Checksum(e.encode())) + 1
 }
 
 // readCheckedEpochs reads a log's leader-epoch checkpoint. A file that is one bit away from its
 // recorded checksum is ErrCorrupt. Any other mismatch means that the file was written after the
 // checksum was.
-func (d *Dir) readCheckedEpochs(tp TopicPartition) (epochs, error) {
+func (g *Integrity) readCheckedEpochs(tp TopicPartition) (epochs, error) {
+	d := g.dir
 	name := d.cfg.Path + "/" + tp.String() + "/" + nameEpochs
 	b, err := readFile(d.fs, name, checkpointSizeMax)
 	if err != nil {

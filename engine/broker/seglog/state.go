@@ -4,9 +4,20 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"cairn/platform/vfs"
 )
+
+// snapshotFiles is what a Log knows of its snapshots of producers. It is the owner's.
+type snapshotFiles struct {
+	snapshots []int64                // their offsets, ascending
+	sinceSave int64                  // bytes appended since the last of them
+	state     func(end int64) []byte // see KeepState
+	// saving is held while a snapshot is written, or read by the scrub on its goroutine. Log.mu may
+	// be taken while it is held.
+	saving sync.Mutex
+}
 
 // SaveProducerState stores a blob that describes the producers before offset, in <offset>.snapshot.
 // It becomes durable with the next Flush, and may be torn by a crash before: the blob carries its
@@ -127,8 +138,6 @@ func (l *Log) snapshotName(offset int64) string {
 	return l.path + "/" + offsetName(offset) + suffixSnapshot
 }
 
-func (l *Log) removeSnapshot(offset int64) { _ = l.dir.fs.Remove(l.snapshotName(offset)) }
-
 // keepSnapshots takes over a list of snapshots and removes those beyond offset, durably: after a
 // crash they would be taken for the state of the records that are there by then, which may survive
 // a power cut that nothing was flushed before.
@@ -162,7 +171,7 @@ func (l *Log) thinSnapshots() {
 			kept = append(kept, offset)
 			continue
 		}
-		l.removeSnapshot(offset)
+		_ = l.dir.fs.Remove(l.snapshotName(offset))
 	}
 	l.snapshots = kept
 }

@@ -113,7 +113,7 @@ func (l *Log) cut(at *segment, i int, t tail, size int64) error {
 	if err := l.dir.insist(func() error { return l.dir.commitTail(at.files, &t, size, true) }); err != nil {
 		return l.unfinished("cut "+at.files.logName, err)
 	}
-	if err := l.dir.insist(func() error { _, err := l.cutAborted(at.files, t.next); return err }); err != nil {
+	if err := l.dir.insist(func() error { _, err := at.files.cutAborted(t.next, !l.recovery.AbortedUnchecked); return err }); err != nil {
 		return l.unfinished("cut "+at.files.name(suffixTxn), err)
 	}
 	files, err := l.insistFiles(t.next)
@@ -147,7 +147,7 @@ func (l *Log) replace(at *segment, i int) error {
 			}
 		}
 		if err == nil {
-			_, err = l.cutAborted(files, at.base)
+			_, err = files.cutAborted(at.base, !l.recovery.AbortedUnchecked)
 		}
 		if err == nil {
 			err = l.dir.fs.Rename(temporary, files.logName)

@@ -57,8 +57,8 @@ func (l *Log) writeAborted() error {
 
 // cutAborted removes the rows of transactions that end at or beyond offset, and what a crash has
 // torn behind them. It reports whether there is an index.
-func (l *Log) cutAborted(files *segmentFiles, offset int64) (there bool, err error) {
-	h, err := l.dir.files.Acquire(l.dir.fs, files.name(suffixTxn), vfs.ReadWrite)
+func (f *segmentFiles) cutAborted(offset int64, checked bool) (there bool, err error) {
+	h, err := f.dir.files.Acquire(f.dir.fs, f.name(suffixTxn), vfs.ReadWrite)
 	if isGone(err) {
 		return false, nil
 	}
@@ -66,12 +66,12 @@ func (l *Log) cutAborted(files *segmentFiles, offset int64) (there bool, err err
 		return false, err
 	}
 	defer h.Release()
-	defer files.forgetAborted()
-	keep, err := files.rowsBefore(h.File(), offset, !l.abortedUnchecked)
+	defer f.forgetAborted()
+	keep, err := f.rowsBefore(h.File(), offset, checked)
 	if err != nil {
 		return true, err
 	}
-	return true, files.cutRows(h.File(), keep)
+	return true, f.cutRows(h.File(), keep)
 }
 
 func readAborted(f vfs.File, i int64) (AbortedTxn, error) {
@@ -84,8 +84,8 @@ func readAborted(f vfs.File, i int64) (AbortedTxn, error) {
 
 // verifyBeforeReset verifies the batches from an offset to the recovery point, if there are rows to
 // be made from them. Should a marker be lost, its row is all that tells which transaction it ended.
-func (l *Log) verifyBeforeReset(from int64) error {
-	v := l.View()
+func (v View) verifyBeforeReset(from int64) error {
+	l := v.log
 	l.mu.Lock()
 	point := l.vouched
 	l.mu.Unlock()
@@ -106,12 +106,12 @@ func (l *Log) ResetAborted(from int64) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	if err := l.verifyBeforeReset(from); err != nil {
+	if err := l.View().verifyBeforeReset(from); err != nil {
 		return fmt.Errorf("reset aborted transactions of %v from offset %d: %w", l.tp, from, err)
 	}
 	for i := max(segmentFor(l.view.segs, from), 0); i < len(l.view.segs); i++ {
 		files := l.view.segs[i].files
-		there, err := l.cutAborted(files, from)
+		there, err := files.cutAborted(from, !l.recovery.AbortedUnchecked)
 		if err != nil {
 			err = l.View().indexError(l.view.segs[i], l.dir.check("cut transaction index", err))
 			return fmt.Errorf("reset aborted transactions of %v from offset %d: %w", l.tp, from, err)

@@ -99,7 +99,7 @@ func (v View) abortedIn(s *segment, sealed bool, q *abortQuery) error {
 	defer h.Release()
 	// The summary is taken before anything is read: see forgetAborted.
 	x := txnIndex{dir: v.log.dir, files: s.files, file: h.File(), summary: s.files.abortSummary(), sealed: sealed, buf: q.buf}
-	x.checked = !v.log.abortedUnchecked
+	x.checked = !v.log.recovery.AbortedUnchecked
 	if x.rows, err = entries(x.file, abortedSize); err != nil {
 		return v.log.dir.check("read transaction index", err)
 	}

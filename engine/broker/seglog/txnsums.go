@@ -130,12 +130,7 @@ func (f *segmentFiles) rowsBefore(index vfs.File, from int64, checked bool) (int
 	return keep, nil
 }
 
-// AbortedUnchecked reports whether the transaction indexes have to be rebuilt from the log before
-// they are used (Salvage.RewriteAborted): they were written without checksums, by Kafka or by an
-// earlier build, or a repair has changed the log and was interrupted. Any goroutine.
-func (l *Log) AbortedUnchecked() bool { return l.abortedUnchecked }
-
-// uncheckedAborts finds that out from the sizes of the files. Rows of a segment that reaches
+// uncheckedAborts finds Recovery.AbortedUnchecked from the sizes of the files. Rows of a segment that reaches
 // offset torn or beyond may be incomplete after a crash; ResetAborted deals with those.
 func (f foundFiles) uncheckedAborts(segs []*segment, torn int64) bool {
 	for i, s := range segs {
@@ -164,7 +159,7 @@ func (v View) verifyAborted(s *segment) (int64, error) {
 		vfs.DropCache(sums.File(), 0, 0)
 		sums.Release()
 	}
-	x := txnIndex{dir: v.log.dir, files: s.files, file: h.File(), buf: make([]byte, chunkSize), checked: !v.log.abortedUnchecked}
+	x := txnIndex{dir: v.log.dir, files: s.files, file: h.File(), buf: make([]byte, chunkSize), checked: !v.log.recovery.AbortedUnchecked}
 	x.rows, err = entries(x.file, abortedSize)
 	for block := int64(0); err == nil && block < x.blocks(); block++ {
 		err = x.each(block, func(AbortedTxn) {})

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"cairn/engine/broker/batch"
 	"cairn/platform/vfs"
@@ -66,7 +67,7 @@ func (v View) checkEnd(s *segment, q *sequence) error {
 }
 
 // Reader says whom a read is for, and so what is verified before the bytes are handed out. Recent
-// appends (see Log.Age) are never verified: they are served from the page cache.
+// appends (see Recent) are never verified: they are served from the page cache.
 type Reader uint8
 
 const (
@@ -82,7 +83,7 @@ const (
 func (v View) ReadVerified(reader Reader, offset int64, maxBytes int, limitOffset int64, atLeastOne bool) (Span, error) {
 	for {
 		span, err := v.Read(offset, maxBytes, limitOffset, atLeastOne)
-		if err != nil || offset >= min(limitOffset, v.end) || offset >= max(v.log.recent.Load(), v.tail.base) {
+		if err != nil || offset >= min(limitOffset, v.end) || offset >= max(v.log.Recent.from.Load(), v.tail.base) {
 			return span, err
 		}
 		s, err := v.verifyRead(reader, offset, span)
@@ -170,17 +171,23 @@ func (v View) checkedFloor(s *segment, f vfs.File, offset int64, buf []byte) (in
 
 var scanBuffers = sync.Pool{New: func() any { b := make([]byte, scanSize); return &b }}
 
-// Age is called every few seconds while the log is written to, and twice after that. Records that
-// were appended before the previous call no longer count as recent.
-func (l *Log) Age() {
-	l.recent.Store(l.aging)
-	l.aging = l.tail.next
+// Recent is the part of a log that was appended a moment ago.
+type Recent struct {
+	from atomic.Int64 // offset at which it begins
+	next int64        // the log's end at the last call of Age
+}
+
+// Age is called by the log's owner with its end offset: every few seconds while the log is written
+// to, and twice after that. Records from before the previous call no longer count as recent.
+func (r *Recent) Age(end int64) {
+	r.from.Store(r.next)
+	r.next = end
 }
 
 // forgetVerified makes consumers' reads verify older data again. The page cache may have dropped it
 // by now, and what the device returns instead was never checked.
-func (l *Log) forgetVerified() {
-	for _, s := range l.view.segs {
+func (v View) forgetVerified() {
+	for _, s := range v.segs {
 		s.files.verified.clear()
 	}
 }

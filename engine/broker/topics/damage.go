@@ -139,17 +139,18 @@ func (r *reports) setLosses(tp seglog.TopicPartition, losses []seglog.Loss) {
 	}
 }
 
-// publishDamage makes the incidents of a partition visible to Damage.
-func (o *owner) publishDamage(p *part) {
+// publish makes the incidents of a partition visible to Damage.
+func (r *repairs) publish(p *part) {
+	o := r.owner
 	var list []damage.Report
 	for _, x := range p.damage.incidents {
 		list = append(list, reportOf(p.tp, x.cause, x.outcome))
 	}
-	r := o.reports
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.current[p.tp] = list; len(list) == 0 {
-		delete(r.current, p.tp)
+	all := o.reports
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.current[p.tp] = list; len(list) == 0 {
+		delete(all.current, p.tp)
 	}
 }
 

@@ -61,7 +61,7 @@ func (o *owner) renew(p *part) {
 		return
 	}
 	o.deps.Observer.Log.Warn("a replica that is damaged or lost begins anew from its leader", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", p.err)
-	o.forgetDamage(p)
+	o.repairs.forget(p)
 	p.phase, p.err, p.anew = phaseQueued, nil, true
 	o.queue = append(o.queue, p)
 }

@@ -85,14 +85,14 @@ type opening struct {
 // run opens the partition's log, or creates the log of a replica that is new here.
 func (w *opening) run() (*replica.Replica, error) {
 	log, err := w.openLog()
-	if err == nil && log.AbortedUnchecked() {
+	if err == nil && log.Recovery().AbortedUnchecked {
 		log, err = w.rebuildAborted(log)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if log.HasLosses() {
-		losses, _ := w.dir.Losses(w.tp) // the scrub lists them again
+	if log.Recovery().HasLosses {
+		losses, _ := w.dir.Integrity.Losses(w.tp) // the scrub lists them again
 		w.reports.setLosses(w.tp, losses)
 	}
 	hw, _ := w.dir.HighWatermark(w.tp)
@@ -263,7 +263,7 @@ func (o *owner) offline(p *part, err error) {
 		o.refusedAt = o.now.Mono + refusedAgain
 	}
 	o.deps.Observer.Log.Log(context.Background(), level, "partition is offline", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
-	o.noteDamage(p, err)
+	o.repairs.note(p, err)
 	if !again {
 		o.renew(p)
 	}
@@ -304,7 +304,7 @@ func (o *owner) onClosed(p *part, err error) {
 		}
 	}
 	if p.damage.closing && o.stopping == nil {
-		o.closedForRepair(p)
+		o.repairs.closed(p)
 		return
 	}
 	if p.remove && o.stopping == nil {
@@ -336,7 +336,7 @@ func (o *owner) forget(p *part) {
 		delete(o.found, p.tp)
 	}
 	o.markUncleanable(p, false)
-	o.forgetDamage(p)
+	o.repairs.forget(p)
 	o.table.remove(p.tp.Topic, p.tp.Partition)
 	if o.stopping != nil {
 		return

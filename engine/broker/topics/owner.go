@@ -162,7 +162,7 @@ func newOwner(cfg Config, deps Deps, t *table) *owner {
 		parts:   make(map[seglog.TopicPartition]*part),
 		found:   make(map[seglog.TopicPartition]*seglog.Dir),
 	}
-	o.repairs.stop, o.reports = make(chan struct{}), newReports(deps.Observer)
+	o.repairs, o.reports = repairs{owner: o, stop: make(chan struct{})}, newReports(deps.Observer)
 	m := deps.Observer.Metrics
 	o.removedBytes = m.Counter("cairn_log_removed_bytes_total")
 	for _, dir := range deps.Dirs {
@@ -225,7 +225,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 		case msgDropped:
 			o.dropping = append(o.dropping, *m)
 		case msgCorrupt, msgRepaired, msgAwaitRepairs, msgRetryRepairs:
-			o.onRepairMessage(m)
+			o.repairs.onMessage(m)
 		default:
 			o.onCompaction(m)
 		}
@@ -233,7 +233,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	if catalogMoved && o.started && o.stopping == nil {
 		o.follow()
 	}
-	retryAt := o.tendRepairs()
+	retryAt := o.repairs.tend()
 	o.openNext()
 	o.sayOffline() // before what tells the node to register
 	o.sayOpened()

@@ -96,7 +96,7 @@ func (o *owner) misplaced(p *part) bool {
 func (o *owner) moveTo(p *part) {
 	switch p.phase {
 	case phaseOffline:
-		o.forgetDamage(p)
+		o.repairs.forget(p)
 		p.phase, p.err = phaseQueued, nil
 		o.table.set(p.tp.Topic, p.tp.Partition, entry{err: ErrOpening})
 		o.queue = append(o.queue, p)

@@ -35,6 +35,7 @@ type incident struct {
 
 // repairs is the state of all repairs of the node.
 type repairs struct {
+	owner    *owner
 	damaged  []*part // that have incidents or wait to be opened again, oldest first
 	running  *part
 	stop     chan struct{}
@@ -67,33 +68,35 @@ func (p *part) waitsForRepair() bool {
 	return slices.ContainsFunc(p.damage.incidents, func(x *incident) bool { return x.outcome.State != "" })
 }
 
-func (o *owner) onRepairMessage(m *message) {
+func (r *repairs) onMessage(m *message) {
+	o := r.owner
 	switch m.kind {
 	case msgCorrupt:
 		if p := o.parts[seglog.TopicPartition(m.selection)]; p != nil && p.phase == phaseOpen {
-			o.noteDamage(p, m.err)
+			r.note(p, m.err)
 		}
 	case msgRepaired:
-		o.onRepaired(m.part, m.repaired)
+		r.onRepaired(m.part, m.repaired)
 	case msgRetryRepairs:
-		o.onRetryRepairs(m)
+		r.onRetry(m)
 	case msgAwaitRepairs:
-		o.repairs.settling = append(o.repairs.settling, *m)
+		r.settling = append(r.settling, *m)
 	}
 }
 
 // restoreTopicID undoes a flipped bit in the topic id of a partition's directory, and reports
 // whether there was one.
 func restoreTopicID(dir *seglog.Dir, tp seglog.TopicPartition, id seglog.ID, to *reports) bool {
-	cause, err := dir.RestoreTopicID(tp, id)
+	cause, err := dir.Integrity.RestoreTopicID(tp, id)
 	if cause != nil {
 		to.rewritten(tp, cause)
 	}
 	return cause != nil || err != nil // the id is this topic's, also if it could not be written
 }
 
-// noteDamage makes an incident of an error about damage in a file, unless the file has one.
-func (o *owner) noteDamage(p *part, err error) {
+// note makes an incident of an error about damage in a file, unless the file has one.
+func (r *repairs) note(p *part, err error) {
+	o := r.owner
 	d := &p.damage
 	var cause *seglog.CorruptionError
 	if !o.cfg.Repair || !errors.As(err, &cause) || slices.ContainsFunc(d.incidents, func(x *incident) bool { return x.cause.File == cause.File }) {
@@ -105,53 +108,55 @@ func (o *owner) noteDamage(p *part, err error) {
 		x.outcome = logrepair.Outcome{State: damage.Unrepairable, Detail: "the log does not open after its repair"}
 	}
 	d.incidents = append(d.incidents, x)
-	if !slices.Contains(o.repairs.damaged, p) {
-		o.repairs.damaged = append(o.repairs.damaged, p)
+	if !slices.Contains(r.damaged, p) {
+		r.damaged = append(r.damaged, p)
 	}
 	o.reports.found(p.tp, cause)
-	o.publishDamage(p)
+	r.publish(p)
 }
 
-// tendRepairs starts what is due, and returns when the next retry is; 0 if there is none.
-func (o *owner) tendRepairs() (wake time.Duration) {
-	for _, p := range slices.Clone(o.repairs.damaged) {
+// tend starts what is due, and returns when the next retry is; 0 if there is none.
+func (r *repairs) tend() (wake time.Duration) {
+	o := r.owner
+	for _, p := range slices.Clone(r.damaged) {
 		d := &p.damage
 		if o.parts[p.tp] != p || len(d.incidents) == 0 && !d.reopen {
-			o.repairs.damaged = slices.DeleteFunc(o.repairs.damaged, func(other *part) bool { return other == p })
+			r.damaged = slices.DeleteFunc(r.damaged, func(other *part) bool { return other == p })
 			continue
 		}
-		if p.remove || o.stopping != nil || p == o.repairs.running {
+		if p.remove || o.stopping != nil || p == r.running {
 			continue
 		}
 		for _, x := range d.incidents {
-			if at := o.retryDue(p, x); at > 0 && (wake == 0 || at < wake) {
+			if at := r.retryDue(p, x); at > 0 && (wake == 0 || at < wake) {
 				wake = at
 			}
 		}
 		i := slices.IndexFunc(d.incidents, func(x *incident) bool { return x.due })
 		switch {
 		case i >= 0 && p.phase == phaseOpen:
-			o.closeForRepair(p)
-		case i >= 0 && p.phase == phaseOffline && o.repairs.running == nil:
-			o.startRepair(p, d.incidents[i])
-		case i < 0 && p.phase == phaseOffline && d.reopen && !o.leadsAsBefore(p):
+			r.closePart(p)
+		case i >= 0 && p.phase == phaseOffline && r.running == nil:
+			r.start(p, d.incidents[i])
+		case i < 0 && p.phase == phaseOffline && d.reopen && !r.leadsAsBefore(p):
 			d.reopen, p.phase, p.err = false, phaseQueued, nil
 			o.queue = append(o.queue, p)
 		}
 	}
-	o.sayRepaired()
+	r.sayRepaired()
 	return wake
 }
 
 // retryDue marks an incident as due if another attempt may succeed now. It returns when to look
 // again, or 0 if only a change of the catalog or an admin can help.
-func (o *owner) retryDue(p *part, x *incident) time.Duration {
+func (r *repairs) retryDue(p *part, x *incident) time.Duration {
+	o := r.owner
 	if x.due || x.outcome.State == damage.Unrepairable {
 		return 0
 	}
 	reachable := len(x.waitFor) == 0
 	for id, before := range x.waitFor {
-		now := o.brokerEpoch(id)
+		now := r.brokerEpoch(id)
 		x.due = x.due || now != 0 && now != before || !p.topic.Partition(p.tp.Partition).Holds(id)
 		reachable = reachable || now != 0
 	}
@@ -161,7 +166,8 @@ func (o *owner) retryDue(p *part, x *incident) time.Duration {
 	return x.retryAt
 }
 
-func (o *owner) brokerEpoch(id int32) int64 {
+func (r *repairs) brokerEpoch(id int32) int64 {
+	o := r.owner
 	if b := o.applied.Broker(id); b != nil {
 		return b.Epoch
 	}
@@ -170,20 +176,23 @@ func (o *owner) brokerEpoch(id int32) int64 {
 
 // leadsAsBefore reports whether the catalog still names this node as the leader in an epoch that
 // the log already has. A log that is opened again cannot lead in it.
-func (o *owner) leadsAsBefore(p *part) bool {
+func (r *repairs) leadsAsBefore(p *part) bool {
+	o := r.owner
 	cp := p.topic.Partition(p.tp.Partition)
 	return cp != nil && o.applied.LeaderOf(cp) == o.cfg.BrokerID && cp.LeaderEpoch == p.epoch
 }
 
-func (o *owner) closeForRepair(p *part) {
+func (r *repairs) closePart(p *part) {
+	o := r.owner
 	p.damage.closing = true
 	o.serves(p, false)
 	o.closePart(p)
 	o.table.set(p.tp.Topic, p.tp.Partition, entry{err: fmt.Errorf("%w: %s is being repaired", ErrOffline, p.describe())})
 }
 
-// closedForRepair is the end of closeForRepair.
-func (o *owner) closedForRepair(p *part) {
+// closed is the end of closePart.
+func (r *repairs) closed(p *part) {
+	o := r.owner
 	p.damage.closing, p.replica = false, nil
 	p.phase, p.err = phaseOffline, fmt.Errorf("%w: %s: %w", ErrOffline, p.describe(), p.damage.incidents[0].cause)
 	if p.remove {
@@ -191,20 +200,21 @@ func (o *owner) closedForRepair(p *part) {
 	}
 }
 
-func (o *owner) startRepair(p *part, x *incident) {
+func (r *repairs) start(p *part, x *incident) {
+	o := r.owner
 	dir := o.directory(p.placed)
 	if x.due = false; dir == nil {
 		return
 	}
 	req := logrepair.Request{
 		Dir: dir, Partition: p.tp, TopicID: seglog.ID(p.topicID), Config: p.config.Log, File: x.cause.File,
-		Peers: o.peersOf(p), Internal: p.config.Internal, AcceptLoss: x.accept, Stop: o.repairs.stop,
+		Peers: r.peersOf(p), Internal: p.config.Internal, AcceptLoss: x.accept, Stop: r.stop,
 	}
 	x.waitFor = map[int32]int64{}
 	for _, peer := range req.Peers {
-		x.waitFor[peer.ID] = o.brokerEpoch(peer.ID)
+		x.waitFor[peer.ID] = r.brokerEpoch(peer.ID)
 	}
-	p.phase, o.repairs.running = phaseRepairing, p
+	p.phase, r.running = phaseRepairing, p
 	done := &repaired{incident: x}
 	// It waits for other nodes, so it is no leaf work for Runtime.Spawn. The stop waits for it.
 	go func() {
@@ -224,7 +234,8 @@ type repaired struct {
 var errAway = errors.New("the broker is not registered")
 
 // peersOf are the other replicas of a partition: the leader first, then those in sync.
-func (o *owner) peersOf(p *part) (peers []logrepair.Peer) {
+func (r *repairs) peersOf(p *part) (peers []logrepair.Peer) {
+	o := r.owner
 	cp := p.topic.Partition(p.tp.Partition)
 	if cp == nil {
 		return nil
@@ -246,8 +257,9 @@ func (o *owner) peersOf(p *part) (peers []logrepair.Peer) {
 	return peers
 }
 
-func (o *owner) onRepaired(p *part, r *repaired) {
-	p.phase, o.repairs.running = phaseOffline, nil
+func (r *repairs) onRepaired(p *part, res *repaired) {
+	o := r.owner
+	p.phase, r.running = phaseOffline, nil
 	switch {
 	case o.stopping != nil:
 		o.forget(p)
@@ -257,18 +269,18 @@ func (o *owner) onRepaired(p *part, r *repaired) {
 		o.letGo(p)
 		return
 	}
-	d, x, before := &p.damage, r.incident, r.incident.outcome
-	x.outcome, d.reopen = r.outcome, true
+	d, x, before := &p.damage, res.incident, res.incident.outcome
+	x.outcome, d.reopen = res.outcome, true
 	switch {
-	case errors.Is(r.err, logrepair.ErrNotRepairable) || errors.Is(r.err, seglog.ErrFailed):
-		x.outcome = logrepair.Outcome{State: damage.Unrepairable, Detail: r.err.Error()}
+	case errors.Is(res.err, logrepair.ErrNotRepairable) || errors.Is(res.err, seglog.ErrFailed):
+		x.outcome = logrepair.Outcome{State: damage.Unrepairable, Detail: res.err.Error()}
 		d.hopeless, d.reopen = true, false
-	case r.err != nil:
-		x.outcome = logrepair.Outcome{State: damage.Repairing, Detail: "the repair failed and will be retried: " + r.err.Error()}
-		o.noteDamage(p, r.err)
-	case r.outcome.LeaderUnsupported:
+	case res.err != nil:
+		x.outcome = logrepair.Outcome{State: damage.Repairing, Detail: "the repair failed and will be retried: " + res.err.Error()}
+		r.note(p, res.err)
+	case res.outcome.LeaderUnsupported:
 		d.hopeless = true // if the log does not open, it is copied whole, as that build does it
-	case r.outcome.State == damage.Repaired || r.outcome.State == damage.Lost:
+	case res.outcome.State == damage.Repaired || res.outcome.State == damage.Lost:
 		d.incidents = slices.DeleteFunc(d.incidents, func(other *incident) bool { return other == x })
 		d.repaired, d.hopeless = x.cause, false
 	}
@@ -278,39 +290,41 @@ func (o *owner) onRepaired(p *part, r *repaired) {
 		}
 	}
 	x.retryAt, x.backoff = o.now.Mono+x.backoff, min(2*x.backoff, repairBackoffMax)
-	x.accept = x.accept && (r.err != nil || x.due)
+	x.accept = x.accept && (res.err != nil || x.due)
 	if x.outcome.State != before.State || x.outcome.Detail != before.Detail {
 		o.reports.ended(p.tp, x.cause, x.outcome)
 	}
-	o.publishDamage(p)
+	r.publish(p)
 	if o.misplaced(p) {
 		o.moveTo(p)
 	}
 	o.renew(p)
 }
 
-// forgetDamage is called when a replica's log is given up or left behind.
-func (o *owner) forgetDamage(p *part) {
+// forget is called when a replica's log is given up or left behind.
+func (r *repairs) forget(p *part) {
+	o := r.owner
 	p.damage = partDamage{}
 	o.reports.setLosses(p.tp, nil)
-	o.publishDamage(p)
+	r.publish(p)
 }
 
-// onRetryRepairs has the repairs of the selected partitions attempted again now.
-func (o *owner) onRetryRepairs(m *message) {
-	for _, p := range o.repairs.damaged {
+// onRetry has the repairs of the selected partitions attempted again now.
+func (r *repairs) onRetry(m *message) {
+	for _, p := range r.damaged {
 		for _, x := range p.damage.incidents {
 			if m.selection.has(p.tp) {
 				x.due, x.accept = true, x.accept || m.more
 			}
 		}
 	}
-	o.repairs.settling = append(o.repairs.settling, *m)
+	r.settling = append(r.settling, *m)
 }
 
 // sayRepaired answers those who wait until the repairs of some partitions have been attempted.
-func (o *owner) sayRepaired() {
-	o.repairs.settling = slices.DeleteFunc(o.repairs.settling, func(m message) bool {
+func (r *repairs) sayRepaired() {
+	o := r.owner
+	r.settling = slices.DeleteFunc(r.settling, func(m message) bool {
 		for _, p := range o.parts {
 			busy := p.damage.reopen || p.phase == phaseQueued || p.phase == phaseOpening || p.phase == phaseRepairing ||
 				slices.ContainsFunc(p.damage.incidents, func(x *incident) bool { return x.due })

@@ -112,7 +112,7 @@ func walkAborted(s *seglog.Salvage, i int, open *openTxns, stop <-chan struct{},
 // RebuildAborted rebuilds all transaction indexes of a closed log from its batches. It reads the
 // whole log. The errors are those of Repair.
 func RebuildAborted(dir *seglog.Dir, tp seglog.TopicPartition, cfg seglog.Config, stop <-chan struct{}) error {
-	s, err := dir.Salvage(tp, cfg)
+	s, err := dir.Integrity.Salvage(tp, cfg)
 	if err != nil {
 		return err
 	}

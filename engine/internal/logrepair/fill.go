@@ -173,7 +173,7 @@ const readBytesMax = 256 << 10
 // sourcesFrom orders the sources so that donor comes first, and this replica second.
 func (r *repair) sourcesFrom(donor Peer) []Peer {
 	own := Peer{ID: self, LeaderEpoch: -1, Read: func(offset int64) (seglog.Intact, error) {
-		return r.Dir.ReadIntact(r.Partition, r.TopicID, offset, readBytesMax)
+		return r.Dir.Integrity.ReadIntact(r.Partition, r.TopicID, offset, readBytesMax)
 	}}
 	others := slices.DeleteFunc(slices.Clone(r.Peers), func(p Peer) bool { return p.ID == donor.ID })
 	return append([]Peer{donor, own}, others...)

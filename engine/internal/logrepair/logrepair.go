@@ -46,7 +46,7 @@ type Peer struct {
 	ID int32
 	// LeaderEpoch is the epoch in which it leads the partition, or -1.
 	LeaderEpoch int32
-	// Read is seglog's Dir.ReadIntact on that replica. Any error but ErrNoCopy means that it may
+	// Read is seglog's Integrity.ReadIntact on that replica. Any error but ErrNoCopy means that it may
 	// have a copy that cannot be read now.
 	Read func(offset int64) (seglog.Intact, error)
 }
@@ -85,7 +85,7 @@ type Outcome struct {
 // continue with. It is one of this package's, or of seglog: ErrFull, ErrFailed, or ErrCorrupt about
 // another file that has to be repaired first.
 func Repair(req Request) (Outcome, error) {
-	s, err := req.Dir.Salvage(req.Partition, req.Config)
+	s, err := req.Dir.Integrity.Salvage(req.Partition, req.Config)
 	if errors.Is(err, seglog.ErrNotExist) {
 		err = fmt.Errorf("%w: %w", ErrNotRepairable, err)
 	}

@@ -56,8 +56,8 @@ func TestFlipInAnyFileIsRepaired(t *testing.T) {
 		start := r.Int64N(8)
 		n.await(func(done func(error)) { n.must(n.log.AdvanceStart(start, done)) })
 		n.checkpoint()
-		n.log.Age()
-		n.log.Age()
+		n.log.Recent.Age(n.log.View().EndOffset())
+		n.log.Recent.Age(n.log.View().EndOffset())
 		switch seed % 3 {
 		case 1:
 			n.stop()
@@ -137,7 +137,7 @@ func TestLossIsExactAndHidesAbortedRecords(t *testing.T) {
 		n.garble(head.BaseOffset, from, 25)
 		n.boot(n.mem)
 		n.heal()
-		losses, err := n.dir.Losses(testTP)
+		losses, err := n.dir.Integrity.Losses(testTP)
 		if err != nil || len(losses) != 1 || losses[0].From != head.BaseOffset || losses[0].To != head.NextOffset() {
 			t.Fatalf("seed %d: offsets %d to %d were damaged, and the losses are %+v, %v", seed, head.BaseOffset, head.LastOffset(), losses, err)
 		}

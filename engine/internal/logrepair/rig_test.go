@@ -239,11 +239,11 @@ func (n *node) garble(offset, from, count int64) {
 }
 
 func (n *node) open() error {
-	if _, err := n.dir.RestoreTopicID(testTP, testID); err != nil {
+	if _, err := n.dir.Integrity.RestoreTopicID(testTP, testID); err != nil {
 		return err
 	}
 	log, err := n.dir.Open(testTP, n.cfg)
-	if err == nil && log.AbortedUnchecked() {
+	if err == nil && log.Recovery().AbortedUnchecked {
 		if err = errors.Join(log.Close(), RebuildAborted(n.dir, testTP, n.cfg, nil)); err == nil {
 			log, err = n.dir.Open(testTP, n.cfg)
 		}
@@ -268,7 +268,7 @@ func (n *node) open() error {
 
 // scrub verifies all files, and returns the first damage. rewritten counts small files.
 func (n *node) scrub() (rewritten int, err error) {
-	ofDir, err := n.dir.VerifyFiles()
+	ofDir, err := n.dir.Integrity.VerifyFiles()
 	if err != nil {
 		return 0, err
 	}
@@ -300,7 +300,7 @@ func (n *node) repair(cause *seglog.CorruptionError) (Outcome, error) {
 			if p.away {
 				return seglog.Intact{}, errors.New("away")
 			}
-			return p.dir.ReadIntact(testTP, testID, offset, 300)
+			return p.dir.Integrity.ReadIntact(testTP, testID, offset, 300)
 		}})
 	}
 	return Repair(req)

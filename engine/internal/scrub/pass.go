@@ -183,7 +183,7 @@ func (p *pass) logs(ctx context.Context, from position) error {
 		return err
 	}
 	for _, dir := range k.Dirs {
-		rewritten, err := dir.VerifyFiles()
+		rewritten, err := dir.Integrity.VerifyFiles()
 		k.Topics.Rewritten(seglog.TopicPartition{}, rewritten)
 		if err != nil {
 			p.deps.Observer.Log.Warn("the scrub cannot verify a log directory", "directory", dir.Path(), "error", err)
@@ -266,7 +266,7 @@ func (p *pass) smallFiles(ctx context.Context, tp seglog.TopicPartition, v seglo
 	if err != nil {
 		return err
 	}
-	if losses, err := v.Dir().Losses(tp); err == nil {
+	if losses, err := v.Dir().Integrity.Losses(tp); err == nil {
 		t.LossesChanged(tp, losses)
 	}
 	return p.pace(ctx, read+filesBytes)
@@ -303,12 +303,12 @@ func (p *pass) acceptLoss(ctx context.Context) error {
 			continue // it was deleted meanwhile
 		}
 		dir := r.View().Log.Dir()
-		losses, err := dir.Losses(tp)
+		losses, err := dir.Integrity.Losses(tp)
 		for i, loss := range losses {
 			if loss.Acknowledged {
 				continue
 			}
-			if loss.Acknowledged = true; dir.RecordLoss(tp, loss) == nil { // else it stays in the reports
+			if loss.Acknowledged = true; dir.Integrity.RecordLoss(tp, loss) == nil { // else it stays in the reports
 				losses[i], accepted = loss, append(accepted, logrepair.LossReport(tp, loss))
 			}
 		}
