@@ -7,6 +7,7 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/zkserver"
 	"cairn/engine/internal/damage"
+	"cairn/engine/internal/scrub"
 )
 
 // Adjust is what a simulation changes of the configurations that a box makes for its rooms; a nil
@@ -32,6 +33,7 @@ type Rooms struct {
 	Ensemble *ensemble.Ensemble
 	// VerifyOwnFiles scrubs the files that are not below a Kafka log directory.
 	VerifyOwnFiles func(done func(damage.Result))
+	Scrubber       *scrub.Scrubber
 	// Catalog is what the box knows of the broker's facts, and Replicas calls its argument with
 	// each partition that is open; nil without a broker.
 	Catalog  func() *catalog.Snapshot
@@ -41,7 +43,7 @@ type Rooms struct {
 // Rooms shows them.
 func (n *Node) Rooms(t helper) Rooms {
 	t.Helper()
-	r := Rooms{Ensemble: n.ensemble, VerifyOwnFiles: n.verifyOwnFiles}
+	r := Rooms{Ensemble: n.ensemble, VerifyOwnFiles: n.verifyOwnFiles, Scrubber: n.scrub}
 	if n.broker != nil {
 		r.Catalog, r.Replicas = n.broker.Catalog, n.broker.Rooms(t).Topics.All
 	}

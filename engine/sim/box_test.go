@@ -178,6 +178,9 @@ func (w *world) nodeConfig(b *box) node.Config {
 			"offsets.topic.num.partitions": strconv.Itoa(offsetsPartitions), "transaction.state.log.num.partitions": "2", "cairn.rebalance.away.ms": "3000",
 		}}
 	}
+	if w.cfg.flipsLogs() {
+		cfg.Kafka.Settings["cairn.scrub.interval.ms"] = "4000"
+	}
 	adjust := node.Adjust{
 		Ensemble: func(c *ensemble.Config) { c.Dir, c.TickTime, c.VoterAwayMax = b.dir, tick, voterAwayMax },
 		ZooKeeper: func(c *zkserver.Config) {

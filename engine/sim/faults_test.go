@@ -19,6 +19,7 @@ type faults struct {
 	ended      bool
 	counts     map[string]int
 	own        ownFlips
+	logs       logFlips
 }
 
 // start chooses the kinds of this run: some runs know one kind only, others all.
@@ -51,6 +52,7 @@ func (f *faults) start(w *world) {
 	}
 	f.schedule()
 	f.own.start(f)
+	f.logs.start(f)
 }
 
 func (f *faults) schedule() {
@@ -285,7 +287,7 @@ func (f *faults) resign() {
 // promises anything when the next disk goes before the ensemble is whole again.
 func (f *faults) loseDisk() {
 	b := f.someBox()
-	if b == nil || f.counts["lost disk"] > 0 || f.own.garbled != nil {
+	if b == nil || f.counts["lost disk"] > 0 || f.own.garbled != nil || f.logs.f != nil { // the disk may have the only good copy
 		return
 	}
 	for _, id := range f.w.ids {

@@ -316,7 +316,7 @@ func (k *kafka) written(b *box, p partitionName, t *truth, old, v *replica.View)
 		}
 		return nil
 	})
-	if err != nil && !b.proc.faulty() {
+	if err != nil && !b.proc.faulty() && !k.w.faults.logs.excuses(err) {
 		k.w.failf("%v: box %d: %v", p, b.id, err)
 	}
 }

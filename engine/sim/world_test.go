@@ -378,6 +378,7 @@ func (w *world) run() {
 	w.calmDown()
 	w.settle()
 	w.faults.own.judge()
+	w.faults.logs.judge()
 	w.over = true
 	w.end()
 }

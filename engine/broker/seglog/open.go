@@ -483,7 +483,7 @@ func (o *opening) finish(files foundFiles) error {
 	switch {
 	case anew:
 		last = -1
-	case !d.clean:
+	case !d.clean && !d.closedCleanly(l.tp):
 		last = min(end, max(o.point-1, start))
 	}
 	if err := l.keepSnapshots(files.snapshots, last); err != nil {

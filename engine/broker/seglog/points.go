@@ -265,6 +265,14 @@ func (d *Dir) pointsOf(tp TopicPartition) (start, point int64) {
 	return d.says[starts][tp], d.says[points][tp]
 }
 
+// closedCleanly reports whether a log was closed cleanly since the directory was opened.
+func (d *Dir) closedCleanly(tp TopicPartition) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_, ok := d.finals[tp]
+	return ok
+}
+
 // cleanedOf is what the checkpoint says about how far a log was compacted.
 func (d *Dir) cleanedOf(tp TopicPartition) int64 {
 	d.mu.Lock()

@@ -1,0 +1,129 @@
+package sim
+
+import (
+	"encoding/binary"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/broker/replica"
+	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/damage"
+	"cairn/platform/vfs"
+)
+
+// logFlips inverts bits in any file of the Kafka log directories, while nodes run and while they are
+// down, and has the nodes scrub every few seconds. Several replicas of a partition may be damaged at
+// once, but each batch on one node only, so a good copy always exists.
+type logFlips struct {
+	f   *faults
+	hit map[string]bool // batches by partition and offset, other files by node and name
+}
+
+// flipsLogs says whether a run has this fault: half of the seeds do.
+func (c *config) flipsLogs() bool {
+	return c.brokers && c.seed%2 == 0 && !c.power && !c.calm && c.bug == nil
+}
+
+func (l *logFlips) start(f *faults) {
+	if f.w.cfg.flipsLogs() {
+		l.f, l.hit = f, map[string]bool{}
+		l.schedule()
+	}
+}
+
+func (l *logFlips) schedule() {
+	l.f.w.sched.After(l.f.duration(time.Second), "flip", func() {
+		if !l.f.ended {
+			l.flip()
+			l.schedule()
+		}
+	})
+}
+
+func (l *logFlips) flip() {
+	w, r := l.f.w, l.f.w.rand()
+	b := w.boxes[w.ids[r.IntN(len(w.ids))]]
+	files, _ := vfs.Files(b.mem, topicsDir) // none before the first start
+	segment := r.IntN(2) == 0
+	files = slices.DeleteFunc(files, func(f vfs.Info) bool { return f.Size == 0 || segment != strings.Contains(path.Base(f.Name), ".log") })
+	if len(files) == 0 {
+		return
+	}
+	file := files[r.IntN(len(files))]
+	position, key := r.Int64N(file.Size), string(rune('0'+b.id))+file.Name
+	if segment {
+		var ok bool
+		if position, key, ok = l.inBatch(b, file, position); !ok {
+			return
+		}
+	}
+	if l.hit[key] {
+		return
+	}
+	l.hit[key] = true
+	l.f.count("log file flipped", b.id, file.Name, position)
+	if err := b.mem.FlipBit(file.Name, position, r.UintN(8)); err != nil {
+		w.failf("%v", err)
+	}
+	if b.proc != nil && !b.stopping && r.IntN(6) == 0 {
+		b.kill()
+		w.restart(b)
+	}
+}
+
+// inBatch picks a byte of the batch at a position, often one outside the CRC. The batch must be
+// acknowledged, and another running node must have it.
+func (l *logFlips) inBatch(b *box, file vfs.Info, position int64) (at int64, key string, ok bool) {
+	content, err := vfs.ReadFile(b.mem, file.Name, 1<<30)
+	s := batch.Scan(content)
+	for ok = err == nil && s.Next(); ok && int64(s.Position()+s.Header().Size()) <= position; {
+		ok = s.Next()
+	}
+	if !ok || batch.VerifyCRC(s.Bytes()) != nil || path.Ext(file.Name) != ".log" {
+		return 0, "", false
+	}
+	h, partition, copied := s.Header(), path.Base(path.Dir(file.Name)), false
+	for _, id := range l.f.w.ids {
+		if other := l.f.w.boxes[id]; other != b && other.proc != nil && other.proc.Replicas != nil {
+			other.proc.Replicas(func(r *replica.Replica) {
+				v := r.View()
+				copied = copied || r.TopicPartition().String() == partition && v.HighWatermark > h.LastOffset() && v.Log.EpochFor(h.LastOffset()) == h.LeaderEpoch
+			})
+		}
+	}
+	if r := l.f.w.rand(); r.IntN(3) == 0 {
+		position = int64(s.Position()) + r.Int64N(batch.ChecksumStart)
+	}
+	return position, string(binary.AppendVarint([]byte(partition), h.BaseOffset)), copied
+}
+
+// excuses reports whether the simulation's own look at a log has met a flipped bit.
+func (l *logFlips) excuses(err error) bool {
+	return l.f != nil && (errors.Is(err, seglog.ErrCorrupt) || errors.Is(err, seglog.ErrOutOfRange))
+}
+
+// judge has all nodes scrub, and checks that nothing stays corrupt and nothing is reported lost. The
+// records of all replicas are compared afterwards.
+func (l *logFlips) judge() {
+	if l.f == nil || l.f.w.failure != "" {
+		return
+	}
+	w := l.f.w
+	for _, id := range w.ids {
+		scrubber := w.boxes[id].proc.Scrubber
+		if !w.runUntil(quietMax, func() bool { return scrubber.Start(damage.ScrubRequest{}) == nil }) ||
+			!w.runUntil(wholeMax, func() bool { return !scrubber.Status().Requested }) {
+			w.failf("node %d does not finish a scrub: %+v", id, scrubber.Status())
+			return
+		}
+		status := scrubber.Status()
+		if status.Skipped > 0 || slices.ContainsFunc(status.Damage, func(r damage.Report) bool { return r.Partition != "" && !r.Repaired() }) {
+			w.failf("node %d has corruption after a scrub: %+v", id, status)
+		}
+	}
+	w.settle()
+}
