@@ -18,7 +18,7 @@ func topicCommand() *cobra.Command {
 	c := &cobra.Command{Use: "topic", Short: "Create, list, describe, change and delete topics"}
 	addBootstrap(c)
 	group(c)
-	c.AddCommand(topicCreate(), topicList(), topicDescribe(), topicAlter(), topicDelete(), topicTrim())
+	c.AddCommand(topicCreate(), topicList(), topicDescribe(), topicAlter(), topicDelete(), topicTrim(), topicRecover())
 	return c
 }
 

@@ -159,7 +159,7 @@ func (d *diagnosis) members(c ensemble.Cluster) {
 		}
 		switch {
 		case m.State == "waiting":
-			d.say(Note, "node %d at %s has never been there: start it, or remove it with `cairn cluster remove %d`", m.Server, m.Peer, m.Server)
+			d.say(Note, "node %d at %s has not joined the ensemble: start it, or remove it with `cairn cluster remove %d`", m.Server, m.Peer, m.Server)
 		case m.State == "leaving":
 		case !m.Alive:
 			d.say(Bad, "node %d at %s is not heard: start it, or see why the others cannot reach it", m.Server, m.Peer)
@@ -190,6 +190,7 @@ func (d *diagnosis) members(c ensemble.Cluster) {
 // partitions says which of Kafka's partitions are not served, or not whole.
 func (d *diagnosis) partitions(s *catalog.Snapshot) {
 	var offline, lost, refused, lacking []string
+	var repair recovery
 	count := 0
 	for t := range s.Topics() {
 		if t.Deleting {
@@ -203,6 +204,9 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 				if s.ReplicaOnline(p, r) {
 					online++
 				}
+			}
+			if s.LeaderOf(p) == catalog.NoLeader {
+				repair.add(s, p)
 			}
 			switch {
 			case s.LeaderOf(p) == catalog.NoLeader && lostBy(s, p):
@@ -222,14 +226,17 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 		text  string
 	}{
 		{offline, Bad, "have no leader, and cannot be read or written"},
-		{lost, Bad, "have no leader: the nodes that had all of their records are there without them. If those disks are lost for good, go on with " +
-			"what is left by `cairn topic alter TOPIC --config unclean.leader.election.enable=true`"},
+		{lost, Bad, "have no leader: the nodes that had all of their records are there without them. If those disks are lost for good, " + repair.advice() +
+			". For a topic to do that by itself from now on, run `cairn topic alter TOPIC --config unclean.leader.election.enable=true`"},
 		{refused, Bad, "have fewer in-sync replicas than min.insync.replicas, and refuse records with acks=all"},
 		{lacking, Note, "have fewer in-sync replicas than they should: they are copied once their nodes are there"},
 	} {
 		if len(x.names) > 0 {
 			d.say(x.grade, "%d partitions %s: %s", len(x.names), x.text, few(x.names))
 		}
+	}
+	if len(offline) > 0 && len(lost) == 0 {
+		d.say(Note, "start the nodes of the partitions that have no leader. If they are lost for good, %s", repair.advice())
 	}
 	if len(offline)+len(lost)+len(refused)+len(lacking) == 0 {
 		d.say(Fine, "all %d partitions are led and have their replicas", count)

@@ -1,0 +1,28 @@
+package doctor
+
+import (
+	"slices"
+
+	"cairn/engine/broker/catalog"
+)
+
+// recovery names the one command that gives every leaderless partition a leader.
+type recovery struct {
+	empty bool // a partition has no online replica
+}
+
+// add notes a leaderless partition.
+func (r *recovery) add(s *catalog.Snapshot, p *catalog.Partition) {
+	if !slices.ContainsFunc(p.Replicas, func(id int32) bool { return s.ReplicaOnline(p, id) }) {
+		r.empty = true
+	}
+}
+
+// advice is the command with its consequences.
+func (r *recovery) advice() string {
+	if !r.empty {
+		return "`cairn topic recover --i-know-that-data-may-be-lost` elects leaders from the replicas that are left, which may lack the last records"
+	}
+	return "`cairn topic recover --empty --i-know-that-data-may-be-lost` elects leaders from the replicas that are left, which may lack the last records, " +
+		"and restarts the partitions that have no replica left without any records"
+}
