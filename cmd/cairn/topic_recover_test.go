@@ -113,7 +113,11 @@ func TestDoctorNamesTheCommandThatRecoversPartitions(t *testing.T) {
 	if r.code != exitOK || len(outcomes) != 3 || strings.Count(outcomes, "k") != 1 {
 		t.Fatalf("exit code %d, want one partition kept and two lost:\n%s%s", r.code, r.out, r.errs)
 	}
-	left.until(t, "consume replicated --from start --max 1", "kept")
+	if r := cairn("", "cluster", "remove", "2", "3", "--http", left.http); r.code != exitOK {
+		t.Fatal(r.errs)
+	}
+	left.until(t, "doctor", "all 4 partitions are led and have their replicas")
+	left.until(t, "consume replicated --from start --max 1 --idle 2s", "kept")
 	for partition := range 3 {
 		left.until(t, "produce single again --partition "+strconv.Itoa(partition), "1 records acknowledged")
 	}
