@@ -1,5 +1,6 @@
 // Package configs holds every setting of a node. A setting comes from the defaults, cairn.toml, the
-// CAIRN_* variables and the flags; the last of them that sets it wins.
+// CAIRN_* variables and the flags; the last of them that sets it wins. Keys have the same effect in
+// any letter case.
 //
 // The package reads and checks settings and applies none. An unknown key is an error that names the
 // nearest known key. It starts no goroutine.
@@ -16,6 +17,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"cairn/engine/broker/settings"
 )
 
 // Config holds all settings of a node. A field's toml name is also the name of its flag. The
@@ -357,16 +360,22 @@ func (c *Config) KafkaSettings() (map[string]string, error) {
 
 func flatten(out map[string]string, prefix string, in map[string]any) error {
 	for key, value := range in {
-		name := prefix + key
+		name := settings.BrokerName(prefix + key)
 		switch v := value.(type) {
 		case map[string]any:
-			if err := flatten(out, name+".", v); err != nil {
+			if err := flatten(out, prefix+key+".", v); err != nil {
 				return err
 			}
-		case string:
-			out[name] = v
-		case bool, int64, float64:
+		case string, bool, int64, float64:
+			if other, ok := out[name]; ok && other != fmt.Sprint(v) {
+				return fmt.Errorf("kafka setting %s is set twice, with different values: remove one", name)
+			}
+			if err := misplaced("kafka", name); err != nil {
+				return err
+			}
 			out[name] = fmt.Sprint(v)
+		case []any:
+			return fmt.Errorf("kafka setting %s is a list, want one text with commas, as in \"a,b\"", name)
 		default:
 			return fmt.Errorf("kafka setting %s is a %T, want a text, a number or a truth value", name, value)
 		}

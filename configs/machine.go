@@ -29,7 +29,17 @@ var notOnMachine = map[string]string{
 
 // ForMachine reads the cairn.toml of a machine whose only program is cairn. A machine that has a
 // secret listens on the LAN unless the file says otherwise: nobody else would ever reach it.
+// It applies all of the start's validation that needs no file of the machine.
 func ForMachine(file []byte) (s settings.Settings, err error) {
+	return forMachine(file, func(*Config) error { return nil })
+}
+
+// ForMachineWith returns ForMachine with a further check of the node's settings.
+func ForMachineWith(check func(*Config) error) func(file []byte) (settings.Settings, error) {
+	return func(file []byte) (settings.Settings, error) { return forMachine(file, check) }
+}
+
+func forMachine(file []byte, check func(*Config) error) (s settings.Settings, err error) {
 	text, err := textOf(file)
 	if err != nil {
 		return s, err
@@ -44,12 +54,18 @@ func ForMachine(file []byte) (s settings.Settings, err error) {
 	}
 	known := keysOf(reflect.TypeFor[machineOwn](), "")
 	for _, key := range meta.Undecoded() {
-		if len(key) > 1 && slices.ContainsFunc(known, func(k string) bool { return strings.HasPrefix(k, key[0]+".") }) {
+		if len(key) > 1 && slices.ContainsFunc(known, func(k string) bool { return strings.HasPrefix(k, strings.ToLower(key[0])+".") }) {
+			if err := misplaced(key[0], key[1]); err != nil {
+				return s, err
+			}
 			return s, unknown("setting", key.String(), known)
 		}
 	}
 	node := map[string]any{}
 	if _, err := toml.Decode(text, &node); err != nil {
+		return s, err
+	}
+	if err := checkCase("", node); err != nil {
 		return s, err
 	}
 	s = settings.Settings{Secret: own.Secret, Admin: own.Admin, Network: own.Network}
@@ -68,11 +84,11 @@ func ForMachine(file []byte) (s settings.Settings, err error) {
 	if s.Node, err = toml.Marshal(node); err != nil {
 		return s, err
 	}
-	return s, errors.Join(s.Check(), checkNode(&s))
+	return s, errors.Join(s.Check(), checkNode(&s, check))
 }
 
 // checkNode checks the node's part, and has it listen on the LAN.
-func checkNode(s *settings.Settings) error {
+func checkNode(s *settings.Settings, check func(*Config) error) error {
 	c := Defaults()
 	if err := c.read(string(s.Node)); err != nil {
 		return err
@@ -87,7 +103,40 @@ func checkNode(s *settings.Settings) error {
 			c.Lan = true
 		}
 	}
-	return c.Finish()
+	if err := c.Finish(); err != nil {
+		return err
+	}
+	if err := c.checkStart(); err != nil {
+		return err
+	}
+	return check(&c)
+}
+
+// checkStart applies the start's validation of [kafka] and ports. A machine's data is never
+// the first release's, so it is strict.
+func (c *Config) checkStart() error {
+	listeners := map[string]string{"http-listen": c.HTTPListen}
+	if c.HasRole(RoleZooKeeper) {
+		listeners["zookeeper-listen"] = c.ZooKeeperListen
+	}
+	if c.SecretFile != "" || c.given["link-listen"] {
+		listeners["link-listen"] = c.LinkListen
+	}
+	if c.HasRole(RoleKafka) && c.KafkaListen != "" {
+		startup, err := c.KafkaStartup()
+		if err != nil {
+			return err
+		}
+		startup.Strict = true
+		resolved, err := startup.Resolve()
+		if err != nil {
+			return err
+		}
+		for _, l := range resolved.Listeners {
+			listeners["Kafka's listener "+l.Name] = l.Listen
+		}
+	}
+	return DistinctPorts(listeners)
 }
 
 // keysOf lists the keys that a type takes, with dots between the tables.

@@ -3,6 +3,8 @@ package configs
 import (
 	"bytes"
 	"fmt"
+	"maps"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -47,19 +49,61 @@ func (c *Config) read(text string) error {
 	if err != nil {
 		return err
 	}
+	var all map[string]any
+	if _, err := toml.Decode(text, &all); err != nil {
+		return err
+	}
+	if err := checkCase("", all); err != nil {
+		return err
+	}
+	// The decoder matches keys in any letter case, and reports them as they are written.
 	for _, key := range meta.Undecoded() {
-		if key[0] == "kafka" {
+		if strings.EqualFold(key[0], "kafka") {
 			continue // free names, checked by the broker's own registry
 		}
 		return unknown("setting", key.String(), Names())
 	}
-	for _, key := range meta.Keys() {
-		c.given[key[0]] = true
-	}
-	if meta.IsDefined("node") {
-		c.Box, c.given["box"] = c.Node, true
+	for key := range all {
+		c.given[strings.ToLower(key)] = true
+		if strings.EqualFold(key, "node") {
+			c.Box, c.given["box"] = c.Node, true
+		}
 	}
 	return nil
+}
+
+// checkCase refuses keys that differ only in letter case and have different values, in a table and
+// below it. The decoder would take one of them at random.
+func checkCase(prefix string, value any) error {
+	switch value := value.(type) {
+	case []map[string]any:
+		for _, table := range value {
+			if err := checkCase(prefix, table); err != nil {
+				return err
+			}
+		}
+	case map[string]any:
+		seen := map[string]string{}
+		for _, key := range slices.Sorted(maps.Keys(value)) {
+			if other, ok := seen[strings.ToLower(key)]; ok && !reflect.DeepEqual(value[key], value[other]) {
+				return fmt.Errorf("%s%s and %s%s are the same key, with different values: remove one", prefix, other, prefix, key)
+			}
+			seen[strings.ToLower(key)] = key
+			if err := checkCase(prefix+key+".", value[key]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// misplaced returns an error if a key of a table is one of the node's own settings. That happens to
+// a line that is added at the end of a file.
+func misplaced(table, key string) error {
+	if !slices.Contains(Names(), strings.ToLower(key)) {
+		return nil
+	}
+	return fmt.Errorf("%s is in the table [%s], where it does not belong: move it above the first table of the file", key, table)
 }
 
 func lineOfBadText(text []byte) int {
@@ -77,6 +121,14 @@ func lineOfBadText(text []byte) int {
 // cairn or begins with cairn- (kubelet's envvars.FromServices).
 var kubernetesMade = regexp.MustCompile(`^CAIRN_(.+_)?(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_.+)?)$`)
 
+// notSettings are the CAIRN_* variables that others read, in the form of a setting's name. A shell
+// that has them can still start a node.
+var notSettings = []string{
+	"config",
+	"auth", "bootstrap", "ca", "cert", "http", "password-file", "servers", "user", // the client commands
+	"binary", "cache", "debian-mirror", "gpg-key", "minisign-key", "minisign-password", // the build and test scripts
+}
+
 // ReadEnvironment takes the CAIRN_* variables; environ is os.Environ's form.
 func (c *Config) ReadEnvironment(environ []string) error {
 	for _, entry := range environ {
@@ -86,8 +138,8 @@ func (c *Config) ReadEnvironment(environ []string) error {
 			continue
 		}
 		name := strings.ReplaceAll(strings.ToLower(rest), "_", "-")
-		if name == "config" || name == "bootstrap" || name == "servers" || name == "http" || name == "auth" {
-			continue // read by the commands themselves
+		if slices.Contains(notSettings, name) {
+			continue
 		}
 		if !slices.Contains(Names(), name) && kubernetesMade.MatchString(key) {
 			continue

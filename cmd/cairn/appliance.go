@@ -20,7 +20,7 @@ func asMachine() {
 		return
 	}
 	appliance.Run(appliance.Program{
-		Settings: configs.ForMachine,
+		Settings: configs.ForMachineWith(machineFiles),
 		Run: func(ctx context.Context, pages []appliance.Page, args []string, out, errs io.Writer) int {
 			for _, p := range pages {
 				s := console.Section{Path: p.Path, Title: p.Title, Handler: p.Handler, StreamBytesMax: p.BytesMax, Here: "the machine is changed by an admin: `cairn user create` makes one"}

@@ -81,7 +81,9 @@ func settingsPage() string {
 	p.table("flag | variable | default | meaning")
 	start, _, _ := rootCommand().Find([]string{"start"})
 	start.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Name != "help" {
+		if f.Name == "check" { // an action, not a setting
+			p.row(code("--"+f.Name), "", code(given(f)), f.Usage)
+		} else if f.Name != "help" {
 			p.row(code("--"+f.Name), code("CAIRN_"+strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))), code(given(f)), f.Usage)
 		}
 	})

@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"runtime/debug"
-	"strconv"
 	"strings"
 	"time"
 
@@ -70,16 +68,12 @@ func startCommand() *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		cfg, err := configuration(c)
 		if err == nil && *check {
-			_, err = nodeConfig(cfg, slog.New(slog.DiscardHandler))
+			err = printCheck(newPrinter(c), cfg)
 		}
 		if err != nil {
 			return &exitError{exitUsage, err}
 		}
 		if *check {
-			for _, u := range cfg.Unkept {
-				newPrinter(c).line(u.Name + " has no effect: " + u.Why)
-			}
-			newPrinter(c).line("The settings are right.")
 			return nil
 		}
 		return start(c.Context(), cfg, c.OutOrStdout(), c.ErrOrStderr())
@@ -125,6 +119,12 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 	nodeConfig, err := nodeConfig(cfg, log)
 	if err != nil {
 		return err
+	}
+	// A damaged identity is for node.Open to repair or report: it decides what is valid.
+	if _, err := datadir.Read(vfs.OS(), nodeConfig.Data); err == nil {
+		if _, err := validate(cfg, nodeConfig); err != nil {
+			return err
+		}
 	}
 	for _, u := range cfg.Unkept {
 		log.Warn("setting without effect", "setting", u.Name, "reason", u.Why)
@@ -249,21 +249,10 @@ func nodeConfig(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 }
 
 func kafkaConfig(cfg *configs.Config) (*broker.Asked, error) {
-	set, err := cfg.KafkaSettings()
-	if err != nil {
-		return nil, err
-	}
-	k := &broker.Asked{Listen: cfg.KafkaListen, ListenChosen: cfg.Given("kafka-listen"), Secure: cfg.AsksLogin("kafka-listen"), Settings: set}
-	if cfg.KafkaAdvertise == "" {
-		return k, nil
-	}
-	name, port, err := net.SplitHostPort(cfg.KafkaAdvertise)
-	if err != nil {
-		return nil, err
-	}
-	n, err := strconv.ParseUint(port, 10, 16)
-	k.AdvertisedHost, k.AdvertisedPort = name, int32(n)
-	return k, err
+	s, err := cfg.KafkaStartup()
+	return &broker.Asked{
+		Listen: s.Listen, ListenChosen: s.ListenChosen, Secure: s.Secure, AdvertisedHost: s.AdvertisedHost, AdvertisedPort: s.AdvertisedPort, Settings: s.Settings,
+	}, err
 }
 
 // zooConfig sets the ZooKeeper wing up from ZooKeeper's own file. Kafka serves too only where its

@@ -15,6 +15,7 @@ import (
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
+	"cairn/engine/broker/settings"
 	"cairn/engine/broker/topics"
 	"cairn/platform/syncer"
 	"cairn/platform/vfs"
@@ -33,27 +34,11 @@ const TopicsDir = "topics"
 // logDirPaths are the log directories as the operator has named them (log.dirs, else log.dir), or
 // the one below the data directory.
 func (b *Broker) logDirPaths() ([]string, error) {
-	given := b.cfg.Asked.Settings["log.dirs"]
-	if given == "" {
-		given = b.cfg.Asked.Settings["log.dir"]
+	paths, err := settings.LogDirsOf(b.cfg.Asked.Settings)
+	if paths == nil && err == nil {
+		paths = []string{path.Join(b.cfg.Data, TopicsDir)}
 	}
-	if given == "" {
-		return []string{path.Join(b.cfg.Data, TopicsDir)}, nil
-	}
-	var paths []string
-	for _, p := range strings.Split(given, ",") {
-		p = path.Clean(strings.TrimSpace(p))
-		if !path.IsAbs(p) {
-			return nil, fmt.Errorf("log.dirs: %q is not an absolute path", p)
-		}
-		for _, other := range paths {
-			if p == other || strings.HasPrefix(p+"/", other+"/") || strings.HasPrefix(other+"/", p+"/") {
-				return nil, fmt.Errorf("log.dirs: %s and %s are one, or one is in the other: give each log directory its own", other, p)
-			}
-		}
-		paths = append(paths, p)
-	}
-	return paths, nil
+	return paths, err
 }
 
 // openDirs opens the log directories. One of several that cannot be opened is left out, and its

@@ -91,9 +91,9 @@ func (n secureDesk) openKeys() (*authority.Policy, error) {
 	if address == "" && !t.Unified {
 		return nil, nil
 	}
-	keys, err := keystore.Open(storeFrom(t.Key), storeFrom(t.Trust))
+	keys, err := openStores(t)
 	if err != nil {
-		return nil, fmt.Errorf("ssl.keyStore and ssl.trustStore: %w", err)
+		return nil, err
 	}
 	subjects, err := authority.ParseMapping("DEFAULT")
 	if err != nil {
@@ -120,6 +120,24 @@ func (n secureDesk) openKeys() (*authority.Policy, error) {
 	go keys.Follow(ctx, keysEvery, n.tellKeys)
 	n.closes("keys of ZooKeeper's clients", func() error { cancel(); return nil })
 	return p, nil
+}
+
+// check reads the key stores that openKeys would use, and validates the server's configuration.
+func (n secureDesk) check() error {
+	if s, address := n.security(); address != "" || s.TLS.Unified {
+		if _, err := openStores(&s.TLS); err != nil {
+			return err
+		}
+	}
+	return n.zkserverConfig().Check()
+}
+
+func openStores(t *zoocfg.TLS) (*keystore.Keys, error) {
+	keys, err := keystore.Open(storeFrom(t.Key), storeFrom(t.Trust))
+	if err != nil {
+		return nil, fmt.Errorf("ssl.keyStore and ssl.trustStore: %w", err)
+	}
+	return keys, nil
 }
 
 func (n secureDesk) tellKeys(changed bool, err error) {

@@ -156,15 +156,23 @@ func (c Config) withDefaults() Config {
 }
 
 func (c Config) validate(d Deps) error {
+	switch t := &c.ConnectionThrottle; {
+	case t.TokensMax > 0 && t.FreezeTime >= 0 && d.Random == nil:
+		return errors.New("zkserver: randomness is needed to drop connections by chance")
+	case d.Ensemble == nil || d.Clock == nil || d.Observer == nil:
+		return errors.New("zkserver: an ensemble, a clock and an observer are needed")
+	}
+	return c.Check()
+}
+
+// Check returns the error that New would return for the configuration.
+func (c Config) Check() error {
+	c = c.withDefaults()
 	t := &c.ConnectionThrottle
 	switch {
 	case t.TokensMax < 0 || t.TokensMax > 0 && (t.FillTime < time.Millisecond || t.FillCount < 1 || t.CreateWeight < 1 || t.RenewWeight < 1):
 		return fmt.Errorf("zkserver: a bucket of %d tokens with %d more every %v, of which sessions cost %d and %d",
 			t.TokensMax, t.FillCount, t.FillTime, t.CreateWeight, t.RenewWeight)
-	case t.TokensMax > 0 && t.FreezeTime >= 0 && d.Random == nil:
-		return errors.New("zkserver: randomness is needed to drop connections by chance")
-	case d.Ensemble == nil || d.Clock == nil || d.Observer == nil:
-		return errors.New("zkserver: an ensemble, a clock and an observer are needed")
 	case !c.Digest.Available():
 		return fmt.Errorf("zkserver: digests cannot be made with %v", c.Digest)
 	case c.Limits.FrameBytesMax < handshakeBytesMax:

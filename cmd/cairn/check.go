@@ -1,0 +1,76 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"strings"
+
+	"cairn/configs"
+	"cairn/engine/broker"
+	"cairn/engine/broker/settings"
+	"cairn/engine/formation"
+	"cairn/engine/node"
+	"cairn/platform/vfs"
+)
+
+// printCheck is `cairn start --check`.
+func printCheck(out printer, cfg *configs.Config) error {
+	nc, err := nodeConfig(cfg, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return err
+	}
+	unkept, err := validate(cfg, nc)
+	if err != nil {
+		return err
+	}
+	for _, u := range cfg.Unkept {
+		out.line(u.Name + " has no effect: " + u.Why)
+	}
+	for _, u := range unkept {
+		out.line(strings.TrimSuffix(u.Name+" has no effect: "+u.Why, ": "))
+	}
+	out.line("The settings are right.")
+	return nil
+}
+
+// validate is the validation that the start and --check share. It reads the files that the settings
+// name and changes nothing. It returns the settings of [kafka] and zoo.cfg that have no effect.
+func validate(cfg *configs.Config, nc node.Config) ([]settings.Unkept, error) {
+	if cfg.SecretFile != "" {
+		if _, err := secretIn(cfg.SecretFile); err != nil {
+			return nil, err
+		}
+	} else if len(cfg.Join) > 0 {
+		var err error
+		if nc.Ensemble, err = formation.Joined(cfg.Join, cmp.Or(cfg.Box, 1), ""); err != nil {
+			return nil, fmt.Errorf("join: %w", err)
+		}
+		// Without --node, the start finds its place in the list once the network is up.
+		nc.Ensemble.Box, nc.Ensemble.Listen = uint64(cfg.Box), ""
+		if cfg.Box != 0 {
+			nc.Ensemble.Listen = cfg.Join[cfg.Box-1]
+		}
+	}
+	checked, err := node.Check(nc, vfs.OS())
+	if err != nil {
+		return nil, err
+	}
+	if cfg.SecretFile != "" || cfg.Given("link-listen") {
+		checked.Listeners["link-listen"] = cfg.LinkListen
+	}
+	return checked.Unkept, configs.DistinctPorts(checked.Listeners)
+}
+
+// machineFiles reads the key stores that the settings of a flashed machine name. cairn-image cannot
+// do that: the files are on the machine.
+func machineFiles(cfg *configs.Config) error {
+	if !cfg.HasRole(configs.RoleKafka) || cfg.KafkaListen == "" {
+		return nil
+	}
+	asked, err := kafkaConfig(cfg)
+	if err == nil {
+		_, err = broker.Check(*asked, 0, true)
+	}
+	return err
+}

@@ -1,0 +1,52 @@
+package configs
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+
+	"cairn/engine/broker/settings"
+)
+
+// KafkaStartup returns what the broker is started with, apart from the node's id and strictness.
+func (c *Config) KafkaStartup() (settings.Startup, error) {
+	values, err := c.KafkaSettings()
+	s := settings.Startup{Listen: c.KafkaListen, ListenChosen: c.Given("kafka-listen"), Secure: c.AsksLogin("kafka-listen"), Settings: values}
+	if err != nil || c.KafkaAdvertise == "" {
+		return s, err
+	}
+	host, port, err := net.SplitHostPort(c.KafkaAdvertise)
+	if err != nil {
+		return s, err
+	}
+	n, err := strconv.ParseUint(port, 10, 16)
+	s.AdvertisedHost, s.AdvertisedPort = host, int32(n)
+	return s, err
+}
+
+// DistinctPorts returns an error if two listeners of a node cannot both be opened. The addresses
+// are host:port, by the name of their setting; empty ones are ignored.
+func DistinctPorts(listeners map[string]string) error {
+	names := slices.Sorted(maps.Keys(listeners))
+	for i, a := range names {
+		for _, b := range names[:i] {
+			if overlap(listeners[a], listeners[b]) {
+				return fmt.Errorf("%s (%s) and %s (%s) have the same port: give one of them another", b, listeners[b], a, listeners[a])
+			}
+		}
+	}
+	return nil
+}
+
+func overlap(a, b string) bool {
+	hostA, portA, errA := net.SplitHostPort(a)
+	hostB, portB, errB := net.SplitHostPort(b)
+	wildcard := func(host string) bool {
+		ip, _ := netip.ParseAddr(host)
+		return host == "" || ip.IsUnspecified()
+	}
+	return errA == nil && errB == nil && portA == portB && portA != "0" && (hostA == hostB || wildcard(hostA) || wildcard(hostB))
+}
