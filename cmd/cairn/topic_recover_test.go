@@ -83,7 +83,7 @@ func TestDoctorNamesTheCommandThatRecoversPartitions(t *testing.T) {
 		m.until(t, "doctor", "this node serves clients")
 	}
 	left := nodes[0]
-	left.until(t, "topic create replicated --partitions 1 --replicas 3", "Created")
+	left.until(t, "topic create replicated --partitions 1", "Created")
 	left.until(t, "topic create single --partitions 3 --replicas 1", "Created")
 	left.until(t, "produce replicated kept", "1 records acknowledged")
 	left.until(t, "doctor", "all 4 partitions are led and have their replicas")
