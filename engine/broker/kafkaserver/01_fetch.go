@@ -89,6 +89,7 @@ type fetch struct {
 
 	maxBytes, minBytes int
 	committed          bool
+	checksPurges       bool          // see checkOldFollower
 	rack               string        // the client's, where it is to be sent to a replica there
 	deadline           time.Duration // monotonic; 0 means that it does not wait
 
@@ -128,7 +129,7 @@ func (s *Server) handle01Fetch(r *request) {
 		f.maxBytes = min(f.maxBytes, int(min(l.Rate*quota.Burst.Seconds()/2, 1<<30))) // less than may be had at once
 	}
 	f.minBytes = max(min(int(req.MinBytes), f.maxBytes), 0)
-	f.committed = req.IsolationLevel == 1
+	f.committed, f.checksPurges = req.IsolationLevel == 1, checksPurges(req)
 	if f.rack = ""; s.settings().RackAware && !r.conn.isBox() {
 		f.rack = req.Rack
 	}
@@ -368,7 +369,7 @@ func (f *fetch) readFollower(p *fetchPart, left int, atLeastOne bool) error {
 		p.diverging = &wire.FetchEpochEnd{Epoch: a.Diverging.Epoch, EndOffset: a.Diverging.End}
 	}
 	p.span, p.purges = a.Span, a.Purges
-	return nil
+	return f.checkOldFollower(p, at, &a)
 }
 
 // throttled reports whether a follower is given no more of a partition than

@@ -106,6 +106,7 @@ func (s *session) request(q fetcher.Question) []byte {
 			f.Partitions = append(f.Partitions, k.Partition)
 		}
 	}
+	req.UnknownTags.Set(wire.FetchPurgesTag, nil)
 	req.SetVersion(fetchVersion)
 	s.correlation++
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("cairn")).AppendRequest(nil, req, s.correlation)

@@ -17,6 +17,7 @@ type purges struct {
 	sequence atomic.Int64
 	// copied is set when a follower fetches from where a purge could overtake it.
 	copied atomic.Bool
+	old    oldFollowers
 }
 
 func (p *purges) open(log *seglog.Log, cfg *Config) {

@@ -92,20 +92,17 @@ func (w *opening) replaceOutdated() (*seglog.Log, error) {
 
 // settleOutdated decides what becomes of the outdated log of an open partition, if there is one.
 func (o *owner) settleOutdated(p *part, cp *catalog.Partition) {
-	if !p.keepsOutdated {
+	if !p.keepsOutdated || !slices.Contains(cp.ISR, o.cfg.BrokerID) {
 		return
 	}
-	dir, inSync := p.replica.View().Log.Dir(), slices.Contains(cp.ISR, o.cfg.BrokerID)
-	switch {
-	case len(cp.ISR) > 1 && (inSync || dir.Full()):
-		// On a full disk the copy cannot finish otherwise, and two other replicas have the log.
+	if len(cp.ISR) > 1 {
 		o.dropOutdated(p)
-	case inSync: // alone, as after an unclean election: the copy may be unfinished
-		p.keepsOutdated = false
-		path, err := dir.KeepOutdated(p.tp)
-		o.deps.Observer.Log.Warn("replica is the only one in sync and may be an unfinished copy; its earlier log is kept",
-			"topic", p.tp.Topic, "partition", p.tp.Partition, "kept", path, "error", err)
+		return
 	}
+	p.keepsOutdated = false // it is alone, as after an unclean election
+	path, err := p.replica.View().Log.Dir().KeepOutdated(p.tp)
+	o.deps.Observer.Log.Warn("replica is the only one in sync and may be an unfinished copy; its earlier log is kept",
+		"topic", p.tp.Topic, "partition", p.tp.Partition, "kept", path, "error", err)
 }
 
 func (o *owner) dropOutdated(p *part) {

@@ -31,7 +31,7 @@ type FetchPartition struct {
 
 // FetchPurgesTag is the tagged field of a partition in which a leader sends FetchPurges to a
 // follower: | end int64 | generation int64 |. It is far above Kafka's tags. Followers of older builds
-// skip it, and clients never get it.
+// skip it, and clients never get it. A follower that reads it sets the same tag, empty, in its request.
 const FetchPurgesTag = 10_000
 
 // FetchPurges says which tombstones and markers compaction has removed from a leader's log.

@@ -1,0 +1,35 @@
+package kafkaserver
+
+import (
+	"errors"
+
+	"cairn/engine/broker/partition"
+	"cairn/engine/broker/replica"
+	"cairn/engine/broker/wire"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// checksPurges reports whether a follower says that it looks at wire.FetchPurges.
+func checksPurges(req *kmsg.FetchRequest) (checks bool) {
+	req.UnknownTags.Each(func(tag uint32, _ []byte) { checks = checks || tag == wire.FetchPurgesTag })
+	return checks
+}
+
+// checkOldFollower withholds records from a follower of an older build that has missed purged
+// tombstones or markers. It would serve deleted or aborted records once it leads.
+func (f *fetch) checkOldFollower(p *fetchPart, at replica.Position, a *replica.Answer) error {
+	if f.checksPurges {
+		return nil
+	}
+	err := p.view.CheckOldFollower(f.r.conn.broker, at, a)
+	if !errors.Is(err, partition.ErrOutdated) {
+		return err
+	}
+	if times, due := f.s.said.Due("outdated follower", f.r.now()); due {
+		f.s.deps.Observer.Log.Warn("a follower missed deletions that compaction has since removed, and stays out of sync; upgrade that node",
+			"node", f.r.conn.broker, "topic", p.topic.Name, "partition", p.partition, "times", times)
+	}
+	return kerr.ReplicaNotAvailable
+}

@@ -1,0 +1,42 @@
+package replica
+
+import (
+	"fmt"
+	"sync"
+
+	"cairn/engine/broker/partition"
+)
+
+// oldFollowers is what a leader keeps for followers of builds that do not check for purges
+// themselves: see partition.Lineage.
+type oldFollowers struct {
+	mu       sync.Mutex // protects lineages; a leaf
+	lineages map[int32]partition.Lineage
+}
+
+// CheckOldFollower decides, in place of a follower of an older build, whether it may append the span
+// of a. It returns partition.ErrOutdated if not. Such a follower keeps its log and stays out of the
+// ISR until it is upgraded.
+func (v *View) CheckOldFollower(broker int32, at Position, a *Answer) error {
+	if !a.Purges.Known {
+		return nil
+	}
+	c := partition.Copy{End: at.Offset, Empty: at.LastEpoch < 0, Epoch: at.Epoch, Purges: a.Purges}
+	if !c.Empty && c.End >= a.Purges.End {
+		return nil
+	}
+	c.Batches = make([]byte, a.Span.Length)
+	if n, err := a.Span.File.ReadAt(c.Batches, a.Span.Position); n < len(c.Batches) {
+		return fmt.Errorf("%w: the log was truncated or cannot be read: %w", partition.ErrNotLeader, err)
+	}
+	old := &v.purges.old
+	old.mu.Lock()
+	defer old.mu.Unlock()
+	if old.lineages == nil {
+		old.lineages = map[int32]partition.Lineage{}
+	}
+	lineage := old.lineages[broker]
+	_, err := lineage.Check(c)
+	old.lineages[broker] = lineage
+	return err
+}
