@@ -75,6 +75,10 @@ var bans = []ban{
 	{"cairn/engine/ensemble/membership", "cairn/platform/mailbox", "the ensemble drives it"},
 	{"cairn/engine/ensemble/repair", "cairn/platform", "rules are pure: the ensemble drives them"},
 	{"cairn/engine/ensemble/membership", "cairn/platform/clock", "the ensemble tells it the time"},
+	{"cairn/engine/internal/logrepair", "cairn/engine/broker/catalog", "it is told who the other replicas are"},
+	{"cairn/engine/internal/logrepair", "cairn/engine/broker/replica", "it repairs closed logs"},
+	{"cairn/engine/internal/scrub", "cairn/engine/ensemble", "it is given a function that verifies the node's own files"},
+	{"cairn/engine/broker/seglog", "cairn/engine/internal/logrepair", "the log is repaired from above"},
 	{"cairn/cmd/cairn-image", "cairn/engine", "it also runs on Windows and macOS, where the engine does not build"},
 	{"cairn/platform/appliance/kmodule", "cairn/platform", "the image builder imports it on every system"},
 	{"cairn/cmd", "cairn/engine/sim", "the simulation is for tests and is not shipped"},
@@ -93,6 +97,7 @@ var pure = []string{
 	"cairn/engine/broker/catalog", "cairn/engine/ensemble/jute", "cairn/engine/ensemble/znode", "cairn/engine/ensemble/keeper", "cairn/engine/ensemble/zkdata",
 	"cairn/engine/ensemble/quorum", "cairn/engine/ensemble/repair",
 	"cairn/engine/access", "cairn/engine/access/acl", "cairn/engine/access/authority", "cairn/engine/ordered", "cairn/engine/limits", "cairn/engine/strain", "cairn/engine/doctor", "cairn/engine/formation", "cairn/engine/invariant", "cairn/engine/rollout", "cairn/engine/sim/history",
+	"cairn/engine/internal/bitflip", "cairn/engine/internal/damage",
 }
 
 var impure = []string{"os", "syscall", "math/rand", "math/rand/v2", "log", "log/slog", "os/exec"}

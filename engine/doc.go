@@ -57,6 +57,12 @@
 //	broker/coordinator      owner of the groups, on __consumer_offsets, and of the transactions
 //	broker/kafkaserver      sockets on :9092, one file per API
 //
+//	internal/budget         the bytes of state that clients leave behind, against one limit per node
+//	internal/scrub          reads all files now and then, at a limited rate
+//	internal/logrepair      repairs a partition's log in place, from the other replicas
+//	internal/smallfile      the node's small files, each with a checksummed copy
+//	internal/damage         reports of corrupt files; internal/bitflip: one flipped bit, by its CRC
+//
 //	platform/door           lets connections in: one accept loop for all servers, limits, handshakes, changes of the address
 //	platform/appliance      a machine whose only program is cairn, from the kernel's start to the power button
 //	platform/…              vfs identity sockio clock mailbox syncer observe heap host probe tune service relocate
@@ -101,7 +107,7 @@
 // # A fetch
 //
 //  1. kafkaserver/01_fetch.go takes the replica's View, and asks its Log for a Span {file, position,
-//     length} below the high watermark.
+//     length} below the high watermark. Older records are verified first (seglog/verify.go).
 //  2. sockio sends the header and the span by sendfile; small spans are copied.
 //  3. With nothing to send, the request leaves a Waiter. The shard wakes it when its view moves.
 //
@@ -181,6 +187,16 @@
 //  4. A checkpoint keeps the offset up to which the log is compacted.
 //
 // Every replica compacts by itself.
+//
+// # A corrupt log is repaired
+//
+//  1. A fetch, the scrub, compaction, a coordinator's load or the opening of the log finds damage
+//     (seglog/verify.go, seglog/scrub.go).
+//  2. topics closes the replica and reports it offline, and the controller elects another leader
+//     (topics/repair.go).
+//  3. logrepair asks the other replicas for the damaged batches (broker/intact.go), and rewrites the
+//     segment. Without a good copy it waits for offline replicas, or records the loss.
+//  4. topics opens the replica again, which rebuilds its indexes.
 //
 // # A ZooKeeper write
 //

@@ -78,6 +78,14 @@ groups:
           summary: "{{ $labels.instance }} refuses records: the disk of {{ $labels.dir }} is full"
           description: Delete topics or records, or make room. The node goes on by itself.
 
+      - alert: CairnCorruption
+        expr: cairn_corruption_unresolved > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has corrupt data that it could not repair"
+          description: Run `cairn doctor`. It names the node with a good copy, or the offsets that are lost.
+
       - alert: CairnNoRoomForZnodes
         expr: cairn_ensemble_short_of_space > 0
         for: 1m

@@ -6,6 +6,7 @@
 //
 //   - What a Flush has reported is on stable storage.
 //   - After a crash, recovery cuts the log at the first batch that is not whole.
+//   - Corruption is detected before a reader gets it (verify.go), and reported for repair.
 //   - If a device fails or is full, the caller gets the error; nothing hides it.
 //
 // FORMAT.md beside this file has the byte diagrams, the order of writes and the recovery.

@@ -176,7 +176,7 @@ func (s *Salvage) Survey(i int, visit func(p Piece, file io.ReaderAt) error) err
 // ascending order, and take effect with Commit.
 func (s *Salvage) Rewrite(i int, write func(w io.Writer) error) error {
 	l, seg := s.view.log, s.view.segs[i]
-	if err := l.dir.take(seg.size, true); err != nil {
+	if err := l.dir.take(seg.size, l.cfg.Vital); err != nil {
 		return err
 	}
 	f, err := l.dir.fs.Open(seg.files.logName+suffixCleaned, vfs.CreateNew)

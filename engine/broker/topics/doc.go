@@ -19,9 +19,10 @@
 //     starts empty.
 //   - A partition directory with another topic's id is set aside, and its data is kept.
 //
-// The node reports its offline replicas to the cluster, so that other nodes lead them. A damaged or
-// lost log starts again, empty, and is copied from its leader. That waits until the catalog says
-// that the replica is neither in sync nor eligible to lead.
+// The node reports its offline replicas to the cluster, so that other nodes lead them. A corrupt log
+// is repaired in place (repair.go). A lost log, or one that cannot be repaired so, starts again,
+// empty, and is copied from its leader. That waits until the catalog says that the replica is
+// neither in sync nor eligible to lead.
 //
 // The package must not decide who leads (the controller does) or know Kafka's protocol.
 package topics

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+func TestScrub(t *testing.T) {
+	const (
+		old     = `{"path":"/d/old.index","state":"repaired","detail":"rebuilt from the log"}`
+		fresh   = `{"partition":"t-0","path":"/d/0.log","state":"repaired","detail":"copied from node 2"}`
+		lost    = `{"partition":"t-0","path":"/d/7.quarantine","state":"lost","detail":"lost offset 7"}`
+		started = `{"nodes":[{"node":1,"running":true,"requested":true,"damage":[` + old + `]}]}`
+	)
+	ended := func(fields string) string { return `{"nodes":[{"node":1,"passes":1,` + fields + `}]}` }
+	for name, c := range map[string]struct {
+		args         []string
+		start, polls string
+		code         int
+		out          string
+	}{
+		"clean":     {nil, started, ended(`"damage":[` + old + `]`), exitOK, "no corruption found"},
+		"repaired":  {[]string{"t"}, started, ended(`"damage":[` + fresh + `,` + old + `]`), exitOK, "node 1: repaired corruption in partition t-0"},
+		"lost":      {nil, started, ended(`"damage":[` + lost + `]`), exitFailed, "`cairn scrub --accept-loss t` clears this report"},
+		"accepted":  {[]string{"--accept-loss", "t"}, started, ended(`"accepted":[` + lost + `]`), exitOK, "loss accepted in partition t-0: lost offset 7"},
+		"skipped":   {nil, started, ended(`"skipped_partitions":2`), exitFailed, "not verified completely: 2"},
+		"restarted": {nil, started, `{"nodes":[{"node":1}]}`, exitFailed, "restarted during the scrub"},
+		"refused":   {nil, `{"nodes":[{"node":1,"error":"busy"}]}`, ended(`"bytes":1`), exitFailed, "node 1: not verified: busy"},
+		"older":     {nil, "", "", exitFailed, "older version of cairn"},
+		"no topic":  {[]string{"--accept-loss"}, "", "", exitUsage, "name a topic"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var polls atomic.Int32
+			node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				switch {
+				case c.start == "":
+					http.NotFound(w, r)
+				case r.URL.Path == "/scrub/start" || polls.Add(1) == 1:
+					_, _ = io.WriteString(w, c.start)
+				default:
+					_, _ = io.WriteString(w, c.polls)
+				}
+			}))
+			defer node.Close()
+			got := cairn("", append([]string{"scrub", "--http", strings.TrimPrefix(node.URL, "http://")}, c.args...)...)
+			if got.code != c.code || !strings.Contains(got.out+got.errs, c.out) || strings.Contains(got.out, "old.index") {
+				t.Errorf("exit %d, %q, %q", got.code, got.out, got.errs)
+			}
+		})
+	}
+}
