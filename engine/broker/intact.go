@@ -72,6 +72,9 @@ func (x intactBatches) local(q intactRequest) (seglog.Intact, error) {
 			continue
 		}
 		got, err := d.dir.Integrity.ReadIntact(tp, seglog.ID(q.Topic), q.Offset, intactBytesMax)
+		if len(got.Batches) == 0 && d.dir.HasOutdated(tp) {
+			err = errors.New("the replica is being copied again, and its earlier log is set aside")
+		}
 		if err == nil {
 			return got, nil
 		}

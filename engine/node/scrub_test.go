@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -131,6 +132,33 @@ func TestRepairWaitsForTheOnlyGoodCopy(t *testing.T) {
 	s.eventually("nothing is corrupt", func() bool { return !strings.Contains(problems(s.nodes[1]), "corrupt") })
 	s.whole("t")
 	consumeAll(t, s.kafka(fromStart()), 21)
+}
+
+// After a crash, nothing on a follower contradicts the leader epoch of its last batch.
+func TestFollowerWithFlippedEpochCatchesUp(t *testing.T) {
+	t.Parallel()
+	s := threeBrokers(t)
+	writeSingly(t, s.kafka(), 3, 3)
+	s.whole("t")
+	closeNode(t, s.nodes[3])
+	delete(s.nodes, 3)
+	dir := filepath.Join(s.configs[3].Data, "topics")
+	segment := filepath.Join(dir, "t-0", "00000000000000000000.log")
+	info, err := os.Stat(segment)
+	if err == nil {
+		err = errors.Join(os.Remove(dir+"/.kafka_cleanshutdown"), os.Remove(dir+"/recovery-point-offset-checkpoint"),
+			vfs.FlipBit(vfs.OS(), segment, info.Size()/3*2+13, 0))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	produce(t, s.kafka(), "t", 3, 1)
+	s.open(3)
+	s.ready(3)
+	s.whole("t")
+	if found := s.nodes[3].scrub.Status().Damage; len(found) != 1 || !found[0].Repaired() {
+		t.Errorf("%+v", found)
+	}
 }
 
 // A single node gives up a damaged batch, serves the rest, and reports the loss until it is accepted.

@@ -89,7 +89,7 @@ func (r *repairs) onMessage(m *message) {
 func restoreTopicID(dir *seglog.Dir, tp seglog.TopicPartition, id seglog.ID, to *reports) bool {
 	cause, err := dir.Integrity.RestoreTopicID(tp, id)
 	if cause != nil {
-		to.rewritten(tp, cause)
+		to.repaired(tp, "written again", cause)
 	}
 	return cause != nil || err != nil // the id is this topic's, also if it could not be written
 }
