@@ -188,6 +188,6 @@ func (e *Ensemble) Close() error {
 	}
 	e.box.Post(message{kind: msgClose})
 	e.box.Close()
-	e.verifier.close()
+	defer e.verifier.close() // a verification ends early once the log is closed
 	return e.log.Close()
 }

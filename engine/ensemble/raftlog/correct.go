@@ -186,7 +186,7 @@ func snapshotFlips(fs vfs.FS, dir string, index uint64) (flips []flip, valid boo
 		}
 		block := make([]byte, 8+snapshotChunkBytes+snapshotTrailBytes)
 		n, err := file.ReadAt(block, bad.Position)
-		if err != nil && !errors.Is(err, io.EOF) {
+		if err != nil && !errors.Is(err, io.EOF) && !unreadable(err) {
 			return nil, false, err
 		}
 		lengthBytes, parse := 4, chunkLayout

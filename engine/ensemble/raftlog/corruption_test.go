@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"cairn/engine/ensemble/raftlog/powercut"
@@ -265,9 +266,9 @@ func randomLog(t *testing.T, r *rand.Rand) string {
 }
 
 // salvageFrom repairs dir as a node does, and reports whether that was possible.
-func salvageFrom(t *testing.T, dir, peer string) bool {
+func salvageFrom(t *testing.T, deps Deps, dir, peer string) bool {
 	t.Helper()
-	s, err := NewSalvage(correcting(dir), realFiles)
+	s, err := NewSalvage(correcting(dir), deps)
 	if errors.Is(err, ErrUnsalvageable) {
 		return false
 	}
@@ -303,7 +304,7 @@ func TestASalvagedLogIsTheLogThatWasLost(t *testing.T) {
 		if _, _, err := readContent(dir); !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("seed %d: opened with %v", seed, err)
 		}
-		if salvageFrom(t, dir, peer) {
+		if salvageFrom(t, realFiles, dir, peer) {
 			salvaged++
 			wantContent(t, dir, want, fmt.Sprint("seed ", seed))
 		}
@@ -323,6 +324,60 @@ func TestALostVoteIsNotSalvaged(t *testing.T) {
 	if _, err := NewSalvage(correcting(dir), realFiles); !errors.Is(err, ErrUnsalvageable) {
 		t.Fatalf("NewSalvage: %v", err)
 	}
+}
+
+// badBlock is a file system on which one block of one file cannot be read.
+type badBlock struct {
+	vfs.FS
+	name     string
+	position int64
+}
+
+func (b badBlock) Open(name string, mode vfs.Mode) (vfs.File, error) {
+	f, err := b.FS.Open(name, mode)
+	if err == nil && name == b.name {
+		f = badBlockFile{f, b.position}
+	}
+	return f, err
+}
+
+type badBlockFile struct {
+	vfs.File
+	position int64
+}
+
+func (f badBlockFile) ReadAt(p []byte, off int64) (int, error) {
+	if off <= f.position && f.position < off+int64(len(p)) {
+		return 0, syscall.EIO
+	}
+	return f.File.ReadAt(p, off)
+}
+
+func TestAnUnreadableBlockIsAGapAndNeverATornTail(t *testing.T) {
+	dir := tempDir(t)
+	l, _ := open(t, dir, 0)
+	must(t, l.Append(Batch{ConfState: &ConfState{Voters: []uint64{1, 2, 3}}}))
+	for i := uint64(1); i <= 100; i++ {
+		must(t, errors.Join(l.Append(Batch{Entries: []Entry{entry(i, 1, strings.Repeat("x", 100))}, HardState: &HardState{1, 1, i}}), l.Flush()))
+	}
+	end := l.Synced()
+	must(t, l.Close())
+	peer := cloneDir(t, dir)
+	want, _, err := readContent(peer)
+	must(t, err)
+
+	deps := Deps{FS: badBlock{vfs.OS(), filepath.Join(dir, "wal", end.File), end.Length - 1}}
+	if _, _, err := Open(correcting(dir), deps, none); !errors.Is(err, ErrCorrupt) {
+		t.Fatalf("Open: %v", err)
+	}
+	if _, err := NewSalvage(correcting(dir), deps); !errors.Is(err, ErrUnsalvageable) {
+		t.Fatalf("the last block is unreadable: %v", err)
+	}
+	deps.FS = badBlock{vfs.OS(), filepath.Join(dir, "wal", end.File), 5000}
+	if !salvageFrom(t, deps, dir, peer) {
+		t.Fatal("not salvaged")
+	}
+	wantContent(t, dir, want, "after the salvage")
 }
 
 func FuzzScanSegment(f *testing.F) {

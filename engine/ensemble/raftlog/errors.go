@@ -4,12 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"syscall"
 )
 
 // Errors that callers tell apart with errors.Is.
 var (
-	// ErrCorrupt means that durable bytes are not what was written. It is never repaired silently:
-	// the box must rejoin by snapshot or be restored. The concrete error is a CorruptError.
+	// ErrCorrupt means that durable bytes are not what was written. Salvage may rebuild such a
+	// log; otherwise the node must rejoin or be restored. The concrete error is a CorruptError.
 	ErrCorrupt = errors.New("corrupt")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("raft log closed")
@@ -36,3 +37,7 @@ func (e *CorruptError) Error() string {
 
 // Is makes errors.Is(err, ErrCorrupt) hold.
 func (e *CorruptError) Is(target error) bool { return target == ErrCorrupt }
+
+// unreadable reports whether a read has failed as it does where flash has more flipped bits than its
+// own code corrects.
+func unreadable(err error) bool { return errors.Is(err, syscall.EIO) }

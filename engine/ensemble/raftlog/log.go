@@ -243,6 +243,9 @@ func (l *Log) validateAll(log *replay) (cut Cut, loose bool, err error) {
 				Reason: fmt.Sprintf("it begins with record %d, the segment before it ends with %d", first, l.nextSeq-1)}
 		}
 		s, err := validate(l.deps.FS, l.walDir, segmentName(first), first, i == len(found.segments)-1, l.cfg.Correct, log.add)
+		if l.cfg.Correct && unreadable(err) {
+			err = &CorruptError{Dir: l.walDir, File: segmentName(first), Position: -1, Reason: err.Error()}
+		}
 		if err == nil {
 			err = l.writeCorrections(path.Join(l.walDir, segmentName(first)), s.flips)
 		}

@@ -159,6 +159,9 @@ func (r *snapshotReader) next(b []byte) error {
 		return r.damaged(r.at, "the file ends %d bytes early", int64(len(b))-(r.size-r.at))
 	}
 	n, err := r.file.ReadAt(b, r.at)
+	if n < len(b) && unreadable(err) {
+		return r.damaged(r.at, "%v", err)
+	}
 	if n < len(b) {
 		return fmt.Errorf("read snapshot %s at byte %d: %w", path.Join(r.dir, r.name), r.at, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 
 	"cairn/platform/vfs"
@@ -21,6 +22,8 @@ type scanner struct {
 
 	next  uint64 // the sequence that is due
 	ended bool
+	// unreadableEnd is where the last unreadable block of the present segment ends; 0 if it has none.
+	unreadableEnd int
 }
 
 func (s *scanner) run() error {
@@ -38,6 +41,9 @@ func (s *scanner) run() error {
 		}
 		s.next = first
 		b, err := readFile(s.fs, s.dir, name)
+		if s.unreadableEnd = 0; unreadable(err) {
+			b, err = s.readBlocks(name, found.sizes[name])
+		}
 		if errors.Is(err, vfs.ErrNotExist) {
 			continue // a running log has dropped it
 		}
@@ -51,6 +57,27 @@ func (s *scanner) run() error {
 	return nil
 }
 
+// readBlocks reads a segment block by block, and leaves zeros where the device fails.
+func (s *scanner) readBlocks(name string, size int64) ([]byte, error) {
+	const blockBytes = 4 << 10
+	f, err := s.fs.Open(path.Join(s.dir, name), vfs.ReadOnly)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b := make([]byte, min(size, segmentBytesMax))
+	for at := 0; at < len(b); at += blockBytes {
+		block := b[at:min(at+blockBytes, len(b))]
+		if n, err := f.ReadAt(block, int64(at)); unreadable(err) {
+			clear(block)
+			s.unreadableEnd = at + len(block)
+		} else if n < len(block) {
+			return nil, err
+		}
+	}
+	return b, nil
+}
+
 func (s *scanner) segment(name string, b []byte, last bool) error {
 	for position := 0; position < len(b) && !s.ended; {
 		f, n, err := decodeRecord(b[position:])
@@ -58,7 +85,7 @@ func (s *scanner) segment(name string, b []byte, last bool) error {
 			if _, ok := correctRecord(b, position, s.next, last); ok {
 				continue
 			}
-			if last && provenAfter(b[position:], s.next) < 0 {
+			if last && position >= s.unreadableEnd && provenAfter(b[position:], s.next) < 0 {
 				return nil // a torn tail, as validate decides
 			}
 			s.gap(&CorruptError{Dir: s.dir, File: name, Position: int64(position), Reason: err.Error()})
