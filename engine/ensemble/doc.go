@@ -48,6 +48,12 @@
 // leader raises those of the tree once every member can (rules.go). A node that knows fewer rules
 // than the tree stops.
 //
+// # Corrupt files
+//
+// Open repairs what the node's own disk can (openlog.go). If that is not enough, the node takes no
+// part in raft until other nodes have repaired it (salvage.go, supply.go). While the node runs, Verify
+// reads the files again (verify.go), and the owner rewrites corrupt ones from memory (rewrite.go).
+//
 // The package must not know sockets or the client protocol's frames (zkserver does), nor anything
 // of the broker. It is the only one that imports the raft library.
 package ensemble

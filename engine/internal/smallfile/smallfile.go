@@ -75,7 +75,7 @@ type state struct {
 	file, stored []byte
 }
 
-// load reads and judges a file. remembered is its content as this process last saw it, or nil.
+// load reads and checks a file. remembered is its content as this process last saw it, or nil.
 func (f File) load(fs vfs.FS, dir string, remembered []byte) (s state, err error) {
 	name := path.Join(dir, f.Name)
 	file, readErr := readFromDevice(fs, name, f.BytesMax)
