@@ -101,7 +101,7 @@ func (t *Transactions) list(ctx context.Context, each func(*txn.Transactions, fu
 
 const (
 	// freshMin is how many unused producer ids there are, so that nobody waits for one.
-	freshMin = 8
+	freshMin = 128
 	// drawPause is between two tries to draw one, and markPause between two to write a marker.
 	drawPause = time.Second
 	markPause = 100 * time.Millisecond
