@@ -153,16 +153,25 @@ func (b *Broker) writeGroups(ctx context.Context, w *strings.Builder) {
 	b.groups.List(ctx, nil, func(l []group.Listed, _ *kerr.Error) { listed <- l })
 	select {
 	case groups := <-listed:
-		for _, g := range groups {
-			b.writeGroup(ctx, w, g.Group)
+		for some := range slices.Chunk(groups, groupsAtOnce) {
+			answers := make([]chan group.Answer, len(some))
+			for i, g := range some {
+				answers[i] = make(chan group.Answer, 1)
+				b.groups.Ask(ctx, &group.FetchOffsets{Target: group.To(g.Group), All: true}, func(a group.Answer) { answers[i] <- a })
+			}
+			for i, g := range some {
+				b.writeGroup(ctx, w, g.Group, answers[i])
+			}
 		}
 	case <-ctx.Done():
 	}
 }
 
-func (b *Broker) writeGroup(ctx context.Context, w *strings.Builder, name string) {
-	answered := make(chan group.Answer, 1)
-	b.groups.Ask(ctx, &group.FetchOffsets{Target: group.To(name), All: true}, func(a group.Answer) { answered <- a })
+// groupsAtOnce is how many groups are asked for their offsets together. One at a time, thousands of
+// groups would not be done within metricsTime on a busy node.
+const groupsAtOnce = 128
+
+func (b *Broker) writeGroup(ctx context.Context, w *strings.Builder, name string, answered <-chan group.Answer) {
 	var offsets *group.FetchAnswer
 	select {
 	case a := <-answered:
