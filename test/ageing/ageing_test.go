@@ -80,11 +80,11 @@ func TestAgeing(t *testing.T) {
 	}
 	for i := 1; i <= r.size.kills; i++ {
 		r.await("the short-lived clients", func() float64 { return r.progress() * float64(r.size.kills+1) / float64(i) })
-		r.crash()
-		t.Logf("%v: kill %d at %.0f %%; at most %d MiB", time.Since(began).Round(time.Second), i, 100*r.progress(), r.anonymousMax>>20)
 		if i%(r.size.kills/2) == 0 {
 			r.transact()
 		}
+		r.crash()
+		t.Logf("%v: kill %d at %.0f %%; at most %d MiB", time.Since(began).Round(time.Second), i, 100*r.progress(), r.anonymousMax>>20)
 	}
 	r.await("the short-lived clients", r.progress)
 	r.transact()
@@ -187,12 +187,15 @@ func (r *run) checkCounters() {
 		`client_state_evicted_total{kind="producers"}`:         true,
 		`client_state_evicted_total{kind="transactional_ids"}`: true,
 		`client_state_refused_total{kind="groups"}`:            true,
-		`transactional_ids_restored_total`:                     true,
 		`client_state_evicted_early_total{kind="producers"}`:   false,
 	} {
 		if value, ok := r.counters[name]; !ok || value > 0 != positive {
 			r.t.Errorf("%s is %v", name, value)
 		}
+	}
+	// In the short form, several nodes have space for all ids until the accountant's second commit.
+	if r.counters["transactional_ids_restored_total"] == 0 && (*full || len(r.nodes) == 1) {
+		r.t.Error("the transactional id of the rarely active producer was never evicted")
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -140,9 +142,14 @@ func (c *cluster) sample() {
 
 // addCounters adds the budget's counters of a process that is about to end.
 func (c *cluster) addCounters(n *box.Box) {
-	page, err := n.Get("/metrics")
+	response, err := (&http.Client{Timeout: responseTimeout}).Get("http://" + n.HTTP + "/metrics")
 	if err != nil {
-		c.t.Errorf("read the metrics: %v", err)
+		c.t.Fatalf("read the metrics: %v", err)
+	}
+	defer func() { _ = response.Body.Close() }()
+	page, err := io.ReadAll(response.Body)
+	if err != nil {
+		c.t.Fatalf("read the metrics: %v", err)
 	}
 	for _, m := range counter.FindAllStringSubmatch(string(page), -1) {
 		value, _ := strconv.ParseFloat(m[2], 64)
