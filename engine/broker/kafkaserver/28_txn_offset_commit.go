@@ -134,6 +134,8 @@ func (s transactional) joinOffsets(r *request, req *kmsg.TxnOffsetCommitRequest,
 			done(0, kerr.InvalidProducerEpoch.Code)
 		case code == kerr.NotCoordinator.Code: // of the transaction: the group's is here
 			done(0, kerr.CoordinatorLoadInProgress.Code)
+		case code == kerr.NotEnoughReplicas.Code: // no memory for the producer; not all clients retry that code here
+			done(0, kerr.CoordinatorLoadInProgress.Code)
 		default:
 			done(j.verified, code)
 		}

@@ -34,6 +34,8 @@ type Bound interface {
 	Replayed(bytes int64) (keep int64)
 	// Exhausted reports whether the node has no memory left even for bookkeeping.
 	Exhausted() bool
+	// Refused counts a request that was refused for that reason.
+	Refused(now time.Duration)
 }
 
 // SetBound sets the bound. Without one, replay keeps every producer.

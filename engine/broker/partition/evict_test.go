@@ -133,6 +133,7 @@ func TestALeaderTrimsOnlyProducersWithoutBatches(t *testing.T) {
 type exhausted struct{}
 
 func (exhausted) Replayed(bytes int64) int64 { return bytes }
+func (exhausted) Refused(time.Duration)      {}
 func (exhausted) Exhausted() bool            { return true }
 
 // However many producers are refused, the guards stay few, and the latest refusals keep theirs.

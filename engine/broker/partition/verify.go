@@ -46,6 +46,7 @@ func (s *Producers) Verify(h *batch.Header, bumps bool, now time.Duration) (uint
 	v, known := s.verifying[h.ProducerID]
 	if !known && s.Grows(h.ProducerID) && s.exhausted() {
 		s.Refused(h, now)
+		s.bound.Refused(now)
 		return 0, ErrProducerStateFull
 	}
 	if !known || v.epoch != h.ProducerEpoch || v.bumps != bumps {

@@ -45,6 +45,9 @@ func (a *producerAccount) Replayed(bytes int64) (keep int64) {
 // Exhausted implements partition.Bound.
 func (a *producerAccount) Exhausted() bool { return !a.evictor.budget.Producers.Below(budget.Known) }
 
+// Refused implements partition.Bound.
+func (a *producerAccount) Refused(now time.Duration) { a.evictor.budget.Producers.Refused(now, 1) }
+
 func (a *producerAccount) release() {
 	a.all.Release()
 	a.replayed.Release()
@@ -109,13 +112,13 @@ func (e *evictor) update(r *Replica, now time.Duration) {
 	o.state.Producers.DateReplayed(now)
 	growth := e.report(r)
 	switch {
-	case growth <= 0:
-	case !account.Below(budget.Ceiling):
+	case growth > 0 && !account.Below(budget.Ceiling):
 		if e.grown += growth; e.grown >= account.Bytes(budget.Newcomers)/32 {
 			e.pass(now)
 			e.wakeAll()
 		}
-	case account.Excess() > 0 || surplus(r) > 0:
+	case growth > 0 && (account.Excess() > 0 || surplus(r) > 0),
+		!account.Below(budget.Newcomers): // refused requests add nothing, and must not wait for growth
 		e.passIfDue(now)
 	}
 }

@@ -194,3 +194,26 @@ func TestAFollowerStaysBelowTheCeiling(t *testing.T) {
 		}
 	}
 }
+
+// Transactional producers are refused before they append anything, and that must start evictions too.
+func TestVerificationResumesAfterTheRetryWindow(t *testing.T) {
+	b := startBudgeted(t)
+	g := b.open(0)
+	for pid := int64(1); g.produce(pid, 7).Err == nil && pid < 1000; pid++ { // evicted producers may use the reserve
+	}
+	verify := func() (err error) {
+		g.r.PostProducers(func(p *partition.Producers, _ error) {
+			_, err = p.Verify(&batch.Header{ProducerID: 5000}, true, time.Second)
+		})
+		g.sched.RunFor(2 * time.Second)
+		return err
+	}
+	before := b.Producers.Usage(0).Refused
+	if err := verify(); !errors.Is(err, partition.ErrProducerStateFull) || b.Producers.Usage(0).Refused != before+1 {
+		t.Fatalf("%v: %+v", err, b.Producers.Usage(0))
+	}
+	g.sched.RunFor(retryWindow)
+	if first, retried := verify(), verify(); retried != nil {
+		t.Errorf("after the retry window: %v, and then %v", first, retried)
+	}
+}
