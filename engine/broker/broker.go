@@ -29,6 +29,7 @@ import (
 	"cairn/engine/broker/settings"
 	"cairn/engine/broker/topics"
 	"cairn/engine/broker/trim"
+	"cairn/engine/internal/budget"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
@@ -84,6 +85,7 @@ type Adjust struct {
 	Shards  func(*replica.ShardsConfig)
 	Catalog func(*catalog.Base)
 	Topics  func(*topics.Config)
+	Budget  func(*budget.Budget)
 	// StaleCatalog is a bug on purpose: the broker acts on its catalog before that is known to be
 	// recent.
 	StaleCatalog bool

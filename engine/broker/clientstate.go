@@ -27,6 +27,9 @@ func newClientState(b *Broker) clientState {
 		RetryWindow: func() time.Duration { return b.catalog.Current().Settings.Milliseconds("cairn.retry.window.ms") },
 		Log:         b.deps.Observer.Log,
 	})}
+	if b.cfg.Adjust.Budget != nil {
+		b.cfg.Adjust.Budget(c.Budget)
+	}
 	for _, account := range c.Accounts() {
 		kind := account.Usage(0).Kind
 		for name, of := range map[string]func(budget.Usage) int64{

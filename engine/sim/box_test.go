@@ -194,6 +194,7 @@ func (w *world) nodeConfig(b *box) node.Config {
 		adjust.Broker.Topics = func(c *topics.Config) { c.RetentionInterval = time.Second }
 		w.kafka.outages.configure(&cfg, &adjust)
 	}
+	w.churn.configure(&cfg, &adjust)
 	if w.cfg.bug != nil {
 		w.cfg.bug(&adjust)
 	}

@@ -51,6 +51,7 @@ type world struct {
 	founding              *founding     // nil: the boxes know each other from the start
 	founded               time.Duration // since when all serve that found a cluster
 
+	churn  *churn // nil: client state stays far below its limits
 	faults faults
 	dir    string
 
@@ -139,6 +140,7 @@ func newWorld(t *testing.T, cfg config) *world {
 	if cfg.brokers {
 		w.kafka = newKafka(w)
 	}
+	w.churn = newChurn(w)
 	w.net = &network{w: w, lanes: map[lane][][]byte{}, cuts: map[[2]uint64]cut{}, delay: 2 * time.Millisecond}
 	for _, id := range w.ids {
 		w.boxes[id] = &box{w: w, id: id, dir: fmt.Sprintf("%s/box%d.0", w.dir, id), wall: wallClock{Virtual: w.clock}, mem: vfs.NewMem()}
@@ -367,6 +369,7 @@ func (w *world) run() {
 	w.founded = w.now()
 	if w.kafka != nil {
 		w.kafka.start()
+		w.churn.start()
 	}
 	if !w.cfg.calm {
 		w.faults.start(w)
