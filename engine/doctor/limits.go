@@ -57,7 +57,7 @@ func (d *diagnosis) limits(f *Facts) {
 	}
 }
 
-// clientState judges one account of one node. Producers and transactional ids are evicted without
+// clientState diagnoses one account of one node. Producers and transactional ids are evicted without
 // an operator, so a nearly full account is a problem only if new clients are refused.
 func (d *diagnosis) clientState(u budget.Usage) {
 	if u.EvictingEarly {

@@ -44,8 +44,8 @@ type idleID struct {
 const (
 	churnTopic  = "churn"
 	churnWindow = time.Second
-	// churnProducerBytes leaves the partitions of the other clients below their fair share of replayed
-	// state, and the latest bursts in churnTopic too.
+	// churnProducerBytes leaves the partitions of the other clients below their fair share of
+	// replayed state, and the latest bursts in churnTopic too.
 	churnProducerBytes = 24 << 10
 	churnIDBytes       = 6 << 10
 	// jobBurst is how many producers a job pipelines to fill the budget within a short run.

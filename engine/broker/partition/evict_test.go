@@ -171,3 +171,22 @@ func BenchmarkAppend(b *testing.B) {
 		})
 	}
 }
+
+type keepBytes int64
+
+func (k keepBytes) Replayed(bytes int64) int64 { return min(bytes, int64(k)) }
+func (keepBytes) Exhausted() bool              { return false }
+func (keepBytes) Refused(time.Duration)        {}
+
+// BenchmarkReplay compares the replay of short-lived producers with and without trimming.
+func BenchmarkReplay(b *testing.B) {
+	for name, keep := range map[string]keepBytes{"unbounded": 1 << 40, "bounded": 500 << 10} {
+		b.Run(name, func(b *testing.B) {
+			var s Producers
+			s.SetBound(keep)
+			for h := data(0, 0, 0, 0, 1); b.Loop(); h.BaseOffset, h.ProducerID = h.BaseOffset+1, h.ProducerID+1 {
+				s.Appended(h)
+			}
+		})
+	}
+}

@@ -48,7 +48,7 @@ func (s *Transactions) forget(id string) {
 	}
 }
 
-// resize counts an id anew after its partitions have changed.
+// resize recounts an id after its partitions have changed.
 func (s *Transactions) resize(t *transaction) {
 	bytes, partitions := transactionBytes+len(t.id), t.partitions
 	if t.pending != nil && len(t.pending.partitions) > len(partitions) {

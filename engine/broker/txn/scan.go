@@ -30,8 +30,8 @@ func (c *cold) add(updated int64) {
 	c.oldest = min(c.oldest, updated)
 }
 
-// awaitsScan parks a request for an id that is not in memory if the log may have the id. A producer
-// that starts anew does not wait: it gets a new producer id, which fences any earlier producer.
+// awaitsScan parks a request for an id that is not in memory if the log may have the id. A new
+// producer does not wait: it gets a new producer id, which fences any earlier producer.
 func (s *Transactions) awaitsScan(q Request) bool {
 	c, id := &s.cold, q.TransactionalID()
 	if !c.any || id == c.absent {
