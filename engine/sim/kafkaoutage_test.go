@@ -53,7 +53,7 @@ func (o *outages) configure(cfg *node.Config, adjust *node.Adjust) {
 	cfg.ClockTrusted = true
 	maps.Copy(cfg.Kafka.Settings, map[string]string{
 		"log.roll.ms": "250", "log.cleaner.backoff.ms": "100", "log.cleaner.delete.retention.ms": "200", "log.cleaner.min.cleanable.ratio": "0.01",
-		"transactional.id.expiration.ms": "1000", "transaction.remove.expired.transaction.cleanup.interval.ms": "500",
+		"transactional.id.expiration.ms": "1000",
 	})
 	adjust.Broker.Topics = func(c *topics.Config) { c.RetentionInterval = 300 * time.Millisecond }
 }
@@ -134,7 +134,7 @@ func (o *outages) changed(b *box, r *replica.Replica, old, v *replica.View) {
 func (o *outages) compare(id uint64, p partitionName, v *replica.View) error {
 	wrong, err := o.logs[p].compare(v)
 	if o.compared++; wrong != "" {
-		o.w.failf("%v: box %d, leader %v: %s", p, id, v.Leader, wrong)
+		o.w.failf("%v: box %d, leader %v, high watermark %d, end %d: %s", p, id, v.Leader, v.HighWatermark, v.End, wrong)
 	}
 	return err
 }

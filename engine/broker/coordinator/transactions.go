@@ -106,7 +106,7 @@ const (
 	drawPause = time.Second
 	markPause = 100 * time.Millisecond
 	// expirePause is between two looks at ids that nobody uses
-	// (transaction.remove.expired.transaction.cleanup.interval.ms).
+	// (transaction.remove.expired.transaction.cleanup.interval.ms), unless they expire sooner.
 	expirePause = time.Hour
 )
 
@@ -251,7 +251,7 @@ func (t *transactions) tick(now clock.Now) time.Duration {
 	if t.HasEvicted() {
 		count++
 	}
-	if t.sweep.due(now.Mono, expirePause, count) && t.kind.t.deps.GoodClock(now) {
+	if t.sweep.due(now.Mono, min(expirePause, max(t.kind.settings.Expiration, time.Second)), count) && t.kind.t.deps.GoodClock(now) {
 		t.Expire(txnTime(now))
 	}
 	t.again = slices.DeleteFunc(t.again, func(a again) bool {

@@ -198,3 +198,21 @@ func TestAbortsOfADeletedSegment(t *testing.T) {
 		t.Errorf("%d rows: %v", len(rows), err)
 	}
 }
+
+// What was learned of a transaction index does not outlive a change to its rows.
+func TestTheSummaryFollowsARebuiltIndex(t *testing.T) {
+	a := newAborter(t, vfs.NewMem(), 1<<30)
+	a.begin()
+	a.short(1000)
+	a.check(0, 1000) // no block has the open transaction
+	if err := a.l.ResetAborted(0); err != nil {
+		t.Fatal(err)
+	}
+	a.rows[500].FirstOffset = 0 // as if the row had been wrong
+	for _, row := range a.rows {
+		if err := a.l.AppendAborted(row); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.check(0, 1000)
+}
