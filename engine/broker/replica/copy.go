@@ -170,6 +170,10 @@ func (s *shard) copyBatches(r *Replica, c *CopyRequest) error {
 			return fmt.Errorf("copy %s-%d at offset %d: %w: a batch at offset %d of epoch %d behind epoch %d, the leader's is %d",
 				r.tp.Topic, r.tp.Partition, at, batch.ErrCorrupt, h.BaseOffset, h.LeaderEpoch, last, c.Asked.Epoch)
 		}
+		if h.BaseOffset > at && !c.mayFollowGap(h, o.config.Compact) {
+			return fmt.Errorf("copy %v at offset %d: %w: the next batch is at offset %d, beyond the high watermark %d",
+				r.tp, at, batch.ErrCorrupt, h.BaseOffset, c.HighWatermark)
+		}
 		at, last, size = h.NextOffset(), h.LeaderEpoch, size+h.Size()
 	}
 	if err := scan.Err(); err != nil {

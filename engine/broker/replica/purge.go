@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
 )
@@ -68,6 +69,13 @@ func (v *View) readForFollower(offset int64, bytesMax int, atLeastOne bool) (seg
 		p = partition.Purges{} // nothing to tell
 	}
 	return span, p, err
+}
+
+// mayFollowGap reports whether compaction can explain a gap before a batch. If not, its base offset,
+// which no CRC covers, is damaged. Only acknowledged records are compacted. After a restart the
+// leader's high watermark may be too low, but Purges.End is not; older builds do not send that.
+func (c *CopyRequest) mayFollowGap(h *batch.Header, compacted bool) bool {
+	return h.BaseOffset <= max(c.HighWatermark, c.Purges.End) || compacted && !c.Purges.Known
 }
 
 // checkLineage refuses batches that would leave the log with records whose tombstone or marker it

@@ -156,3 +156,16 @@ func TestAFollowerThatNeverFinishesDelaysPurgesForALimitedTime(t *testing.T) {
 		t.Error("a later copy does not count by itself")
 	}
 }
+
+// A flipped base offset in the leader's newest batch does not pass for a gap of compaction.
+func TestAGapBeyondTheHighWatermarkIsRefused(t *testing.T) {
+	g := behindAGap(t, 2)
+	if err := g.copyAt(199, 1); err != nil {
+		t.Fatal(err)
+	}
+	if err := g.copyAt(200|1<<33, 1); !errors.Is(err, batch.ErrCorrupt) {
+		t.Errorf("copied: %v", err)
+	}
+	g.wantLog(200, 1)
+	g.close()
+}
