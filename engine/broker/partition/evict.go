@@ -36,6 +36,9 @@ type Bound interface {
 	Exhausted() bool
 	// Refused counts a request that was refused for that reason.
 	Refused(now time.Duration)
+	// ManyRefusals reports whether the partitions of the node remember too many refused batches
+	// (RefusedBytes).
+	ManyRefusals() bool
 }
 
 // SetBound sets the bound. Without one, replay keeps every producer.
@@ -44,8 +47,11 @@ func (s *Producers) SetBound(b Bound) { s.bound = b }
 // Bytes is about how much memory the state takes.
 func (s *Producers) Bytes() int64 {
 	return int64(s.single.capacity)*packedBytes + int64(len(s.byID))*producerBytes +
-		int64(len(s.refused))*refusedBytes + int64(len(s.verifying))*verificationBytes
+		s.RefusedBytes() + int64(len(s.verifying))*verificationBytes
 }
+
+// RefusedBytes is the part of Bytes for first batches that were refused and will come again.
+func (s *Producers) RefusedBytes() int64 { return int64(len(s.refused)) * refusedBytes }
 
 // ReplayedBytes is the part of Bytes for producers that are known only from the log, so that their
 // age is unknown.

@@ -134,6 +134,7 @@ type exhausted struct{}
 
 func (exhausted) Replayed(bytes int64) int64 { return bytes }
 func (exhausted) Refused(time.Duration)      {}
+func (exhausted) ManyRefusals() bool         { return true }
 func (exhausted) Exhausted() bool            { return true }
 
 // However many producers are refused, the guards stay few, and the latest refusals keep theirs.
@@ -149,6 +150,10 @@ func TestGuardsAreBounded(t *testing.T) {
 		}
 	}
 	var s Producers
+	s.Refused(data(0, 9, 0, 1, 1), time.Second)
+	if _, _, err := s.Check(data(0, 9, 0, 0, 1)); err != nil {
+		t.Errorf("a first batch whose guard was dropped, after the refusal of the second: %v", err)
+	}
 	s.SetBound(exhausted{})
 	if _, err := s.Verify(data(0, 1, 0, 0, 1), true, time.Second); !errors.Is(err, ErrProducerStateFull) {
 		t.Errorf("a verification without memory: %v", err)
@@ -175,6 +180,7 @@ func BenchmarkAppend(b *testing.B) {
 type keepBytes int64
 
 func (k keepBytes) Replayed(bytes int64) int64 { return min(bytes, int64(k)) }
+func (keepBytes) ManyRefusals() bool           { return false }
 func (keepBytes) Exhausted() bool              { return false }
 func (keepBytes) Refused(time.Duration)        {}
 

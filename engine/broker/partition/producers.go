@@ -239,12 +239,18 @@ type refused struct {
 	at       time.Duration
 }
 
+// precedes reports whether the refused batch must come before another of its producer. Nothing
+// precedes sequence 0: its own refusal may have been dropped before a later batch was refused.
+func (r refused) precedes(h *batch.Header) bool {
+	return r.epoch == h.ProducerEpoch && r.sequence != h.BaseSequence && h.BaseSequence != 0
+}
+
 const (
 	// refusedMax is how many are remembered, and refusedFor how long: producers give a batch up after
 	// two minutes (delivery.timeout.ms), and begin a new epoch then.
 	refusedMax = 1000
 	refusedFor = 5 * time.Minute
-	// refusedMin replaces refusedMax while the node has no memory to spare.
+	// refusedMin replaces refusedMax while the node remembers many refusals.
 	refusedMin = 32
 )
 
@@ -256,10 +262,10 @@ func (s *Producers) Refused(h *batch.Header, now time.Duration) {
 	if !h.HasProducerID() || s.Known(h.ProducerID) {
 		return
 	}
-	if r, ok := s.refused[h.ProducerID]; ok && r.epoch == h.ProducerEpoch && r.sequence != h.BaseSequence && now-r.at < refusedFor {
+	if r, ok := s.refused[h.ProducerID]; ok && r.precedes(h) && now-r.at < refusedFor {
 		return // it is behind that one
 	}
-	if n := len(s.refused); n >= refusedMax || n >= refusedMin && s.exhausted() {
+	if n := len(s.refused); n >= refusedMax || n >= refusedMin && s.bound != nil && s.bound.ManyRefusals() {
 		s.dropOlderRefusals()
 	}
 	if s.refused == nil {
@@ -280,7 +286,7 @@ func (s *Producers) dropOlderRefusals() {
 
 // checkFirst decides on the first batch of a producer.
 func (s *Producers) checkFirst(h *batch.Header) error {
-	if r, ok := s.refused[h.ProducerID]; ok && r.epoch == h.ProducerEpoch && r.sequence != h.BaseSequence {
+	if r, ok := s.refused[h.ProducerID]; ok && r.precedes(h) {
 		return fmt.Errorf("%w: producer %d sends sequence %d, and %d is to come again", ErrOutOfOrderSequence, h.ProducerID, h.BaseSequence, r.sequence)
 	}
 	return nil

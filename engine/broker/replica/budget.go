@@ -23,10 +23,10 @@ import (
 
 // producerAccount is a replica's part of the budget. It is the partition.Bound of its producers.
 type producerAccount struct {
-	evictor       *evictor
-	all, replayed *budget.Holder
-	reported      int64 // bytes, at the last update
-	listed        bool  // in evictor.replicas
+	evictor                 *evictor
+	all, replayed, refusals *budget.Holder
+	reported                int64 // bytes, at the last update
+	listed                  bool  // in evictor.replicas
 }
 
 // Replayed implements partition.Bound. During Shards.Open it runs off the shard.
@@ -48,9 +48,17 @@ func (a *producerAccount) Exhausted() bool { return !a.evictor.budget.Producers.
 // Refused implements partition.Bound.
 func (a *producerAccount) Refused(now time.Duration) { a.evictor.budget.Producers.Refused(now, 1) }
 
+// ManyRefusals implements partition.Bound. Refusals take at most about a quarter of the account, or
+// waiting producers could fill it and keep each other out for good.
+func (a *producerAccount) ManyRefusals() bool {
+	b := a.evictor.budget
+	return b.Refusals.Used() >= b.Producers.Bytes(budget.Newcomers)/4
+}
+
 func (a *producerAccount) release() {
 	a.all.Release()
 	a.replayed.Release()
+	a.refusals.Release()
 }
 
 // evictor keeps the producer state of one shard's replicas within the budget.
@@ -68,7 +76,9 @@ type evictor struct {
 // runs off the shard.
 func (e *evictor) loadProducers(r *Replica) error {
 	o := &r.own
-	o.account = producerAccount{evictor: e, all: e.budget.Producers.NewHolder(), replayed: e.budget.Replayed.NewHolder()}
+	o.account = producerAccount{
+		evictor: e, all: e.budget.Producers.NewHolder(), replayed: e.budget.Replayed.NewHolder(), refusals: e.budget.Refusals.NewHolder(),
+	}
 	o.state.Producers.SetBound(&o.account)
 	err := loadProducers(&o.state.Producers, o.log, anyRow)
 	if err != nil {
@@ -130,6 +140,7 @@ func (e *evictor) report(r *Replica) (growth int64) {
 	growth, a.reported = bytes-a.reported, bytes
 	a.all.Set(bytes)
 	a.replayed.Set(p.ReplayedBytes())
+	a.refusals.Set(p.RefusedBytes())
 	if bytes > 0 && !a.listed {
 		a.listed = true
 		e.replicas = append(e.replicas, r)

@@ -217,3 +217,25 @@ func TestVerificationResumesAfterTheRetryWindow(t *testing.T) {
 		t.Errorf("after the retry window: %v, and then %v", first, retried)
 	}
 }
+
+// What a node remembers of waiting producers must not itself keep them out.
+func TestWaitingProducersDoNotFillTheBudget(t *testing.T) {
+	b := startBudgeted(t)
+	g := b.open(0)
+	g.flood(1, 1000)
+	admitted := 0
+	for range 12 {
+		for pid := range int64(700) {
+			if g.produce(1000+pid, 0).Err == nil {
+				admitted++
+			}
+		}
+		if used := b.Refusals.Used(); used > budgetBytes/3 {
+			t.Fatalf("refusals take %d bytes", used)
+		}
+		g.sched.RunFor(retryWindow / 10)
+	}
+	if admitted < 300 {
+		t.Errorf("%d producers were admitted after the retry window", admitted)
+	}
+}

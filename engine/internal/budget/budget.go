@@ -35,6 +35,8 @@ type Budget struct {
 	Producers, TransactionalIDs, Groups *Account
 	// Replayed is the part of Producers that was read from a log, so that its age is unknown.
 	Replayed *Pool
+	// Refusals is the part of Producers that keeps the batches of refused producers in order.
+	Refusals *Pool
 	// Connections knows which producers are connected to this node.
 	Connections *Connections
 
@@ -53,7 +55,7 @@ func New(cfg Config) *Budget {
 	account := func(name string, limit int64) *Account { return &Account{name: name, limit: limit, log: cfg.Log} }
 	return &Budget{
 		Producers: account(Producers, cfg.Producers), TransactionalIDs: account(TransactionalIDs, cfg.TransactionalIDs),
-		Groups: account(Groups, cfg.Groups), Replayed: &Pool{}, Connections: &Connections{}, retryWindow: cfg.RetryWindow,
+		Groups: account(Groups, cfg.Groups), Replayed: &Pool{}, Refusals: &Pool{}, Connections: &Connections{}, retryWindow: cfg.RetryWindow,
 	}
 }
 
