@@ -55,13 +55,14 @@ func (l *logFlips) flip() {
 	}
 	file := files[r.IntN(len(files))]
 	position, key := r.Int64N(file.Size), string(rune('0'+b.id))+file.Name
+	cached := false
 	if segment {
 		var ok bool
-		if position, key, ok = l.inBatch(b, file, position); !ok {
+		if position, key, cached, ok = l.inBatch(b, file, position); !ok {
 			return
 		}
 	}
-	if l.hit[key] {
+	if l.hit[key] || cached && b.stopping {
 		return
 	}
 	l.hit[key] = true
@@ -69,36 +70,42 @@ func (l *logFlips) flip() {
 	if err := b.mem.FlipBit(file.Name, position, r.UintN(8)); err != nil {
 		w.failf("%v", err)
 	}
-	if b.proc != nil && !b.stopping && r.IntN(6) == 0 {
+	if b.proc != nil && !b.stopping && (cached || r.IntN(6) == 0) {
 		b.kill()
 		w.restart(b)
 	}
 }
 
 // inBatch picks a byte of the batch at a position, often one outside the CRC. The batch must be
-// acknowledged, and another running node must have it.
-func (l *logFlips) inBatch(b *box, file vfs.Info, position int64) (at int64, key string, ok bool) {
+// acknowledged, and another running node must have it. cached says that the node has just written
+// it, and serves it from the page cache: a flip on the device would show only after a restart.
+func (l *logFlips) inBatch(b *box, file vfs.Info, position int64) (at int64, key string, cached, ok bool) {
 	content, err := vfs.ReadFile(b.mem, file.Name, 1<<30)
 	s := batch.Scan(content)
 	for ok = err == nil && s.Next(); ok && int64(s.Position()+s.Header().Size()) <= position; {
 		ok = s.Next()
 	}
 	if !ok || batch.VerifyCRC(s.Bytes()) != nil || path.Ext(file.Name) != ".log" {
-		return 0, "", false
+		return 0, "", false, false
 	}
 	h, partition, copied := s.Header(), path.Base(path.Dir(file.Name)), false
 	for _, id := range l.f.w.ids {
-		if other := l.f.w.boxes[id]; other != b && other.proc != nil && other.proc.Replicas != nil {
+		if other := l.f.w.boxes[id]; other.proc != nil && other.proc.Replicas != nil {
 			other.proc.Replicas(func(r *replica.Replica) {
-				v := r.View()
-				copied = copied || r.TopicPartition().String() == partition && v.HighWatermark > h.LastOffset() && v.Log.EpochFor(h.LastOffset()) == h.LeaderEpoch
+				switch v := r.View(); {
+				case r.TopicPartition().String() != partition:
+				case other == b:
+					cached = h.LastOffset() >= v.Log.RecentFrom()
+				case v.HighWatermark > h.LastOffset() && v.Log.EpochFor(h.LastOffset()) == h.LeaderEpoch:
+					copied = true
+				}
 			})
 		}
 	}
 	if r := l.f.w.rand(); r.IntN(3) == 0 {
 		position = int64(s.Position()) + r.Int64N(batch.ChecksumStart)
 	}
-	return position, string(binary.AppendVarint([]byte(partition), h.BaseOffset)), copied
+	return position, string(binary.AppendVarint([]byte(partition), h.BaseOffset)), cached, copied
 }
 
 // excuses reports whether the simulation's own look at a log has met a flipped bit.

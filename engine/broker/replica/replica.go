@@ -113,6 +113,7 @@ type owned struct {
 	behind    bool // it follows and is not in sync: nobody waits for its flushes
 	touched   bool // in shard.touched
 	active    bool // in shard.active
+	aging     bool // in shard.aging
 	idle      int  // ticks since the last append
 	unnamed   bool // high watermark moved since the last checkpoint
 	changed   bool // view must be published

@@ -88,6 +88,7 @@ type shard struct {
 	active  []*Replica // written to lately, or waiting for a replica in sync
 	scratch []byte     // gathers one write
 	tick    time.Duration
+	aging   aging
 	evictor *evictor
 
 	appends, bytes, refused *observe.Counter
@@ -117,12 +118,13 @@ func (s *shard) Step(now clock.Now, batch []message) time.Duration {
 	}
 	for _, r := range s.touched {
 		s.settle(r)
+		s.aging.watch(r, now.Mono)
 	}
 	clear(s.touched)
 	s.touched = s.touched[:0]
 	if len(s.active) == 0 {
 		s.tick = 0
-		return 0
+		return s.aging.step(now.Mono, 0)
 	}
 	if s.tick == 0 {
 		s.tick = now.Mono + tickInterval
@@ -131,7 +133,7 @@ func (s *shard) Step(now clock.Now, batch []message) time.Duration {
 		s.onTick()
 		s.tick = now.Mono + tickInterval
 	}
-	return s.tick
+	return s.aging.step(now.Mono, s.tick)
 }
 
 func (s *shard) handle(m *message) {
@@ -510,7 +512,6 @@ func (s *shard) onTick() {
 		o.written.timeOut(s.now.Mono)
 		o.parked.timeOut(s.now.Mono)
 		o.idle++
-		o.log.Recent.Age(o.state.End())
 		if o.startDue && o.err == nil {
 			if err := s.followStart(r); err != nil {
 				s.fail(r, err)

@@ -22,9 +22,17 @@ type SegmentCheck struct {
 	q       sequence
 	index   entryReader
 	times   entryReader
+	evicted int64     // position up to which the log was dropped from the page cache
 	newest  timeEntry // of the batches so far
 	timed   timeEntry // last entry of the time index so far
 }
+
+// A check evicts the log from the page cache this far ahead of its reads, in these units. One batch
+// may be longer than a step.
+const (
+	evictAhead = 8 << 20
+	evictUnit  = 2 << 20
+)
 
 // SegmentEnd is the offset after the segment that holds offset, or after the first one. last says
 // that it is the active segment.
@@ -79,12 +87,11 @@ func (c *SegmentCheck) entries(handle int, suffix string, size int, active int64
 func (c *SegmentCheck) Step(bytesMax int64) (read int64, done bool, err error) {
 	from := c.r.pos + c.r.size
 	// The device is to be read, and afterwards the page cache is left to the data that clients use.
-	// What was appended recently is such data.
-	old := c.sealed() || c.q.next < c.v.log.Recent.from.Load() && from+2*bytesMax < c.r.end
-	if old {
-		vfs.DropCache(c.log, from, bytesMax)
-		defer func() { vfs.DropCache(c.log, from, max(read, 1)) }()
+	if until := min(from+evictAhead, c.r.end) &^ (evictUnit - 1); until >= c.evicted {
+		vfs.DropCache(c.log, c.evicted, until+evictUnit-c.evicted)
+		c.evicted = until + evictUnit
 	}
+	defer func() { vfs.DropCache(c.log, from&^(evictUnit-1), from%evictUnit+max(read, 1)) }()
 	for ok := true; c.r.pos+c.r.size < from+bytesMax; {
 		if ok, err = c.q.nextVerified(&c.r); err != nil {
 			return read, false, c.v.readError(c.s, c.r.pos, err)

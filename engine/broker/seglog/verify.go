@@ -83,7 +83,7 @@ const (
 func (v View) ReadVerified(reader Reader, offset int64, maxBytes int, limitOffset int64, atLeastOne bool) (Span, error) {
 	for {
 		span, err := v.Read(offset, maxBytes, limitOffset, atLeastOne)
-		if err != nil || offset >= min(limitOffset, v.end) || offset >= max(v.log.Recent.from.Load(), v.tail.base) {
+		if err != nil || offset >= min(limitOffset, v.end) || offset >= max(v.RecentFrom(), v.tail.base) {
 			return span, err
 		}
 		s, err := v.verifyRead(reader, offset, span)
@@ -177,8 +177,14 @@ type Recent struct {
 	next int64        // the log's end at the last call of Age
 }
 
-// Age is called by the log's owner with its end offset: every few seconds while the log is written
-// to, and twice after that. Records from before the previous call no longer count as recent.
+// From is the offset of the first recent record. Any goroutine.
+func (r *Recent) From() int64 { return r.from.Load() }
+
+// RecentFrom is Recent.From of the view's log, now.
+func (v View) RecentFrom() int64 { return v.log.Recent.From() }
+
+// Age is called by the log's owner with its end offset, at intervals, until From has reached it.
+// Records from before the previous call no longer count as recent.
 func (r *Recent) Age(end int64) {
 	r.from.Store(r.next)
 	r.next = end
