@@ -17,6 +17,10 @@ const (
 	// probeInterval is how often it tests the data partition with a write, which wears flash. It
 	// also does so whenever the node exits, so this only matters to a node that writes nothing.
 	probeInterval = 10 * time.Minute
+	// stallMax is how long a disk may complete none of its pending requests before it is tested too,
+	// and stalledProbeTimeout is how long that test may take.
+	stallMax            = time.Minute
+	stalledProbeTimeout = 30 * time.Second
 	// reconnectTimeout is how long the machine waits for a disconnected disk before it restarts.
 	// Most firmware gives up for good when it finds no disk, so waiting comes first. But only a
 	// restart resets a controller that has died.
@@ -34,13 +38,17 @@ const (
 // watchData stops the node and restarts the machine when the data partition fails.
 func (m *machine) watchData() {
 	probed := time.Now()
+	var stall stallDetector
 	for m.ending.wait(attachedInterval); m.ending.ctx.Err() == nil; m.ending.wait(attachedInterval) {
 		err := m.data.attached()
-		if err == nil && time.Since(probed) >= probeInterval {
+		switch {
+		case err != nil:
+		case stall.observe(time.Since(m.began), m.data.statistics()) >= stallMax:
+			m.log.Warn("the disk completes no requests: testing it with a write", "for", stallMax)
+			err = m.probe(stalledProbeTimeout)
+		case time.Since(probed) >= probeInterval:
 			probed = time.Now()
-			m.updateService(func(s *service, now time.Duration) { s.probing = now })
-			err = m.data.check()
-			m.updateService(func(s *service, _ time.Duration) { s.probing = 0 })
+			err = m.probe(stopMax)
 		}
 		if err != nil {
 			m.log.Error("stopping the node", "error", err)
@@ -48,6 +56,14 @@ func (m *machine) watchData() {
 			m.ending.now(restart)
 		}
 	}
+}
+
+// probe tests the data partition with a write. If that hangs for longer than timeout, the watchdog
+// restarts the machine.
+func (m *machine) probe(timeout time.Duration) error {
+	m.updateService(func(s *service, now time.Duration) { s.probeDeadline = now + timeout })
+	defer m.updateService(func(s *service, _ time.Duration) { s.probeDeadline = 0 })
+	return m.data.check()
 }
 
 // restartIfLogDirFailed restarts the machine when the node has lost its log directory. The node does

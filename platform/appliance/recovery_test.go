@@ -160,10 +160,32 @@ func TestHungStepStarvesTheWatchdog(t *testing.T) {
 	if s.expect(time.Second, 0); !s.alive(time.Hour) {
 		t.Error("a removed deadline still counts")
 	}
-	s.probing = time.Hour
+	s.probeDeadline = time.Hour + stopMax
 	s.hear("WATCHDOG=1", time.Hour+stopMax)
 	if s.alive(time.Hour + stopMax) {
 		t.Error("a write test may hang forever")
+	}
+}
+
+func TestStallDetector(t *testing.T) {
+	var d stallDetector
+	for i, c := range []struct {
+		reads, writes, inFlight int
+		want                    time.Duration
+	}{
+		{5, 5, 0, 0}, {5, 5, 0, 0}, // idle
+		{5, 5, 2, 0}, {5, 5, 3, time.Minute}, {5, 5, 3, 2 * time.Minute}, // hung
+		{5, 6, 3, 0}, {6, 6, 3, 0}, // busy
+		{6, 6, 3, time.Minute},
+	} {
+		// The times in the queue, which follow inFlight, keep growing on a hung disk.
+		stat := fmt.Sprintf("%8d 0 8 1 %8d 0 8 1 %8d %d %[4]d 0 0 0 0 1 1\n", c.reads, c.writes, c.inFlight, i)
+		if got := d.observe(time.Duration(i+1)*time.Minute, stat); got != c.want {
+			t.Errorf("sample %d: stalled for %v, want %v", i, got, c.want)
+		}
+	}
+	if got := d.observe(time.Hour, ""); got != 0 {
+		t.Errorf("a disk without statistics is stalled for %v", got)
 	}
 }
 

@@ -27,8 +27,8 @@ type service struct {
 	stopping time.Duration // since when; 0: it does not stop
 
 	// The machine's own work can hang on a disk too, while the node is not running or is idle.
-	deadline time.Duration // of the current step; 0: none
-	probing  time.Duration // when the running write test began; 0: none is running
+	deadline      time.Duration // of the current step; 0: none
+	probeDeadline time.Duration // of the running write test; 0: none is running
 }
 
 // hear takes one message.
@@ -59,7 +59,7 @@ func (s *service) alive(now time.Duration) bool {
 		return now < s.deadline
 	}
 	return (!s.watched || now-s.progress < silenceMax) && (s.stopping == 0 || now-s.stopping < stopMax) &&
-		(s.probing == 0 || now-s.probing < stopMax)
+		(s.probeDeadline == 0 || now < s.probeDeadline)
 }
 
 // environment is what tells the node that somebody listens, and what they want to hear.

@@ -27,15 +27,29 @@ type volume struct {
 
 var dataVolume = volume{dir: dataDir, sys: "/sys"}
 
+// device returns the number of the volume's block device, as sysfs writes it.
+func (v volume) device() (string, error) {
+	var s unix.Stat_t
+	err := unix.Stat(v.dir, &s)
+	return fmt.Sprintf("%d:%d", unix.Major(s.Dev), unix.Minor(s.Dev)), err
+}
+
+// statistics returns the I/O counters of the disk that holds the volume's partition, or "".
+func (v volume) statistics() string {
+	device, _ := v.device() // attached reports the error
+	// Not filepath.Join: ".." must apply to the target of the link.
+	text, _ := os.ReadFile(v.sys + "/dev/block/" + device + "/../stat")
+	return string(text)
+}
+
 // attached returns errDiskRemoved if the kernel no longer has the volume's block device. It does no
 // disk I/O. A disk that reconnects gets another device number, because the mount still holds the
 // old one.
 func (v volume) attached() error {
-	var s unix.Stat_t
-	if err := unix.Stat(v.dir, &s); err != nil {
+	device, err := v.device()
+	if err != nil {
 		return writeFailure(err)
 	}
-	device := fmt.Sprintf("%d:%d", unix.Major(uint64(s.Dev)), unix.Minor(uint64(s.Dev))) //nolint:unconvert // 32 bits on some systems
 	if _, err := os.Stat(filepath.Join(v.sys, "dev/block", device)); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w (block device %s)", errDiskRemoved, device)
 	}
