@@ -53,8 +53,10 @@ func (o *outages) configure(cfg *node.Config, adjust *node.Adjust) {
 	cfg.ClockTrusted = true
 	maps.Copy(cfg.Kafka.Settings, map[string]string{
 		"log.roll.ms": "250", "log.cleaner.backoff.ms": "100", "log.cleaner.delete.retention.ms": "200", "log.cleaner.min.cleanable.ratio": "0.01",
-		"transactional.id.expiration.ms": "1000",
 	})
+	if o.w.churn == nil { // its idle ids must not expire
+		cfg.Kafka.Settings["transactional.id.expiration.ms"] = "1000"
+	}
 	adjust.Broker.Topics = func(c *topics.Config) { c.RetentionInterval = 300 * time.Millisecond }
 }
 

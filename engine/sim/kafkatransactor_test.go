@@ -297,7 +297,7 @@ func (x *transactor) end(t *transaction, commits bool, next func()) {
 		x.find(1, x.id, &x.at, again)
 		return
 	}
-	if commits {
+	if commits && t.outcome == undecided { // on a retry, the reader may have seen it committed
 		t.outcome = asked
 	}
 	req := kmsg.NewPtrEndTxnRequest()
