@@ -50,8 +50,11 @@ func (c clientState) track() kafkaserver.ConnectedProducers { return c.Connectio
 // Connections is the number of open Kafka connections.
 func (b *Broker) Connections() int { return int(kafkaserver.OpenConnections(b.server)) }
 
-func (c clientState) answer(_ int32, _ nothing, done func([]budget.Usage, error)) {
-	done(c.usage(), nil)
+// clientStateResponse is an object, because a peer's response shares its JSON with an error code.
+type clientStateResponse struct{ Accounts []budget.Usage }
+
+func (c clientState) answer(_ int32, _ nothing, done func(clientStateResponse, error)) {
+	done(clientStateResponse{c.usage()}, nil)
 }
 
 func (c clientState) usage() (all []budget.Usage) {
@@ -76,7 +79,7 @@ func (b *Broker) ClientState() []budget.Usage {
 	}
 	responses := make(chan []budget.Usage, len(others))
 	for _, other := range others {
-		peer.Ask(b.deps.Peers, other, questionClientState, nothing{}, func(u []budget.Usage, _ error) { responses <- u })
+		peer.Ask(b.deps.Peers, other, questionClientState, nothing{}, func(r clientStateResponse, _ error) { responses <- r.Accounts })
 	}
 	timeout := time.NewTimer(metricsTime)
 	defer timeout.Stop()

@@ -201,7 +201,8 @@ func (r *run) checkCounters() {
 
 // checkGroupCleanup follows the doctor's advice, after which a new group can commit.
 func (r *run) checkGroupCleanup() {
-	if out, _ := r.cairn("doctor"); !strings.Contains(out, "cairn group delete --idle") {
+	wasFull := r.groupsNearlyFull()
+	if out, _ := r.cairn("doctor"); !strings.Contains(out, "cairn group delete --idle") && wasFull && r.groupsNearlyFull() {
 		r.t.Errorf("doctor does not say how to delete idle groups:\n%s", out)
 	}
 	if out, code := r.cairn("group", "delete", "--idle", "1s"); code != 0 || strings.Contains(out, "billing") {

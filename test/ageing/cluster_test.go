@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -122,8 +123,9 @@ func (c *cluster) crash() {
 }
 
 var (
-	anonymous = regexp.MustCompile(`RssAnon:\s+(\d+) kB`)
-	counter   = regexp.MustCompile(`(?m)^cairn_(client_state_\w+_total\S+|transactional_ids_restored_total) (\S+)$`)
+	anonymous  = regexp.MustCompile(`RssAnon:\s+(\d+) kB`)
+	groupBytes = regexp.MustCompile(`(?m)^cairn_client_state_bytes\{kind="groups"\} (\S+)$`)
+	counter    = regexp.MustCompile(`(?m)^cairn_(client_state_\w+_total\S+|transactional_ids_restored_total) (\S+)$`)
 )
 
 // sample fails the test if a node has ended by itself, as after an OOM kill, and notes its memory.
@@ -140,8 +142,7 @@ func (c *cluster) sample() {
 	}
 }
 
-// addCounters adds the budget's counters of a process that is about to end.
-func (c *cluster) addCounters(n *box.Box) {
+func (c *cluster) metrics(n *box.Box) string {
 	response, err := (&http.Client{Timeout: responseTimeout}).Get("http://" + n.HTTP + "/metrics")
 	if err != nil {
 		c.t.Fatalf("read the metrics: %v", err)
@@ -151,7 +152,21 @@ func (c *cluster) addCounters(n *box.Box) {
 	if err != nil {
 		c.t.Fatalf("read the metrics: %v", err)
 	}
-	for _, m := range counter.FindAllStringSubmatch(string(page), -1) {
+	return string(page)
+}
+
+// groupsNearlyFull reports whether a node uses 80 % of its 8 MiB for groups. Several nodes may have
+// space again once they have spread the leadership of the groups.
+func (c *cluster) groupsNearlyFull() bool {
+	return slices.ContainsFunc(c.nodes, func(n *box.Box) bool {
+		bytes, _ := strconv.ParseFloat(groupBytes.FindStringSubmatch(c.metrics(n))[1], 64)
+		return bytes >= 0.8*(8<<20)
+	})
+}
+
+// addCounters adds the budget's counters of a process that is about to end.
+func (c *cluster) addCounters(n *box.Box) {
+	for _, m := range counter.FindAllStringSubmatch(c.metrics(n), -1) {
 		value, _ := strconv.ParseFloat(m[2], 64)
 		c.counters[m[1]] += value
 	}
