@@ -154,7 +154,7 @@ func (d *Dir) trustedIndex(files *segmentFiles, log vfs.File, p loadPlan, buf []
 }
 
 // trustedTimes gives a tail the time index entries up to its end, or all of them if everything is
-// vouched for. It reports false if the time index is missing.
+// vouched for. It reports false if the time index is missing or of no use.
 func (d *Dir) trustedTimes(files *segmentFiles, t *tail, all bool) (bool, error) {
 	times, err := files.open(suffixTime)
 	if isGone(err) {
@@ -171,6 +171,9 @@ func (d *Dir) trustedTimes(files *segmentFiles, t *tail, all bool) (bool, error)
 	e, i, ok, err := floorTime(times.File(), n, t.base, func(e timeEntry) bool { return !all && e.offset >= t.next || e.offset < t.base })
 	if err != nil {
 		return false, err
+	}
+	if ok && e == (timeEntry{0, t.base}) {
+		return false, nil // a crash has left zeros for the first entry, which would date the segment to 1970
 	}
 	if ok {
 		t.lastTime, t.newest, t.timesOnDisk = e, e, i+1
