@@ -58,8 +58,15 @@ func (t *transactions) boundReplay() {
 
 // spare is by how many bytes the groups of the node may grow before new ones are refused. It is
 // negative while existing groups use the reserve.
+//
+// A load cannot refuse anything, and after a failover it may bring a multiple of the limit. The
+// reserve then starts at what was loaded, so that existing groups still have it.
 func (k *groupKind) spare() int64 {
-	return k.budget.Groups.Bytes(budget.Newcomers) - k.budget.Groups.Used()
+	used := k.budget.Groups.Used()
+	if k.loading || used < k.reserveFrom {
+		k.reserveFrom = used
+	}
+	return max(k.reserveFrom, k.budget.Groups.Bytes(budget.Newcomers)) - used
 }
 
 // evict removes groups that have neither members nor offsets if the account is nearly full. They

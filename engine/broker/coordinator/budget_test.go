@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/broker/group"
 	"cairn/engine/broker/txn"
 	"cairn/engine/internal/budget"
 	"cairn/engine/limits"
@@ -93,5 +94,40 @@ func TestALoadStaysWithinTheBudget(t *testing.T) {
 	b.s.RunFor(30 * time.Hour)
 	if account := b.withBudget(1 << 30).TransactionalIDs; account.Used() != 0 {
 		t.Errorf("after their expiration the log still holds %d bytes of ids", account.Used())
+	}
+}
+
+// After a failover, a node coordinates three times the groups that its share holds.
+func TestExistingGroupsContinueAfterALoadBeyondTheBudget(t *testing.T) {
+	b := newBench(t, 1)
+	b.start()
+	commitError := func(id string, partition int32) *kerr.Error {
+		a := b.ask(commit(id, partition, 1)).now().(*group.CommitAnswer)
+		if a.Err != nil {
+			return a.Err
+		}
+		return a.Partitions[0]
+	}
+	for i := range 100 {
+		commitError(fmt.Sprint("g", i), 0)
+	}
+	b.Close()
+	cfg, deps := b.kind.cfg, b.deps
+	cfg.Limits.BytesMax, deps.Budget = 30_000, nil
+	b.Coordinator = New(cfg, deps)
+	t.Cleanup(b.Close)
+	b.start()
+	if err := commitError("new", 0); err != kerr.PolicyViolation {
+		t.Errorf("a new group: %v", err)
+	}
+	if added, joined := commitError("g0", 1), b.ask(join("g1", "")).now().Failure(); added != nil || joined != nil {
+		t.Errorf("existing groups: a new offset %v, a new member %v", added, joined)
+	}
+	partition := int32(2)
+	for partition < 1000 && commitError("g0", partition) == nil {
+		partition++
+	}
+	if partition > 50 {
+		t.Errorf("the reserve took %d offsets", partition)
 	}
 }

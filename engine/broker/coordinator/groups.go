@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"iter"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +22,9 @@ type groupKind struct {
 	budget   *budget.Budget
 	now      clock.Now
 	settings group.Settings
+	// loading is set during a step in which a partition is being loaded; see spare for both.
+	loading     bool
+	reserveFrom int64
 	// deletions are by partition. They outlast a load.
 	deletions map[int32]*deletions
 
@@ -61,6 +65,7 @@ func (k *groupKind) forget(partition int32) { delete(k.deletions, partition) }
 // begin hands the settings, and what is left of the memory for groups, to every partition.
 func (k *groupKind) begin(now clock.Now, o *owner[group.Request, group.Answer]) {
 	k.now, k.settings = now, k.deps.Settings()
+	k.loading = slices.ContainsFunc(o.parts, func(p *part[group.Request, group.Answer]) bool { return p.load != nil })
 	for l := range o.active {
 		l.(*groups).Configure(k.settings, k.spare())
 	}
