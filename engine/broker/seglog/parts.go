@@ -124,7 +124,7 @@ func (b *Batches) Next() (*batch.Header, []byte, error) {
 		if invalid := batch.VerifyCRC(whole); invalid != nil {
 			err = fmt.Errorf("%w: %w", errDamaged, invalid)
 		} else {
-			err = b.q.check(&b.r.h)
+			err = b.q.check(&b.r)
 		}
 	}
 	if err != nil {

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -59,6 +60,21 @@ func (r *batchReader) next() (bool, error) {
 	}
 	r.size = int64(r.h.Size())
 	return true, nil
+}
+
+// nextBaseOffset is the base offset in the header after the present batch, unverified. It leaves
+// the buffer as it is.
+func (r *batchReader) nextBaseOffset() (offset int64, ok bool) {
+	const size = 8
+	position := r.pos + r.size
+	if at := position - r.bufAt; at >= 0 && at+size <= int64(r.bufLen) {
+		return int64(binary.BigEndian.Uint64(r.buf[at:])), true
+	}
+	var b [size]byte
+	if position+size > r.end || readFull(r.f, b[:], position) != nil {
+		return 0, false
+	}
+	return int64(binary.BigEndian.Uint64(b[:])), true
 }
 
 // bytes returns n bytes at pos, from the buffer if they are there. n is at most the buffer's

@@ -133,10 +133,20 @@ func (s *survey) judge(h *batch.Header, after int64) error {
 		s.epochsWrong = true
 	case want >= 0 && h.LeaderEpoch != want,
 		want < 0 && h.LeaderEpoch < s.epoch,
-		want < 0 && follows && s.epoch >= 0 && following.LeaderEpoch >= s.epoch && following.LeaderEpoch < h.LeaderEpoch:
+		want < 0 && follows && s.standsOut(h, &following, after):
 		return fmt.Errorf("%w: batch at offset %d has leader epoch %d", errDamaged, h.BaseOffset, h.LeaderEpoch)
 	}
 	return nil
+}
+
+// standsOut reports whether a batch's leader epoch is too high, and not that of the following batch
+// too low: the batch after both does not go back to it.
+func (s *survey) standsOut(h, following *batch.Header, after int64) bool {
+	if following.LeaderEpoch < max(s.epoch, 0) || following.LeaderEpoch >= h.LeaderEpoch {
+		return false
+	}
+	third, ok := s.headerAt(after + int64(following.Size()))
+	return !ok || third.LeaderEpoch < h.LeaderEpoch
 }
 
 // movedUp reports whether the last batch of a log, which no other confirms, has a base offset that

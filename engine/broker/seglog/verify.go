@@ -25,9 +25,15 @@ func (v View) sequence(s *segment) sequence {
 	return sequence{next: s.base, end: end, epochs: v.epochs}
 }
 
-// check takes the next batch of the segment. A base offset that is too high may only show at the
-// batch after it.
-func (q *sequence) check(h *batch.Header) error {
+// check takes the batch that r is at.
+func (q *sequence) check(r *batchReader) error {
+	h := &r.h
+	// A base offset that is too high leaves a gap, and overlaps the next batch.
+	if h.BaseOffset > q.next {
+		if base, ok := r.nextBaseOffset(); ok && base >= q.next && base < h.NextOffset() {
+			return fmt.Errorf("%w: batch at offset %d before one at offset %d", errDamaged, h.BaseOffset, base)
+		}
+	}
 	if h.BaseOffset < q.next || h.NextOffset() > q.end {
 		return fmt.Errorf("%w: batch at offsets %d..%d where %d..%d are left", errDamaged, h.BaseOffset, h.LastOffset(), q.next, q.end-1)
 	}
@@ -48,7 +54,7 @@ func (q *sequence) nextVerified(r *batchReader) (bool, error) {
 	if err := r.verify(); err != nil {
 		return false, err
 	}
-	return true, q.check(&r.h)
+	return true, q.check(r)
 }
 
 // mayEndEarly reports whether a segment's last batch may end before the next segment begins.
@@ -135,12 +141,8 @@ func (v View) verifyRange(s *segment, offset, end int64) error {
 		ok, err = q.nextVerified(&r)
 	}
 	verified := r.pos + r.size
-	if err == nil { // the next header confirms the offsets of the last batch
-		if ok, nextErr := r.next(); ok && r.h.BaseOffset < q.next {
-			err = q.check(&r.h)
-		} else if !ok && nextErr == nil {
-			err = v.checkEnd(s, &q)
-		}
+	if err == nil && verified >= size {
+		err = v.checkEnd(s, &q)
 	}
 	if err != nil {
 		return v.readError(s, r.pos, err)

@@ -13,7 +13,8 @@ import (
 // refetchFlippedEpoch removes a follower's last batch if a flipped bit has raised its leader epoch
 // above the leader's. After a crash nothing on the node contradicts such an epoch, and no leader can
 // tell the follower where their logs diverge. The follower is not in sync, so nothing depends on its
-// copy of the batch, and it fetches the batch again.
+// copy of the batch, and it fetches the batch again. If more than the last batch has such an epoch,
+// the log is set aside and copied whole.
 func (r *repairs) refetchFlippedEpoch(p *part, leaderEpoch int32) {
 	v := p.replica.View()
 	if v.Err != nil || v.Log.LatestEpoch() <= leaderEpoch {
@@ -24,15 +25,17 @@ func (r *repairs) refetchFlippedEpoch(p *part, leaderEpoch int32) {
 	if len(epochs) > 1 {
 		before = epochs[len(epochs)-2].Epoch
 	}
+	tp, reports := p.tp, r.owner.reports
+	cause := &seglog.CorruptionError{
+		File: v.Log.Dir().Path() + "/" + tp.String(),
+		Err:  fmt.Errorf("leader epoch %d at offset %d is above the partition's, %d", last.Epoch, last.StartOffset, leaderEpoch),
+	}
 	if !oneBitAbove(last.Epoch, before, leaderEpoch) || !isLastBatch(v.Log, last.StartOffset) {
+		r.note(p, cause) // no repair in place applies to a whole directory
 		return
 	}
 	position := v.Position()
 	position.Epoch = leaderEpoch
-	tp, reports := p.tp, r.owner.reports
-	cause := &seglog.CorruptionError{
-		File: v.Log.Dir().Path() + "/" + tp.String(), Err: fmt.Errorf("the batch at offset %d has leader epoch %d", last.StartOffset, last.Epoch),
-	}
 	p.replica.Copy(&replica.CopyRequest{
 		Asked: position, Behind: true, Answer: replica.Answer{Diverging: &partition.EpochEnd{Epoch: before, End: last.StartOffset}},
 		Done: func(c *replica.CopyRequest) {
