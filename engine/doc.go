@@ -61,6 +61,7 @@
 //	internal/scrub          reads all files now and then, at a limited rate
 //	internal/logrepair      repairs a partition's log in place, from the other replicas
 //	internal/smallfile      the node's small files, each with a checksummed copy
+//	internal/quarantine     copies of corrupt files, from before their repair
 //	internal/damage         reports of corrupt files; internal/bitflip: one flipped bit, by its CRC
 //
 //	platform/door           lets connections in: one accept loop for all servers, limits, handshakes, changes of the address

@@ -50,14 +50,9 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 	}
 	defer h.Release()
 	buf := make([]byte, scanSize)
-	t, err := d.trustedIndex(files, h.File(), p, buf)
+	t, err := p.trustedTail(files, h.File(), buf)
 	if err != nil {
 		return loaded{}, err
-	}
-	if ok, err := d.trustedTimes(files, &t, p.verify == math.MaxInt64 && p.before == math.MaxInt64); err != nil {
-		return loaded{}, err
-	} else if !ok {
-		t = newTail(p.base) // without it the greatest timestamp is known to the batches alone
 	}
 	r := newBatchReader(h.File(), t.size, p.size, buf)
 	verified, repairs := int64(0), d.cfg.OnCorrupt != nil
@@ -106,6 +101,31 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 func isFlipped(f vfs.File, position, size int64) bool {
 	_, flipped := flippedBatch(f, position, size)
 	return flipped
+}
+
+// trustedTail is the state of a segment as far as its two indexes can be believed.
+//
+// Entries wait in memory, so those of batches below the recovery point may have been written after
+// it was set. A power cut may then keep the offset index and take the time index. The tail therefore
+// resumes no later than the last time entry; without that, the segment would seem older than it is.
+func (p loadPlan) trustedTail(files *segmentFiles, log vfs.File, buf []byte) (tail, error) {
+	d, all := files.dir, p.verify == math.MaxInt64 && p.before == math.MaxInt64
+	for mayBeTorn := p.opens && p.verify != math.MaxInt64; ; mayBeTorn = false {
+		t, err := d.trustedIndex(files, log, p, buf)
+		if err != nil {
+			return t, err
+		}
+		ok, err := d.trustedTimes(files, &t, all)
+		switch {
+		case err != nil:
+			return t, err
+		case !ok || mayBeTorn && t.lastTime.timestamp <= 0: // none, or zeros
+			return newTail(p.base), nil // the greatest timestamp is known to the batches alone
+		case !mayBeTorn || t.lastTime.offset == t.next-1:
+			return t, nil
+		}
+		p.verify = t.lastTime.offset + 1
+	}
 }
 
 // checkNext refuses a batch that cannot follow what is there.
