@@ -1,4 +1,6 @@
 version: "2"
+run:
+  build-tags: [ageing, corruption]
 linters:
   default: standard
   enable:

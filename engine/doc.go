@@ -138,7 +138,9 @@
 //  2. remote carries the question as a Fetch in a session, on a connection of the link.
 //  3. The leader's kafkaserver answers up to the log's end, or says where the logs part. It looks
 //     only at partitions with news (kafkaserver/followersession.go).
-//  4. The follower's shard checks and appends the batches, or cuts its log.
+//  4. The follower's shard checks and appends the batches, or cuts its log. If the leader has
+//     purged tombstones or markers that the follower never received, the shard refuses the batches
+//     (replica/purge.go), and topics has the replica copied again (topics/outdated.go).
 //  5. After the flush, its view says up to where it vouches: that much is on its disk for good. The
 //     fetcher tells the leader. Flushes of replicas that are not in sync run beside the others'
 //     (syncer.Behind).

@@ -10,7 +10,8 @@
 //     consumers that commit their offsets, a reader of committed records, and an admin that moves
 //     partitions. kafkatruth_test.go says what must hold. In every third seed nodes also stay away
 //     for longer than delete.retention.ms, and no deleted or aborted record may return in a compacted
-//     topic (kafkaoutage_test.go).
+//     topic (kafkaoutage_test.go). Other seeds flip bits in files (logflips_test.go,
+//     ownflips_test.go), or have a small budget for client state (clientstate_test.go).
 //   - TestFounding runs nodes that know a secret and how many they are. They found a cluster, under TLS,
 //     while connections fail and power is lost. Then it goes on as TestSeeds does.
 //
