@@ -97,7 +97,7 @@ func scrubNow(c *cobra.Command, request doctor.ScrubRequest) error {
 			active = time.Now()
 		}
 		if !running && (!unsettled || time.Since(active) > scrubPatience) {
-			return printScrub(newPrinter(c), nodes, true)
+			return printScrub(newPrinter(c), ofTopic(nodes, request.Topic), true)
 		}
 		if time.Since(printed) >= scrubProgressInterval {
 			printed = time.Now()
@@ -135,6 +135,14 @@ func followScrub(started, polled, nodes []doctor.ScrubStatus) (running, unsettle
 	return running, unsettled
 }
 
+// ofTopic leaves out the reports about anything but a topic, if one is named.
+func ofTopic(nodes []doctor.ScrubStatus, topic string) []doctor.ScrubStatus {
+	for i := range nodes {
+		nodes[i].Damage = slices.DeleteFunc(nodes[i].Damage, func(r doctor.DamageReport) bool { return topic != "" && r.Topic() != topic })
+	}
+	return nodes
+}
+
 func scrubProgress(nodes []doctor.ScrubStatus) string {
 	var parts []string
 	for _, s := range nodes {
@@ -161,7 +169,7 @@ func printScrub(out printer, nodes []doctor.ScrubStatus, ended bool) error {
 	var lines []string
 	problems := 0
 	for _, s := range nodes {
-		findings, bad := scrubFindings(s)
+		findings, bad := scrubFindings(s, ended)
 		lines, problems = append(lines, findings...), problems+bad
 		state, completed := "idle", "never"
 		switch {
@@ -202,7 +210,7 @@ func printScrub(out printer, nodes []doctor.ScrubStatus, ended bool) error {
 	return fmt.Errorf("%d problems remain", problems)
 }
 
-func scrubFindings(s doctor.ScrubStatus) (lines []string, problems int) {
+func scrubFindings(s doctor.ScrubStatus, ended bool) (lines []string, problems int) {
 	add := func(problem bool, format string, args ...any) {
 		lines = append(lines, fmt.Sprintf("node %d: ", s.Node)+fmt.Sprintf(format, args...))
 		if problem {
@@ -221,7 +229,7 @@ func scrubFindings(s doctor.ScrubStatus) (lines []string, problems int) {
 	if s.Omitted > 0 {
 		add(false, "further reports, which the node's log has: %d", s.Omitted)
 	}
-	if s.Skipped > 0 {
+	if s.Skipped > 0 && ended {
 		add(true, "partitions that are offline or still damaged, and were not verified completely: %d", s.Skipped)
 	}
 	return lines, problems

@@ -14,11 +14,19 @@ func (b *Broker) OpenScrub(deps scrub.Deps) *scrub.Scrubber {
 			return scrub.Settings{Interval: s.Milliseconds("cairn.scrub.interval.ms"), BytesPerSecond: s.Int("cairn.scrub.bytes.per.second")}
 		},
 		HasTopic: func(name string) bool { return b.catalog.Current().Topic(name) != nil },
-		Brokers: func() (ids []int32) {
-			for other := range b.catalog.Current().Brokers() {
-				ids = append(ids, other.ID)
+		Brokers: func() map[int32]bool {
+			s, all := b.catalog.Current(), map[int32]bool{}
+			for t := range s.Topics() {
+				for _, p := range t.Partitions {
+					for _, id := range p.Replicas {
+						all[id] = false
+					}
+				}
 			}
-			return ids
+			for other := range s.Brokers() {
+				all[other.ID] = true
+			}
+			return all
 		},
 	}
 	s := scrub.Open(deps)

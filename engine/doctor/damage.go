@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"cairn/engine/internal/damage"
@@ -18,7 +19,12 @@ func (d *diagnosis) corruption(nodes []ScrubStatus) {
 		for _, r := range n.Damage {
 			if r.State == damage.Repaired {
 				repaired = append(repaired, r.Subject())
-			} else if open++; open <= damagedMax {
+				continue
+			}
+			if r.State != damage.Lost {
+				d.corrupt = append(d.corrupt, r.Partition)
+			}
+			if open++; open <= damagedMax {
 				d.say(Bad, "node %d: %s", n.Node, DescribeDamage(r))
 			}
 		}
@@ -26,7 +32,7 @@ func (d *diagnosis) corruption(nodes []ScrubStatus) {
 			d.say(Bad, "node %d has more corruption: `cairn scrub --status` lists it", n.Node)
 		}
 		if len(repaired) > 0 {
-			d.say(Note, "node %d has repaired corruption in %s; nothing was lost, but replace its disk if this recurs", n.Node, few(repaired))
+			d.say(Note, "node %d has repaired corruption in %s; nothing was lost, but replace its disk if this recurs", n.Node, few(slices.Compact(slices.Sorted(slices.Values(repaired)))))
 		}
 	}
 }
@@ -34,8 +40,8 @@ func (d *diagnosis) corruption(nodes []ScrubStatus) {
 // DescribeDamage says what is wrong with a file, what came of it, and what an admin can do.
 func DescribeDamage(r damage.Report) string {
 	accept := ""
-	if i := strings.LastIndexByte(r.Partition, '-'); i > 0 {
-		accept = fmt.Sprintf("`cairn scrub --accept-loss %s`", shellWord(r.Partition[:i]))
+	if r.Topic() != "" {
+		accept = fmt.Sprintf("`cairn scrub --accept-loss %s`", shellWord(r.Topic()))
 	}
 	where := fmt.Sprintf("%s at byte %d (%s)", r.Path, r.Position, r.Cause)
 	if r.Partition != "" {

@@ -120,7 +120,10 @@ func Members(c ensemble.Cluster) []Finding {
 }
 
 // diagnosis gathers findings. Its methods are called in the order of urgency.
-type diagnosis struct{ found []Finding }
+type diagnosis struct {
+	found   []Finding
+	corrupt []string // partitions with a replica that waits for its repair
+}
 
 func (d *diagnosis) say(g Grade, format string, args ...any) {
 	d.found = append(d.found, Finding{g, fmt.Sprintf(format, args...)})
@@ -189,7 +192,7 @@ func (d *diagnosis) members(c ensemble.Cluster) {
 
 // partitions says which of Kafka's partitions are not served, or not whole.
 func (d *diagnosis) partitions(s *catalog.Snapshot) {
-	var offline, lost, refused, lacking []string
+	var offline, corrupt, lost, refused, lacking []string
 	var repair recovery
 	count := 0
 	for t := range s.Topics() {
@@ -204,6 +207,10 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 				if s.ReplicaOnline(p, r) {
 					online++
 				}
+			}
+			if s.LeaderOf(p) == catalog.NoLeader && slices.Contains(d.corrupt, name) {
+				corrupt = append(corrupt, name) // its disk is there, and an unclean election would discard it
+				continue
 			}
 			if s.LeaderOf(p) == catalog.NoLeader {
 				repair.add(s, p)
@@ -226,6 +233,7 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 		text  string
 	}{
 		{offline, Bad, "have no leader, and cannot be read or written"},
+		{corrupt, Bad, "have no leader until their corruption is repaired"},
 		{lost, Bad, "have no leader: the nodes that had all of their records are there without them. If those disks are lost for good, " + repair.advice() +
 			". For a topic to do that by itself from now on, run `cairn topic alter TOPIC --config unclean.leader.election.enable=true`"},
 		{refused, Bad, "have fewer in-sync replicas than min.insync.replicas, and refuse records with acks=all"},
@@ -238,7 +246,7 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 	if len(offline) > 0 && len(lost) == 0 {
 		d.say(Note, "start the nodes of the partitions that have no leader. If they are lost for good, %s", repair.advice())
 	}
-	if len(offline)+len(lost)+len(refused)+len(lacking) == 0 {
+	if len(offline)+len(corrupt)+len(lost)+len(refused)+len(lacking) == 0 {
 		d.say(Fine, "all %d partitions are led and have their replicas", count)
 	}
 }

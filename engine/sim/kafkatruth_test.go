@@ -10,6 +10,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
+	"cairn/engine/broker/seglog"
 )
 
 // kafka is the broker's part of the world: who uses it, and what must hold.
@@ -307,6 +308,9 @@ func (k *kafka) written(b *box, p partitionName, t *truth, old, v *replica.View)
 		return
 	}
 	err := v.Log.Scan(from, v.End, func(h *batch.Header, _ []byte) error {
+		if seglog.IsFiller(h) && h.LastOffset() < t.deleting {
+			return nil // the batch was corrupt here, and the others had deleted it
+		}
 		at, is := place{h.LeaderEpoch, h.BaseOffset}, stamp{h.CRC, h.Length, b.id}
 		if was, ok := t.written[at]; ok && (was.crc != is.crc || was.length != is.length) {
 			return fmt.Errorf("boxes %d and %d have batches that differ in epoch %d at %d", was.box, b.id, at.epoch, at.offset)

@@ -204,7 +204,7 @@ func parseProperties(name string, b []byte) (properties, error) {
 			key, value, ok = strings.Cut(line, ":")
 		}
 		if !ok {
-			return nil, &CorruptionError{name, 0, fmt.Errorf("line %q", line)}
+			return nil, &CorruptionError{name, 0, fmt.Errorf("line %.20q", line)}
 		}
 		out[strings.TrimSpace(key)] = strings.ReplaceAll(strings.TrimSpace(value), `\`, "")
 	}

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -208,6 +209,12 @@ func (d *Dir) lockAndRead() error {
 	d.lock = lock
 	if err := d.readMeta(); err != nil {
 		return err
+	}
+	if spare, _ := readFile(d.fs, d.cfg.Path+"/"+nameMetaCopy, metaSizeMax); !bytes.Equal(spare, d.Integrity.meta) {
+		var final *syncError // without space, the scrub writes it later
+		if err := writeFile(d.fs, d.cfg.Path+"/"+nameMetaCopy, d.Integrity.meta); errors.As(err, &final) {
+			return err
+		}
 	}
 	for i, name := range checkpointNames {
 		if d.says[i], err = d.readCheckpoint(name); err != nil {

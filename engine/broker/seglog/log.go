@@ -393,7 +393,7 @@ func (l *Log) markUnindexed(files *segmentFiles) {
 // time index goes first: an offset index entry on disk means that the time entries up to it are
 // there. On ErrFull the entries stay pending.
 func (l *Log) writeIndexes() error {
-	if err := l.writeAborted(); err != nil {
+	if err := l.writeAborted(); err != nil && !errors.Is(err, ErrCorrupt) { // its repair rebuilds the rows
 		return err
 	}
 	if len(l.tail.index) == 0 && len(l.tail.times) == 0 {

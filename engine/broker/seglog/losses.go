@@ -19,6 +19,8 @@ type Loss struct {
 	// Aborted are transactions whose marker may have been among the lost records. They count as
 	// aborted, which hides their records before From too.
 	Aborted []LostTxn `json:"aborted,omitempty"`
+	// Incomplete says that the record was itself destroyed, and only From is known.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// Acknowledged says that an admin has seen the report.
 	Acknowledged bool `json:"acknowledged,omitempty"`
 	// Path is the file with the damaged bytes. Losses sets it.
@@ -44,7 +46,7 @@ func (g *Integrity) readLoss(path string, from int64) (loss Loss, intact bool) {
 	d := g.dir
 	b, state, err := readText(d.fs, path+"/"+offsetName(from)+suffixLost, lossSizeMax)
 	if err != nil || state != trailerIntact && state != trailerCorrected || json.Unmarshal(b[:len(b)-trailerSize], &loss) != nil {
-		return Loss{From: from, To: from + 1}, false
+		return Loss{From: from, To: from + 1, Incomplete: true}, false
 	}
 	return loss, state == trailerIntact
 }

@@ -19,8 +19,14 @@ func (d *Dir) readMeta() error {
 		return err
 	}
 	meta, err := parseProperties(name, text)
+	if text != nil && (err != nil || state != trailerIntact && meta["directory.id"] == "") {
+		if spare, has, _ := readText(d.fs, d.cfg.Path+"/"+nameMetaCopy, metaSizeMax); has == trailerIntact || has == trailerCorrected {
+			text, state = spare, trailerCorrected
+			meta, err = parseProperties(name, text)
+		}
+	}
 	if err != nil {
-		return err
+		return fmt.Errorf("%w; restore the file from a backup, or empty the log directory and let the other nodes fill it again", err)
 	}
 	before := len(meta)
 	if v := meta["version"]; before > 0 && v != "0" && v != "1" {

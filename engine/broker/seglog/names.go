@@ -21,9 +21,11 @@ const (
 	// cairn's own files, which Kafka and earlier builds ignore.
 	suffixTxnSum     = ".txnsum"
 	suffixOffsetSum  = ".offsetsum"
+	suffixDamaged    = ".damaged"
 	suffixLost       = ".lost"
 	suffixQuarantine = ".quarantine"
 	nameStaleAborts  = "txnindex-stale"
+	nameMetaCopy     = nameMeta + ".copy"
 	nameEpochSums    = "leader-epoch-checksums"
 
 	suffixDirDelete = "-delete"

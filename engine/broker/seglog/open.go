@@ -106,6 +106,8 @@ type Recovery struct {
 	// are used (Salvage.RewriteAborted): they were written without checksums, by Kafka or by an
 	// earlier build, or a repair has changed the log and was interrupted.
 	AbortedUnchecked bool
+	// Damaged is a segment whose repair was begun and not finished, or empty.
+	Damaged string
 	// HasLosses says that Integrity.Losses lists something.
 	HasLosses bool
 }
@@ -262,6 +264,10 @@ func (o *opening) scanEpochs(until int64) error {
 	if err != nil {
 		return err
 	}
+	// A batch's epoch counts once the next one does not contradict it: a flipped bit that has raised
+	// it would otherwise hide all later epochs.
+	last := EpochEntry{Epoch: -1}
+	defer func() { o.known = o.known.assign(last.Epoch, last.StartOffset) }()
 	for _, base := range slices.Sorted(maps.Keys(files.logs)) {
 		if base >= until {
 			break
@@ -280,7 +286,10 @@ func (o *opening) scanEpochs(until int64) error {
 			if err != nil || !ok || r.h.BaseOffset >= until {
 				break
 			}
-			o.known = o.known.assign(r.h.LeaderEpoch, r.h.BaseOffset)
+			if r.h.LeaderEpoch >= last.Epoch {
+				o.known = o.known.assign(last.Epoch, last.StartOffset)
+			}
+			last = EpochEntry{r.h.LeaderEpoch, r.h.BaseOffset}
 		}
 		_ = f.Close()
 	}
@@ -300,6 +309,9 @@ func (o *opening) readSegments(bases []int64, found foundFiles) error {
 		// A segment that ends at the recovery point itself may have been cut there, and the cut not
 		// be durable.
 		whole := next < o.point || d.clean && next != math.MaxInt64
+		if whole && size == 0 && found.timed[base] && d.cfg.OnCorrupt != nil {
+			return &CorruptionError{files.logName, 0, errors.New("the segment is missing or empty")}
+		}
 		if whole && found.index[base] {
 			o.segs = append(o.segs, &segment{base: base, end: next, size: size, files: files})
 			continue
@@ -471,6 +483,12 @@ func (o *opening) finish(files foundFiles) error {
 		torn = -1
 	}
 	o.report.AbortedUnchecked, o.report.HasLosses = files.uncheckedAborts(o.segs, torn), len(files.losses) > 0
+	for _, s := range o.segs {
+		s.files.rows.Store(files.rowBytes[s.base] / abortedSize)
+	}
+	if len(files.damaged) > 0 {
+		o.report.Damaged = l.path + "/" + offsetName(slices.Min(files.damaged)) + suffixLog
+	}
 	l.Recent.from.Store(end)
 	l.Recent.next = end
 	l.flushedEnd.Store(end)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sort"
 
 	"cairn/engine/broker/batch"
@@ -280,11 +281,13 @@ type foundFiles struct {
 	logs      map[int64]int64 // base offset → size of the .log file
 	index     map[int64]bool  // base offsets with both index files
 	snapshots []int64
-	deletable []string // leftovers
-	swaps     []int64  // base offsets of .log.swap files
-	swapped   []string // all files with .swap
-	orphans   []string // index files without a log
-	losses    []int64  // offsets of .lost files
+	deletable []string       // leftovers
+	swaps     []int64        // base offsets of .log.swap files
+	swapped   []string       // all files with .swap
+	orphans   []string       // index files without a log
+	damaged   []int64        // base offsets of .damaged files
+	timed     map[int64]bool // base offsets whose time index has an entry
+	losses    []int64        // offsets of .lost files
 	// Sizes by offset: of .txnindex, .txnsum and .snapshot files.
 	rowBytes, sumBytes, snapshotBytes map[int64]int64
 	staleAborts                       bool // see Salvage.Commit
@@ -297,7 +300,7 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 	if err != nil {
 		return foundFiles{}, err
 	}
-	f := foundFiles{logs: map[int64]int64{}, index: map[int64]bool{}}
+	f := foundFiles{logs: map[int64]int64{}, index: map[int64]bool{}, timed: map[int64]bool{}}
 	f.rowBytes, f.sumBytes, f.snapshotBytes = map[int64]int64{}, map[int64]int64{}, map[int64]int64{}
 	cleaned := int64(math.MaxInt64) // the least offset of a .cleaned file
 	indexes, times, others := map[int64]bool{}, map[int64]bool{}, map[string]int64{}
@@ -314,12 +317,14 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 			indexes[offset] = true
 			others[info.Name] = offset
 		case suffixTime:
-			times[offset] = true
+			times[offset], f.timed[offset] = true, info.Size > 0
 			others[info.Name] = offset
 		case suffixTxn:
 			others[info.Name], f.rowBytes[offset] = offset, info.Size
 		case suffixTxnSum:
 			others[info.Name], f.sumBytes[offset] = offset, info.Size
+		case suffixDamaged:
+			others[info.Name], f.damaged = offset, append(f.damaged, offset)
 		case suffixOffsetSum:
 			others[info.Name] = offset
 		case suffixSnapshot:
@@ -344,6 +349,7 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 			f.orphans = append(f.orphans, name)
 		}
 	}
+	f.damaged = slices.DeleteFunc(f.damaged, func(base int64) bool { _, ok := f.logs[base]; return !ok })
 	for offset := range indexes {
 		f.index[offset] = times[offset]
 	}
@@ -398,6 +404,13 @@ func (d *Dir) tidy(path string) (foundFiles, error) {
 		if err := syncDir(d.fs, path); err != nil {
 			return f, err
 		}
+		if f, err = listPartition(d.fs, path); err != nil {
+			return f, err
+		}
+	}
+	if restored, err := d.Integrity.restoreNames(path, f); err != nil {
+		return f, err
+	} else if restored {
 		if f, err = listPartition(d.fs, path); err != nil {
 			return f, err
 		}

@@ -125,6 +125,7 @@ func (w *Rewrite) AppendAborted(txn AbortedTxn) error {
 	if err != nil {
 		return err
 	}
+	w.files.rows.Add(1)
 	return w.log.checkGone(appendRows(index, sums, txn.append(nil)))
 }
 

@@ -184,7 +184,7 @@ func (f *segmentFiles) unlinkAs(ending string) error {
 	f.gone.Store(true)
 	// The log last: an index without a log is removed at the next start, a log without an index is
 	// rebuilt.
-	for _, suffix := range [...]string{suffixIndex, suffixTime, suffixTxn, suffixTxnSum, suffixOffsetSum, suffixLog} {
+	for _, suffix := range [...]string{suffixIndex, suffixTime, suffixTxn, suffixTxnSum, suffixOffsetSum, suffixDamaged, suffixLog} {
 		name := f.name(suffix) + ending
 		err := f.dir.fs.Remove(name)
 		f.dir.files.Forget(f.dir.fs, name)

@@ -123,6 +123,9 @@ func (s *Salvage) Begin(file string) (blame Blame, ok bool, err error) {
 	case suffix == suffixTxn || suffix == suffixTxnSum || i < 0:
 	default:
 		blame.Segment = i
+		if f, err := l.dir.fs.Open(s.view.segs[i].files.name(suffixDamaged), vfs.Create); err == nil {
+			_ = f.Close() // without it, a restart forgets the damage until it is read again
+		}
 		err = s.view.segs[i].files.restoreBaseOffset(s.view.segs[i].size)
 	}
 	return blame, true, l.dir.check("repair "+file, err)
@@ -136,7 +139,8 @@ func (s *Salvage) DropIndexes(i int) error {
 // removeIndexes removes the offset index first: a segment without it counts as not indexed.
 func (s *Salvage) removeIndexes(files *segmentFiles) error {
 	l := s.view.log
-	return errors.Join(s.removeFile(files.name(suffixIndex)), s.removeFile(files.name(suffixTime)), syncDir(l.dir.fs, l.path))
+	return errors.Join(s.removeFile(files.name(suffixIndex)), s.removeFile(files.name(suffixTime)),
+		s.removeFile(files.name(suffixDamaged)), syncDir(l.dir.fs, l.path))
 }
 
 // removeFile removes a file of the log, if it is there.

@@ -49,16 +49,14 @@ func (v View) CheckSegment(offset int64) (*SegmentCheck, error) {
 	s := v.segs[max(segmentFor(v.segs, offset), 0)]
 	none := timeEntry{batch.NoTimestamp, s.base}
 	c := &SegmentCheck{v: v, s: s, q: v.sequence(s), newest: none, timed: none}
+	if err := v.checkNames(s); err != nil {
+		return nil, fmt.Errorf("verify segment %d of %v: %w", s.base, v.log.tp, err)
+	}
 	for _, suffix := range [...]string{suffixLog, suffixIndex, suffixTime} {
 		h, err := s.files.open(suffix)
-		if errors.Is(err, vfs.ErrNotExist) {
-			err = v.indexError(s, &CorruptionError{s.files.name(suffix), 0, errors.New("the file is missing")})
-		} else if err != nil {
-			err = v.readError(s, 0, err)
-		}
 		if err != nil {
 			c.Close()
-			return nil, fmt.Errorf("verify segment %d of %v: %w", s.base, v.log.tp, err)
+			return nil, fmt.Errorf("verify segment %d of %v: %w", s.base, v.log.tp, v.readError(s, 0, err))
 		}
 		c.handles = append(c.handles, h)
 	}
@@ -68,6 +66,24 @@ func (v View) CheckSegment(offset int64) (*SegmentCheck, error) {
 	c.index = c.entries(1, suffixIndex, indexEntrySize, v.tail.indexOnDisk)
 	c.times = c.entries(2, suffixTime, timeEntrySize, v.tail.timesOnDisk)
 	return c, nil
+}
+
+// checkNames looks for a segment's files by name: one that is open stays readable without its name.
+func (v View) checkNames(s *segment) error {
+	suffixes := []string{suffixLog, suffixIndex, suffixTime}
+	if s.files.rows.Load() > 0 && !v.log.recovery.AbortedUnchecked {
+		suffixes = append(suffixes, suffixTxn, suffixTxnSum)
+	}
+	for _, suffix := range suffixes {
+		swapping := s.files.swapping.Load()
+		if _, err := v.log.dir.fs.Stat(s.files.name(suffix)); errors.Is(err, vfs.ErrNotExist) && !swapping {
+			if s.base < v.log.View().FirstOffset() {
+				return ErrOutOfRange // retention has removed it
+			}
+			return v.indexError(s, &CorruptionError{s.files.name(suffix), 0, errors.New("the file is missing")})
+		}
+	}
+	return nil
 }
 
 func (c *SegmentCheck) sealed() bool { return c.s != c.v.segs[len(c.v.segs)-1] }

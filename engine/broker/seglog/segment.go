@@ -28,6 +28,8 @@ type segmentFiles struct {
 	cut atomic.Int64
 	// verified are the bytes of the .log file that a read has verified lately.
 	verified ranges
+	// rows is how many rows the transaction index has at least. It shows a file that has lost its end.
+	rows atomic.Int64
 	// aborts summarizes the transaction index; nil until a look-up has needed it.
 	aborts atomic.Pointer[abortSummary]
 }

@@ -56,7 +56,7 @@ func (g *Integrity) rewrite(dir, name string, content []byte, all *Rewritten) er
 func (g *Integrity) correct(name string, content []byte) {
 	d := g.dir
 	err := g.rewrite(d.cfg.Path, name, content, &g.corrected)
-	d.log.Warn("a flipped bit was corrected by the file's checksum", "file", name, "written", err == nil)
+	d.log.Warn("a corrupt file was restored by its checksum or its copy", "file", name, "written", err == nil)
 }
 
 // VerifyFiles verifies the log directory's own files, meta.properties and the checkpoints, and
@@ -88,8 +88,13 @@ func (g *Integrity) VerifyFiles() (Rewritten, error) {
 			return all, d.check("write checkpoint", err)
 		}
 	}
-	if !bytes.Equal(g.readStored(d.cfg.Path+"/"+nameMeta, metaSizeMax), g.meta) {
-		return all, d.check("write "+nameMeta, g.rewrite(d.cfg.Path, nameMeta, g.meta, &all))
+	for _, name := range [...]string{nameMeta, nameMetaCopy} {
+		if bytes.Equal(g.readStored(d.cfg.Path+"/"+name, metaSizeMax), g.meta) {
+			continue
+		}
+		if err := g.rewrite(d.cfg.Path, name, g.meta, &all); err != nil {
+			return all, d.check("write "+name, err)
+		}
 	}
 	return all, nil
 }
@@ -155,11 +160,13 @@ func (g *Integrity) flippedTopicID(tp TopicPartition, id ID) bool {
 }
 
 // RestoreTopicID writes partition.metadata of a partition that is not open again if it is one
-// flipped bit away from naming id. The directory would otherwise count as another topic's. It
-// returns the damage that it has repaired, or nil.
-func (g *Integrity) RestoreTopicID(tp TopicPartition, id ID) (*CorruptionError, error) {
+// flipped bit away from naming id. The directory would otherwise count as another topic's. certain
+// says that the cluster counts on this replica: a file that names no topic at all is then written
+// again too. It returns the damage that it has repaired, or nil.
+func (g *Integrity) RestoreTopicID(tp TopicPartition, id ID, certain bool) (*CorruptionError, error) {
 	d := g.dir
-	if d.Failed() != nil || !g.flippedTopicID(tp, id) {
+	_, err := d.TopicID(tp)
+	if _, known := d.HighWatermark(tp); d.Failed() != nil || !(certain && known && errors.Is(err, ErrCorrupt)) && !g.flippedTopicID(tp, id) {
 		return nil, nil
 	}
 	var all Rewritten

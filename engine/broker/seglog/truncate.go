@@ -42,7 +42,7 @@ func (l *Log) truncate(offset int64) error {
 		size = l.tail.size
 	}
 	// Damage must show before anything is cut: a wrong header would cut too much.
-	if err := l.View().verifyRange(at, offset, 0); err != nil {
+	if _, err := l.View().verifyRange(at, offset, 0); err != nil {
 		return err
 	}
 	if _, err := l.View().verifyAborted(at); err != nil {

@@ -19,7 +19,7 @@ func (l *Log) AppendAborted(txn AbortedTxn) error {
 	l.mu.Lock()
 	l.view.late = append(slices.Clip(l.view.late), txn)
 	l.mu.Unlock()
-	if err := l.writeAborted(); err != nil && !errors.Is(err, ErrFull) {
+	if err := l.writeAborted(); err != nil && !errors.Is(err, ErrFull) && !errors.Is(err, ErrCorrupt) {
 		return fmt.Errorf("aborted transaction of %v: %w", l.tp, err)
 	}
 	return nil
@@ -41,6 +41,9 @@ func (l *Log) writeAborted() error {
 		return l.dir.check("open transaction index", err)
 	}
 	defer index.Release()
+	if _, err := l.active.countRows(index.File(), l.active.rows.Load()); err != nil {
+		return l.View().indexError(l.view.segs[len(l.view.segs)-1], err)
+	}
 	var rows []byte
 	for _, txn := range late {
 		rows = txn.append(rows)
@@ -48,6 +51,7 @@ func (l *Log) writeAborted() error {
 	if err := appendRows(index.File(), sums.File(), rows); err != nil {
 		return l.dir.check("write transaction index", err)
 	}
+	l.active.rows.Add(int64(len(late)))
 	l.markUnindexed(l.active) // before they are gone from the view: see vouch
 	l.mu.Lock()
 	l.view.late = nil

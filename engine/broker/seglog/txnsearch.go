@@ -84,11 +84,15 @@ func (v View) abortedIn(s *segment, sealed bool, q *abortQuery) error {
 	if sum := s.files.aborts.Load(); sum != nil && sum.firstOfAll() >= q.to && !s.files.gone.Load() {
 		return nil
 	}
+	expected := s.files.rows.Load()
 	h, err := s.files.open(suffixTxn)
 	switch {
 	case errors.Is(err, ErrOutOfRange):
 		return err
 	case errors.Is(err, vfs.ErrNotExist):
+		if _, err := s.files.countRows(nil, expected); err != nil {
+			return v.indexError(s, err)
+		}
 		if sealed {
 			s.files.abortSummary().seal(math.MaxInt64)
 		}
@@ -100,8 +104,8 @@ func (v View) abortedIn(s *segment, sealed bool, q *abortQuery) error {
 	// The summary is taken before anything is read: see forgetAborted.
 	x := txnIndex{dir: v.log.dir, files: s.files, file: h.File(), summary: s.files.abortSummary(), sealed: sealed, buf: q.buf}
 	x.checked = !v.log.recovery.AbortedUnchecked
-	if x.rows, err = entries(x.file, abortedSize); err != nil {
-		return v.log.dir.check("read transaction index", err)
+	if x.rows, err = s.files.countRows(x.file, expected); err != nil {
+		return v.indexError(s, err)
 	}
 	block, err := x.blockOf(q.next)
 	for err == nil && block < x.blocks() {

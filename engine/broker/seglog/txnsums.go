@@ -14,8 +14,25 @@ import (
 // written before their rows and cut after them, so a reader never finds a row without its sum.
 const txnSumSize = 4
 
-// errWrongRow is the cause of a CorruptionError about a row of the transaction index.
-var errWrongRow = errors.New("the row does not match its checksum")
+// Causes of a CorruptionError about the transaction index.
+var (
+	errWrongRow    = errors.New("the row does not match its checksum")
+	errRowsMissing = errors.New("rows are missing")
+)
+
+// countRows is the number of rows in a segment's transaction index, which is nil if there is no
+// such file. Fewer than were written are ErrCorrupt.
+func (f *segmentFiles) countRows(index vfs.File, expected int64) (n int64, err error) {
+	if index != nil {
+		if n, err = entries(index, abortedSize); err != nil {
+			return 0, f.dir.check("read transaction index", err)
+		}
+	}
+	if n < min(expected, f.rows.Load()) { // rows may have been added or cut since expected was read
+		return n, &CorruptionError{f.name(suffixTxn), n * abortedSize, errRowsMissing}
+	}
+	return n, nil
+}
 
 // appendRowSums appends the sums of encoded rows.
 func appendRowSums(sums, rows []byte) []byte {
@@ -44,6 +61,7 @@ func appendRows(index, sums vfs.File, rows []byte) error {
 
 // cutRows keeps the first n rows of a segment's transaction index, which is open, and their sums.
 func (f *segmentFiles) cutRows(index vfs.File, n int64) error {
+	f.rows.Store(n)
 	if err := index.Truncate(n * abortedSize); err != nil {
 		return err
 	}
@@ -99,6 +117,9 @@ func (f *segmentFiles) rowsBefore(index vfs.File, from int64, checked bool) (int
 	if err != nil {
 		return 0, err
 	}
+	if n < f.rows.Load() {
+		return 0, &CorruptionError{f.name(suffixTxn), n * abortedSize, errRowsMissing}
+	}
 	keep, ended := int64(0), false
 	buf := make([]byte, abortedPerBlock*abortedSize)
 	for at := int64(0); at < n; {
@@ -146,9 +167,11 @@ func (f foundFiles) uncheckedAborts(segs []*segment, torn int64) bool {
 
 // verifyAborted reads all rows of a segment's transaction index. It returns the bytes read.
 func (v View) verifyAborted(s *segment) (int64, error) {
+	expected := s.files.rows.Load()
 	h, err := s.files.open(suffixTxn)
 	if errors.Is(err, vfs.ErrNotExist) {
-		return 0, nil
+		_, err = s.files.countRows(nil, expected)
+		return 0, v.indexError(s, err)
 	}
 	if err != nil {
 		return 0, v.readError(s, 0, err)
@@ -160,7 +183,7 @@ func (v View) verifyAborted(s *segment) (int64, error) {
 		sums.Release()
 	}
 	x := txnIndex{dir: v.log.dir, files: s.files, file: h.File(), buf: make([]byte, chunkSize), checked: !v.log.recovery.AbortedUnchecked}
-	x.rows, err = entries(x.file, abortedSize)
+	x.rows, err = s.files.countRows(x.file, expected)
 	for block := int64(0); err == nil && block < x.blocks(); block++ {
 		err = x.each(block, func(AbortedTxn) {})
 	}

@@ -61,7 +61,7 @@ func (q *sequence) nextVerified(r *batchReader) (bool, error) {
 // Kafka's compaction leaves such segments.
 func (v View) mayEndEarly(s *segment) bool {
 	_, end := v.extent(s)
-	return v.compact || v.Cleaned() > 0 || end < math.MaxInt64 && farBehind(s.base, end)
+	return (v.compact || v.Cleaned() > 0) && !v.emptied(s) || end < math.MaxInt64 && farBehind(s.base, end)
 }
 
 // checkEnd is called after the last batch of a segment.
@@ -92,7 +92,7 @@ func (v View) ReadVerified(reader Reader, offset int64, maxBytes int, limitOffse
 		if err != nil || offset >= min(limitOffset, v.end) || offset >= max(v.RecentFrom(), v.tail.base) {
 			return span, err
 		}
-		s, err := v.verifyRead(reader, offset, span)
+		s, err := v.verifyRead(reader, offset, &span)
 		if err == nil {
 			return span, nil
 		}
@@ -104,12 +104,13 @@ func (v View) ReadVerified(reader Reader, offset int64, maxBytes int, limitOffse
 }
 
 // verifyRead verifies a span, and the batches that the look-up has passed over on its way there: a
-// damaged header could have hidden the batch that was asked for.
-func (v View) verifyRead(reader Reader, offset int64, span Span) (*segment, error) {
+// damaged header could have hidden the batch that was asked for. A span that reaches damage is cut
+// before it.
+func (v View) verifyRead(reader Reader, offset int64, span *Span) (*segment, error) {
 	s := v.segs[max(segmentFor(v.segs, offset), 0)].latest()
 	end := span.Position + int64(span.Length)
 	if s != span.segment {
-		if err := v.verifyRange(s, offset, 0); err != nil || span.Length == 0 {
+		if _, err := v.verifyRange(s, offset, 0); err != nil || span.Length == 0 {
 			return s, err
 		}
 		s = span.segment
@@ -117,38 +118,43 @@ func (v View) verifyRead(reader Reader, offset int64, span Span) (*segment, erro
 	if reader == Consumer && s.files.verified.covers(span.Position, end) {
 		return s, nil
 	}
-	return s, v.verifyRange(s, offset, end)
+	verified, err := v.verifyRange(s, offset, end)
+	if errors.Is(err, ErrCorrupt) && verified > span.Position {
+		span.Length, err = int(min(verified, end)-span.Position), nil
+	}
+	return s, err
 }
 
 // verifyRange verifies a segment from the index entry before offset until it has passed both the
-// batch that holds offset and position end.
-func (v View) verifyRange(s *segment, offset, end int64) error {
+// batch that holds offset and position end. It returns the position after the last good batch.
+func (v View) verifyRange(s *segment, offset, end int64) (verified int64, err error) {
 	h, err := s.files.open(suffixLog)
 	if err != nil {
-		return v.readError(s, 0, err)
+		return 0, v.readError(s, 0, err)
 	}
 	defer h.Release()
 	buf := scanBuffers.Get().(*[]byte)
 	defer scanBuffers.Put(buf)
 	from, err := v.checkedFloor(s, h.File(), offset, *buf)
 	if err != nil {
-		return v.readError(s, 0, err)
+		return 0, v.readError(s, 0, err)
 	}
 	size, _ := v.extent(s)
 	readAhead := min(max(end-from+batch.HeaderSize, chunkSize), scanSize)
 	r, q := newBatchReader(h.File(), from, size, (*buf)[:readAhead]), v.sequence(s)
 	for ok := true; ok && err == nil && (r.pos+r.size < end || q.next <= offset); {
-		ok, err = q.nextVerified(&r)
+		if ok, err = q.nextVerified(&r); err == nil {
+			verified = r.pos + r.size
+		}
 	}
-	verified := r.pos + r.size
 	if err == nil && verified >= size {
 		err = v.checkEnd(s, &q)
 	}
 	if err != nil {
-		return v.readError(s, r.pos, err)
+		return verified, v.readError(s, r.pos, err)
 	}
 	s.files.verified.add(from, verified)
-	return nil
+	return verified, nil
 }
 
 // checkedFloor is the position of a batch before the one that holds offset, if the index knows one

@@ -39,6 +39,7 @@ func (o *owner) openNext() {
 		work.outdated = o.takeOutdated(p)
 		work.reports, work.stop = o.reports, o.repairs.stop
 		if p.topic.Partition(p.tp.Partition).CountsOn(o.cfg.BrokerID) {
+			work.countedOn = o.cfg.Repair
 			work.others = slices.DeleteFunc(slices.Clone(o.deps.Dirs), func(d *seglog.Dir) bool { return d == dir })
 		}
 		var opened *replica.Replica
@@ -47,6 +48,10 @@ func (o *owner) openNext() {
 			opened, openErr = work.run()
 		}, func() {
 			o.box.Post(message{kind: msgOpened, part: p, replica: opened, err: openErr})
+			if work.damaged != "" {
+				cause := &seglog.CorruptionError{File: work.damaged, Err: errors.New("its repair was not finished")}
+				o.box.Post(message{kind: msgCorrupt, selection: Selection(work.tp), err: cause})
+			}
 		})
 	}
 }
@@ -78,8 +83,10 @@ type opening struct {
 	// others are the other log directories of the box, where the catalog counts on the replica.
 	others []*seglog.Dir
 
-	reports *reports
-	stop    <-chan struct{}
+	countedOn bool   // the catalog counts on the replica, and damage is repaired in place
+	damaged   string // result: see seglog.Recovery
+	reports   *reports
+	stop      <-chan struct{}
 }
 
 // run opens the partition's log, or creates the log of a replica that is new here.
@@ -91,6 +98,7 @@ func (w *opening) run() (*replica.Replica, error) {
 	if err != nil {
 		return nil, err
 	}
+	w.damaged = log.Recovery().Damaged
 	if log.Recovery().HasLosses {
 		losses, _ := w.dir.Integrity.Losses(w.tp) // the scrub lists them again
 		w.reports.setLosses(w.tp, losses)
@@ -127,7 +135,7 @@ func (w *opening) openLog() (*seglog.Log, error) {
 	if w.anew {
 		return w.beginAnew("what is damaged, and others have")
 	}
-	restoreTopicID(w.dir, w.tp, w.topicID, w.reports)
+	restoreTopicID(w.dir, w.tp, w.topicID, w.countedOn, w.reports)
 	log, err := w.dir.Open(w.tp, w.config.Log)
 	_, known := w.dir.HighWatermark(w.tp)
 	switch {

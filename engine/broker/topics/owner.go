@@ -284,7 +284,7 @@ func (o *owner) start() {
 			continue
 		}
 		for _, f := range found {
-			if t := snapshot.Topic(f.Topic); t != nil && f.TopicID != seglog.ID(t.ID) && restoreTopicID(dir, f.TopicPartition, seglog.ID(t.ID), o.reports) {
+			if t := snapshot.Topic(f.Topic); t != nil && f.TopicID != seglog.ID(t.ID) && restoreTopicID(dir, f.TopicPartition, seglog.ID(t.ID), false, o.reports) {
 				f.TopicID = seglog.ID(t.ID)
 			}
 			if o.belongs(snapshot, f, dir) {

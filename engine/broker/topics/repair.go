@@ -3,7 +3,9 @@ package topics
 import (
 	"errors"
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"cairn/engine/broker/catalog"
@@ -47,13 +49,14 @@ type partDamage struct {
 	incidents []*incident
 	closing   bool // it is being closed for a repair
 	reopen    bool // it is to be opened once it has lost its leadership
-	// repaired is the damage that was repaired last, while the log has not opened since. If the same
-	// damage keeps it from opening, the repair does not help.
-	repaired *seglog.CorruptionError
+	// repaired counts the repairs of each file since the log was last open. After repeatsMax of them,
+	// repairs do not help.
+	repaired map[string]int
 	hopeless bool // no repair in place is possible
 }
 
 const (
+	repeatsMax       = 3
 	repairBackoffMin = 2 * time.Second
 	repairBackoffMax = time.Hour
 )
@@ -84,14 +87,22 @@ func (r *repairs) onMessage(m *message) {
 	}
 }
 
-// restoreTopicID undoes a flipped bit in the topic id of a partition's directory, and reports
-// whether there was one.
-func restoreTopicID(dir *seglog.Dir, tp seglog.TopicPartition, id seglog.ID, to *reports) bool {
-	cause, err := dir.Integrity.RestoreTopicID(tp, id)
+// restoreTopicID repairs the topic id of a partition's directory, and reports
+// whether it was damaged.
+func restoreTopicID(dir *seglog.Dir, tp seglog.TopicPartition, id seglog.ID, certain bool, to *reports) bool {
+	cause, err := dir.Integrity.RestoreTopicID(tp, id, certain)
 	if cause != nil {
 		to.repaired(tp, "written again", cause)
 	}
 	return cause != nil || err != nil // the id is this topic's, also if it could not be written
+}
+
+// repairedAs is the file whose repair covers a file: a segment's log covers its offset and time index.
+func repairedAs(file string) string {
+	if ext := path.Ext(file); ext == ".index" || ext == ".timeindex" {
+		return strings.TrimSuffix(file, ext) + ".log"
+	}
+	return file
 }
 
 // note makes an incident of an error about damage in a file, unless the file has one.
@@ -99,11 +110,17 @@ func (r *repairs) note(p *part, err error) {
 	o := r.owner
 	d := &p.damage
 	var cause *seglog.CorruptionError
-	if !o.cfg.Repair || !errors.As(err, &cause) || slices.ContainsFunc(d.incidents, func(x *incident) bool { return x.cause.File == cause.File }) {
+	if !o.cfg.Repair || !errors.As(err, &cause) {
+		return
+	}
+	if i := slices.IndexFunc(d.incidents, func(x *incident) bool { return repairedAs(x.cause.File) == repairedAs(cause.File) }); i >= 0 {
+		if x := d.incidents[i]; x.cause.File != cause.File && cause.File == repairedAs(cause.File) {
+			x.cause = cause // the index seemed wrong because the log is
+		}
 		return
 	}
 	x := &incident{cause: cause, due: true, backoff: repairBackoffMin}
-	if d.repaired != nil && d.repaired.File == cause.File && d.repaired.Position == cause.Position {
+	if d.repaired[repairedAs(cause.File)] >= repeatsMax {
 		x.due, d.hopeless = false, true
 		x.outcome = logrepair.Outcome{State: damage.Unrepairable, Detail: "the log does not open after its repair"}
 	}
@@ -282,7 +299,10 @@ func (r *repairs) onRepaired(p *part, res *repaired) {
 		d.hopeless = true // if the log does not open, it is copied whole, as that build does it
 	case res.outcome.State == damage.Repaired || res.outcome.State == damage.Lost:
 		d.incidents = slices.DeleteFunc(d.incidents, func(other *incident) bool { return other == x })
-		d.repaired, d.hopeless = x.cause, false
+		if d.hopeless = false; d.repaired == nil {
+			d.repaired = map[string]int{}
+		}
+		d.repaired[repairedAs(x.cause.File)]++
 	}
 	for id := range x.waitFor {
 		if !slices.Contains(x.outcome.WaitFor, id) {

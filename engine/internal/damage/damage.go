@@ -4,6 +4,8 @@
 // It is vocabulary: no I/O, no clock, no goroutine.
 package damage
 
+import "strings"
+
 // State says what became of a corrupt file.
 type State string
 
@@ -43,6 +45,9 @@ func (r Report) Subject() string {
 	}
 	return r.Path
 }
+
+// Topic is that of Partition, or empty.
+func (r Report) Topic() string { return r.Partition[:max(strings.LastIndexByte(r.Partition, '-'), 0)] }
 
 // Repaired reports whether the file is whole again and nothing was lost.
 func (r Report) Repaired() bool { return r.State == Repaired }

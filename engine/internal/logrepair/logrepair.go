@@ -150,7 +150,7 @@ func (r *repair) segment(i int) (Outcome, error) {
 		return Outcome{}, err
 	}
 	if len(holes) == 0 {
-		return Outcome{State: damage.Repaired, Detail: "rebuilt from the log"}, r.salvage.DropIndexes(i)
+		return Outcome{State: damage.Repaired, Detail: "the segment's batches are intact, and its indexes were rebuilt"}, r.salvage.DropIndexes(i)
 	}
 	if out, blocked := r.blocked(holes); blocked {
 		return out, nil
@@ -221,6 +221,9 @@ func LossReport(tp seglog.TopicPartition, loss seglog.Loss) damage.Report {
 }
 
 func describeLoss(loss seglog.Loss) string {
+	if loss.Incomplete {
+		return fmt.Sprintf("lost records from offset %d on; the record of how many was destroyed later, and the node's log has it", loss.From)
+	}
 	text := "lost " + describe([]span{{loss.From, loss.To}})
 	for _, t := range loss.Aborted[:min(len(loss.Aborted), listedMax)] {
 		text += fmt.Sprintf("; the transaction of producer %d from offset %d counts as aborted", t.ProducerID, t.FirstOffset)

@@ -203,6 +203,16 @@ func TestWaitsForAReplicaThatIsAway(t *testing.T) {
 		if !bytes.Equal(n.content(), before) {
 			t.Fatal("a repair that waits has changed the log")
 		}
+		n.must(n.dir.Close())
+		n.boot(n.mem)
+		var err error
+		if n.log, err = n.dir.Open(testTP, n.cfg); err != nil || n.log.Recovery().Damaged == "" {
+			t.Fatalf("a restart has forgotten the damage: %v", err)
+		}
+		span, err := n.log.View().ReadVerified(seglog.Consumer, 0, 1<<20, offset+10, true)
+		if got := readSpan(span); err != nil || !bytes.Equal(got, bytes.Join(h.batches[:10], nil)) {
+			t.Fatalf("%d bytes before the damage are served: %v", len(got), err)
+		}
 		n.accept, all[2].away = accept, accept
 		n.heal()
 		if !accept {
@@ -366,6 +376,56 @@ func TestIndexWithoutChecksumsIsRebuilt(t *testing.T) {
 	n.boot(n.mem)
 	n.must(n.open())
 	n.isWhole(h, 0, "after an upgrade")
+}
+
+// Files that lose their end or their name are repaired like those with flipped bits.
+func TestTruncatedAndDeletedFiles(t *testing.T) {
+	h := newHistory(8, 60)
+	for _, compact := range []bool{false, true} {
+		for _, running := range []bool{false, true} {
+			for i := range newNode(t, 1, h.batches).files() {
+				for _, remove := range []bool{false, true} {
+					n := newNodes(t, 2, h)[0]
+					f := n.files()[i]
+					if ext := path.Ext(f.Name); ext == ".snapshot" || remove && path.Dir(f.Name) == "/data" {
+						continue // these may be missing
+					}
+					n.cfg.Compact = compact
+					n.must(n.log.SetConfig(n.cfg))
+					if n.checkpoint(); !running {
+						n.stop()
+					}
+					destroy(n, f, remove)
+					if !running {
+						n.boot(n.mem)
+					}
+					context := fmt.Sprintf("%s, removed %v, running %v, compact %v", f.Name, remove, running, compact)
+					if err := n.healBy(func() error { _, err := n.scrub(); return err }); err != nil {
+						t.Fatalf("%s: %v", context, err)
+					}
+					if !remove || path.Base(f.Name) != "partition.metadata" { // package topics assigns the id again
+						n.isWhole(h, 0, context)
+					}
+				}
+			}
+		}
+	}
+}
+
+// destroy removes a file, zeroes a text file, and empties any other.
+func destroy(n *node, f vfs.Info, remove bool) {
+	if remove {
+		n.must(n.mem.Remove(f.Name))
+		return
+	}
+	file, err := n.mem.Open(f.Name, vfs.ReadWrite)
+	n.must(err)
+	if strings.HasPrefix(path.Base(f.Name), "0") {
+		err = file.Truncate(0)
+	} else {
+		_, err = file.WriteAt(make([]byte, f.Size), 0)
+	}
+	n.must(errors.Join(err, file.Close()))
 }
 
 // Whatever bytes a segment has, its repair ends, and leaves a log that passes a scrub.

@@ -135,6 +135,7 @@ func newNode(t testing.TB, id int32, batches [][]byte) *node {
 		n.note(&producers, headerOf(b), b)
 	}
 	n.flush()
+	n.log.SetHighWatermark(n.log.View().EndOffset())
 	return n
 }
 
@@ -239,7 +240,7 @@ func (n *node) garble(offset, from, count int64) {
 }
 
 func (n *node) open() error {
-	if _, err := n.dir.Integrity.RestoreTopicID(testTP, testID); err != nil {
+	if _, err := n.dir.Integrity.RestoreTopicID(testTP, testID, true); err != nil {
 		return err
 	}
 	log, err := n.dir.Open(testTP, n.cfg)

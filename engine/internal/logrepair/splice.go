@@ -216,6 +216,8 @@ func (s *splicing) outcome(holes []*hole) Outcome {
 		out.Detail = strings.Join(details[:min(len(details), listedMax)], "; ")
 	case len(sources) > 0:
 		out.Detail = "copied from " + nodes(slices.Compact(sources))
+	case slices.ContainsFunc(holes, func(h *hole) bool { return len(h.missing) > 0 }):
+		out.Detail = "dropped, because the other replicas have deleted or replaced these records"
 	default:
 		out.Detail = "restored from the replica's own data"
 	}

@@ -41,7 +41,7 @@ func (s *Scrubber) serve(q peerRequest) Status {
 
 // Cluster is the response to GET /scrub and POST /scrub/start.
 type Cluster struct {
-	Nodes []Status `json:"nodes"` // of the registered brokers, by number
+	Nodes []Status `json:"nodes"` // by number
 }
 
 // responseTime is how long another node may take to respond.
@@ -54,10 +54,14 @@ func (s *Scrubber) askAll(q peerRequest) Cluster {
 	all := map[int32]Status{}
 	var responses chan Status
 	if k := s.deps.Kafka; k != nil && k.Peers != nil {
-		others := slices.DeleteFunc(k.Brokers(), func(id int32) bool { return id == s.deps.Node })
+		others := k.Brokers()
+		delete(others, s.deps.Node)
 		responses = make(chan Status, len(others))
-		for _, id := range others {
-			all[id] = Status{Node: id, Error: "no response in time"}
+		for id, registered := range others {
+			if all[id] = (Status{Node: id, Error: "no response in time"}); !registered {
+				responses <- Status{Node: id, Error: "the node is offline"}
+				continue
+			}
 			peer.Ask(k.Peers, id, Question, q, func(status Status, err error) {
 				if errors.Is(err, kerr.UnsupportedVersion) {
 					err = errors.New("it runs an older version of cairn, which has no scrub")

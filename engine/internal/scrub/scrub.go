@@ -64,9 +64,10 @@ type Kafka struct {
 	Settings func() Settings
 	// HasTopic reports whether the cluster has a topic.
 	HasTopic func(name string) bool
-	// Peers is nil on a node that is alone. Brokers lists the registered ones.
+	// Peers is nil on a node that is alone. Brokers are those that are registered (true) or hold a
+	// replica.
 	Peers   *peer.Peers
-	Brokers func() []int32
+	Brokers func() map[int32]bool
 }
 
 type (
@@ -210,8 +211,13 @@ func (s *Scrubber) run(ctx context.Context, plan *schedule) {
 			return
 		}
 		s.next(ctx, plan)
-		timer.Reset(min(plan.wait(s.deps.Clock.Now(), s.settings().Interval), lookInterval))
+		timer.Reset(min(plan.wait(s.deps.Clock.Now(), s.settings().Interval), lookInterval) + s.stagger())
 	}
+}
+
+// stagger keeps nodes that start together from waking at the same instant.
+func (s *Scrubber) stagger() time.Duration {
+	return time.Duration(s.deps.Node%64) * 1013 * time.Microsecond
 }
 
 // lookInterval is how soon a changed setting or a corrected clock takes effect.
