@@ -191,7 +191,7 @@ func printScrub(out printer, nodes []doctor.ScrubStatus, ended bool) error {
 		}
 	}
 	if !out.json {
-		if err := out.table([]string{"NODE", "STATE", "VERIFIED", "LAST FULL SCRUB"}, rows); err != nil {
+		if err := out.table([]string{"NODE", "STATE", "VERIFIED", "LAST SCRUB"}, rows); err != nil {
 			return err
 		}
 	}
@@ -230,7 +230,7 @@ func scrubFindings(s doctor.ScrubStatus, ended bool) (lines []string, problems i
 		add(false, "further reports, which the node's log has: %d", s.Omitted)
 	}
 	if s.Skipped > 0 && ended {
-		add(true, "partitions that are offline or still damaged, and were not verified completely: %d", s.Skipped)
+		add(problems == 0, "partitions that are offline or still damaged, and were not verified completely: %d", s.Skipped)
 	}
 	return lines, problems
 }

@@ -167,21 +167,29 @@ func (e *evictor) dropClosed() {
 }
 
 // admit decides whether a client's batch may add producer state. Producers that are already at work
-// may use a reserve: those that the partition knows or has evicted, and those in a transaction,
-// which their coordinator has admitted.
+// may use a reserve: those that the partition knows or has evicted, those that are connected and
+// write to another partition of the node, and those in a transaction, which their coordinator has
+// admitted.
 func (e *evictor) admit(r *Replica, h *batch.Header, now time.Duration) error {
 	p, account := &r.own.state.Producers, e.budget.Producers
-	if !h.HasProducerID() || !p.Grows(h.ProducerID) {
+	if !h.HasProducerID() {
+		return nil
+	}
+	if !p.Grows(h.ProducerID) {
+		if !account.Below(budget.Evicting) { // it may have reconnected; with space to spare, nothing asks
+			e.budget.Connections.Admit(h.ProducerID)
+		}
 		return nil
 	}
 	level := budget.Newcomers
-	if h.BaseSequence != 0 || h.Attributes.Transactional() || p.Known(h.ProducerID) {
+	if h.BaseSequence != 0 || h.Attributes.Transactional() || p.Known(h.ProducerID) || e.budget.Connections.Admitted(h.ProducerID) {
 		level = budget.Known
 	}
 	if e.report(r); account.Excess() > 0 || surplus(r) > 0 {
 		e.passIfDue(now)
 	}
 	if account.Below(level) {
+		e.budget.Connections.Admit(h.ProducerID)
 		return nil
 	}
 	p.Refused(h, now)

@@ -117,6 +117,19 @@ func TestNewProducersWaitWhileAllStateIsWithinTheRetryWindow(t *testing.T) {
 	}
 }
 
+func TestAConnectedProducerAtWorkMayUseAnotherPartition(t *testing.T) {
+	b := startBudgeted(t)
+	first, second := b.open(0), b.open(1)
+	connection := b.Connections.Open()
+	connection.Use(1)
+	first.produce(1, 0)
+	first.flood(100, 1000)
+	connection.Use(2)
+	if atWork, newcomer := second.produce(1, 0), second.produce(2, 0); atWork.Err != nil || !errors.Is(newcomer.Err, partition.ErrProducerStateFull) {
+		t.Errorf("the producer at work: %v; the new one: %v", atWork.Err, newcomer.Err)
+	}
+}
+
 func TestEvictionSparesReusedAndConnectedProducersOnAllShards(t *testing.T) {
 	b := startBudgeted(t)
 	quiet, busy := b.open(0), b.open(1)

@@ -273,6 +273,9 @@ func (d *Dir) readCheckpoint(name string) (offsets, error) {
 	if err == nil {
 		out, err = parseOffsets(d.cfg.Path+"/"+name, b)
 	}
+	if unreadable := err != nil && !errors.Is(err, vfs.ErrNotExist); name == nameLogStarts && unreadable || name == nameRecoveryPoints && b != nil && state == trailerMissing {
+		d.Integrity.startsDoubtful = true
+	}
 	switch {
 	case err == nil && state == trailerCorrected:
 		d.Integrity.correct(name, b)

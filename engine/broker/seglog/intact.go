@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"path"
 	"slices"
 
 	"cairn/engine/broker/batch"
@@ -145,38 +144,6 @@ func (g *Integrity) closedView(tp TopicPartition, cfg Config) (View, error) {
 	}
 	v.epochs, _ = g.readCheckedEpochs(tp) // without them, batches are judged by their neighbours
 	return *v, nil
-}
-
-// restoreNames makes an empty .log file for each segment that has lost its own, so that its offsets
-// are repaired and not taken for deleted or compacted. A segment's log is always unlinked last, so a
-// time index with entries and without a log shows such a loss.
-func (g *Integrity) restoreNames(dir string, found foundFiles) (restored bool, err error) {
-	d := g.dir
-	tp, _ := parseTopicPartition(path.Base(dir))
-	_, point := d.pointsOf(tp)
-	for _, base := range slices.Sorted(maps.Keys(found.timed)) {
-		if _, there := found.logs[base]; there || !found.timed[base] || base >= point || d.cfg.OnCorrupt == nil {
-			continue
-		}
-		name := dir + "/" + offsetName(base) + suffixLog
-		d.files.Forget(d.fs, name)
-		f, err := d.fs.Open(name, vfs.CreateNew)
-		if err != nil {
-			return restored, err
-		}
-		_ = f.Close()
-		restored = true
-	}
-	return restored, nil
-}
-
-// emptied reports whether a sealed segment has lost all its batches.
-func (v View) emptied(s *segment) bool {
-	if size, _ := v.extent(s); size > 0 {
-		return false
-	}
-	info, err := v.log.dir.fs.Stat(s.files.name(suffixTime))
-	return err == nil && info.Size > 0
 }
 
 // AppendFiller appends a batch without records that stands for lost offsets, from inclusive to

@@ -309,7 +309,7 @@ func (o *opening) readSegments(bases []int64, found foundFiles) error {
 		// A segment that ends at the recovery point itself may have been cut there, and the cut not
 		// be durable.
 		whole := next < o.point || d.clean && next != math.MaxInt64
-		if whole && size == 0 && found.timed[base] && d.cfg.OnCorrupt != nil {
+		if size == 0 && d.cfg.OnCorrupt != nil && (whole && found.timed[base] || next != math.MaxInt64 && slices.Contains(found.damaged, base)) {
 			return &CorruptionError{files.logName, 0, errors.New("the segment is missing or empty")}
 		}
 		if whole && found.index[base] {

@@ -126,6 +126,7 @@ func (s *Salvage) Begin(file string) (blame Blame, ok bool, err error) {
 		if f, err := l.dir.fs.Open(s.view.segs[i].files.name(suffixDamaged), vfs.Create); err == nil {
 			_ = f.Close() // without it, a restart forgets the damage until it is read again
 		}
+		blame.Aborted = blame.Aborted || s.view.segs[i].size == 0 // its transaction index may be gone too
 		err = s.view.segs[i].files.restoreBaseOffset(s.view.segs[i].size)
 	}
 	return blame, true, l.dir.check("repair "+file, err)

@@ -16,6 +16,9 @@ import (
 type Integrity struct {
 	dir  *Dir
 	meta []byte // what meta.properties holds
+	// startsDoubtful says that the log start offsets on disk may be too low: their checkpoint was
+	// damaged, or Kafka has written it, which leaves out a start at the beginning of a segment.
+	startsDoubtful bool
 
 	// Dir.checkpointing protects these.
 	corrected Rewritten // by OpenDir, and not reported yet

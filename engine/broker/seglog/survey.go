@@ -41,6 +41,7 @@ type survey struct {
 	base      int64
 	end       int64 // offset after the segment; math.MaxInt64 if it is not known
 	point     int64 // recovery point
+	emptied   bool  // see View.emptied
 	endsEarly bool  // see View.mayEndEarly
 	epochs    epochs
 	epochsEnd int64 // offset up to which epochs is complete
@@ -56,7 +57,7 @@ type survey struct {
 func (v View) survey(s *segment, f vfs.File, position int64) *survey {
 	size, end := v.extent(s)
 	return &survey{
-		file: tolerant{File: f}, size: size, buf: make([]byte, scanSize), base: s.base, end: end, point: v.settled, endsEarly: v.mayEndEarly(s),
+		file: tolerant{File: f}, size: size, buf: make([]byte, scanSize), base: s.base, end: end, point: v.settled, endsEarly: v.mayEndEarly(s), emptied: v.emptied(s),
 		epochs: v.epochs, epochsEnd: v.settled, position: position, next: s.base, epoch: -1,
 	}
 }
@@ -78,7 +79,7 @@ func (s *survey) each(visit func(Piece) bool) {
 	}
 	if must := s.mustReach(); s.next < must {
 		visit(Piece{
-			Position: s.size, From: s.next, To: must, EpochMin: s.epoch, EpochMax: math.MaxInt32, Torn: s.next >= s.point,
+			Position: s.size, From: s.next, To: must, EpochMin: s.epoch, EpochMax: math.MaxInt32, Torn: s.next >= s.point && !s.emptied,
 			Damage: fmt.Errorf("%w: the segment ends at offset %d instead of %d", errDamaged, s.next, must),
 		})
 	}

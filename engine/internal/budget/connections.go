@@ -15,8 +15,9 @@ const producersPerConnection = 4
 // Connections tracks the producer ids in use on the open connections of a node. The zero value is
 // empty and ready.
 type Connections struct {
-	mu    sync.Mutex    // protects count, and the fields of every Connection
-	count map[int64]int // connections by producer id
+	mu       sync.Mutex     // protects the maps, and the fields of every Connection
+	count    map[int64]int  // connections by producer id
+	admitted map[int64]bool // those of them that a partition has accepted
 }
 
 // Connection is one client connection.
@@ -62,9 +63,31 @@ func (c *Connection) Close() {
 	c.producers, c.closed = nil, true
 }
 
+// Admit records that a partition has accepted a producer's batch. It holds while the producer stays
+// connected.
+func (c *Connections) Admit(producer int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.count[producer] == 0 {
+		return
+	}
+	if c.admitted == nil {
+		c.admitted = map[int64]bool{}
+	}
+	c.admitted[producer] = true
+}
+
+// Admitted reports whether a connected producer is at work on some partition of the node.
+func (c *Connections) Admitted(producer int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.admitted[producer]
+}
+
 func (c *Connections) remove(producer int64) {
 	if c.count[producer]--; c.count[producer] == 0 {
 		delete(c.count, producer)
+		delete(c.admitted, producer)
 	}
 }
 

@@ -35,6 +35,7 @@ type filling struct {
 	onBatch   func(source int32, h *batch.Header, whole []byte) error
 	onMissing func(missing) error
 
+	misfits bool            // a source had batches that could not be taken
 	failed  map[int32]error // sources that are not asked again
 	cleaned map[int32]int64 // what each has said of its compaction
 }
@@ -82,7 +83,7 @@ func (f *filling) step(at int64) (int64, error) {
 		if err != nil || next > at {
 			return next, err
 		}
-		deleted = max(deleted, got.Start)
+		deleted, f.misfits = max(deleted, got.Start), f.misfits || len(got.Batches) > 0
 		if got.Resume > at {
 			m.to = min(m.to, got.Resume)
 		} else if source.LeaderEpoch > f.epoch && (foreign || len(got.Batches) == 0) {

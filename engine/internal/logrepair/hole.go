@@ -2,6 +2,7 @@ package logrepair
 
 import (
 	"encoding/binary"
+	"fmt"
 	"io"
 	"math"
 	"slices"
@@ -65,6 +66,10 @@ func (r *repair) resolve(p seglog.Piece, file io.ReaderAt) (*hole, error) {
 	f.onMissing = func(m missing) error { h.missing = append(h.missing, m); return nil }
 	if err := f.run(); err != nil {
 		return h, err
+	}
+	// Without a known epoch, or from the middle of a batch, the other replicas' batches do not fit.
+	if p.Size == 0 && f.misfits && len(h.missing) > 0 && !r.AcceptLoss {
+		return h, fmt.Errorf("%w: the segment from offset %d is missing, and the other replicas' batches cannot be matched to it", ErrNotRepairable, p.From)
 	}
 	if len(h.missing) > 0 || h.bytes != p.Size && r.Config.Compact {
 		h.examine(raw, r.Internal)

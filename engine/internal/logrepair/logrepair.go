@@ -20,7 +20,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"strings"
 
@@ -98,7 +97,7 @@ func Repair(req Request) (Outcome, error) {
 		return Outcome{}, err
 	}
 	if !ok {
-		return Outcome{}, fmt.Errorf("%w: %s", ErrNotRepairable, path.Base(req.File))
+		return Outcome{}, fmt.Errorf("%w; it is copied whole once another replica leads and is in sync", ErrNotRepairable)
 	}
 	r := &repair{Request: req, salvage: s}
 	out := Outcome{State: damage.Repaired, Detail: "rebuilt from the log"}

@@ -412,6 +412,28 @@ func TestTruncatedAndDeletedFiles(t *testing.T) {
 	}
 }
 
+// A first segment that is gone with all its files was not deleted by retention.
+func TestMissingFirstSegment(t *testing.T) {
+	h := newHistory(9, 60)
+	for count := range int32(2) {
+		n := newNodes(t, count+1, h)[0]
+		second := n.log.View().Parts()[0].End
+		n.stop()
+		for _, f := range n.files() {
+			if strings.Contains(f.Name, "/00000000000000000000.") {
+				n.must(n.mem.Remove(f.Name))
+			}
+		}
+		n.boot(n.mem)
+		n.heal()
+		if count > 0 {
+			n.isWhole(h, 0, "with another replica")
+		} else if out := n.outcomes[0]; out.State != damage.Lost || out.LostOffsets != second {
+			t.Errorf("alone: %+v", out)
+		}
+	}
+}
+
 // destroy removes a file, zeroes a text file, and empties any other.
 func destroy(n *node, f vfs.Info, remove bool) {
 	if remove {
