@@ -39,6 +39,9 @@ type Config struct {
 	// RefuseWhenFull (cairn.full=refuse) keeps the device's budget from removing this log's
 	// segments.
 	RefuseWhenFull bool
+	// EpochsBelow is a leader epoch that the partition has not reached yet, or 0 if none is known. With
+	// it, Open and Salvage find a flipped bit in the epoch of the last batch, which no other confirms.
+	EpochsBelow int32
 	// Vital lets appends and compaction use the space that those to other logs leave alone: nobody
 	// can read in a group whose offsets cannot be written.
 	Vital bool

@@ -119,6 +119,7 @@ func (g *Integrity) closedView(tp TopicPartition, cfg Config) (View, error) {
 		return View{}, fmt.Errorf("segments are being replaced: %w", ErrOutOfRange)
 	}
 	v := &l.view
+	v.epochsBelow = cfg.EpochsBelow
 	l.deleted = true // damage in a closed log is known, and is not reported again
 	v.start, v.settled = d.pointsOf(tp)
 	l.cleaned.Store(d.cleanedOf(tp))

@@ -334,6 +334,7 @@ func (o *opening) readSegments(bases []int64, found foundFiles) error {
 func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole, indexed bool) (int64, error) {
 	d, l := o.d, o.l
 	p := loadPlan{base: base, size: size, verify: o.point, vouched: min(o.must, next), before: next, epochs: o.collect}
+	p.epochsBelow = l.cfg.EpochsBelow
 	p.opens, p.point, p.gaps = true, o.must, l.cfg.Compact || l.Cleaned() > 0
 	if d.clean {
 		p.verify = math.MaxInt64

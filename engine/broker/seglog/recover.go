@@ -28,9 +28,10 @@ type loadPlan struct {
 	// opens says that the log is being opened: before is where the next segment begins, if there is
 	// one. The recovery point and gaps (the log is compacted) then show a wrong offset in the log's
 	// last batch, which no other confirms.
-	opens bool
-	point int64
-	gaps  bool
+	opens       bool
+	point       int64
+	gaps        bool
+	epochsBelow int32 // Config.EpochsBelow
 }
 
 // loaded is a segment whose tail is known.
@@ -57,7 +58,7 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 	}
 	r := newBatchReader(h.File(), t.size, p.size, buf)
 	verified, repairs := int64(0), d.cfg.OnCorrupt != nil
-	epoch, moved := int32(-1), int64(-1) // of the batch before; moved is its position if its offset looks too high
+	epoch, moved := int32(-1), int64(-1) // of the batch before; moved is its position if its offset or epoch looks too high
 	for {
 		ok, err := r.next()
 		if err == nil && ok {
@@ -82,21 +83,32 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 		case err != nil && (t.next < p.vouched || repairs && isFlipped(h.File(), r.pos, p.size)):
 			return loaded{}, &CorruptionError{files.logName, r.pos, err}
 		case (err != nil || !ok) && repairs && moved >= 0:
-			return loaded{}, &CorruptionError{files.logName, moved, errors.New("the last batch has a wrong base offset")}
+			return loaded{}, &CorruptionError{files.logName, moved, errors.New("the last batch has a wrong base offset or leader epoch")}
 		case err != nil:
 			return loaded{t, err, verified}, nil
 		case !ok:
 			return loaded{t, nil, verified}, nil
 		}
-		if epoch, moved = r.h.LeaderEpoch, -1; p.opens && p.before == math.MaxInt64 && movedUp(&r.h, t.next, p.point, p.gaps) {
+		moved = -1
+		if p.opens && (p.before == math.MaxInt64 && movedUp(&r.h, t.next, p.point, p.gaps) ||
+			r.h.LastOffset() >= p.verify && epochRaised(r.h.LeaderEpoch, max(epoch, p.lastEpoch()), p.epochsBelow)) {
 			moved = r.pos
 		}
+		epoch = r.h.LeaderEpoch
 		t.add(&r.h, interval)
 		// Below the recovery point the checkpoint has the epochs, and a header may be damaged.
 		if p.epochs != nil && (!repairs || r.h.LastOffset() >= p.vouched) {
 			*p.epochs = p.epochs.assign(r.h.LeaderEpoch, r.h.BaseOffset)
 		}
 	}
+}
+
+// lastEpoch is the latest leader epoch collected so far, or -1.
+func (p loadPlan) lastEpoch() int32 {
+	if p.epochs == nil {
+		return -1
+	}
+	return p.epochs.latest()
 }
 
 func isFlipped(f vfs.File, position, size int64) bool {

@@ -25,8 +25,8 @@ type Piece struct {
 	Header batch.Header
 	// Damage is nil for a verified batch. For a hole it says what is wrong at its first byte.
 	Damage error
-	// EpochMin and EpochMax are the leader epochs of the batches before and after a hole, or -1
-	// and math.MaxInt32 where the segment has none.
+	// EpochMin and EpochMax are the leader epochs of the batches before and after a hole, or
+	// bounds (-1 and math.MaxInt32 at worst) where the segment has none.
 	EpochMin, EpochMax int32
 	// Torn marks a hole that an interrupted write explains: it lies beyond the recovery point and
 	// is no flipped bit. It is the last piece, and recovery cuts the log there.
@@ -35,16 +35,17 @@ type Piece struct {
 
 // survey walks a segment file and goes on after damage.
 type survey struct {
-	file      vfs.File
-	size      int64
-	buf       []byte
-	base      int64
-	end       int64 // offset after the segment; math.MaxInt64 if it is not known
-	point     int64 // recovery point
-	emptied   bool  // see View.emptied
-	endsEarly bool  // see View.mayEndEarly
-	epochs    epochs
-	epochsEnd int64 // offset up to which epochs is complete
+	file        vfs.File
+	size        int64
+	buf         []byte
+	base        int64
+	end         int64 // offset after the segment; math.MaxInt64 if it is not known
+	point       int64 // recovery point
+	emptied     bool  // see View.emptied
+	endsEarly   bool  // see View.mayEndEarly
+	epochs      epochs
+	epochsEnd   int64 // offset up to which epochs is complete
+	epochsBelow int32 // Config.EpochsBelow
 	// epochsWrong is set once two batches in a row agree with each other against epochs.
 	epochsWrong bool
 
@@ -58,7 +59,7 @@ func (v View) survey(s *segment, f vfs.File, position int64) *survey {
 	size, end := v.extent(s)
 	return &survey{
 		file: tolerant{File: f}, size: size, buf: make([]byte, scanSize), base: s.base, end: end, point: v.settled, endsEarly: v.mayEndEarly(s), emptied: v.emptied(s),
-		epochs: v.epochs, epochsEnd: v.settled, position: position, next: s.base, epoch: -1,
+		epochs: v.epochs, epochsEnd: v.settled, epochsBelow: v.epochsBelow, position: position, next: s.base, epoch: -1,
 	}
 }
 
@@ -134,6 +135,7 @@ func (s *survey) judge(h *batch.Header, after int64) error {
 		s.epochsWrong = true
 	case want >= 0 && h.LeaderEpoch != want,
 		want < 0 && h.LeaderEpoch < s.epoch,
+		want < 0 && !follows && epochRaised(h.LeaderEpoch, s.epoch, s.epochsBelow),
 		want < 0 && follows && s.standsOut(h, &following, after):
 		return fmt.Errorf("%w: batch at offset %d has leader epoch %d", errDamaged, h.BaseOffset, h.LeaderEpoch)
 	}
@@ -148,6 +150,17 @@ func (s *survey) standsOut(h, following *batch.Header, after int64) bool {
 	}
 	third, ok := s.headerAt(after + int64(following.Size()))
 	return !ok || third.LeaderEpoch < h.LeaderEpoch
+}
+
+// epochRaised reports whether one flipped bit explains why a batch's leader epoch is at or above
+// below, which the partition has not reached, while that of the batch before it is not.
+func epochRaised(epoch, before, below int32) bool {
+	for bit := 0; bit < 31 && below > 0 && epoch >= below; bit++ {
+		if e := epoch &^ (1 << bit); before <= e && e < below {
+			return true
+		}
+	}
+	return false
 }
 
 // movedUp reports whether the last batch of a log, which no other confirms, has a base offset that
@@ -169,6 +182,9 @@ func (s *survey) headerAt(position int64) (batch.Header, bool) {
 // hole extends the damage at p to the next verified batch.
 func (s *survey) hole(r *batchReader, p Piece) Piece {
 	p.From, p.To, p.Size, p.EpochMin, p.EpochMax = s.next, s.end, s.size-p.Position, s.epoch, math.MaxInt32
+	if s.epochsBelow > max(s.epoch, 0) {
+		p.EpochMax = s.epochsBelow - 1
+	}
 	first, flipped := flippedBatch(s.file, p.Position, s.size)
 	if p.Torn = !flipped && p.From >= s.point; p.Torn {
 		return p

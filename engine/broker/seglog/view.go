@@ -25,6 +25,7 @@ type View struct {
 	removable   bool  // the device's budget may remove segments
 	vital       bool  // Config.Vital
 	compact     bool  // Config.Compact
+	epochsBelow int32 // of a closed log: Config.EpochsBelow
 	settled     int64 // of a view that a repair reads: no write before this offset can be torn
 }
 

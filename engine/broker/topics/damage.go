@@ -66,7 +66,7 @@ func (t *Topics) Damage() []damage.Report { return t.reports.list() }
 
 // Rewritten records that small files were damaged and have been written again. Any goroutine.
 func (t *Topics) Rewritten(tp seglog.TopicPartition, files seglog.Rewritten) {
-	t.reports.repaired(tp, "written again", files...)
+	t.reports.rewritten(tp, files...)
 }
 
 // reports is what the node has to say about corruption of its logs.
@@ -123,11 +123,10 @@ func (r *reports) ended(tp seglog.TopicPartition, cause *seglog.CorruptionError,
 	}
 }
 
-// repaired records damage that was repaired as soon as it was found.
-func (r *reports) repaired(tp seglog.TopicPartition, how string, files ...*seglog.CorruptionError) {
+func (r *reports) rewritten(tp seglog.TopicPartition, files ...*seglog.CorruptionError) {
 	for _, cause := range files {
 		r.found(tp, cause)
-		r.ended(tp, cause, logrepair.Outcome{State: damage.Repaired, Detail: how})
+		r.ended(tp, cause, logrepair.Outcome{State: damage.Repaired, Detail: "written again"})
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/damage"
+	"cairn/engine/internal/logrepair"
 )
 
 // onFailed notes that a replica has become unusable.
@@ -61,6 +63,9 @@ func (o *owner) renew(p *part) {
 		return
 	}
 	o.deps.Observer.Log.Warn("a replica that is damaged or lost begins anew from its leader", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", p.err)
+	for _, x := range p.damage.incidents {
+		o.reports.ended(p.tp, x.cause, logrepair.Outcome{State: damage.Repaired, Detail: "copied whole from the leader; the old log is kept in a -stray directory, which you may delete"})
+	}
 	o.repairs.forget(p)
 	p.phase, p.err, p.anew = phaseQueued, nil, true
 	o.queue = append(o.queue, p)

@@ -38,6 +38,7 @@ func (o *owner) openNext() {
 		work := opening{dir: dir, shards: o.deps.Shards, tp: p.tp, topicID: seglog.ID(p.topicID), config: p.config, remove: p.remove, anew: p.anew}
 		work.outdated = o.takeOutdated(p)
 		work.reports, work.stop = o.reports, o.repairs.stop
+		work.log = p.logConfig()
 		if p.topic.Partition(p.tp.Partition).CountsOn(o.cfg.BrokerID) {
 			work.countedOn = o.cfg.Repair
 			work.others = slices.DeleteFunc(slices.Clone(o.deps.Dirs), func(d *seglog.Dir) bool { return d == dir })
@@ -83,6 +84,7 @@ type opening struct {
 	// others are the other log directories of the box, where the catalog counts on the replica.
 	others []*seglog.Dir
 
+	log       seglog.Config
 	countedOn bool   // the catalog counts on the replica, and damage is repaired in place
 	damaged   string // result: see seglog.Recovery
 	reports   *reports
@@ -117,10 +119,10 @@ func (w *opening) rebuildAborted(log *seglog.Log) (*seglog.Log, error) {
 	if err := log.Close(); err != nil {
 		return nil, err
 	}
-	if err := logrepair.RebuildAborted(w.dir, w.tp, w.config.Log, w.stop); err != nil {
+	if err := logrepair.RebuildAborted(w.dir, w.tp, w.log, w.stop); err != nil {
 		return nil, err
 	}
-	return w.dir.Open(w.tp, w.config.Log)
+	return w.dir.Open(w.tp, w.log)
 }
 
 // openLog opens the log. A partition that the directory's checkpoint knows but that is not there
@@ -136,7 +138,7 @@ func (w *opening) openLog() (*seglog.Log, error) {
 		return w.beginAnew("what is damaged, and others have")
 	}
 	restoreTopicID(w.dir, w.tp, w.topicID, w.countedOn, w.reports)
-	log, err := w.dir.Open(w.tp, w.config.Log)
+	log, err := w.dir.Open(w.tp, w.log)
 	_, known := w.dir.HighWatermark(w.tp)
 	switch {
 	case err == nil && log.TopicID() == w.topicID:
@@ -158,7 +160,7 @@ func (w *opening) openLog() (*seglog.Log, error) {
 		if other := w.elsewhere(); other != nil {
 			return nil, fmt.Errorf("it is counted on in %s, and its log lies in %s: %w", w.dir.Path(), other.Path(), errLost)
 		}
-		return w.dir.Create(w.tp, w.topicID, w.config.Log)
+		return w.dir.Create(w.tp, w.topicID, w.log)
 	case errors.Is(err, seglog.ErrCorrupt) && w.anothers():
 		return w.beginAnew("the damaged directory of another topic of that name")
 	case !known && namelessAfterCrash(err):
@@ -186,7 +188,7 @@ func (w *opening) beginAnew(what string) (*seglog.Log, error) {
 	if err := w.dir.SetAside(w.tp); err != nil && !(w.anew && errors.Is(err, seglog.ErrNotExist)) {
 		return nil, fmt.Errorf("set aside %s: %w", what, err)
 	}
-	return w.dir.Create(w.tp, w.topicID, w.config.Log)
+	return w.dir.Create(w.tp, w.topicID, w.log)
 }
 
 // elsewhere is another log directory that has the replica's log, where the catalog counts on what

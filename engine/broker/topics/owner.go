@@ -463,7 +463,7 @@ func (o *owner) followLeader(p *part, cp *catalog.Partition) {
 	f := following{told: true, leader: leader, epoch: cp.LeaderEpoch, inSync: slices.Contains(cp.ISR, o.cfg.BrokerID)}
 	if o.deps.Follow != nil && f != p.follows {
 		if p.follows = f; !f.inSync {
-			o.repairs.refetchFlippedEpoch(p, cp.LeaderEpoch)
+			o.repairs.checkEpoch(p, cp.LeaderEpoch)
 		}
 		o.deps.Follow(p.replica, leader, f.inSync)
 	}

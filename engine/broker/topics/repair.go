@@ -92,9 +92,28 @@ func (r *repairs) onMessage(m *message) {
 func restoreTopicID(dir *seglog.Dir, tp seglog.TopicPartition, id seglog.ID, certain bool, to *reports) bool {
 	cause, err := dir.Integrity.RestoreTopicID(tp, id, certain)
 	if cause != nil {
-		to.repaired(tp, "written again", cause)
+		to.rewritten(tp, cause)
 	}
 	return cause != nil || err != nil // the id is this topic's, also if it could not be written
+}
+
+// logConfig are the settings with which the partition's log is opened or repaired.
+func (p *part) logConfig() seglog.Config {
+	cfg := p.config.Log
+	if cp := p.topic.Partition(p.tp.Partition); cp != nil && cp.HasState {
+		cfg.EpochsBelow = cp.LeaderEpoch + 1
+	}
+	return cfg
+}
+
+// checkEpoch looks at a follower that is not in sync. If its log has an epoch above the leader's, no
+// leader can tell it where their logs diverge. The log is then set aside and copied whole.
+func (r *repairs) checkEpoch(p *part, leaderEpoch int32) {
+	if log := p.replica.View().Log; log.LatestEpoch() > leaderEpoch {
+		r.note(p, &seglog.CorruptionError{
+			File: log.Dir().Path() + "/" + p.tp.String(), Err: fmt.Errorf("leader epoch %d is above the partition's, %d", log.LatestEpoch(), leaderEpoch),
+		})
+	}
 }
 
 // repairedAs is the file whose repair covers a file: a segment's log covers its offset and time index.
@@ -224,7 +243,7 @@ func (r *repairs) start(p *part, x *incident) {
 		return
 	}
 	req := logrepair.Request{
-		Dir: dir, Partition: p.tp, TopicID: seglog.ID(p.topicID), Config: p.config.Log, File: x.cause.File,
+		Dir: dir, Partition: p.tp, TopicID: seglog.ID(p.topicID), Config: p.logConfig(), File: x.cause.File,
 		Peers: r.peersOf(p), Internal: p.config.Internal, AcceptLoss: x.accept, Stop: r.stop,
 	}
 	x.waitFor = map[int32]int64{}

@@ -84,8 +84,11 @@ func likelyEpoch(p seglog.Piece, known int32, raw []byte) int32 {
 		return known
 	}
 	if raw != nil && p.EpochMin != p.EpochMax {
-		if stated := int32(binary.BigEndian.Uint32(raw[epochPosition:])); p.EpochMin <= stated && stated <= p.EpochMax {
-			return stated
+		stated := int32(binary.BigEndian.Uint32(raw[epochPosition:]))
+		for bit := 32; bit >= 0; bit-- { // as it is, and then without one bit
+			if e := stated &^ (1 << bit); max(p.EpochMin, 0) <= e && e <= p.EpochMax {
+				return e
+			}
 		}
 	}
 	if p.EpochMin < 0 && p.EpochMax < math.MaxInt32 {

@@ -85,9 +85,10 @@ func TestFlipBeyondTheRecoveryPoint(t *testing.T) {
 		n.mem = n.mem.CrashStrict()
 		i := r.IntN(len(h.batches))
 		at := r.Int64N([]int64{17, int64(len(h.batches[i]))}[r.IntN(2)])
-		if at >= 12 && at < 16 {
-			continue // no checkpoint has the leader epochs yet: see FORMAT.md
+		if at == 15 {
+			continue // no checkpoint has the epochs yet, and a small change gives a possible one: see FORMAT.md
 		}
+		n.cfg.EpochsBelow = headerOf(h.batches[len(h.batches)-1]).LeaderEpoch + 1
 		name, position := n.place(headerOf(h.batches[i]).BaseOffset)
 		n.must(n.mem.FlipBit(name, position+at, r.UintN(8)))
 		n.boot(n.mem)
