@@ -19,6 +19,10 @@ type Intact struct {
 	// Resume is set if there are none because this log is damaged there too, or begins later: it is
 	// the next offset worth asking for.
 	Resume int64
+	// Epoch is the leader epoch of the offset asked for, or -1, and EpochEnd the offset at which it
+	// ends. They show whether offsets that compaction has removed were the asking replica's.
+	Epoch    int32
+	EpochEnd int64
 	// Start is the log start offset, and Cleaned is Log.Cleaned.
 	Start, Cleaned int64
 }
@@ -32,7 +36,8 @@ func (g *Integrity) ReadIntact(tp TopicPartition, id ID, offset int64, bytesMax 
 	if err != nil {
 		return Intact{}, fmt.Errorf("read verified batches of %v: %w", tp, err)
 	}
-	out := Intact{Start: v.start, Cleaned: v.Cleaned()}
+	out := Intact{Start: v.start, Cleaned: v.Cleaned(), Epoch: v.EpochFor(offset)}
+	_, out.EpochEnd = v.epochs.end(out.Epoch, v.start, v.settled)
 	if offset < v.FirstOffset() {
 		out.Resume = v.FirstOffset()
 		return out, nil

@@ -197,7 +197,7 @@ func (s *survey) hole(r *batchReader, p Piece) Piece {
 	}
 	if s.end == math.MaxInt64 {
 		p.To = max(p.From, s.point)
-		if to := p.From + int64(first.LastOffsetDelta) + 1; flipped && to >= p.To {
+		if to := max(p.From, first.BaseOffset) + int64(first.LastOffsetDelta) + 1; flipped && to >= p.To {
 			p.To, p.Size = to, int64(first.Size())
 		}
 	}
@@ -243,7 +243,7 @@ const flippedBytesMax = 16 << 20
 
 // flippedBatch reports whether the bytes at a position are a whole batch whose only damage is one
 // flipped bit, or lies outside its CRC. It returns the header with the length and the fields inside
-// the CRC corrected. A torn write changes whole sectors and does not look like that.
+// the CRC corrected, and with base offset 0 if that may be the damage. A torn write changes whole sectors and does not look like that.
 func flippedBatch(f vfs.File, position, size int64) (batch.Header, bool) {
 	head := make([]byte, batch.HeaderSize)
 	if readFull(f, head, position) != nil {
@@ -285,7 +285,9 @@ func flippedBatch(f vfs.File, position, size int64) (batch.Header, bool) {
 		if bytes.Equal(head[:magicPosition+1], make([]byte, magicPosition+1)) {
 			break
 		}
-		batch.Stamp(head, 0, 0)
+		if crc == stored && length == stated && head[magicPosition] == batch.Magic {
+			batch.Stamp(head, 0, 0)
+		}
 		binary.BigEndian.PutUint32(head[lengthPosition:], length)
 		head[magicPosition] = batch.Magic
 		h, err := batch.Parse(head)

@@ -79,6 +79,9 @@ func (f *filling) step(at int64) (int64, error) {
 			}
 			continue
 		}
+		if next := f.compactedAway(source.ID, at, got); next > at {
+			return next, nil
+		}
 		next, foreign, err := f.take(source.ID, at, got.Batches)
 		if err != nil || next > at {
 			return next, err
@@ -94,6 +97,16 @@ func (f *filling) step(at int64) (int64, error) {
 		m.to, m.obsolete = min(m.to, deleted), true
 	}
 	return m.to, f.onMissing(m)
+}
+
+// compactedAway is the offset up to which a source shares this replica's history from at on, and has
+// no batches because compaction has removed them. Its next batch may be of any later epoch.
+func (f *filling) compactedAway(source int32, at int64, got seglog.Intact) int64 {
+	first, err := batch.Parse(got.Batches)
+	if err != nil || got.Epoch < 0 || !f.ours(source, &batch.Header{BaseOffset: at, LeaderEpoch: got.Epoch}) {
+		return at
+	}
+	return min(first.BaseOffset, got.EpochEnd, f.to)
 }
 
 // read asks a source, and verifies its response: it has crossed a network and another node's memory.

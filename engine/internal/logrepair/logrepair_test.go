@@ -319,6 +319,29 @@ func TestCompactedLogIsCopiedWhole(t *testing.T) {
 	}
 }
 
+// A follower's last batch, after a gap and beyond the recovery point, has a flipped bit. The leader
+// has compacted it away since, and its next batch is of a later epoch. Nothing is lost.
+func TestLastBatchCompactedAwayElsewhere(t *testing.T) {
+	var batches [][]byte
+	for i, epoch := range []int32{1, 1, 1, 2, 2} {
+		b := batch.NewBuilder(batch.NewOptions())
+		b.Append(now.UnixMilli(), []byte("key"), fmt.Append(nil, "value at ", i))
+		whole, _ := b.Build(nil)
+		batch.Stamp(whole, int64(i), epoch)
+		batches = append(batches, whole)
+	}
+	all := connect(newNode(t, 1, [][]byte{batches[0], batches[2]}), newNode(t, 2, batches))
+	all[1].compactAway(func(h *batch.Header) bool { return h.BaseOffset > 0 })
+	n := all[0]
+	n.cfg.Compact, n.mem = true, n.mem.CrashStrict()
+	n.garble(2, 70, 1)
+	n.boot(n.mem)
+	n.heal()
+	if end := n.log.View().EndOffset(); n.outcomes[0].State != damage.Repaired || end != 3 {
+		t.Errorf("the log ends at %d after %+v", end, n.outcomes)
+	}
+}
+
 // Power is lost at each flush of a repair. The next start finds a log that can still be repaired.
 func TestPowerCutDuringRepair(t *testing.T) {
 	h := newHistory(5, 50)
