@@ -62,11 +62,36 @@ func deleteIdleGroups(c *cobra.Command, adm *kadm.Client, idle time.Duration, dr
 		}
 		names, err = deleteGroups(c.Context(), adm, names, changedSince)
 	}
-	var rows [][]any
-	for _, name := range names {
-		rows = append(rows, []any{name})
+	out := newPrinter(c)
+	if len(names) > 0 {
+		var rows [][]any
+		for _, name := range names {
+			rows = append(rows, []any{name})
+		}
+		err = errors.Join(err, out.table([]string{"GROUP"}, rows))
 	}
-	return errors.Join(err, newPrinter(c).table([]string{"GROUP"}, rows))
+	out.line(idleSummary(len(listed), len(names), dryRun))
+	return err
+}
+
+// idleSummary says what became of the groups that were found idle.
+func idleSummary(found, deleted int, dryRun bool) string {
+	switch {
+	case found == 0:
+		return "No group has been idle for that long. Nothing was deleted."
+	case dryRun:
+		return fmt.Sprintf("Would delete %s. Nothing was deleted (--dry-run).", idleGroups(found))
+	case deleted < found:
+		return fmt.Sprintf("Deleted %d of %s.", deleted, idleGroups(found))
+	}
+	return fmt.Sprintf("Deleted %s.", idleGroups(deleted))
+}
+
+func idleGroups(n int) string {
+	if n == 1 {
+		return "1 idle group"
+	}
+	return fmt.Sprint(n, " idle groups")
 }
 
 // groupsPerDeletion keeps a request, and the tombstones that it makes, small.

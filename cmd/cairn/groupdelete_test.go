@@ -13,9 +13,18 @@ func TestDeleteIdleGroups(t *testing.T) {
 		{line: "group delete a --dry-run", code: exitUsage, errs: "needs --idle"},
 		{line: "group delete --idle -1h", code: exitUsage, errs: "want 0s or more"},
 		{line: "group delete", code: exitUsage},
-		{line: "group delete --idle 24h"},
-		{line: "group delete --idle 0s --dry-run", out: []string{"GROUP a b"}},
+		{line: "group delete --idle 24h", out: []string{"No group has been idle for that long. Nothing was deleted."}},
+		{line: "group delete --idle 24h --json"},
+		{line: "group delete --idle 0s --dry-run", out: []string{"GROUP a b Would delete 2 idle groups. Nothing was deleted (--dry-run)."}},
 		{line: "group delete --idle 0s --json", out: []string{`"group":"a"`, `"group":"b"`}},
 		{line: "group describe a", code: exitFailed},
+		{line: "group reset c --topic t --to end"},
+		{line: "group delete --idle 0s", out: []string{"GROUP c Deleted 1 idle group."}},
 	})
+}
+
+func TestIdleSummaryCountsGroupsThatWereNotDeleted(t *testing.T) {
+	if got, want := idleSummary(3, 1, false), "Deleted 1 of 3 idle groups."; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }
