@@ -8,7 +8,6 @@ import (
 
 	"cairn/configs"
 	"cairn/engine/broker"
-	"cairn/engine/broker/settings"
 	"cairn/engine/formation"
 	"cairn/engine/node"
 	"cairn/platform/vfs"
@@ -20,31 +19,34 @@ func printCheck(out printer, cfg *configs.Config) error {
 	if err != nil {
 		return err
 	}
-	unkept, err := validate(cfg, nc)
+	checked, err := validate(cfg, nc)
 	if err != nil {
 		return err
 	}
 	for _, u := range cfg.Unkept {
 		out.line(u.Name + " has no effect: " + u.Why)
 	}
-	for _, u := range unkept {
+	for _, u := range checked.Unkept {
 		out.line(strings.TrimSuffix(u.Name+" has no effect: "+u.Why, ": "))
+	}
+	for _, w := range checked.Warnings {
+		out.line("Warning: " + w)
 	}
 	out.line("The settings are right.")
 	return nil
 }
 
 // validate is the validation that the start and --check share. It reads the files that the settings
-// name and changes nothing. It returns the settings of [kafka] and zoo.cfg that have no effect.
-func validate(cfg *configs.Config, nc node.Config) ([]settings.Unkept, error) {
+// name and changes nothing.
+func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 	if cfg.SecretFile != "" {
 		if _, err := secretIn(cfg.SecretFile); err != nil {
-			return nil, err
+			return node.Checked{}, err
 		}
 	} else if len(cfg.Join) > 0 {
 		var err error
 		if nc.Ensemble, err = formation.Joined(cfg.Join, cmp.Or(cfg.Box, 1), ""); err != nil {
-			return nil, fmt.Errorf("join: %w", err)
+			return node.Checked{}, fmt.Errorf("join: %w", err)
 		}
 		// Without --node, the start finds its place in the list once the network is up.
 		nc.Ensemble.Box, nc.Ensemble.Listen = uint64(cfg.Box), ""
@@ -54,12 +56,12 @@ func validate(cfg *configs.Config, nc node.Config) ([]settings.Unkept, error) {
 	}
 	checked, err := node.Check(nc, vfs.OS())
 	if err != nil {
-		return nil, err
+		return node.Checked{}, err
 	}
 	if cfg.SecretFile != "" || cfg.Given("link-listen") {
 		checked.Listeners["link-listen"] = cfg.LinkListen
 	}
-	return checked.Unkept, configs.DistinctPorts(checked.Listeners)
+	return checked, configs.DistinctPorts(checked.Listeners)
 }
 
 // machineFiles reads the key stores that the settings of a flashed machine name. cairn-image cannot

@@ -74,6 +74,9 @@ func TestCheckReadsTheDataDirectoryAndZooCfg(t *testing.T) {
 	dir := t.TempDir()
 	ignored := writeFile(t, dir, "ignored.toml", "[kafka]\n'ssl.client.auth' = 'required'")
 	zoo := writeFile(t, dir, "zoo.cfg", "dataDir="+dir+"\nclientPort=2181\nsecureClientPort=2281\nssl.keyStore.location=/missing.jks\n")
+	logDirs := func(name string, dirs ...string) string {
+		return "--config " + writeFile(t, dir, name, "[kafka]\n'log.dirs' = '"+strings.Join(dirs, ",")+"'")
+	}
 	for _, c := range []struct {
 		identity, flags string
 		code            int
@@ -87,6 +90,11 @@ func TestCheckReadsTheDataDirectoryAndZooCfg(t *testing.T) {
 		{"format = 999\nid = 1\n", "", exitUsage, "newer version"},
 		{"", "--zoo-cfg " + zoo, exitUsage, "/missing.jks"},
 		{"", "--data " + zoo, exitUsage, "a file is in the way"},
+		{"", logDirs("file.toml", zoo), exitUsage, "log directory " + zoo + ": a file is in the way"},
+		{"", logDirs("below.toml", zoo+"/a/b"), exitUsage, zoo + "/a/b: a file is in the way"},
+		{"", logDirs("all.toml", zoo, ignored), exitUsage, ignored + ": a file is in the way"},
+		{"", logDirs("one.toml", zoo, dir+"/new"), exitOK, zoo + ": a file is in the way; the node starts without"},
+		{"", logDirs("new.toml", dir+"/new/logs"), exitOK, "The settings are right"},
 	} {
 		data := t.TempDir()
 		if c.identity != "" {

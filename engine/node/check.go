@@ -19,6 +19,8 @@ type Checked struct {
 	Listeners map[string]string
 	// Unkept are the settings of [kafka] and of a zoo.cfg that have no effect.
 	Unkept []settings.Unkept
+	// Warnings are faults with which the node still starts.
+	Warnings []string
 }
 
 // Check runs the validation of Open on a configuration and on the files that it names. It writes
@@ -46,6 +48,9 @@ func Check(cfg Config, fs vfs.FS) (Checked, error) {
 		if err != nil {
 			return c, err
 		}
+		if c.Warnings, err = checkLogDirs(cfg, fs); err != nil {
+			return c, err
+		}
 		c.Unkept = append(c.Unkept, resolved.Unkept...)
 		for _, l := range resolved.Listeners {
 			c.Listeners["Kafka's listener "+l.Name] = l.Listen
@@ -58,6 +63,29 @@ func Check(cfg Config, fs vfs.FS) (Checked, error) {
 		c.Listeners["link-listen"] = cfg.Ensemble.Listen
 	}
 	return c, nil
+}
+
+// checkLogDirs finds log directories that are files, or lie below one. That is an error only if no
+// directory is left, because a node starts without one of several.
+func checkLogDirs(cfg Config, fs vfs.FS) (warnings []string, _ error) {
+	dirs, err := settings.LogDirsOf(cfg.Kafka.Settings)
+	if err != nil {
+		return nil, err
+	}
+	if len(dirs) == 0 {
+		dirs = []string{path.Join(cfg.Data, broker.TopicsDir)}
+	}
+	var blocked []error
+	for _, dir := range dirs {
+		if info, err := fs.Stat(dir); errors.Is(err, syscall.ENOTDIR) || err == nil && !info.IsDir {
+			err = fmt.Errorf("log directory %s: a file is in the way", dir)
+			blocked, warnings = append(blocked, err), append(warnings, err.Error()+"; the node starts without this directory")
+		}
+	}
+	if len(blocked) == len(dirs) {
+		return nil, errors.Join(blocked...)
+	}
+	return warnings, nil
 }
 
 // checkIdentity sets the identity that openData would read or create.
