@@ -18,7 +18,7 @@ func (b *Broker) openGroups() error {
 	b.groups = coordinator.New(
 		coordinator.Config{Limits: b.cfg.Limits.Group},
 		coordinator.Deps{
-			Runtime: b.deps.Runtime, Observer: b.deps.Observer, Settings: b.groupSettings, Budget: b.clientState.Budget,
+			Runtime: b.deps.Runtime, Observer: b.deps.Observer, Settings: b.groupSettings, Budget: b.clientState.Budget, Leads: b.leadsOffsets,
 			PartitionFor: func(id string) int32 { return b.internal(catalog.GroupOffsetsTopic).PartitionFor(id) }, GoodClock: b.deps.GoodClock, Unique: uuid,
 		})
 	b.closes("coordinator", func() error { b.groups.Close(); return nil })
@@ -56,6 +56,17 @@ func (b *Broker) led(r *replica.Replica, leader bool, epoch int32) {
 	} else {
 		of.Resign(tp.Partition)
 	}
+}
+
+// leadsOffsets reports whether the catalog shows this node as the leader of a partition of
+// __consumer_offsets in a leader epoch.
+func (b *Broker) leadsOffsets(partition, epoch int32) bool {
+	t := b.internal(catalog.GroupOffsetsTopic)
+	if t == nil {
+		return false
+	}
+	p := t.Partition(partition)
+	return p != nil && p.Leader == b.cfg.ID && p.LeaderEpoch == epoch
 }
 
 // internal is a topic in which coordinators keep what they know; nil while there is none.

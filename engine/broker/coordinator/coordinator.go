@@ -32,6 +32,10 @@ type Deps struct {
 	// PartitionFor is the partition of __consumer_offsets that a group belongs to, -1 while there
 	// is no such topic.
 	PartitionFor func(group string) int32
+	// Leads reports whether the catalog shows this node as the leader of a partition of
+	// __consumer_offsets in that epoch. It knows of an election before Resign is called. Committed
+	// offsets are not read from a partition for which it is false. Default: always true.
+	Leads func(partition, epoch int32) bool
 	// GoodClock says whether the wall clock is known to be right; without it no offset expires.
 	GoodClock func(clock.Now) bool
 	// Unique draws a random UUID for a new member's id.
@@ -67,6 +71,9 @@ func New(cfg Config, deps Deps) *Coordinator {
 	}
 	if deps.GoodClock == nil {
 		deps.GoodClock = func(clock.Now) bool { return true }
+	}
+	if deps.Leads == nil {
+		deps.Leads = func(int32, int32) bool { return true }
 	}
 	if deps.Budget == nil {
 		deps.Budget = budget.New(budget.Config{Groups: cfg.Limits.BytesMax, RetryWindow: func() time.Duration { return time.Minute }, Log: deps.Observer.Log})

@@ -101,6 +101,12 @@ func (k *groupKind) refuse(q group.Request, err *kerr.Error) group.Answer {
 	return group.Refuse(q, err)
 }
 
+// stale fences reads of committed offsets. Writes are fenced by their appends.
+func (k *groupKind) stale(q group.Request, partition, epoch int32) bool {
+	_, reads := q.(*group.FetchOffsets)
+	return reads && !k.deps.Leads(partition, epoch)
+}
+
 func (k *groupKind) patient(q group.Request) bool {
 	switch q.(type) {
 	case *group.Join, *group.Sync:

@@ -57,6 +57,8 @@ type kind[Q, A any] interface {
 	end(all iter.Seq[ledger[Q, A]])
 	// refuse is the answer when the coordinator, not the ledger, refuses a request.
 	refuse(q Q, err *kerr.Error) A
+	// stale reports whether a request must not be served from a ledger of that leader epoch.
+	stale(q Q, partition, epoch int32) bool
 	// patient reports whether a request waits for others, for minutes perhaps.
 	patient(q Q) bool
 }

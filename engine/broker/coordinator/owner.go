@@ -145,7 +145,7 @@ func (o *owner[Q, A]) request(m *message[Q, A]) {
 	switch {
 	case o.draining:
 		m.done(o.kind.refuse(m.request, kerr.CoordinatorNotAvailable))
-	case p == nil || p.gone:
+	case p == nil || p.gone || o.kind.stale(m.request, p.id, p.epoch):
 		m.done(o.kind.refuse(m.request, kerr.NotCoordinator))
 	case p.phase != active:
 		m.done(o.kind.refuse(m.request, kerr.CoordinatorLoadInProgress))

@@ -163,6 +163,9 @@ func (k *txnKind) end(all iter.Seq[ledger[txn.Request, txn.Answer]]) {
 
 func (k *txnKind) refuse(_ txn.Request, err *kerr.Error) txn.Answer { return txn.Refuse(err) }
 
+// stale is never true: whatever changes a transaction is fenced by its append.
+func (k *txnKind) stale(txn.Request, int32, int32) bool { return false }
+
 func (k *txnKind) patient(txn.Request) bool { return false }
 
 func (k *txnKind) draw() (int64, bool) {

@@ -22,7 +22,8 @@ import (
 // and epoch (version 9 on) belong to KIP-848 and are not looked at, as for Kafka's classic groups.
 // Version 1 has no error of its own: it stands at each partition. Groups and partitions that are
 // named again are answered once. Topics that the client may not describe are refused, and left out
-// where all are asked for.
+// where all are asked for. A node that cannot confirm that it is still the coordinator responds
+// with NOT_COORDINATOR: see offsetReader.
 
 func (s *Server) handle09OffsetFetch(r *request) {
 	req := r.body.(*kmsg.OffsetFetchRequest)
@@ -72,7 +73,7 @@ func (s *Server) handle09OffsetFetch(r *request) {
 		answer(&group.FetchAnswer{Outcome: group.Outcome{Err: kerr.GroupAuthorizationFailed}})
 		return
 	}
-	s.deps.Groups.Ask(r.context(), q, answer)
+	(&offsetReader{s: s, r: r}).fetch(q, answer)
 }
 
 // failedTopics puts an error at each partition.
@@ -103,6 +104,7 @@ func (s *Server) fetchOffsetsOfGroups(r *request, req *kmsg.OffsetFetchRequest) 
 	resp.Groups = make([]kmsg.OffsetFetchResponseGroup, len(req.Groups))
 	g := gather{left: len(req.Groups) + 1, done: func() { r.respondOwned(resp) }}
 	snap, sees := s.deps.Catalog.Current(), r.sight(acl.Describe, acl.Topic)
+	reader := offsetReader{s: s, r: r}
 	for i := range req.Groups {
 		in, out := &req.Groups[i], &resp.Groups[i]
 		out.Group = in.Group
@@ -118,7 +120,7 @@ func (s *Server) fetchOffsetsOfGroups(r *request, req *kmsg.OffsetFetchRequest) 
 		var missing []kmsg.OffsetFetchResponseGroupTopic
 		q.Topics, missing = r.fetchedTopics(snap, in)
 		byID := r.version >= 10
-		s.deps.Groups.Ask(r.context(), q, func(answer group.Answer) {
+		reader.fetch(q, func(answer group.Answer) {
 			a := answer.(*group.FetchAnswer)
 			out.ErrorCode = groupCode(a.Err)
 			if a.Err == nil {

@@ -28,6 +28,7 @@ type groupRig struct {
 	*rig
 	coordinator *coordinator.Coordinator
 	settings    atomic.Pointer[group.Settings]
+	deposed     atomic.Bool // the catalog shows another coordinator
 }
 
 func newGroupRig(t testing.TB, options ...rigOption) *groupRig {
@@ -40,6 +41,7 @@ func newGroupRig(t testing.TB, options ...rigOption) *groupRig {
 		Runtime:      mailbox.NewThreads(clock.System()),
 		Settings:     func() group.Settings { return *g.settings.Load() },
 		PartitionFor: func(id string) int32 { return g.catalog.Current().Topic(catalog.GroupOffsetsTopic).PartitionFor(id) },
+		Leads:        func(int32, int32) bool { return !g.deposed.Load() },
 		Unique:       func() string { return fmt.Sprint("unique-", ids.Add(1)) },
 	})
 	t.Cleanup(g.coordinator.Close)
