@@ -51,9 +51,9 @@ func (o *owner) sayOffline() {
 // errLost says that a replica's log is not where it should be.
 var errLost = errors.New("the log is lost")
 
-// renew has a replica that is lost, or cannot be repaired in place, begin anew, once the catalog says that nobody counts
-// on it: another leads, and it is neither in sync nor eligible. It was told offline then, and comes
-// back into the ISR by what it copies alone.
+// renew restarts a replica that is lost, or cannot be repaired in place, with an empty log. It waits
+// until another node leads and the replica is neither in sync nor eligible. The replica was reported
+// offline, so it rejoins the ISR only with the records that it copies.
 func (o *owner) renew(p *part) {
 	if p.phase != phaseOffline || p.remove || p.repairing() || !(errors.Is(p.err, seglog.ErrCorrupt) || errors.Is(p.err, errLost)) || !o.registered() {
 		return
