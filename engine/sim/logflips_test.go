@@ -78,7 +78,7 @@ func (l *logFlips) flip() {
 
 // inBatch picks a byte of the batch at a position, often one outside the CRC. The batch must be
 // acknowledged, and another running node must have it. cached says that the node has just written
-// it, and serves it from the page cache: a flip on the device would show only after a restart.
+// or verified it, and serves it from the page cache: a flip on the device shows only after a restart.
 func (l *logFlips) inBatch(b *box, file vfs.Info, position int64) (at int64, key string, cached, ok bool) {
 	content, err := vfs.ReadFile(b.mem, file.Name, 1<<30)
 	s := batch.Scan(content)
@@ -95,7 +95,7 @@ func (l *logFlips) inBatch(b *box, file vfs.Info, position int64) (at int64, key
 				switch v := r.View(); {
 				case r.TopicPartition().String() != partition:
 				case other == b:
-					cached = h.LastOffset() >= v.Log.RecentFrom()
+					cached = h.LastOffset() >= v.Log.RecentFrom() || v.Leader && v.Log.Verified(h.BaseOffset, position)
 				case v.HighWatermark > h.LastOffset() && v.Log.EpochFor(h.LastOffset()) == h.LeaderEpoch:
 					copied = true
 				}

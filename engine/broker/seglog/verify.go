@@ -198,6 +198,12 @@ func (r *Recent) Age(end int64) {
 	r.next = end
 }
 
+// Verified reports whether a consumer's read skips verification at a position of the segment that
+// holds offset, because an earlier read has verified it.
+func (v View) Verified(offset, position int64) bool {
+	return v.segs[max(segmentFor(v.segs, offset), 0)].latest().files.verified.covers(position, position+1)
+}
+
 // forgetVerified makes consumers' reads verify older data again. The page cache may have dropped it
 // by now, and what the device returns instead was never checked.
 func (v View) forgetVerified() {
