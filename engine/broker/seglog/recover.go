@@ -116,7 +116,7 @@ func isFlipped(f vfs.File, position, size int64) bool {
 	return flipped
 }
 
-// trustedTail is the state of a segment as far as its two indexes can be believed.
+// trustedTail is the state of a segment as far as its two indexes are trusted.
 //
 // Entries wait in memory, so those of batches below the recovery point may have been written after
 // it was set. A power cut may then keep the offset index and take the time index. The tail therefore

@@ -8,7 +8,7 @@
 //  2. Each hole is resolved. Its batches come from other replicas, or from its own bytes if the
 //     damage lies outside the CRC. If neither works and an unreachable replica may have a copy, the
 //     repair ends here and changes nothing.
-//  3. The segment is written anew. Offsets that no replica has get a filler, and their damaged bytes
+//  3. The segment is rewritten. Offsets that no replica has get a filler, and their damaged bytes
 //     are quarantined. Transactions whose marker may be among them are aborted.
 //  4. Indexes are rebuilt from the log.
 //

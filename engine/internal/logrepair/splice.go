@@ -15,7 +15,7 @@ import (
 	"cairn/engine/internal/damage"
 )
 
-// splicing writes a segment anew: its own verified batches, and those that fill its holes.
+// splicing rewrites a segment: its own verified batches, and those that fill its holes.
 type splicing struct {
 	*repair
 	out    io.Writer
