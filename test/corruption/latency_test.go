@@ -14,10 +14,10 @@ import (
 )
 
 // BenchmarkProducerDuringScrub sends 1,000 records of 100 bytes a second with acks=all, in phases
-// that alternate: while `cairn scrub` reads 256 MiB on each node, and for as long without it. A
-// requested scrub reads four times as fast as a scheduled one.
+// that alternate: while `cairn scrub` reads 64 MiB on each node, and for as long without it. A
+// requested scrub reads twice as fast as a scheduled one.
 func BenchmarkProducerDuringScrub(b *testing.B) {
-	const phases, storedBytes = 5, 256 << 20
+	const phases, storedBytes = 8, 64 << 20
 	c := startCluster(b)
 	c.createTopic("stored", 4, "segment.bytes", "33554432")
 	c.createTopic("live", 4)

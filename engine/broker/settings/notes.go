@@ -69,7 +69,7 @@ var brokerNotes = map[string]note{
 	"broker.id":                                                   {NoEffect, "The number of this broker. cairn takes it from --node, or from the data directory."},
 	"broker.rack":                                                 {Effective, "Where this broker stands."},
 	"replica.selector.class":                                      {Effective, "Which replica consumers read from: " + RackAwareSelector + " sends those that name their rack to an in-sync replica in it. Without it they read from the leader."},
-	"cairn.scrub.bytes.per.second":                                {Effective, "How fast the scheduled scrub reads at most. `cairn scrub` reads four times as fast. Both use the disk for at most a quarter of the time."},
+	"cairn.scrub.bytes.per.second":                                {Effective, "How fast the scheduled scrub reads at most. `cairn scrub` reads twice as fast. Both use the disk for at most a quarter of the time."},
 	"cairn.scrub.interval.ms":                                     {Effective, "The time between two scheduled scrubs, in milliseconds. 0 switches them off."},
 	"cairn.rebalance.away.ms":                                     {Effective, "How long a node stays away before the replicas on it are made anew on others, in milliseconds. The controller that counts begins anew when another node becomes it."},
 	"cairn.retry.window.ms":                                       {Effective, "How long the state of a producer or a transactional id is protected from eviction after its last use, in milliseconds. Keep it above the producers' delivery.timeout.ms. A shorter window lets a node serve more short-lived producers."},

@@ -23,7 +23,7 @@ const (
 	// a slow or busy device is used a quarter of the time.
 	restFactor = 3
 	// requestedSpeedup multiplies the rate of a pass that an admin waits for.
-	requestedSpeedup = 4
+	requestedSpeedup = 2
 	// pauseMin is the shortest pause that is worth a timer.
 	pauseMin = 2 * time.Millisecond
 	// repairsMax bounds how often one segment is repaired and verified again. Each of its files
