@@ -108,8 +108,9 @@ func (c *SegmentCheck) Step(bytesMax int64) (read int64, done bool, err error) {
 		c.evicted = until + evictUnit
 	}
 	defer func() { vfs.DropCache(c.log, from&^(evictUnit-1), from%evictUnit+max(read, 1)) }()
-	for ok := true; c.r.pos+c.r.size < from+bytesMax; {
-		if ok, err = c.q.nextVerified(&c.r); err != nil {
+	for c.r.pos+c.r.size < from+bytesMax {
+		ok, err := c.q.nextVerified(&c.r)
+		if err != nil {
 			return read, false, c.v.readError(c.s, c.r.pos, err)
 		}
 		if !ok {

@@ -169,7 +169,9 @@ func (g *Integrity) flippedTopicID(tp TopicPartition, id ID) bool {
 func (g *Integrity) RestoreTopicID(tp TopicPartition, id ID, certain bool) (*CorruptionError, error) {
 	d := g.dir
 	_, err := d.TopicID(tp)
-	if _, known := d.HighWatermark(tp); d.Failed() != nil || !(certain && known && errors.Is(err, ErrCorrupt)) && !g.flippedTopicID(tp, id) {
+	_, known := d.HighWatermark(tp)
+	online, garbled := d.Failed() == nil, certain && known && errors.Is(err, ErrCorrupt)
+	if !online || !garbled && !g.flippedTopicID(tp, id) {
 		return nil, nil
 	}
 	var all Rewritten
