@@ -79,6 +79,7 @@ type process struct {
 	left  string        // a directory to be removed when it is closed
 	// closing: it is being closed; closed: nothing of it is left.
 	closing, closed bool
+	restartDue      bool   // a timer will kill it, even after the faults have ended
 	giveUp          func() // where it waits for a cluster
 }
 

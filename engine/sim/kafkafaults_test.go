@@ -54,7 +54,7 @@ func (f *faults) badLogDirectory() {
 	}
 	f.count("bad log directory", b.id)
 	p := b.proc
-	p.doomed = true
+	p.doomed, p.restartDue = true, true
 	p.disk.Arm(vfs.Fault{Ops: vfs.OpSync, Name: topicsDir, Sticky: true})
 	f.w.sched.After(time.Second+f.duration(3*time.Second), "repaired", func() {
 		if b.proc == p && !b.stopping {

@@ -121,6 +121,10 @@ func (l *logFlips) judge() {
 	}
 	w := l.f.w
 	for _, id := range w.ids {
+		if w.boxes[id].proc == nil {
+			w.failf("node %d is down before its scrub", id)
+			return
+		}
 		scrubber := w.boxes[id].proc.Scrubber
 		if !w.runUntil(quietMax, func() bool { return scrubber.Start(damage.ScrubRequest{}) == nil }) ||
 			!w.runUntil(wholeMax, func() bool { return !scrubber.Status().Requested }) {

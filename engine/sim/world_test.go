@@ -421,7 +421,7 @@ func (w *world) settle() {
 		index, _ := w.boxes[w.ids[0]].appliedIndex()
 		for _, id := range w.ids {
 			b := w.boxes[id]
-			if i, serves := b.appliedIndex(); !serves || i != index {
+			if i, serves := b.appliedIndex(); !serves || i != index || b.proc.restartDue {
 				return false
 			}
 		}
