@@ -79,7 +79,7 @@ func fromStart() kgo.Opt {
 // record, and the replica is repaired without a scrub.
 func TestFetchFindsDamageAndLeadershipMoves(t *testing.T) {
 	t.Parallel()
-	s := threeBrokers(t)
+	s := threeBrokersWith(t, func(uint64) map[string]string { return map[string]string{"log.retention.check.interval.ms": "100"} })
 	writeSingly(t, s.kafka(), 3, 20)
 	s.whole("t")
 	state := func() (leader uint64, epoch int32) {
@@ -91,12 +91,12 @@ func TestFetchFindsDamageAndLeadershipMoves(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	garbleRecord(t, s.configs[leader].Data, 7)
-	s.eventually("the records are no longer recent", func() bool {
-		span, _, err := r.View().Log.ReadCommitted(0, 1<<20, 20, true)
-		span.Release()
-		return err != nil
+	// The fetch of a slow follower may have verified them.
+	s.eventually("the records are neither recent nor verified", func() bool {
+		log := r.View().Log
+		return log.RecentFrom() == 20 && !log.Verified(0, 0)
 	})
+	garbleRecord(t, s.configs[leader].Data, 7)
 	consumeAll(t, s.kafka(fromStart()), 20)
 	s.eventually("the replica is repaired", func() bool { return slices.ContainsFunc(s.nodes[leader].scrub.Status().Damage, damage.Report.Repaired) })
 	s.whole("t")
