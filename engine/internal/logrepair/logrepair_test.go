@@ -319,6 +319,31 @@ func TestCompactedLogIsCopiedWhole(t *testing.T) {
 	}
 }
 
+// The replica that has the damaged batch goes offline during the repair, and the remaining one has
+// compacted that batch away. The log must equal one of theirs, never a mixture.
+func TestSourceGoesOfflineDuringRepair(t *testing.T) {
+	for reads := range 4 {
+		h := newHistory(4, 60)
+		all := newNodes(t, 3, h)
+		n, first, donor := all[0], all[1], all[2]
+		donor.compactAway(plain)
+		n.cfg.Compact = true
+		left := reads
+		first.onRead = func() { first.away, left = left <= 0, left-1 }
+		dropped := slices.DeleteFunc(slices.Clone(h.batches[:len(h.batches)-1]), func(b []byte) bool { return !plain(headerOf(b)) })
+		n.garble(headerOf(dropped[len(dropped)/2]).BaseOffset, 30, 20)
+		if err := n.healBy(func() error { _, err := n.scrub(); return err }); errors.Is(err, errChanged) {
+			n.heal()
+		} else {
+			n.must(err)
+		}
+		compacted, _ := donor.consume()
+		if got, err := n.consume(); err != nil || !slices.Equal(got, compacted) && !slices.Equal(got, h.committed(0)) {
+			t.Fatalf("offline after %d reads: %+v: a consumer gets %v, %v", reads, n.outcomes, got, err)
+		}
+	}
+}
+
 // A follower's last batch, after a gap and beyond the recovery point, has a flipped bit. The leader
 // has compacted it away since, and its next batch is of a later epoch. Nothing is lost.
 func TestLastBatchCompactedAwayElsewhere(t *testing.T) {

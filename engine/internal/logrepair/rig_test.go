@@ -116,6 +116,7 @@ type node struct {
 
 	peers            []*node
 	away             bool
+	onRead           func() // before another node reads from this one
 	internal, accept bool
 	outcomes         []Outcome
 }
@@ -298,6 +299,9 @@ func (n *node) repair(cause *seglog.CorruptionError) (Outcome, error) {
 	req := Request{Dir: n.dir, Partition: testTP, TopicID: testID, Config: n.cfg, File: cause.File, Internal: n.internal, AcceptLoss: n.accept}
 	for _, p := range n.peers {
 		req.Peers = append(req.Peers, Peer{ID: p.id, LeaderEpoch: -1, Read: func(offset int64) (seglog.Intact, error) {
+			if p.onRead != nil {
+				p.onRead()
+			}
 			if p.away {
 				return seglog.Intact{}, errors.New("away")
 			}

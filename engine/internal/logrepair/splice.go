@@ -105,16 +105,27 @@ func (s *splicing) fill(h *hole) error {
 	if h.restored != nil {
 		return s.write(h.restored)
 	}
-	f := s.filling(h)
-	f.onBatch = func(_ int32, _ *batch.Header, whole []byte) error { return s.write(whole) }
+	f, written := s.filling(h), int64(0)
+	f.onBatch = func(_ int32, _ *batch.Header, whole []byte) error {
+		written += int64(len(whole))
+		return s.write(whole)
+	}
 	f.onMissing = func(m missing) error {
 		if !slices.ContainsFunc(h.missing, func(was missing) bool { return was.span == m.span && was.obsolete == m.obsolete }) {
 			return errChanged
 		}
 		return s.giveUp(h, m)
 	}
-	if err := f.run(); err != nil || s.next >= h.To || h.From == h.To {
+	if err := f.run(); err != nil {
 		return err
+	}
+	// Another replica may have responded this time, or the same one has compacted meanwhile. Its
+	// batches may lack a tombstone whose record is still here: see donor.
+	if s.Config.Compact && written != h.bytes {
+		return errChanged
+	}
+	if s.next >= h.To || h.From == h.To {
+		return nil
 	}
 	return s.write(appendEmpty(h.To, s.epochAt(h, h.To-1)))
 }
