@@ -45,8 +45,9 @@ type compaction struct {
 	step  time.Duration // when the present step was spawned
 	done  compact.Done  // before it
 
-	ready *seglog.Rewrite
-	over  bool
+	replica *replica.Replica // the part's when the pass began; a repair closes it, and opens another
+	ready   *seglog.Rewrite
+	over    bool
 }
 
 // looked is what a look over a directory's compacted logs found.
@@ -154,7 +155,7 @@ func (o *owner) compactionOf(p *part, v *replica.View) *compaction {
 		s.LagMax = -1
 	}
 	good := o.deps.GoodClock != nil && o.deps.GoodClock(o.now)
-	return &compaction{part: p, begun: o.now, work: compact.Work{
+	return &compaction{part: p, replica: p.replica, begun: o.now, work: compact.Work{
 		View: v.Log, Settings: s, Now: compact.Time{Ms: o.now.UnixMilli(), Good: good},
 		KeepPurgeable: p.copiers.hold(o.now.Mono, settings.Milliseconds("log.cleaner.backoff.ms"), p.replica.BeingCopied()),
 		Look:          compact.Look{Limit: v.LastStable}, // until run has looked
@@ -211,6 +212,10 @@ func (o *owner) onCompactLooked(c *compactor, l *looked) {
 		return
 	}
 	p := l.best.part
+	if p.replica != l.best.replica {
+		o.compactSoon()
+		return
+	}
 	c.job, c.busy = l.best, true
 	// After the view was taken: the last batch of a producer in it is then the last, or another
 	// follows behind it.
@@ -262,7 +267,8 @@ func (o *owner) compactStep(c *compactor) {
 var errLeft = errors.New("partition closed, or no longer compacted")
 
 func (o *owner) compactLeft(x *compaction) bool {
-	return o.stopping != nil || o.parts[x.part.tp] != x.part || x.part.phase != phaseOpen || !x.part.topic.Settings.Compact
+	return o.stopping != nil || o.parts[x.part.tp] != x.part || x.part.phase != phaseOpen || x.part.replica != x.replica ||
+		!x.part.topic.Settings.Compact
 }
 
 // compactRate is log.cleaner.io.max.bytes.per.second.
@@ -284,6 +290,8 @@ func (o *owner) onCompacted(c *compactor, err error) {
 	switch {
 	case err != nil:
 		o.compactEnd(c, err)
+	case x.part.replica != x.replica:
+		o.compactEnd(c, errLeft)
 	case x.ready != nil:
 		c.busy = true
 		x.part.replica.ReplacePurged(x.ready, x.pass.Purged(), func(err error) {
