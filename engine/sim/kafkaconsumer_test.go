@@ -96,7 +96,7 @@ func (c *consumer) fetch(box uint64, parts []partitionName) {
 		part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p.partition, c.positions[p], 1<<20, c.leaders[p].epoch
 		t.Partitions = append(t.Partitions, part)
 		req.Topics = append(req.Topics, t)
-		asked[p], deleted[p] = c.positions[p], c.w.kafka.truth[p].deleted
+		asked[p], deleted[p] = c.positions[p], c.w.kafka.deletedAt(box, p)
 	}
 	c.fetching[box] = true
 	restarts := c.restarts

@@ -230,6 +230,22 @@ func (k *kafka) look(b *box) {
 	}
 }
 
+// deletedAt is the offset below which a node must not serve records. As in Kafka, a leader that has
+// been replaced and does not know it yet still serves its own log.
+func (k *kafka) deletedAt(box uint64, p partitionName) int64 {
+	t := k.truth[p]
+	deleted := t.deleted
+	if proc := k.w.boxes[box].proc; proc != nil && proc.Replicas != nil && len(t.leaders) > 0 {
+		latest := slices.Max(slices.Collect(maps.Keys(t.leaders)))
+		proc.Replicas(func(r *replica.Replica) {
+			if v := r.View(); nameOf(r) == p && v.Leader && v.LeaderEpoch < latest {
+				deleted = min(deleted, v.Start)
+			}
+		})
+	}
+	return deleted
+}
+
 func (k *kafka) changed(b *box, r *replica.Replica, old, v *replica.View) {
 	p := nameOf(r)
 	t := k.truth[p]

@@ -126,12 +126,19 @@ func (l *logFlips) judge() {
 			return
 		}
 		scrubber := w.boxes[id].proc.Scrubber
-		if !w.runUntil(quietMax, func() bool { return scrubber.Start(damage.ScrubRequest{}) == nil }) ||
-			!w.runUntil(wholeMax, func() bool { return !scrubber.Status().Requested }) {
-			w.failf("node %d does not finish a scrub: %+v", id, scrubber.Status())
-			return
+		var status damage.ScrubStatus
+		// A partition that did not open on a full disk is skipped until its next attempt.
+		for range 10 {
+			if !w.runUntil(quietMax, func() bool { return scrubber.Start(damage.ScrubRequest{}) == nil }) ||
+				!w.runUntil(wholeMax, func() bool { return !scrubber.Status().Requested }) {
+				w.failf("node %d does not finish a scrub: %+v", id, scrubber.Status())
+				return
+			}
+			if status = scrubber.Status(); status.Skipped == 0 {
+				break
+			}
+			w.runUntil(2*time.Second, func() bool { return false })
 		}
-		status := scrubber.Status()
 		if status.Skipped > 0 || slices.ContainsFunc(status.Damage, func(r damage.Report) bool { return r.Partition != "" && !r.Repaired() }) {
 			w.failf("node %d has corruption after a scrub: %+v", id, status)
 		}
