@@ -79,10 +79,11 @@ func (f *filling) step(at int64) (int64, error) {
 			}
 			continue
 		}
+		// A later source stands in only up to m.to, where an earlier one has batches again.
 		if next := f.compactedAway(source.ID, at, got); next > at {
-			return next, nil
+			return min(next, m.to), nil
 		}
-		next, foreign, err := f.take(source.ID, at, got.Batches)
+		next, foreign, err := f.take(source.ID, at, m.to, got.Batches)
 		if err != nil || next > at {
 			return next, err
 		}
@@ -142,17 +143,17 @@ func verify(batches []byte) error {
 	return s.Err()
 }
 
-// take passes on the batches that fit the range from an offset on, and returns the offset up to
-// which the source has accounted for it. A batch beyond the range shows that compaction has removed
-// the rest. foreign says that the source has a batch of another history there.
-func (f *filling) take(source int32, at int64, batches []byte) (next int64, foreign bool, err error) {
-	for s := batch.Scan(batches); at < f.to && s.Next(); {
+// take passes on the batches that begin between at and end and fit the range. It returns the offset
+// up to which the source has accounted for the range. A batch beyond end shows that compaction has
+// removed the rest. foreign says that the source has a batch of another history there.
+func (f *filling) take(source int32, at, end int64, batches []byte) (next int64, foreign bool, err error) {
+	for s := batch.Scan(batches); at < end && s.Next(); {
 		h := s.Header()
 		switch {
 		case !f.ours(source, h):
 			return at, true, nil
-		case h.BaseOffset >= f.to:
-			return f.to, false, nil
+		case h.BaseOffset >= end:
+			return end, false, nil
 		case h.BaseOffset < at || h.NextOffset() > f.to:
 			return at, false, nil
 		}

@@ -131,36 +131,55 @@ func stopped(stop <-chan struct{}) error {
 // holesMax bounds the holes of one segment that a repair keeps track of.
 const holesMax = 10_000
 
-// segment verifies segment i and rewrites it if it has holes.
-func (r *repair) segment(i int) (Outcome, error) {
-	var holes []*hole
+// layout is what a survey found in one segment.
+type layout struct {
+	holes   []*hole
+	fillers []span // offsets that an earlier repair gave up
+	end     int64  // offset after the last piece that is not torn
+	epoch   int32  // highest leader epoch
+	torn    bool
+}
+
+// survey verifies segment i and resolves its holes.
+func (r *repair) survey(i int) (layout, error) {
+	l := layout{end: r.salvage.Segments()[i].Base}
 	err := r.salvage.Survey(i, func(p seglog.Piece, file io.ReaderAt) error {
-		if p.Damage == nil || p.Torn {
+		if l.torn = p.Torn; l.torn {
 			return stopped(r.Stop)
 		}
-		if len(holes) == holesMax {
+		l.end, l.epoch = p.To, max(l.epoch, p.Header.LeaderEpoch)
+		if p.Damage == nil {
+			if seglog.IsFiller(&p.Header) {
+				l.fillers = append(l.fillers, span{p.Header.BaseOffset, p.To})
+			}
+			return stopped(r.Stop)
+		}
+		if len(l.holes) == holesMax {
 			return fmt.Errorf("%w: more than %d damaged places in one segment", ErrNotRepairable, holesMax)
 		}
 		h, err := r.resolve(p, file)
-		holes = append(holes, h)
+		l.holes = append(l.holes, h)
 		return err
 	})
+	return l, err
+}
+
+// segment verifies segment i and rewrites it if it has holes.
+func (r *repair) segment(i int) (Outcome, error) {
+	l, err := r.survey(i)
 	if err != nil {
 		return Outcome{}, err
 	}
-	if len(holes) == 0 {
+	if len(l.holes) == 0 {
 		return Outcome{State: damage.Repaired, Detail: "the segment's batches are intact, and its indexes were rebuilt"}, r.salvage.DropIndexes(i)
 	}
-	if out, blocked := r.blocked(holes); blocked {
+	if out, blocked := r.blocked(l.holes); blocked {
 		return out, nil
 	}
-	if donor := r.donor(holes); donor != nil {
-		if err := r.resync(*donor); !errors.Is(err, errIncomplete) {
-			return Outcome{State: damage.Repaired, Detail: fmt.Sprintf("the compacted log was copied from node %d", donor.ID)}, err
-		}
-		r.salvage.Close()
+	if j := slices.IndexFunc(l.holes, (*hole).compactedDifferently); j >= 0 && r.Config.Compact {
+		return r.resync(l.holes[j])
 	}
-	return r.splice(i, holes)
+	return r.splice(i, l.holes)
 }
 
 // blocked reports whether records would be lost that may not be given up yet.

@@ -147,9 +147,7 @@ func TestLossIsExactAndHidesAbortedRecords(t *testing.T) {
 		}
 		markers += len(losses[0].Aborted)
 		want := slices.DeleteFunc(h.committed(0), func(offset int64) bool {
-			return offset >= head.BaseOffset && offset < head.NextOffset() || slices.ContainsFunc(losses[0].Aborted, func(x seglog.LostTxn) bool {
-				return offset >= x.FirstOffset && offset < head.BaseOffset && h.producerAt(offset) == x.ProducerID
-			})
+			return offset >= head.BaseOffset && offset < head.NextOffset() || h.abortedBy(losses[0], offset)
 		})
 		got, err := n.consume()
 		if slices.ContainsFunc(got, func(offset int64) bool { return h.aborted[offset] }) || err != nil {
@@ -162,6 +160,13 @@ func TestLossIsExactAndHidesAbortedRecords(t *testing.T) {
 	if markers == 0 {
 		t.Error("no marker was lost")
 	}
+}
+
+// abortedBy reports whether a record belongs to a transaction that counts as aborted after a loss.
+func (h *history) abortedBy(loss seglog.Loss, offset int64) bool {
+	return slices.ContainsFunc(loss.Aborted, func(x seglog.LostTxn) bool {
+		return offset >= x.FirstOffset && offset < loss.From && h.producerAt(offset) == x.ProducerID
+	})
 }
 
 func (h *history) producerAt(offset int64) int64 {
@@ -316,6 +321,48 @@ func TestCompactedLogIsCopiedWhole(t *testing.T) {
 	want, _ := donor.consume()
 	if got, err := n.consume(); err != nil || !slices.Equal(got, want) || len(want) == len(h.committed(0)) || n.outcomes[0].State != damage.Repaired {
 		t.Fatalf("%+v: a consumer gets %v, %v; want %v", n.outcomes, got, err, want)
+	}
+}
+
+// As above, and another batch is damaged on both replicas. Exactly that batch is lost, and the rest
+// is still copied whole, whether the loss is recorded by this repair or was by an earlier one.
+func TestCompactedLogIsCopiedWholeAroundALoss(t *testing.T) {
+	for seed := range *seeds {
+		r, h := rand.New(rand.NewPCG(seed, 8)), newHistory(seed, 60)
+		all := newNodes(t, 2, h)
+		n, donor := all[0], all[1]
+		donor.compactAway(plain)
+		n.cfg.Compact = true
+		kept, _ := donor.consume()
+		pick := func(ok func(*batch.Header) bool) *batch.Header {
+			all := slices.DeleteFunc(slices.Clone(h.batches[:len(h.batches)-1]), func(b []byte) bool { return !ok(headerOf(b)) })
+			return headerOf(all[r.IntN(len(all))])
+		}
+		lost := pick((*batch.Header).HasProducerID)
+		// The donor cannot tell what it had compacted next to its damaged batch. Those records stay.
+		nextToLost := func(offset int64) bool {
+			return h.producerAt(offset) < 0 && !slices.ContainsFunc(h.batches, func(b []byte) bool {
+				base := headerOf(b).BaseOffset
+				return !plain(headerOf(b)) && min(offset, lost.BaseOffset) < base && base < max(offset, lost.BaseOffset)
+			})
+		}
+		n.garble(lost.BaseOffset, 30, 20)
+		donor.garble(lost.BaseOffset, 30, 20)
+		if seed%2 == 0 {
+			n.heal()
+		}
+		n.garble(pick(func(b *batch.Header) bool { return plain(b) && !nextToLost(b.BaseOffset) }).BaseOffset, 30, 20)
+		n.heal()
+		losses, err := n.dir.Integrity.Losses(testTP)
+		if err != nil || len(losses) != 1 || losses[0].From != lost.BaseOffset || losses[0].To != lost.NextOffset() {
+			t.Fatalf("seed %d: %+v was damaged, and the losses are %+v, %v", seed, lost, losses, err)
+		}
+		want := slices.DeleteFunc(kept, func(offset int64) bool {
+			return offset >= lost.BaseOffset && offset < lost.NextOffset() || h.abortedBy(losses[0], offset) || nextToLost(offset)
+		})
+		if got, err := n.consume(); err != nil || !slices.Equal(slices.DeleteFunc(got, nextToLost), want) {
+			t.Fatalf("seed %d: %+v: a consumer gets %v, %v; want %v", seed, n.outcomes, got, err, want)
+		}
 	}
 }
 

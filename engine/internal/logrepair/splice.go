@@ -3,7 +3,6 @@ package logrepair
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"math"
 	"math/bits"
@@ -19,6 +18,7 @@ import (
 type splicing struct {
 	*repair
 	out    io.Writer
+	index  int   // of the segment that is being written
 	next   int64 // offset after the last batch written
 	open   *openTxns
 	losses []lostHole
@@ -28,13 +28,18 @@ type splicing struct {
 }
 
 type lostHole struct {
-	hole seglog.Piece
-	loss seglog.Loss
+	segment int
+	hole    seglog.Piece
+	loss    seglog.Loss
+}
+
+func (r *repair) splicing() *splicing {
+	return &splicing{repair: r, open: newOpenTxns(), firstMarker: math.MaxInt64}
 }
 
 // splice rewrites segment i, whose holes were resolved in this order.
 func (r *repair) splice(i int, holes []*hole) (Outcome, error) {
-	s := &splicing{repair: r, open: newOpenTxns(), firstMarker: math.MaxInt64}
+	s := r.splicing()
 	if slices.ContainsFunc(holes, func(h *hole) bool { return len(h.missing) > 0 && !h.noMarker }) {
 		var err error
 		if s.open, err = r.openBefore(i); err != nil {
@@ -43,7 +48,7 @@ func (r *repair) splice(i int, holes []*hole) (Outcome, error) {
 	}
 	size, left := r.salvage.Segments()[i].Size, holes
 	err := r.salvage.Rewrite(i, func(w io.Writer) error {
-		s.out = w
+		s.out, s.index = w, i
 		return r.salvage.Survey(i, func(p seglog.Piece, file io.ReaderAt) error {
 			switch {
 			case p.Torn:
@@ -59,19 +64,25 @@ func (r *repair) splice(i int, holes []*hole) (Outcome, error) {
 			return s.fill(h)
 		})
 	})
+	return s.commit(holes, err)
+}
+
+// commit records the losses and replaces the rewritten segments, unless writing them failed with
+// err.
+func (s *splicing) commit(holes []*hole, err error) (Outcome, error) {
 	if errors.Is(err, errUndecided) {
 		return Outcome{State: damage.Unrepairable, Detail: err.Error()}, nil
 	}
 	for _, l := range s.losses {
 		if err == nil {
-			err = r.salvage.Quarantine(i, l.hole, l.loss)
+			err = s.salvage.Quarantine(l.segment, l.hole, l.loss)
 		}
 	}
 	if err == nil && s.firstMarker < math.MaxInt64 {
-		err = r.salvage.DropSnapshots(s.firstMarker)
+		err = s.salvage.DropSnapshots(s.firstMarker)
 	}
 	if err == nil {
-		err = r.salvage.Commit(!r.abortsChanged)
+		err = s.salvage.Commit(!s.abortsChanged)
 	}
 	return s.outcome(holes), err
 }
@@ -120,7 +131,7 @@ func (s *splicing) fill(h *hole) error {
 		return err
 	}
 	// Another replica may have responded this time, or the same one has compacted meanwhile. Its
-	// batches may lack a tombstone whose record is still here: see donor.
+	// batches may lack a tombstone whose record is still here: see resync.
 	if s.Config.Compact && written != h.bytes {
 		return errChanged
 	}
@@ -175,7 +186,7 @@ func (s *splicing) giveUp(h *hole, m missing) error {
 		}
 	}
 	if !m.obsolete {
-		s.losses = append(s.losses, lostHole{h.Piece, loss})
+		s.losses = append(s.losses, lostHole{s.index, h.Piece, loss})
 	}
 	if at == m.to {
 		return nil
@@ -233,84 +244,4 @@ func (s *splicing) outcome(holes []*hole) Outcome {
 		out.Detail = "restored from the replica's own data"
 	}
 	return out
-}
-
-// errIncomplete ends a resync that finds offsets which no replica has.
-var errIncomplete = errors.New("no complete copy")
-
-// donor is the replica whose whole log has to be copied, or nil. Each replica compacts by itself.
-// If another one has not the very batches that were damaged, it may have dropped a tombstone or a
-// marker whose records are still here, or may have kept a record whose tombstone is gone here.
-// Splicing the two would bring deleted or aborted records back.
-func (r *repair) donor(holes []*hole) *Peer {
-	if !r.Config.Compact || slices.ContainsFunc(holes, func(h *hole) bool { return len(h.missing) > 0 }) {
-		return nil
-	}
-	i := slices.IndexFunc(holes, func(h *hole) bool { return h.restored == nil && h.bytes != h.Size && h.From < h.To })
-	if i < 0 {
-		return nil
-	}
-	// Peers are asked in order, so without a source the first reachable one has dropped it all.
-	for j, p := range r.Peers {
-		if slices.Contains(holes[i].sources, p.ID) {
-			return &r.Peers[j]
-		}
-		if _, err := p.Read(holes[i].From); err == nil && len(holes[i].sources) == 0 {
-			return &r.Peers[j]
-		}
-	}
-	return nil
-}
-
-// resync replaces all segments by the donor's batches. Where the donor is damaged or behind, this
-// replica's own stay.
-func (r *repair) resync(donor Peer) error {
-	ours := func(source int32, h *batch.Header) bool {
-		return source == self || h.LeaderEpoch == r.salvage.EpochFor(h.LastOffset()) || h.LastOffset() < r.salvage.StartOffset()
-	}
-	cleaned := map[int32]int64{}
-	for i, part := range r.salvage.Segments() {
-		end, epoch, torn := part.Base, int32(0), false
-		err := r.salvage.Survey(i, func(p seglog.Piece, _ io.ReaderAt) error {
-			if torn = p.Torn; !torn {
-				end, epoch = p.To, max(epoch, p.Header.LeaderEpoch)
-			}
-			return stopped(r.Stop)
-		})
-		if err == nil && end > part.Base {
-			f := &filling{span: span{part.Base, end}, sources: r.sourcesFrom(donor), ours: ours, epoch: math.MaxInt32, start: r.salvage.StartOffset(), stop: r.Stop, cleaned: cleaned}
-			err = r.salvage.Rewrite(i, func(w io.Writer) error { return r.copyRange(f, w, max(epoch, r.salvage.EpochFor(end-1))) })
-		}
-		if err != nil {
-			return err
-		}
-		if torn {
-			break
-		}
-	}
-	if err := r.salvage.ResetCleaned(); err != nil {
-		return err
-	}
-	r.abortsChanged = true
-	return r.salvage.Commit(false)
-}
-
-func (r *repair) copyRange(f *filling, w io.Writer, lastEpoch int32) error {
-	next := f.from
-	f.onBatch = func(_ int32, h *batch.Header, whole []byte) error {
-		next = h.NextOffset()
-		_, err := w.Write(whole)
-		return err
-	}
-	f.onMissing = func(m missing) error {
-		if m.obsolete {
-			return nil
-		}
-		return fmt.Errorf("%s: %w", describe([]span{m.span}), errIncomplete)
-	}
-	if err := f.run(); err != nil || next == f.to {
-		return err
-	}
-	_, err := w.Write(appendEmpty(f.to, lastEpoch))
-	return err
 }

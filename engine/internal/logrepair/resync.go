@@ -1,0 +1,138 @@
+package logrepair
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/damage"
+)
+
+// compactedDifferently reports whether other replicas account for some of the hole's offsets, but
+// possibly not with the batches that the hole had.
+func (h *hole) compactedDifferently() bool {
+	accounted := h.To - h.From
+	for _, m := range h.missing {
+		accounted -= m.to - m.from
+	}
+	return h.restored == nil && h.bytes != h.Size && accounted > 0
+}
+
+// donor returns the replica that accounted for a hole.
+func (r *repair) donor(h *hole) (Peer, error) {
+	// Peers are asked in order, so without a source the first reachable one has dropped it all.
+	for _, p := range r.Peers {
+		if slices.Contains(h.sources, p.ID) {
+			return p, nil
+		}
+		if _, err := p.Read(h.From); err == nil && len(h.sources) == 0 {
+			return p, nil
+		}
+	}
+	return Peer{}, errChanged
+}
+
+// resync replaces all segments with the batches of the replica that accounted for a hole. Where
+// that donor is damaged or behind, this replica's own batches stay.
+//
+// Each replica compacts independently. The donor may have dropped a tombstone or a marker whose
+// records are still here, or may have kept a record whose tombstone is gone here. Filling only the
+// hole would bring deleted or aborted records back.
+func (r *repair) resync(h *hole) (Outcome, error) {
+	donor, err := r.donor(h)
+	if err != nil {
+		return Outcome{}, err
+	}
+	s := r.splicing()
+	f := &filling{sources: r.sourcesFrom(donor), epoch: math.MaxInt32, start: r.salvage.StartOffset(), stop: r.Stop}
+	for i, part := range r.salvage.Segments() {
+		l, err := r.survey(i)
+		if err != nil {
+			return Outcome{}, err
+		}
+		if out, blocked := r.blocked(l.holes); blocked {
+			return out, nil
+		}
+		if f.span = (span{part.Base, l.end}); f.to > f.from {
+			err = r.salvage.Rewrite(i, func(w io.Writer) error {
+				s.out, s.index = w, i
+				return s.copySegment(f, l)
+			})
+		}
+		if err != nil {
+			return s.commit(nil, err)
+		}
+		if l.torn {
+			break
+		}
+	}
+	r.abortsChanged = true
+	out, err := s.commit(nil, r.salvage.ResetCleaned())
+	if out.State == damage.Repaired {
+		out.Detail = fmt.Sprintf("the compacted log was copied from node %d", donor.ID)
+	}
+	return out, err
+}
+
+// copySegment writes the batches that f collects in place of a segment.
+func (s *splicing) copySegment(f *filling, l layout) error {
+	s.next = f.from
+	f.ours = func(source int32, b *batch.Header) bool {
+		if source == self || b.LastOffset() < s.salvage.StartOffset() {
+			return true
+		}
+		for _, h := range l.holes {
+			if h.From <= b.BaseOffset && b.BaseOffset < h.To {
+				return s.filling(h).ours(source, b) // it estimates an epoch that the log has not recorded
+			}
+		}
+		return b.LeaderEpoch == s.salvage.EpochFor(b.LastOffset())
+	}
+	f.onBatch = func(_ int32, _ *batch.Header, whole []byte) error { return s.write(whole) }
+	f.onMissing = func(m missing) error { return s.copyMissing(m, l) }
+	if err := f.run(); err != nil || s.next == f.to {
+		return err
+	}
+	return s.write(appendEmpty(f.to, max(l.epoch, s.salvage.EpochFor(f.to-1))))
+}
+
+// copyMissing handles offsets of which no replica has a verified batch.
+func (s *splicing) copyMissing(m missing, l layout) error {
+	if m.obsolete {
+		return nil
+	}
+	if slices.ContainsFunc(l.fillers, m.within) {
+		return s.write(seglog.AppendFiller(nil, m.from, m.to, max(s.salvage.EpochFor(m.to-1), 0)))
+	}
+	for _, h := range l.holes {
+		if !m.within(span{h.From, h.To}) {
+			continue
+		}
+		if h.restored != nil {
+			return s.writeRestored(h, m.span)
+		}
+		if !slices.ContainsFunc(h.missing, func(was missing) bool { return m.within(was.span) }) {
+			return errChanged
+		}
+		return s.giveUp(h, m)
+	}
+	if len(m.unreachable) > 0 {
+		return errChanged
+	}
+	return fmt.Errorf("%w: the replicas' batches at %s do not match", ErrNotRepairable, describe([]span{m.span}))
+}
+
+// writeRestored writes the batch that was restored from a hole, if it lies in the missing offsets.
+// The hole's other offsets were removed by compaction.
+func (s *splicing) writeRestored(h *hole, in span) error {
+	head, err := batch.Parse(h.restored)
+	if err != nil || !(span{head.BaseOffset, head.NextOffset()}).within(in) {
+		return err
+	}
+	return s.write(h.restored)
+}
+
+func (s span) within(outer span) bool { return outer.from <= s.from && s.to <= outer.to }
