@@ -10,7 +10,8 @@ func itoa(n int) string { return strconv.Itoa(n) }
 
 func contains(list []string, s string) bool { return slices.Contains(list, s) }
 
-// Appendable reports whether a setting takes APPEND and SUBTRACT: whether it is a known list.
+// Appendable reports whether a setting supports the APPEND and SUBTRACT operations, which is true
+// of known settings of type LIST.
 func Appendable(name string, topic bool) bool {
 	definitions := brokerDefinitions
 	if topic {
@@ -20,8 +21,8 @@ func Appendable(name string, topic bool) bool {
 	return d != nil && d.Type == List
 }
 
-// AppendTo and SubtractFrom change a list that is written with commas; current is what is set now,
-// or else the default (ConfigurationControlManager.getParts).
+// AppendTo adds the missing values to a comma-separated list. current is the setting's present
+// value, or its default if it is unset (ConfigurationControlManager.getParts).
 func AppendTo(current, values string) string {
 	list := split(current)
 	for _, v := range strings.Split(values, ",") {
@@ -32,7 +33,7 @@ func AppendTo(current, values string) string {
 	return strings.Join(list, ",")
 }
 
-// SubtractFrom removes values from a list, each once.
+// SubtractFrom removes the first occurrence of each value from a comma-separated list.
 func SubtractFrom(current, values string) string {
 	list := split(current)
 	for _, v := range strings.Split(values, ",") {
@@ -47,7 +48,7 @@ func split(s string) []string {
 	return slices.DeleteFunc(strings.Split(s, ","), func(v string) bool { return v == "" })
 }
 
-// Default is the default of a setting, for APPEND and SUBTRACT.
+// Default returns a setting's default value, which APPEND and SUBTRACT start from.
 func Default(name string, topic bool) string {
 	definitions := brokerDefinitions
 	if topic {
@@ -59,11 +60,13 @@ func Default(name string, topic bool) string {
 	return ""
 }
 
-// ValidateBroker checks all dynamic settings that one broker (perBroker) or all brokers are to
-// have, joined with the others of b (DynamicBrokerConfig.validateConfigs). Names that are nobody's
-// are let through, as Kafka lets them. min.insync.replicas belongs to the whole cluster and stays
-// set, because who is eligible to lead depends on it (KIP-966). Of the settings of single listeners,
-// those that name files with keys can change while cairn runs.
+// ValidateBroker validates the complete new set of dynamic settings for one broker (perBroker) or
+// for all brokers, combined with b's other settings (DynamicBrokerConfig.validateConfigs). Unknown
+// names are accepted, as in Kafka.
+//
+// min.insync.replicas is cluster-wide and cannot be removed, because eligible leader replicas
+// depend on it (KIP-966). Of the per-listener settings, only the location and type of the key store
+// and trust store can change at run time.
 func (b *Broker) ValidateBroker(values map[string]string, perBroker bool) error {
 	var readOnly, security, single []string
 	for _, name := range sortedKeys(values) {
@@ -71,7 +74,7 @@ func (b *Broker) ValidateBroker(values map[string]string, perBroker bool) error 
 		switch {
 		case perBroker && NamesKeys(name):
 		case strings.HasPrefix(name, listenerPrefix):
-			return &Invalid{Name: name, text: "Settings of single listeners cannot be changed while cairn runs: " + name}
+			return &Invalid{Name: name, text: "This per-listener setting cannot be changed at run time: " + name}
 		case d == nil:
 		case d.Mode == ReadOnly:
 			readOnly = append(readOnly, name)
@@ -80,7 +83,7 @@ func (b *Broker) ValidateBroker(values map[string]string, perBroker bool) error 
 		case d.Mode == PerBroker && !perBroker:
 			single = append(single, name)
 		case d.Mode == PerBroker:
-			return &Invalid{Name: name, text: "This setting cannot be changed while cairn runs: " + name}
+			return &Invalid{Name: name, text: "This setting cannot be changed at run time: " + name}
 		}
 	}
 	for _, refused := range []struct {

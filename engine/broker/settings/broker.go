@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Static are the settings that do not change while the box runs: what the operator said, and where
-// cairn's defaults differ from Kafka's (segments sized to the disk, 16 partitions of internal
-// topics, auto).
+// Static holds the settings that are fixed while the node runs: the operator's configuration, and
+// the defaults in which cairn differs from Kafka (segments sized to the disk, 16 partitions for
+// internal topics, auto).
 type Static struct {
 	defaults map[string]string
 	operator map[string]string
@@ -27,9 +27,10 @@ var builtIn = map[string]string{
 	"transaction.state.log.min.isr":            Auto,
 }
 
-// NewStatic takes broker settings by Kafka's names. defaults are derived from the hardware and
-// described as defaults; operator are configured and described as static. Both are copied. Values
-// are expected to have passed CheckStatic; one that does not parse is ignored.
+// NewStatic returns the static broker settings, keyed by Kafka's names. defaults are derived from
+// the hardware, and DescribeConfigs reports them as defaults. operator comes from the configuration
+// and is reported as static. Both maps are copied. Values should have passed CheckStatic; a value
+// that does not parse is ignored.
 func NewStatic(defaults, operator map[string]string) *Static {
 	s := &Static{defaults: maps.Clone(builtIn), operator: map[string]string{}}
 	maps.Copy(s.defaults, defaults)
@@ -37,18 +38,17 @@ func NewStatic(defaults, operator map[string]string) *Static {
 	return s
 }
 
-// DefaultsOnly are the same without what the operator of this box said: what is known of another
-// box.
+// DefaultsOnly returns s without this node's configured values. It stands in for the settings of
+// another node, whose configuration is unknown here.
 func (s *Static) DefaultsOnly() *Static { return &Static{defaults: s.defaults} }
 
-// MinInSync is what the operator of this box wants the cluster's min.insync.replicas to be, auto
-// where nothing was said.
+// MinInSync returns the min.insync.replicas from this node's configuration, or auto if it is unset.
 func (s *Static) MinInSync() string { return cmp.Or(s.operator["min.insync.replicas"], Auto) }
 
-// RackAwareSelector is the one class that replica.selector.class may name (KIP-392).
+// RackAwareSelector is the only class that replica.selector.class supports (KIP-392).
 const RackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
-// CheckStatic validates what an operator says about broker settings, by Kafka's names.
+// CheckStatic validates the operator's broker settings, keyed by Kafka's names.
 func CheckStatic(values map[string]string) error {
 	for _, name := range sortedKeys(values) {
 		d, ok := brokerDefinitions[name]
@@ -69,30 +69,30 @@ func CheckStatic(values map[string]string) error {
 		}
 	}
 	if class := values["replica.selector.class"]; class != "" && class != RackAwareSelector {
-		return invalid("replica.selector.class", class, "the only one there is, beside none, is "+RackAwareSelector)
+		return invalid("replica.selector.class", class, "it must be empty or "+RackAwareSelector)
 	}
 	return CheckDurability(NewBroker(NewStatic(nil, values), nil, nil).Topic(nil))
 }
 
-// mayBeAuto reports whether a setting takes "auto".
+// mayBeAuto reports whether a setting accepts the value "auto".
 func mayBeAuto(name string) bool { return builtIn[name] == Auto }
 
-// Broker are the settings of one broker as they are now. It is immutable.
+// Broker is an immutable snapshot of one broker's settings.
 type Broker struct {
 	static   *Static
 	all, own map[string]string
-	defaults *Topic // a topic without overrides
+	defaults *Topic // the settings of a topic without overrides
 }
 
-// NewBroker joins static and dynamic settings: all are those of every broker, own those of this
-// one. The maps are kept and must not change.
+// NewBroker combines static and dynamic settings. all holds the cluster-wide dynamic settings, and
+// own those of this broker. The maps are retained and must not be modified afterwards.
 func NewBroker(static *Static, all, own map[string]string) *Broker {
 	b := &Broker{static: static, all: all, own: own}
 	b.defaults = b.topic(nil)
 	return b
 }
 
-// standard is the default of a setting; not ok when it is null.
+// standard returns the default of a setting. ok is false if the default is null.
 func (b *Broker) standard(name string) (value string, source Source, ok bool) {
 	if v, ok := b.static.defaults[name]; ok {
 		return v, SourceDefault, true
@@ -104,7 +104,8 @@ func (b *Broker) standard(name string) (value string, source Source, ok bool) {
 	return d.Default, SourceDefault, true
 }
 
-// value is the strongest value of a setting that parses. null is one without a value.
+// value returns the valid value of highest precedence for a setting. The result is null if the
+// setting has no value.
 func (b *Broker) value(name string) parsed {
 	d := brokerDefinitions[name]
 	if d == nil {
@@ -127,16 +128,16 @@ func (b *Broker) value(name string) parsed {
 	return p
 }
 
-// Int is a broker setting of an integer type; 0 stands for auto and for null. The name must exist.
+// Int returns an integer broker setting, or 0 if it is auto or null. The name must exist.
 func (b *Broker) Int(name string) int64 { return b.value(name).number }
 
-// Bool is a broker setting that is true or false. The name must exist.
+// Bool returns a boolean broker setting. The name must exist.
 func (b *Broker) Bool(name string) bool { return b.value(name).truth }
 
-// Real is a broker setting that is a number with a fraction. The name must exist.
+// Real returns a floating-point broker setting. The name must exist.
 func (b *Broker) Real(name string) float64 { return b.value(name).real }
 
-// Text is a broker setting as a string, empty for null. The name must exist.
+// Text returns a broker setting as a string, which is empty for null. The name must exist.
 func (b *Broker) Text(name string) string {
 	if p := b.value(name); !p.null {
 		return brokerDefinitions[name].format(p)
@@ -144,12 +145,12 @@ func (b *Broker) Text(name string) string {
 	return ""
 }
 
-// Milliseconds is a broker setting in milliseconds; negative values come as -1. The name must
-// exist.
+// Milliseconds converts a broker setting in milliseconds to a duration. Negative values are
+// returned as -1. The name must exist.
 func (b *Broker) Milliseconds(name string) time.Duration { return milliseconds(b.Int(name)) }
 
-// ReplicationFactor is default.replication.factor on a cluster of that many brokers; auto says that
-// it was chosen.
+// ReplicationFactor returns default.replication.factor for a cluster with the given number of
+// brokers. auto reports whether the factor was derived from that number rather than configured.
 func (b *Broker) ReplicationFactor(brokers int) (factor int, auto bool) {
 	if n := b.Int("default.replication.factor"); n > 0 {
 		return int(n), false
@@ -157,11 +158,11 @@ func (b *Broker) ReplicationFactor(brokers int) (factor int, auto bool) {
 	return AutoReplication(brokers), true
 }
 
-// AutoReplication is what replication.factor=auto comes to: at most three, and one at least.
+// AutoReplication resolves a replication factor of auto: the number of brokers, clamped to 1..3.
 func AutoReplication(brokers int) int { return max(min(brokers, 3), 1) }
 
-// autoMinISR is what min.insync.replicas=auto comes to: a write survives the loss of one of three
-// replicas, and a topic of two does not stop when one is lost.
+// autoMinISR resolves min.insync.replicas=auto. With three replicas, a write survives the loss of
+// one. With two replicas, the topic stays writable when one is lost.
 func autoMinISR(replicas int) int {
 	if replicas >= 3 {
 		return 2
@@ -169,8 +170,8 @@ func autoMinISR(replicas int) int {
 	return 1
 }
 
-// InternalTopic gives the partitions, replication factor and overrides with which one of Kafka's
-// own topics is created. kind is the prefix of its settings: "offsets.topic" or
+// InternalTopic returns the partition count, replication factor and overrides for creating one of
+// Kafka's internal topics. kind is the prefix of its settings: "offsets.topic" or
 // "transaction.state.log".
 func (b *Broker) InternalTopic(kind string, brokers int) (partitions, replicas int, auto bool, overrides map[string]string) {
 	partitions = int(b.Int(kind + ".num.partitions"))
@@ -178,7 +179,9 @@ func (b *Broker) InternalTopic(kind string, brokers int) (partitions, replicas i
 	if auto = replicas == 0; auto {
 		replicas = AutoReplication(brokers)
 	}
-	if most := max(brokers, 1); replicas > most { // Kafka refuses until there are enough; here it grows as they come
+	// Kafka would refuse to create the topic until there are enough brokers. cairn creates it and
+	// adds replicas as brokers join.
+	if most := max(brokers, 1); replicas > most {
 		replicas, auto = most, true
 	}
 	overrides = map[string]string{
@@ -193,7 +196,7 @@ func (b *Broker) InternalTopic(kind string, brokers int) (partitions, replicas i
 			overrides["min.insync.replicas"] = strconv.FormatInt(minimum, 10)
 		}
 	}
-	if minimum > int64(replicas) { // Kafka serves no group and no transaction then
+	if minimum > int64(replicas) { // Kafka would serve no groups or transactions in this case
 		overrides["min.insync.replicas"] = Auto
 	}
 	return partitions, replicas, auto, overrides

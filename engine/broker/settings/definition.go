@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// Type is a setting's type, with DescribeConfigs' numbers (DescribeConfigsResponse.ConfigType).
+// Type is a setting's type, numbered as in DescribeConfigsResponse.ConfigType.
 type Type int8
 
-// The types.
+// Setting types.
 const (
 	Boolean  Type = 1
 	String   Type = 2
@@ -30,7 +30,7 @@ var typeNames = map[string]Type{
 	"CLASS": Class, "PASSWORD": Password,
 }
 
-// String is Kafka's name of the type, as its error texts have it.
+// String returns the name that Kafka's error messages use for the type.
 func (t Type) String() string {
 	for name, v := range typeNames {
 		if v == t {
@@ -43,9 +43,9 @@ func (t Type) String() string {
 // Mode says whether and how a broker setting can change while the broker runs.
 type Mode int8
 
-// The modes.
+// Update modes of broker settings.
 const (
-	ReadOnly    Mode = iota // only at start
+	ReadOnly    Mode = iota // requires a restart
 	PerBroker               // dynamic, for one broker
 	ClusterWide             // dynamic, for one broker or for all
 )
@@ -53,14 +53,14 @@ const (
 // Effect says what a setting does in cairn.
 type Effect int8
 
-// The effects.
+// Effects of a setting.
 const (
-	NoEffect    Effect = iota // accepted and described, and does nothing yet or ever
-	Effective                 // does what Kafka's documentation says, or what Doc says where they differ
-	Conditional               // refused unless what it asks for holds; touches durability
+	NoEffect    Effect = iota // accepted and described, but ignored
+	Effective                 // works as Kafka documents it, unless Doc says otherwise
+	Conditional               // concerns durability; rejected where cairn would not honour it
 )
 
-// Definition is one setting.
+// Definition describes one setting.
 type Definition struct {
 	Name    string
 	Type    Type
@@ -69,7 +69,7 @@ type Definition struct {
 	Mode    Mode
 	Effect  Effect
 	Doc     string
-	// Synonyms of a topic setting are the broker settings that it falls back to, the strongest
+	// Synonyms are the broker settings that a topic setting falls back to, highest precedence
 	// first.
 	Synonyms []string
 	check    validator
@@ -78,8 +78,8 @@ type Definition struct {
 // Sensitive reports whether the value is never shown.
 func (d *Definition) Sensitive() bool { return d.Type == Password }
 
-// The tables hold Kafka's facts, one setting a line: name, type, default, valid values, and for
-// topics the synonyms, for brokers the mode.
+// The tables hold Kafka's definitions, one setting per line: name, type, default, valid values, and
+// then the synonyms (topic table) or the update mode (broker table).
 //
 //go:embed kafka_topic.tsv
 var topicTable string
@@ -106,14 +106,15 @@ func BrokerDefinition(name string) (*Definition, bool) {
 	return d, ok
 }
 
-// TopicNames are all topic settings, sorted. The slice is shared.
+// TopicNames returns the sorted names of all topic settings. The caller must not modify the slice.
 func TopicNames() []string { return topicNames }
 
-// BrokerNames are all broker settings, sorted. The slice is shared.
+// BrokerNames returns the sorted names of all broker settings. The caller must not modify the
+// slice.
 func BrokerNames() []string { return brokerNames }
 
-// load reads a table of Kafka's and one of ours, and joins what we say about the settings. A
-// mistake in them is found by the first test that imports the package.
+// load parses Kafka's table and cairn's, and attaches cairn's notes to the definitions. It panics
+// on a malformed table, so any test that imports the package catches the mistake.
 func load(kafka, ours string, notes map[string]note, topic bool) map[string]*Definition {
 	m := map[string]*Definition{}
 	for line := range strings.Lines(kafka + ours) {
@@ -151,8 +152,8 @@ func load(kafka, ours string, notes map[string]note, topic bool) map[string]*Def
 	return m
 }
 
-// brokerSynonyms are the names that set the same thing as a broker setting, the strongest first
-// (DynamicBrokerConfig.brokerConfigSynonyms).
+// brokerSynonyms returns the names that configure the same value as a broker setting, highest
+// precedence first (DynamicBrokerConfig.brokerConfigSynonyms).
 func brokerSynonyms(name string) []string {
 	switch name {
 	case "log.roll.ms", "log.roll.hours":
@@ -167,8 +168,8 @@ func brokerSynonyms(name string) []string {
 	return []string{name}
 }
 
-// unitFactor turns a synonym's value into the unit of its topic setting (ConfigSynonym's
-// converters).
+// unitFactor returns the factor that converts a synonym's value to the unit of its topic setting
+// (ConfigSynonym's converters).
 func unitFactor(name string) int64 {
 	switch name {
 	case "log.roll.hours", "log.roll.jitter.hours", "log.retention.hours":

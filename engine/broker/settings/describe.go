@@ -2,11 +2,10 @@ package settings
 
 import "strings"
 
-// Source says where a value comes from, with DescribeConfigs' numbers
-// (DescribeConfigsResponse.ConfigSource).
+// Source says where a value comes from, numbered as in DescribeConfigsResponse.ConfigSource.
 type Source int8
 
-// The sources, the strongest first.
+// Sources of a value, highest precedence first.
 const (
 	SourceTopic         Source = 1
 	SourceBroker        Source = 2
@@ -15,28 +14,28 @@ const (
 	SourceDefault       Source = 5
 )
 
-// Synonym is one place that says something about a setting.
+// Synonym is the value that one source gives a setting.
 type Synonym struct {
 	Name   string
-	Value  *string // nil for a sensitive one
+	Value  *string // nil if the setting is sensitive
 	Source Source
 }
 
-// Entry is one described setting.
+// Entry is one setting in a DescribeConfigs response.
 type Entry struct {
 	Name      string
-	Value     *string // nil for null and for a sensitive one
+	Value     *string // nil if the value is null or sensitive
 	Source    Source
 	Type      Type
 	ReadOnly  bool
 	Sensitive bool
-	Synonyms  []Synonym // the strongest first
+	Synonyms  []Synonym // highest precedence first
 	Doc       string
 	Effect    Effect
 }
 
-// DescribeTopic describes every topic setting, those of the names in only if it is not empty,
-// sorted by name. replicas is the topic's replication factor, by which auto becomes a number.
+// DescribeTopic describes the topic settings, sorted by name. If only is not empty, it selects the
+// settings. replicas is the topic's replication factor, which is needed to resolve auto.
 func (b *Broker) DescribeTopic(overrides map[string]string, replicas int, only []string) []Entry {
 	var entries []Entry
 	for _, name := range filter(topicNames, only) {
@@ -61,8 +60,8 @@ func (b *Broker) DescribeTopic(overrides map[string]string, replicas int, only [
 	return entries
 }
 
-// DescribeBroker describes every setting of this broker and those that were set without being
-// known; sorted by name.
+// DescribeBroker describes this broker's settings, sorted by name, followed by any unknown names
+// that were set dynamically.
 func (b *Broker) DescribeBroker(brokers int, only []string) []Entry {
 	names := append([]string(nil), brokerNames...)
 	for _, m := range []map[string]string{b.own, b.all} {
@@ -81,8 +80,8 @@ func (b *Broker) DescribeBroker(brokers int, only []string) []Entry {
 
 func (b *Broker) describe(name string, brokers int) Entry {
 	d, known := brokerDefinitions[name]
-	if NamesKeys(name) { // of one listener, and in no table
-		_, setting, _ := ofListener(name)
+	if NamesKeys(name) { // a per-listener setting, which the tables do not list
+		_, setting, _ := splitListenerSetting(name)
 		d, synonyms := brokerDefinitions[setting], b.synonyms(name, brokers)
 		return Entry{Name: name, Value: synonyms[0].Value, Type: d.Type, Doc: d.Doc, Effect: d.Effect, Source: sourceOf(synonyms), Synonyms: synonyms}
 	}
@@ -104,8 +103,8 @@ func (b *Broker) describe(name string, brokers int) Entry {
 	return e
 }
 
-// DescribeBrokerDefault describes the dynamic settings of all brokers, sorted by name, as Kafka
-// does: only what is set.
+// DescribeBrokerDefault describes the cluster-wide dynamic settings, sorted by name. As in Kafka,
+// it lists only those that are set.
 func (b *Broker) DescribeBrokerDefault(brokers int, only []string) []Entry {
 	var entries []Entry
 	for _, name := range filter(sortedKeys(b.all), only) {
@@ -127,9 +126,9 @@ func (b *Broker) DescribeBrokerDefault(brokers int, only []string) []Entry {
 	return entries
 }
 
-// synonyms lists everything that is said about a broker setting, from the first that is said under
-// its own name on: by level, and within a level by the strength of the names
-// (ConfigHelper.configSynonyms). size is what auto depends on.
+// synonyms lists the values of a broker setting and of its synonyms, ordered by source and then by
+// the precedence of the names. The list starts at the first entry with the setting's own name
+// (ConfigHelper.configSynonyms). size is passed to resolveAuto.
 func (b *Broker) synonyms(name string, size int) []Synonym {
 	names := brokerSynonyms(name)
 	var found []Synonym
@@ -158,9 +157,9 @@ func (b *Broker) synonyms(name string, size int) []Synonym {
 	return nil
 }
 
-// resolveAuto shows tools a number where a setting is auto: several of them parse it and fail
-// otherwise. size is the number of replicas for min.insync.replicas and the number of brokers for
-// replication factors.
+// resolveAuto replaces auto with the number it stands for, because several Kafka tools fail on a
+// value that is not numeric. size is the number of replicas for min.insync.replicas, and the number
+// of brokers for replication factors.
 func resolveAuto(name, value string, size int) string {
 	if !mayBeAuto(name) || (value != Auto && value != "0") {
 		return value

@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// Settings of groups, as kafka-configs.sh --entity-type groups shows them. They belong to the
-// groups of KIP-848, KIP-932 and KIP-1071. cairn serves the first alone: the other settings are
-// kept and shown, and their documentation says that they have no effect.
+// Group settings, as shown by kafka-configs.sh --entity-type groups. They apply to consumer groups
+// (KIP-848), share groups (KIP-932) and streams groups (KIP-1071). cairn implements only consumer
+// groups. It stores and describes the other settings, and documents them as having no effect.
 
-// SourceGroup is the source of a setting that one group was given.
+// SourceGroup is the source of a value that is set on one group.
 const SourceGroup Source = 8
 
 //go:embed kafka_group.tsv
@@ -23,8 +23,8 @@ var (
 	groupNames       = slices.Sorted(maps.Keys(groupDefinitions))
 )
 
-// DescribeGroup describes every group setting, those of the names in only if it is not empty,
-// sorted by name.
+// DescribeGroup describes the group settings, sorted by name. If only is not empty, it selects the
+// settings.
 func (b *Broker) DescribeGroup(overrides map[string]string, only []string) []Entry {
 	var entries []Entry
 	for _, name := range filter(groupNames, only) {
@@ -44,8 +44,8 @@ func (b *Broker) DescribeGroup(overrides map[string]string, only []string) []Ent
 	return entries
 }
 
-// ValidateGroup checks all settings that a group is to have (GroupConfig.validate): against their
-// types, and against the bounds that the broker sets.
+// ValidateGroup validates a group's complete new set of overrides against their types and against
+// the broker's minimum and maximum settings (GroupConfig.validate).
 func (b *Broker) ValidateGroup(overrides map[string]string) error {
 	for _, name := range sortedKeys(overrides) {
 		d := groupDefinitions[name]

@@ -10,35 +10,36 @@ import (
 	"strings"
 )
 
-// Listener is one listener for clients, with what they are told of it.
+// Listener is a client listener and its advertised address.
 type Listener struct {
 	Name     string // in upper case
 	Protocol string // one of protocols
-	// Listen is the address host:port. An empty host is every interface.
+	// Listen is the host:port to bind. An empty host means all network interfaces.
 	Listen string
-	// AdvertisedHost and AdvertisedPort are what clients are told; empty and 0: where they came in.
+	// AdvertisedHost and AdvertisedPort are the address given to clients. If they are empty and 0,
+	// each client is given the address that it connected to.
 	AdvertisedHost string
 	AdvertisedPort int32
 }
 
-// Plaintext is the protocol without a login and without TLS, and the name of its usual listener.
+// Plaintext is the security protocol without SASL or TLS, and the default listener name.
 const Plaintext = "PLAINTEXT"
 
 var protocols = []string{Plaintext, "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 
-// Login tells whether clients log in with a password, and TLS whether they speak TLS.
+// Login reports whether clients must authenticate with SASL.
 func (l Listener) Login() bool { return strings.HasPrefix(l.Protocol, "SASL_") }
 
-// TLS tells whether clients speak TLS.
+// TLS reports whether the listener uses TLS.
 func (l Listener) TLS() bool { return strings.HasSuffix(l.Protocol, "SSL") }
 
-// Open tells whether whoever connects may read and write.
+// Open reports whether the listener is PLAINTEXT, that is, unauthenticated and unencrypted.
 func (l Listener) Open() bool { return l.Protocol == Plaintext }
 
-// listenersMax bounds the listeners of a broker.
+// listenersMax is the maximum number of listeners of a broker.
 const listenersMax = 16
 
-// endpointPattern is Kafka's (SocketServerConfigs.URI_PARSE_REGEXP), without ports below 0.
+// endpointPattern is Kafka's SocketServerConfigs.URI_PARSE_REGEXP, minus negative ports.
 var endpointPattern = regexp.MustCompile(`^([^:/]+)://\[?([0-9a-zA-Z\-%._:]*)\]?:([0-9]+)$`)
 
 type endpoint struct {
@@ -46,15 +47,15 @@ type endpoint struct {
 	port                 int
 }
 
-// ListenersOf reads listeners and advertised.listeners, with the settings beside them. Those of
-// controllers are left out, because nodes of cairn have a port of their own for each other. Where
-// only advertised.listeners names the usual one, that has no address to listen on.
+// ListenersOf parses listeners, advertised.listeners and the related settings. It omits controller
+// listeners, because cairn nodes use a separate port for traffic between nodes. If only
+// advertised.listeners is set, the result is one PLAINTEXT listener with an empty Listen address.
 func ListenersOf(values map[string]string) ([]Listener, error) {
 	listen, err := endpointsOf(values, "listeners")
 	if err != nil {
 		return nil, err
 	}
-	told, err := endpointsOf(values, "advertised.listeners")
+	advertised, err := endpointsOf(values, "advertised.listeners")
 	if err != nil {
 		return nil, err
 	}
@@ -62,26 +63,26 @@ func ListenersOf(values map[string]string) ([]Listener, error) {
 	for _, e := range listen {
 		list = append(list, Listener{Name: e.name, Protocol: e.protocol, Listen: net.JoinHostPort(e.host, strconv.Itoa(e.port))})
 	}
-	if len(list) == 0 && len(told) > 0 {
+	if len(list) == 0 && len(advertised) > 0 {
 		list = []Listener{{Name: Plaintext, Protocol: Plaintext}}
 	}
-	for _, e := range told {
+	for _, e := range advertised {
 		refuse := func(why string) ([]Listener, error) {
 			return nil, invalid("advertised.listeners", values["advertised.listeners"], why)
 		}
 		i := slices.IndexFunc(list, func(l Listener) bool { return l.Name == e.name })
 		if i < 0 {
-			return refuse("listeners has none with the name " + e.name)
+			return refuse("listeners has no entry named " + e.name)
 		}
 		if ip := net.ParseIP(e.host); ip != nil && ip.IsUnspecified() {
-			return refuse("clients cannot connect to " + e.host + ": say the node's name or address")
+			return refuse("clients cannot connect to " + e.host + ": advertise the node's host name or IP address")
 		}
 		list[i].AdvertisedHost, list[i].AdvertisedPort = e.host, int32(e.port)
 	}
 	return list, nil
 }
 
-// endpointsOf are the entries of a list of listeners that are for clients.
+// endpointsOf parses a list of listeners and returns all but the controller listeners.
 func endpointsOf(values map[string]string, setting string) (list []endpoint, err error) {
 	refuse := func(format string, args ...any) ([]endpoint, error) {
 		return nil, invalid(setting, values[setting], fmt.Sprintf(format, args...))
@@ -96,7 +97,7 @@ func endpointsOf(values map[string]string, setting string) (list []endpoint, err
 		text = strings.TrimSpace(text)
 		m := endpointPattern.FindStringSubmatch(text)
 		if m == nil {
-			return refuse("want listeners such as PLAINTEXT://192.0.2.7:9092, with commas between")
+			return refuse("expected a comma-separated list of listeners such as PLAINTEXT://192.0.2.7:9092")
 		}
 		e := endpoint{name: strings.ToUpper(m[1]), host: m[2]}
 		if slices.Contains(controllers, e.name) {
@@ -104,10 +105,10 @@ func endpointsOf(values map[string]string, setting string) (list []endpoint, err
 		}
 		var ok bool
 		if e.protocol, ok = security[e.name]; !ok {
-			e.protocol = e.name // the default of the map names each protocol's own listener
+			e.protocol = e.name // by default, a listener's name is its protocol
 		}
 		if !slices.Contains(protocols, e.protocol) {
-			return refuse("%s asks for %s, and there are %s: name its protocol in listener.security.protocol.map, as in %s:SASL_SSL",
+			return refuse("listener %s has the unknown security protocol %s (supported: %s): set its protocol in listener.security.protocol.map, as in %s:SASL_SSL",
 				text, e.protocol, strings.Join(protocols, ", "), e.name)
 		}
 		if slices.ContainsFunc(list, func(o endpoint) bool { return o.name == e.name }) {
@@ -125,12 +126,12 @@ func endpointsOf(values map[string]string, setting string) (list []endpoint, err
 	return list, nil
 }
 
-// listenerPrefix begins the name of a setting that is for one listener alone:
+// listenerPrefix starts the name of a per-listener setting, such as
 // listener.name.external.ssl.client.auth.
 const listenerPrefix = "listener.name."
 
-// ofListener takes the name of such a setting apart.
-func ofListener(name string) (listener, setting string, ok bool) {
+// splitListenerSetting splits the name of a per-listener setting into listener and setting.
+func splitListenerSetting(name string) (listener, setting string, ok bool) {
 	rest, ok := strings.CutPrefix(name, listenerPrefix)
 	if !ok {
 		return "", "", false
@@ -139,26 +140,26 @@ func ofListener(name string) (listener, setting string, ok bool) {
 	return strings.ToUpper(listener), setting, ok
 }
 
-// For are the settings as they count for one listener.
+// For returns a copy of values with this listener's per-listener overrides applied.
 func (l Listener) For(values map[string]string) map[string]string {
 	own := maps.Clone(values)
 	for name, value := range values {
-		if listener, setting, ok := ofListener(name); ok && listener == l.Name {
+		if listener, setting, ok := splitListenerSetting(name); ok && listener == l.Name {
 			own[setting] = value
 		}
 	}
 	return own
 }
 
-// checkListener judges a setting that is for one listener alone.
+// checkListener validates a per-listener setting.
 func checkListener(values map[string]string, name string) error {
-	listener, setting, _ := ofListener(name)
+	listener, setting, _ := splitListenerSetting(name)
 	d := brokerDefinitions[setting]
-	if d == nil || !slices.Contains(slices.Concat(ofTLS, ofLogins, ofTokens), setting) {
+	if d == nil || !slices.Contains(slices.Concat(tlsSettings, saslSettings, oauthSettings), setting) {
 		return &Invalid{Name: name, text: "Unknown broker config name: " + name}
 	}
 	if list, err := ListenersOf(values); err == nil && !slices.ContainsFunc(list, func(l Listener) bool { return l.Name == listener }) {
-		return invalid(name, values[name], "listeners has none with the name "+listener)
+		return invalid(name, values[name], "listeners has no entry named "+listener)
 	}
 	_, err := d.accept(values[name])
 	return err

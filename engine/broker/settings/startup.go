@@ -13,62 +13,65 @@ import (
 	"cairn/engine/access/authority"
 )
 
-// Startup is what a broker is started with. The start, `cairn start --check` and the checks of an
-// image's settings all validate it with Resolve.
+// Startup holds the settings that a broker is started with. Node startup, `cairn start --check` and
+// the check of an image's settings all validate it with Resolve.
 type Startup struct {
-	// Listen is the address of kafka-listen. Unless ListenChosen says that the operator has set it,
-	// the listeners among Settings take precedence.
+	// Listen is the address of kafka-listen. The listeners in Settings take precedence over it,
+	// unless ListenChosen says that the operator set it explicitly.
 	Listen       string
 	ListenChosen bool
-	// Secure makes clients use TLS and SASL at Listen, unless Settings name listeners.
+	// Secure requires TLS and SASL on Listen, unless Settings defines listeners.
 	Secure bool
-	// AdvertisedHost and AdvertisedPort are those of kafka-advertise, or empty and 0.
+	// AdvertisedHost and AdvertisedPort come from kafka-advertise. They are empty and 0 if it is
+	// unset.
 	AdvertisedHost string
 	AdvertisedPort int32
-	// Settings are the operator's broker settings, by Kafka's names.
+	// Settings holds the operator's broker settings, keyed by Kafka's names.
 	Settings map[string]string
 	// NodeID is the broker's id, or 0 if it is not assigned yet.
 	NodeID int32
-	// Strict refuses settings about durability or security that cannot be honoured. It is false on
-	// data of the first release, which ignored them: an upgrade must not keep a node from starting.
+	// Strict rejects durability and security settings that cannot be honoured. It is false for a
+	// data directory of the first release, which ignored such settings, because an upgrade must not
+	// keep a node from starting.
 	Strict bool
 }
 
-// Resolved is a valid Startup.
+// Resolved is a Startup that has passed validation.
 type Resolved struct {
-	// Settings are the operator's settings with the listeners and ids that are in effect.
+	// Settings holds the operator's settings, updated with the effective listeners and node id.
 	Settings map[string]string
 	// Listeners has at least one entry.
 	Listeners []ServedListener
 	// Authorizer is nil if ACLs are not enforced.
 	Authorizer *acl.Config
-	// Unkept are the settings that have no effect.
+	// Unkept lists the ignored settings.
 	Unkept []Unkept
 }
 
 // ServedListener is a listener that the broker opens.
 type ServedListener struct {
 	Listener
-	// Mechanisms are its SASL mechanisms, or nil without SASL.
+	// Mechanisms lists the listener's SASL mechanisms. It is nil without SASL.
 	Mechanisms []string
 }
 
-// resolver holds the state of one Resolve.
+// resolver holds the state of one call to Resolve.
 type resolver struct {
 	Startup
-	unkept    []Unkept
+	ignored   []Unkept
 	listeners []ServedListener
 }
 
-// Resolve validates everything that needs no file, and derives the listeners and the authorizer.
+// Resolve validates all settings that can be checked without reading a file, and derives the
+// listeners and the authorizer.
 func (s Startup) Resolve() (Resolved, error) {
 	k := &resolver{Startup: s}
 	number := strconv.Itoa(int(s.NodeID))
-	heeded := maps.Clone(k.Settings)
+	enforced := maps.Clone(k.Settings)
 	if !s.Strict {
-		delete(heeded, "listeners")
+		delete(enforced, "listeners")
 	}
-	k.unkept = slices.DeleteFunc(UnkeptOf(heeded), func(u Unkept) bool {
+	k.ignored = slices.DeleteFunc(UnkeptOf(enforced), func(u Unkept) bool {
 		return (u.Name == "node.id" || u.Name == "broker.id") && (s.NodeID == 0 || k.Settings[u.Name] == number)
 	})
 	var authorizer *acl.Config
@@ -86,10 +89,10 @@ func (s Startup) Resolve() (Resolved, error) {
 	} else {
 		k.listenersWithoutEffect(listeners, err)
 		if name := "authorizer.class.name"; k.Settings[name] != "" {
-			k.unkept = append(k.unkept, Unkept{Name: name, Grave: true, Why: notHeeded})
+			k.ignored = append(k.ignored, Unkept{Name: name, Grave: true, Why: notEnforced})
 		}
 	}
-	k.tellTruth(number)
+	k.showEffective(number)
 	if err := CheckStatic(k.Settings); err != nil {
 		return Resolved{}, fmt.Errorf("kafka settings: %w", err)
 	}
@@ -101,7 +104,7 @@ func (s Startup) Resolve() (Resolved, error) {
 			return Resolved{}, fmt.Errorf("listener %s: %w", l.Name, err)
 		}
 	}
-	return Resolved{Settings: k.Settings, Listeners: k.listeners, Authorizer: authorizer, Unkept: k.unkept}, nil
+	return Resolved{Settings: k.Settings, Listeners: k.listeners, Authorizer: authorizer, Unkept: k.ignored}, nil
 }
 
 // check validates the listener's settings for TLS and for access tokens.
@@ -139,7 +142,7 @@ func LogDirsOf(values map[string]string) ([]string, error) {
 		}
 		for _, other := range paths {
 			if p == other || strings.HasPrefix(p+"/", other+"/") || strings.HasPrefix(other+"/", p+"/") {
-				return nil, fmt.Errorf("log.dirs: %s and %s are one, or one is in the other: give each log directory its own", other, p)
+				return nil, fmt.Errorf("log.dirs: %s and %s are the same directory or nested: log directories must not overlap", other, p)
 			}
 		}
 		paths = append(paths, p)

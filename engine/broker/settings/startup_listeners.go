@@ -12,21 +12,23 @@ import (
 	"cairn/engine/access"
 )
 
-// refuse is the error for what is about durability or security and cannot be honoured.
+// refuse returns an error that lists the durability and security settings that cannot be honoured,
+// together with the error from parsing the listeners. It returns nil if there are none.
 func (k *resolver) refuse(listeners error) error {
 	errs := []error{listeners}
-	for _, u := range k.unkept {
+	for _, u := range k.ignored {
 		if u.Grave {
 			errs = append(errs, fmt.Errorf("%s: %s", u.Name, u.Why))
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("settings of [kafka] that cannot be honoured; take them away if you can do without: %w", err)
+		return fmt.Errorf("these [kafka] settings cannot be honoured; remove them if you do not need them: %w", err)
 	}
 	return nil
 }
 
-// listen takes where to listen and what to tell clients, unless cairn's own settings say so.
+// listen determines the listeners to open and their advertised addresses, from Kafka's listener
+// settings and from cairn's own kafka-listen and kafka-advertise.
 func (k *resolver) listen(asked []Listener) error {
 	switch {
 	case len(asked) > 0 && asked[0].Listen != "":
@@ -42,8 +44,8 @@ func (k *resolver) listen(asked []Listener) error {
 	}
 	i := slices.IndexFunc(asked, Listener.Open)
 	if i < 0 && k.ListenChosen {
-		return fmt.Errorf("kafka-listen = %q would open a listener without a login, and listeners names none: "+
-			"take kafka-listen away, or name both in listeners, as in PLAINTEXT://127.0.0.1:9092,%s://:9093", k.Listen, asked[0].Protocol)
+		return fmt.Errorf("kafka-listen = %q would open an unauthenticated listener, but listeners has no PLAINTEXT entry: "+
+			"remove kafka-listen, or put both in listeners, as in PLAINTEXT://127.0.0.1:9092,%s://:9093", k.Listen, asked[0].Protocol)
 	}
 	if i >= 0 {
 		k.listenOpen(&asked[i])
@@ -61,24 +63,25 @@ func (k *resolver) listen(asked []Listener) error {
 	return nil
 }
 
-// listenOpen joins what cairn's own settings and Kafka's say of the listener for whoever connects.
+// listenOpen applies kafka-listen and kafka-advertise to the PLAINTEXT listener l.
 func (k *resolver) listenOpen(l *Listener) {
 	switch {
 	case l.Listen == "":
 		l.Listen = k.Listen
 	case k.ListenChosen && l.Listen != k.Listen:
-		k.add("listeners", "kafka-listen is given too, and wins")
+		k.add("listeners", "kafka-listen is also set and takes precedence")
 		l.Listen = k.Listen
 	}
 	if k.AdvertisedHost != "" {
 		if l.AdvertisedHost != "" && (k.AdvertisedHost != l.AdvertisedHost || k.AdvertisedPort != l.AdvertisedPort) {
-			k.add("advertised.listeners", "kafka-advertise is given too, and wins")
+			k.add("advertised.listeners", "kafka-advertise is also set and takes precedence")
 		}
 		l.AdvertisedHost, l.AdvertisedPort = k.AdvertisedHost, k.AdvertisedPort
 	}
 }
 
-// mechanismsOf is how clients log in. PLAIN must be asked for: it sends the password.
+// mechanismsOf returns the enabled SASL mechanisms. PLAIN is not enabled by default, because it
+// sends the password itself.
 func mechanismsOf(values map[string]string) ([]string, error) {
 	const name = "sasl.enabled.mechanisms"
 	text, ok := values[name]
@@ -89,26 +92,26 @@ func mechanismsOf(values map[string]string) ([]string, error) {
 	served := append(slices.Clone(access.Mechanisms), access.OAuthBearer)
 	for _, m := range list {
 		if m == "GSSAPI" {
-			return nil, fmt.Errorf("%s: GSSAPI is Kerberos, which cairn does not have; there are %s", name, strings.Join(served, ", "))
+			return nil, fmt.Errorf("%s: GSSAPI (Kerberos) is not supported; the supported mechanisms are %s", name, strings.Join(served, ", "))
 		}
 		if !slices.Contains(served, m) {
-			return nil, fmt.Errorf("%s: %q is not served; there are %s", name, m, strings.Join(served, ", "))
+			return nil, fmt.Errorf("%s: %q is not supported; the supported mechanisms are %s", name, m, strings.Join(served, ", "))
 		}
 	}
 	if len(list) == 0 {
-		return nil, fmt.Errorf("%s is empty, so that nobody could log in; there are %s", name, strings.Join(served, ", "))
+		return nil, fmt.Errorf("%s is empty, so no client could authenticate; the supported mechanisms are %s", name, strings.Join(served, ", "))
 	}
 	return list, nil
 }
 
-// tellTruth makes the settings show what is, because Kafka's tools conclude from them who may
-// connect, and where.
-func (k *resolver) tellTruth(number string) {
+// showEffective rewrites the settings to their effective values, because Kafka's tools read them to
+// learn which clients may connect and at which addresses.
+func (k *resolver) showEffective(number string) {
 	k.Settings = maps.Clone(k.Settings)
 	if k.Settings == nil {
 		k.Settings = map[string]string{}
 	}
-	for _, u := range k.unkept {
+	for _, u := range k.ignored {
 		if u.Grave {
 			delete(k.Settings, u.Name)
 		}
@@ -137,24 +140,24 @@ func (k *resolver) tellTruth(number string) {
 }
 
 func (k *resolver) add(name, why string) {
-	k.unkept = append(k.unkept, Unkept{Name: name, Why: why})
+	k.ignored = append(k.ignored, Unkept{Name: name, Why: why})
 }
 
-const notHeeded = "an older cairn made this data directory and did not heed it, so that whoever reaches the node may read and write: say heed-settings = true"
+const notEnforced = "it is ignored because this data directory was created by an older cairn that ignored it, so any client that reaches the node can read and write: set heed-settings = true to enforce it"
 
-// listenersWithoutEffect names those of the settings that ask for something else than what the node
-// does anyway.
+// listenersWithoutEffect records the listener settings as ignored where they differ from the
+// default listener that the node opens instead.
 func (k *resolver) listenersWithoutEffect(asked []Listener, err error) {
-	const older = "an older cairn made this data directory and did not heed it, so that it is not heeded now: say "
-	_ = k.listen(nil) // there is nothing to refuse
+	const older = "it is ignored because this data directory was created by an older cairn that ignored it: set "
+	_ = k.listen(nil) // the default listener cannot fail validation
 	invalid := (*Invalid)(nil)
 	if errors.As(err, &invalid) {
-		k.unkept = append(k.unkept, Unkept{Name: invalid.Name, Why: invalid.Reason, Grave: true})
+		k.ignored = append(k.ignored, Unkept{Name: invalid.Name, Why: invalid.Reason, Grave: true})
 		return
 	}
 	for _, l := range asked {
 		if !l.Open() {
-			k.unkept = append(k.unkept, Unkept{Name: "listeners", Grave: true, Why: notHeeded})
+			k.ignored = append(k.ignored, Unkept{Name: "listeners", Grave: true, Why: notEnforced})
 			return
 		}
 		if l.Listen != "" && l.Listen != k.Listen {

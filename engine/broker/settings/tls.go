@@ -6,26 +6,27 @@ import (
 	"strings"
 )
 
-// ofTLS are the settings that do something where a listener speaks TLS.
-var ofTLS = []string{
+// tlsSettings are the settings that apply to TLS listeners.
+var tlsSettings = []string{
 	"ssl.cipher.suites", "ssl.client.auth", "ssl.enabled.protocols", "ssl.key.password", "ssl.keystore.certificate.chain", "ssl.keystore.key",
 	"ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.type", "ssl.principal.mapping.rules", "ssl.truststore.certificates",
 	"ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type",
 }
 
-// namesKeys are the settings of a listener that can change while a broker runs. Passwords cannot: other
-// programs can read what the cluster keeps of settings.
-var namesKeys = []string{"ssl.keystore.location", "ssl.keystore.type", "ssl.truststore.location", "ssl.truststore.type"}
+// keyStoreSettings are the per-listener settings that can change at run time. Passwords are
+// excluded, because other programs can read the dynamic settings that the cluster stores.
+var keyStoreSettings = []string{"ssl.keystore.location", "ssl.keystore.type", "ssl.truststore.location", "ssl.truststore.type"}
 
-// NamesKeys tells whether a setting, with the name of a listener in front, names a file with keys.
+// NamesKeys reports whether name is a per-listener setting for the location or type of a key store
+// or trust store.
 func NamesKeys(name string) bool {
-	_, setting, ok := ofListener(name)
-	return ok && slices.Contains(namesKeys, setting)
+	_, setting, ok := splitListenerSetting(name)
+	return ok && slices.Contains(keyStoreSettings, setting)
 }
 
-// TLS is how a listener speaks TLS. What is empty was not said.
+// TLS is a listener's TLS configuration. Fields that were not configured are zero.
 type TLS struct {
-	Versions [2]uint16 // the least and the greatest
+	Versions [2]uint16 // minimum and maximum
 	Suites   []uint16
 	Clients  tls.ClientAuthType
 	Mapping  string
@@ -33,13 +34,13 @@ type TLS struct {
 
 var versions = map[string]uint16{"TLSV1.2": tls.VersionTLS12, "TLSV1.3": tls.VersionTLS13}
 
-// TLSOf reads how a listener speaks TLS. Certificates are not looked at here.
+// TLSOf parses a listener's TLS settings. It does not load certificates.
 func (l Listener) TLSOf(all map[string]string) (t TLS, err error) {
 	values := l.For(all)
 	for _, name := range split(values["ssl.enabled.protocols"]) {
 		v, ok := versions[strings.ToUpper(strings.TrimSpace(name))]
 		if !ok {
-			return t, invalid("ssl.enabled.protocols", name, "it is not safe any more, or not known; there are TLSv1.2 and TLSv1.3")
+			return t, invalid("ssl.enabled.protocols", name, "this TLS version is unknown or insecure; the supported versions are TLSv1.2 and TLSv1.3")
 		}
 		if t.Versions[0] == 0 || v < t.Versions[0] {
 			t.Versions[0] = v
@@ -51,17 +52,17 @@ func (l Listener) TLSOf(all map[string]string) (t TLS, err error) {
 		name = strings.ToUpper(strings.TrimSpace(name))
 		i := slices.IndexFunc(known, func(s *tls.CipherSuite) bool { return s.Name == name })
 		if i < 0 {
-			return t, invalid("ssl.cipher.suites", name, "this suite is not served")
+			return t, invalid("ssl.cipher.suites", name, "this cipher suite is not supported")
 		}
 		t.Suites = append(t.Suites, known[i].ID)
 	}
-	// Where clients log in with a password, a certificate is asked for only by a setting of that very
-	// listener (KIP-684).
+	// A SASL listener requests a client certificate only if its own per-listener setting says so
+	// (KIP-684).
 	auth := values["ssl.client.auth"]
 	if l.Login() {
 		auth = ""
 		for name, value := range all {
-			if listener, setting, ok := ofListener(name); ok && listener == l.Name && setting == "ssl.client.auth" {
+			if listener, setting, ok := splitListenerSetting(name); ok && listener == l.Name && setting == "ssl.client.auth" {
 				auth = value
 			}
 		}

@@ -9,34 +9,34 @@ import (
 	"cairn/engine/access/bearer"
 )
 
-// ofTokens are the settings that do something where clients log in with access tokens.
-var ofTokens = []string{
+// oauthSettings are the settings that apply when clients authenticate with OAuth access tokens.
+var oauthSettings = []string{
 	"sasl.oauthbearer.clock.skew.seconds", "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected.issuer",
 	"sasl.oauthbearer.jwks.endpoint.refresh.ms", "sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.sub.claim.name",
 }
 
-// Tokens is whose access tokens let clients in.
+// Tokens is a listener's configuration for validating OAuth access tokens.
 type Tokens struct {
-	Keys    string // where the issuer's keys are: file, http or https
+	Keys    string // URL of the issuer's JWKS: file, http or https
 	Refresh time.Duration
 	Rules   bearer.Rules
 }
 
-// TokensOf reads whose access tokens a listener takes.
+// TokensOf parses a listener's OAUTHBEARER settings.
 func (l Listener) TokensOf(all map[string]string) (t Tokens, err error) {
 	values := l.For(all)
 	const where = "sasl.oauthbearer.jwks.endpoint.url"
 	t.Keys = strings.TrimSpace(values[where])
 	u, err := url.Parse(t.Keys)
 	if err != nil || u.Scheme != "file" && (u.Scheme != "https" && u.Scheme != "http" || u.Host == "") {
-		return t, invalid(where, t.Keys, "OAUTHBEARER needs the keys of who signs the tokens: file:///path or https://host/path")
+		return t, invalid(where, t.Keys, "OAUTHBEARER requires the URL of the token issuer's JWKS: file:///path or https://host/path")
 	}
 	number := func(name string) int64 {
 		text := values[name]
 		if text == "" {
 			text = brokerDefinitions[name].Default
 		}
-		n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64) // CheckStatic has looked at it
+		n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64) // validated by CheckStatic
 		return n
 	}
 	t.Refresh = max(time.Duration(number("sasl.oauthbearer.jwks.endpoint.refresh.ms"))*time.Millisecond, time.Second)

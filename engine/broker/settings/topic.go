@@ -9,17 +9,17 @@ import (
 	"time"
 )
 
-// TimestampType says whose timestamps records carry.
+// TimestampType says whether records carry the producer's or the broker's timestamps.
 type TimestampType int8
 
-// The timestamp types, with the values of a batch's attribute bit.
+// Timestamp types. The values match the batch's attribute bit.
 const (
 	CreateTime    TimestampType = 0
 	LogAppendTime TimestampType = 1
 )
 
-// Topic is what a topic's settings come to on this broker. It is immutable. Durations of settings
-// that are -1 are -1, which means for ever.
+// Topic holds a topic's effective settings on this broker. It is immutable. A duration is -1, which
+// means unlimited, if its setting is -1.
 type Topic struct {
 	Delete, Compact     bool          // cleanup.policy
 	SegmentBytes        int32         // segment.bytes
@@ -50,8 +50,8 @@ type Topic struct {
 	remoteStorageEnable bool
 }
 
-// MinInSyncReplicas is how many in-sync replicas acks=all needs on a partition of that many
-// replicas.
+// MinInSyncReplicas returns the number of in-sync replicas that acks=all requires on a partition
+// with the given number of replicas.
 func (t *Topic) MinInSyncReplicas(replicas int) int {
 	if t.minISR == 0 {
 		return autoMinISR(replicas)
@@ -59,15 +59,15 @@ func (t *Topic) MinInSyncReplicas(replicas int) int {
 	return t.minISR
 }
 
-// EffectiveMinISR is the same, but for no more than there are replicas: so many in sync let the
-// high watermark move, and with fewer those that leave stay eligible leaders (Kafka's effective min
-// ISR). Leader and controller must agree on it.
+// EffectiveMinISR returns MinInSyncReplicas capped at the number of replicas (Kafka's effective min
+// ISR). The high watermark advances only while the ISR is at least this large. Replicas that leave
+// a smaller ISR remain eligible leaders. The leader and the controller must agree on this value.
 func (t *Topic) EffectiveMinISR(replicas int) int {
 	return min(t.MinInSyncReplicas(replicas), replicas)
 }
 
-// Topic gives the settings of a topic with those overrides, which may be nil. A value that does not
-// parse (a tree from a newer version) is ignored.
+// Topic returns the settings of a topic with the given overrides, which may be nil. A value that
+// does not parse, such as one written by a newer release, is ignored.
 func (b *Broker) Topic(overrides map[string]string) *Topic {
 	if len(overrides) == 0 {
 		return b.defaults
@@ -103,8 +103,8 @@ func (b *Broker) topic(overrides map[string]string) *Topic {
 	return t
 }
 
-// topicValue is the value of one topic setting: the override, else the strongest synonym that the
-// broker has a value for, else the default.
+// topicValue returns the value of a topic setting: the override if there is one, else the first of
+// its synonyms that the broker has a value for, else the default.
 func (b *Broker) topicValue(overrides map[string]string, name string) parsed {
 	d := topicDefinitions[name]
 	if v, ok := overrides[name]; ok {
@@ -127,10 +127,10 @@ func (b *Broker) topicValue(overrides map[string]string, name string) parsed {
 	return p
 }
 
-// Throttled are the replicas that a throttle is for. The zero value is none.
+// Throttled is the set of replicas that a replication throttle applies to. The zero value is empty.
 type Throttled struct {
 	all      bool
-	replicas map[[2]int32]bool // partition and broker
+	replicas map[[2]int32]bool // keyed by partition and broker
 }
 
 func throttledOf(list []string) (t Throttled) {
@@ -142,7 +142,7 @@ func throttledOf(list []string) (t Throttled) {
 		p, err1 := strconv.ParseInt(partition, 10, 32)
 		b, err2 := strconv.ParseInt(broker, 10, 32)
 		if err1 != nil || err2 != nil {
-			continue // a number that no partition has
+			continue // out of range, so it matches no replica
 		}
 		if t.replicas == nil {
 			t.replicas = map[[2]int32]bool{}
@@ -159,8 +159,8 @@ func (t Throttled) Has(partition, broker int32) bool {
 
 const flushDefault = 1<<63 - 1
 
-// CheckDurability refuses settings that promise a flush which nobody would do: those of
-// flush.messages and flush.ms on a topic whose acknowledgements do not wait for the disk.
+// CheckDurability rejects flush.messages and flush.ms on a topic with cairn.durability=replicated,
+// because cairn would never perform the flushes that they request.
 func CheckDurability(t *Topic) error {
 	if t.Flushed {
 		return nil
@@ -174,8 +174,8 @@ func CheckDurability(t *Topic) error {
 	return nil
 }
 
-// ValidateTopic checks all overrides that a topic is to have (LogConfig.validate). The error's text
-// is Kafka's.
+// ValidateTopic validates a topic's complete new set of overrides (LogConfig.validate). The error
+// messages match Kafka's.
 func (b *Broker) ValidateTopic(overrides map[string]string) error {
 	names := sortedKeys(overrides)
 	for _, name := range names {

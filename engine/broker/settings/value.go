@@ -10,22 +10,23 @@ import (
 	"time"
 )
 
-// Auto is the value of settings that cairn chooses by the size of the cluster: min.insync.replicas,
-// default.replication.factor. Kafka's tools are always shown the number that it comes to.
+// Auto lets cairn derive a setting, such as min.insync.replicas or default.replication.factor, from
+// the size of the cluster. Kafka's tools are always shown the resulting number.
 const Auto = "auto"
 
-// Invalid is a value that was refused. Its text is Kafka's ConfigException's.
+// Invalid is the error for a rejected value. Its message matches Kafka's ConfigException.
 type Invalid struct {
 	Name, Value, Reason string
 	text                string
 	config              bool
 }
 
-// Config reports whether Kafka's controller refuses a broker's setting (INVALID_CONFIG); otherwise
-// its broker does, which calls everything an invalid request.
+// Config reports whether the error code for this broker setting is INVALID_CONFIG, as for errors
+// that Kafka's controller detects. Otherwise it is INVALID_REQUEST, as for errors that Kafka's
+// broker detects.
 func (e *Invalid) Config() bool { return e.config }
 
-// Error is Kafka's text.
+// Error returns the message in Kafka's format.
 func (e *Invalid) Error() string {
 	if e.text != "" {
 		return e.text
@@ -37,7 +38,7 @@ func invalid(name, value, reason string) error {
 	return &Invalid{Name: name, Value: value, Reason: reason}
 }
 
-// parsed is a value of a setting: one of the fields, by its type.
+// parsed is a parsed setting value. The setting's type determines which field is set.
 type parsed struct {
 	null   bool
 	text   string // String, Class, Password
@@ -47,7 +48,7 @@ type parsed struct {
 	list   []string
 }
 
-// parse reads a value as Kafka does (ConfigDef.parseType): blanks around it do not count.
+// parse parses a value as Kafka does (ConfigDef.parseType), ignoring surrounding white space.
 func (d *Definition) parse(value string) (parsed, error) {
 	trimmed := strings.TrimSpace(value)
 	notNumber := func() (parsed, error) {
@@ -80,7 +81,7 @@ func (d *Definition) parse(value string) (parsed, error) {
 		list := make([]string, 0, len(parts))
 		for _, p := range parts {
 			p = strings.TrimSpace(p)
-			if !slices.Contains(list, p) { // Kafka drops what is there twice (KIP-1161)
+			if !slices.Contains(list, p) { // Kafka drops duplicates (KIP-1161)
 				list = append(list, p)
 			}
 		}
@@ -89,7 +90,7 @@ func (d *Definition) parse(value string) (parsed, error) {
 	return parsed{text: trimmed}, nil
 }
 
-// format writes a value as Kafka's tools see it (ConfigDef.convertToString).
+// format formats a value as Kafka does (ConfigDef.convertToString).
 func (d *Definition) format(p parsed) string {
 	switch d.Type {
 	case Boolean:
@@ -104,8 +105,8 @@ func (d *Definition) format(p parsed) string {
 	return p.text
 }
 
-// formatDouble is Java's Double.toString: always with a fraction, powers of ten beyond 10^7 as
-// 1.0E7.
+// formatDouble formats f like Java's Double.toString: always with a fractional part, and in
+// scientific notation (1.0E7) from 10^7 up and below 10^-3.
 func formatDouble(f float64) string {
 	if a := math.Abs(f); a != 0 && (a >= 1e7 || a < 1e-3) {
 		mantissa, exponent, _ := strings.Cut(strconv.FormatFloat(f, 'E', -1, 64), "E")
@@ -122,7 +123,7 @@ func formatDouble(f float64) string {
 	return s
 }
 
-// accept parses and validates a value, and gives it back as Kafka would show it.
+// accept parses and validates a value.
 func (d *Definition) accept(value string) (parsed, error) {
 	p, err := d.parse(value)
 	if err != nil {
@@ -136,13 +137,13 @@ func (d *Definition) accept(value string) (parsed, error) {
 	return p, nil
 }
 
-// validator refuses values of the right type that are out of bounds.
+// validator rejects values that have the right type but are not allowed.
 type validator func(d *Definition, p parsed) error
 
 var rangePattern = regexp.MustCompile(`^\[(-?\d+),\.\.\.(?:,(-?\d+(?:\.\d+)?))?\]$`)
 
-// parseValidator reads the text of a Kafka validator: [1,...], [0,...,1], [a, b], and the few with
-// a form of their own.
+// parseValidator parses the description of a Kafka validator: a range such as [1,...] or [0,...,1],
+// a choice such as [a, b], or one of a few special forms.
 func parseValidator(text string) validator {
 	switch {
 	case text == "" || text == "non-null string":
@@ -155,7 +156,8 @@ func parseValidator(text string) validator {
 			return nil
 		}
 	case text == "non-empty list":
-		return nil // Kafka's default is empty, and cairn has no such setting that could be changed
+		// not checked: Kafka's default is empty, and none of these settings can be changed in cairn
+		return nil
 	case text == "offset reset":
 		return offsetReset
 	case text == "[1,...,9] or -1":
@@ -226,7 +228,7 @@ func gzipLevel(d *Definition, p parsed) error {
 
 var durationPattern = regexp.MustCompile(`^(?i)P(\d+D)?(T(\d+H)?(\d+M)?(\d+(\.\d+)?S)?)?$`)
 
-// offsetReset takes where a share group begins (ShareGroupAutoOffsetResetStrategy).
+// offsetReset validates a share group's offset reset strategy (ShareGroupAutoOffsetResetStrategy).
 func offsetReset(d *Definition, p parsed) error {
 	duration, is := strings.CutPrefix(strings.ToLower(p.text), "by_duration:")
 	if p.text == "earliest" || p.text == "latest" || is && durationPattern.MatchString(duration) && strings.ContainsAny(duration, "0123456789") {
@@ -250,7 +252,8 @@ func throttledReplicas(d *Definition, p parsed) error {
 	return nil
 }
 
-// milliseconds makes a duration; what a Duration cannot hold (292 years) becomes the longest one.
+// milliseconds converts ms to a duration. Values beyond the range of a Duration (292 years)
+// saturate, and negative values become -1.
 func milliseconds(ms int64) time.Duration {
 	if ms > math.MaxInt64/int64(time.Millisecond) {
 		return math.MaxInt64

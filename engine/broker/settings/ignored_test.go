@@ -47,12 +47,12 @@ func TestListeners(t *testing.T) {
 		"SASL_SSL://:9092||":                                                             "SASL_SSL/SASL_SSL :9092",
 		"in://127.0.0.1:9092,out://:9093|out://n1:19093|in:PLAINTEXT,out:SASL_PLAINTEXT": "IN/PLAINTEXT 127.0.0.1:9092, OUT/SASL_PLAINTEXT :9093 n1:19093",
 		"A://:1,B://:2||A:SSL,B:SSL":                                                     "A/SSL :1, B/SSL :2",
-		"client://:9092||":                                                               "!listeners: asks for CLIENT",
+		"client://:9092||":                                                               "!listeners: has the unknown security protocol CLIENT",
 		"SSL://:1,ssl://:2||":                                                            "!listeners: two listeners with the name SSL",
-		":9092||":                                                                        "!listeners: want listeners such as PLAINTEXT://",
+		":9092||":                                                                        "!listeners: expected a comma-separated list of listeners such as PLAINTEXT://",
 		"PLAINTEXT://:99999||":                                                           "!listeners: not in 0..65535",
-		"PLAINTEXT://a b:9092||":                                                         "!listeners: want listeners",
-		"PLAINTEXT://:9092|SASL_PLAINTEXT://n1:9092|":                                    "!advertised.listeners: listeners has none with the name SASL_PLAINTEXT",
+		"PLAINTEXT://a b:9092||":                                                         "!listeners: expected a comma-separated list of listeners",
+		"PLAINTEXT://:9092|SASL_PLAINTEXT://n1:9092|":                                    "!advertised.listeners: listeners has no entry named SASL_PLAINTEXT",
 	} {
 		f := strings.Split(text, "|")
 		got, err := ListenersOf(map[string]string{"listeners": f[0], "advertised.listeners": f[1], "listener.security.protocol.map": f[2]})

@@ -1,0 +1,95 @@
+package settings
+
+import (
+	"slices"
+	"strings"
+)
+
+// Unkept is an ignored setting: a broker setting that the operator has set and cairn does not
+// honour.
+type Unkept struct {
+	Name string
+	// Why explains what cairn does instead. It may be empty.
+	Why string
+	// Grave is true if the setting concerns durability or security, so that relying on it could
+	// lose or expose data.
+	Grave bool
+}
+
+// UnkeptOf returns the ignored settings among values, sorted by name. A setting that equals Kafka's
+// default is not reported. Listener settings are checked by ListenersOf instead.
+func UnkeptOf(values map[string]string) (list []Unkept) {
+	listeners, err := ListenersOf(values)
+	asks := func(how func(Listener) bool) bool { return err == nil && slices.ContainsFunc(listeners, how) }
+	login, secure := asks(Listener.Login), asks(Listener.TLS)
+	for _, name := range sortedKeys(values) {
+		d := brokerDefinitions[name]
+		if d == nil || !d.asks(values[name]) {
+			continue
+		}
+		u := Unkept{Name: name, Why: brokerNotes[name].doc, Grave: affectsSecurity(name)}
+		switch {
+		case !login && slices.Contains(saslSettings, name):
+			u.Why = "no listener uses SASL: add one to listeners, such as SASL_SSL://:9093"
+		case slices.Contains(oauthSettings, name) && !strings.Contains(strings.ToUpper(values["sasl.enabled.mechanisms"]), "OAUTHBEARER"):
+			u.Why = "OAUTHBEARER is not enabled: add it to sasl.enabled.mechanisms"
+		case !secure && slices.Contains(tlsSettings, name):
+			u.Why = "no listener uses TLS: add one to listeners, such as SASL_SSL://:9093"
+		case d.Effect != NoEffect:
+			continue
+		case u.Grave && u.Why == "":
+			u.Why = "cairn does not support this setting"
+		}
+		list = append(list, u)
+	}
+	return list
+}
+
+// saslSettings are the settings that apply to SASL listeners. If there is no such listener, an
+// operator who set them wrongly believes that clients are authenticated.
+var saslSettings = []string{"connections.max.reauth.ms", "delegation.token.secret.key", "sasl.enabled.mechanisms"}
+
+// TopicUnkept returns the sorted names of the topic's overrides that cairn ignores.
+func TopicUnkept(overrides map[string]string) (names []string) {
+	for _, name := range sortedKeys(overrides) {
+		if d := topicDefinitions[name]; d != nil && d.Effect == NoEffect && d.asks(overrides[name]) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// asks reports whether value differs from the default.
+func (d *Definition) asks(value string) bool {
+	p, err := d.parse(value)
+	return err == nil && d.format(p) != d.standard()
+}
+
+// standard returns the default in its canonical format, or "" for null.
+func (d *Definition) standard() string {
+	if d.Null {
+		return ""
+	}
+	p, _ := d.parse(d.Default)
+	return d.format(p)
+}
+
+// affectsSecurity reports whether a setting concerns authentication, authorization or encryption.
+func affectsSecurity(name string) bool {
+	if slices.Contains(harmless, name) {
+		return false
+	}
+	return slices.ContainsFunc([]string{"ssl.", "sasl.", "security.", "delegation.token."}, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) ||
+		slices.Contains([]string{
+			"authorizer.class.name", "principal.builder.class", "connections.max.reauth.ms", "create.topic.policy.class.name",
+			"alter.config.policy.class.name",
+		}, name)
+}
+
+// harmless lists the security settings that are safe to ignore: they only select among equivalent
+// Java implementations, or configure Kafka's inter-broker connections. cairn nodes use TLS with
+// each other once the cluster has a join secret.
+var harmless = []string{
+	"ssl.allow.dn.changes", "ssl.allow.san.changes", "ssl.endpoint.identification.algorithm", "ssl.keymanager.algorithm", "ssl.protocol", "ssl.provider",
+	"ssl.secure.random.implementation", "ssl.trustmanager.algorithm", "sasl.mechanism.inter.broker.protocol", "sasl.mechanism.controller.protocol",
+}
