@@ -38,60 +38,66 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Config says what the broker is to be.
+// Config configures a Broker.
 type Config struct {
-	// ID is its broker id, and ClusterID the id that it proposes for a cluster that has none yet.
+	// ID is the broker id. ClusterID is the id that the broker proposes if the cluster has none
+	// yet.
 	ID        int32
 	ClusterID string
-	// Data is the node's data directory. Logs lie below it unless the operator names directories.
+	// Data is the node's data directory. Logs are stored under it unless the operator sets log
+	// directories.
 	Data string
-	// Asked is what the operator wants. Where Strict is set it is honoured or refused; otherwise an
-	// older cairn has made the data, and what it did not heed is named.
+	// Asked holds the operator's settings. If Strict is set, a setting that cairn cannot honour is
+	// an error. Strict is false for data created by an older release: settings which that release
+	// ignored are then only reported.
 	Asked  Asked
 	Strict bool
 	Limits limits.Limits
 	CPUs   int
-	// Host is where the other nodes reach this one, for clients of others if the broker listens on
-	// all interfaces. PeerHost is the same of another broker, for clients that have come in at an
-	// address of this node; nil: there is none.
+	// Host is the address at which other nodes reach this node. If the broker listens on all
+	// interfaces, other brokers advertise Host to their clients.
+	//
+	// PeerHost returns the host to advertise for another broker to a client that connected to this
+	// node at the local address came. It may be nil.
 	Host     string
 	PeerHost func(broker int32, came string) string
-	// SlowRequests is kafkaserver.Config's.
+	// SlowRequests is passed on as kafkaserver.Config.SlowRequests.
 	SlowRequests time.Duration
 	Adjust       Adjust
 }
 
-// Asked is what the operator wants of the broker.
+// Asked holds the operator's settings for the broker.
 type Asked struct {
 	Listen string
-	// ListenChosen: the operator has chosen Listen. Otherwise listeners among the Settings come
-	// before it.
+	// ListenChosen is true if the operator set Listen explicitly. Otherwise the listeners in
+	// Settings take precedence over Listen.
 	ListenChosen bool
-	// Secure: clients speak TLS at Listen and log in, unless the Settings name listeners.
+	// Secure requires TLS and authentication on Listen, unless Settings defines listeners.
 	Secure bool
-	// AdvertisedHost and AdvertisedPort are what clients are told; empty and 0: where they came in.
+	// AdvertisedHost and AdvertisedPort are the address advertised to clients. If they are empty
+	// and 0, each client is given the address to which it connected.
 	AdvertisedHost string
 	AdvertisedPort int32
-	// Settings are the operator's broker settings, by Kafka's names.
+	// Settings are the operator's broker settings, keyed by Kafka's names.
 	Settings map[string]string
 
-	unkept []settings.Unkept // those that do nothing; this and the next follow from Settings, see heed
-	doors  []door            // the listeners, one at least
+	ignored       []settings.Unkept // ignored settings; set by resolveSettings
+	listenerSpecs []listenerSpec    // at least one; set by resolveSettings
 }
 
-// Adjust is what a simulation changes of the configurations of the rooms; a nil function changes
-// nothing.
+// Adjust lets simulations modify the configuration of the broker's components. Nil functions are
+// skipped.
 type Adjust struct {
 	Shards  func(*replica.ShardsConfig)
 	Catalog func(*catalog.Base)
 	Topics  func(*topics.Config)
 	Budget  func(*budget.Budget)
-	// StaleCatalog is a bug on purpose: the broker acts on its catalog before that is known to be
-	// recent.
+	// StaleCatalog injects a bug: the broker acts on its catalog before the catalog is known to be
+	// up to date.
 	StaleCatalog bool
 }
 
-// Deps is the outside of the broker.
+// Deps holds the dependencies of a Broker.
 type Deps struct {
 	Runtime  mailbox.Runtime
 	Clock    clock.Clock
@@ -101,34 +107,35 @@ type Deps struct {
 	Listen   func(network, address string) (net.Listener, error)
 	// Syncer flushes the device of the data directory.
 	Syncer *syncer.Syncer
-	// Tree is the replicated tree. Follows is called when the catalog follows it.
+	// Tree is the replicated tree. Follows is called once the catalog has subscribed to the tree.
 	Tree    catalog.Tree
 	Follows func()
-	// Serving tells whether the ensemble has a majority; Quorum describes it.
+	// Serving reports whether the ensemble has a quorum. Quorum describes the ensemble's members.
 	Serving func() bool
 	Quorum  func(done func(kafkaserver.Quorum, error))
-	// GoodClock tells whether the wall clock may remove records, and KeptClock whether something
-	// keeps it right, so that it may judge producers' timestamps.
+	// GoodClock reports whether the wall clock is trustworthy enough for time-based retention.
+	// KeptClock reports whether the clock is kept synchronized, so that it can be used to validate
+	// producers' timestamps.
 	GoodClock, KeptClock func(clock.Now) bool
-	// Peers are the other brokers; nil: there are none. Removed, if any, tells whether the node of
-	// one that is away was removed from the cluster for good.
+	// Peers connects to the other brokers; it is nil on a standalone node. Removed, which may be
+	// nil, reports whether an offline broker's node was permanently removed from the cluster.
 	Peers *peer.Peers
-	// Users are those who may log in.
+	// Users holds the accounts that clients authenticate as.
 	Users *access.Users
-	// Tokens is where tokens are kept by which programs act for users.
+	// Tokens stores the delegation tokens.
 	Tokens access.Tree
-	// Certificates are for listeners that speak TLS.
+	// Certificates supplies the default certificates for TLS listeners.
 	Certificates Certificates
 	Removed      func(broker int32) bool
 }
 
-// ListenError: the address cannot be listened on.
+// ListenError reports that a listener could not be opened.
 type ListenError struct {
 	Address string
 	Err     error
 }
 
-// Error says where.
+// Error returns the address and the cause.
 func (e *ListenError) Error() string { return fmt.Sprintf("listen on %s: %v", e.Address, e.Err) }
 
 // Unwrap returns the cause.
@@ -138,7 +145,7 @@ func (e *ListenError) Unwrap() error { return e.Err }
 type Broker struct {
 	cfg          Config
 	deps         Deps
-	closers      []closer // what Close undoes, in the order of the start
+	closers      []closer // in startup order; Close runs them in reverse
 	incarnation  catalog.UUID
 	catalog      *catalog.Catalog
 	controller   *controller.Controller
@@ -147,27 +154,27 @@ type Broker struct {
 	syncers      map[uint64]*syncer.Syncer // by device
 	topics       *topics.Topics
 	care         topics.Care
-	fetcher      *fetcher.Fetcher // nil where there are no other brokers
+	fetcher      *fetcher.Fetcher // nil on a standalone node
 	trim         *trim.Trim
 	clientState  clientState
 	groups       *coordinator.Coordinator
 	producerIDs  *controller.ProducerIDs
 	transactions transactions
 	server       *kafkaserver.Server
-	stores       []*stores   // of the listeners that speak TLS
-	authorizer   *acl.Config // nil: there is none
+	stores       []*stores   // key stores of the TLS listeners
+	authorizer   *acl.Config // nil if no authorizer is configured
 
-	enroll      func(catalog.Registration, func(error))  // the tree's Register; a test's fails
-	recent      func(func(error))                        // the tree's ReadIndex
-	brokerEpoch atomic.Int64                             // of this broker's registration, as the catalog shows it; 0 while it shows none
-	running     context.Context                          // is over when the broker stops: nothing is waited for any more
-	stop        context.CancelFunc                       // ends running
-	stopping    atomic.Bool                              // the broker stops: it registers no more
-	telling     atomic.Bool                              // tellDirectories is at work
-	usedTenths  atomic.Int32                             // of the space for logs, as the cluster is to know it
-	offline     atomic.Pointer[map[catalog.UUID][]int32] // what the topics room said last
-	settled     func()                                   // what Begin was given; set before the catalog follows the tree
-	seen        bool                                     // the catalog has shown this start of the broker; of the goroutine that applies entries
+	writeRegistration func(catalog.Registration, func(error))  // Tree.Register; tests replace it to inject failures
+	readIndex         func(func(error))                        // Tree.ReadIndex
+	brokerEpoch       atomic.Int64                             // epoch of this broker's registration in the catalog; 0 if unregistered
+	running           context.Context                          // canceled when the broker stops, to end all waits
+	stop              context.CancelFunc                       // cancels running
+	stopping          atomic.Bool                              // shutting down: do not register again
+	updating          atomic.Bool                              // updateRegistration has a write in flight
+	usedTenths        atomic.Int32                             // used share of the space for logs, in tenths, as reported to the cluster
+	offline           atomic.Pointer[map[catalog.UUID][]int32] // offline partitions, as last reported by topics
+	settled           func()                                   // Begin's callback; set before the catalog subscribes to the tree
+	seen              bool                                     // the catalog has shown this incarnation; used only by the apply goroutine
 }
 
 type closer struct {
@@ -175,16 +182,17 @@ type closer struct {
 	close func() error
 }
 
-// closes registers what Close does, in reverse order.
-func (b *Broker) closes(name string, f func() error) { b.closers = append(b.closers, closer{name, f}) }
+// onClose registers a function for Close to run. Close runs them in reverse order.
+func (b *Broker) onClose(name string, f func() error) { b.closers = append(b.closers, closer{name, f}) }
 
-// Open opens the wing's rooms from the bottom up: the catalog, then the logs, then the server's
-// door. Nothing is led before Begin. Where it fails it leaves nothing behind.
+// Open opens the broker's components from the bottom up: the catalog, then the logs, then the
+// listeners. The broker leads no partition before Begin. If Open fails, it closes everything that
+// it opened.
 func Open(cfg Config, deps Deps) (*Broker, error) {
-	b := &Broker{cfg: cfg, deps: deps, enroll: deps.Tree.Register, recent: deps.Tree.ReadIndex}
+	b := &Broker{cfg: cfg, deps: deps, writeRegistration: deps.Tree.Register, readIndex: deps.Tree.ReadIndex}
 	b.running, b.stop = context.WithCancel(context.Background())
 	_, _ = rand.Read(b.incarnation[:]) // never fails
-	for _, step := range []func() error{b.heed, b.openCatalog, b.openGroups, b.openTransactions, b.openFetcher, b.openLogs, b.openServer} {
+	for _, step := range []func() error{b.resolveSettings, b.openCatalog, b.openGroups, b.openTransactions, b.openFetcher, b.openLogs, b.openServer} {
 		if err := step(); err != nil {
 			return nil, errors.Join(err, b.Close())
 		}
@@ -195,8 +203,8 @@ func Open(cfg Config, deps Deps) (*Broker, error) {
 	return b, nil
 }
 
-// Close hands on what the broker leads, answers what is in hand, and stops in the reverse order of
-// the start. It returns the errors of what did not stop cleanly.
+// Close hands over partition leadership, finishes the requests in flight, and stops the components
+// in reverse startup order. It returns the errors of components that did not stop cleanly.
 func (b *Broker) Close() error {
 	var errs []error
 	for _, c := range slices.Backward(b.closers) {
@@ -216,7 +224,7 @@ func (b *Broker) openCatalog() error {
 	}
 	b.catalog = catalog.New(base,
 		func(p catalog.Problem) {
-			b.deps.Observer.Log.Error("znode not understood", "path", p.Path, "error", p.Err)
+			b.deps.Observer.Log.Error("cannot parse znode", "path", p.Path, "error", p.Err)
 		})
 	b.catalog.OnChange(func(_, after *catalog.Snapshot) { b.follow(after) })
 	b.openMetrics()
@@ -228,12 +236,12 @@ func (b *Broker) openCatalog() error {
 			Runtime: b.deps.Runtime, Tree: b.deps.Tree, Catalog: b.catalog, Brokers: brokers{b}, Random: b.deps.Random, Observer: b.deps.Observer,
 			Ensure: b.ensureTopic, Removed: b.deps.Removed,
 		})
-	b.closes("controller", func() error { b.controller.Close(); return nil })
+	b.onClose("controller", func() error { b.controller.Close(); return nil })
 	return nil
 }
 
-// defaults are the settings that cairn derives from the hardware: segments are sized to the disk,
-// so that a small card holds several of them.
+// defaults returns the default settings that depend on the hardware. The segment size scales with
+// the disk, so that a small SD card holds several segments.
 func (b *Broker) defaults() map[string]string {
 	segment := int64(1 << 30)
 	if u, err := b.deps.FS.Usage(b.cfg.Data); err == nil {
@@ -244,11 +252,10 @@ func (b *Broker) defaults() map[string]string {
 	}
 }
 
-// operator are the settings that the operator gave, and those that follow from where the box was
-// told to be.
+// operator returns the operator's settings, with log.dirs set to the effective log directories.
 func (b *Broker) operator() map[string]string {
 	s := maps.Clone(b.cfg.Asked.Settings)
-	if dirs, err := b.logDirPaths(); err == nil { // else the box does not start
+	if dirs, err := b.logDirPaths(); err == nil { // on an error, openDirs fails the startup
 		s["log.dirs"] = strings.Join(dirs, ",")
 	}
 	return s
@@ -266,7 +273,7 @@ func (b *Broker) openLogs() error {
 		b.cfg.Adjust.Shards(&shards)
 	}
 	b.shards = replica.NewShards(shards, b.replicaDeps())
-	b.closes("shards", func() error { b.shards.Close(); return nil })
+	b.onClose("shards", func() error { b.shards.Close(); return nil })
 	cfg := topics.Config{
 		BrokerID: b.cfg.ID, Incarnation: b.incarnation, PartitionsMax: b.cfg.Limits.Storage.PartitionsMax, Log: seglog.DefaultConfig(),
 		ProducersMax: b.cfg.Limits.Storage.ProducersMax, CompactMapBytesMax: b.cfg.Limits.Storage.CompactMapBytesMax,
@@ -281,7 +288,7 @@ func (b *Broker) openLogs() error {
 		GoodClock: b.deps.GoodClock, Led: b.led, Follow: b.followPartition, Offline: b.partitionsOffline, Opened: b.register,
 		Care: &b.care, ReadIntact: intactBatches{b}.read,
 	})
-	b.closes("topics", b.topics.Close)
+	b.onClose("topics", b.topics.Close)
 	return nil
 }
 
@@ -297,12 +304,12 @@ func (b *Broker) openServer() error {
 		Catalog: b.catalog, Replicas: kafkaserver.LocalReplicas(b.topics),
 		ProducerIDs: b.producerIDs, Transactions: b.transactions, AutoCreator: b.controller,
 		LogDirs: local{b}, Groups: b.groups, Controller: forwarding{b}, ACLs: forwarding{b}, Configs: b.catalog,
-		Settings: b.settings, SessionID: b.sessionID, GoodClock: b.deps.KeptClock, Recent: b.recent, AwaitLeader: b.topics.AwaitLeader,
+		Settings: b.settings, SessionID: b.sessionID, GoodClock: b.deps.KeptClock, Recent: b.readIndex, AwaitLeader: b.topics.AwaitLeader,
 		Serving: b.deps.Serving, Quorum: b.deps.Quorum, Users: b.deps.Users, TrackProducers: b.clientState.track,
 	}
 	if b.deps.Peers != nil {
 		b.trim = &trim.Trim{Deps: trim.Deps{
-			Self: b.cfg.ID, Clock: b.deps.Clock, Catalog: b.catalog.Current, Recent: b.recent, Lookup: b.topics.Lookup,
+			Self: b.cfg.ID, Clock: b.deps.Clock, Catalog: b.catalog.Current, Recent: b.readIndex, Lookup: b.topics.Lookup,
 			Registered: b.Registered, Running: b.running, Peers: b.deps.Peers,
 		}}
 		deps.AwaitStarts = b.trim.Await
@@ -324,27 +331,30 @@ func (b *Broker) openServer() error {
 		return err
 	}
 	if err := server.Start(); err != nil {
-		return &ListenError{b.cfg.Asked.refused(err), err}
+		return &ListenError{b.cfg.Asked.failedAddress(err), err}
 	}
 	b.server = server
-	b.closes("kafka server", func() error {
+	b.onClose("kafka server", func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 		defer cancel()
-		b.groups.Drain() // joins that wait for others would hold the stop
+		b.groups.Drain() // pending JoinGroup requests would delay the shutdown
 		server.Stop(ctx)
 		return nil
 	})
-	b.closes("leadership of partitions", func() error { b.leave(); return nil })
-	b.closes("waits for other brokers", func() error { b.stop(); return nil })
+	b.onClose("partition leadership", func() error { b.leave(); return nil })
+	b.onClose("requests to other brokers", func() error { b.stop(); return nil })
 	return nil
 }
 
-// stopTime is how long requests in hand may take to be answered at a stop.
+// stopTime is how long shutdown waits for requests in flight.
 const stopTime = 3 * time.Second
 
-// Begin lets the broker act: the tree is recent. The catalog follows it, the topics open what it
-// gives this broker, which then registers; the controller elects, and done is called when
-// everything is led.
+// Begin activates the broker. Call it once the replicated tree is up to date. Then:
+//
+//  1. The catalog subscribes to the tree.
+//  2. Package topics opens the partitions assigned to this broker.
+//  3. The broker registers, and the controller elects leaders.
+//  4. done is called once the broker leads all partitions that it should lead.
 func (b *Broker) Begin(done func()) {
 	b.settled = done
 	b.watchSpace()
@@ -354,22 +364,22 @@ func (b *Broker) Begin(done func()) {
 	if b.cfg.Adjust.StaleCatalog {
 		b.topics.Start()
 	}
-	b.recent(func(err error) {
+	b.readIndex(func(err error) {
 		switch {
 		case err == nil:
 			b.topics.Start()
-		case !errors.Is(err, catalog.ErrClosed): // stopped before it had begun
-			b.deps.Observer.Log.Error("broker does not start", "error", err)
+		case !errors.Is(err, catalog.ErrClosed): // ErrClosed: the node stopped during startup
+			b.deps.Observer.Log.Error("broker cannot start", "error", err)
 		}
 	})
 }
 
-// follow asks for the end of the start once the catalog shows this start of the box, and the
-// cluster's id.
+// follow handles a catalog change. Once the catalog has the cluster id and this incarnation's
+// registration, it arranges for Begin's callback to be called.
 func (b *Broker) follow(s *catalog.Snapshot) {
 	b.watchRegistration(s)
 	if b.outdated(s.Broker(b.cfg.ID)) {
-		b.tellSoon() // it failed while it was being registered
+		b.updateRegistrationAsync() // for example, a log directory failed during the registration
 	}
 	if b.seen || s.ClusterID == "" {
 		return
@@ -380,39 +390,43 @@ func (b *Broker) follow(s *catalog.Snapshot) {
 	}
 }
 
-// registerAgain is the pause before a registration that failed is tried again: quorums pass, and a
-// controller without a registration of its own plans nothing.
-const registerAgain = 200 * time.Millisecond
+// registerRetryInterval is the delay before a failed registration is retried. A retry is needed
+// because loss of quorum is temporary, and a controller whose own broker is unregistered does
+// nothing.
+const registerRetryInterval = 200 * time.Millisecond
 
-// register makes the broker known, once its logs are open: leaders are elected above what they
-// hold.
+// register registers the broker in the tree. The logs must be open, because the controller elects
+// leaders with epochs above those in the logs.
 func (b *Broker) register() {
-	b.lookAtSpace()
+	b.measureSpace()
 	broker := &catalog.Broker{
 		ID: b.cfg.ID, Incarnation: b.incarnation, Memory: b.cfg.Limits.Memory, Started: b.deps.Clock.Now().Wall,
 		CleanStop: b.cleanStop(), Rack: b.catalog.Current().Settings.Text("broker.rack"),
 		Endpoints: b.endpoints(), Features: catalog.Features(),
 		LogDirs: b.logDirs(), UsedTenths: int(b.usedTenths.Load()), Offline: b.offlineNow(),
 	}
-	b.enroll(broker.Registration(), func(err error) {
+	b.writeRegistration(broker.Registration(), func(err error) {
 		if err == nil || errors.Is(err, catalog.ErrClosed) {
 			return
 		}
-		b.deps.Observer.Log.Warn("this broker is not registered yet, and tries again", "error", err)
-		time.AfterFunc(registerAgain, func() {
-			if b.brokerEpoch.Load() == 0 && !b.stopping.Load() { // else it was written after all
+		b.deps.Observer.Log.Warn("broker registration failed; will retry", "error", err)
+		time.AfterFunc(registerRetryInterval, func() {
+			// a nonzero epoch means that the write succeeded after all
+			if b.brokerEpoch.Load() == 0 && !b.stopping.Load() {
 				b.register()
 			}
 		})
 	})
 }
 
-// endpoints are where clients that came in at another node find this one.
+// endpoints returns the addresses that other brokers advertise for this broker.
 func (b *Broker) endpoints() (list []catalog.Endpoint) {
-	for _, l := range b.cfg.Asked.doors {
+	for _, l := range b.cfg.Asked.listenerSpecs {
 		host, port := hostPort(b.server.Address(l.Name))
 		if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() {
-			host = b.cfg.Host // every interface: clients are told the address that they came in on, and others' clients this one
+			// Wildcard listener. This broker tells its own clients the address to which they
+			// connected; other brokers advertise this host.
+			host = b.cfg.Host
 		}
 		if l.AdvertisedHost != "" {
 			host = l.AdvertisedHost
@@ -449,33 +463,34 @@ func hostPort(a net.Addr) (string, int) {
 	return "", 0
 }
 
-// ServeLocal serves a client that came in at the unix socket of a node, and closes its connection.
+// ServeLocal serves a client that connected through a node's unix socket, and then closes the
+// connection.
 func (b *Broker) ServeLocal(c net.Conn) { b.server.ServeLocal(c) }
 
-// Door is a listener that is open.
+// Door describes an open listener.
 type Door struct {
 	settings.Listener
 	Address net.Addr
-	// Asks: nobody is served there who does not prove who it is.
+	// Asks is true if the listener requires authentication, by SASL or mTLS.
 	Asks bool
 }
 
-// Doors are the listeners, in the order of the settings.
+// Doors returns the open listeners, in the order in which they are configured.
 func (b *Broker) Doors() (list []Door) {
-	for _, d := range b.cfg.Asked.doors {
-		asked, _ := d.TLSOf(b.cfg.Asked.Settings) // it was right when the broker opened
+	for _, d := range b.cfg.Asked.listenerSpecs {
+		asked, _ := d.TLSOf(b.cfg.Asked.Settings) // validated by Open
 		list = append(list, Door{d.Listener, b.server.Address(d.Name), d.Login() || d.TLS() && asked.Clients == tls.RequireAnyClientCert})
 	}
 	return list
 }
 
-// Registered tells whether the cluster counts on this broker.
+// Registered reports whether this incarnation of the broker is registered in the cluster.
 func (b *Broker) Registered() bool { return b.brokerEpoch.Load() != 0 }
 
-// Catalog is what the broker knows of the cluster.
+// Catalog returns the broker's current snapshot of the cluster metadata.
 func (b *Broker) Catalog() *catalog.Snapshot { return b.catalog.Current() }
 
-// LogDirs are the paths of the log directories.
+// LogDirs returns the paths of the log directories.
 func (b *Broker) LogDirs() (paths []string) {
 	for _, d := range b.dirs {
 		paths = append(paths, d.path)

@@ -10,11 +10,11 @@ import (
 	"cairn/platform/observe"
 )
 
-// questionClientState asks a broker how much of its budget for client state is used.
-const questionClientState = "client state"
+// rpcClientState asks a broker how much of its memory budget for client state is in use.
+const rpcClientState = "client state"
 
-// clientState is the node's budget for state that clients leave behind, as metrics and the other
-// nodes see it.
+// clientState wraps the node's memory budget for client state (producers, transactional ids and
+// groups), and exposes it to metrics and to other nodes.
 type clientState struct {
 	*budget.Budget
 	b *Broker
@@ -47,13 +47,14 @@ func newClientState(b *Broker) clientState {
 
 func (c clientState) track() kafkaserver.ConnectedProducers { return c.Connections.Open() }
 
-// Connections is the number of open Kafka connections.
+// Connections returns the number of open Kafka connections.
 func (b *Broker) Connections() int { return int(kafkaserver.OpenConnections(b.server)) }
 
-// clientStateResponse is an object, because a peer's response shares its JSON with an error code.
+// clientStateResponse wraps the list in a struct because package peer adds an error code to the
+// same JSON object.
 type clientStateResponse struct{ Accounts []budget.Usage }
 
-func (c clientState) answer(_ int32, _ nothing, done func(clientStateResponse, error)) {
+func (c clientState) handle(_ int32, _ nothing, done func(clientStateResponse, error)) {
 	done(clientStateResponse{c.usage()}, nil)
 }
 
@@ -79,7 +80,7 @@ func (b *Broker) ClientState() []budget.Usage {
 	}
 	responses := make(chan []budget.Usage, len(others))
 	for _, other := range others {
-		peer.Ask(b.deps.Peers, other, questionClientState, nothing{}, func(r clientStateResponse, _ error) { responses <- r.Accounts })
+		peer.Ask(b.deps.Peers, other, rpcClientState, nothing{}, func(r clientStateResponse, _ error) { responses <- r.Accounts })
 	}
 	timeout := time.NewTimer(metricsTime)
 	defer timeout.Stop()

@@ -1,15 +1,16 @@
-// Package broker is one Kafka broker. It opens the packages below it from the bottom up, registers
-// the broker in the cluster, and watches its log directories. It stops everything in reverse order.
-// Requests that only the controller can answer go out from here, to whichever node it runs on.
+// Package broker assembles one Kafka broker. It opens its subpackages from the bottom up, registers
+// the broker in the cluster, and monitors the log directories. It stops everything in reverse
+// order. It also forwards controller requests to the node that runs the active controller.
 //
-// Requests go down by calls:
+// Requests travel down the layers as function calls:
 //
 //	kafkaserver → {coordinator, controller, topics, replica} → {group, partition, catalog, settings}
 //	            → compact → seglog → {batch, wire}
 //
-// Each answer comes up once, through a completion function that only posts a message.
+// Each response travels up once, through a callback that only posts a message and never blocks.
 //
-// What the broker needs of the tree is declared as catalog.Tree. It imports nothing of the
-// ensemble; package node adapts one to the other. It owns only the goroutines of the packages below
-// it and of its timers. It must not make a decision that one of those packages could make.
+// The broker accesses the replicated tree through the interface catalog.Tree. It imports nothing
+// from the ensemble; package node adapts the ensemble to that interface. The broker owns only the
+// goroutines of its subpackages and its timers. It must not make a decision that one of its
+// subpackages could make.
 package broker

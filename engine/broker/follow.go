@@ -15,27 +15,28 @@ import (
 	"cairn/engine/broker/replica"
 )
 
-// leaders are the fetcher's: questions by Kafka's protocol, vouchers by the link.
+// leaders is the fetcher's connection to partition leaders. Fetches use the Kafka protocol; durable
+// offsets (vouchers) use the peer protocol.
 type leaders struct {
 	*remote.Brokers
 	*peer.Peers
 }
 
-// openFetcher opens what follows other boxes, where there are others.
+// openFetcher starts the replica fetcher, unless the node is standalone.
 func (b *Broker) openFetcher() error {
 	if b.deps.Peers == nil {
 		return nil
 	}
 	r := remote.New(remote.Config{FrameBytesMax: b.cfg.Limits.Kafka.FrameBytesMax}, remote.Deps{Open: b.deps.Peers.Open})
-	b.closes("connections to other brokers", func() error { r.Close(); return nil })
+	b.onClose("connections to other brokers", func() error { r.Close(); return nil })
 	b.fetcher = fetcher.New(
 		fetcher.Config{BrokerID: b.cfg.ID},
 		fetcher.Deps{Runtime: b.deps.Runtime, Observer: b.deps.Observer, Leaders: leaders{r, b.deps.Peers}, Throttled: b.throttled})
-	b.closes("fetcher", func() error { b.fetcher.Close(); return nil })
+	b.onClose("fetcher", func() error { b.fetcher.Close(); return nil })
 	return nil
 }
 
-// replicaDeps is the outside of the shards.
+// replicaDeps returns the dependencies of the replica shards.
 func (b *Broker) replicaDeps() replica.Deps {
 	deps := replica.Deps{Runtime: b.deps.Runtime, Observer: b.deps.Observer, Budget: b.clientState.Budget, Moved: func() { b.topics.Moved() },
 		Failed: func(r *replica.Replica) { b.topics.Failed(r) }, Outdated: func(r *replica.Replica) { b.topics.Outdated(r) }}
@@ -45,8 +46,8 @@ func (b *Broker) replicaDeps() replica.Deps {
 	return deps
 }
 
-// throttled is the fetcher's: how fast a partition is copied at most that this box is not in sync
-// with.
+// throttled returns the follower replication throttle of a partition, in bytes per second, and
+// whether the partition is throttled. The fetcher applies it to replicas outside the ISR.
 func (b *Broker) throttled(topic string, partition int32) (rate int64, ok bool) {
 	s := b.catalog.Current()
 	t := s.Topic(topic)
@@ -56,15 +57,15 @@ func (b *Broker) throttled(topic string, partition int32) (rate int64, ok bool) 
 	return s.Settings.Int("follower.replication.throttled.rate"), true
 }
 
-// followPartition is told by the topics room whom a partition follows.
+// followPartition implements topics.Deps.Follow.
 func (b *Broker) followPartition(r *replica.Replica, leader int32, inSync bool) {
 	if b.fetcher != nil {
 		b.fetcher.Follow(r, leader, inSync)
 	}
 }
 
-// watchRegistration notes under which epoch the catalog shows this start of the box, and registers
-// it again when its lease has ended though it lives.
+// watchRegistration tracks the broker epoch of this incarnation in the catalog. If the
+// registration's lease expires while the broker is running, it registers the broker again.
 func (b *Broker) watchRegistration(s *catalog.Snapshot) {
 	epoch := int64(0)
 	if r := s.Broker(b.cfg.ID); r != nil && r.Incarnation == b.incarnation {
@@ -78,17 +79,17 @@ func (b *Broker) watchRegistration(s *catalog.Snapshot) {
 		b.fetcher.Registered(epoch)
 	}
 	if before != 0 && epoch == 0 && b.fetcher != nil && !b.stopping.Load() {
-		b.deps.Observer.Log.Warn("this broker's registration has ended: it was not heard for too long, and registers again")
+		b.deps.Observer.Log.Warn("broker registration expired because this node was unreachable for too long; registering again")
 		b.register()
 	}
 }
 
-// proposeAgain is the pause before a change of in-sync replicas whose outcome is not known is asked
-// for again.
-const proposeAgain = 500 * time.Millisecond
+// proposeRetryInterval is the delay before an ISR change with an unknown outcome is retried.
+const proposeRetryInterval = 500 * time.Millisecond
 
-// proposeInSync asks the controller for other in-sync replicas. Where it is not known what came of
-// it, it is asked again: the controller takes it once. What was written comes with the catalog.
+// proposeInSync asks the controller to change a partition's ISR. If the outcome is unknown it
+// retries, which is safe because the controller applies the change at most once. A successful
+// change reaches the replica through the catalog.
 func (b *Broker) proposeInSync(r *replica.Replica, epoch, partitionEpoch int32, isr []partition.Member, done func(written bool)) {
 	id, own := b.cfg.ID, b.brokerEpoch.Load()
 	change := controller.InSyncChange{
@@ -99,18 +100,18 @@ func (b *Broker) proposeInSync(r *replica.Replica, epoch, partitionEpoch int32, 
 		change.InSync = append(change.InSync, controller.InSyncReplica{Broker: m.Broker, Epoch: m.Epoch})
 	}
 	ask := controller.AlterInSync{Broker: id, BrokerEpoch: own, Partitions: []controller.InSyncChange{change}}
-	controlled(b, requestInSync, inSyncAsked{ask}, func(a inSyncs, err error) {
+	callController(b, requestInSync, inSyncRequest{ask}, func(a inSyncs, err error) {
 		if err == nil && len(a.InSync) == 1 {
 			err = peer.ErrorOf(a.InSync[0].Code, a.InSync[0].Message)
 		}
 		switch {
 		case err == nil, errors.Is(err, kerr.InvalidUpdateVersion), errors.Is(err, kerr.FencedLeaderEpoch), errors.Is(err, kerr.StaleBrokerEpoch),
 			errors.Is(err, kerr.UnknownTopicID), errors.Is(err, kerr.UnknownTopicOrPartition):
-			// the catalog says what is now
+			// The catalog will deliver the current state.
 		case errors.Is(err, kerr.IneligibleReplica), errors.Is(err, kerr.InvalidRequest):
 			done(false)
 		default:
-			time.AfterFunc(proposeAgain, func() {
+			time.AfterFunc(proposeRetryInterval, func() {
 				if v := r.View(); v.Err == nil && v.Leader && v.LeaderEpoch == epoch && v.PartitionEpoch == partitionEpoch {
 					b.proposeInSync(r, epoch, partitionEpoch, isr, done)
 				}

@@ -12,16 +12,16 @@ import (
 	"cairn/engine/broker/txn"
 )
 
-// Rooms are the broker's rooms, for tests.
+// Rooms exposes the broker's components to tests.
 type Rooms struct {
 	Catalog *catalog.Catalog
 	Topics  *topics.Topics
-	Dirs    []*seglog.Dir    // those that could be opened
-	Fetcher *fetcher.Fetcher // nil where there are no other brokers, and so is Trim
+	Dirs    []*seglog.Dir    // the log directories that could be opened
+	Fetcher *fetcher.Fetcher // Fetcher and Trim are nil on a standalone node
 	Trim    *trim.Trim
 
-	// Epoch is that of the registration, UsedTenths how much of the space for logs the cluster
-	// believes to be used, and Enroll what registers.
+	// Epoch is the broker epoch. UsedTenths is the used share of the space for logs that is
+	// reported to the cluster. Enroll is the function that writes the registration.
 	Epoch      *atomic.Int64
 	UsedTenths *atomic.Int32
 	Enroll     *func(catalog.Registration, func(error))
@@ -34,16 +34,16 @@ type Rooms struct {
 	Throttled           func(topic string, partition int32) (rate int64, ok bool)
 }
 
-// helper is a test. Who has none cannot look into the rooms.
+// helper is implemented by testing.TB. Requiring it keeps production code from calling Rooms.
 type helper interface{ Helper() }
 
-// Rooms shows them.
+// Rooms returns the broker's components. It is for tests only.
 func (b *Broker) Rooms(t helper) Rooms {
 	t.Helper()
 	return Rooms{
 		Catalog: b.catalog, Topics: b.topics, Dirs: b.opened(), Fetcher: b.fetcher, Trim: b.trim,
-		Epoch: &b.brokerEpoch, UsedTenths: &b.usedTenths, Enroll: &b.enroll,
-		Register: b.register, Leave: b.leave, LookAtSpace: b.lookAtSpace, TellDirectories: func() { b.tellDirectories(b.catalog.Current()) },
+		Epoch: &b.brokerEpoch, UsedTenths: &b.usedTenths, Enroll: &b.writeRegistration,
+		Register: b.register, Leave: b.leave, LookAtSpace: b.measureSpace, TellDirectories: func() { b.updateRegistration(b.catalog.Current()) },
 		EnsureTopic: b.ensureTopic, GroupSettings: b.groupSettings, TransactionSettings: b.transactionSettings, Throttled: b.throttled,
 	}
 }

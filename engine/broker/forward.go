@@ -10,15 +10,15 @@ import (
 	"cairn/engine/broker/controller"
 )
 
-// forwarding is the controller as this node's Kafka server knows it. Kafka's tools ask a broker
-// about its own settings wherever the controller is, so that any broker takes what is the
-// controller's.
+// forwarding implements the Kafka server's controller interface by forwarding requests to the
+// active controller. Every broker must accept controller requests, because Kafka's tools send
+// changes of a broker's settings to that broker, wherever the controller runs.
 //
-// What cannot be handed over, because it is longer than a question between nodes may be or nobody
-// answers, is NOT_CONTROLLER, and the client looks for the controller itself.
+// If a request cannot be forwarded, because it exceeds the size limit of the peer protocol or gets
+// no response, the result is NOT_CONTROLLER. The client then finds the controller itself.
 type forwarding struct{ b *Broker }
 
-// The requests that are handed over, by the names of Kafka's API.
+// The requests that are forwarded, named after their Kafka APIs.
 const (
 	forwardCreateTopics     = "CreateTopics"
 	forwardDeleteTopics     = "DeleteTopics"
@@ -31,44 +31,45 @@ const (
 	forwardAlterQuotas      = "AlterClientQuotas"
 )
 
-// questionForward is the name of all of them to other brokers.
-const questionForward = "forward"
+// rpcForward is the name of all forwarded requests in the peer protocol.
+const rpcForward = "forward"
 
 type (
-	// forwarded is a request on its way, with Body as JSON.
+	// forwarded is the envelope of a forwarded request. Body is encoded as JSON.
 	forwarded[Body any] struct {
 		Forward struct {
 			API  string
 			Body Body
 		}
 	}
-	forwardAnswer struct {
+	forwardResponse struct {
 		Forward json.RawMessage `json:",omitempty"`
 	}
-	// elected is the answer of ElectLeaders.
+	// elected is the response to ElectLeaders.
 	elected struct {
 		Results []controller.PartitionResult
 		Err     *controller.Error
 	}
 )
 
-// forward asks the controller. refusal finds what ended an answer as a whole.
+// forward runs a request on the local controller by calling own, and forwards it if the result is
+// NOT_CONTROLLER. refusal extracts the request-level error from a response.
 func forward[Q, R any](b *Broker, api string, q Q, own func(Q, func(R)), refusal func(R) *controller.Error, done func(R)) {
 	var here R
-	ask := request[forwarded[Q], forwardAnswer]{questionForward,
-		func(_ *controller.Controller, _ int32, _ forwarded[Q], answer func(forwardAnswer, error)) {
+	ask := request[forwarded[Q], forwardResponse]{rpcForward,
+		func(_ *controller.Controller, _ int32, _ forwarded[Q], answer func(forwardResponse, error)) {
 			own(q, func(r R) {
 				here = r
 				if err := refusal(r); err != nil {
-					answer(forwardAnswer{}, err)
+					answer(forwardResponse{}, err)
 					return
 				}
-				answer(forwardAnswer{}, nil)
+				answer(forwardResponse{}, nil)
 			})
 		}}
 	var f forwarded[Q]
 	f.Forward.API, f.Forward.Body = api, q
-	controlled(b, ask, f, func(a forwardAnswer, _ error) {
+	callController(b, ask, f, func(a forwardResponse, _ error) {
 		var there R
 		if a.Forward == nil || json.Unmarshal(a.Forward, &there) != nil {
 			done(here)
@@ -78,42 +79,42 @@ func forward[Q, R any](b *Broker, api string, q Q, own func(Q, func(R)), refusal
 	})
 }
 
-// answerForward takes a request that another broker's client has made there.
-func (b *Broker) answerForward(_ int32, q forwarded[json.RawMessage], done func(forwardAnswer, error)) {
+// handleForward serves a client request that another broker has forwarded.
+func (b *Broker) handleForward(_ int32, q forwarded[json.RawMessage], done func(forwardResponse, error)) {
 	c, body := b.controller, q.Forward.Body
 	switch q.Forward.API {
 	case forwardCreateTopics:
-		takeForwarded(body, c.CreateTopics, done)
+		runForwarded(body, c.CreateTopics, done)
 	case forwardDeleteTopics:
-		takeForwarded(body, c.DeleteTopics, done)
+		runForwarded(body, c.DeleteTopics, done)
 	case forwardCreatePartitions:
-		takeForwarded(body, c.CreatePartitions, done)
+		runForwarded(body, c.CreatePartitions, done)
 	case forwardAlterConfigs:
-		takeForwarded(body, c.AlterConfigs, done)
+		runForwarded(body, c.AlterConfigs, done)
 	case forwardReassignments:
-		takeForwarded(body, c.AlterReassignments, done)
+		runForwarded(body, c.AlterReassignments, done)
 	case forwardCreateACLs:
-		takeForwarded(body, c.CreateACLs, done)
+		runForwarded(body, c.CreateACLs, done)
 	case forwardAlterQuotas:
-		takeForwarded(body, c.AlterQuotas, done)
+		runForwarded(body, c.AlterQuotas, done)
 	case forwardDeleteACLs:
-		takeForwarded(body, c.DeleteACLs, done)
+		runForwarded(body, c.DeleteACLs, done)
 	case forwardElectLeaders:
-		takeForwarded(body, electLeaders(c), done)
+		runForwarded(body, electLeaders(c), done)
 	default:
-		done(forwardAnswer{}, &controller.Error{Kind: kerr.UnsupportedVersion, Message: "this broker does not know the request " + q.Forward.API})
+		done(forwardResponse{}, &controller.Error{Kind: kerr.UnsupportedVersion, Message: "this broker does not support the forwarded request " + q.Forward.API})
 	}
 }
 
-func takeForwarded[Q, R any](body json.RawMessage, ask func(Q, func(R)), done func(forwardAnswer, error)) {
+func runForwarded[Q, R any](body json.RawMessage, ask func(Q, func(R)), done func(forwardResponse, error)) {
 	var q Q
 	if err := json.Unmarshal(body, &q); err != nil {
-		done(forwardAnswer{}, &controller.Error{Kind: kerr.InvalidRequest, Message: err.Error()})
+		done(forwardResponse{}, &controller.Error{Kind: kerr.InvalidRequest, Message: err.Error()})
 		return
 	}
 	ask(q, func(r R) {
 		out, err := json.Marshal(r)
-		done(forwardAnswer{out}, err)
+		done(forwardResponse{out}, err)
 	})
 }
 
@@ -123,8 +124,8 @@ func electLeaders(c *controller.Controller) func(controller.ElectLeaders, func(e
 	}
 }
 
-// first is the error of the first of several results: one that is not the controller refuses all of
-// them alike.
+// first returns a function that extracts the error of the first result. Checking one result is
+// enough, because a node that is not the controller fails all of them with NOT_CONTROLLER.
 func first[R any](of func(R) *controller.Error) func([]R) *controller.Error {
 	return func(results []R) *controller.Error {
 		if len(results) == 0 {
@@ -152,7 +153,8 @@ func (f forwarding) CreatePartitions(q controller.CreatePartitions, done func([]
 // AlterConfigs implements kafkaserver.Controller.
 func (f forwarding) AlterConfigs(q controller.AlterConfigs, done func([]controller.ResourceResult)) {
 	for i := range q.Resources {
-		if err := f.b.fault(&q.Resources[i]); err != nil { // nobody else can read this node's files
+		// checked here because only this node can read its files
+		if err := f.b.checkKeyStores(&q.Resources[i]); err != nil {
 			results := make([]controller.ResourceResult, len(q.Resources))
 			for i, r := range q.Resources {
 				results[i] = controller.ResourceResult{Type: r.Type, Name: r.Name, Err: err}

@@ -11,8 +11,8 @@ import (
 	"cairn/engine/broker/replica"
 )
 
-// openGroups opens the coordinator of consumer groups. It follows the leadership of
-// __consumer_offsets (see led) and the deletion of topics.
+// openGroups starts the group coordinator. The coordinator is notified of leadership changes in
+// __consumer_offsets (see led) and of topic deletions.
 func (b *Broker) openGroups() error {
 	b.clientState = newClientState(b)
 	b.groups = coordinator.New(
@@ -21,7 +21,7 @@ func (b *Broker) openGroups() error {
 			Runtime: b.deps.Runtime, Observer: b.deps.Observer, Settings: b.groupSettings, Budget: b.clientState.Budget, Leads: b.leadsOffsets,
 			PartitionFor: func(id string) int32 { return b.internal(catalog.GroupOffsetsTopic).PartitionFor(id) }, GoodClock: b.deps.GoodClock, Unique: uuid,
 		})
-	b.closes("coordinator", func() error { b.groups.Close(); return nil })
+	b.onClose("coordinator", func() error { b.groups.Close(); return nil })
 	b.catalog.OnChange(func(before, after *catalog.Snapshot) {
 		var gone []string
 		catalog.Diff(before, after, func(was, is *catalog.Topic) {
@@ -36,7 +36,8 @@ func (b *Broker) openGroups() error {
 	return nil
 }
 
-// led is told by the topics room when this box begins or ends to lead a partition.
+// led implements topics.Deps.Led. It passes leadership changes of the internal topics on to their
+// coordinators.
 func (b *Broker) led(r *replica.Replica, leader bool, epoch int32) {
 	tp := r.TopicPartition()
 	var of interface {
@@ -69,7 +70,7 @@ func (b *Broker) leadsOffsets(partition, epoch int32) bool {
 	return p != nil && p.Leader == b.cfg.ID && p.LeaderEpoch == epoch
 }
 
-// internal is a topic in which coordinators keep what they know; nil while there is none.
+// internal returns the named internal topic, or nil if it does not exist or is being deleted.
 func (b *Broker) internal(name string) *catalog.Topic {
 	if t := b.catalog.Current().Topic(name); t != nil && !t.Deleting {
 		return t
@@ -94,7 +95,7 @@ func (b *Broker) groupSettings() group.Settings {
 	}
 }
 
-// uuid draws a random UUID (RFC 9562, version 4) as Java writes it.
+// uuid generates a random UUID (RFC 9562, version 4) in Java's string format.
 func uuid() string {
 	var u [16]byte
 	_, _ = rand.Read(u[:]) // never fails

@@ -15,18 +15,21 @@ import (
 	"cairn/engine/broker/txn"
 )
 
-// questionHeldBack asks a broker what readers of committed records wait for.
-const questionHeldBack = "readers held back"
+// rpcHeldBack asks a broker for the transactions that block read_committed consumers.
+const rpcHeldBack = "readers held back"
 
-// HeldBack is what readers of committed records wait for, in a cluster or at one node.
+// HeldBack lists the transactions that block read_committed consumers, on one node or in the whole
+// cluster.
 type HeldBack struct {
-	Late txn.Some // partitions with a transaction that nobody ends
-	Long txn.Some // transactions that have been open for long
+	Late txn.Some // partitions with a hanging transaction
+	Long txn.Some // long-running open transactions
 }
 
-type heldBackAsked struct{ Long time.Duration }
+type heldBackRequest struct{ Long time.Duration }
 
-// HeldBack asks all brokers, and says what is long. Who does not answer in time is left out.
+// HeldBack collects the blocking transactions from all brokers. A transaction counts as
+// long-running once it has been open for the duration long. Brokers that do not respond in time are
+// left out.
 func (b *Broker) HeldBack(long time.Duration) HeldBack {
 	all := b.heldBack(long)
 	var others []int32
@@ -37,7 +40,7 @@ func (b *Broker) HeldBack(long time.Duration) HeldBack {
 	}
 	found := make(chan HeldBack, len(others))
 	for _, other := range others {
-		peer.Ask(b.deps.Peers, other, questionHeldBack, heldBackAsked{long}, func(h HeldBack, _ error) { found <- h })
+		peer.Ask(b.deps.Peers, other, rpcHeldBack, heldBackRequest{long}, func(h HeldBack, _ error) { found <- h })
 	}
 	late := time.NewTimer(metricsTime)
 	defer late.Stop()
@@ -53,7 +56,7 @@ func (b *Broker) HeldBack(long time.Duration) HeldBack {
 	return all
 }
 
-func (b *Broker) answerHeldBack(_ int32, q heldBackAsked, done func(HeldBack, error)) {
+func (b *Broker) handleHeldBack(_ int32, q heldBackRequest, done func(HeldBack, error)) {
 	done(b.heldBack(q.Long), nil)
 }
 
@@ -61,8 +64,8 @@ func (b *Broker) heldBack(long time.Duration) HeldBack {
 	return HeldBack{txn.SomeOf(b.LateTransactions()), txn.SomeOf(b.openTransactionsFor(long))}
 }
 
-// openTransactionsFor are the transactions that this node coordinates and that have been open for at
-// least so long, the oldest first.
+// openTransactionsFor describes the transactions that this node coordinates and that have been open
+// for at least the given duration, oldest first.
 func (b *Broker) openTransactionsFor(least time.Duration) []string {
 	ctx, cancel := context.WithTimeout(b.running, metricsTime)
 	defer cancel()
@@ -80,18 +83,18 @@ func openFor(all []*txn.Described, now int64, least time.Duration) (names []stri
 	slices.SortFunc(all, func(a, b *txn.Described) int { return cmp.Compare(a.Started, b.Started) })
 	for _, d := range all {
 		if open := time.Duration(now-d.Started) * time.Millisecond; d.State == txn.Ongoing && open >= least {
-			names = append(names, fmt.Sprintf("%.40q for %v of at most %v", d.ID, open.Round(time.Second), d.Timeout))
+			names = append(names, fmt.Sprintf("%.40q open for %v with timeout %v", d.ID, open.Round(time.Second), d.Timeout))
 		}
 	}
 	return names
 }
 
-// lateBy is by how much a transaction must outlast the longest timeout before it counts as one that
-// nobody ends, as in Kafka.
+// lateBy is how long a transaction must stay open beyond transaction.max.timeout.ms to count as
+// hanging. Kafka uses the same margin.
 const lateBy = 5 * time.Minute
 
-// LateTransactions are the partitions led here that have a transaction which nobody ends: its
-// coordinator would have aborted it long ago, and knows nothing of it.
+// LateTransactions returns the partitions led by this node that have a hanging transaction. Such a
+// transaction is unknown to its coordinator, which would otherwise have aborted it long ago.
 func (b *Broker) LateTransactions() (names []string) {
 	ctx, cancel := context.WithTimeout(b.running, metricsTime)
 	defer cancel()

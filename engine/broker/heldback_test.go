@@ -20,7 +20,7 @@ func TestOpenFor(t *testing.T) {
 		one("ending", txn.PrepareCommit, time.Hour),
 		{ID: "empty", State: txn.Empty, Started: -1},
 	}, now, time.Minute)
-	want := []string{`"oldest" for 10m0s of at most 15m0s`, `"a\n\"b\"" for 1m0s of at most 15m0s`}
+	want := []string{`"oldest" open for 10m0s with timeout 15m0s`, `"a\n\"b\"" open for 1m0s with timeout 15m0s`}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -14,11 +14,11 @@ import (
 	"cairn/engine/internal/logrepair"
 )
 
-// questionIntact asks a broker for verified batches of its replica, for the repair of another.
-const questionIntact = "intact batches"
+// rpcIntact asks a broker for verified batches from its replica, to repair another replica.
+const rpcIntact = "intact batches"
 
-// intactBytesMax is how many bytes of batches one response has. In base64 they must fit the 64 KiB
-// of a message on the link, so a longer batch takes several requests.
+// intactBytesMax limits the batch bytes in one response. Encoded as base64 they must fit in a 64
+// KiB link message, so a larger batch takes several requests.
 const intactBytesMax = 44 << 10
 
 type (
@@ -26,19 +26,19 @@ type (
 		Topic     catalog.UUID
 		Partition int32
 		Offset    int64
-		Skip      int // bytes of the batches that were received before
+		Skip      int // number of batch bytes already received
 	}
 	intactResponse struct {
 		seglog.Intact
-		Size   int  // of all the batches, of which Intact has a part
+		Size   int  // total size of the batches; Intact holds only this response's part
 		NoCopy bool `json:",omitempty"`
 	}
 )
 
-// intactBatches is both ends of questionIntact.
+// intactBatches implements the client and the server side of rpcIntact.
 type intactBatches struct{ b *Broker }
 
-func (x intactBatches) answer(_ int32, q intactRequest, done func(intactResponse, error)) {
+func (x intactBatches) handle(_ int32, q intactRequest, done func(intactResponse, error)) {
 	got, err := x.local(q)
 	switch {
 	case errors.Is(err, seglog.ErrNotExist):
@@ -91,7 +91,7 @@ func (x intactBatches) read(broker int32, topic catalog.UUID, partition int32, o
 	q := intactRequest{Topic: topic, Partition: partition, Offset: offset}
 	var batches []byte
 	for {
-		r, err := await[intactResponse](b, broker, questionIntact, q)
+		r, err := await[intactResponse](b, broker, rpcIntact, q)
 		switch {
 		case errors.Is(err, kerr.UnsupportedVersion):
 			return seglog.Intact{}, logrepair.ErrUnsupported
@@ -100,7 +100,7 @@ func (x intactBatches) read(broker int32, topic catalog.UUID, partition int32, o
 		case r.NoCopy:
 			return seglog.Intact{}, logrepair.ErrNoCopy
 		case r.Size > b.cfg.Limits.Kafka.FrameBytesMax || len(r.Batches) == 0 && len(batches) < r.Size:
-			return seglog.Intact{}, fmt.Errorf("node %d announces %d bytes of batches and sends %d", broker, r.Size, len(batches))
+			return seglog.Intact{}, fmt.Errorf("node %d announced %d bytes of batches but sent %d", broker, r.Size, len(batches))
 		}
 		if batches = append(batches, r.Batches...); len(batches) >= r.Size {
 			r.Batches = batches
@@ -118,7 +118,7 @@ func await[R, Q any](b *Broker, broker int32, what string, q Q) (R, error) {
 	}
 	var none R
 	if b.deps.Peers == nil {
-		return none, errAlone
+		return none, errStandalone
 	}
 	if b.running.Err() != nil {
 		return none, logrepair.ErrStopped

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// stores are the key store and the trust store of a listener. Their files may change, and so may the
-// settings that name them, while the broker runs.
+// stores holds the key store and the trust store of a listener. Both the files and the settings
+// that name them may change while the broker runs.
 type stores struct {
 	b        *Broker
 	listener settings.Listener
@@ -39,8 +39,8 @@ func (b *Broker) openStores(l settings.Listener) (*stores, error) {
 	return s, nil
 }
 
-// values are the settings of the listener: those of this broker's own that were changed while it ran
-// come before the operator's.
+// values returns the listener's effective settings. changed takes precedence over this broker's
+// dynamic settings, which take precedence over the static configuration.
 func (s *stores) values(changed map[string]string) map[string]string {
 	all := maps.Clone(s.b.cfg.Asked.Settings)
 	own, _ := s.b.catalog.Current().BrokerOverrides(s.b.cfg.ID)
@@ -49,7 +49,7 @@ func (s *stores) values(changed map[string]string) map[string]string {
 	return s.listener.For(all)
 }
 
-// openStores reads the stores that settings name.
+// openStores reads the key store and the trust store that the given settings name.
 func openStores(values map[string]string) (*opened, error) {
 	o := &opened{}
 	o.key = keystore.Source{
@@ -70,7 +70,8 @@ func openStores(values map[string]string) (*opened, error) {
 	return o, nil
 }
 
-// own gives the operator's certificate, or else the one that the node has itself.
+// own returns the certificate from the key store, or the node's own certificate if no key store is
+// configured.
 func (s *stores) own(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if o := s.now.Load(); o.key.Named() {
 		return o.Certificate(hello)
@@ -78,7 +79,7 @@ func (s *stores) own(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return s.b.deps.Certificates.Own(hello)
 }
 
-// trusted are the operator's authorities; nil: there are none.
+// trusted returns the CAs in the trust store, or nil if no trust store is configured.
 func (s *stores) trusted() *x509.CertPool {
 	if o := s.now.Load(); o.trust.Named() {
 		return o.Pool()
@@ -86,14 +87,15 @@ func (s *stores) trusted() *x509.CertPool {
 	return nil
 }
 
-// refreshInterval is how often the files with keys are looked at.
+// refreshInterval is how often the key and trust stores are checked for changes.
 const refreshInterval = 2 * time.Second
 
-// follow looks for other keys until the broker stops. What cannot be read leaves the old ones.
+// follow reloads the stores when they change, until the broker stops. If the new stores cannot be
+// read, the old ones stay in use.
 func (s *stores) follow() {
 	again := time.NewTicker(refreshInterval)
 	defer again.Stop()
-	said := ""
+	lastLogged := ""
 	for {
 		select {
 		case <-s.b.running.Done():
@@ -109,19 +111,20 @@ func (s *stores) follow() {
 			changed, err = is.Refresh()
 		}
 		switch {
-		case err != nil && err.Error() != said:
-			s.b.deps.Observer.Log.Error("new keys for TLS cannot be used, and the old ones stay", "listener", s.listener.Name, "error", err)
+		case err != nil && err.Error() != lastLogged:
+			s.b.deps.Observer.Log.Error("cannot reload the TLS key store or trust store; the previous keys stay in use", "listener", s.listener.Name, "error", err)
 		case changed:
-			s.b.deps.Observer.Log.Info("TLS has new keys", "listener", s.listener.Name)
+			s.b.deps.Observer.Log.Info("TLS keys reloaded", "listener", s.listener.Name)
 		}
-		if said = ""; err != nil {
-			said = err.Error()
+		if lastLogged = ""; err != nil {
+			lastLogged = err.Error()
 		}
 	}
 }
 
-// fault says why a change of this broker's settings names keys that cannot be read; nil: it does not.
-func (b *Broker) fault(q *controller.ResourceChange) *controller.Error {
+// checkKeyStores returns an error if a change to this broker's settings names a key store or trust
+// store that cannot be read.
+func (b *Broker) checkKeyStores(q *controller.ResourceChange) *controller.Error {
 	if q.Type != controller.BrokerResource || q.Name != strconv.Itoa(int(b.cfg.ID)) {
 		return nil
 	}

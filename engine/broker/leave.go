@@ -11,16 +11,18 @@ import (
 )
 
 const (
-	// leaveTime is how long a stop waits until others lead what this box leads (Kafka:
-	// controlled.shutdown.max.retries).
+	// leaveTime is how long a controlled shutdown waits for leadership to move to other brokers
+	// (compare Kafka's controlled.shutdown.max.retries).
 	leaveTime = 4 * time.Second
-	// leaveAgain is the pause after a try that failed, as all do while there is no controller.
-	leaveAgain = 50 * time.Millisecond
+	// leaveRetryInterval is the delay after a failed attempt. Attempts fail while there is no
+	// controller.
+	leaveRetryInterval = 50 * time.Millisecond
 )
 
-// leave has others lead what this box leads, before it stops: clients find a leader at once. It
-// gives up where there is no majority of the ensemble, or nobody else is in sync; what then has no
-// leader gets one when the box is gone, or is back.
+// leave performs a controlled shutdown: it moves this broker's leaderships to other brokers, so
+// that clients find a new leader immediately. It gives up if the ensemble has no quorum or no other
+// replica is in sync. The remaining partitions get a leader after this node's registration ends, or
+// when the node returns.
 func (b *Broker) leave() {
 	epoch := b.brokerEpoch.Load()
 	if b.deps.Peers == nil || epoch == 0 {
@@ -37,7 +39,7 @@ func (b *Broker) leave() {
 			err error
 		}
 		done := make(chan left, 1)
-		controlled(b, requestLeave, leaveAsked{controller.Leave{Broker: b.cfg.ID, BrokerEpoch: epoch}}, func(a stillLed, err error) { done <- left{int(a.Count), err} })
+		callController(b, requestLeave, leaveRequest{controller.Leave{Broker: b.cfg.ID, BrokerEpoch: epoch}}, func(a stillLed, err error) { done <- left{int(a.Count), err} })
 		select {
 		case l := <-done:
 			led, err = l.led, l.err
@@ -47,15 +49,16 @@ func (b *Broker) leave() {
 		if err == nil || errors.Is(err, kerr.StaleBrokerEpoch) {
 			break
 		}
-		time.Sleep(leaveAgain)
+		time.Sleep(leaveRetryInterval)
 	}
 	switch {
 	case err != nil:
-		log.Warn("this broker stops and may lead partitions still", "error", err)
+		log.Warn("controlled shutdown failed; this broker may still lead partitions", "error", err)
 	case led > 0:
-		log.Warn("this broker stops and leads partitions still: no other replica of them is in sync", "partitions", led)
+		log.Warn("broker is stopping but still leads partitions that have no other in-sync replica", "partitions", led)
 	default:
-		log.Info("others lead what this broker led", "after", time.Since(began).Round(time.Millisecond))
+		log.Info("partition leadership moved to other brokers", "after", time.Since(began).Round(time.Millisecond))
 	}
-	b.fetcher.Registered(0) // it vouches for nothing more, so that it is not let in again
+	// stop reporting durable offsets, so that leaders do not add this node to the ISR again
+	b.fetcher.Registered(0)
 }

@@ -21,18 +21,18 @@ import (
 	"cairn/platform/vfs"
 )
 
-// logDir is one of the box's log directories.
+// logDir is one of the node's log directories.
 type logDir struct {
 	path string
-	dir  *seglog.Dir // nil where it could not be opened, for err
+	dir  *seglog.Dir // nil if opening failed with err
 	err  error
 }
 
-// TopicsDir is the log directory below the data directory, where none is named.
+// TopicsDir is the default log directory, relative to the data directory.
 const TopicsDir = "topics"
 
-// logDirPaths are the log directories as the operator has named them (log.dirs, else log.dir), or
-// the one below the data directory.
+// logDirPaths returns the configured log directories (log.dirs, or else log.dir), or the default
+// log directory.
 func (b *Broker) logDirPaths() ([]string, error) {
 	paths, err := settings.LogDirsOf(b.cfg.Asked.Settings)
 	if paths == nil && err == nil {
@@ -41,16 +41,16 @@ func (b *Broker) logDirPaths() ([]string, error) {
 	return paths, err
 }
 
-// openDirs opens the log directories. One of several that cannot be opened is left out, and its
-// partitions are offline here; that it is another process's or another broker's is a mistake, and
-// ends the start.
+// openDirs opens the log directories. If one of several cannot be opened, it is skipped and its
+// partitions are offline on this node. A directory that is locked by another process or belongs to
+// another broker is a configuration error, and fails the startup.
 func (b *Broker) openDirs() error {
 	paths, err := b.logDirPaths()
 	if err != nil {
 		return err
 	}
 	files := vfs.NewCache(vfs.CacheConfig{FilesMax: b.cfg.Limits.Storage.OpenFilesMax, MappingsMax: 1})
-	b.closes("open files of logs", func() error { files.Close(); return nil })
+	b.onClose("log file cache", func() error { files.Close(); return nil })
 	devices := make([]uint64, len(paths))
 	for i, p := range paths {
 		devices[i] = b.deviceOf(p)
@@ -73,25 +73,26 @@ func (b *Broker) openDirs() error {
 			return err
 		}
 		if err != nil {
-			b.deps.Observer.Log.Error("log directory cannot be opened: its partitions are offline here until the node starts again", "directory", p, "error", err)
+			b.deps.Observer.Log.Error("log directory cannot be opened: its partitions are offline on this node until it restarts", "directory", p, "error", err)
 			b.dirs = append(b.dirs, logDir{p, nil, err})
 			continue
 		}
-		b.closes("log directory "+p, dir.Close)
+		b.onClose("log directory "+p, dir.Close)
 		for _, other := range b.opened() {
 			if other.ID() == dir.ID() {
-				return fmt.Errorf("log directories %s and %s have the same directory.id: one is a copy of the other, take it away", other.Path(), p)
+				return fmt.Errorf("log directories %s and %s have the same directory.id: one is a copy of the other; remove the copy", other.Path(), p)
 			}
 		}
 		b.dirs = append(b.dirs, logDir{p, dir, nil})
 	}
 	if len(b.opened()) == 0 {
-		return fmt.Errorf("none of the log directories %s can be opened; the first: %w", strings.Join(paths, ", "), b.dirs[0].err)
+		return fmt.Errorf("none of the log directories %s can be opened; first error: %w", strings.Join(paths, ", "), b.dirs[0].err)
 	}
 	return nil
 }
 
-// deviceOf is the device that a directory lies on, or is to lie on; 0 where nobody can say.
+// deviceOf returns the device that holds dir, or its nearest existing parent. It returns 0 if the
+// device is unknown.
 func (b *Broker) deviceOf(dir string) uint64 {
 	for at := dir; ; at = path.Dir(at) {
 		if u, err := b.deps.FS.Usage(at); err == nil {
@@ -103,8 +104,8 @@ func (b *Broker) deviceOf(dir string) uint64 {
 	}
 }
 
-// syncerOf is the syncer of a device: there is one for each, and that of the data directory's
-// stands already.
+// syncerOf returns the syncer of a device, creating it if needed. The data directory's device uses
+// Deps.Syncer.
 func (b *Broker) syncerOf(device uint64, dir string) *syncer.Syncer {
 	if b.syncers == nil {
 		b.syncers = map[uint64]*syncer.Syncer{b.deviceOf(b.cfg.Data): b.deps.Syncer}
@@ -112,13 +113,13 @@ func (b *Broker) syncerOf(device uint64, dir string) *syncer.Syncer {
 	s := b.syncers[device]
 	if s == nil {
 		s = syncer.New(b.deps.Runtime, syncer.Config{Name: dir, Observer: b.deps.Observer})
-		b.closes("syncer of "+dir, func() error { s.Close(); return nil })
+		b.onClose("syncer of "+dir, func() error { s.Close(); return nil })
 		b.syncers[device] = s
 	}
 	return s
 }
 
-// FlushTime is how long a flush takes on a device with logs, of late; 0 is unknown.
+// FlushTime returns the recent flush latency of a device that holds logs, or 0 if it is unknown.
 func (b *Broker) FlushTime(device uint64) time.Duration {
 	if s := b.syncers[device]; s != nil {
 		return s.FlushTime()
@@ -126,10 +127,10 @@ func (b *Broker) FlushTime(device uint64) time.Duration {
 	return 0
 }
 
-// Care is what the broker does more gently while the machine needs it.
+// Care returns the switches that throttle the broker's background work under resource pressure.
 func (b *Broker) Care() *topics.Care { return &b.care }
 
-// opened are the log directories that could be opened.
+// opened returns the log directories that could be opened.
 func (b *Broker) opened() (dirs []*seglog.Dir) {
 	for _, d := range b.dirs {
 		if d.dir != nil {
@@ -139,20 +140,21 @@ func (b *Broker) opened() (dirs []*seglog.Dir) {
 	return dirs
 }
 
-// cleanStop reports whether the last start of the box stopped cleanly, with all that it had.
+// cleanStop reports whether the previous run shut down cleanly and all log directories are
+// available.
 func (b *Broker) cleanStop() bool {
 	return !slices.ContainsFunc(b.dirs, func(d logDir) bool { return d.dir == nil || !d.dir.WasClean() })
 }
 
-// dirFailed says that a log directory is lost to this process, to people and to the controller,
-// which has others lead. Its partitions answer with an error, the box goes on.
+// dirFailed logs the failure of a log directory and reports it to the controller, which elects
+// other leaders. Requests for the directory's partitions fail, but the node keeps running.
 func (b *Broker) dirFailed(dir string, err error) {
-	b.deps.Observer.Log.Error("log directory failed: its partitions are offline here until the node starts again", "directory", dir, "error", err)
-	b.tellSoon()
+	b.deps.Observer.Log.Error("log directory failed: its partitions are offline on this node until it restarts", "directory", dir, "error", err)
+	b.updateRegistrationAsync()
 }
 
-// logDirs are the log directories as the cluster is told of them. One that could not be opened is
-// not among them: nobody knows its id.
+// logDirs returns the log directories for the broker's registration. It omits directories that
+// could not be opened, because their ids are unknown.
 func (b *Broker) logDirs() (list []catalog.LogDir) {
 	for _, d := range b.opened() {
 		list = append(list, catalog.LogDir{ID: catalog.UUID(d.ID()), Path: d.Path(), Failed: d.Failed() != nil, Full: d.Full()})
@@ -166,11 +168,11 @@ func (b *Broker) LogDirFailed() bool {
 	return slices.ContainsFunc(b.opened(), func(d *seglog.Dir) bool { return d.Failed() != nil })
 }
 
-// partitionsOffline is told by the topics room which partitions this box cannot serve, and tells
-// the cluster, which has others lead them.
+// partitionsOffline implements topics.Deps.Offline. It adds the offline partitions to the broker's
+// registration, so that the controller elects other leaders for them.
 func (b *Broker) partitionsOffline(list map[catalog.UUID][]int32) {
 	b.offline.Store(&list)
-	b.tellSoon()
+	b.updateRegistrationAsync()
 }
 
 func (b *Broker) offlineNow() map[catalog.UUID][]int32 {
@@ -180,8 +182,9 @@ func (b *Broker) offlineNow() map[catalog.UUID][]int32 {
 	return nil
 }
 
-// outdated reports whether this start's registration names a log directory that has failed or
-// filled up since, other partitions that are offline, or another space.
+// outdated reports whether r is this incarnation's registration and needs an update: a log
+// directory has failed, filled up or regained space, or the offline partitions or the disk usage
+// have changed.
 func (b *Broker) outdated(r *catalog.Broker) bool {
 	return r != nil && r.Incarnation == b.incarnation && (r.UsedTenths != int(b.usedTenths.Load()) || !maps.EqualFunc(r.Offline, b.offlineNow(), slices.Equal[[]int32]) || slices.ContainsFunc(b.dirs, func(d logDir) bool {
 		if d.dir == nil {
@@ -193,68 +196,69 @@ func (b *Broker) outdated(r *catalog.Broker) bool {
 }
 
 const (
-	// spaceInterval is how often a box looks how full its log directories are.
+	// spaceInterval is how often the node measures the disk usage of its log directories.
 	spaceInterval = time.Minute
-	// spaceNews is by how many tenths that must differ from what is known, so that nothing is told
-	// to and fro.
-	spaceNews = 0.8
+	// spaceHysteresis is how far the usage must differ from the reported value, in tenths, before a
+	// new value is reported. It prevents flapping.
+	spaceHysteresis = 0.8
 )
 
-// lookAtSpace finds out how much of the space for logs is used.
-func (b *Broker) lookAtSpace() {
-	var logs, room float64
+// measureSpace updates usedTenths from the disk usage of the log directories.
+func (b *Broker) measureSpace() {
+	var logs, available float64
 	for _, dir := range b.opened() {
 		if u, err := dir.Usage(); err == nil {
 			logs += float64(u.Logs)
-			room += min(float64(u.Free), max(float64(u.Budget-u.Logs), 0))
+			available += min(float64(u.Free), max(float64(u.Budget-u.Logs), 0))
 		}
 	}
 	used := 10.0
-	if room > 0 {
-		used = 10 * logs / (logs + room)
+	if available > 0 {
+		used = 10 * logs / (logs + available)
 	}
-	if math.Abs(used-float64(b.usedTenths.Load())) > spaceNews {
+	if math.Abs(used-float64(b.usedTenths.Load())) > spaceHysteresis {
 		b.usedTenths.Store(int32(math.Round(used)))
 	}
 }
 
-// fullTime is how long a log directory is full, or has room again, before the cluster is told:
-// segments may go meanwhile.
+// fullTime is the delay before the cluster is told that a log directory is full or has free space
+// again. Deleting segments may free space in the meantime.
 const fullTime = 2 * time.Second
 
-// fullSoon has the cluster told when a log directory stays full, so that others lead its partitions
-// and nobody waits for it; or has room again.
+// fullSoon updates the registration after fullTime. If a log directory is still full then, other
+// brokers take over its partitions and stop waiting for its replicas. The update also reports a
+// directory that has free space again.
 func (b *Broker) fullSoon() {
 	time.AfterFunc(fullTime, func() {
 		if b.running.Err() == nil {
-			b.tellDirectories(b.catalog.Current())
+			b.updateRegistration(b.catalog.Current())
 		}
 	})
 }
 
-// watchSpace tells the cluster when that has changed, for as long as the box runs: new replicas go
-// where there is room.
+// watchSpace periodically reports changes in disk usage until the broker stops. The controller uses
+// the reports to place new replicas on brokers with free space.
 func (b *Broker) watchSpace() {
 	time.AfterFunc(spaceInterval, func() {
 		if b.running.Err() != nil {
 			return
 		}
-		b.lookAtSpace()
-		b.tellDirectories(b.catalog.Current())
+		b.measureSpace()
+		b.updateRegistration(b.catalog.Current())
 		b.watchSpace()
 	})
 }
 
-// tellSoon has tellDirectories look, on a goroutine of its own: who notices may be an owner, or
-// hold the tree's lock.
-func (b *Broker) tellSoon() {
-	b.deps.Runtime.Spawn("tell of log directories", func() { b.tellDirectories(b.catalog.Current()) }, func() {})
+// updateRegistrationAsync runs updateRegistration on another goroutine, because the caller may be a
+// mailbox owner or hold the tree's lock.
+func (b *Broker) updateRegistrationAsync() {
+	b.deps.Runtime.Spawn("update broker registration", func() { b.updateRegistration(b.catalog.Current()) }, func() {})
 }
 
-// tellDirectories brings this box's registration up to date where it is outdated (KIP-858).
-func (b *Broker) tellDirectories(s *catalog.Snapshot) {
+// updateRegistration rewrites this broker's registration if it is outdated (KIP-858).
+func (b *Broker) updateRegistration(s *catalog.Snapshot) {
 	r := s.Broker(b.cfg.ID)
-	if !b.outdated(r) || b.stopping.Load() || !b.telling.CompareAndSwap(false, true) {
+	if !b.outdated(r) || b.stopping.Load() || !b.updating.CompareAndSwap(false, true) {
 		return
 	}
 	changed := *r
@@ -262,11 +266,11 @@ func (b *Broker) tellDirectories(s *catalog.Snapshot) {
 	znode := changed.Registration()
 	_, version, ok := b.deps.Tree.Read(znode.Path)
 	if !ok {
-		b.telling.Store(false) // what is registered anew names them as they are
+		b.updating.Store(false) // the next registration will have the current state
 		return
 	}
 	b.deps.Tree.Multi([]catalog.Op{{Kind: catalog.OpSet, Path: znode.Path, Data: znode.Data, Version: version}}, func(results []catalog.OpResult, err error) {
-		b.telling.Store(false)
+		b.updating.Store(false)
 		if len(results) == 1 && err == nil {
 			err = results[0].Err
 		}
@@ -274,32 +278,32 @@ func (b *Broker) tellDirectories(s *catalog.Snapshot) {
 			return
 		}
 		if err == nil {
-			sayFull(b.deps.Observer.Log, r.LogDirs, changed.LogDirs)
-			if b.outdated(b.catalog.Current().Broker(b.cfg.ID)) { // something has come up meanwhile
-				b.tellSoon()
+			logFullChanges(b.deps.Observer.Log, r.LogDirs, changed.LogDirs)
+			if b.outdated(b.catalog.Current().Broker(b.cfg.ID)) { // the state changed again during the write
+				b.updateRegistrationAsync()
 			}
 			return
 		}
-		b.deps.Observer.Log.Warn("the cluster does not know yet what has become of this node's log directories, and is told again", "error", err)
-		time.AfterFunc(registerAgain, func() { b.tellDirectories(b.catalog.Current()) })
+		b.deps.Observer.Log.Warn("cannot report the state of this node's log directories to the cluster; will retry", "error", err)
+		time.AfterFunc(registerRetryInterval, func() { b.updateRegistration(b.catalog.Current()) })
 	})
 }
 
-// sayFull logs which log directories have no room for records any more, and which have some again.
-func sayFull(log *slog.Logger, before, after []catalog.LogDir) {
+// logFullChanges logs each log directory that has become full or has free space again.
+func logFullChanges(log *slog.Logger, before, after []catalog.LogDir) {
 	for _, d := range after {
 		i := slices.IndexFunc(before, func(was catalog.LogDir) bool { return was.ID == d.ID })
 		switch {
 		case i < 0 || before[i].Full == d.Full:
 		case d.Full:
-			log.Error("the disk is full: producers' records are refused; delete topics or records, or make room", "directory", d.Path)
+			log.Error("the disk is full: produced records are refused; delete topics or records, or free disk space", "directory", d.Path)
 		default:
-			log.Info("there is room on the disk: records are taken again", "directory", d.Path)
+			log.Info("the disk has free space: produced records are accepted again", "directory", d.Path)
 		}
 	}
 }
 
-// local is this box's broker, as the server asks for directories.
+// local describes this broker's log directories to the Kafka server.
 type local struct{ b *Broker }
 
 // Describe implements kafkaserver.LogDirs.

@@ -18,9 +18,9 @@ func TestAFullLogDirectoryIsInTheLog(t *testing.T) {
 	for _, step := range []struct {
 		before, after bool
 		want          string
-	}{{false, true, "records are refused"}, {true, true, ""}, {true, false, "taken again"}, {false, false, ""}} {
+	}{{false, true, "records are refused"}, {true, true, ""}, {true, false, "accepted again"}, {false, false, ""}} {
 		log.Reset()
-		sayFull(logger, dirs(step.before), dirs(step.after))
+		logFullChanges(logger, dirs(step.before), dirs(step.after))
 		if got := log.String(); !strings.Contains(got, step.want) || strings.Contains(got, "/a") || (got == "") != (step.want == "") {
 			t.Errorf("full %v, then %v: %q", step.before, step.after, got)
 		}

@@ -18,15 +18,15 @@ import (
 	"cairn/platform/observe"
 )
 
-// openMetrics counts what moves in the catalog. What stands is looked at when somebody asks for the
-// metrics.
+// openMetrics registers the metrics that count catalog changes. Gauges are computed on each scrape,
+// by WriteMetrics.
 func (b *Broker) openMetrics() {
-	m, box := b.deps.Observer.Metrics, b.cfg.ID
+	m, self := b.deps.Observer.Metrics, b.cfg.ID
 	shrinks, expands := m.Counter("cairn_isr_shrinks_total"), m.Counter("cairn_isr_expands_total")
 	elections, unclean := m.Counter("cairn_leader_elections_total"), m.Counter("cairn_unclean_leader_elections_total")
 	l := leaderless{since: map[partitionKey]time.Duration{}, took: m.Histogram("cairn_partition_leaderless_seconds")}
 	b.catalog.OnChange(func(before, after *catalog.Snapshot) {
-		moves := catalog.MovesOf(before, after, box)
+		moves := catalog.MovesOf(before, after, self)
 		shrinks.Add(moves.InSyncShrinks)
 		expands.Add(moves.InSyncExpands)
 		elections.Add(moves.Elections)
@@ -35,9 +35,9 @@ func (b *Broker) openMetrics() {
 	})
 }
 
-// leaderless measures how long partitions are without a leader that may act, from the end of a
-// broker's registration on, as this box's catalog shows it. It is of the goroutine that applies
-// entries.
+// leaderless measures how long partitions have no usable leader. An interval starts when this
+// node's catalog shows no leader, or shows that the leader's registration has ended. Only the
+// goroutine that applies raft entries uses it.
 type leaderless struct {
 	since map[partitionKey]time.Duration
 	took  *observe.Histogram
@@ -84,10 +84,11 @@ func (l *leaderless) begin(key partitionKey, now time.Duration) {
 	}
 }
 
-// metricsTime is how long the coordinator may take to say what its groups have committed.
+// metricsTime is the timeout for collecting metrics from the coordinators, the shards or other
+// brokers.
 const metricsTime = 2 * time.Second
 
-// WriteMetrics writes what the wing's metrics are now, in Prometheus's text format.
+// WriteMetrics writes the broker's current metrics in the Prometheus text format.
 func (b *Broker) WriteMetrics(ctx context.Context, out io.Writer) {
 	w := &strings.Builder{}
 	s := b.catalog.Current()
@@ -114,10 +115,10 @@ func (b *Broker) WriteMetrics(ctx context.Context, out io.Writer) {
 	}
 	b.writeTopics(w)
 	b.writeGroups(ctx, w)
-	_, _ = io.WriteString(out, w.String()) // who asked has gone if it fails
+	_, _ = io.WriteString(out, w.String()) // an error means that the client has disconnected @2000
 }
 
-// writeTopics writes what went through the partitions that this box holds, a series for each topic.
+// writeTopics writes the traffic and lag metrics of this node's replicas, one series per topic.
 func (b *Broker) writeTopics(w *strings.Builder) {
 	sums := map[string]replica.Counts{}
 	b.topics.All(func(r *replica.Replica) {
@@ -144,8 +145,8 @@ func (b *Broker) writeTopics(w *strings.Builder) {
 	}
 }
 
-// writeGroups writes how far the groups that this box coordinates are behind, where it holds the
-// partition.
+// writeGroups writes the consumer lag of the groups that this node coordinates, for the partitions
+// of which it has a replica.
 func (b *Broker) writeGroups(ctx context.Context, w *strings.Builder) {
 	ctx, cancel := context.WithTimeout(ctx, metricsTime)
 	defer cancel()
@@ -167,8 +168,8 @@ func (b *Broker) writeGroups(ctx context.Context, w *strings.Builder) {
 	}
 }
 
-// groupsAtOnce is how many groups are asked for their offsets together. One at a time, thousands of
-// groups would not be done within metricsTime on a busy node.
+// groupsAtOnce is how many groups are queried for their offsets concurrently. Querying thousands of
+// groups one at a time would exceed metricsTime on a busy node.
 const groupsAtOnce = 128
 
 func (b *Broker) writeGroup(ctx context.Context, w *strings.Builder, name string, answered <-chan group.Answer) {

@@ -4,8 +4,8 @@ import (
 	"cairn/engine/internal/scrub"
 )
 
-// OpenScrub starts the node's scrub with this broker's logs, and serves the other brokers' requests
-// about it. The caller closes it before the broker.
+// OpenScrub starts the node's scrubber on this broker's logs, and serves scrub requests from other
+// brokers. The caller must close the scrubber before the broker.
 func (b *Broker) OpenScrub(deps scrub.Deps) *scrub.Scrubber {
 	deps.Kafka = &scrub.Kafka{
 		Topics: b.topics, Dirs: b.opened(), Peers: b.deps.Peers,

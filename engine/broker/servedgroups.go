@@ -11,7 +11,7 @@ import (
 	"cairn/engine/broker/group/assign"
 )
 
-// groupTopics are the topics of a snapshot as the rules of groups know them.
+// groupTopics adapts a catalog snapshot to group.Topics.
 type groupTopics struct{ *catalog.Snapshot }
 
 // ID implements group.Topics.
@@ -65,7 +65,8 @@ func migration(policy string) group.Migration {
 	return group.Migration{Up: both || policy == "upgrade", Down: both || policy == "downgrade"}
 }
 
-// consumerSettings are the broker's, unless the group has its own.
+// consumerSettings returns a group's session timeout and heartbeat interval: the group's own
+// overrides, or else the broker's settings.
 func consumerSettings(s *catalog.Snapshot, id string) group.ConsumerSettings {
 	own, _ := s.GroupOverrides(id)
 	of := func(name string) time.Duration {

@@ -18,7 +18,8 @@ import (
 	"cairn/platform/observe"
 )
 
-// openDelegations has users make tokens for programs, where the settings want it (KIP-48).
+// openDelegations enables delegation tokens (KIP-48) if delegation.token.secret.key is set, and
+// starts removing expired tokens periodically.
 func (b *Broker) openDelegations(set *settings.Broker) {
 	d := access.NewDelegations(b.deps.Tokens, access.DelegationRules{
 		Key:  b.cfg.Asked.Settings["delegation.token.secret.key"],
@@ -44,28 +45,30 @@ func (b *Broker) openDelegations(set *settings.Broker) {
 	}()
 }
 
-// issuer is who signs the access tokens of a listener's clients, as far as this broker knows its keys.
+// issuer validates a listener's OAuth access tokens against the token issuer's public keys (JWKS),
+// which it caches.
 type issuer struct {
-	where string // a file or a URL
+	where string // URL of the JWKS: file, http or https
 	rules bearer.Rules
-	again time.Duration // between two looks at the keys
+	again time.Duration // refresh interval of the keys
 
 	clock clock.Clock
 	good  func(clock.Now) bool
 	log   *observe.Observer
 	keys  atomic.Pointer[bearer.Keys]
-	want  chan struct{} // a token names a key that is not known; holds one at most
+	want  chan struct{} // requests a refresh when a token names an unknown key; capacity 1
 }
 
 const (
-	// keysSoon is the pause after a look that failed, and after one for a key that is not known.
-	// Strangers may name any.
-	keysSoon    = 10 * time.Second
-	keysTimeout = 10 * time.Second
+	// keysRetryInterval is the delay after a failed refresh. It also rate-limits the refreshes
+	// caused by unknown key ids, which any unauthenticated client can send.
+	keysRetryInterval = 10 * time.Second
+	keysTimeout       = 10 * time.Second
 )
 
-// issuerOf reads who signs the tokens of a listener, and looks for the keys from then on. A place that
-// cannot be reached is tried again: machines start at the same time.
+// issuerOf creates the issuer of a listener, loads its keys and keeps refreshing them. An
+// unreachable JWKS endpoint is retried rather than fatal, because its machine may still be
+// starting.
 func (b *Broker) issuerOf(l settings.Listener) (*issuer, error) {
 	asked, err := l.TokensOf(b.cfg.Asked.Settings)
 	if err != nil {
@@ -75,18 +78,18 @@ func (b *Broker) issuerOf(l settings.Listener) (*issuer, error) {
 		where: asked.Keys, rules: asked.Rules, again: asked.Refresh, clock: b.deps.Clock, good: b.deps.KeptClock, log: b.deps.Observer,
 		want: make(chan struct{}, 1),
 	}
-	if err := i.look(b.running); err != nil {
-		i.log.Log.Error("nobody can log in with an access token yet", "listener", l.Name, "error", err)
+	if err := i.refresh(b.running); err != nil {
+		i.log.Log.Error("cannot load the keys for access tokens; OAUTHBEARER authentication fails until they are loaded", "listener", l.Name, "error", err)
 	}
 	go i.follow(b.running, l.Name)
 	return i, nil
 }
 
-// follow looks for the keys again until the broker stops.
+// follow refreshes the keys until the broker stops.
 func (i *issuer) follow(ctx context.Context, listener string) {
 	pause := i.again
 	if i.keys.Load() == nil {
-		pause = keysSoon
+		pause = keysRetryInterval
 	}
 	for {
 		select {
@@ -96,20 +99,20 @@ func (i *issuer) follow(ctx context.Context, listener string) {
 		case <-i.want:
 		}
 		pause = i.again
-		if err := i.look(ctx); err != nil && ctx.Err() == nil {
-			i.log.Log.Warn("keys for access tokens cannot be read, and the old ones stay", "listener", listener, "error", err)
-			pause = keysSoon
+		if err := i.refresh(ctx); err != nil && ctx.Err() == nil {
+			i.log.Log.Warn("cannot refresh the keys for access tokens; the previous keys stay in use", "listener", listener, "error", err)
+			pause = keysRetryInterval
 		}
-		select { // a flood of unknown keys asks seldom
+		select { // rate-limits the refreshes that a flood of unknown key ids triggers
 		case <-ctx.Done():
 			return
-		case <-time.After(min(keysSoon, i.again)):
+		case <-time.After(min(keysRetryInterval, i.again)):
 		}
 	}
 }
 
-// look reads the keys.
-func (i *issuer) look(ctx context.Context) error {
+// refresh loads and parses the keys.
+func (i *issuer) refresh(ctx context.Context) error {
 	text, err := i.read(ctx)
 	if err != nil {
 		return fmt.Errorf("sasl.oauthbearer.jwks.endpoint.url: %w", err)
@@ -147,14 +150,14 @@ func (i *issuer) read(ctx context.Context) ([]byte, error) {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answers %s", i.where, resp.Status)
+		return nil, fmt.Errorf("%s responded with %s", i.where, resp.Status)
 	}
 	return io.ReadAll(io.LimitReader(resp.Body, bearer.KeysBytesMax+1))
 }
 
 var (
-	errNoKeys  = errors.New("the issuer's keys are not known yet")
-	errBadTime = errors.New("the node's clock is not known to be right, so that the token's time cannot be judged")
+	errNoKeys  = errors.New("the token issuer's keys have not been loaded yet")
+	errBadTime = errors.New("the token's expiry cannot be checked because the node's clock is not synchronized")
 )
 
 // check implements access.TokenCheck.

@@ -20,8 +20,8 @@ import (
 	"cairn/engine/broker/txn"
 )
 
-// transactions are those of the cluster as this node's Kafka server knows them. The embedded
-// coordinator has the ones whose partition of __transaction_state this node leads.
+// transactions implements kafkaserver.Transactions for the whole cluster. The embedded coordinator
+// handles the transactional ids whose __transaction_state partition this node leads.
 type transactions struct {
 	*coordinator.Transactions
 	b *Broker
@@ -34,7 +34,7 @@ func (b *Broker) openTransactions() error {
 		PartitionFor: func(id string) int32 { return b.internal(catalog.TransactionStateTopic).PartitionFor(id) },
 		GoodClock:    b.deps.GoodClock, ProducerID: b.producerIDs.Next, Mark: b.mark, Budget: b.clientState.Budget,
 	})}
-	b.closes("transaction coordinator", func() error { b.transactions.Close(); return nil })
+	b.onClose("transaction coordinator", func() error { b.transactions.Close(); return nil })
 	return nil
 }
 
@@ -44,24 +44,24 @@ func (b *Broker) transactionSettings() txn.Settings {
 		TimeoutMax:    s.Settings.Milliseconds("transaction.max.timeout.ms"),
 		Expiration:    s.Settings.Milliseconds("transactional.id.expiration.ms"),
 		Version:       txn.Version(s.Level(catalog.Transactions)),
-		IDsMax:        math.MaxInt, // the budget bounds them in bytes
+		IDsMax:        math.MaxInt, // the client state budget limits them by size instead
 		PartitionsMax: transactionPartitionsMax,
 	}
 }
 
-// transactionPartitionsMax is how many partitions one transaction may have: all of them are in each
-// of its records.
+// transactionPartitionsMax limits the partitions in one transaction, because each of the
+// transaction's state records lists all of them.
 const transactionPartitionsMax = 10_000
 
-// What brokers ask each other about transactions.
+// Requests between brokers about transactions.
 const (
-	questionJoin = "transaction join" // whether partitions take part in a transaction, or that they do
-	questionMark = "transaction mark" // that partitions write the end of a transaction
+	rpcJoin = "transaction join" // adds partitions to a transaction, or verifies that they are in it
+	rpcMark = "transaction mark" // writes transaction markers to partitions
 )
 
 type (
-	joinAsked struct {
-		ID         []byte // any bytes
+	joinRequest struct {
+		ID         []byte // the transactional id, which need not be valid UTF-8
 		Producer   int64
 		Epoch      int16
 		Partitions []txn.Partition
@@ -71,7 +71,7 @@ type (
 	joined struct {
 		Missing []txn.Partition `json:",omitempty"`
 	}
-	markAsked struct {
+	markRequest struct {
 		Producer         int64
 		Epoch            int16
 		CoordinatorEpoch int32
@@ -99,10 +99,10 @@ func (t transactions) Join(ctx context.Context, q *txn.Add, done func(txn.Answer
 		done(txn.Refuse(kerr.CoordinatorNotAvailable))
 		return
 	}
-	parts := questions(q.Partitions)
+	parts := splitPartitions(q.Partitions)
 	var answer txn.Answer
 	gather(len(parts), func(i int, one func(func())) {
-		peer.Ask(b.deps.Peers, leader, questionJoin, joinAsked{[]byte(q.ID), q.Producer, q.Epoch, parts[i], q.Version, q.Verify}, func(a joined, err error) {
+		peer.Ask(b.deps.Peers, leader, rpcJoin, joinRequest{[]byte(q.ID), q.Producer, q.Epoch, parts[i], q.Version, q.Verify}, func(a joined, err error) {
 			one(func() {
 				answer.Missing = append(answer.Missing, a.Missing...)
 				if err != nil {
@@ -113,7 +113,7 @@ func (t transactions) Join(ctx context.Context, q *txn.Add, done func(txn.Answer
 	}, func() { done(answer) })
 }
 
-func (b *Broker) answerJoin(_ int32, q joinAsked, done func(joined, error)) {
+func (b *Broker) handleJoin(_ int32, q joinRequest, done func(joined, error)) {
 	add := &txn.Add{Target: txn.Target{ID: string(q.ID)}, Producer: q.Producer, Epoch: q.Epoch, Partitions: q.Partitions, Version: q.Version, Verify: q.Verify}
 	b.transactions.Ask(b.running, add, func(a txn.Answer) {
 		if a.Err != nil {
@@ -124,9 +124,9 @@ func (b *Broker) answerJoin(_ int32, q joinAsked, done func(joined, error)) {
 	})
 }
 
-// questions divides partitions so that each part fits a question between nodes, with the longest
-// transactional id.
-func questions(all []txn.Partition) (parts [][]txn.Partition) {
+// splitPartitions splits a list of partitions so that each part fits in one peer request, even with
+// the longest transactional id.
+func splitPartitions(all []txn.Partition) (parts [][]txn.Partition) {
 	const bytesMax, around = 12 << 10, 40
 	bytes, first := 0, 0
 	for i, p := range all {
@@ -139,10 +139,11 @@ func questions(all []txn.Partition) (parts [][]txn.Partition) {
 	return append(parts, all[first:])
 }
 
-// gather begins n things, each of which ends with one call of the function that it is given. That
-// call does what must not happen to two at a time. The last one is followed by done.
+// gather starts n asynchronous operations by calling begin for each. An operation finishes by
+// calling one exactly once, with a function that stores its result; these functions run under a
+// mutex. done is called after the last operation has finished.
 func gather(n int, begin func(i int, one func(func())), done func()) {
-	var mu sync.Mutex // protects left, and what the calls do
+	var mu sync.Mutex // protects left and the results
 	left := n
 	for i := range n {
 		begin(i, func(do func()) {
@@ -158,12 +159,13 @@ func gather(n int, begin func(i int, one func(func())), done func()) {
 	}
 }
 
-// mark is the coordinator's: it has the leaders of partitions write the end of their transaction.
+// mark asks the partition leaders to write a transaction's commit or abort markers. The transaction
+// coordinator calls it.
 func (b *Broker) mark(m txn.Markers, epoch int32, done func([]txn.Partition)) {
 	s := b.catalog.Current()
 	if slices.ContainsFunc(m.Partitions, func(p txn.Partition) bool { return partitionOf(s, p) == nil }) {
-		// It was deleted, or this node has not heard yet that it was made.
-		b.recent(func(err error) {
+		// Either the topic was deleted, or this node's catalog does not have it yet.
+		b.readIndex(func(err error) {
 			if err != nil {
 				done(nil)
 				return
@@ -182,14 +184,14 @@ func partitionOf(s *catalog.Snapshot, p txn.Partition) *catalog.Partition {
 	return nil
 }
 
-// markIn asks those that lead by that snapshot.
+// markIn sends the marker requests to the leaders that snapshot s names.
 func (b *Broker) markIn(s *catalog.Snapshot, m txn.Markers, epoch int32, done func([]txn.Partition)) {
 	var settled []txn.Partition
 	leaders := map[int32][]txn.Partition{}
 	for _, p := range m.Partitions {
 		at := partitionOf(s, p)
 		if at == nil {
-			settled = append(settled, p) // nobody waits for its end any more
+			settled = append(settled, p) // deleted: it needs no marker
 			continue
 		}
 		if leader := s.LeaderOf(at); leader >= 0 {
@@ -202,7 +204,7 @@ func (b *Broker) markIn(s *catalog.Snapshot, m txn.Markers, epoch int32, done fu
 	}
 	var parts []part
 	for leader, partitions := range leaders {
-		for _, some := range questions(partitions) {
+		for _, some := range splitPartitions(partitions) {
 			parts = append(parts, part{leader, some})
 		}
 	}
@@ -212,28 +214,29 @@ func (b *Broker) markIn(s *catalog.Snapshot, m txn.Markers, epoch int32, done fu
 	}
 	slices.SortFunc(parts, func(a, b part) int { return int(a.leader) - int(b.leader) })
 	gather(len(parts), func(i int, one func(func())) {
-		q := markAsked{m.Producer, m.Epoch, epoch, m.Commit, m.Version, parts[i].partitions}
-		answer := func(a marked, _ error) { // who is silent is asked again
+		q := markRequest{m.Producer, m.Epoch, epoch, m.Commit, m.Version, parts[i].partitions}
+		answer := func(a marked, _ error) { // on an error, the coordinator retries
 			one(func() { settled = append(settled, a.Marked...) })
 		}
 		switch {
 		case parts[i].leader == b.cfg.ID:
-			b.answerMark(b.cfg.ID, q, answer)
+			b.handleMark(b.cfg.ID, q, answer)
 		case b.deps.Peers == nil:
 			answer(marked{}, nil)
 		default:
-			peer.Ask(b.deps.Peers, parts[i].leader, questionMark, q, answer)
+			peer.Ask(b.deps.Peers, parts[i].leader, rpcMark, q, answer)
 		}
 	}, func() { done(settled) })
 }
 
-// answerMark writes the end of a transaction to partitions that this node leads.
-func (b *Broker) answerMark(_ int32, q markAsked, done func(marked, error)) {
+// handleMark writes transaction markers to partitions that this node leads.
+func (b *Broker) handleMark(_ int32, q markRequest, done func(marked, error)) {
 	m := &txn.Markers{Producer: q.Producer, Epoch: q.Epoch, Commit: q.Commit, Version: q.Version, Partitions: q.Partitions}
 	b.transactions.Mark(m, q.CoordinatorEpoch, func(errs []error) {
 		var a marked
 		for i, err := range errs {
-			// Where another coordinator or a newer producer has written, the transaction has ended.
+			// If a newer coordinator or producer epoch has fenced the marker, the transaction has
+			// already ended.
 			if err == nil || errors.Is(err, partition.ErrInvalidProducerEpoch) || errors.Is(err, partition.ErrCoordinatorFenced) {
 				a.Marked = append(a.Marked, q.Partitions[i])
 			}
@@ -242,8 +245,8 @@ func (b *Broker) answerMark(_ int32, q markAsked, done func(marked, error)) {
 	})
 }
 
-// markTime is how long the append of a marker may wait for its replicas: less than who asks for it
-// waits for the answer.
+// markTime is how long the append of a marker waits for replication. It must be shorter than the
+// timeout of the peer request.
 const markTime = 3 * time.Second
 
 // Mark implements kafkaserver.Transactions.
@@ -282,7 +285,8 @@ func (t transactions) Mark(m *txn.Markers, coordinatorEpoch int32, done func([]e
 				}
 				b.groups.EndTransaction(p.Partition, m.Producer, m.Commit, func(took bool) {
 					if !took {
-						fail(kerr.NotLeaderForPartition) // the groups are being loaded
+						// the group coordinator is still loading this partition
+						fail(kerr.NotLeaderForPartition)
 						return
 					}
 					fail(nil)

@@ -7,26 +7,28 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// leaderWaiter waits until this box leads a partition.
+// leaderWaiter is a pending AwaitLeader call.
 type leaderWaiter struct {
-	ctx  context.Context //nolint:containedctx // the waiter's own, as long as it stands here
+	ctx  context.Context //nolint:containedctx // held only while the call is pending
 	tp   seglog.TopicPartition
 	done func()
 }
 
-// AwaitLeader calls done once this box leads the partition, or at once where it is not about to:
-// the catalog names another leader or the log cannot be opened. It may be called from any
-// goroutine; done only posts. When ctx ends first done may never be called.
+// AwaitLeader calls done once this node leads the partition. It calls done without waiting if the
+// node is not about to lead, because the catalog names another leader or the log cannot be opened.
+// If ctx ends first, done may never be called.
+//
+// AwaitLeader may be called from any goroutine. done must not block.
 func (t *Topics) AwaitLeader(ctx context.Context, topic string, partition int32, done func()) {
-	t.box.Post(message{kind: msgAwaitLeader, awaiting: &leaderWaiter{ctx, seglog.TopicPartition{Topic: topic, Partition: partition}, done}})
+	t.inbox.Post(message{kind: msgAwaitLeader, awaiting: &leaderWaiter{ctx, seglog.TopicPartition{Topic: topic, Partition: partition}, done}})
 }
 
-// sayLed tells those who need not wait any more.
-func (o *owner) sayLed() {
+// notifyLeaderWaiters completes the AwaitLeader calls that no longer need to wait.
+func (o *owner) notifyLeaderWaiters() {
 	if len(o.awaiting) == 0 {
 		return
 	}
-	// Who waits may have seen a newer catalog than this one; the next step has it.
+	// A caller may have seen a newer catalog than the applied one. The next step applies it.
 	recent := o.started && o.deps.Catalog.Current() == o.applied
 	o.awaiting = slices.DeleteFunc(o.awaiting, func(w *leaderWaiter) bool {
 		if w.ctx.Err() != nil {
@@ -40,7 +42,7 @@ func (o *owner) sayLed() {
 	})
 }
 
-// willLead reports whether this box is about to lead a partition that it does not lead yet.
+// willLead reports whether this node is about to become the leader of the partition.
 func (o *owner) willLead(tp seglog.TopicPartition) bool {
 	t := o.applied.Topic(tp.Topic)
 	if t == nil || t.Deleting {
@@ -50,6 +52,6 @@ func (o *owner) willLead(tp seglog.TopicPartition) bool {
 	if cp == nil || o.applied.LeaderOf(cp) != o.cfg.BrokerID {
 		return false
 	}
-	p := o.parts[tp] // one that is being removed gives way to that of the new topic
+	p := o.parts[tp] // a partition being removed is then replaced by the new topic's partition
 	return p == nil || p.remove || p.phase != phaseOffline && !p.broken && !p.led
 }

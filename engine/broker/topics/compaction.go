@@ -14,55 +14,55 @@ import (
 	"cairn/platform/observe"
 )
 
-// compactStepBytes is how much a compaction reads and writes before the owner looks whether it may
-// go on.
+// compactStepBytes is how many bytes a compaction reads and writes in one step. Between steps the
+// owner checks whether the compaction may continue.
 const compactStepBytes = 1 << 20
 
-// compactBackoffMin bounds how often logs are looked at, whatever the settings say.
+// compactBackoffMin is the lower bound on log.cleaner.backoff.ms.
 const compactBackoffMin = 100 * time.Millisecond
 
-// compactRetry is when a log is looked at again whose compaction found no room, or found the log
-// changed.
+// compactRetry is the delay before the next scan after a compaction failed, for example because the
+// disk was full or the log changed during the pass.
 const compactRetry = time.Minute
 
-// compactor compacts the logs of one log directory, one at a time. It is the owner's: what blocks
-// is spawned, and comes back as a message. A directory where nothing was written to a compacted
-// topic costs nothing.
+// compactor compacts the logs of one log directory, one log at a time. Only the owner accesses it:
+// blocking work is spawned, and its result returns as a message. A directory with no writes to
+// compacted topics costs nothing.
 type compactor struct {
 	dir    *seglog.Dir
-	lookAt time.Duration // when to look for a log that is due; 0 for never
-	busy   bool          // something was spawned or asked for, and has not come back
+	scanAt time.Duration // when to scan for a log that is due; 0 for never
+	busy   bool          // spawned work or a request to a replica is in flight
 	job    *compaction
-	resume time.Duration // when the job goes on; 0 while it is not held back
+	resume time.Duration // when the throttled job resumes; 0 if it is not throttled
 }
 
-// compaction is one log's.
+// compaction is the state of one compaction pass over one log.
 type compaction struct {
 	part  *part
 	work  compact.Work
 	pass  *compact.Pass
 	begun clock.Now
-	step  time.Duration // when the present step was spawned
-	done  compact.Done  // before it
+	step  time.Duration // when the current step was spawned
+	done  compact.Done  // progress before the current step
 
-	replica *replica.Replica // the part's when the pass began; a repair closes it, and opens another
+	replica *replica.Replica // part.replica when the pass began; a repair replaces part.replica
 	ready   *seglog.Rewrite
 	over    bool
 }
 
-// looked is what a look over a directory's compacted logs found.
-type looked struct {
+// scanResult is the result of scanning the compacted logs of a directory.
+type scanResult struct {
 	best  *compaction
-	ratio float64 // the greatest
+	ratio float64 // the highest dirty ratio
 	waits bool
-	bad   []*part // that cannot be read, and why
+	bad   []*part // partitions that could not be read; errs holds their errors
 	errs  []error
 }
 
-// compactMetrics are what Kafka's cleaner tells.
+// compactMetrics are the equivalents of Kafka's log cleaner metrics.
 type compactMetrics struct {
 	passes, read, written, out, failures, recopied *observe.Counter
-	ratio                                          atomic.Uint64 // bits of the greatest dirty ratio at the last look
+	ratio                                          atomic.Uint64 // float64 bits of the highest dirty ratio in the last scan
 	uncleanable                                    atomic.Int64
 }
 
@@ -82,20 +82,21 @@ func (o *owner) initCompaction() {
 	}
 }
 
-// compactSoon has the directories looked over: something was written, or settings have changed.
+// compactSoon schedules a scan of every log directory, after a write or a change of settings.
 func (o *owner) compactSoon() {
 	settings := o.applied.BrokerSettings(o.cfg.BrokerID)
 	if !settings.Bool("log.cleaner.enable") {
 		return
 	}
 	for _, c := range o.compactors {
-		if c.lookAt == 0 {
-			c.lookAt = o.now.Mono + max(settings.Milliseconds("log.cleaner.backoff.ms"), compactBackoffMin)
+		if c.scanAt == 0 {
+			c.scanAt = o.now.Mono + max(settings.Milliseconds("log.cleaner.backoff.ms"), compactBackoffMin)
 		}
 	}
 }
 
-// compactDue does what is due, and returns when the next thing is; 0 for never.
+// compactDue starts the scans and compaction steps that are due. It returns the time of the next
+// one, or 0 if none is scheduled.
 func (o *owner) compactDue() (next time.Duration) {
 	for _, c := range o.compactors {
 		switch {
@@ -104,11 +105,11 @@ func (o *owner) compactDue() (next time.Duration) {
 			o.compactStep(c)
 		case c.job != nil:
 			next = earlier(next, c.resume)
-		case c.lookAt != 0 && c.lookAt <= o.now.Mono:
-			c.lookAt = 0
-			o.compactLook(c)
-		case c.lookAt != 0:
-			next = earlier(next, c.lookAt)
+		case c.scanAt != 0 && c.scanAt <= o.now.Mono:
+			c.scanAt = 0
+			o.compactScan(c)
+		case c.scanAt != 0:
+			next = earlier(next, c.scanAt)
 		}
 	}
 	return next
@@ -121,8 +122,8 @@ func earlier(a, b time.Duration) time.Duration {
 	return min(a, b)
 }
 
-// compactLook looks for the log of the directory that is most due.
-func (o *owner) compactLook(c *compactor) {
+// compactScan searches the directory for the log that most needs compaction.
+func (o *owner) compactScan(c *compactor) {
 	if c.dir.Failed() != nil {
 		return
 	}
@@ -140,9 +141,9 @@ func (o *owner) compactLook(c *compactor) {
 		return
 	}
 	c.busy = true
-	found := &looked{}
-	o.deps.Runtime.Spawn("look over compacted logs", func() { found.run(all) },
-		func() { o.box.Post(message{kind: msgCompactLooked, compactor: c, looked: found}) })
+	found := &scanResult{}
+	o.deps.Runtime.Spawn("scan compacted logs", func() { found.run(all) },
+		func() { o.inbox.Post(message{kind: msgCompactScanned, compactor: c, scanResult: found}) })
 }
 
 func (o *owner) compactionOf(p *part, v *replica.View) *compaction {
@@ -158,7 +159,7 @@ func (o *owner) compactionOf(p *part, v *replica.View) *compaction {
 	return &compaction{part: p, replica: p.replica, begun: o.now, work: compact.Work{
 		View: v.Log, Settings: s, Now: compact.Time{Ms: o.now.UnixMilli(), Good: good},
 		KeepPurgeable: p.copiers.hold(o.now.Mono, settings.Milliseconds("log.cleaner.backoff.ms"), p.replica.BeingCopied()),
-		Look:          compact.Look{Limit: v.LastStable}, // until run has looked
+		Look:          compact.Look{Limit: v.LastStable}, // scanResult.run fills in the other fields
 		Bounds: compact.Bounds{
 			MapBytesMax:  min(o.cfg.CompactMapBytesMax, settings.Int("log.cleaner.dedupe.buffer.size")),
 			MapLoad:      settings.Real("log.cleaner.io.buffer.load.factor"),
@@ -167,8 +168,8 @@ func (o *owner) compactionOf(p *part, v *replica.View) *compaction {
 	}}
 }
 
-// run examines the logs, off the owner.
-func (l *looked) run(all []*compaction) {
+// run examines the logs. It runs outside the owner's goroutine.
+func (l *scanResult) run(all []*compaction) {
 	for _, x := range all {
 		w := &x.work
 		look, err := compact.Examine(w.View, w.View.Cleaned(), w.Look.Limit, w.Settings, w.Now)
@@ -185,8 +186,8 @@ func (l *looked) run(all []*compaction) {
 	}
 }
 
-// before reports whether another log comes first: one that is overdue, and then the one of which
-// more is dirty.
+// before reports whether y has priority over x. An overdue log comes first; otherwise the log with
+// the higher dirty ratio does.
 func (x *compaction) before(y *compaction) bool {
 	a, b := x.work.Look, y.work.Look
 	if a.Overdue != b.Overdue {
@@ -195,8 +196,8 @@ func (x *compaction) before(y *compaction) bool {
 	return b.Ratio() > a.Ratio()
 }
 
-// onCompactLooked begins with the log that was found.
-func (o *owner) onCompactLooked(c *compactor, l *looked) {
+// onCompactScanned starts compacting the log that the scan selected, if any.
+func (o *owner) onCompactScanned(c *compactor, l *scanResult) {
 	c.busy = false
 	o.compacted.ratio.Store(math.Float64bits(l.ratio))
 	for i, p := range l.bad {
@@ -217,18 +218,18 @@ func (o *owner) onCompactLooked(c *compactor, l *looked) {
 		return
 	}
 	c.job, c.busy = l.best, true
-	// After the view was taken: the last batch of a producer in it is then the last, or another
-	// follows behind it.
+	// The producer state is read after the view was taken. So if it says that a batch in the view
+	// is a producer's last batch, that is true, and any other batch has a successor in the log.
 	p.replica.PostProducers(func(all *partition.Producers, err error) {
 		m := message{kind: msgCompactProducers, compactor: c, err: err}
 		if err == nil {
 			m.producers = lastOf(all)
 		}
-		o.box.Post(m)
+		o.inbox.Post(m)
 	})
 }
 
-// lastOf copies what compaction needs to know of the producers.
+// lastOf copies each producer's last offset and epoch for compaction.
 func lastOf(all *partition.Producers) map[int64]compact.Last {
 	out := make(map[int64]compact.Last, all.Len())
 	all.All(func(p *partition.Producer) { out[p.ID] = compact.Last{Offset: p.LastOffset(), Epoch: p.Epoch} })
@@ -246,11 +247,11 @@ func (o *owner) onCompactProducers(c *compactor, producers map[int64]compact.Las
 	o.compactStep(c)
 }
 
-// compactStep takes the pass on, off the owner.
+// compactStep spawns the next step of the pass.
 func (o *owner) compactStep(c *compactor) {
 	x := c.job
-	if o.compactLeft(x) {
-		o.compactEnd(c, errLeft)
+	if o.compactCanceled(x) {
+		o.compactEnd(c, errCompactionCanceled)
 		return
 	}
 	budget := int64(compactStepBytes)
@@ -260,13 +261,13 @@ func (o *owner) compactStep(c *compactor) {
 	c.busy, c.resume, x.step, x.done = true, 0, o.now.Mono, x.pass.Done()
 	var err error
 	o.deps.Runtime.Spawn("compact "+x.part.describe(), func() { x.ready, x.over, err = x.pass.Advance(budget) },
-		func() { o.box.Post(message{kind: msgCompacted, compactor: c, err: err}) })
+		func() { o.inbox.Post(message{kind: msgCompacted, compactor: c, err: err}) })
 }
 
-// errLeft means that the partition is not to be compacted any more.
-var errLeft = errors.New("partition closed, or no longer compacted")
+// errCompactionCanceled means that the partition should no longer be compacted.
+var errCompactionCanceled = errors.New("partition is closed or no longer has the compact cleanup policy")
 
-func (o *owner) compactLeft(x *compaction) bool {
+func (o *owner) compactCanceled(x *compaction) bool {
 	return o.stopping != nil || o.parts[x.part.tp] != x.part || x.part.phase != phaseOpen || x.part.replica != x.replica ||
 		!x.part.topic.Settings.Compact
 }
@@ -285,21 +286,21 @@ func (o *owner) onCompacted(c *compactor, err error) {
 	wait := float64(done.Read+done.Written-x.done.Read-x.done.Written) / o.compactRate()
 	c.resume = x.step + time.Duration(min(wait, 3600)*float64(time.Second))
 	if o.deps.Care.Cool.Load() {
-		c.resume = max(c.resume, o.now.Mono+coolRests*(o.now.Mono-x.step))
+		c.resume = max(c.resume, o.now.Mono+coolIdleFactor*(o.now.Mono-x.step))
 	}
 	switch {
 	case err != nil:
 		o.compactEnd(c, err)
 	case x.part.replica != x.replica:
-		o.compactEnd(c, errLeft)
+		o.compactEnd(c, errCompactionCanceled)
 	case x.ready != nil:
 		c.busy = true
 		x.part.replica.ReplacePurged(x.ready, x.pass.Purged(), func(err error) {
-			o.box.Post(message{kind: msgCompactReplaced, compactor: c, err: err})
+			o.inbox.Post(message{kind: msgCompactReplaced, compactor: c, err: err})
 		})
 	case x.over:
 		c.busy = true
-		x.part.replica.Compacted(x.work.View, x.pass.CleanedTo(), func(err error) { o.box.Post(message{kind: msgCompactOver, compactor: c, err: err}) })
+		x.part.replica.Compacted(x.work.View, x.pass.CleanedTo(), func(err error) { o.inbox.Post(message{kind: msgCompactOver, compactor: c, err: err}) })
 	}
 }
 
@@ -312,7 +313,7 @@ func (o *owner) onCompactReplaced(c *compactor, err error) {
 	c.job.pass.Replaced()
 }
 
-// onCompactOver ends a pass that has come through.
+// onCompactOver finishes a pass that ran to completion.
 func (o *owner) onCompactOver(c *compactor, err error) {
 	x := c.job
 	c.busy = false
@@ -328,13 +329,13 @@ func (o *owner) onCompactOver(c *compactor, err error) {
 	o.compactEnd(c, err)
 }
 
-// compactEnd is the end of a job, by an error or none. What it left on disk is removed off the
-// owner.
+// compactEnd ends the current job, successful or not. After an error it spawns the removal of the
+// job's temporary files.
 func (o *owner) compactEnd(c *compactor, err error) {
 	x := c.job
 	c.job, c.resume = nil, 0
 	if err == nil {
-		c.lookAt = max(o.now.Mono, 1) // another log may be due
+		c.scanAt = max(o.now.Mono, 1) // another log may be due
 		return
 	}
 	o.compactFailed(c, x.part, err)
@@ -343,37 +344,37 @@ func (o *owner) compactEnd(c *compactor, err error) {
 	}
 	c.busy = true
 	var abortErr error
-	o.deps.Runtime.Spawn("give up a compaction", func() { abortErr = x.pass.Abort() },
-		func() { o.box.Post(message{kind: msgCompactAborted, compactor: c, err: abortErr}) })
+	o.deps.Runtime.Spawn("abort compaction", func() { abortErr = x.pass.Abort() },
+		func() { o.inbox.Post(message{kind: msgCompactAborted, compactor: c, err: abortErr}) })
 }
 
 func (o *owner) onCompactAborted(c *compactor, err error) {
 	c.busy = false
 	if err != nil && !errors.Is(err, seglog.ErrFailed) && !errors.Is(err, seglog.ErrClosed) {
-		o.deps.Observer.Log.Warn("files of a compaction that was given up are left; the next start removes them", "directory", c.dir.Path(), "error", err)
+		o.deps.Observer.Log.Warn("cannot remove the temporary files of an aborted compaction; they are removed at the next start", "directory", c.dir.Path(), "error", err)
 	}
 }
 
-// compactFailed decides what an error means: the log went on without us, there is no room now, or
-// the log cannot be compacted, and is left alone until its settings change or the box starts again
-// (LogCleanerManager.markPartitionUncleanable).
+// compactFailed handles a compaction error. If the log was closed or changed, or the disk is full,
+// compaction is retried later. Any other error marks the partition uncleanable until its settings
+// change or the node restarts (LogCleanerManager.markPartitionUncleanable).
 func (o *owner) compactFailed(c *compactor, p *part, err error) {
 	switch {
-	case errors.Is(err, errLeft), errors.Is(err, seglog.ErrClosed), errors.Is(err, replica.ErrClosed), errors.Is(err, seglog.ErrFailed):
-		o.compactSoon() // others may be due
+	case errors.Is(err, errCompactionCanceled), errors.Is(err, seglog.ErrClosed), errors.Is(err, replica.ErrClosed), errors.Is(err, seglog.ErrFailed):
+		o.compactSoon() // other logs may be due
 		return
 	case errors.Is(err, seglog.ErrOutOfRange), o.cfg.Repair && errors.Is(err, seglog.ErrCorrupt) && !p.waitsForRepair():
-		c.lookAt = o.now.Mono + compactRetry
+		c.scanAt = o.now.Mono + compactRetry
 		return
 	}
 	o.compacted.failures.Inc()
-	c.lookAt = o.now.Mono + compactRetry
+	c.scanAt = o.now.Mono + compactRetry
 	if errors.Is(err, seglog.ErrFull) {
-		o.deps.Observer.Log.Warn("no room to compact a log; it is tried again", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
+		o.deps.Observer.Log.Warn("not enough disk space to compact a log; will retry", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
 		return
 	}
 	o.markUncleanable(p, true)
-	o.deps.Observer.Log.Error("log cannot be compacted and is left as it is until its topic's settings change or the node starts again",
+	o.deps.Observer.Log.Error("log compaction failed; the partition is not compacted until its topic's settings change or the node restarts",
 		"topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
 }
 
@@ -389,13 +390,13 @@ func (o *owner) markUncleanable(p *part, is bool) {
 	}
 }
 
-// compactStop gives up what goes on, and reports whether all has ended.
+// compactStop aborts all running compactions and reports whether they have all ended.
 func (o *owner) compactStop() (over bool) {
 	over = true
 	for _, c := range o.compactors {
-		c.lookAt = 0
+		c.scanAt = 0
 		if !c.busy && c.job != nil {
-			o.compactEnd(c, errLeft)
+			o.compactEnd(c, errCompactionCanceled)
 		}
 		over = over && !c.busy
 	}

@@ -9,13 +9,13 @@ import (
 	"cairn/engine/broker/settings"
 )
 
-// configOf turns a topic's settings into those of its partitions on this box.
+// configOf converts a topic's settings into the configuration of its replicas on this node.
 func (o *owner) configOf(t *catalog.Topic) *replica.Config {
 	s := t.Settings
-	log := o.cfg.Log // what no topic setting decides
+	log := o.cfg.Log // defaults for the fields that no topic setting controls
 	log.SegmentBytes = int64(s.SegmentBytes)
 	log.SegmentAge = max(s.SegmentAge, 0)
-	if s.Compact && s.MaxCompactionLag > 0 { // only what is sealed can be compacted (LogConfig.maxSegmentMs)
+	if s.Compact && s.MaxCompactionLag > 0 { // only sealed segments can be compacted (LogConfig.maxSegmentMs)
 		log.SegmentAge = min(log.SegmentAge, s.MaxCompactionLag)
 	}
 	log.SegmentJitter = max(s.SegmentJitter, 0)
@@ -25,12 +25,13 @@ func (o *owner) configOf(t *catalog.Topic) *replica.Config {
 	log.Retention = s.Retention
 	log.RetentionBytes = s.RetentionBytes
 	log.RefuseWhenFull = s.RefuseWhenFull
-	log.Vital = t.Internal() // a full disk takes the offsets of consumer groups
+	log.Vital = t.Internal() // so that a full disk still accepts offset commits
 	log.TransactionState = t.Name == catalog.TransactionStateTopic
 	c := &replica.Config{
-		Log:                log,
-		Durability:         partition.Flushed,
-		InSyncMin:          s.MinInSyncReplicas(1), // of auto; what a partition's replicas make of it comes with its membership
+		Log:        log,
+		Durability: partition.Flushed,
+		// auto counts as 1 here; the effective value comes with partition.Membership
+		InSyncMin:          s.MinInSyncReplicas(1),
 		BatchBytesMax:      int(s.MaxMessageBytes),
 		Compact:            s.Compact,
 		LogAppendTime:      s.TimestampType == settings.LogAppendTime,

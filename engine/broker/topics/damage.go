@@ -14,34 +14,35 @@ import (
 	"cairn/platform/observe"
 )
 
-// Selection names partitions: all of the node, all of a topic, or one.
+// Selection selects all partitions of the node, all partitions of a topic, or one partition.
 type Selection struct {
-	Topic     string // empty for all
-	Partition int32  // -1 for all of the topic
+	Topic     string // empty for all topics
+	Partition int32  // -1 for all partitions of the topic
 }
 
 func (s Selection) has(tp seglog.TopicPartition) bool {
 	return s.Topic == "" || s.Topic == tp.Topic && (s.Partition < 0 || s.Partition == tp.Partition)
 }
 
-// Corrupt says that a read has found damage in an open log; it only posts.
+// Corrupt reports that a read found corruption in an open log. It does not block.
 func (t *Topics) Corrupt(tp seglog.TopicPartition, cause *seglog.CorruptionError) {
-	t.box.Post(message{kind: msgCorrupt, selection: Selection{tp.Topic, tp.Partition}, err: cause})
+	t.inbox.Post(message{kind: msgCorrupt, selection: Selection{tp.Topic, tp.Partition}, err: cause})
 }
 
-// AwaitRepairs calls done once no repair of the selected partitions is due or under way, and those
-// that can be opened are. done only posts.
+// AwaitRepairs calls done once no repair of the selected partitions is due or running, and every
+// selected partition that can be opened is open. done must not block.
 func (t *Topics) AwaitRepairs(s Selection, done func()) {
-	t.box.Post(message{kind: msgAwaitRepairs, selection: s, settled: done})
+	t.inbox.Post(message{kind: msgAwaitRepairs, selection: s, settled: done})
 }
 
-// RetryRepairs attempts the repairs again that have failed or wait, and then is AwaitRepairs. With
-// acceptLoss they give up what no reachable replica has.
+// RetryRepairs retries the failed and waiting repairs of the selected partitions, and then behaves
+// like AwaitRepairs. With acceptLoss, the repairs discard damaged records of which no reachable
+// replica has a copy.
 func (t *Topics) RetryRepairs(s Selection, acceptLoss bool, done func()) {
-	t.box.Post(message{kind: msgRetryRepairs, selection: s, more: acceptLoss, settled: done})
+	t.inbox.Post(message{kind: msgRetryRepairs, selection: s, more: acceptLoss, settled: done})
 }
 
-// CountOffline is the number of selected partitions that this node holds and cannot serve.
+// CountOffline returns the number of selected partitions that this node holds but cannot serve.
 func (t *Topics) CountOffline(s Selection) (n int) {
 	t.table.mu.RLock()
 	defer t.table.mu.RUnlock()
@@ -55,21 +56,22 @@ func (t *Topics) CountOffline(s Selection) (n int) {
 	return n
 }
 
-// LossesChanged gives the recorded losses of a partition after some were acknowledged or removed.
+// LossesChanged updates the recorded losses of a partition after some were acknowledged or removed.
 func (t *Topics) LossesChanged(tp seglog.TopicPartition, losses []seglog.Loss) {
 	t.reports.setLosses(tp, losses)
 }
 
-// Damage lists the corruption that is not repaired, the losses that no admin has acknowledged, and
-// the latest repairs. Any goroutine.
+// Damage lists unrepaired corruption, losses that no admin has acknowledged, and the most recent
+// repairs. It may be called from any goroutine.
 func (t *Topics) Damage() []damage.Report { return t.reports.list() }
 
-// Rewritten records that small files were damaged and have been written again. Any goroutine.
+// Rewritten records that corrupt metadata files of a log have been rewritten. It may be called from
+// any goroutine.
 func (t *Topics) Rewritten(tp seglog.TopicPartition, files seglog.Rewritten) {
 	t.reports.rewritten(tp, files...)
 }
 
-// reports is what the node has to say about corruption of its logs.
+// reports holds the node's corruption reports for its logs.
 type reports struct {
 	observer        *observe.Observer
 	detected, fixed *observe.Counter
@@ -105,7 +107,7 @@ func (r *reports) found(tp seglog.TopicPartition, cause *seglog.CorruptionError)
 	r.observer.Log.Error("corruption detected", "topic", tp.Topic, "partition", tp.Partition, "file", cause.File, "position", cause.Position, "cause", cause.Err)
 }
 
-// ended records the outcome of an attempt.
+// ended records the outcome of a repair attempt.
 func (r *reports) ended(tp seglog.TopicPartition, cause *seglog.CorruptionError, out logrepair.Outcome) {
 	log := r.observer.Log.With("topic", tp.Topic, "partition", tp.Partition, "file", cause.File, "detail", out.Detail)
 	switch out.State {

@@ -167,7 +167,7 @@ func TestACountedReplicaIsNotMadeEmptyElsewhere(t *testing.T) {
 	d.written(t, 57, 0)
 	g := d.start(t, 58, 1, func(g *rig) catalog.UUID { return g.diskID(1) })
 	g.until("told", told(g, map[catalog.UUID][]int32{id(1): {0}}))
-	if _, err := g.topics.Lookup("t", 0); !errors.Is(err, ErrOffline) || !strings.Contains(err.Error(), "its log lies in /a") {
+	if _, err := g.topics.Lookup("t", 0); !errors.Is(err, ErrOffline) || !strings.Contains(err.Error(), "its log is in /a") {
 		t.Fatal(err)
 	}
 	g.feed(g.registration(incarnation), otherBroker, g.followed(2, 2, g.diskID(1)))

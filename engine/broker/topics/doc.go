@@ -1,28 +1,28 @@
-// Package topics owns the log directories of a node. It compares what the catalog gives this node
-// with what is open and what is on disk. Then it opens, creates, leads, retains and deletes
-// partitions.
+// Package topics owns the log directories of a node. It compares the partitions that the catalog
+// assigns to this node with those that are open and those on disk. It then opens, creates and
+// deletes replicas, makes them leaders or followers, and runs retention and compaction on them.
 //
-// It is a mailbox and a Step. Opening a partition reads the disk; that runs off the owner, a
-// limited number at a time.
+// A single owner, a mailbox with a Step function, holds all state. Opening a partition reads the
+// disk, so it runs outside the owner's goroutine, a limited number at a time.
 //
-// No node acts on an old catalog. Until Start, which the broker calls after a read index, nothing
-// is opened, deleted or led.
+// A node never acts on a stale catalog. It opens, deletes and leads nothing until Start, which the
+// broker calls after a raft read index.
 //
-// Where the log of a replica is:
+// These rules decide where a replica's log is stored:
 //
 //   - The catalog names the log directory. If it names none, the replica stays where it was found,
-//     and the node reports the place (report.go).
+//     and the node reports that directory to the controller (report.go).
 //   - If the catalog later names another directory, the replica is closed and starts empty there.
-//     If the cluster still counts on its old log, the replica is offline instead.
-//   - If the log directory is missing or has failed, the replica is offline. So is one whose log is
-//     missing although the directory's checkpoint knows it. Only a replica that never had a log
-//     starts empty.
-//   - A partition directory with another topic's id is set aside, and its data is kept.
+//     If the cluster still counts on its old log, the replica goes offline instead.
+//   - If the log directory is missing or has failed, the replica is offline. It is also offline if
+//     its log is missing although the directory's checkpoint lists it. Only a replica that never
+//     had a log starts empty.
+//   - A partition directory with another topic's id is set aside (renamed), and its data is kept.
 //
-// The node reports its offline replicas to the cluster, so that other nodes lead them. A corrupt log
-// is repaired in place (repair.go). A lost log, or one that cannot be repaired so, starts again,
-// empty, and is copied from its leader. That waits until the catalog says that the replica is
-// neither in sync nor eligible to lead.
+// The node reports its offline replicas to the cluster, so that other nodes lead those partitions.
+// A corrupt log is repaired in place (repair.go). A log that is lost, or cannot be repaired in
+// place, is recreated empty and copied from the leader, but only once the catalog shows that the
+// replica is in neither the ISR nor the ELR.
 //
-// The package must not decide who leads (the controller does) or know Kafka's protocol.
+// The package must not elect leaders (the controller does) or depend on the Kafka protocol.
 package topics

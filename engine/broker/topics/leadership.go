@@ -8,7 +8,7 @@ import (
 	"cairn/engine/broker/partition"
 )
 
-// applyLeadership leads or resigns as the catalog says now.
+// applyLeadership makes the replica a leader or a follower, according to the current catalog.
 func (o *owner) applyLeadership(p *part) {
 	if p.phase != phaseOpen || p.topic == nil {
 		return
@@ -24,7 +24,8 @@ func (o *owner) applyLeadership(p *part) {
 			o.followLeader(p, cp)
 		} else if m := o.membership(p, cp); !m.Equal(p.members) {
 			p.members = m
-			p.replica.Lead(p.epoch, m, func(int32, error) {}) // the first is answered, or on its way
+			// the first Lead call for this epoch reports the result
+			p.replica.Lead(p.epoch, m, func(int32, error) {})
 		}
 		return
 	}
@@ -33,28 +34,28 @@ func (o *owner) applyLeadership(p *part) {
 	if !lead {
 		p.replica.Resign(cp.LeaderEpoch)
 		if was {
-			o.tell(p, false)
+			o.notifyLed(p, false)
 		}
 		o.followLeader(p, cp)
 		return
 	}
-	o.followNobody(p)
+	o.unfollow(p)
 	epoch := cp.LeaderEpoch
 	p.members = o.membership(p, cp)
 	p.replica.Lead(epoch, p.members, func(logEpoch int32, err error) {
-		o.box.Post(message{kind: msgLed, part: p, epoch: epoch, logEpoch: logEpoch, err: err})
+		o.inbox.Post(message{kind: msgLed, part: p, epoch: epoch, logEpoch: logEpoch, err: err})
 	})
 }
 
-// followLeader has a partition follow whoever leads it, once this start of the box is registered:
-// before, a leader takes no word of it.
+// followLeader makes the replica follow the partition's leader. It does so only once this
+// incarnation of the broker is registered, because leaders ignore unregistered followers.
 func (o *owner) followLeader(p *part, cp *catalog.Partition) {
 	leader := o.applied.LeaderOf(cp)
 	if leader == catalog.NoLeader || leader == o.cfg.BrokerID || !o.registered() {
-		o.followNobody(p)
+		o.unfollow(p)
 		return
 	}
-	f := following{told: true, leader: leader, epoch: cp.LeaderEpoch, inSync: slices.Contains(cp.ISR, o.cfg.BrokerID)}
+	f := following{active: true, leader: leader, epoch: cp.LeaderEpoch, inSync: slices.Contains(cp.ISR, o.cfg.BrokerID)}
 	if o.deps.Follow != nil && f != p.follows {
 		if p.follows = f; !f.inSync {
 			o.repairs.checkEpoch(p, cp.LeaderEpoch)
@@ -63,15 +64,16 @@ func (o *owner) followLeader(p *part, cp *catalog.Partition) {
 	}
 }
 
-// followNobody ends that.
-func (o *owner) followNobody(p *part) {
-	if p.follows.told {
+// unfollow stops replicating the partition from its leader.
+func (o *owner) unfollow(p *part) {
+	if p.follows.active {
 		p.follows = following{}
 		o.deps.Follow(p.replica, catalog.NoLeader, false)
 	}
 }
 
-// membership is what the catalog says of the other replicas of a partition that this box leads.
+// membership returns the ISR and the other replicas of a partition that this node leads, according
+// to the catalog.
 func (o *owner) membership(p *part, cp *catalog.Partition) partition.Membership {
 	m := partition.Membership{Epoch: cp.PartitionEpoch, InSync: cp.ISR, InSyncMin: p.topic.Settings.EffectiveMinISR(cp.Factor())}
 	for _, id := range cp.Replicas {
@@ -83,7 +85,7 @@ func (o *owner) membership(p *part, cp *catalog.Partition) partition.Membership 
 			member.Epoch = b.Epoch
 		}
 		m.Replicas = append(m.Replicas, member)
-		// Where the leader is full too, its own error says more.
+		// If the leader's disk is full too, the leader's own error is more informative.
 		if slices.Contains(cp.ISR, id) && o.applied.ReplicaFull(cp, id) && !o.applied.ReplicaFull(cp, o.cfg.BrokerID) {
 			m.Full++
 		}
@@ -91,7 +93,7 @@ func (o *owner) membership(p *part, cp *catalog.Partition) partition.Membership 
 	return m
 }
 
-// registered reports whether the catalog shows this start of the box.
+// registered reports whether the catalog has the registration of this incarnation of the broker.
 func (o *owner) registered() bool {
 	b := o.applied.Broker(o.cfg.BrokerID)
 	return b != nil && b.Incarnation == o.cfg.Incarnation
@@ -100,25 +102,26 @@ func (o *owner) registered() bool {
 func (o *owner) onLed(m *message) {
 	p := m.part
 	if !p.leading || m.epoch != p.epoch {
-		return // the answer to an older message; that to the newest is on its way
+		return // the result of an older Lead call; the result of the newest is still to come
 	}
 	switch {
 	case m.err == nil:
 		p.led = true
-		o.tell(p, true)
+		o.notifyLed(p, true)
 		return
-	case errors.Is(m.err, partition.ErrStaleEpoch): // the controller was told the logs' epochs before it elected
-		o.deps.Observer.Log.Error("leader epoch is not above the log's: the partition waits for another election",
+	// unexpected: the controller learns the logs' epochs before it elects
+	case errors.Is(m.err, partition.ErrStaleEpoch):
+		o.deps.Observer.Log.Error("leader epoch is not above the latest epoch in the log; the partition waits for another election",
 			"topic", p.tp.Topic, "partition", p.tp.Partition, "epoch", m.epoch, "log_epoch", m.logEpoch)
 	case errors.Is(m.err, partition.ErrFenced):
 	default:
 		p.broken = true
-		o.deps.Observer.Log.Error("partition cannot be led", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", m.err)
+		o.deps.Observer.Log.Error("cannot become leader of the partition", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", m.err)
 	}
 	p.leading = false
 }
 
-func (o *owner) tell(p *part, leader bool) {
+func (o *owner) notifyLed(p *part, leader bool) {
 	if o.deps.Led != nil {
 		o.deps.Led(p.replica, leader, p.epoch)
 	}

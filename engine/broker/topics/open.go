@@ -14,17 +14,17 @@ import (
 	"cairn/engine/internal/logrepair"
 )
 
-// openNext opens as many queued partitions as may be opened at the same time.
+// openNext starts opening queued partitions, up to Config.OpensMax at a time.
 func (o *owner) openNext() {
 	for len(o.queue) > 0 && o.opening < o.cfg.OpensMax && o.stopping == nil {
 		p := o.queue[0]
 		o.queue[0] = nil
 		o.queue = o.queue[1:]
 		if p.phase != phaseQueued || o.parts[p.tp] != p {
-			continue // dropped while it waited
+			continue // removed while it was queued
 		}
 		if o.cfg.PartitionsMax > 0 && o.held >= o.cfg.PartitionsMax && !p.remove {
-			o.offline(p, fmt.Errorf("this node holds its maximum of %d partitions", o.cfg.PartitionsMax))
+			o.offline(p, fmt.Errorf("this node has reached its partition limit of %d", o.cfg.PartitionsMax))
 			continue
 		}
 		dir, err := o.directoryOf(p)
@@ -35,7 +35,7 @@ func (o *owner) openNext() {
 		p.phase, p.held = phaseOpening, true
 		o.opening++
 		o.held++
-		work := opening{dir: dir, shards: o.deps.Shards, tp: p.tp, topicID: seglog.ID(p.topicID), config: p.config, remove: p.remove, anew: p.anew}
+		work := opening{dir: dir, shards: o.deps.Shards, tp: p.tp, topicID: seglog.ID(p.topicID), config: p.config, remove: p.remove, recreate: p.recreate}
 		work.outdated = o.takeOutdated(p)
 		work.reports, work.stop = o.reports, o.repairs.stop
 		work.log = p.logConfig()
@@ -48,20 +48,20 @@ func (o *owner) openNext() {
 		o.deps.Runtime.Spawn("open "+p.describe(), func() {
 			opened, openErr = work.run()
 		}, func() {
-			o.box.Post(message{kind: msgOpened, part: p, replica: opened, err: openErr})
+			o.inbox.Post(message{kind: msgOpened, part: p, replica: opened, err: openErr})
 			if work.damaged != "" {
-				cause := &seglog.CorruptionError{File: work.damaged, Err: errors.New("its repair was not finished")}
-				o.box.Post(message{kind: msgCorrupt, selection: Selection(work.tp), err: cause})
+				cause := &seglog.CorruptionError{File: work.damaged, Err: errors.New("an earlier repair of the file did not finish")}
+				o.inbox.Post(message{kind: msgCorrupt, selection: Selection(work.tp), err: cause})
 			}
 		})
 	}
 }
 
-// refusedAgain is the pause before that.
-const refusedAgain = 5 * time.Second
+// openRetryInterval is the delay before a partition that failed to open on a full disk is retried.
+const openRetryInterval = 5 * time.Second
 
-// openRefused tries again to open what a full device refused.
-func (o *owner) openRefused() {
+// retryOpens requeues the partitions that failed to open because the disk was full.
+func (o *owner) retryOpens() {
 	for _, p := range o.sorted() {
 		if p.phase == phaseOffline && errors.Is(p.err, seglog.ErrFull) {
 			p.phase, p.err = phaseQueued, nil
@@ -71,27 +71,27 @@ func (o *owner) openRefused() {
 	o.openNext()
 }
 
-// opening is the opening of one partition, off the owner.
+// opening holds the inputs and results of opening one partition outside the owner's goroutine.
 type opening struct {
 	dir      *seglog.Dir
 	shards   *replica.Shards
 	tp       seglog.TopicPartition
 	topicID  seglog.ID
 	config   *replica.Config
-	remove   bool // it is to be deleted instead
-	anew     bool // what is there is damaged or lost, and others have all of it
+	remove   bool // delete the partition instead of opening it
+	recreate bool // start with an empty log: the old log is corrupt or lost, and other replicas are complete
 	outdated bool // see outdated.go
-	// others are the other log directories of the box, where the catalog counts on the replica.
+	// others are the node's other log directories. Set only if the replica is in the ISR or ELR.
 	others []*seglog.Dir
 
 	log       seglog.Config
-	countedOn bool   // the catalog counts on the replica, and damage is repaired in place
+	countedOn bool   // the replica is in the ISR or ELR, and Config.Repair is set
 	damaged   string // result: see seglog.Recovery
 	reports   *reports
 	stop      <-chan struct{}
 }
 
-// run opens the partition's log, or creates the log of a replica that is new here.
+// run opens the partition's log, or creates it if the replica is new to this node.
 func (w *opening) run() (*replica.Replica, error) {
 	log, err := w.openLog()
 	if err == nil && log.Recovery().AbortedUnchecked {
@@ -102,7 +102,7 @@ func (w *opening) run() (*replica.Replica, error) {
 	}
 	w.damaged = log.Recovery().Damaged
 	if log.Recovery().HasLosses {
-		losses, _ := w.dir.Integrity.Losses(w.tp) // the scrub lists them again
+		losses, _ := w.dir.Integrity.Losses(w.tp) // on an error, the next scrub lists the losses
 		w.reports.setLosses(w.tp, losses)
 	}
 	hw, _ := w.dir.HighWatermark(w.tp)
@@ -115,7 +115,7 @@ func (w *opening) run() (*replica.Replica, error) {
 
 // rebuildAborted closes a log, rebuilds its transaction indexes, and opens it again.
 func (w *opening) rebuildAborted(log *seglog.Log) (*seglog.Log, error) {
-	w.reports.observer.Log.Info("transaction indexes without checksums are rebuilt from the log", "topic", w.tp.Topic, "partition", w.tp.Partition)
+	w.reports.observer.Log.Info("rebuilding transaction indexes that have no checksums", "topic", w.tp.Topic, "partition", w.tp.Partition)
 	if err := log.Close(); err != nil {
 		return nil, err
 	}
@@ -125,8 +125,8 @@ func (w *opening) rebuildAborted(log *seglog.Log) (*seglog.Log, error) {
 	return w.dir.Open(w.tp, w.log)
 }
 
-// openLog opens the log. A partition that the directory's checkpoint knows but that is not there
-// was lost: it is never made empty.
+// openLog opens or creates the log. If the directory's checkpoint lists the partition but its log
+// is missing, the log was lost, and openLog fails rather than create an empty log.
 func (w *opening) openLog() (*seglog.Log, error) {
 	if w.remove {
 		return nil, w.delete()
@@ -134,8 +134,8 @@ func (w *opening) openLog() (*seglog.Log, error) {
 	if w.outdated {
 		return w.replaceOutdated()
 	}
-	if w.anew {
-		return w.beginAnew("what is damaged, and others have")
+	if w.recreate {
+		return w.recreateLog("the corrupt log")
 	}
 	restoreTopicID(w.dir, w.tp, w.topicID, w.countedOn, w.reports)
 	log, err := w.dir.Open(w.tp, w.log)
@@ -152,29 +152,29 @@ func (w *opening) openLog() (*seglog.Log, error) {
 		if err := log.Close(); err != nil {
 			return nil, err
 		}
-		return w.beginAnew("the directory of another topic of that name")
+		return w.recreateLog("the directory of another topic with the same name")
 	case errors.Is(err, seglog.ErrNotExist):
 		if known {
-			return nil, fmt.Errorf("its directory in %s is missing although the checkpoint there knows it: %w", w.dir.Path(), errLost)
+			return nil, fmt.Errorf("the partition's directory is missing from %s although the checkpoint lists it: %w", w.dir.Path(), errLost)
 		}
 		if other := w.elsewhere(); other != nil {
-			return nil, fmt.Errorf("it is counted on in %s, and its log lies in %s: %w", w.dir.Path(), other.Path(), errLost)
+			return nil, fmt.Errorf("the replica is assigned to log directory %s, but its log is in %s: %w", w.dir.Path(), other.Path(), errLost)
 		}
 		return w.dir.Create(w.tp, w.topicID, w.log)
-	case errors.Is(err, seglog.ErrCorrupt) && w.anothers():
-		return w.beginAnew("the damaged directory of another topic of that name")
-	case !known && namelessAfterCrash(err):
-		return w.beginAnew("a directory whose creation a crash has cut")
+	case errors.Is(err, seglog.ErrCorrupt) && w.hasOtherTopicID():
+		return w.recreateLog("the corrupt directory of another topic with the same name")
+	case !known && topicIDFileCorrupt(err):
+		return w.recreateLog("a directory left incomplete by a crash")
 	}
 	return nil, err
 }
 
-// delete deletes the partition's directory without a look at its log, which may be damaged, or find
-// no room to open. That of another topic of the name is set aside. It returns ErrNotExist once
-// nothing is there.
+// delete deletes the partition's directory without opening its log, which may be corrupt or fail to
+// open on a full disk. If the directory belongs to another topic with the same name, it is set
+// aside instead. On success delete returns ErrNotExist.
 func (w *opening) delete() error {
 	retire := w.dir.Delete
-	if w.anothers() {
+	if w.hasOtherTopicID() {
 		retire = w.dir.SetAside
 	}
 	if err := retire(w.tp); err != nil {
@@ -183,16 +183,18 @@ func (w *opening) delete() error {
 	return seglog.ErrNotExist
 }
 
-// beginAnew sets aside what is there, and creates the log.
-func (w *opening) beginAnew(what string) (*seglog.Log, error) {
-	if err := w.dir.SetAside(w.tp); err != nil && !(w.anew && errors.Is(err, seglog.ErrNotExist)) {
+// recreateLog sets the existing directory aside and creates an empty log. what describes the
+// directory in errors.
+func (w *opening) recreateLog(what string) (*seglog.Log, error) {
+	if err := w.dir.SetAside(w.tp); err != nil && !(w.recreate && errors.Is(err, seglog.ErrNotExist)) {
 		return nil, fmt.Errorf("set aside %s: %w", what, err)
 	}
 	return w.dir.Create(w.tp, w.topicID, w.log)
 }
 
-// elsewhere is another log directory that has the replica's log, where the catalog counts on what
-// is in it: an empty log in the named one would pose as full.
+// elsewhere returns another log directory that has the replica's log, or nil. The cluster counts on
+// that log's records, so an empty log in the assigned directory would be mistaken for a complete
+// replica.
 func (w *opening) elsewhere() *seglog.Dir {
 	for _, d := range w.others {
 		if id, err := d.TopicID(w.tp); err == nil && id == w.topicID {
@@ -202,15 +204,16 @@ func (w *opening) elsewhere() *seglog.Dir {
 	return nil
 }
 
-// anothers reports whether the partition's directory carries the id of another topic.
-func (w *opening) anothers() bool {
+// hasOtherTopicID reports whether the partition's directory has the id of another topic.
+func (w *opening) hasOtherTopicID() bool {
 	id, err := w.dir.TopicID(w.tp)
 	return err == nil && !id.IsZero() && id != w.topicID
 }
 
-// namelessAfterCrash reports whether err is about the file with the topic's id. It is flushed with
-// the first records; where no high watermark was ever written either, there were none.
-func namelessAfterCrash(err error) bool {
+// topicIDFileCorrupt reports whether err is corruption of partition.metadata. That file is flushed
+// with the first records, so if no high watermark was ever checkpointed either, the log had no
+// records.
+func topicIDFileCorrupt(err error) bool {
 	var damage *seglog.CorruptionError
 	return errors.As(err, &damage) && path.Base(damage.File) == "partition.metadata"
 }
@@ -230,10 +233,10 @@ func (o *owner) onOpened(p *part, r *replica.Replica, err error) {
 		}
 		return
 	}
-	p.phase, p.replica, p.anew = phaseOpen, r, false
+	p.phase, p.replica, p.recreate = phaseOpen, r, false
 	p.keepsOutdated = r.View().Log.Dir().HasOutdated(p.tp)
-	p.epoch, p.damage.repaired = -1, nil // a replica that was opened again has been told nothing
-	o.serves(p, true)
+	p.epoch, p.damage.repaired = -1, nil // a reopened replica has not received Lead or Resign yet
+	o.setServed(p, true)
 	o.markUncleanable(p, false)
 	if p.remove || o.stopping != nil {
 		o.closePart(p)
@@ -254,45 +257,45 @@ func (o *owner) onOpened(p *part, r *replica.Replica, err error) {
 func (o *owner) offline(p *part, err error) {
 	if p.remove {
 		if !errors.Is(err, seglog.ErrNotExist) {
-			o.deps.Observer.Log.Warn("a deleted partition's files could not be removed; the next start sets them aside",
+			o.deps.Observer.Log.Warn("cannot remove the files of a deleted partition; they are set aside at the next start",
 				"topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
 		}
 		o.forget(p)
 		return
 	}
-	o.serves(p, false)
-	again := p.anew // it has failed to begin anew: not at once once more
-	p.anew = false
+	o.setServed(p, false)
+	again := p.recreate // recreating the log has just failed: do not retry at once
+	p.recreate = false
 	p.phase, p.err = phaseOffline, fmt.Errorf("%w: %s: %w", ErrOffline, p.describe(), err)
 	o.table.set(p.tp.Topic, p.tp.Partition, entry{err: p.err})
 	level, full := slog.LevelError, errors.Is(err, seglog.ErrFull)
 	if p.refused && full {
-		level = slog.LevelDebug // it was said
+		level = slog.LevelDebug // already logged as an error
 	}
-	if p.refused = full; full && o.refusedAt == 0 {
-		o.refusedAt = o.now.Mono + refusedAgain
+	if p.refused = full; full && o.retryOpensAt == 0 {
+		o.retryOpensAt = o.now.Mono + openRetryInterval
 	}
 	o.deps.Observer.Log.Log(context.Background(), level, "partition is offline", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
 	o.repairs.note(p, err)
 	if !again {
-		o.renew(p)
+		o.recreateIfLost(p)
 	}
 }
 
-// closePart ends a partition here, with its files where it was deleted.
+// closePart closes a replica, and deletes its files if p.remove is set.
 func (o *owner) closePart(p *part) {
 	p.phase = phaseClosing
 	o.closing++
 	o.table.remove(p.tp.Topic, p.tp.Partition)
 	if p.leading {
 		p.leading, p.led = false, false
-		o.tell(p, false)
+		o.notifyLed(p, false)
 	}
-	o.followNobody(p)
+	o.unfollow(p)
 	if p.remove {
 		o.dropOutdated(p)
 	}
-	closed := func(err error) { o.box.Post(message{kind: msgClosed, part: p, err: err}) }
+	closed := func(err error) { o.inbox.Post(message{kind: msgClosed, part: p, err: err}) }
 	if o.stopping != nil && !p.remove {
 		p.replica.Stop(o.now.Mono+closeTime, closed)
 		return
@@ -300,8 +303,8 @@ func (o *owner) closePart(p *part) {
 	p.replica.Close(p.remove, closed)
 }
 
-// closeTime is how long a stop may take to close logs cleanly. On a slow card each takes a tenth of
-// a second, and whoever stops the box kills it after ten (docker stop).
+// closeTime limits how long shutdown spends closing logs cleanly. Each log takes about 100 ms on a
+// slow SD card, and docker stop kills the process after 10 s.
 const closeTime = 3 * time.Second
 
 func (o *owner) onClosed(p *part, err error) {
@@ -309,7 +312,8 @@ func (o *owner) onClosed(p *part, err error) {
 	o.release(p)
 	if err != nil {
 		o.deps.Observer.Log.Error("partition not closed cleanly", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
-		if o.stopping != nil || !errors.Is(err, seglog.ErrFailed) { // else it was left for a directory that works
+		// otherwise the replica is just moving off a failed directory
+		if o.stopping != nil || !errors.Is(err, seglog.ErrFailed) {
 			o.stopErr = errors.Join(o.stopErr, err)
 		}
 	}
@@ -326,7 +330,7 @@ func (o *owner) onClosed(p *part, err error) {
 	}
 }
 
-// release gives back a partition's place among those that are open.
+// release stops counting a partition against Config.PartitionsMax.
 func (o *owner) release(p *part) {
 	if p.held {
 		p.held = false
@@ -334,14 +338,14 @@ func (o *owner) release(p *part) {
 	}
 }
 
-// forget removes a partition; one of the same name that the catalog gives this box meanwhile is
-// taken up.
+// forget removes a partition from the owner's state. If the catalog now assigns a partition of the
+// same name to this node, forget queues it for opening.
 func (o *owner) forget(p *part) {
 	if o.parts[p.tp] != p {
 		return
 	}
 	delete(o.parts, p.tp)
-	o.serves(p, true)
+	o.setServed(p, true)
 	if p.remove {
 		delete(o.found, p.tp)
 	}
@@ -358,7 +362,7 @@ func (o *owner) forget(p *part) {
 	}
 }
 
-// stop closes everything, and answers when the last one is closed.
+// stop closes all partitions, and calls stopped when the last is closed.
 func (o *owner) stop(stopped func(error)) {
 	if o.stopping == nil {
 		close(o.repairs.stop)
@@ -370,7 +374,7 @@ func (o *owner) stop(stopped func(error)) {
 		}
 	}
 	o.queue = nil
-	o.stopDating()
+	o.stopTimestampScans()
 	for _, p := range o.sorted() {
 		switch p.phase {
 		case phaseOpen:
@@ -383,7 +387,7 @@ func (o *owner) stop(stopped func(error)) {
 }
 
 func (o *owner) finishStop() {
-	if o.opening == 0 && o.closing == 0 && o.repairs.running == nil && !o.sweeping && len(o.dating) == 0 && o.stopping != nil && o.compactStop() {
+	if o.opening == 0 && o.closing == 0 && o.repairs.running == nil && !o.sweeping && len(o.timestampScans) == 0 && o.stopping != nil && o.compactStop() {
 		stopped := o.stopping
 		o.stopping = func(error) {}
 		stopped(o.stopErr)

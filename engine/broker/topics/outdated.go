@@ -19,30 +19,32 @@ import (
 //
 // The cluster does not count on the replica in between, so a crash at any step is harmless.
 
-// recopy is what a part knows about outdated replicas, its own and those that copy it.
+// recopy is a partition's state concerning outdated replicas: the local replica, and the followers
+// that copy from it.
 type recopy struct {
-	outdated      bool // the log is to be set aside when it is opened next
-	keepsOutdated bool // an outdated log lies beside the open one
+	outdated      bool // set the log aside the next time it is opened
+	keepsOutdated bool // an outdated log is kept next to the open log
 	copiers       copiers
 }
 
 const (
-	// copyPauses is for how many log.cleaner.backoff.ms after its last fetch a follower still counts
-	// as copying: a minute by default.
+	// copyPauses is how long a follower still counts as copying after its last fetch, in multiples
+	// of log.cleaner.backoff.ms: one minute by default.
 	copyPauses = 4
-	// purgeDelayMax is how long copying followers can hold back purges. One that never finishes, as on
-	// a full disk, must not make the leader's log grow for ever.
+	// purgeDelayMax is how long copying followers can delay purges. A follower that never finishes,
+	// for example because its disk is full, must not make the leader's log grow forever.
 	purgeDelayMax = 7 * 24 * time.Hour
 )
 
-// copiers holds back purges on a leader while followers copy its compacted log: each purge would
-// make them begin again. Safety does not depend on it.
+// copiers delays purges on a leader while followers copy its compacted log, because each purge
+// would force them to start over. Safety does not depend on it.
 type copiers struct {
 	seen        bool
 	since, last time.Duration
 }
 
-// hold takes whether a follower has fetched since the last call, and reports whether purges wait.
+// hold reports whether purges must wait. fetched says whether a copying follower has fetched since
+// the last call.
 func (c *copiers) hold(now, backoff time.Duration, fetched bool) bool {
 	switch {
 	case fetched && !c.seen:
@@ -55,27 +57,29 @@ func (c *copiers) hold(now, backoff time.Duration, fetched bool) bool {
 	return c.seen && now-c.since < purgeDelayMax
 }
 
-// Outdated says that a follower's log cannot be continued. The shards call it at each attempt.
-func (t *Topics) Outdated(r *replica.Replica) { t.box.Post(message{kind: msgOutdated, replica: r}) }
+// Outdated reports that a follower's log is outdated (partition.ErrOutdated). The shards call it
+// each time they reject fetched batches for that reason.
+func (t *Topics) Outdated(r *replica.Replica) { t.inbox.Post(message{kind: msgOutdated, replica: r}) }
 
 func (o *owner) onOutdated(r *replica.Replica) {
 	p := o.parts[r.TopicPartition()]
 	if p == nil || p.replica != r || p.phase != phaseOpen || o.stopping != nil {
 		return
 	}
-	// A replica in the ISR may be elected at any moment. It copies nothing, so it will leave.
-	if !p.follows.told || p.follows.inSync {
+	// A replica in the ISR may be elected at any moment, so keep its log. It has stopped
+	// replicating and will soon drop out of the ISR.
+	if !p.follows.active || p.follows.inSync {
 		return
 	}
-	o.deps.Observer.Log.Warn("replica missed deletions that compaction has since removed, and is copied again from its leader",
+	o.deps.Observer.Log.Warn("replica missed deletions that compaction has since removed; copying it again from the leader",
 		"topic", p.tp.Topic, "partition", p.tp.Partition, "leader", p.follows.leader, "end_offset", r.View().End)
 	o.compacted.recopied.Inc()
 	p.outdated = true
 	o.closePart(p)
 }
 
-// takeOutdated reports whether the log is to be set aside now. An election since it was closed
-// cancels that.
+// takeOutdated clears p.outdated and reports whether the log should be set aside now. The log is
+// kept if an election has put the replica in the ISR since it was closed.
 func (o *owner) takeOutdated(p *part) bool {
 	outdated, cp := p.outdated, p.topic.Partition(p.tp.Partition)
 	p.outdated = false
@@ -90,7 +94,8 @@ func (w *opening) replaceOutdated() (*seglog.Log, error) {
 	return w.dir.Create(w.tp, w.topicID, w.config.Log)
 }
 
-// settleOutdated decides what becomes of the outdated log of an open partition, if there is one.
+// settleOutdated disposes of a partition's outdated log, if any, once the replica is back in the
+// ISR. The log is deleted unless the replica is the only ISR member.
 func (o *owner) settleOutdated(p *part, cp *catalog.Partition) {
 	if !p.keepsOutdated || !slices.Contains(cp.ISR, o.cfg.BrokerID) {
 		return
@@ -99,9 +104,9 @@ func (o *owner) settleOutdated(p *part, cp *catalog.Partition) {
 		o.dropOutdated(p)
 		return
 	}
-	p.keepsOutdated = false // it is alone, as after an unclean election
+	p.keepsOutdated = false // the only ISR member, as after an unclean election
 	path, err := p.replica.View().Log.Dir().KeepOutdated(p.tp)
-	o.deps.Observer.Log.Warn("replica is the only one in sync and may be an unfinished copy; its earlier log is kept",
+	o.deps.Observer.Log.Warn("replica is the only ISR member and may be an incomplete copy; its previous log is kept",
 		"topic", p.tp.Topic, "partition", p.tp.Partition, "kept", path, "error", err)
 }
 
@@ -111,6 +116,6 @@ func (o *owner) dropOutdated(p *part) {
 	}
 	p.keepsOutdated = false
 	if err := p.replica.View().Log.Dir().DropOutdated(p.tp); err != nil && !errors.Is(err, seglog.ErrNotExist) {
-		o.deps.Observer.Log.Warn("outdated log not deleted; the next start tries again", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
+		o.deps.Observer.Log.Warn("cannot delete an outdated log; will retry at the next start", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
 	}
 }

@@ -28,7 +28,7 @@ const (
 	msgLed
 	msgRemoved
 	msgSwept
-	msgDated
+	msgTimestampsScanned
 	msgAwaitLeader
 	msgStop
 	msgSettled
@@ -38,7 +38,7 @@ const (
 	msgRepaired
 	msgAwaitRepairs
 	msgRetryRepairs
-	msgCompactLooked
+	msgCompactScanned
 	msgCompactProducers
 	msgCompacted
 	msgCompactReplaced
@@ -46,11 +46,11 @@ const (
 	msgCompactAborted
 )
 
-// message is everything that the owner is told.
+// message is an input to the owner. kind determines which fields are set.
 type message struct {
 	kind     kind
 	more     bool
-	epoch    int32 // of msgLed: the epoch that was asked for
+	epoch    int32 // for msgLed: the leader epoch passed to Lead
 	logEpoch int32
 	part     *part
 	replica  *replica.Replica
@@ -64,64 +64,65 @@ type message struct {
 	selection Selection
 	repaired  *repaired
 
-	compactor *compactor
-	looked    *looked
-	producers map[int64]compact.Last
+	compactor  *compactor
+	scanResult *scanResult
+	producers  map[int64]compact.Last
 }
 
-// phase is where a partition of this box stands.
+// phase is the lifecycle state of a partition on this node.
 type phase uint8
 
 const (
-	phaseQueued  phase = iota // waits for its turn to be opened
-	phaseOpening              // being opened off the owner
+	phaseQueued  phase = iota // waiting in the queue to be opened
+	phaseOpening              // being opened by spawned work
 	phaseOpen
 	phaseOffline // cannot be opened; see err
 	phaseClosing
-	phaseRepairing // offline, and its files are being repaired off the owner
+	phaseRepairing // offline while another goroutine repairs its files
 )
 
-// part is one partition that this box holds, or is letting go of.
+// part is a partition that this node holds or is removing.
 type part struct {
 	tp       seglog.TopicPartition
 	topicID  catalog.UUID
 	phase    phase
-	remove   bool // deleted by the catalog: close with removal as soon as it can be
+	remove   bool // no longer assigned here: close it and delete its files as soon as possible
 	replica  *replica.Replica
 	err      error
-	leading  bool                 // Lead was sent for epoch and not refused
-	led      bool                 // and was confirmed
-	refused  bool                 // a full device did not let it be opened
-	broken   bool                 // the replica cannot lead: it has failed
-	anew     bool                 // it is damaged or lost, others have all of it, and it begins anew
-	unserved bool                 // it could not be opened, or has failed since, and is not open again
-	held     bool                 // counts among the partitions that this box has open
+	leading  bool                 // Lead was sent for epoch and has not been rejected
+	led      bool                 // the replica has confirmed that Lead
+	refused  bool                 // opening failed because the disk was full
+	broken   bool                 // the replica has failed and cannot lead
+	recreate bool                 // restart with an empty log: the old log is corrupt or lost
+	unserved bool                 // failed to open or failed later, and has not been reopened
+	held     bool                 // counted against Config.PartitionsMax
 	epoch    int32                // last epoch sent by Lead or Resign
 	members  partition.Membership // last sent by Lead
 	follows  following
 	topic    *catalog.Topic
 	config   *replica.Config
-	placed   catalog.UUID // the log directory that it was opened in, or was to be; zero before one was found
-	settings any          // the topic's settings that config was made from
-	// uncleanable says that compaction has failed here.
+	placed   catalog.UUID // id of the log directory chosen for the replica; zero until one is chosen
+	settings any          // the topic settings from which config was derived
+	// uncleanable is set when compaction of this partition has failed.
 	uncleanable bool
 	recopy      // see outdated.go
 	damage      partDamage
 }
 
-// following is what Follow was told last of a partition. The zero value is not: nothing was told.
+// following holds the arguments of the last Deps.Follow call for a partition. The zero value means
+// that the partition follows no leader.
 type following struct {
-	told   bool
+	active bool
 	leader int32
 	epoch  int32
 	inSync bool
 }
 
-// owner is the Step behind Topics.
+// owner holds the state of Topics and processes its mailbox.
 type owner struct {
 	cfg   Config
 	deps  Deps
-	box   *mailbox.Mailbox[message]
+	inbox *mailbox.Mailbox[message]
 	table *table
 	now   clock.Now
 
@@ -130,10 +131,11 @@ type owner struct {
 	settling []func()
 	dropping []message
 	awaiting []*leaderWaiter
-	applied  *catalog.Snapshot // what has been acted on
+	applied  *catalog.Snapshot // the last catalog snapshot acted on
 	parts    map[seglog.TopicPartition]*part
-	found    map[seglog.TopicPartition]*seglog.Dir // at the start: where replicas are that the catalog names no log directory of
-	queue    []*part                               // to be opened
+	// replicas found at startup for which the catalog names no log directory
+	found    map[seglog.TopicPartition]*seglog.Dir
+	queue    []*part // to be opened
 	opening  int
 	closing  int
 	held     int // partitions that are open, being opened or being closed
@@ -141,16 +143,16 @@ type owner struct {
 	stopping func(error)
 	stopErr  error
 
-	backdated  observe.Seldom // topics whose records went soon after they were written
-	dating     []dating       // what retention has to look at; the first is being looked at
-	compactors []*compactor
-	compacted  compactMetrics
-	repairs    repairs
-	reports    *reports
+	backdated      observe.Seldom  // rate-limits, per topic, the warnings about records deleted early
+	timestampScans []timestampScan // queued scans for retention; the first is running
+	compactors     []*compactor
+	compacted      compactMetrics
+	repairs        repairs
+	reports        *reports
 
 	retainAt, checkpointAt time.Duration
-	offlineMoved           bool          // parts have become, or are no more, unserved
-	refusedAt              time.Duration // when what a full device refused to open is tried again; 0: nothing was
+	offlineChanged         bool          // the set of unserved partitions has changed since it was last reported
+	retryOpensAt           time.Duration // when to retry opens that failed on a full disk; 0 if none did
 	removedBytes           *observe.Counter
 }
 
@@ -178,7 +180,8 @@ func (o *owner) checkpointInterval() time.Duration {
 	return o.cfg.CheckpointInterval
 }
 
-// Step follows the catalog and the partitions that are being opened and closed.
+// Step processes a batch of messages, applies catalog changes and runs the timers that are due. It
+// returns the time of the next timer.
 func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	o.now = now
 	catalogMoved := false
@@ -210,11 +213,11 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 			if m.removed.Segments > 0 {
 				o.sweep()
 			}
-			o.lookAtTimes(m.part, m.removed.Doubt)
+			o.scanTimestamps(m.part, m.removed.Doubt)
 		case msgSwept:
 			o.onSwept(m.more)
-		case msgDated:
-			o.onDated(m.part)
+		case msgTimestampsScanned:
+			o.onTimestampsScanned(m.part)
 		case msgAwaitLeader:
 			o.awaiting = append(o.awaiting, m.awaiting)
 		case msgStop:
@@ -232,13 +235,13 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	if catalogMoved && o.started && o.stopping == nil {
 		o.follow()
 	}
-	retryAt := o.repairs.tend()
+	retryAt := o.repairs.startDue()
 	o.openNext()
-	o.sayOffline() // before what tells the node to register
-	o.sayOpened()
-	o.saySettled()
-	o.sayDropped()
-	o.sayLed()
+	o.reportOffline() // must precede notifyOpened, which makes the broker register
+	o.notifyOpened()
+	o.notifySettled()
+	o.notifyDropped()
+	o.notifyLeaderWaiters()
 	wake := o.timers()
 	if retryAt > 0 && retryAt < wake {
 		return retryAt
@@ -246,11 +249,11 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	return wake
 }
 
-// onCompaction takes what comes back of a compaction.
+// onCompaction dispatches the results of compaction work.
 func (o *owner) onCompaction(m *message) {
 	switch m.kind {
-	case msgCompactLooked:
-		o.onCompactLooked(m.compactor, m.looked)
+	case msgCompactScanned:
+		o.onCompactScanned(m.compactor, m.scanResult)
 	case msgCompactProducers:
 		o.onCompactProducers(m.compactor, m.producers, m.err)
 	case msgCompacted:
@@ -267,8 +270,9 @@ func (o *owner) onCompaction(m *message) {
 	}
 }
 
-// start sets aside the directories that are not this box's by the catalog, which is current now,
-// and goes on with the deletion of topics that the last stop interrupted.
+// start scans the log directories once the catalog is up to date. It sets aside partition
+// directories that the catalog does not assign to this node, and resumes topic deletions that the
+// last shutdown interrupted.
 func (o *owner) start() {
 	if o.started {
 		return
@@ -279,7 +283,7 @@ func (o *owner) start() {
 	for _, dir := range o.deps.Dirs {
 		found, err := dir.Partitions()
 		if err != nil {
-			o.deps.Observer.Log.Error("log directory cannot be listed", "directory", dir.Path(), "error", err)
+			o.deps.Observer.Log.Error("cannot list log directory", "directory", dir.Path(), "error", err)
 			continue
 		}
 		for _, f := range found {
@@ -293,10 +297,10 @@ func (o *owner) start() {
 				o.find(snapshot, f, dir)
 				continue
 			}
-			o.deps.Observer.Log.Warn("stray partition set aside: the catalog does not give it to this node, or not in this log directory",
+			o.deps.Observer.Log.Warn("stray partition set aside: it is not assigned to this node or to this log directory",
 				"topic", f.Topic, "partition", f.Partition, "topic_id", f.TopicID.String(), "directory", dir.Path())
 			if err := dir.SetAside(f.TopicPartition); err != nil {
-				o.deps.Observer.Log.Error("stray partition cannot be set aside", "topic", f.Topic, "partition", f.Partition, "error", err)
+				o.deps.Observer.Log.Error("cannot set aside stray partition", "topic", f.Topic, "partition", f.Partition, "error", err)
 			}
 		}
 	}
@@ -312,7 +316,7 @@ func (o *owner) belongs(s *catalog.Snapshot, f seglog.Found, dir *seglog.Dir) bo
 	return p.Holds(o.cfg.BrokerID) && !o.leftBehind(p, dir) && (f.TopicID.IsZero() || seglog.ID(t.ID) == f.TopicID)
 }
 
-// follow acts on what changed in the catalog since the last time.
+// follow applies the catalog changes made since the last call.
 func (o *owner) follow() {
 	after := o.deps.Catalog.Current()
 	before := o.applied
@@ -326,31 +330,32 @@ func (o *owner) follow() {
 		}
 	})
 	if !catalog.SameBrokers(before, after) {
-		for _, p := range o.sorted() { // a registration decides who may lead, and who is offline
+		// broker registrations determine who may lead and which replicas are offline
+		for _, p := range o.sorted() {
 			o.applyLeadership(p)
-			o.renew(p)
+			o.recreateIfLost(p)
 		}
 	}
 }
 
-// sorted are the partitions by name, so that one seed gives one order.
+// sorted returns the partitions ordered by name, so that simulations are deterministic.
 func (o *owner) sorted() []*part {
 	return slices.SortedFunc(maps.Values(o.parts), func(a, b *part) int {
 		return a.tp.Compare(b.tp)
 	})
 }
 
-// dropTopic lets go of a deleted topic's partitions. What is on disk of them goes too, also where
-// it is not open yet.
+// dropTopic removes the partitions of a deleted topic and deletes their files, including those of
+// partitions that are not open yet.
 func (o *owner) dropTopic(t *catalog.Topic) {
 	for i := range t.Partitions {
 		if p := o.parts[seglog.TopicPartition{Topic: t.Name, Partition: int32(i)}]; p != nil && p.topicID == t.ID {
-			o.letGo(p)
+			o.removePart(p)
 		}
 	}
 }
 
-func (o *owner) letGo(p *part) {
+func (o *owner) removePart(p *part) {
 	p.remove = true
 	switch p.phase {
 	case phaseOpen:
@@ -361,7 +366,7 @@ func (o *owner) letGo(p *part) {
 	}
 }
 
-// applyTopic brings a topic's partitions to what the catalog says.
+// applyTopic adds, updates and removes a topic's partitions to match the catalog.
 func (o *owner) applyTopic(t *catalog.Topic) {
 	var config *replica.Config
 	for i, cp := range t.Partitions {
@@ -369,7 +374,7 @@ func (o *owner) applyTopic(t *catalog.Topic) {
 		p := o.parts[tp]
 		if !cp.Holds(o.cfg.BrokerID) || !cp.HasState {
 			if p != nil && !cp.Holds(o.cfg.BrokerID) {
-				o.letGo(p)
+				o.removePart(p)
 			}
 			continue
 		}
@@ -380,7 +385,7 @@ func (o *owner) applyTopic(t *catalog.Topic) {
 		case p == nil:
 			o.add(tp, t, config)
 		case p.remove:
-			// forget takes the partition up again when the old one is gone
+			// forget adds the partition again once the old replica is gone.
 		default:
 			o.update(p, t, config)
 		}
@@ -400,9 +405,9 @@ func (o *owner) update(p *part, t *catalog.Topic, config *replica.Config) {
 	if o.misplaced(p) {
 		o.moveTo(p)
 	}
-	o.renew(p)
+	o.recreateIfLost(p)
 	if p.phase != phaseOpen {
-		return // onOpened takes the newest
+		return // onOpened applies the latest settings
 	}
 	if p.settings != any(t.Settings) {
 		p.settings = t.Settings
@@ -413,26 +418,27 @@ func (o *owner) update(p *part, t *catalog.Topic, config *replica.Config) {
 	o.applyLeadership(p)
 }
 
-// sayOpened tells, once, that nothing is left to open.
-func (o *owner) sayOpened() {
+// notifyOpened calls Deps.Opened once, when the initial partitions have all been opened.
+func (o *owner) notifyOpened() {
 	if o.opened || !o.started || o.stopping != nil || len(o.queue) > 0 || o.opening > 0 {
 		return
 	}
 	o.opened = true
-	o.compactSoon() // what the last stop interrupted
+	o.compactSoon() // resume compactions that the last shutdown interrupted
 	if o.deps.Opened != nil {
 		o.deps.Opened()
 	}
 }
 
-// saySettled tells those who wait that everything is led that is to be.
-func (o *owner) saySettled() {
+// notifySettled completes the Settled calls once this node leads every partition that it should
+// lead.
+func (o *owner) notifySettled() {
 	if len(o.settling) == 0 || !o.opened || !o.registered() {
 		return
 	}
 	for _, p := range o.parts {
 		if p.phase == phaseOffline || p.phase == phaseRepairing || p.broken {
-			continue // it may stay so for long, and the others are there
+			continue // it may stay offline for long, and must not hold up the other partitions
 		}
 		if p.phase != phaseOpen || !p.led && o.mayLead(p) {
 			return
@@ -444,7 +450,8 @@ func (o *owner) saySettled() {
 	o.settling = nil
 }
 
-// mayLead reports whether this box leads the partition, or would once a leader is elected.
+// mayLead reports whether this node leads the partition, or is in the ISR of a partition that has
+// no leader.
 func (o *owner) mayLead(p *part) bool {
 	cp := p.topic.Partition(p.tp.Partition)
 	if cp == nil {
@@ -454,10 +461,10 @@ func (o *owner) mayLead(p *part) bool {
 	return leader == o.cfg.BrokerID || leader == catalog.NoLeader && slices.Contains(cp.ISR, o.cfg.BrokerID)
 }
 
-// sayDropped tells the controller which deleted topics are gone from this box. Before the start
-// nobody knows what is on disk, and a stop closes partitions without deleting them: then nothing is
-// said, and the controller asks again.
-func (o *owner) sayDropped() {
+// notifyDropped completes the Dropped calls for topics that have no partition left on this node. It
+// does nothing before Start, when the disk contents are unknown, or during shutdown, which closes
+// partitions without deleting them. The controller retries in those cases.
+func (o *owner) notifyDropped() {
 	if len(o.dropping) == 0 || !o.started || o.stopping != nil {
 		return
 	}
@@ -474,7 +481,7 @@ func (o *owner) sayDropped() {
 	})
 }
 
-// timers runs what is due and returns when the next thing is.
+// timers runs the periodic tasks that are due and returns the time of the next one.
 func (o *owner) timers() time.Duration {
 	if !o.started || o.stopping != nil {
 		return 0
@@ -485,12 +492,12 @@ func (o *owner) timers() time.Duration {
 		o.compactSoon()
 	}
 	next := o.retainAt
-	if o.refusedAt != 0 && o.now.Mono >= o.refusedAt {
-		o.refusedAt = 0
-		o.openRefused()
+	if o.retryOpensAt != 0 && o.now.Mono >= o.retryOpensAt {
+		o.retryOpensAt = 0
+		o.retryOpens()
 	}
-	if o.refusedAt != 0 {
-		next = min(next, o.refusedAt)
+	if o.retryOpensAt != 0 {
+		next = min(next, o.retryOpensAt)
 	}
 	if o.checkpointAt != 0 && o.now.Mono >= o.checkpointAt {
 		o.checkpointAt = 0
@@ -505,5 +512,5 @@ func (o *owner) timers() time.Duration {
 	return next
 }
 
-// describe names a partition in an error.
+// describe returns the partition's name, "topic-index", for messages.
 func (p *part) describe() string { return fmt.Sprintf("%s-%d", p.tp.Topic, p.tp.Partition) }

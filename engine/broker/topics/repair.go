@@ -24,35 +24,35 @@ import (
 // If the repair has to wait for another replica, the log is opened as it is, and serves all but the
 // damaged batches. It is closed again when that replica is back.
 
-// incident is damage in one file of a log that is not repaired yet.
+// incident is unrepaired corruption in one file of a log.
 type incident struct {
 	cause   *seglog.CorruptionError
-	outcome logrepair.Outcome // of the last attempt; zero before the first
-	due     bool              // an attempt is to be made now
-	retryAt time.Duration     // not before this, unless a replica has come back
+	outcome logrepair.Outcome // result of the last attempt; zero before the first
+	due     bool              // a repair should be attempted now
+	retryAt time.Duration     // earliest retry, unless an awaited replica comes back first
 	backoff time.Duration
-	waitFor map[int32]int64 // broker epochs at the last attempt; 0 for a broker that was away
+	waitFor map[int32]int64 // broker epochs of the awaited replicas at the last attempt; 0 if offline
 	accept  bool            // an admin has accepted the loss
 }
 
 // repairs is the state of all repairs of the node.
 type repairs struct {
 	owner    *owner
-	damaged  []*part // that have incidents or wait to be opened again, oldest first
+	damaged  []*part // partitions that have incidents or wait to be reopened, oldest first
 	running  *part
 	stop     chan struct{}
-	settling []message // of AwaitRepairs
+	settling []message // pending AwaitRepairs and RetryRepairs calls
 }
 
 // partDamage is the state of one partition's repairs.
 type partDamage struct {
 	incidents []*incident
-	closing   bool // it is being closed for a repair
-	reopen    bool // it is to be opened once it has lost its leadership
-	// repaired counts the repairs of each file since the log was last open. After repeatsMax of them,
-	// repairs do not help.
-	repaired map[string]int
-	hopeless bool // no repair in place is possible
+	closing   bool // the replica is being closed for a repair
+	reopen    bool // reopen the replica once it has lost its leadership
+	// repaired counts the repairs of each file since the log was last open. After repeatsMax
+	// repairs the file is considered unrepairable.
+	repaired     map[string]int
+	unrepairable bool // no repair in place is possible
 }
 
 const (
@@ -63,10 +63,10 @@ const (
 
 // repairing reports whether the damage that keeps a partition offline is being repaired in place.
 func (p *part) repairing() bool {
-	return len(p.damage.incidents) > 0 && !p.damage.hopeless || p.damage.reopen
+	return len(p.damage.incidents) > 0 && !p.damage.unrepairable || p.damage.reopen
 }
 
-// waitsForRepair reports whether the log has damage that a repair has had to leave.
+// waitsForRepair reports whether the log has corruption that an attempted repair could not fix.
 func (p *part) waitsForRepair() bool {
 	return slices.ContainsFunc(p.damage.incidents, func(x *incident) bool { return x.outcome.State != "" })
 }
@@ -87,17 +87,17 @@ func (r *repairs) onMessage(m *message) {
 	}
 }
 
-// restoreTopicID repairs the topic id of a partition's directory, and reports
-// whether it was damaged.
+// restoreTopicID repairs the topic id file in a partition's directory, and reports whether the file
+// was corrupt.
 func restoreTopicID(dir *seglog.Dir, tp seglog.TopicPartition, id seglog.ID, certain bool, to *reports) bool {
 	cause, err := dir.Integrity.RestoreTopicID(tp, id, certain)
 	if cause != nil {
 		to.rewritten(tp, cause)
 	}
-	return cause != nil || err != nil // the id is this topic's, also if it could not be written
+	return cause != nil || err != nil // the directory belongs to this topic even if the write failed
 }
 
-// logConfig are the settings with which the partition's log is opened or repaired.
+// logConfig returns the settings with which the partition's log is opened or repaired.
 func (p *part) logConfig() seglog.Config {
 	cfg := p.config.Log
 	if cp := p.topic.Partition(p.tp.Partition); cp != nil && cp.HasState {
@@ -106,17 +106,19 @@ func (p *part) logConfig() seglog.Config {
 	return cfg
 }
 
-// checkEpoch looks at a follower that is not in sync. If its log has an epoch above the leader's, no
-// leader can tell it where their logs diverge. The log is then set aside and copied whole.
+// checkEpoch checks the log of a follower that is not in the ISR. If the log has an epoch above the
+// leader's, no leader can tell the follower where their logs diverge. The log is then treated as
+// corrupt, set aside, and copied again in full.
 func (r *repairs) checkEpoch(p *part, leaderEpoch int32) {
 	if log := p.replica.View().Log; log.LatestEpoch() > leaderEpoch {
 		r.note(p, &seglog.CorruptionError{
-			File: log.Dir().Path() + "/" + p.tp.String(), Err: fmt.Errorf("leader epoch %d is above the partition's, %d", log.LatestEpoch(), leaderEpoch),
+			File: log.Dir().Path() + "/" + p.tp.String(), Err: fmt.Errorf("the log has leader epoch %d, which is above the partition's current epoch %d", log.LatestEpoch(), leaderEpoch),
 		})
 	}
 }
 
-// repairedAs is the file whose repair covers a file: a segment's log covers its offset and time index.
+// repairedAs returns the file to repair when file is corrupt. Repairing a segment's .log file also
+// repairs its offset and time indexes.
 func repairedAs(file string) string {
 	if ext := path.Ext(file); ext == ".index" || ext == ".timeindex" {
 		return strings.TrimSuffix(file, ext) + ".log"
@@ -124,7 +126,7 @@ func repairedAs(file string) string {
 	return file
 }
 
-// note makes an incident of an error about damage in a file, unless the file has one.
+// note opens an incident for a corruption error, unless the file already has an incident.
 func (r *repairs) note(p *part, err error) {
 	o := r.owner
 	d := &p.damage
@@ -134,14 +136,14 @@ func (r *repairs) note(p *part, err error) {
 	}
 	if i := slices.IndexFunc(d.incidents, func(x *incident) bool { return repairedAs(x.cause.File) == repairedAs(cause.File) }); i >= 0 {
 		if x := d.incidents[i]; x.cause.File != cause.File && cause.File == repairedAs(cause.File) {
-			x.cause = cause // the index seemed wrong because the log is
+			x.cause = cause // the index only seemed wrong because the .log file is corrupt
 		}
 		return
 	}
 	x := &incident{cause: cause, due: true, backoff: repairBackoffMin}
 	if d.repaired[repairedAs(cause.File)] >= repeatsMax {
-		x.due, d.hopeless = false, true
-		x.outcome = logrepair.Outcome{State: damage.Unrepairable, Detail: "the log does not open after its repair"}
+		x.due, d.unrepairable = false, true
+		x.outcome = logrepair.Outcome{State: damage.Unrepairable, Detail: "the log still does not open after repeated repairs"}
 	}
 	d.incidents = append(d.incidents, x)
 	if !slices.Contains(r.damaged, p) {
@@ -151,8 +153,9 @@ func (r *repairs) note(p *part, err error) {
 	r.publish(p)
 }
 
-// tend starts what is due, and returns when the next retry is; 0 if there is none.
-func (r *repairs) tend() (wake time.Duration) {
+// startDue starts the repairs and reopens that are due. It returns the time of the next retry, or 0
+// if there is none.
+func (r *repairs) startDue() (wake time.Duration) {
 	o := r.owner
 	for _, p := range slices.Clone(r.damaged) {
 		d := &p.damage
@@ -179,12 +182,12 @@ func (r *repairs) tend() (wake time.Duration) {
 			o.queue = append(o.queue, p)
 		}
 	}
-	r.sayRepaired()
+	r.notifyRepaired()
 	return wake
 }
 
-// retryDue marks an incident as due if another attempt may succeed now. It returns when to look
-// again, or 0 if only a change of the catalog or an admin can help.
+// retryDue marks an incident as due if another attempt may succeed now. It returns when to check
+// again, or 0 if only a catalog change or an admin can help.
 func (r *repairs) retryDue(p *part, x *incident) time.Duration {
 	o := r.owner
 	if x.due || x.outcome.State == damage.Unrepairable {
@@ -210,8 +213,8 @@ func (r *repairs) brokerEpoch(id int32) int64 {
 	return 0
 }
 
-// leadsAsBefore reports whether the catalog still names this node as the leader in an epoch that
-// the log already has. A log that is opened again cannot lead in it.
+// leadsAsBefore reports whether the catalog still names this node as the leader in the epoch in
+// which the replica was closed. A reopened log cannot lead in an epoch that it already contains.
 func (r *repairs) leadsAsBefore(p *part) bool {
 	o := r.owner
 	cp := p.topic.Partition(p.tp.Partition)
@@ -221,18 +224,18 @@ func (r *repairs) leadsAsBefore(p *part) bool {
 func (r *repairs) closePart(p *part) {
 	o := r.owner
 	p.damage.closing = true
-	o.serves(p, false)
+	o.setServed(p, false)
 	o.closePart(p)
 	o.table.set(p.tp.Topic, p.tp.Partition, entry{err: fmt.Errorf("%w: %s is being repaired", ErrOffline, p.describe())})
 }
 
-// closed is the end of closePart.
+// closed is called when the close started by repairs.closePart has finished.
 func (r *repairs) closed(p *part) {
 	o := r.owner
 	p.damage.closing, p.replica = false, nil
 	p.phase, p.err = phaseOffline, fmt.Errorf("%w: %s: %w", ErrOffline, p.describe(), p.damage.incidents[0].cause)
 	if p.remove {
-		o.letGo(p)
+		o.removePart(p)
 	}
 }
 
@@ -252,24 +255,25 @@ func (r *repairs) start(p *part, x *incident) {
 	}
 	p.phase, r.running = phaseRepairing, p
 	done := &repaired{incident: x}
-	// It waits for other nodes, so it is no leaf work for Runtime.Spawn. The stop waits for it.
+	// A repair waits for other nodes, which work passed to Runtime.Spawn must not do. Shutdown
+	// waits for this goroutine.
 	go func() {
 		done.outcome, done.err = logrepair.Repair(req)
-		o.box.Post(message{kind: msgRepaired, part: p, repaired: done})
+		o.inbox.Post(message{kind: msgRepaired, part: p, repaired: done})
 	}()
 }
 
-// repaired is the result of one attempt.
+// repaired is the result of one repair attempt.
 type repaired struct {
 	incident *incident
 	outcome  logrepair.Outcome
 	err      error
 }
 
-// errAway is what a replica answers whose broker is not registered.
-var errAway = errors.New("the broker is not registered")
+// errUnregistered is the error for a read from a replica whose broker is not registered.
+var errUnregistered = errors.New("the broker is not registered")
 
-// peersOf are the other replicas of a partition: the leader first, then those in sync.
+// peersOf returns the other replicas of a partition: the leader, then the ISR, then the rest.
 func (r *repairs) peersOf(p *part) (peers []logrepair.Peer) {
 	o := r.owner
 	cp := p.topic.Partition(p.tp.Partition)
@@ -281,7 +285,7 @@ func (r *repairs) peersOf(p *part) (peers []logrepair.Peer) {
 		if id == catalog.NoLeader || id == o.cfg.BrokerID || slices.ContainsFunc(peers, func(x logrepair.Peer) bool { return x.ID == id }) {
 			continue
 		}
-		peer := logrepair.Peer{ID: id, LeaderEpoch: -1, Read: func(int64) (seglog.Intact, error) { return seglog.Intact{}, errAway }}
+		peer := logrepair.Peer{ID: id, LeaderEpoch: -1, Read: func(int64) (seglog.Intact, error) { return seglog.Intact{}, errUnregistered }}
 		if id == leader {
 			peer.LeaderEpoch = cp.LeaderEpoch
 		}
@@ -302,7 +306,7 @@ func (r *repairs) onRepaired(p *part, res *repaired) {
 		o.finishStop()
 		return
 	case p.remove:
-		o.letGo(p)
+		o.removePart(p)
 		return
 	}
 	d, x, before := &p.damage, res.incident, res.incident.outcome
@@ -310,15 +314,15 @@ func (r *repairs) onRepaired(p *part, res *repaired) {
 	switch {
 	case errors.Is(res.err, logrepair.ErrNotRepairable) || errors.Is(res.err, seglog.ErrFailed):
 		x.outcome = logrepair.Outcome{State: damage.Unrepairable, Detail: res.err.Error()}
-		d.hopeless, d.reopen = true, false
+		d.unrepairable, d.reopen = true, false
 	case res.err != nil:
 		x.outcome = logrepair.Outcome{State: damage.Repairing, Detail: "the repair failed and will be retried: " + res.err.Error()}
 		r.note(p, res.err)
 	case res.outcome.LeaderUnsupported:
-		d.hopeless = true // if the log does not open, it is copied whole, as that build does it
+		d.unrepairable = true // the leader runs an older release: if the log does not open, copy it in full
 	case res.outcome.State == damage.Repaired || res.outcome.State == damage.Lost:
 		d.incidents = slices.DeleteFunc(d.incidents, func(other *incident) bool { return other == x })
-		if d.hopeless = false; d.repaired == nil {
+		if d.unrepairable = false; d.repaired == nil {
 			d.repaired = map[string]int{}
 		}
 		d.repaired[repairedAs(x.cause.File)]++
@@ -337,10 +341,10 @@ func (r *repairs) onRepaired(p *part, res *repaired) {
 	if o.misplaced(p) {
 		o.moveTo(p)
 	}
-	o.renew(p)
+	o.recreateIfLost(p)
 }
 
-// forget is called when a replica's log is given up or left behind.
+// forget clears a replica's incidents and losses when its log is discarded or moved.
 func (r *repairs) forget(p *part) {
 	o := r.owner
 	p.damage = partDamage{}
@@ -348,7 +352,7 @@ func (r *repairs) forget(p *part) {
 	r.publish(p)
 }
 
-// onRetry has the repairs of the selected partitions attempted again now.
+// onRetry makes the repairs of the selected partitions due immediately.
 func (r *repairs) onRetry(m *message) {
 	for _, p := range r.damaged {
 		for _, x := range p.damage.incidents {
@@ -360,8 +364,9 @@ func (r *repairs) onRetry(m *message) {
 	r.settling = append(r.settling, *m)
 }
 
-// sayRepaired answers those who wait until the repairs of some partitions have been attempted.
-func (r *repairs) sayRepaired() {
+// notifyRepaired completes the AwaitRepairs and RetryRepairs calls whose partitions have no repair
+// or reopen pending.
+func (r *repairs) notifyRepaired() {
 	o := r.owner
 	r.settling = slices.DeleteFunc(r.settling, func(m message) bool {
 		for _, p := range o.parts {

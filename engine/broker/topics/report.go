@@ -5,20 +5,19 @@ import (
 	"cairn/engine/broker/replica"
 )
 
-// Epoch is the greatest leader epoch in the log of one partition that is open here, -1 for an empty
-// log.
+// Epoch is the highest leader epoch in the log of an open partition, or -1 if the log is empty.
 type Epoch struct {
 	Topic     catalog.UUID
 	Partition int32
 	Epoch     int32
-	// Directory is the log's, if the catalog names none for it; else zero.
+	// Directory is the id of the log's directory if the catalog names none; otherwise it is zero.
 	Directory catalog.UUID
-	Bytes     int64 // of the log
+	Bytes     int64 // size of the log
 }
 
-// Epochs are those of all open partitions whose logs hold any, or have been given their log
-// directory by this box alone. The controller elects above them, and has the catalog name the
-// directories.
+// Epochs returns an entry for each open partition whose log has a leader epoch, or whose log
+// directory is not yet in the catalog. The controller elects leaders with higher epochs, and
+// records the directories in the catalog.
 func (t *Topics) Epochs() []Epoch {
 	var list []Epoch
 	s := t.catalog.Current()

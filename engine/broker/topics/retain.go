@@ -7,11 +7,11 @@ import (
 	"cairn/platform/observe"
 )
 
-// sweepFilesMax bounds one round of unlinking, so that a deleted topic of thousands of segments
-// does not hold a thread.
+// sweepFilesMax limits the files unlinked in one sweep, so that deleting a topic with thousands of
+// segments does not occupy a thread for long.
 const sweepFilesMax = 256
 
-// retain asks every open partition to apply its retention, and then the devices' budgets.
+// retain applies retention to every open partition, and then enforces the disk budgets.
 func (o *owner) retain() {
 	good := o.deps.GoodClock != nil && o.deps.GoodClock(o.now)
 	for _, p := range o.sorted() {
@@ -22,8 +22,8 @@ func (o *owner) retain() {
 	o.budget()
 }
 
-// budget trims the oldest segments of directories that are over their budget. Every trim is
-// counted, and said now and then.
+// budget deletes the oldest segments in log directories that exceed their disk budget. Every
+// deletion is counted in a metric; the warning is rate-limited.
 func (o *owner) budget() {
 	for _, dir := range o.deps.Dirs {
 		if dir.Failed() != nil {
@@ -31,7 +31,7 @@ func (o *owner) budget() {
 		}
 		trims, err := dir.PlanBudget()
 		if err != nil {
-			o.deps.Observer.Log.Error("device budget cannot be read", "directory", dir.Path(), "error", err)
+			o.deps.Observer.Log.Error("cannot check the disk budget of a log directory", "directory", dir.Path(), "error", err)
 			continue
 		}
 		for _, trim := range trims {
@@ -40,8 +40,9 @@ func (o *owner) budget() {
 				trim.Over()
 				continue
 			}
-			if count, due := o.backdated.Due("budget/"+p.tp.Topic, o.now.Mono); due { // no topic's name has a slash
-				o.deps.Observer.Log.Warn("device over its budget: oldest records removed before their time",
+			// topic names contain no slash, so the keys cannot collide
+			if count, due := o.backdated.Due("budget/"+p.tp.Topic, o.now.Mono); due {
+				o.deps.Observer.Log.Warn("log directory exceeds its disk budget: oldest records deleted before their retention expired",
 					"topic", p.tp.Topic, "partition", p.tp.Partition, "before_offset", trim.Before, "bytes", trim.Bytes, "times", count)
 			}
 			o.budgetRemoved(dir).Add(int(trim.Bytes))
@@ -54,8 +55,9 @@ func (o *owner) budget() {
 	}
 }
 
-// budgetRemoved counts what budget removes. The start asks for each of them once: a counter that
-// appears with its first value does not grow for who watches it.
+// budgetRemoved returns the counter of bytes that budget deleted from dir. newOwner creates the
+// counters at zero, because monitoring shows no increase for a counter that first appears with a
+// nonzero value.
 func (o *owner) budgetRemoved(dir *seglog.Dir) *observe.Counter {
 	return o.deps.Observer.Metrics.Counter("cairn_log_budget_removed_bytes_total", "directory", dir.Path())
 }
@@ -66,16 +68,16 @@ func (o *owner) onRemoval(p *part) func(seglog.Removed, error) {
 			o.deps.Observer.Log.Warn("retention failed", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
 		}
 		if b := removed.Backdated; b != nil {
-			o.sayBackdated(p, b, removed.StartOffset)
+			o.warnBackdated(p, b, removed.StartOffset)
 		}
 		if removed.Segments > 0 || removed.Doubt != nil {
-			o.box.Post(message{kind: msgRemoved, part: p, removed: removed})
+			o.inbox.Post(message{kind: msgRemoved, part: p, removed: removed})
 		}
 	}
 }
 
-// checkpoint writes the directories' checkpoints, and looks at the budgets: both are due only where
-// something was written.
+// checkpoint writes the checkpoints of the log directories and enforces the disk budgets. Both are
+// needed only after a write.
 func (o *owner) checkpoint() {
 	for _, dir := range o.deps.Dirs {
 		if dir.Failed() != nil {
@@ -83,15 +85,16 @@ func (o *owner) checkpoint() {
 		}
 		dir.Checkpoint(func(err error) {
 			if err != nil {
-				o.deps.Observer.Log.Error("checkpoint not written", "directory", dir.Path(), "error", err)
+				o.deps.Observer.Log.Error("cannot write checkpoint", "directory", dir.Path(), "error", err)
 			}
 		})
 	}
 	o.budget()
 }
 
-// onSwept goes on while files are left. What was refused for want of space may have it now, and a
-// device that fills fast may be over its budget again.
+// onSwept starts another sweep if files remain. Otherwise it retries the opens that failed on a
+// full disk, and checks the budgets again, since a disk that fills quickly may already exceed its
+// budget.
 func (o *owner) onSwept(more bool) {
 	o.sweeping = false
 	switch {
@@ -100,15 +103,15 @@ func (o *owner) onSwept(more bool) {
 	case more:
 		o.sweep()
 	default:
-		if o.refusedAt != 0 {
-			o.refusedAt = 0
-			o.openRefused()
+		if o.retryOpensAt != 0 {
+			o.retryOpensAt = 0
+			o.retryOpens()
 		}
 		o.budget()
 	}
 }
 
-// sweep unlinks what deleted partitions and segments left behind, off the owner.
+// sweep spawns the unlinking of the files of deleted partitions and segments.
 func (o *owner) sweep() {
 	if o.sweeping || o.stopping != nil {
 		return
@@ -119,9 +122,9 @@ func (o *owner) sweep() {
 		for _, dir := range o.deps.Dirs {
 			left, err := dir.Sweep(sweepFilesMax)
 			if err != nil {
-				o.deps.Observer.Log.Warn("deleted files not removed", "directory", dir.Path(), "error", err)
+				o.deps.Observer.Log.Warn("cannot unlink the files of deleted segments or partitions", "directory", dir.Path(), "error", err)
 			}
 			more = more || left && err == nil
 		}
-	}, func() { o.box.Post(message{kind: msgSwept, more: more}) })
+	}, func() { o.inbox.Post(message{kind: msgSwept, more: more}) })
 }

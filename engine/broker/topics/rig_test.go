@@ -234,7 +234,7 @@ func (g *rig) close() {
 	done := false
 	g.topics.stop(func(err error) { result, done = err, true })
 	g.until("stopped", func() bool { return done })
-	g.topics.box.Close()
+	g.topics.inbox.Close()
 	g.shards.Close()
 	if result != nil {
 		g.t.Fatal(result)

@@ -15,110 +15,118 @@ import (
 	"cairn/platform/observe"
 )
 
-// Errors of Lookup.
+// Errors returned by Lookup.
 var (
-	// ErrUnknown means that this box holds no such partition, as far as it has applied the catalog.
+	// ErrUnknown means that the catalog, as applied so far, assigns no such partition to this node.
 	ErrUnknown = errors.New("no such partition on this node")
-	// ErrOpening means that the partition is being opened; a moment later it is there.
+	// ErrOpening means that the partition is being opened and will be available shortly.
 	ErrOpening = errors.New("partition is being opened")
 	// ErrOffline means that the partition's log directory is missing or has failed, or its log is
 	// damaged.
 	ErrOffline = errors.New("partition is offline on this node")
 )
 
-// Config is how a box tends its topics.
+// Config configures Topics.
 type Config struct {
 	BrokerID int32
-	// Incarnation is what this start of the box registers with. Until the catalog shows it nothing
-	// is led: the registration that it shows before is the last start's.
+	// Incarnation identifies this run of the broker in its registration. The node leads nothing
+	// until the catalog shows this incarnation, since any earlier registration belongs to the
+	// previous run.
 	Incarnation catalog.UUID
 	// RetentionInterval is log.retention.check.interval.ms. Default 5 minutes.
 	RetentionInterval time.Duration
-	// CheckpointInterval is how soon after a high watermark moved the checkpoints are written
-	// (replica.high.watermark.checkpoint.interval.ms). Default 5 seconds. Nothing is written while
-	// nothing moves.
+	// CheckpointInterval is the delay between a high watermark advancing and the checkpoints being
+	// written (replica.high.watermark.checkpoint.interval.ms). Default 5 seconds. An idle node
+	// writes no checkpoints.
 	CheckpointInterval time.Duration
 	// OpensMax is how many partitions are opened at the same time. Default 4.
 	OpensMax int
-	// PartitionsMax bounds the partitions of the box.
+	// PartitionsMax limits the number of open partitions on this node.
 	PartitionsMax int
-	// Log is the part of a partition's log settings that no topic setting decides.
+	// Log holds the log settings that no topic setting controls.
 	Log seglog.Config
-	// ProducersMax bounds the producer ids of one partition.
+	// ProducersMax limits the number of producer ids per partition.
 	ProducersMax int
-	// CompactMapBytesMax and OpenBatchBytesMax bound the memory of a compaction, in bytes: its map
-	// of keys, and what one batch may unpack to. Defaults 1 MiB and 8 MiB.
+	// CompactMapBytesMax limits the size of a compaction's offset map; default 1 MiB.
+	// OpenBatchBytesMax limits the decompressed size of one batch during compaction; default 8 MiB.
 	CompactMapBytesMax int64
 	OpenBatchBytesMax  int
-	// Repair has damaged logs repaired in place. Without it, a log that does not open is set aside
-	// and copied whole from its leader.
+	// Repair enables in-place repair of corrupt logs. Without it, a log that does not open is set
+	// aside and copied in full from the leader.
 	Repair bool
 }
 
-// Deps is the outside of the room.
+// Deps holds the dependencies of Topics.
 type Deps struct {
 	Runtime  mailbox.Runtime
 	Observer *observe.Observer
 	Catalog  *catalog.Catalog
 	Dirs     []*seglog.Dir
 	Shards   *replica.Shards
-	// GoodClock says whether the wall clock is known to be right; without it time removes nothing.
+	// GoodClock reports whether the wall clock is trustworthy. While it is not, time-based
+	// retention deletes nothing.
 	GoodClock func(clock.Now) bool
-	// Led is told, on the owner's goroutine, when this box begins to lead a partition or ends it;
-	// it only posts.
+	// Led is called on the owner's goroutine when this node gains or loses the leadership of a
+	// partition. It must not block.
 	Led func(r *replica.Replica, leader bool, epoch int32)
-	// Follow is told, on the owner's goroutine, which broker an open partition follows from now on,
-	// NoLeader for none, and whether this box counts among those in sync; it only posts. The
-	// replica was told of the leader's epoch before. Nil where nobody follows.
+	// Follow is called on the owner's goroutine with the leader that an open partition should
+	// follow from now on (NoLeader for none), and whether this node is in the ISR. The replica has
+	// already received the leader epoch. Follow must not block. It may be nil if there are no other
+	// brokers.
 	Follow func(r *replica.Replica, leader int32, inSync bool)
-	// Offline is told, on the owner's goroutine, which partitions this box holds and cannot serve,
-	// by topic, whenever that has changed: not those of a log directory that has failed or is not
-	// there. It only posts, and keeps the map. Nil where nobody asks.
+	// Offline is called on the owner's goroutine whenever the set of partitions that this node
+	// holds but cannot serve changes. The map is keyed by topic id and omits partitions in failed
+	// or missing log directories. Offline takes ownership of the map and must not block. It may be
+	// nil.
 	Offline func(map[catalog.UUID][]int32)
-	// ReadIntact reads verified batches of another broker's replica, for a repair. It blocks, off
-	// the owner; the errors are those of logrepair.Peer. Nil where there are no other brokers.
+	// ReadIntact reads verified batches from another broker's replica, for a repair. It blocks, and
+	// is called outside the owner's goroutine. It returns the errors of logrepair.Peer. It may be
+	// nil if there are no other brokers.
 	ReadIntact func(broker int32, topic catalog.UUID, partition int32, offset int64) (seglog.Intact, error)
-	// Care is what the machine needs; nil: nothing.
+	// Care throttles background work under resource pressure. It may be nil.
 	Care *Care
-	// Opened is called once, when everything that the catalog gave this box at Start is open or
-	// offline. The node then registers the broker: a leader is elected by what its log holds.
+	// Opened is called once, when every partition assigned to this node at Start is open or
+	// offline. The broker registers only then, because elections depend on the contents of the
+	// logs.
 	Opened func()
 }
 
-// Care is what is done more gently while the machine needs it. Any goroutine may change it.
+// Care holds switches that throttle background work while the machine is under resource pressure.
+// Any goroutine may change them.
 type Care struct {
-	// Cool has compaction rest three times as long as it works.
+	// Cool makes compaction idle three times as long as it works, to cool the CPU.
 	Cool atomic.Bool
-	// Spare has the checkpoints of logs written once a minute: each of them writes several blocks,
-	// however little has changed. After a kill, that much more of the logs is read again.
+	// Spare reduces flash wear by writing log checkpoints at most once a minute: each checkpoint
+	// writes several blocks, however little has changed. The cost is that recovery after a crash
+	// rereads more of the logs.
 	Spare atomic.Bool
 }
 
-// coolRests is how many times as long as it worked a compaction rests while the machine is hot.
-const coolRests = 3
+// coolIdleFactor is compaction's ratio of idle time to working time while Care.Cool is set.
+const coolIdleFactor = 3
 
-// sparingInterval is the least time between two checkpoints where flash is to be spared.
+// sparingInterval is the minimum checkpoint interval while Care.Spare is set.
 const sparingInterval = time.Minute
 
-// Topics is the owner.
+// Topics manages the partitions in a node's log directories.
 type Topics struct {
-	box     *mailbox.Mailbox[message]
+	inbox   *mailbox.Mailbox[message]
 	table   table
 	catalog *catalog.Catalog
 	broker  int32
 	reports *reports
 
 	closing sync.Once
-	result  error // of Close
+	result  error // the result of Close
 }
 
-// table is what Lookup reads.
+// table maps topics and partition indexes to replicas, for Lookup.
 type table struct {
-	mu     sync.RWMutex // protects topics; a leaf: nothing is called while it is held
+	mu     sync.RWMutex // protects topics; no other lock is taken while it is held
 	topics map[string][]entry
 }
 
-// entry is one partition as Lookup shows it.
+// entry is the result of Lookup for one partition.
 type entry struct {
 	replica *replica.Replica
 	err     error // ErrOpening, ErrOffline
@@ -151,7 +159,8 @@ func (t *table) remove(topic string, partition int32) {
 	delete(t.topics, topic)
 }
 
-// New makes the owner. It follows the catalog at once and acts from Start on.
+// New creates a Topics. It subscribes to catalog changes immediately, but acts on them only after
+// Start.
 func New(cfg Config, deps Deps) *Topics {
 	if cfg.RetentionInterval <= 0 {
 		cfg.RetentionInterval = 5 * time.Minute
@@ -176,37 +185,38 @@ func New(cfg Config, deps Deps) *Topics {
 	}
 	t := &Topics{table: table{topics: make(map[string][]entry)}, catalog: deps.Catalog, broker: cfg.BrokerID}
 	o := newOwner(cfg, deps, &t.table)
-	t.box = mailbox.New[message](deps.Runtime, "topics", 1<<16, o)
-	o.box, t.reports = t.box, o.reports
-	deps.Catalog.OnChange(func(_, _ *catalog.Snapshot) { t.box.Post(message{kind: msgCatalog}) })
+	t.inbox = mailbox.New[message](deps.Runtime, "topics", 1<<16, o)
+	o.inbox, t.reports = t.inbox, o.reports
+	deps.Catalog.OnChange(func(_, _ *catalog.Snapshot) { t.inbox.Post(message{kind: msgCatalog}) })
 	return t
 }
 
-// Start lets the owner act on the catalog, which must have applied a read index taken after this
-// box started.
-func (t *Topics) Start() { t.box.Post(message{kind: msgStart}) }
+// Start lets the owner act on the catalog. The catalog must be up to date with a read index
+// obtained after this node started.
+func (t *Topics) Start() { t.inbox.Post(message{kind: msgStart}) }
 
-// Settled calls done once every partition that the catalog gives this box to lead is led, or
-// offline. done only posts.
-func (t *Topics) Settled(done func()) { t.box.Post(message{kind: msgSettled, settled: done}) }
+// Settled calls done once this node leads every partition that the catalog assigns it to lead,
+// except offline partitions. done must not block.
+func (t *Topics) Settled(done func()) { t.inbox.Post(message{kind: msgSettled, settled: done}) }
 
-// Dropped calls done once no partition of the topic is here any more. done only posts.
+// Dropped calls done once no partition of the topic remains on this node. done must not block.
 func (t *Topics) Dropped(topic catalog.UUID, done func()) {
-	t.box.Post(message{kind: msgDropped, topic: topic, settled: done})
+	t.inbox.Post(message{kind: msgDropped, topic: topic, settled: done})
 }
 
-// SweepDue says that a log directory has files to unlink; it only posts.
+// SweepDue reports that a log directory has files to unlink. It does not block.
 func (t *Topics) SweepDue() {
-	t.box.Post(message{kind: msgRemoved, removed: seglog.Removed{Segments: 1}})
+	t.inbox.Post(message{kind: msgRemoved, removed: seglog.Removed{Segments: 1}})
 }
 
-// Failed says that a replica has become unusable; the shards call it.
-func (t *Topics) Failed(r *replica.Replica) { t.box.Post(message{kind: msgFailed, replica: r}) }
+// Failed reports that a replica has become unusable. The shards call it.
+func (t *Topics) Failed(r *replica.Replica) { t.inbox.Post(message{kind: msgFailed, replica: r}) }
 
-// Moved says that high watermarks have moved; the shards call it.
-func (t *Topics) Moved() { t.box.Post(message{kind: msgMoved}) }
+// Moved reports that high watermarks have advanced. The shards call it.
+func (t *Topics) Moved() { t.inbox.Post(message{kind: msgMoved}) }
 
-// Lookup finds a partition that is open here. It allocates nothing.
+// Lookup returns the open replica of a partition, or ErrUnknown, ErrOpening or ErrOffline. It does
+// not allocate.
 func (t *Topics) Lookup(topic string, partition int32) (*replica.Replica, error) {
 	t.table.mu.RLock()
 	defer t.table.mu.RUnlock()
@@ -217,8 +227,7 @@ func (t *Topics) Lookup(topic string, partition int32) (*replica.Replica, error)
 	return list[partition].replica, list[partition].err
 }
 
-// All calls f for every partition that is open here, in no order. f must not call back into the
-// room.
+// All calls f for every open replica, in no particular order. f must not call methods of Topics.
 func (t *Topics) All(f func(*replica.Replica)) {
 	t.table.mu.RLock()
 	defer t.table.mu.RUnlock()
@@ -231,8 +240,8 @@ func (t *Topics) All(f func(*replica.Replica)) {
 	}
 }
 
-// Close closes every partition cleanly and then the owner. It returns the errors of logs that could
-// not be closed. Closing twice is allowed.
+// Close closes every partition cleanly and then stops the owner. It returns the errors of logs that
+// could not be closed. It may be called more than once.
 func (t *Topics) Close() error {
 	t.closing.Do(func() {
 		result := make(chan error, 1)
@@ -240,11 +249,11 @@ func (t *Topics) Close() error {
 		if err := <-result; err != nil {
 			t.result = fmt.Errorf("close topics: %w", err)
 		}
-		t.box.Close()
+		t.inbox.Close()
 	})
 	return t.result
 }
 
-// stop asks the owner to close every partition; stopped is called once when they are, on the
+// stop asks the owner to close every partition. When all are closed, stopped is called once on the
 // owner's goroutine.
-func (t *Topics) stop(stopped func(error)) { t.box.Post(message{kind: msgStop, stopped: stopped}) }
+func (t *Topics) stop(stopped func(error)) { t.inbox.Post(message{kind: msgStop, stopped: stopped}) }

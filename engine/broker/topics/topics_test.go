@@ -251,12 +251,12 @@ func TestAMissingDirectoryIsOffline(t *testing.T) {
 	}
 	g = started(t, fs, 12, g.topic("t", id(1), 1)...)
 	_, err := g.topics.Lookup("t", 0)
-	if !errors.Is(err, ErrOffline) || !strings.Contains(err.Error(), "missing although the checkpoint") || len(g.names()) != 0 {
+	if !errors.Is(err, ErrOffline) || !strings.Contains(err.Error(), "although the checkpoint lists it") || len(g.names()) != 0 {
 		t.Fatalf("%v %v", err, g.names())
 	}
 	g.feed(g.topicIn("u", id(2), 0, id(77))...) // a log directory that is not on this box
 	g.until("offline", func() bool { _, err := g.topics.Lookup("u", 0); return errors.Is(err, ErrOffline) })
-	if _, err := g.topics.Lookup("u", 0); !strings.Contains(err.Error(), "put it back") || len(g.names()) != 0 {
+	if _, err := g.topics.Lookup("u", 0); !strings.Contains(err.Error(), "restore the directory") || len(g.names()) != 0 {
 		t.Fatalf("%v %v", err, g.names())
 	}
 	g.close()
@@ -384,7 +384,7 @@ func TestPartitionsMax(t *testing.T) {
 		switch _, err := g.topics.Lookup(fmt.Sprint("t", i), 0); {
 		case err == nil:
 			good++
-		case errors.Is(err, ErrOffline) && strings.Contains(err.Error(), "maximum of 2"):
+		case errors.Is(err, ErrOffline) && strings.Contains(err.Error(), "limit of 2"):
 			refused++
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// find notes where a replica is that the catalog names no log directory of: in several, where most
-// of it is acknowledged.
+// find records the directory in which a replica was found, if the catalog names no log directory
+// for it. If the replica is in several directories, the copy with the highest high watermark wins.
 func (o *owner) find(s *catalog.Snapshot, f seglog.Found, dir *seglog.Dir) {
 	if !s.Topic(f.Topic).Partition(f.Partition).Directory(o.cfg.BrokerID).Reserved() {
 		return
@@ -24,9 +24,11 @@ func (o *owner) find(s *catalog.Snapshot, f seglog.Found, dir *seglog.Dir) {
 	o.found[f.TopicPartition] = dir
 }
 
-// directoryOf finds the log directory of a replica: the one that the catalog names; of one that it
-// names none for, that in which it was found at the start, or was placed since; or the emptiest for
-// a replica that was never placed.
+// directoryOf chooses the log directory of a replica. In order of preference:
+//
+//  1. the directory that the catalog names;
+//  2. the directory in which the replica was found at startup, or has been placed since;
+//  3. the working directory with the most free space.
 func (o *owner) directoryOf(p *part) (*seglog.Dir, error) {
 	if id := p.topic.Partition(p.tp.Partition).Directory(o.cfg.BrokerID); !id.Reserved() {
 		p.placed = id
@@ -37,7 +39,7 @@ func (o *owner) directoryOf(p *part) (*seglog.Dir, error) {
 		if d := o.directory(p.placed); d != nil {
 			return d, d.Failed()
 		}
-		return nil, fmt.Errorf("its log directory %s is not on this node; put it back, or remove the replica", p.placed)
+		return nil, fmt.Errorf("the replica's log directory %s is missing from this node; restore the directory or remove the replica", p.placed)
 	}
 	var best *seglog.Dir
 	var free uint64
@@ -50,13 +52,13 @@ func (o *owner) directoryOf(p *part) (*seglog.Dir, error) {
 		}
 	}
 	if best == nil {
-		return nil, errors.New("no log directory of this node works")
+		return nil, errors.New("all log directories of this node have failed")
 	}
 	p.placed = catalog.UUID(best.ID())
 	return best, nil
 }
 
-// directory is the log directory of that id; nil where it is not on this box.
+// directory returns the log directory with the given id, or nil if this node does not have it.
 func (o *owner) directory(id catalog.UUID) *seglog.Dir {
 	i := slices.IndexFunc(o.deps.Dirs, func(d *seglog.Dir) bool { return catalog.UUID(d.ID()) == id })
 	if i < 0 {
@@ -65,21 +67,20 @@ func (o *owner) directory(id catalog.UUID) *seglog.Dir {
 	return o.deps.Dirs[i]
 }
 
-// works reports whether the log directory of that id is on this box, and has not failed.
+// works reports whether this node has the log directory with the given id and it has not failed.
 func (o *owner) works(id catalog.UUID) bool {
 	d := o.directory(id)
 	return d != nil && d.Failed() == nil
 }
 
-// leftBehind reports whether a replica that was found in a log directory has moved to another one
-// that works, and nobody counts on it.
+// leftBehind reports whether the copy of a replica found in dir is obsolete: the replica is
+// assigned to another working directory, and is in neither the ISR nor the ELR.
 func (o *owner) leftBehind(p *catalog.Partition, dir *seglog.Dir) bool {
 	id := p.Directory(o.cfg.BrokerID)
 	return !id.Reserved() && catalog.UUID(dir.ID()) != id && !p.CountsOn(o.cfg.BrokerID) && o.works(id)
 }
 
-// misplaced reports whether the catalog names another log directory for a partition than the one
-// that it is in, or was to be in.
+// misplaced reports whether the catalog assigns a partition to a log directory other than p.placed.
 func (o *owner) misplaced(p *part) bool {
 	cp := p.topic.Partition(p.tp.Partition)
 	if cp == nil {
@@ -89,10 +90,12 @@ func (o *owner) misplaced(p *part) bool {
 	return !id.Reserved() && id != p.placed
 }
 
-// moveTo has a partition open in the log directory that the catalog names now. One that is open is
-// closed first, before it hears of the leader epoch that came with the other directory: it must not
-// vouch in it. What it had goes where both directories work: the controller counts on none of it
-// any more. One that is being opened or closed comes to it later (onOpened, forget).
+// moveTo reopens a partition in the log directory that the catalog now names.
+//
+// An open replica is closed before it learns the leader epoch that came with the new assignment,
+// because it must not acknowledge offsets of the old log in that epoch. The old log is deleted if
+// both directories work and the controller no longer counts on it. A partition that is being opened
+// or closed is moved afterwards, by onOpened or forget.
 func (o *owner) moveTo(p *part) {
 	switch p.phase {
 	case phaseOffline:
@@ -104,14 +107,14 @@ func (o *owner) moveTo(p *part) {
 		was, cp := p.replica.View().Log.Dir(), p.topic.Partition(p.tp.Partition)
 		id := cp.Directory(o.cfg.BrokerID)
 		p.remove = was.Failed() == nil && !cp.CountsOn(o.cfg.BrokerID) && o.works(id)
-		o.deps.Observer.Log.Warn("partition begins anew in another log directory, which the catalog names",
+		o.deps.Observer.Log.Warn("partition was assigned to another log directory and restarts there with an empty log",
 			"topic", p.tp.Topic, "partition", p.tp.Partition, "directory", was.Path(), "named", id.String())
 		o.closePart(p)
 	}
 }
 
 // withoutDirectory reports whether the log directory that the catalog names for a partition is
-// gone.
+// missing or has failed.
 func (o *owner) withoutDirectory(p *part) bool {
 	cp := p.topic.Partition(p.tp.Partition)
 	return cp != nil && !cp.Directory(o.cfg.BrokerID).Reserved() && !o.works(cp.Directory(o.cfg.BrokerID))

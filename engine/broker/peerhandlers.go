@@ -13,52 +13,53 @@ import (
 	"cairn/engine/broker/trim"
 )
 
-// What the controller asks each broker. Names and fields are those of the first release: nodes are
-// upgraded one by one.
+// Requests from the controller to brokers. Request names and JSON fields must stay as in the first
+// release, for rolling upgrades.
 const (
-	questionEpochs = "epochs" // the highest leader epoch in each log
-	questionDrop   = "drop"   // whether nothing of a deleted topic is left
+	rpcEpochs = "epochs" // returns the highest leader epoch in each log
+	rpcDrop   = "drop"   // waits until the broker has no partition of a deleted topic left
 )
 
 type (
-	epochsAsked struct {
-		After *controller.PartitionEpoch `json:",omitempty"` // those behind it
+	epochsRequest struct {
+		// pagination: return only the partitions after this one
+		After *controller.PartitionEpoch `json:",omitempty"`
 	}
 	epochs struct {
 		Epochs []controller.PartitionEpoch `json:",omitempty"`
 		More   bool                        `json:",omitempty"`
 	}
-	dropAsked struct{ Topic catalog.UUID }
+	dropRequest struct{ Topic catalog.UUID }
 )
 
-// handlers take what other brokers send.
+// handlers returns the handlers for requests from other brokers.
 func (b *Broker) handlers() *peer.Handlers {
 	return &peer.Handlers{
 		Questions: map[string]peer.Question{
-			questionEpochs: peer.Answer(b.answerEpochs),
-			questionDrop: peer.Answer(func(_ int32, q dropAsked, done func(nothing, error)) {
+			rpcEpochs: peer.Answer(b.handleEpochs),
+			rpcDrop: peer.Answer(func(_ int32, q dropRequest, done func(nothing, error)) {
 				b.topics.Dropped(q.Topic, func() { done(nothing{}, nil) })
 			}),
 			trim.Name:               peer.Answer(b.trim.Followed),
-			questionForward:         peer.Answer(b.answerForward),
-			questionJoin:            peer.Answer(b.answerJoin),
-			questionMark:            peer.Answer(b.answerMark),
-			questionClientState:     peer.Answer(b.clientState.answer),
-			questionIntact:          peer.Answer(intactBatches{b}.answer),
-			questionHeldBack:        peer.Answer(b.answerHeldBack),
-			requestEnsure.name:      requestEnsure.answered(b),
-			requestProducerIDs.name: requestProducerIDs.answered(b),
-			requestInSync.name:      requestInSync.answered(b),
-			requestLeave.name:       requestLeave.answered(b),
-			requestRebalance.name:   requestRebalance.answered(b),
+			rpcForward:              peer.Answer(b.handleForward),
+			rpcJoin:                 peer.Answer(b.handleJoin),
+			rpcMark:                 peer.Answer(b.handleMark),
+			rpcClientState:          peer.Answer(b.clientState.handle),
+			rpcIntact:               peer.Answer(intactBatches{b}.handle),
+			rpcHeldBack:             peer.Answer(b.handleHeldBack),
+			requestEnsure.name:      requestEnsure.handler(b),
+			requestProducerIDs.name: requestProducerIDs.handler(b),
+			requestInSync.name:      requestInSync.handler(b),
+			requestLeave.name:       requestLeave.handler(b),
+			requestRebalance.name:   requestRebalance.handler(b),
 		},
-		Vouch: b.vouched,
+		Vouch: b.onDurableOffset,
 		Serve: func(c net.Conn, broker int32) { b.server.ServeBox(c, broker) },
 	}
 }
 
-// vouched takes what a follower vouches for.
-func (b *Broker) vouched(v fetcher.Voucher) {
+// onDurableOffset passes a follower's durable offset to the local replica.
+func (b *Broker) onDurableOffset(v fetcher.Voucher) {
 	if t := b.catalog.Current().TopicByID(catalog.UUID(v.Topic)); t != nil {
 		if r, err := b.topics.Lookup(t.Name, v.Partition); err == nil && r != nil && r.TopicID() == v.Topic {
 			r.Vouch(v.Member, v.Epoch, v.Offset)
@@ -66,10 +67,11 @@ func (b *Broker) vouched(v fetcher.Voucher) {
 	}
 }
 
-// epochsMax is how many epochs one answer has: it must fit a question's bound.
+// epochsMax limits the entries in one response, so that it fits the peer protocol's message size
+// limit.
 const epochsMax = 400
 
-func (b *Broker) answerEpochs(_ int32, q epochsAsked, done func(epochs, error)) {
+func (b *Broker) handleEpochs(_ int32, q epochsRequest, done func(epochs, error)) {
 	list := b.epochs()
 	if q.After != nil {
 		at, there := slices.BinarySearchFunc(list, *q.After, compareEpochs)
@@ -82,7 +84,8 @@ func (b *Broker) answerEpochs(_ int32, q epochsAsked, done func(epochs, error)) 
 	done(epochs{list[:n], n < len(list)}, nil)
 }
 
-// epochs are the highest leader epochs of this broker's logs, in order.
+// epochs returns the highest leader epoch of each log on this broker, sorted by topic id and
+// partition.
 func (b *Broker) epochs() []controller.PartitionEpoch {
 	var list []controller.PartitionEpoch
 	for _, e := range b.topics.Epochs() {
@@ -99,10 +102,11 @@ func compareEpochs(x, y controller.PartitionEpoch) int {
 	return int(x.Partition) - int(y.Partition)
 }
 
-// brokers is how the controller asks brokers: its own at once, others over the link.
+// brokers implements controller.Brokers. It calls the local broker directly and other brokers over
+// the link.
 type brokers struct{ b *Broker }
 
-var errAlone = errors.New("this node is alone")
+var errStandalone = errors.New("this node is standalone and cannot reach other brokers")
 
 // HighestEpochs implements controller.Brokers.
 func (k brokers) HighestEpochs(id int32, done func([]controller.PartitionEpoch, error)) {
@@ -110,19 +114,19 @@ func (k brokers) HighestEpochs(id int32, done func([]controller.PartitionEpoch, 
 	case id == k.b.cfg.ID:
 		done(k.b.epochs(), nil)
 	case k.b.deps.Peers == nil:
-		done(nil, errAlone)
+		done(nil, errStandalone)
 	default:
 		k.moreEpochs(id, nil, done)
 	}
 }
 
-// moreEpochs asks for what is behind the last, until nothing is.
+// moreEpochs requests the pages that follow list, until it has the last page.
 func (k brokers) moreEpochs(id int32, list []controller.PartitionEpoch, done func([]controller.PartitionEpoch, error)) {
-	var q epochsAsked
+	var q epochsRequest
 	if len(list) > 0 {
 		q.After = &list[len(list)-1]
 	}
-	peer.Ask(k.b.deps.Peers, id, questionEpochs, q, func(r epochs, err error) {
+	peer.Ask(k.b.deps.Peers, id, rpcEpochs, q, func(r epochs, err error) {
 		if list = append(list, r.Epochs...); err == nil && r.More && len(r.Epochs) > 0 && len(list) <= k.b.cfg.Limits.Storage.PartitionsMax {
 			k.moreEpochs(id, list, done)
 			return
@@ -137,8 +141,8 @@ func (k brokers) DropTopic(id int32, topic catalog.UUID, done func(error)) {
 	case id == k.b.cfg.ID:
 		k.b.topics.Dropped(topic, func() { done(nil) })
 	case k.b.deps.Peers == nil:
-		done(errAlone)
+		done(errStandalone)
 	default:
-		peer.Ask(k.b.deps.Peers, id, questionDrop, dropAsked{topic}, func(_ nothing, err error) { done(err) })
+		peer.Ask(k.b.deps.Peers, id, rpcDrop, dropRequest{topic}, func(_ nothing, err error) { done(err) })
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"cairn/engine/broker/settings"
 )
 
-// Check runs the validation of Open on the operator's settings, and reads the key stores that they
-// name. id is 0 if the broker has none yet; strict is Config.Strict.
+// Check validates the operator's settings as Open does, and reads the key stores that they name. id
+// is 0 if the broker has no id yet. strict is Config.Strict.
 func Check(k Asked, id int32, strict bool) (settings.Resolved, error) {
 	resolved, err := k.resolve(id, strict)
 	if err != nil {
@@ -36,30 +36,31 @@ func (k *Asked) resolve(id int32, strict bool) (settings.Resolved, error) {
 	}.Resolve()
 }
 
-// heed validates the operator's broker settings, and takes the listeners and the authorizer from
-// them.
-func (b *Broker) heed() error {
+// resolveSettings validates the operator's broker settings, and derives the listeners and the
+// authorizer from them.
+func (b *Broker) resolveSettings() error {
 	k := &b.cfg.Asked
 	resolved, err := k.resolve(b.cfg.ID, b.cfg.Strict)
 	if err != nil {
 		return err
 	}
-	k.Settings, k.unkept, b.authorizer = resolved.Settings, resolved.Unkept, resolved.Authorizer
+	k.Settings, k.ignored, b.authorizer = resolved.Settings, resolved.Unkept, resolved.Authorizer
 	for _, l := range resolved.Listeners {
-		k.doors = append(k.doors, door{l.Listener, l.Mechanisms})
+		k.listenerSpecs = append(k.listenerSpecs, listenerSpec{l.Listener, l.Mechanisms})
 	}
 	return nil
 }
 
-// door is a listener as the broker opens it.
-type door struct {
+// listenerSpec describes a listener that the broker opens.
+type listenerSpec struct {
 	settings.Listener
-	mechanisms []string // by which clients log in; nil: they do not
+	mechanisms []string // enabled SASL mechanisms; nil if the listener does not use SASL
 }
 
-// refused is the address at which a listener could not be opened, as the operator has said it.
-func (k *Asked) refused(err error) string {
-	for _, d := range k.doors {
+// failedAddress returns the configured address of the listener that err, an error from starting the
+// server, refers to.
+func (k *Asked) failedAddress(err error) string {
+	for _, d := range k.listenerSpecs {
 		if strings.Contains(err.Error(), "kafka listener "+d.Name+" on ") {
 			return d.Listen
 		}
@@ -67,13 +68,13 @@ func (k *Asked) refused(err error) string {
 	return k.Listen
 }
 
-// Unkept are the broker settings that somebody has made, in the configuration or with Kafka's
-// tools, and that do nothing here.
+// Unkept returns the ignored settings: broker settings that were set in the configuration or with
+// Kafka's tools but have no effect in cairn.
 func (b *Broker) Unkept() []settings.Unkept {
 	s := b.catalog.Current()
 	own, _ := s.BrokerOverrides(b.cfg.ID)
 	all, _ := s.DefaultBrokerOverrides()
-	list := slices.Concat(b.cfg.Asked.unkept, settings.UnkeptOf(all), settings.UnkeptOf(own))
+	list := slices.Concat(b.cfg.Asked.ignored, settings.UnkeptOf(all), settings.UnkeptOf(own))
 	if u, differs := minInSyncDiffers(b.cfg.Asked.Settings["min.insync.replicas"], s); differs {
 		list = append(list, u)
 	}
@@ -81,22 +82,22 @@ func (b *Broker) Unkept() []settings.Unkept {
 	return slices.CompactFunc(list, func(a, b settings.Unkept) bool { return a.Name == b.Name })
 }
 
-// minInSyncDiffers compares what this node's file says of min.insync.replicas with the value that
-// the cluster has.
+// minInSyncDiffers reports whether min.insync.replicas in this node's configuration file differs
+// from the cluster-wide value.
 func minInSyncDiffers(file string, s *catalog.Snapshot) (settings.Unkept, bool) {
 	want, err := strconv.Atoi(strings.TrimSpace(file))
-	if err != nil { // nothing, or auto
+	if err != nil { // unset or auto
 		return settings.Unkept{}, false
 	}
 	is := s.Settings.Topic(nil).MinInSyncReplicas(settings.AutoReplication(s.BrokerCount()))
 	return settings.Unkept{
 		Name: "min.insync.replicas", Grave: want > is,
-		Why: fmt.Sprintf("the cluster has one value, which comes to %d, and this node's file says %d: change the cluster's with "+
-			"kafka-configs.sh --alter --entity-type brokers --entity-default --add-config min.insync.replicas=%d, or the file", is, want, want),
+		Why: fmt.Sprintf("the cluster-wide value is %d, but this node's configuration file says %d: change the cluster-wide value with "+
+			"kafka-configs.sh --alter --entity-type brokers --entity-default --add-config min.insync.replicas=%d, or edit the file", is, want, want),
 	}, want != is
 }
 
-// NameUnkept names in the log what does nothing, once the node is ready.
+// NameUnkept logs the ignored settings. It is called once the node is ready.
 func (b *Broker) NameUnkept() {
 	var harmless []string
 	for _, u := range b.Unkept() {
@@ -104,9 +105,9 @@ func (b *Broker) NameUnkept() {
 			harmless = append(harmless, u.Name)
 			continue
 		}
-		b.deps.Observer.Log.Warn("setting without effect", "setting", u.Name, "reason", u.Why)
+		b.deps.Observer.Log.Warn("setting is ignored", "setting", u.Name, "reason", u.Why)
 	}
 	if len(harmless) > 0 {
-		b.deps.Observer.Log.Warn("settings of Kafka that have no effect in cairn", "settings", strings.Join(harmless, ","))
+		b.deps.Observer.Log.Warn("Kafka settings that have no effect in cairn are ignored", "settings", strings.Join(harmless, ","))
 	}
 }

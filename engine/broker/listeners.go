@@ -12,19 +12,20 @@ import (
 	"cairn/engine/broker/settings"
 )
 
-// Certificates are what the node has for TLS where the operator names no files.
+// Certificates supplies the TLS certificates that listeners use if the operator configures no key
+// store or trust store.
 type Certificates struct {
-	// Own gives the node's certificate for a connection.
+	// Own returns the node's certificate for a connection.
 	Own func(*tls.ClientHelloInfo) (*tls.Certificate, error)
-	// Authority is the cluster's; nil while it is not known.
+	// Authority returns the cluster's CA, or nil while it is not known.
 	Authority func() *authority.Authority
-	// Want has the cluster get an authority, if it has none yet.
+	// Want asks the cluster to create a CA if it has none yet.
 	Want func()
 }
 
-// listeners are what the server opens.
+// listeners returns the listener configurations for the Kafka server.
 func (b *Broker) listeners() (list []kafkaserver.ListenerConfig, err error) {
-	for _, d := range b.cfg.Asked.doors {
+	for _, d := range b.cfg.Asked.listenerSpecs {
 		l := kafkaserver.ListenerConfig{
 			Name: d.Name, Address: d.Listen, AdvertisedHost: d.AdvertisedHost, AdvertisedPort: d.AdvertisedPort, Login: d.mechanisms,
 		}
@@ -47,8 +48,8 @@ func (b *Broker) listeners() (list []kafkaserver.ListenerConfig, err error) {
 	return list, nil
 }
 
-// policy is how a listener speaks TLS: by the files that the settings name, or else by what the node
-// has itself.
+// policy returns the TLS policy of a listener. It uses the configured key and trust stores, and
+// falls back to the node's own certificate and the cluster's CA.
 func (b *Broker) policy(l settings.Listener) (*authority.Policy, error) {
 	asked, err := l.TLSOf(b.cfg.Asked.Settings)
 	if err != nil {
@@ -75,7 +76,8 @@ func (b *Broker) policy(l settings.Listener) (*authority.Policy, error) {
 	return p, nil
 }
 
-// CertificateEnds is when the first certificate of the operator's files ends; zero: there is none.
+// CertificateEnds returns the earliest expiry time of the certificates in the operator's stores, or
+// the zero time if there are none.
 func (b *Broker) CertificateEnds() (first time.Time) {
 	for _, s := range b.stores {
 		if ends := s.now.Load().Ends(); !ends.IsZero() && (first.IsZero() || ends.Before(first)) {
@@ -85,9 +87,10 @@ func (b *Broker) CertificateEnds() (first time.Time) {
 	return first
 }
 
-// NeedsClock are the ways to log in that are closed while nothing keeps the clock right.
+// NeedsClock returns the configured authentication methods that are unavailable while the clock is
+// not synchronized.
 func (b *Broker) NeedsClock() (ways []string) {
-	if slices.ContainsFunc(b.cfg.Asked.doors, func(d door) bool { return slices.Contains(d.mechanisms, access.OAuthBearer) }) {
+	if slices.ContainsFunc(b.cfg.Asked.listenerSpecs, func(d listenerSpec) bool { return slices.Contains(d.mechanisms, access.OAuthBearer) }) {
 		ways = append(ways, "access tokens")
 	}
 	if b.cfg.Asked.Settings["delegation.token.secret.key"] != "" {

@@ -1,0 +1,154 @@
+package broker
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/controller"
+	"cairn/engine/broker/peer"
+)
+
+// request is a controller operation that any broker may request.
+type request[Q, R any] struct {
+	name string // the request's name in the peer protocol
+	// do runs the operation on this node's controller, on behalf of broker from. It fails with
+	// NOT_CONTROLLER if this node is not the active controller.
+	do func(c *controller.Controller, from int32, q Q, done func(R, error))
+}
+
+// callController sends a request to the active controller. It tries this node's controller first,
+// and on NOT_CONTROLLER forwards the request to the controller's broker, as Kafka does (KIP-590).
+// done is called once.
+func callController[Q, R any](b *Broker, what request[Q, R], q Q, done func(R, error)) {
+	what.do(b.controller, b.cfg.ID, q, func(r R, err error) {
+		to := b.catalog.Current().ControllerID
+		if b.deps.Peers == nil || !errors.Is(err, kerr.NotController) || to < 0 || to == b.cfg.ID {
+			done(r, err)
+			return
+		}
+		peer.Ask(b.deps.Peers, to, what.name, q, done)
+	})
+}
+
+// handler returns the function that serves this request for other brokers.
+func (what request[Q, R]) handler(b *Broker) peer.Question {
+	return peer.Answer(func(from int32, q Q, done func(R, error)) { what.do(b.controller, from, q, done) })
+}
+
+// Requests from brokers to the controller, and their responses. Request names and JSON fields must
+// stay as in the first release, for rolling upgrades.
+type (
+	nothing       struct{}
+	ensureRequest struct{ Name string }
+	producerIDs   struct {
+		First int64 `json:",omitempty"`
+		Count int32 `json:",omitempty"`
+	}
+	inSyncRequest struct{ InSync controller.AlterInSync }
+	inSyncs       struct{ InSync []inSync }
+	inSync        struct {
+		Topic     catalog.UUID
+		Partition int32
+		Code      int16  `json:",omitempty"`
+		Message   string `json:",omitempty"`
+	}
+	leaveRequest struct{ Leave controller.Leave }
+	stillLed     struct {
+		Count int32 `json:",omitempty"`
+	}
+	rebalanceRequest struct {
+		Rebalance *controller.RebalanceControl `json:",omitempty"` // nil requests the status
+	}
+	rebalance struct {
+		Rebalance *controller.RebalanceStatus `json:",omitempty"`
+	}
+)
+
+// errWrongBroker rejects a request that one broker makes on behalf of another.
+var errWrongBroker = &controller.Error{Kind: kerr.InvalidRequest, Message: "the broker id in the request does not match the sender"}
+
+// requestEnsure asks the controller to create a topic if it does not exist.
+var requestEnsure = request[ensureRequest, nothing]{"ensure",
+	func(c *controller.Controller, _ int32, q ensureRequest, done func(nothing, error)) {
+		c.EnsureTopic(q.Name, func(err error) { done(nothing{}, err) })
+	}}
+
+// requestProducerIDs allocates a block of producer ids.
+var requestProducerIDs = request[nothing, producerIDs]{"ids",
+	func(c *controller.Controller, _ int32, _ nothing, done func(producerIDs, error)) {
+		c.AllocateProducerIDs(func(first int64, count int32, err error) { done(producerIDs{first, count}, err) })
+	}}
+
+// requestInSync changes the ISR of partitions, like Kafka's AlterPartition.
+var requestInSync = request[inSyncRequest, inSyncs]{"insync",
+	func(c *controller.Controller, from int32, q inSyncRequest, done func(inSyncs, error)) {
+		if q.InSync.Broker != from {
+			done(inSyncs{}, errWrongBroker)
+			return
+		}
+		c.AlterInSync(q.InSync, func(results []controller.InSyncResult) {
+			var all inSyncs
+			for _, r := range results {
+				one := inSync{Topic: r.Topic, Partition: r.Partition}
+				if r.Err != nil {
+					if errors.Is(r.Err, kerr.NotController) { // NOT_CONTROLLER applies to the whole request
+						done(inSyncs{}, r.Err)
+						return
+					}
+					one.Code, one.Message = r.Err.Kind.Code, r.Err.Message
+				}
+				all.InSync = append(all.InSync, one)
+			}
+			done(all, nil)
+		})
+	}}
+
+// requestLeave moves leadership away from a broker that is shutting down (controlled shutdown).
+var requestLeave = request[leaveRequest, stillLed]{"leave",
+	func(c *controller.Controller, from int32, q leaveRequest, done func(stillLed, error)) {
+		if q.Leave.Broker != from {
+			done(stillLed{}, errWrongBroker)
+			return
+		}
+		c.Leave(q.Leave, func(led int, err error) { done(stillLed{int32(led)}, err) })
+	}}
+
+// requestRebalance pauses or resumes automatic rebalancing, or returns its status.
+var requestRebalance = request[rebalanceRequest, rebalance]{"rebalance",
+	func(c *controller.Controller, _ int32, q rebalanceRequest, done func(rebalance, error)) {
+		if q.Rebalance != nil {
+			c.ControlRebalance(*q.Rebalance, func(err error) { done(rebalance{}, err) })
+			return
+		}
+		c.RebalanceStatus(func(s controller.RebalanceStatus, err error) { done(rebalance{&s}, err) })
+	}}
+
+// ensureTopic creates an internal topic if it does not exist.
+func (b *Broker) ensureTopic(name string, done func(error)) {
+	callController(b, requestEnsure, ensureRequest{name}, func(_ nothing, err error) { done(err) })
+}
+
+func (b *Broker) allocateProducerIDs(done func(first int64, count int32, err error)) {
+	callController(b, requestProducerIDs, nothing{}, func(ids producerIDs, err error) { done(ids.First, ids.Count, err) })
+}
+
+// ControlRebalance pauses or resumes the controller's automatic rebalancing of replicas.
+func (b *Broker) ControlRebalance(q controller.RebalanceControl, done func(error)) {
+	callController(b, requestRebalance, rebalanceRequest{&q}, func(_ rebalance, err error) { done(err) })
+}
+
+// RebalanceStatus returns the status of the controller's automatic rebalancing through done.
+func (b *Broker) RebalanceStatus(done func(controller.RebalanceStatus, error)) {
+	callController(b, requestRebalance, rebalanceRequest{}, func(r rebalance, err error) {
+		switch {
+		case r.Rebalance != nil:
+			done(*r.Rebalance, err)
+		case err != nil:
+			done(controller.RebalanceStatus{}, err)
+		default:
+			done(controller.RebalanceStatus{}, errors.New("the controller's response has no rebalance status"))
+		}
+	})
+}
