@@ -27,7 +27,7 @@ func (l *AddressList) UnmarshalTOML(value any) error {
 		*l = append(*l, text)
 	}
 	if !ok {
-		return fmt.Errorf("want addresses host:port, as in [\"node-1.lan:9601\", \"node-2.lan:9601\"]")
+		return fmt.Errorf("want a list of host:port addresses, as in [\"node-1.lan:9601\", \"node-2.lan:9601\"]")
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func Addresses(text, port string) (addresses []string, chroot string, err error)
 			return nil, "", err
 		}
 		if path != "" && chroot != "" && path != chroot {
-			return nil, "", fmt.Errorf("%q has two paths, %s and %s: want one for all addresses", text, chroot, path)
+			return nil, "", fmt.Errorf("%q has two different chroot paths, %s and %s: want the same path for all addresses", text, chroot, path)
 		}
 		if path != "" {
 			chroot = path
@@ -61,7 +61,7 @@ func cleanAddress(text, port string) (address, path string, err error) {
 	address = text
 	if scheme, rest, ok := strings.Cut(text, "://"); ok {
 		if !slices.Contains(inTheClear, strings.ToLower(scheme)) {
-			return "", "", fmt.Errorf("%q begins with %s://, which is not served; want host:port", text, scheme)
+			return "", "", fmt.Errorf("%q has the unsupported scheme %s://; want host:port", text, scheme)
 		}
 		address = rest
 	}
@@ -87,7 +87,7 @@ func (c *Config) cleanAddresses() error {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 		if path != "" {
-			c.Unkept = append(c.Unkept, Unkept{name, "its path " + path + " is for clients"})
+			c.Unkept = append(c.Unkept, Unkept{name, "the path " + path + " is ignored, because only clients use a chroot"})
 		}
 		return list, nil
 	}

@@ -163,7 +163,7 @@ func (c *Config) Set(name, value string) error {
 	if name == "box" || name == "node" {
 		n, err := strconv.Atoi(value)
 		if err != nil {
-			return fmt.Errorf("%s is %q, want the number of this node among those that join names, from 1 on", name, value)
+			return fmt.Errorf("%s is %q, want this node's position in join, starting at 1", name, value)
 		}
 		c.Box, c.given["box"] = n, true
 		return nil
@@ -171,7 +171,7 @@ func (c *Config) Set(name, value string) error {
 	if name == "expect" {
 		n, err := strconv.Atoi(value)
 		if err != nil {
-			return fmt.Errorf("expect is %q, want the number of machines that found the cluster", value)
+			return fmt.Errorf("expect is %q, want the initial number of machines in the cluster", value)
 		}
 		c.Expect, c.given[name] = n, true
 		return nil
@@ -182,7 +182,7 @@ func (c *Config) Set(name, value string) error {
 		return nil
 	}
 	if name == "kafka" {
-		return errors.New("kafka is a table of broker settings: say it in the configuration file, as [kafka]")
+		return errors.New("kafka is a table of broker settings: set them under [kafka] in the configuration file")
 	}
 	p, ok := c.switches()[name]
 	if !ok {
@@ -227,10 +227,10 @@ func (c *Config) Finish() error {
 		}
 	}
 	if c.Data == "" {
-		return errors.New("data names no directory")
+		return errors.New("data is empty, want a directory")
 	}
 	if c.Clock != "" && c.Clock != "trusted" {
-		return fmt.Errorf("clock is %q, want trusted or nothing", c.Clock)
+		return fmt.Errorf("clock is %q, want trusted or an empty value", c.Clock)
 	}
 	if _, err := c.MemoryBytes(); err != nil {
 		return err
@@ -256,19 +256,19 @@ func (c *Config) checkJoin() error {
 	}
 	switch {
 	case c.Expect != 0:
-		return errors.New("expect is for machines that share a secret: give secret-file too")
+		return errors.New("expect requires a join secret: set secret-file too")
 	case len(c.Join) == 0 && (c.given["box"] || c.given["link-listen"]):
-		return errors.New("node and link-listen are for a cluster: name the addresses of its nodes with join")
+		return errors.New("node and link-listen apply only to a cluster: list the addresses of its nodes in join")
 	case len(c.Join) == 0:
 		return nil
 	case c.ZooCfg != "":
-		return errors.New("join and zoo-cfg both say who belongs to the cluster: give one of them")
+		return errors.New("join and zoo-cfg both define the cluster's members: set only one of them")
 	case len(c.Join) > JoinMax:
-		return fmt.Errorf("join names %d nodes, and a cluster has %d at most", len(c.Join), JoinMax)
+		return fmt.Errorf("join lists %d nodes, but a cluster can have at most %d", len(c.Join), JoinMax)
 	case c.Box < 0 || c.Box > len(c.Join) || c.given["box"] && c.Box == 0:
-		return fmt.Errorf("node is %d, and join names the nodes 1 to %d", c.Box, len(c.Join))
+		return fmt.Errorf("node is %d, want a position in join from 1 to %d", c.Box, len(c.Join))
 	case c.LinkListen == "":
-		return errors.New("link-listen is empty: the other nodes of the cluster must reach this one")
+		return errors.New("link-listen is empty, but the other nodes of the cluster must be able to reach this node")
 	}
 	return c.checkJoined()
 }
@@ -278,13 +278,13 @@ func (c *Config) checkJoin() error {
 func (c *Config) checkSecret() error {
 	switch {
 	case c.ZooCfg != "":
-		return errors.New("secret-file and zoo-cfg both say who belongs to the cluster: give one of them")
+		return errors.New("secret-file and zoo-cfg both define the cluster's members: set only one of them")
 	case c.given["box"]:
-		return errors.New("node is for a cluster whose nodes are listed: with secret-file each machine is given its number")
+		return errors.New("node cannot be combined with secret-file: with a join secret, node numbers are assigned automatically")
 	case c.Expect < 0 || c.Expect > JoinMax:
-		return fmt.Errorf("expect is %d, want the number of machines that found the cluster, %d at most", c.Expect, JoinMax)
+		return fmt.Errorf("expect is %d, want the initial number of machines in the cluster, at most %d", c.Expect, JoinMax)
 	case c.LinkListen == "":
-		return errors.New("link-listen is empty: the other nodes of the cluster must reach this one")
+		return errors.New("link-listen is empty, but the other nodes of the cluster must be able to reach this node")
 	}
 	return c.checkJoined()
 }
@@ -295,10 +295,10 @@ func (c *Config) checkJoined() error {
 			return err
 		}
 		if host, port, _ := net.SplitHostPort(address); host == "" || port == "0" {
-			return fmt.Errorf("join names %q: every node must know where to find the others, want host:port", address)
+			return fmt.Errorf("join contains %q, want host:port with a host and a nonzero port that other nodes can connect to", address)
 		}
 		if slices.Contains(c.Join[:i], address) {
-			return fmt.Errorf("join names %s twice", address)
+			return fmt.Errorf("join lists %s twice", address)
 		}
 	}
 	return nil
@@ -323,7 +323,7 @@ func (c *Config) SlowFrom() (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(c.SlowRequests)
 	if err != nil || d < 0 {
-		return 0, fmt.Errorf("slow-requests is %q, want a time such as 500ms or 2s", c.SlowRequests)
+		return 0, fmt.Errorf("slow-requests is %q, want a duration such as 500ms or 2s", c.SlowRequests)
 	}
 	return d, nil
 }
@@ -375,9 +375,9 @@ func flatten(out map[string]string, prefix string, in map[string]any) error {
 			}
 			out[name] = fmt.Sprint(v)
 		case []any:
-			return fmt.Errorf("kafka setting %s is a list, want one text with commas, as in \"a,b\"", name)
+			return fmt.Errorf("kafka setting %s is a list, want a comma-separated string, as in \"a,b\"", name)
 		default:
-			return fmt.Errorf("kafka setting %s is a %T, want a text, a number or a truth value", name, value)
+			return fmt.Errorf("kafka setting %s is a %T, want a string, a number or a boolean", name, value)
 		}
 	}
 	return nil
@@ -394,7 +394,7 @@ func checkAddress(name, address string) error {
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil {
 		return fmt.Errorf("%s is %q: port %q is not in 0..65535", name, address, port)
 	} else if n == 0 && name == "kafka-advertise" {
-		return fmt.Errorf("%s is %q: clients cannot come to port 0", name, address)
+		return fmt.Errorf("%s is %q: clients cannot connect to port 0", name, address)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func DistinctPorts(listeners map[string]string) error {
 	for i, a := range names {
 		for _, b := range names[:i] {
 			if overlap(listeners[a], listeners[b]) {
-				return fmt.Errorf("%s (%s) and %s (%s) have the same port: give one of them another", b, listeners[b], a, listeners[a])
+				return fmt.Errorf("%s (%s) and %s (%s) use the same port: change one of them", b, listeners[b], a, listeners[a])
 			}
 		}
 	}

@@ -22,9 +22,9 @@ type machineOwn struct {
 
 // notOnMachine are settings that such a machine decides itself, and what to say instead.
 var notOnMachine = map[string]string{
-	"data":        "the machine keeps its data on its own disk: leave it out",
-	"secret-file": "the machine has no such file: write the secret itself, as secret = \"…\"",
-	"zoo-cfg":     "the machine has no such file: say what it has here",
+	"data":        "the cairn image always stores its data on the machine's own disk: remove this setting",
+	"secret-file": "the cairn image has no such file: set the join secret directly, as secret = \"…\"",
+	"zoo-cfg":     "the cairn image has no such file: put the equivalent settings in cairn.toml",
 }
 
 // ForMachine reads the cairn.toml of a machine whose only program is cairn. A machine that has a
@@ -94,7 +94,7 @@ func checkNode(s *settings.Settings, check func(*Config) error) error {
 		return err
 	}
 	if s.Secret == "" && c.Expect != 0 {
-		return errors.New("expect is for machines that share a secret: write it as secret = \"…\"")
+		return errors.New("expect requires a join secret: set it as secret = \"…\"")
 	}
 	if s.Secret != "" {
 		c.SecretFile, c.given["secret-file"] = "secret", true // the machine has one
@@ -133,7 +133,7 @@ func (c *Config) checkStart() error {
 			return err
 		}
 		for _, l := range resolved.Listeners {
-			listeners["Kafka's listener "+l.Name] = l.Listen
+			listeners["Kafka listener "+l.Name] = l.Listen
 		}
 	}
 	return DistinctPorts(listeners)

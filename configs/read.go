@@ -35,7 +35,7 @@ func (c *Config) ReadFile(name string) error {
 func textOf(file []byte) (string, error) {
 	text, _ := plaintext.Decode(file)
 	if !utf8.Valid(text) {
-		return "", fmt.Errorf("line %d is not in UTF-8: save the file in that encoding", lineOfBadText(text))
+		return "", fmt.Errorf("line %d is not valid UTF-8: save the file as UTF-8", lineOfBadText(text))
 	}
 	if !bytes.ContainsRune(text, '\n') {
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n")) // lines as old editors end them
@@ -103,7 +103,7 @@ func misplaced(table, key string) error {
 	if !slices.Contains(Names(), strings.ToLower(key)) {
 		return nil
 	}
-	return fmt.Errorf("%s is in the table [%s], where it does not belong: move it above the first table of the file", key, table)
+	return fmt.Errorf("%s does not belong in the table [%s]: move it above the first table of the file", key, table)
 }
 
 func lineOfBadText(text []byte) int {

@@ -14,7 +14,7 @@ func unknown(what, name string, known []string) error {
 		}
 	}
 	if best == "" {
-		return fmt.Errorf("unknown %s %q; known are %s", what, name, strings.Join(known, ", "))
+		return fmt.Errorf("unknown %s %q; valid names are %s", what, name, strings.Join(known, ", "))
 	}
 	return fmt.Errorf("unknown %s %q; did you mean %q?", what, name, best)
 }

@@ -6,9 +6,9 @@ type Unkept struct{ Name, Why string }
 // findUnkept finds the settings that others leave without effect.
 func (c *Config) findUnkept() {
 	const (
-		fileSays  = "the zoo-cfg says what is served, and where"
+		fileSays  = "the zoo.cfg file determines the protocols and listen addresses"
 		noKafka   = "Kafka is not served"
-		noClients = "ZooKeeper's clients are not served"
+		noClients = "ZooKeeper is not served"
 	)
 	without := func(why string, names ...string) {
 		for _, name := range names {
@@ -21,17 +21,17 @@ func (c *Config) findUnkept() {
 	case c.ZooCfg != "":
 		without(fileSays, "lan", "roles")
 		if !c.given["kafka-listen"] {
-			without("beside a zoo-cfg Kafka is served only where kafka-listen is given", "kafka-advertise", "kafka")
+			without("with zoo-cfg, Kafka is served only if kafka-listen is set", "kafka-advertise", "kafka")
 		}
 		return
 	case !c.HasRole(RoleKafka):
-		without(noKafka+": roles does not name it", "kafka-listen", "kafka-advertise", "kafka")
+		without(noKafka+": it is not listed in roles", "kafka-listen", "kafka-advertise", "kafka")
 	case c.KafkaListen == "":
 		without(noKafka+": kafka-listen is empty", "kafka-advertise", "kafka")
 	}
 	switch {
 	case !c.HasRole(RoleZooKeeper):
-		without(noClients+": roles does not name it", "zookeeper-listen", "linearizable-reads")
+		without(noClients+": it is not listed in roles", "zookeeper-listen", "linearizable-reads")
 	case c.ZooKeeperListen == "":
 		without(noClients+": zookeeper-listen is empty", "linearizable-reads")
 	}

@@ -15,13 +15,14 @@ import (
 
 func aclCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "acl", Short: "Say what each Kafka client may do",
-		Long: "ACLs count where the settings of [kafka] have authorizer.class.name. On a node's machine, root and the group cairn may\n" +
-			"change them, and everywhere a user with the role admin.",
+		Use: "acl", Short: "Manage the ACLs that authorize Kafka clients",
+		Long: "Manage the ACLs that authorize Kafka clients. ACLs are enforced only if authorizer.class.name is\n" +
+			"set in the [kafka] table of the configuration file. To change them, run this command on a node's\n" +
+			"machine as root or as a member of the group cairn, or log in as a user with the admin role.",
 	}
 	addBootstrap(c)
 	group(c)
-	c.AddCommand(aclGive("allow", "Allow a user to do something"), aclGive("deny", "Forbid a user something that another ACL allows"), aclRemove(), aclList())
+	c.AddCommand(aclGive("allow", "Allow a user to perform operations on resources"), aclGive("deny", "Deny a user operations on resources, even if another ACL allows them"), aclRemove(), aclList())
 	return c
 }
 
@@ -34,11 +35,11 @@ type aclOn struct {
 
 func addACLOn(c *cobra.Command) aclOn {
 	return aclOn{
-		topics:       c.Flags().StringArray("topic", nil, "name of a topic, repeated; readings.* is all that begin so, and * is all"),
-		groups:       c.Flags().StringArray("group", nil, "name of a consumer group, likewise"),
-		transactions: c.Flags().StringArray("transactional-id", nil, "transactional id of a producer, likewise"),
-		cluster:      c.Flags().Bool("cluster", false, "the cluster itself"),
-		host:         c.Flags().String("host", "", "IP address of the client; every one without it"),
+		topics:       c.Flags().StringArray("topic", nil, "topic name (repeatable); readings* matches every topic with the prefix readings, and * matches all topics"),
+		groups:       c.Flags().StringArray("group", nil, "consumer group name (repeatable); a trailing * matches a prefix"),
+		transactions: c.Flags().StringArray("transactional-id", nil, "transactional id of a producer (repeatable); a trailing * matches a prefix"),
+		cluster:      c.Flags().Bool("cluster", false, "the cluster resource"),
+		host:         c.Flags().String("host", "", "IP address of the client (default: any address)"),
 	}
 }
 
@@ -49,7 +50,7 @@ func (o aclOn) named() bool {
 // each calls f with a builder for each thing that is named, of which there must be one.
 func (o aclOn) each(f func(*kadm.ACLBuilder) error) error {
 	if !o.named() {
-		return usage("say about what: --topic, --group, --transactional-id or --cluster")
+		return usage("no resource specified: use --topic, --group, --transactional-id or --cluster")
 	}
 	about := func(names []string, add func(*kadm.ACLBuilder, ...string) *kadm.ACLBuilder) error {
 		for _, name := range names {
@@ -84,7 +85,7 @@ func operationsOf(words []string) ([]kadm.ACLOperation, error) {
 	for _, word := range words {
 		o, err := kmsg.ParseACLOperation(word)
 		if err != nil || o <= kmsg.ACLOperationAny {
-			return nil, usage("%q is no operation: there are read, write, create, delete, alter, describe, describe-configs, alter-configs, "+
+			return nil, usage("unknown operation %q; valid operations are read, write, create, delete, alter, describe, describe-configs, alter-configs, "+
 				"cluster-action, idempotent-write and all", word)
 		}
 		operations = append(operations, o)
@@ -95,9 +96,9 @@ func operationsOf(words []string) ([]kadm.ACLOperation, error) {
 func aclGive(verb, short string) *cobra.Command {
 	c := &cobra.Command{
 		Use: verb + " USER OPERATION…", Short: short, Args: cobra.MinimumNArgs(2),
-		Long: "Operations are read, write, create, delete, alter, describe, describe-configs, alter-configs, cluster-action,\n" +
-			"idempotent-write and all. The user * is everybody.",
-		Example: "  cairn acl " + verb + " sensor-7 write --topic readings\n  cairn acl " + verb + " dashboard read --topic 'readings.*' --group dashboard",
+		Long: "Valid operations are read, write, create, delete, alter, describe, describe-configs,\n" +
+			"alter-configs, cluster-action, idempotent-write and all. The user * matches all users.",
+		Example: "  cairn acl " + verb + " sensor-7 write --topic readings\n  cairn acl " + verb + " dashboard read --topic 'readings*' --group dashboard",
 	}
 	on := addACLOn(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -143,8 +144,9 @@ func aclGive(verb, short string) *cobra.Command {
 
 func aclRemove() *cobra.Command {
 	c := &cobra.Command{
-		Use: "remove USER [OPERATION…]", Short: "Remove ACLs of a user, allowing ones and others", Args: cobra.MinimumNArgs(1),
-		Long:    "Without operations all go that are about what is named, and all ACLs of the user where nothing is named.",
+		Use: "remove USER [OPERATION…]", Short: "Remove a user's allow and deny ACLs", Args: cobra.MinimumNArgs(1),
+		Long: "Remove the user's ACLs that match the given operations and resources. Without operations, ACLs\n" +
+			"for any operation match. Without a resource flag, ACLs on any resource match.",
 		Example: "  cairn acl remove sensor-7 write --topic readings\n  cairn acl remove sensor-7",
 	}
 	on := addACLOn(c)

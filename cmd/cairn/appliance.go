@@ -23,7 +23,7 @@ func asMachine() {
 		Settings: configs.ForMachineWith(machineFiles),
 		Run: func(ctx context.Context, pages []appliance.Page, args []string, out, errs io.Writer) int {
 			for _, p := range pages {
-				s := console.Section{Path: p.Path, Title: p.Title, Handler: p.Handler, StreamBytesMax: p.BytesMax, Here: "the machine is changed by an admin: `cairn user create` makes one"}
+				s := console.Section{Path: p.Path, Title: p.Title, Handler: p.Handler, StreamBytesMax: p.BytesMax, Here: "only an admin can change the machine: create one with `cairn user create NAME --role admin`"}
 				if p.Viewers {
 					s.For, s.Here = console.Viewers, ""
 				}

@@ -41,7 +41,7 @@ func consoleOf(c *cobra.Command) (*consoleAt, error) {
 	}
 	at.login, err = loginOf(c)
 	if host, _, _ := net.SplitHostPort(address); err == nil && at.login.user != "" && secure == nil && !isLoopback(host) {
-		return nil, usage("--user %s: the password would cross the network for everybody to read; give --ca with the cluster's certificate", at.login.user)
+		return nil, usage("--user %s: the password would be sent unencrypted; use --ca with the cluster's CA certificate to enable TLS", at.login.user)
 	}
 	return at, err
 }
@@ -113,7 +113,7 @@ func (at *consoleAt) call(ctx context.Context, method, path string, body []byte)
 func (at *consoleAt) send(ctx context.Context, method, path, kind string, body io.Reader) ([]byte, error) {
 	answer, err := at.do(ctx, method, path, http.Header{"Content-Type": {kind}}, body)
 	if err != nil {
-		return nil, unreachable("cairn's HTTP", at.at, "--http", err)
+		return nil, unreachable("cairn's HTTP API", at.at, "--http", err)
 	}
 	defer func() { _ = answer.Body.Close() }() // it was only read
 	said, err := io.ReadAll(io.LimitReader(answer.Body, answerBytesMax))

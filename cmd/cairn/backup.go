@@ -21,23 +21,27 @@ import (
 
 func backupCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "backup --to FILE | --to-zookeeper DIR", Short: "Write the znodes of a running node, or of its whole ensemble, into a file", Args: cobra.NoArgs,
-		Long: "Write all znodes that belong to users into a file, as they were at one moment that lies after every write that was\n" +
-			"acknowledged before, while everything goes on. Ephemerals and sessions are not in it, nor is /cairn, but for Kafka's\n" +
-			"ACLs and quotas, and with --users the users. `cairn restore` brings the file back. With --to-zookeeper it becomes the data directory of an Apache ZooKeeper 3.8 or 3.9 instead.",
+		Use: "backup --to FILE | --to-zookeeper DIR", Short: "Back up the znodes of a running cluster to a file", Args: cobra.NoArgs,
+		Long: "Write a consistent snapshot of the znodes to a file while the cluster keeps serving. The\n" +
+			"snapshot includes every write that was acknowledged before the backup began. Use `cairn restore`\n" +
+			"to restore it.\n\n" +
+			"The backup includes Kafka ACLs and quotas, and with --users also the users. It does not include\n" +
+			"ephemeral znodes, sessions, the rest of /cairn, or Kafka topics and records.\n\n" +
+			"With --to-zookeeper, the snapshot is written as the data directory of Apache ZooKeeper 3.8 or\n" +
+			"3.9.",
 		Example: "  cairn backup --to /backup/tree.cairn\n  cairn backup --to-zookeeper /var/lib/zookeeper",
 	}
 	addCarryFlags(c)
-	to := c.Flags().String("to", "", "file to write; one of that name is replaced when the new one is whole")
-	zookeeper := c.Flags().String("to-zookeeper", "", "dataDir of a ZooKeeper that has no data yet")
-	users := c.Flags().Bool("users", false, "with --to: the users too, who can log in with their passwords after a restore")
+	to := c.Flags().String("to", "", "file to write; an existing file is replaced once the backup is complete")
+	zookeeper := c.Flags().String("to-zookeeper", "", "write to this ZooKeeper dataDir, which must not contain snapshots or logs")
+	users := c.Flags().Bool("users", false, "with --to: include the users, so that their passwords work after a restore")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if (*to == "") == (*zookeeper == "") {
-			return usage("give a file with --to, or a ZooKeeper's data directory with --to-zookeeper")
+			return usage("specify either a file with --to or a ZooKeeper data directory with --to-zookeeper")
 		}
 		switch {
 		case *users && *to == "":
-			return usage("--users goes with --to: a ZooKeeper has no users")
+			return usage("--users requires --to: ZooKeeper's data format cannot store users")
 		case *users:
 			syscall.Umask(0o077) // the file is its owner's alone
 			return backup(c, zkadmin.FormatCairnUsers, func(int64) string { return *to })
@@ -52,7 +56,7 @@ func backupCommand() *cobra.Command {
 // addCarryFlags gives a command the flags that name a box's console and who asks there.
 func addCarryFlags(c *cobra.Command) {
 	addHTTP(c)
-	c.Flags().String("auth", envOr("CAIRN_AUTH", ""), "user:password of the digest scheme, where the root znode is not open to all (or CAIRN_AUTH)")
+	c.Flags().String("auth", envOr("CAIRN_AUTH", ""), "digest credentials as user:password, needed if the root znode has a restrictive ACL (or CAIRN_AUTH)")
 }
 
 // commandRequest is a request for one of the AdminServer's commands.
@@ -79,7 +83,7 @@ func commandRequest(c *cobra.Command, method, command string, query url.Values, 
 	defer answer.Body.Close() //nolint:errcheck // read to its end or given up
 	said, err := io.ReadAll(io.LimitReader(answer.Body, 64<<10))
 	if err != nil {
-		return nil, fmt.Errorf("read the answer of %s: %w", at.at, err)
+		return nil, fmt.Errorf("read the response from %s: %w", at.at, err)
 	}
 	if err := refusedBy(answer, said); err != nil {
 		return nil, err
@@ -89,7 +93,7 @@ func commandRequest(c *cobra.Command, method, command string, query url.Values, 
 	case err == nil && reply.Error != nil:
 		return nil, refused(answer.StatusCode, *reply.Error)
 	case answer.StatusCode != http.StatusOK || err != nil:
-		return nil, fmt.Errorf("%s answers %s: is it the HTTP door of a cairn that serves ZooKeeper?", at.at, answer.Status)
+		return nil, fmt.Errorf("%s responded with %s: check that this is the HTTP port of a cairn node that serves ZooKeeper", at.at, answer.Status)
 	}
 	answer.Body = io.NopCloser(strings.NewReader(string(said)))
 	return answer, nil
@@ -99,7 +103,7 @@ func commandRequest(c *cobra.Command, method, command string, query url.Values, 
 func refused(status int, reason string) error {
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return fmt.Errorf("%s: it takes all permissions on the root znode; give who has them with --auth user:password", reason)
+		return fmt.Errorf("%s: all permissions on the root znode are required; authenticate with --auth user:password", reason)
 	case http.StatusOK: // it does not serve
 		return &exitError{exitUnready, errors.New(reason)}
 	}
@@ -121,7 +125,7 @@ func backup(c *cobra.Command, format string, name func(zxid int64) string) error
 	}
 	zxid, nodes, left := told("last_zxid", 16), told("cairn_nodes", 10), told("cairn_ephemerals_left_out", 10)
 	if err != nil {
-		return fmt.Errorf("backup: the node does not say what it sends: %w", err)
+		return fmt.Errorf("backup: the node's response has a missing or invalid header: %w", err)
 	}
 	to := name(zxid)
 	whole, err := filepath.Abs(to)
@@ -157,7 +161,7 @@ func backupToZooKeeper(c *cobra.Command, dir string) error {
 	}
 	for _, f := range there {
 		if strings.HasPrefix(f.Name, "snapshot.") || strings.HasPrefix(f.Name, "log.") {
-			return fmt.Errorf("backup: %s holds the data of a ZooKeeper already (%s): give another directory", at, f.Name)
+			return fmt.Errorf("backup: %s already contains ZooKeeper data (%s): choose another directory", at, f.Name)
 		}
 	}
 	return backup(c, zkadmin.FormatZooKeeper, func(zxid int64) string { return filepath.Join(at, carry.SnapshotName(zxid)) })

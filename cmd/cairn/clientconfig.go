@@ -18,14 +18,16 @@ import (
 
 func clientConfigCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "client-config --user NAME --for CLIENT", Short: "Print the settings with which a client of Kafka or ZooKeeper connects and logs in", Args: cobra.NoArgs,
-		Long: "Print ready settings for a client library: for the listener that protects best, or for that of --listener. The\n" +
-			"password is not in them: files have PASSWORD in its place, and programs read the variable KAFKA_PASSWORD or ZOOKEEPER_PASSWORD.",
+		Use: "client-config --user NAME --for CLIENT", Short: "Print connection and login settings for a Kafka or ZooKeeper client", Args: cobra.NoArgs,
+		Long: "Print ready-to-use settings for a client library. They are for the most secure listener, unless\n" +
+			"--listener selects another. The password is not included: configuration files contain the\n" +
+			"placeholder PASSWORD, and code reads the environment variable KAFKA_PASSWORD or\n" +
+			"ZOOKEEPER_PASSWORD.",
 		Example: "  cairn client-config --user sensor-7 --for java > client.properties\n  cairn cluster ca > ca.pem",
 	}
 	addHTTP(c)
 	client := c.Flags().String("for", "", strings.Join(clientNames(), ", "))
-	listener := c.Flags().String("listener", "", "name of a listener, such as SASL_SSL")
+	listener := c.Flags().String("listener", "", "name of the Kafka listener to connect to, such as SASL_SSL")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if !slices.Contains(clientNames(), *client) {
 			return usage("--for %q: want one of %s", *client, strings.Join(clientNames(), ", "))
@@ -63,7 +65,7 @@ func settingsFor(client, user, listener string, all node.Listeners) (string, err
 		case all.ZooKeeper == nil:
 			return "", errors.New("this node does not serve ZooKeeper")
 		case listener != "":
-			return "", usage("--listener is for clients of Kafka")
+			return "", usage("--listener applies only to Kafka clients")
 		}
 		return form(zookeeperSettings{*all.ZooKeeper, user}), nil
 	}
@@ -73,7 +75,7 @@ func settingsFor(client, user, listener string, all node.Listeners) (string, err
 	}
 	k := kafkaSettings{KafkaListener: l, user: user}
 	if user == "" && (k.login() || l.Certificate) {
-		return "", usage("--user: clients of the listener %s log in", l.Name)
+		return "", usage("--user is required: listener %s requires authentication", l.Name)
 	}
 	return clientForms[client](k), nil
 }
@@ -98,7 +100,7 @@ func chooseListener(list []node.KafkaListener, name string) (node.KafkaListener,
 		}
 		names = append(names, l.Name)
 	}
-	return node.KafkaListener{}, usage("--listener %s: there are %s", name, strings.Join(names, ", "))
+	return node.KafkaListener{}, usage("--listener %s: no such listener; the node has %s", name, strings.Join(names, ", "))
 }
 
 // kafkaSettings are what each client is told in its own words.
@@ -133,12 +135,12 @@ func (k kafkaSettings) key() string { return keyFile(k.user) }
 func (k kafkaSettings) remarks(comment string) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, comment+" "+format+"\n", args...) }
-	say("Kafka's listener %s.", k.Name)
+	say("Settings for Kafka listener %s.", k.Name)
 	switch {
 	case k.tls() && k.OwnKeys:
-		say("%s: the certificate of the authority that has signed the keys of the nodes.", caFile)
+		say("%s: the certificate of the CA that signed the nodes' certificates.", caFile)
 	case k.tls():
-		say("%s: the cluster's certificate, from `cairn cluster ca`.", caFile)
+		say("%s: the cluster's CA certificate, from `cairn cluster ca`.", caFile)
 	}
 	if k.Certificate {
 		say("%s: the user's key and certificate, from `cairn user certificate`.", k.key())

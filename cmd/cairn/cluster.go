@@ -22,11 +22,11 @@ import (
 )
 
 func clusterCommand() *cobra.Command {
-	c := &cobra.Command{Use: "cluster", Short: "Look at the servers of an ensemble and change who belongs to it"}
+	c := &cobra.Command{Use: "cluster", Short: "Show the state of the cluster and change its membership"}
 	addHTTP(c)
 	group(c)
-	c.AddCommand(clusterStatus(), clusterMembers(), clusterAdd(), clusterRole("promote", "participant", "Let observers vote, all at once"),
-		clusterRole("demote", "observer", "Let voters observe instead"), clusterRemove(), clusterCA(), clusterInvite(), clusterSecret(), clusterEvict(), clusterTransfer(), clusterUpdate(), clusterRebalance(), clusterRecover(), clusterRejoin())
+	c.AddCommand(clusterStatus(), clusterMembers(), clusterAdd(), clusterRole("promote", "participant", "Promote observers to voters, in a single configuration change"),
+		clusterRole("demote", "observer", "Demote voters to observers"), clusterRemove(), clusterCA(), clusterInvite(), clusterSecret(), clusterEvict(), clusterTransfer(), clusterUpdate(), clusterRebalance(), clusterRecover(), clusterRejoin())
 	return c
 }
 
@@ -63,7 +63,7 @@ func clusterRun(f func(c *cobra.Command, got ensemble.Cluster, args []string) er
 
 func clusterStatus() *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Say whether the ensemble works, and which of its servers do; exit code 1 when it does not", Args: cobra.NoArgs,
+		Use: "status", Short: "Show the health of the cluster and of each node; exit code 1 if the cluster is unhealthy", Args: cobra.NoArgs,
 		RunE: clusterRun(func(c *cobra.Command, got ensemble.Cluster, _ []string) error {
 			state := clusterState{Cluster: got}
 			if got.Leader != 0 { // else nobody could say, and a person waits
@@ -152,7 +152,7 @@ func printNodes(out printer, nodes []node.Condition) error {
 	for _, n := range nodes {
 		clock := fmt.Sprintf("%+.1f s", float64(n.AheadMs)/1000)
 		if !n.KeptClock {
-			clock += ", nobody sets it"
+			clock += ", unsynchronised"
 		}
 		rows = append(rows, []any{n.Server, clock, fmt.Sprintf("%d %%", n.DiskUsed), n.Partitions, n.Leads, cmp.Or(n.Kafka, "-")})
 	}
@@ -183,7 +183,7 @@ func printActs(out printer, got clusterState) error {
 
 func clusterMembers() *cobra.Command {
 	return &cobra.Command{
-		Use: "members", Short: "List the servers", Args: cobra.NoArgs,
+		Use: "members", Short: "List the nodes of the cluster", Args: cobra.NoArgs,
 		RunE: clusterRun(func(c *cobra.Command, got ensemble.Cluster, _ []string) error {
 			out := newPrinter(c)
 			if out.json {
@@ -219,7 +219,7 @@ func printMembers(out printer, got ensemble.Cluster) error {
 
 func clusterAdd() *cobra.Command {
 	return &cobra.Command{
-		Use: "add SERVER-LINE…", Short: "Add servers, each as server.N=host:port:port[:role][;client port]; start them first", Args: cobra.MinimumNArgs(1),
+		Use: "add SERVER-LINE…", Short: "Add nodes, each given as server.N=host:port:port[:role][;client port]; start them first", Args: cobra.MinimumNArgs(1),
 		Example: "  cairn cluster add 'server.4=box4:2888:3888:observer;2181'",
 		RunE: func(c *cobra.Command, args []string) error {
 			return clusterPost(c, "/reconfig", node.Reconfig{Joining: strings.Join(args, ","), Version: -1})
@@ -255,7 +255,9 @@ func clusterRole(name, role, short string) *cobra.Command {
 
 func clusterRemove() *cobra.Command {
 	return &cobra.Command{
-		Use: "remove SERVER…", Short: "Remove servers; stop them afterwards", Args: cobra.MinimumNArgs(1), Example: "  cairn cluster remove 4",
+		Use: "remove SERVER…", Short: "Remove nodes from the cluster; stop them first", Args: cobra.MinimumNArgs(1), Example: "  cairn cluster remove 4",
+		Long: "Remove nodes from the cluster permanently. Stop them first, then run this command against one\n" +
+			"of the remaining nodes. A majority of the voters must be running.",
 		RunE: clusterRun(func(c *cobra.Command, got ensemble.Cluster, args []string) error {
 			for _, arg := range args {
 				if _, err := lineOf(got, arg, ""); err != nil {
@@ -269,11 +271,11 @@ func clusterRemove() *cobra.Command {
 
 func clusterTransfer() *cobra.Command {
 	return &cobra.Command{
-		Use: "transfer SERVER", Short: "Let another voter lead", Args: cobra.ExactArgs(1), Example: "  cairn cluster transfer 2",
+		Use: "transfer SERVER", Short: "Transfer leadership of the ensemble to another voter", Args: cobra.ExactArgs(1), Example: "  cairn cluster transfer 2",
 		RunE: func(c *cobra.Command, args []string) error {
 			server, err := strconv.ParseUint(args[0], 10, 31)
 			if err != nil {
-				return usage("%q is no server's number", args[0])
+				return usage("%q is not a node number", args[0])
 			}
 			if err := clusterPost(c, "/transfer", map[string]uint64{"server": server}); err != nil {
 				return err
@@ -285,7 +287,7 @@ func clusterTransfer() *cobra.Command {
 					return nil
 				}
 				if time.Now().After(deadline) {
-					return fmt.Errorf("server %d leads, and not server %d: %w", got.Leader, server, errors.Join(err, errors.New("it may be away or behind")))
+					return fmt.Errorf("the leader is server %d, not server %d: %w", got.Leader, server, errors.Join(err, errors.New("the requested server may be offline or lagging")))
 				}
 				time.Sleep(20 * time.Millisecond)
 			}
@@ -294,32 +296,32 @@ func clusterTransfer() *cobra.Command {
 }
 
 // recoverWarning is what has to be known before a recovery.
-const recoverWarning = `This makes one node the only voter of its ensemble, from what its own disk holds. It is the last
-resort, for when most of the voters are lost for good. What they had acknowledged and this disk does
-not hold is gone, without a trace. If they still live, or come back with their data, two ensembles
-go on from one tree, and clients will see both.
+const recoverWarning = `Make one node the only voter of its ensemble, using the data on its own disk. This is a last resort
+for when a majority of the voters is permanently lost. Acknowledged writes that this disk does not
+have are silently lost. If the other voters are still running, or return with their data, the
+ensemble splits in two and clients can see both halves.
 
-Before: stop every node of the ensemble. Choose the one with the newest data (the highest zxid).
+1. Stop every node. Choose the node with the newest data (the highest zxid).
+2. Run this command on that node, then start the node.
+3. Start the other nodes one at a time. Wait until cairn cluster status shows each as a follower
+   before you start the next. Each node archives its old log and rejoins. Two nodes started
+   together may form a majority of the old ensemble and revive it.
 
-Afterwards: start it, and then the others one by one, each once the one before it follows (cairn
-cluster status says so). Each sets its old log aside and joins anew. Two that start together may be
-a majority of the old ensemble, and go on with it.
-
-If that is what you want, say it with --i-know-that-data-may-be-lost.`
+To proceed, add --i-know-that-data-may-be-lost.`
 
 func clusterRecover() *cobra.Command {
 	c := &cobra.Command{
-		Use: "recover", Short: "The last resort when most voters are lost for good: go on from one stopped node's disk", Args: cobra.NoArgs,
+		Use: "recover", Short: "Recover from the permanent loss of most voters, using one stopped node's disk (last resort)", Args: cobra.NoArgs,
 		Long:    recoverWarning,
 		Example: "  cairn cluster recover --data /var/lib/cairn --i-know-that-data-may-be-lost",
 	}
 	data := c.Flags().String("data", configs.Defaults().Data, "the node's data directory")
-	sure := c.Flags().Bool("i-know-that-data-may-be-lost", false, "do it")
+	sure := c.Flags().Bool("i-know-that-data-may-be-lost", false, "confirm that acknowledged writes may be lost")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if !*sure {
 			return usage("%s", recoverWarning)
 		}
-		return recoverNode(newPrinter(c), *data, "Start it, and then servers %v one by one, each once the one before it follows. They set their old logs aside and join anew.")
+		return recoverNode(newPrinter(c), *data, "Start this node. Then start servers %v one at a time, each after the previous one has become a follower. They archive their old logs and rejoin.")
 	}
 	return c
 }
@@ -351,11 +353,11 @@ func printRecovery(out printer, got ensemble.Recovery, next string) error {
 
 func clusterCA() *cobra.Command {
 	c := &cobra.Command{
-		Use: "ca", Short: "Print the certificate by which clients that speak TLS know the nodes", Args: cobra.NoArgs,
+		Use: "ca", Short: "Print the CA certificate that TLS clients use to verify the nodes", Args: cobra.NoArgs,
 		Example: "  cairn cluster ca > ca.pem\n  cairn cluster ca --secret-file cairn.toml > ca.pem",
 	}
-	secret := c.Flags().String("secret-file", "", "file with the cluster's secret, which proves from afar whose certificate it is")
-	node := c.Flags().String("node", "", "with --secret-file: host:port of a node, where the others reach it; without it, the LAN is asked")
+	secret := c.Flags().String("secret-file", "", "file with the join secret, used to authenticate the certificate when it is fetched from another machine")
+	node := c.Flags().String("node", "", "with --secret-file: host:port of a node's cluster listener (default: discover a node on the LAN)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		text, err := authorityOf(c, *secret, *node)
 		if err == nil {
@@ -380,7 +382,7 @@ func authorityOf(c *cobra.Command, secret, at string) ([]byte, error) {
 		return nil, err
 	}
 	if host, _, err := net.SplitHostPort(console.at); err == nil && !isLoopback(host) && console.client == web {
-		return nil, usage("give --secret-file, or run it on a node's machine: on the way from %s somebody could put another certificate in its place", console.at)
+		return nil, usage("use --secret-file, or run this command on a node's machine: an attacker could replace the certificate in transit from %s", console.at)
 	}
 	return console.call(c.Context(), http.MethodGet, "/ca.pem", nil)
 }

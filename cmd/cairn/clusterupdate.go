@@ -23,11 +23,12 @@ import (
 
 func clusterUpdate() *cobra.Command {
 	return &cobra.Command{
-		Use: "update UPDATE…", Short: "Give all flashed machines of a cluster a new version, one after the other", Args: cobra.MinimumNArgs(1),
-		Long: "Give all flashed machines of a cluster a new version, one after the other. It needs nothing but\n" +
-			"the files: one for each kind of machine that the cluster has.\n\n" +
-			"A machine takes the update when the others can do without it, and has to prove it for two minutes.\n" +
-			"The command stops at the first that goes back to its old version, and may be given again at any time.",
+		Use: "update UPDATE…", Short: "Perform a rolling upgrade of machines that run the cairn image", Args: cobra.MinimumNArgs(1),
+		Long: "Perform a rolling upgrade of a cluster whose machines run the cairn image. Specify one update\n" +
+			"file for each board type in the cluster.\n\n" +
+			"Each machine is updated when the cluster can tolerate its restart, and must then stay healthy\n" +
+			"for two minutes. The command stops if a machine rolls back to its previous version. It is safe\n" +
+			"to run it again at any time.",
 		Example: "  cairn cluster update cairn-amd64.update cairn-pi.update --http press-3.lan:9600 --user anna --ca ca.pem",
 		RunE: func(c *cobra.Command, args []string) error {
 			at, err := consoleOf(c)
@@ -49,7 +50,7 @@ var updatePause = 3 * time.Second // a test does not wait
 // electionMax is how long a cluster may be without a leader before the command gives up.
 const electionMax = time.Minute
 
-var errNoLeader = errors.New("the cluster has no leader now")
+var errNoLeader = errors.New("the cluster currently has no leader")
 
 // updating is one run of the command. Package rollout has the rules.
 type updating struct {
@@ -76,7 +77,7 @@ func (u *updating) read(files []string) error {
 		case err != nil:
 			return fmt.Errorf("%s: %w", name, err)
 		case u.version != "" && m.Version != u.version:
-			return usage("%s has version %s, and %s has %s: all machines of a cluster get the same", name, m.Version, files[0], u.version)
+			return usage("%s has version %s, but %s has version %s: all update files must have the same version", name, m.Version, files[0], u.version)
 		case u.files[m.Board] != "":
 			return usage("%s and %s are both for %s", u.files[m.Board], name, m.Board)
 		}
@@ -110,7 +111,7 @@ func (u *updating) run(ctx context.Context) error {
 			}
 			step = r.Next(nodes)
 		case r.Updating && r.Since < rollout.BackMax: // the node that restarts may be the only one
-			step = rollout.Step{Action: rollout.Wait, Why: "no node answers now"}
+			step = rollout.Step{Action: rollout.Wait, Why: "no node is responding"}
 		case errors.Is(err, errNoLeader) && time.Since(led) < electionMax:
 			step = rollout.Step{Action: rollout.Wait, Why: err.Error()}
 		default:
@@ -123,9 +124,9 @@ func (u *updating) run(ctx context.Context) error {
 		case rollout.Stop:
 			return errors.New(step.Why)
 		case rollout.Update:
-			say(fmt.Sprintf("node %d takes version %s", step.Node, u.version))
+			say(fmt.Sprintf("updating node %d to version %s", step.Node, u.version))
 			if err := u.give(ctx, step.Node); err != nil {
-				return fmt.Errorf("node %d does not take the update: %w", step.Node, err)
+				return fmt.Errorf("update node %d: %w", step.Node, err)
 			}
 			r.Updating, r.Node, told = true, step.Node, time.Now()
 		case rollout.Wait:
@@ -167,7 +168,7 @@ func (u *updating) look(ctx context.Context, got ensemble.Cluster, conditions []
 			err := at.show(ctx, status.Machine, &s)
 			if no := (*saidNo)(nil); errors.As(err, &no) {
 				if no.status == http.StatusNotFound {
-					return nil, fmt.Errorf("node %d was not flashed: update its package on its own machine first", n.Number)
+					return nil, fmt.Errorf("node %d does not run the cairn image: upgrade its package on its own machine first", n.Number)
 				}
 				return nil, fmt.Errorf("node %d: %w", n.Number, err)
 			}
@@ -176,7 +177,7 @@ func (u *updating) look(ctx context.Context, got ensemble.Cluster, conditions []
 				n.Failure = s.Failure.Why
 			}
 			if u.boards[n.Number] = s.Board; n.Alive && u.files[s.Board] == "" {
-				return nil, fmt.Errorf("node %d is a machine of the kind %s, and the updates are for %s: give one for it too",
+				return nil, fmt.Errorf("node %d has board type %s, but the update files are for %s: add an update file for its board",
 					n.Number, s.Board, strings.Join(slices.Sorted(maps.Keys(u.files)), ", "))
 			}
 		}

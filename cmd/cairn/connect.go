@@ -33,14 +33,14 @@ var web = func() *http.Client {
 
 // addBootstrap gives a command the flag that names the Kafka server.
 func addBootstrap(c *cobra.Command) {
-	c.PersistentFlags().Var(newServers("CAIRN_BOOTSTRAP", "9092", false), "bootstrap", "Kafka address host:port, several with commas (or CAIRN_BOOTSTRAP)")
+	c.PersistentFlags().Var(newServers("CAIRN_BOOTSTRAP", "9092", false), "bootstrap", "comma-separated Kafka bootstrap servers, each host:port (or CAIRN_BOOTSTRAP)")
 	addLogin(c)
 }
 
 // addHTTP gives a command, and those below it, the flag that names a box's console.
 func addHTTP(c *cobra.Command) {
 	v := newServers("CAIRN_HTTP", "9600", false)
-	c.PersistentFlags().Var(v, "http", "address host:port of a node's HTTP door (or CAIRN_HTTP)")
+	c.PersistentFlags().Var(v, "http", "host:port of a node's HTTP listener (or CAIRN_HTTP)")
 	addLogin(c)
 }
 
@@ -166,5 +166,5 @@ func unreachable(what, address, flag string, err error) error {
 	if errors.As(err, &dial) {
 		reason = dial
 	}
-	return &exitError{exitUnready, fmt.Errorf("no %s answers at %s (%w); start a node with `cairn start`, see `cairn doctor` if one runs, or name another with %s", what, address, reason, flag)}
+	return &exitError{exitUnready, fmt.Errorf("cannot reach %s at %s (%w); start a node with `cairn start`, check a running node with `cairn doctor`, or set another address with %s", what, address, reason, flag)}
 }

@@ -20,17 +20,17 @@ import (
 
 func consumeCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "consume TOPIC…", Short: "Read records and print each on a line, until interrupted or --max",
+		Use: "consume TOPIC…", Short: "Consume records and print one per line, until interrupted or --max is reached",
 		Args:    cobra.MinimumNArgs(1),
 		Example: "  cairn consume sensors --from start --max 10\n  cairn consume logs --group shipper",
 	}
 	addBootstrap(c)
-	from := c.Flags().String("from", "end", "where to begin without committed offsets: start or end")
-	group := c.Flags().String("group", "", "consume as a member of this group and commit what was printed")
+	from := c.Flags().String("from", "end", "where to begin if there is no committed offset: start or end")
+	group := c.Flags().String("group", "", "consume as a member of this consumer group, and commit the offsets of printed records")
 	most := c.Flags().Int("max", 0, "stop after this many records")
-	idle := c.Flags().Duration("idle", 0, "stop when nothing came for this long, such as 5s; counts once every partition could be read")
-	keys := c.Flags().Bool("keys", false, "print key, tab, value")
-	committed := c.Flags().Bool("committed", false, "leave out records of aborted transactions, and wait for the end of open ones")
+	idle := c.Flags().Duration("idle", 0, "stop after no record has arrived for this long, such as 5s; the timer runs only while all partitions are readable")
+	keys := c.Flags().Bool("keys", false, "print the key and a tab before each value")
+	committed := c.Flags().Bool("committed", false, "use read_committed isolation: skip aborted transactions and wait for open ones")
 	c.RunE = func(c *cobra.Command, topics []string) error {
 		r := consuming{errs: c.ErrOrStderr(), topics: topics, most: *most, idle: *idle, keys: *keys, commit: *group != ""}
 		opts := []kgo.Opt{kgo.ConsumeTopics(topics...), kgo.WithLogger(&r.met), kgo.WithHooks(&r.reach)}
@@ -102,12 +102,12 @@ func (r *consuming) begin(ctx context.Context) error {
 	defer cancel()
 	meta, err := kadm.NewClient(r.client).Metadata(ctx, r.topics...)
 	if err != nil {
-		return fmt.Errorf("look for the topics: %w", err)
+		return fmt.Errorf("fetch topic metadata: %w", err)
 	}
 	all := map[string][]int32{}
 	for _, t := range meta.Topics.Sorted() {
 		if errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
-			_, _ = fmt.Fprintf(r.errs, "cairn: there is no topic %s, and its records are awaited; `cairn topic list` shows what there is\n", t.Topic)
+			_, _ = fmt.Fprintf(r.errs, "cairn: topic %s does not exist, waiting for it to be created; `cairn topic list` shows the existing topics\n", t.Topic)
 		}
 		all[t.Topic] = t.Partitions.Numbers()
 	}
@@ -196,9 +196,9 @@ func (r *consuming) held(ctx context.Context, waits *stall, now time.Duration, h
 	}
 	why := obstacles(ctx, r.client, &r.met, r.topics...)
 	if over {
-		return fmt.Errorf("consume %s: not all partitions could be read for %v: %s; `cairn doctor` says more", strings.Join(r.topics, " "), limit, why)
+		return fmt.Errorf("consume %s: some partitions were unreadable for %v: %s; run `cairn doctor` for details", strings.Join(r.topics, " "), limit, why)
 	}
-	_, _ = fmt.Fprintf(r.errs, "cairn: not all partitions can be read: %s\n", why)
+	_, _ = fmt.Fprintf(r.errs, "cairn: some partitions are unreadable: %s\n", why)
 	return nil
 }
 

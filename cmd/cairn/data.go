@@ -22,7 +22,7 @@ import (
 const startPatience = 60 * time.Second
 
 func dataCommand() *cobra.Command {
-	c := &cobra.Command{Use: "data", Short: "Where the installed service keeps its data"}
+	c := &cobra.Command{Use: "data", Short: "Manage the data directory of the installed service"}
 	group(c)
 	c.AddCommand(dataMove(), dataTake())
 	return c
@@ -31,9 +31,10 @@ func dataCommand() *cobra.Command {
 func dataMove() *cobra.Command {
 	return &cobra.Command{
 		Use: "move DIRECTORY", Short: "Move the data of the installed service to another disk", Args: cobra.ExactArgs(1),
-		Long: "Stop the installed service, copy its data, and start it with the copy. The old data are removed once it serves. From\n" +
-			"then on it starts only while that disk is mounted. Where the directory is a whole disk or has files, the data go into\n" +
-			"a new directory in it, which is called cairn. Needs root.",
+		Long: "Stop the installed service, copy its data to DIRECTORY, and start the service with the copy. The\n" +
+			"old data is removed once the service is ready. From then on, the service starts only if the new\n" +
+			"disk is mounted. If DIRECTORY is a mount point or is not empty, the data goes into a new\n" +
+			"subdirectory named cairn. Requires root.",
 		Example: "  cairn data move /mnt/ssd",
 		RunE: func(c *cobra.Command, args []string) error {
 			s, err := installed(c)
@@ -47,10 +48,10 @@ func dataMove() *cobra.Command {
 
 func dataTake() *cobra.Command {
 	return &cobra.Command{
-		Use: "take DIRECTORY", Short: "Give the data of a node that was started by hand to the installed service", Args: cobra.ExactArgs(1),
-		Long: "Copy the data of a stopped node to where the installed service has its own, and start the service with them. What the\n" +
-			"service had is set aside. Settings that the node had on its command line belong into /etc/cairn/cairn.toml: write them\n" +
-			"there first. Needs root.",
+		Use: "take DIRECTORY", Short: "Import the data of a manually started node into the installed service", Args: cobra.ExactArgs(1),
+		Long: "Copy the data of a stopped node into the data directory of the installed service, and start the\n" +
+			"service. The service's previous data is archived. If the node used command-line flags, add those\n" +
+			"settings to /etc/cairn/cairn.toml first. Requires root.",
 		Example: "  cairn data take ./cairn-data",
 		RunE: func(c *cobra.Command, args []string) error {
 			s, err := installed(c)
@@ -71,7 +72,7 @@ type installation struct {
 
 func installed(c *cobra.Command) (*installation, error) {
 	if os.Geteuid() != 0 {
-		return nil, usage("this needs root: sudo %s", c.CommandPath())
+		return nil, usage("this command requires root: run sudo %s", c.CommandPath())
 	}
 	s := &installation{Unit: service.Cairn(), out: newPrinter(c)}
 	if err := s.Check(); err != nil {
@@ -94,12 +95,12 @@ func (s *installation) move(dir string) error {
 	case err != nil:
 		return err
 	case relocate.Inside(to, from), relocate.Inside(from, to):
-		return usage("the data are in %s already", from)
+		return usage("the data is already in %s", from)
 	}
 	if err := relocate.Fits(from, to); err != nil {
 		return err
 	}
-	s.out.line(fmt.Sprintf("cairn stops while its data are copied from %s to %s.", from, to))
+	s.out.line(fmt.Sprintf("Stopping cairn to copy its data from %s to %s.", from, to))
 	if err := s.Stop(); err != nil {
 		return err
 	}
@@ -113,18 +114,18 @@ func (s *installation) move(dir string) error {
 	if err != nil {
 		back := errors.Join(s.Stop(), s.SetData(from), relocate.Empty(to))
 		_, started := s.Start(startPatience)
-		return errors.Join(fmt.Errorf("the data stay in %s: %w", from, err), back, started)
+		return errors.Join(fmt.Errorf("the move failed, and the data remains in %s: %w", from, err), back, started)
 	}
 	if serves {
 		if err := relocate.Empty(from); err != nil {
-			return fmt.Errorf("cairn serves from %s, but the old data cannot be removed: %w", to, err)
+			return fmt.Errorf("cairn is running with its data in %s, but the old data could not be removed: %w", to, err)
 		}
-		s.out.line(fmt.Sprintf("cairn serves, with its data in %s.", to))
+		s.out.line(fmt.Sprintf("cairn is running with its data in %s.", to))
 	} else {
-		s.out.line(fmt.Sprintf("cairn starts with its data in %s, and waits: see systemctl status cairn. Once it serves, remove what is in %s.", to, from))
+		s.out.line(fmt.Sprintf("cairn is starting with its data in %s but is not ready yet: see systemctl status cairn. Once it is ready, delete the contents of %s.", to, from))
 	}
 	if p := host.This.Place(to); !relocate.MountedAtStart(p.MountPoint) {
-		s.out.line(fmt.Sprintf("/etc/fstab does not name %s. Add it, or cairn will wait for it after a restart of the machine.", p.MountPoint))
+		s.out.line(fmt.Sprintf("%s is not in /etc/fstab. Add it, or cairn will wait for this mount after a reboot.", p.MountPoint))
 	}
 	return nil
 }
@@ -139,13 +140,13 @@ func (s *installation) take(dir string) error {
 	case err != nil:
 		return err
 	case id.Number == 0:
-		return usage("%s is no data directory of a node: it has no %s", from, datadir.File)
+		return usage("%s is not a node's data directory: it has no %s", from, datadir.File)
 	case relocate.Inside(to, from), relocate.Inside(from, to):
-		return usage("the data of the service are in %s already", to)
+		return usage("the service's data is already in %s", to)
 	}
 	lock, err := vfs.OS().Lock(filepath.Join(from, "lock"))
 	if err != nil {
-		return fmt.Errorf("stop the node that has its data in %s: %w", from, err)
+		return fmt.Errorf("cannot lock %s; stop the node that uses it first: %w", from, err)
 	}
 	defer lock.Close()
 	if err := relocate.Fits(from, to); err != nil {
@@ -164,15 +165,15 @@ func (s *installation) take(dir string) error {
 		serves, err = s.Start(startPatience)
 	}
 	if err != nil {
-		return fmt.Errorf("the service does not start with these data, which are still in %s; its own are in %s: %w", from, aside, err)
+		return fmt.Errorf("the service failed to start with the imported data; the original is still in %s, and the service's previous data is in %s: %w", from, aside, err)
 	}
 	taken := from + ".taken-" + stamp // nobody starts a second node with them by mistake
 	if err := os.Rename(from, taken); err != nil {
-		return fmt.Errorf("the service has the data now, so start no node with %s any more: %w", from, err)
+		return fmt.Errorf("the data was imported, but %s could not be renamed; do not start a node with it again: %w", from, err)
 	}
 	if !serves {
-		s.out.line("cairn starts, and waits: see systemctl status cairn.")
+		s.out.line("cairn is starting but is not ready yet: see systemctl status cairn.")
 	}
-	s.out.line(fmt.Sprintf("The service has the data. Remove %s and %s when you miss nothing.", taken, aside))
+	s.out.line(fmt.Sprintf("The data was imported. After you have checked it, remove %s and %s.", taken, aside))
 	return nil
 }

@@ -16,9 +16,11 @@ import (
 
 func doctorCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "doctor", Short: "Say what is wrong with a running node and its cluster, the worst first; exit code 1 when something is", Args: cobra.NoArgs,
-		Long: "Ask a running node for all that a person should know about it and its cluster, the worst first:\n" +
-			"  bad   somebody must do something; the exit code is 1\n  note  good to know\n  ok    looked at, and well",
+		Use: "doctor", Short: "Diagnose a running node and its cluster; exit code 1 if there is a problem", Args: cobra.NoArgs,
+		Long: "Diagnose a running node and its cluster. Findings are listed by severity:\n" +
+			"  bad   a problem that needs action; the exit code is 1\n" +
+			"  note  a warning or information\n" +
+			"  ok    a check that passed",
 	}
 	addBootstrap(c)
 	addHTTP(c)
@@ -72,7 +74,7 @@ func examine(ctx context.Context, at *consoleAt) []doctor.Finding {
 		return []doctor.Finding{{Grade: doctor.Bad, Text: fmt.Sprintf("%s: %v", at.at, err)}}
 	case err != nil:
 		return []doctor.Finding{{Grade: doctor.Bad, Text: fmt.Sprintf(
-			"no node answers at %s: %v; start one with `cairn start`, or name another with --http", at.at, err)}}
+			"cannot reach a node at %s: %v; start one with `cairn start`, or set another address with --http", at.at, err)}}
 	}
 	return said.Findings
 }
@@ -92,14 +94,14 @@ func examineOlder(ctx context.Context, at *consoleAt) []doctor.Finding {
 	} else if err := at.get(ctx, "/cluster", &c); err != nil {
 		c = ensemble.Cluster{Leader: 1} // one that is alone has no cluster to show
 	}
-	return append(doctor.Members(c), doctor.Finding{Grade: doctor.Note, Text: "the node at " + at.at + " runs an older cairn, which cannot say more: update it"})
+	return append(doctor.Members(c), doctor.Finding{Grade: doctor.Note, Text: "the node at " + at.at + " runs an older version of cairn that cannot report more: upgrade it"})
 }
 
 // errNoSection: the server has no such path.
-var errNoSection = errors.New("the server does not know the question")
+var errNoSection = errors.New("the server does not support this request")
 
 // errNotLetIn: the node is there, and wants to know who asks.
-var errNotLetIn = errors.New("the node does not answer this user")
+var errNotLetIn = errors.New("access denied")
 
 // get asks for JSON. A status of 503 is an answer too.
 func (at *consoleAt) get(ctx context.Context, path string, into any) error {
@@ -128,5 +130,5 @@ func reachKafka(c *cobra.Command) doctor.Finding {
 		return doctor.Finding{Grade: doctor.Bad, Text: err.Error()}
 	}
 	client.Close()
-	return doctor.Finding{Grade: doctor.Fine, Text: "Kafka answers"}
+	return doctor.Finding{Grade: doctor.Fine, Text: "Kafka is reachable"}
 }

@@ -16,8 +16,9 @@ import (
 
 func dumpCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "dump FILE…", Short: "Show what is in segment and index files of a partition",
-		Long:    "Show the batches of .log files and the entries of .index, .timeindex and .txnindex files, with no server needed.",
+		Use: "dump FILE…", Short: "Print the contents of a partition's segment and index files",
+		Long: "Print the record batches of .log files and the entries of .index, .timeindex and .txnindex\n" +
+			"files. No running node is needed.",
 		Args:    cobra.MinimumNArgs(1),
 		Example: "  cairn dump cairn-data/topics/sensors-0/00000000000000000000.log",
 	}
@@ -35,7 +36,7 @@ func dumpCommand() *cobra.Command {
 func dumpFile(out printer, name string) error {
 	base, ok := seglog.BaseOffset(filepath.Base(name))
 	if !ok {
-		return usage("the name is not that of a segment's file, such as 00000000000000000000.log")
+		return usage("not a segment file: want a name such as 00000000000000000000.log")
 	}
 	file, err := vfs.OS().Open(name, vfs.ReadOnly)
 	if err != nil {
@@ -58,7 +59,7 @@ func dumpFile(out printer, name string) error {
 		})
 		size, sizeErr := file.Size()
 		if err == nil && sizeErr == nil && end < size {
-			err = fmt.Errorf("no whole batch from byte %d of %d on", end, size)
+			err = fmt.Errorf("incomplete or invalid batch at byte %d of %d", end, size)
 		}
 		return errors.Join(err, sizeErr)
 	case ".index":

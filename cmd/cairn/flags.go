@@ -24,11 +24,11 @@ func flagError(c *cobra.Command, err error) error {
 func wanted(kind string, err error) string {
 	switch {
 	case strings.HasPrefix(kind, "int") && errors.Is(err, strconv.ErrRange):
-		return "a number that is not so large"
+		return "a smaller number"
 	case strings.HasPrefix(kind, "int"):
-		return "a whole number"
+		return "an integer"
 	case kind == "duration":
-		return "a time such as 30s or 5m"
+		return "a duration such as 30s or 5m"
 	case kind == "bool":
 		return "true or false"
 	}

@@ -47,7 +47,7 @@ func parseSecret(text string) (identity.Secret, error) {
 			return identity.ParseSecret(line)
 		}
 	}
-	return identity.Secret{}, errors.New("there is no secret: `cairn cluster secret` prints the cluster's, and `cairn cluster secret new` makes one")
+	return identity.Secret{}, errors.New("no join secret found: `cairn cluster secret` prints a cluster's secret, and `cairn cluster secret new` generates one")
 }
 
 // waitingPause is the time between two looks at what a machine waits for, for the service manager.
@@ -83,7 +83,7 @@ func (l *life) form(ctx context.Context, nodeConfig node.Config) error {
 			go lookUp(ctx, l.site, l.cfg.Join, found)
 			go func() {
 				if err := findMachines(ctx, l.site, *nodeConfig.Secret, func(address string, _ bool) { found(address) }); err != nil {
-					l.log.Debug("no machine can be looked for by multicast", "error", err)
+					l.log.Debug("multicast discovery is unavailable", "error", err)
 				}
 			}()
 		},

@@ -49,7 +49,7 @@ func groupList() *cobra.Command {
 
 func groupDescribe() *cobra.Command {
 	return &cobra.Command{
-		Use: "describe GROUP…", Short: "Show members, offsets and lag", Args: cobra.MinimumNArgs(1),
+		Use: "describe GROUP…", Short: "Show the members, committed offsets and lag of groups", Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
 			adm, err := admin(c)
 			if err != nil {
@@ -80,7 +80,7 @@ func groupDescribe() *cobra.Command {
 
 func describeGroup(out printer, g kadm.DescribedGroupLag) error {
 	if g.State == "Dead" {
-		return fmt.Errorf("there is no group %s", g.Group)
+		return fmt.Errorf("group %s does not exist", g.Group)
 	}
 	out.line(fmt.Sprintf("Group %s: %s, %d members, lag %d", g.Group, g.State, len(g.Members), g.Lag.Total()))
 	var rows [][]any
@@ -96,18 +96,18 @@ func describeGroup(out printer, g kadm.DescribedGroupLag) error {
 
 func groupReset() *cobra.Command {
 	c := &cobra.Command{
-		Use: "reset GROUP", Short: "Set the committed offsets of a group that has no members", Args: cobra.ExactArgs(1),
+		Use: "reset GROUP", Short: "Reset the committed offsets of a group that has no active members", Args: cobra.ExactArgs(1),
 		Example: "  cairn group reset readers --topic sensors --to start",
 	}
-	topic := c.Flags().String("topic", "", "topic to reset")
-	to := c.Flags().String("to", "", "start or end")
-	offset := c.Flags().Int64("offset", -1, "this offset in every partition, or the nearest that the partition has")
+	topic := c.Flags().String("topic", "", "topic whose offsets to reset")
+	to := c.Flags().String("to", "", "reset to the start or to the end of each partition: start or end")
+	offset := c.Flags().Int64("offset", -1, "reset every partition to this offset, or to its nearest valid offset")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if c.Flags().Changed("offset") && *offset < 0 {
 			return usage("--offset %d, want 0 or more", *offset)
 		}
 		if *topic == "" || (*to == "") == (*offset < 0) {
-			return usage("give --topic, and one of --to start, --to end and --offset N")
+			return usage("specify --topic and exactly one of --to start, --to end or --offset N")
 		}
 		adm, err := admin(c)
 		if err != nil {
@@ -146,7 +146,7 @@ func groupReset() *cobra.Command {
 		}
 		err = adm.CommitAllOffsets(c.Context(), args[0], offsets)
 		if errors.Is(err, kerr.UnknownMemberID) {
-			return fmt.Errorf("group %s has members, and they would go on from where they are: stop them first; `cairn group describe %[1]s` shows them", args[0])
+			return fmt.Errorf("group %s has active members: stop them before you reset its offsets; `cairn group describe %[1]s` lists them", args[0])
 		}
 		if err != nil {
 			return fmt.Errorf("commit for group %s: %w", args[0], err)

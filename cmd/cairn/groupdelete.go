@@ -19,18 +19,18 @@ func groupDelete() *cobra.Command {
 		Use: "delete GROUP…", Short: "Delete groups and their offsets",
 		Example: "  cairn group delete readers\n  cairn group delete --idle 24h --dry-run",
 	}
-	idle := c.Flags().Duration("idle", 0, "instead of named groups, all that have had no member and no commit for this long")
+	idle := c.Flags().Duration("idle", 0, "delete all groups that have had no members and no commits for this long, instead of named groups")
 	dryRun := c.Flags().Bool("dry-run", false, "with --idle: list the groups and delete nothing")
 	c.Args = func(c *cobra.Command, names []string) error {
 		switch byIdle := c.Flags().Changed("idle"); {
 		case byIdle && len(names) > 0:
-			return usage("give either group names or --idle")
+			return usage("specify either group names or --idle")
 		case *idle < 0:
 			return usage("--idle %v, want 0s or more", *idle)
 		case byIdle:
 			return nil
 		case *dryRun:
-			return usage("--dry-run needs --idle")
+			return usage("--dry-run requires --idle")
 		}
 		return cobra.MinimumNArgs(1)(c, names)
 	}

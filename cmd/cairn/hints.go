@@ -47,13 +47,13 @@ func greet(out io.Writer, cfg *configs.Config, n *node.Node) {
 		case !ok || t.IP.IsLoopback() || strings.HasPrefix(key, node.KafkaLogin):
 		case cfg.AsksLogin(key + "-listen"):
 		case key == "http":
-			b.WriteString("Note: http is open to the network, and asks for a login once there are users.\n")
+			b.WriteString("Note: http is open to the network, and requires a login once a user exists.\n")
 		default:
 			fmt.Fprintf(&b, "Note: %s is open to the network without a login.\n", key)
 		}
 	}
 	if cfg.AsksLogin("kafka-listen") {
-		b.WriteString("Other machines log in. Make a user with: cairn user create NAME\n")
+		b.WriteString("Clients on other machines must log in. Create a user with: cairn user create NAME\n")
 	}
 	_, _ = io.WriteString(out, b.String())
 }

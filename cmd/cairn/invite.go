@@ -32,12 +32,14 @@ const anewTime = time.Minute
 
 func clusterInvite() *cobra.Command {
 	c := &cobra.Command{
-		Use: "invite", Short: "Let other machines join, and print the secret that they need", Args: cobra.NoArgs,
-		Long: "Run it on a machine of the cluster, or on the first one, which may have topics and znodes. From then on the nodes\n" +
-			"talk to each other under TLS alone. Whoever knows the secret may join: `cairn cluster secret rotate` makes another.",
+		Use: "invite", Short: "Allow other machines to join, and print the join secret", Args: cobra.NoArgs,
+		Long: "Allow other machines to join, and print the join secret. Run this on a node of the cluster, or\n" +
+			"on a standalone node, which keeps its topics and znodes. From then on, all traffic between nodes\n" +
+			"uses TLS. Any machine that has the secret can join; `cairn cluster secret rotate` replaces the\n" +
+			"secret.",
 		Example: "  cairn cluster invite",
 	}
-	own := c.Flags().String("address", "", "host:port where the others reach this machine; default is its address on the LAN, with port "+linkPort)
+	own := c.Flags().String("address", "", "host:port at which other nodes reach this machine; the default is its LAN address with port "+linkPort)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		address, err := ownAddress(*own)
 		if err != nil {
@@ -51,9 +53,9 @@ func clusterInvite() *cobra.Command {
 		if out.json {
 			return out.object(got)
 		}
-		out.line("On each machine that is to join, run")
+		out.line("On each machine that should join, run")
 		out.line("  cairn join " + got.Address)
-		out.line("and give it this secret:")
+		out.line("and enter this secret:")
 		out.line("  " + got.Secret)
 		return nil
 	}
@@ -95,20 +97,21 @@ func ownAddress(told string) (string, error) {
 			return net.JoinHostPort(a.String(), linkPort), nil
 		}
 	}
-	return "", errors.New("this machine has no address on a network yet: say with --address where others reach it")
+	return "", errors.New("this machine has no network address yet: use --address to set the address at which other nodes reach it")
 }
 
 func clusterSecret() *cobra.Command {
 	c := &cobra.Command{
-		Use: "secret", Short: "Print the secret that machines need to join", Args: cobra.NoArgs,
+		Use: "secret", Short: "Print the join secret", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return showSecret(c, false) },
 	}
 	c.AddCommand(&cobra.Command{
-		Use: "rotate", Short: "Make another secret; nodes that belong to the cluster do not need it", Args: cobra.NoArgs,
+		Use: "rotate", Short: "Replace the join secret; existing nodes are not affected", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return showSecret(c, true) },
 	}, &cobra.Command{
-		Use: "new", Short: "Make a secret for machines that are to found a cluster, and ask no node", Args: cobra.NoArgs,
-		Long: "Put it into a file on each machine, and name that with `secret-file`; `expect` says how many machines there are.",
+		Use: "new", Short: "Generate a join secret for a new cluster, without contacting a node", Args: cobra.NoArgs,
+		Long: "Generate a join secret for a new cluster. Save it in a file on each machine, set `secret-file`\n" +
+			"to that file, and set `expect` to the initial number of machines.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			s, err := identity.NewSecret(rand.Reader)
 			if err != nil {
@@ -139,9 +142,9 @@ func printSecret(c *cobra.Command, got node.Invitation) error {
 
 func clusterEvict() *cobra.Command {
 	return &cobra.Command{
-		Use: "evict SERVER", Short: "Shut a server out for good that may be in the wrong hands", Args: cobra.ExactArgs(1),
-		Long: "The server's key counts no more, and the cluster gets another secret, at once. A node that is cut off from the others\n" +
-			"learns it when it reaches them again.",
+		Use: "evict SERVER", Short: "Permanently revoke the access of a node that may be stolen or compromised", Args: cobra.ExactArgs(1),
+		Long: "Revoke the node's key and rotate the join secret, with immediate effect. A node that is\n" +
+			"partitioned from the cluster learns of the eviction when it reconnects.",
 		Example: "  cairn cluster evict 4",
 		RunE: clusterRun(func(c *cobra.Command, got ensemble.Cluster, args []string) error {
 			if _, err := lineOf(got, args[0], ""); err != nil {
@@ -158,16 +161,17 @@ func clusterEvict() *cobra.Command {
 
 func joinCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "join [HOST[:PORT]]", Short: "Have this machine join the cluster of another one", Args: cobra.MaximumNArgs(1),
-		Long: "The node that runs here asks the other one, which `cairn cluster invite` has named. With no address it looks for the\n" +
-			"cluster on the LAN. The secret is asked for, or read from standard input or from a file. A machine that has topics or\n" +
-			"znodes does not join: it would lose them.",
+		Use: "join [HOST[:PORT]]", Short: "Join this machine to an existing cluster", Args: cobra.MaximumNArgs(1),
+		Long: "Join the node on this machine to a cluster. HOST is the address that `cairn cluster invite`\n" +
+			"printed. Without HOST, the cluster is discovered on the LAN. The command prompts for the join\n" +
+			"secret, or reads it from standard input or --secret-file. A node that already has topics or\n" +
+			"znodes cannot join, because it would lose them.",
 		Example: "  cairn join\n  cairn join 192.168.1.10\n  cairn join node-1.lan --secret-file secret.txt --data /var/lib/cairn",
 	}
 	addHTTP(c)
-	file := c.Flags().String("secret-file", "", "file with the secret")
-	data := c.Flags().String("data", "", "data directory of a node that does not run: it belongs to the cluster from its next start on")
-	port := c.Flags().Int("port", 9601, "port where this machine listens for the other nodes")
+	file := c.Flags().String("secret-file", "", "file with the join secret")
+	data := c.Flags().String("data", "", "data directory of a stopped node, which joins the cluster at its next start")
+	port := c.Flags().Int("port", 9601, "port on which this machine listens for other nodes")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		address := ""
 		if len(args) > 0 {
@@ -181,7 +185,7 @@ func joinCommand() *cobra.Command {
 			if got, err := clusterGet(c); err != nil {
 				return err
 			} else if len(got.Members) > 1 {
-				return errors.New("this node belongs to a cluster already")
+				return errors.New("this node already belongs to a cluster")
 			}
 		}
 		text, err := askSecret(c, *file)
@@ -198,7 +202,7 @@ func joinCommand() *cobra.Command {
 			if err := node.Enter(c.Context(), cfg, deps, q); err != nil {
 				return err
 			}
-			newPrinter(c).line("This machine belongs to the cluster. Start the node with its data in " + *data + ".")
+			newPrinter(c).line("This machine has joined the cluster. Start the node with the data directory " + *data + ".")
 			return nil
 		}
 		if err := clusterPost(c, "/join", q); err != nil {
@@ -226,7 +230,7 @@ func findCluster(ctx context.Context, secret, named string) (string, error) {
 		}
 	})
 	if err == nil && address == "" {
-		err = fmt.Errorf("no machine with this secret answers on the LAN: name one, as in `%s`", named)
+		err = fmt.Errorf("no node with this join secret was found on the LAN: specify its address, as in `%s`", named)
 	}
 	return address, err
 }
@@ -276,16 +280,16 @@ func awaitMembership(c *cobra.Command) error {
 				}
 				names = append(names, fmt.Sprintf("%d (%s)", m.Server, m.Peer))
 			}
-			newPrinter(c).line("This machine belongs to the cluster of servers " + strings.Join(names, ", ") + ".")
+			newPrinter(c).line("This machine has joined the cluster of servers " + strings.Join(names, ", ") + ".")
 			return nil
 		}
 		select {
 		case <-time.After(200 * time.Millisecond):
 		case <-ctx.Done():
 			if err == nil && len(got.Members) == 1 {
-				return errors.New("somebody has written to this machine while it joined: it keeps what it has, and stays alone")
+				return errors.New("a client wrote to this node while it was joining: the node keeps its data and remains standalone")
 			}
-			return fmt.Errorf("the machine has a place in the cluster, and is not there yet; see `cairn doctor`: %w", errors.Join(err, ctx.Err()))
+			return fmt.Errorf("the node was admitted to the cluster but has not connected yet; run `cairn doctor`: %w", errors.Join(err, ctx.Err()))
 		}
 	}
 }

@@ -50,7 +50,7 @@ func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site 
 	}
 	host, _, _ := net.SplitHostPort(cfg.Join[box-1])
 	if nc.Kafka != nil && onLoopback(nc.Kafka.Listen) && nc.Kafka.Settings["listeners"] == "" && !isLoopback(host) {
-		log.Warn("Kafka listens on loopback alone, so that clients and tools reach this node's partitions from nowhere else: start it with --lan or --kafka-listen",
+		log.Warn("Kafka listens only on loopback, so clients on other machines cannot reach this node's partitions: start it with --lan or --kafka-listen",
 			"kafka-listen", nc.Kafka.Listen)
 	}
 	return nil
@@ -72,7 +72,7 @@ func (p *placing) linkListen(ctx context.Context, own string, lan bool, log *slo
 	if lan {
 		return ":" + port
 	}
-	log.Warn("this machine's own name stands for loopback, as in Debian's /etc/hosts, so that no other machine reaches it there: start it with --lan or --link-listen",
+	log.Warn("this machine's host name resolves to loopback (as in Debian's /etc/hosts), so other nodes cannot reach it: start it with --lan or --link-listen",
 		"name", host, "address", found)
 	return own
 }
@@ -112,17 +112,17 @@ func (p *placing) place(ctx context.Context) (box int, missing string, err error
 	case p.stored != 0 && (len(places) == 0 || slices.Contains(places, p.stored)):
 		return p.stored, "", nil
 	case p.stored != 0:
-		return 0, "", fmt.Errorf("by its data this node is number %d of those that join names, and by its address number %d: give each node its own directory, and all the same order",
+		return 0, "", fmt.Errorf("the data directory belongs to node %d, but this machine's address is entry %d of join: give each node its own data directory, and list the addresses in the same order on all nodes",
 			p.stored, places[0])
 	case len(places) == 1:
 		return places[0], "", nil
 	case len(places) > 1:
-		return 0, "", fmt.Errorf("%d of the addresses that join names are this node's (port %s, as link-listen says): say which with --node, from 1 to %d",
+		return 0, "", fmt.Errorf("%d addresses in join match this machine and the link-listen port %s: select one with --node, from 1 to %d",
 			len(places), portOf(p.listen), len(p.addresses))
 	case len(unknown) > 0:
-		return 0, "the addresses of " + strings.Join(unknown, ", ") + ", to know which of them this node is; --node says it too", nil
+		return 0, "DNS to resolve " + strings.Join(unknown, ", ") + ", to determine this node's number; you can also set it with --node", nil
 	}
-	return 0, fmt.Sprintf("an interface to have one of the addresses of join, %s, with link-listen's port %s; this machine has %v. Behind address translation say which node this is with --node, from 1 to %d",
+	return 0, fmt.Sprintf("a network interface to get one of the join addresses (%s) with the link-listen port %s; this machine has %v. Behind NAT, set this node's number with --node, from 1 to %d",
 		strings.Join(p.addresses, ", "), portOf(p.listen), p.own(), len(p.addresses)), nil
 }
 
@@ -131,7 +131,7 @@ func (p *placing) place(ctx context.Context) (box int, missing string, err error
 func (p *placing) candidates(ctx context.Context) (places []int, unknown []string, err error) {
 	listenPort := portOf(p.listen)
 	if listenPort == "" {
-		return nil, nil, errors.New("link-listen names no port")
+		return nil, nil, errors.New("link-listen has no port")
 	}
 	own := p.own()
 	found := make([]bool, len(p.addresses))

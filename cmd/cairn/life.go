@@ -47,8 +47,8 @@ var machineSections []console.Section
 // Reasons to end a life.
 var (
 	// errPortFree: a port that was left out can be had now.
-	errPortFree = errors.New("a port for clients is free now")
-	errUpgrade  = errors.New("a restart was asked for, and it is this node's turn")
+	errPortFree = errors.New("a client port that was in use has become free")
+	errUpgrade  = errors.New("a rolling restart was requested, and it is this node's turn")
 )
 
 // livesOn reports whether the process goes on with another life after one that has ended so.
@@ -89,7 +89,7 @@ func (l *life) live(ctx context.Context, nodeConfig node.Config) error {
 		service.Watchdog(background, func() time.Duration {
 			name, took := threads.Longest()
 			if took > time.Minute {
-				l.log.Warn("a part of the node does not come back", "part", name, "for", took.Round(time.Second))
+				l.log.Warn("a component of the node is not responding", "part", name, "for", took.Round(time.Second))
 			}
 			return took
 		})
@@ -97,7 +97,7 @@ func (l *life) live(ctx context.Context, nodeConfig node.Config) error {
 	err = l.serve(ctx, n, busy, func() {
 		greet(l.out, l.cfg, n)
 		if err := service.Notify("READY=1\nSTATUS=" + serves(n, busy)); err != nil {
-			l.log.Warn("service manager not told", "error", err)
+			l.log.Warn("failed to notify the service manager", "error", err)
 		}
 		l.keeper.Built()
 		heap.Settle()
@@ -106,7 +106,7 @@ func (l *life) live(ctx context.Context, nodeConfig node.Config) error {
 	l.log.Info("stopping", "reason", cmp.Or(err, context.Cause(ctx)))
 	state := "STOPPING=1" // the manager ends a process that has said so, and goes on
 	if livesOn(err) {
-		state = "STATUS=starting anew"
+		state = "STATUS=restarting"
 	}
 	_ = service.Notify(state) // the manager sees the end of the process anyway
 	end()
@@ -127,7 +127,7 @@ func serves(n *node.Node, busy []busyPort) string {
 		}
 	}
 	for _, b := range busy {
-		text += fmt.Sprintf(", without %s: another program has %s", b.setting, b.address)
+		text += fmt.Sprintf(", without %s: %s is in use", b.setting, b.address)
 	}
 	return text
 }
@@ -187,8 +187,8 @@ func (l *life) announce(n *node.Node, ready bool) {
 }
 
 func (l *life) waitsForTurn(why string) {
-	l.log.Info("the restart waits", "reason", why)
-	_ = service.Notify("STATUS=serving; a restart waits: " + why) // for people
+	l.log.Info("restart postponed", "reason", why)
+	_ = service.Notify("STATUS=serving; restart postponed: " + why) // for people
 }
 
 // leaveOutBusy leaves out what clients could not reach, because another program has the port. It
@@ -201,9 +201,9 @@ func (l *life) leaveOutBusy(c *node.Config) (busy []busyPort) {
 		if address == "" || !inUse(address) {
 			return false
 		}
-		l.log.Warn("a port for clients is left out: another program has it", "setting", flag, "address", address)
+		l.log.Warn("skipping a client listener because its port is in use", "setting", flag, "address", address)
 		c.Unkept = append(slices.Clip(c.Unkept), settings.Unkept{
-			Name: flag, Why: "another program has " + address + "; stop that one, or set another address", Grave: true,
+			Name: flag, Why: "another program is using " + address + "; stop that program, or set another address", Grave: true,
 		})
 		busy = append(busy, busyPort{flag, address})
 		return true

@@ -25,9 +25,9 @@ func addLogin(c *cobra.Command) {
 		return
 	}
 	f.String("user", os.Getenv("CAIRN_USER"), "user to log in as (or CAIRN_USER)")
-	f.String("password-file", os.Getenv("CAIRN_PASSWORD_FILE"), "file with the user's password (or CAIRN_PASSWORD_FILE); without it the password is asked for")
-	f.String("cert", os.Getenv("CAIRN_CERT"), "file with a user's key and certificate, to log in without a password; it takes --ca (or CAIRN_CERT)")
-	f.String("ca", os.Getenv("CAIRN_CA"), "file with the certificate of the cluster's CA: speak TLS, and check who answers (or CAIRN_CA)")
+	f.String("password-file", os.Getenv("CAIRN_PASSWORD_FILE"), "file with the user's password; without it, the command prompts for the password (or CAIRN_PASSWORD_FILE)")
+	f.String("cert", os.Getenv("CAIRN_CERT"), "PEM file with a user's key and certificate, to log in with mTLS; requires --ca (or CAIRN_CERT)")
+	f.String("ca", os.Getenv("CAIRN_CA"), "file with the cluster's CA certificate; enables TLS and verifies the server (or CAIRN_CA)")
 }
 
 // login is who a command logs in as.
@@ -51,9 +51,9 @@ func loginOf(c *cobra.Command) (login, error) {
 	} else {
 		in := c.InOrStdin()
 		if !terminal.Is(in) { // it may be records
-			return login{}, usage("--user %s: nobody is there to type the password; give --password-file", user)
+			return login{}, usage("--user %s: cannot prompt for the password because standard input is not a terminal; use --password-file", user)
 		}
-		answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), "Password of "+user+": ")
+		answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), "Password for "+user+": ")
 		if err != nil {
 			return login{}, err
 		}
@@ -93,17 +93,17 @@ func loginRefused(c *cobra.Command, addresses string, err error) error {
 	ca, _ := c.Flags().GetString("ca")
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		return fmt.Errorf("Kafka at %s does not let %s in: the user or the password is wrong", addresses, user)
+		return fmt.Errorf("Kafka at %s rejected the login of %s: wrong user name or password", addresses, user)
 	case errors.Is(err, kerr.IllegalSaslState):
-		return usage("Kafka at %s asks for no login: leave --user away", addresses)
+		return usage("Kafka at %s does not use authentication: omit --user", addresses)
 	case !errors.Is(err, io.EOF):
 		return nil
 	case ca != "":
-		return fmt.Errorf("Kafka at %s ends the connection; if it asks for a login, give --user; if it speaks no TLS, leave --ca away", addresses)
+		return fmt.Errorf("Kafka at %s closed the connection; use --user if it requires authentication, and omit --ca if it does not use TLS", addresses)
 	case user == "":
-		return fmt.Errorf("Kafka at %s ends the connection; if it asks for a login, give --user, and if it speaks TLS, --ca", addresses)
+		return fmt.Errorf("Kafka at %s closed the connection; use --user if it requires authentication, and --ca if it uses TLS", addresses)
 	default: // as a node does that restarts
-		return &exitError{exitUnready, fmt.Errorf("Kafka at %s ends the connection; if it speaks TLS, give --ca with the cluster's certificate", addresses)}
+		return &exitError{exitUnready, fmt.Errorf("Kafka at %s closed the connection; if it uses TLS, use --ca with the cluster's CA certificate", addresses)}
 	}
 }
 
@@ -113,7 +113,7 @@ func tlsOf(c *cobra.Command) (*tls.Config, error) {
 	own, _ := c.Flags().GetString("cert")
 	if file == "" {
 		if own != "" {
-			return nil, usage("--cert is shown over TLS: give --ca with the cluster's certificate too")
+			return nil, usage("--cert requires TLS: also use --ca with the cluster's CA certificate")
 		}
 		return nil, nil
 	}
@@ -123,7 +123,7 @@ func tlsOf(c *cobra.Command) (*tls.Config, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
-		return nil, usage("--ca: %s has no certificate in PEM", file)
+		return nil, usage("--ca: %s contains no PEM certificate", file)
 	}
 	cfg := &tls.Config{RootCAs: roots}
 	if own != "" {
@@ -153,7 +153,7 @@ func dialer(c *cobra.Command) (func(ctx context.Context, network, address string
 		cfg.ServerName, _, _ = net.SplitHostPort(address) // it was dialled
 		t := tls.Client(raw, cfg)
 		if err := t.HandshakeContext(ctx); err != nil {
-			return nil, errors.Join(fmt.Errorf("TLS with %s: %w", address, err), raw.Close())
+			return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", address, err), raw.Close())
 		}
 		return t, nil
 	}, nil

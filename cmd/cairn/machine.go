@@ -17,15 +17,15 @@ import (
 
 func machineCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "machine", Short: "Look at a machine that was flashed, whose only program is cairn, and change it",
+		Use: "machine", Short: "Manage a machine that runs the cairn image",
 		Example: "  cairn machine status --http press-3.lan:9600 --user anna --ca ca.pem",
 	}
 	addHTTP(c)
 	group(c)
 	c.AddCommand(machineStatus(), machineLog(), machineSettings(), machineSetTime(),
-		machineTell("confirm", "Keep the changed settings", status.Confirm, "the settings stay"),
-		machineTell("restart", "Restart the machine when its cluster can do without it", status.Restart, "the machine restarts when its cluster can do without it"),
-		machineTell("off", "Switch the machine off when its cluster can do without it", status.Off, "the machine switches itself off when its cluster can do without it"),
+		machineTell("confirm", "Confirm changed settings, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
+		machineTell("restart", "Restart the machine as soon as the cluster can tolerate it", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
+		machineTell("off", "Power off the machine as soon as the cluster can tolerate it", status.Off, "the machine will power off as soon as the cluster can tolerate it"),
 		machineReset())
 	return c
 }
@@ -42,16 +42,16 @@ func machineStatus() *cobra.Command {
 			if out.json {
 				return out.object(got)
 			}
-			line := fmt.Sprintf("version %s for %s, in slot %s, for %v", got.Version, got.Board, got.Slot, time.Duration(got.Up)*time.Second)
+			line := fmt.Sprintf("version %s for %s, in slot %s, up for %v", got.Version, got.Board, got.Slot, time.Duration(got.Up)*time.Second)
 			if !got.Kept {
 				line += "; on trial: " + got.Trial
 			}
 			out.line(line)
 			if f := got.Failure; f != nil {
-				out.line(fmt.Sprintf("the update to %s was not kept: %s", f.Version, f.Why))
+				out.line(fmt.Sprintf("the update to %s was rolled back: %s", f.Version, f.Why))
 			}
 			if got.Undone > 0 {
-				out.line(fmt.Sprintf("the settings are undone in %v, unless `cairn machine confirm` keeps them", time.Duration(got.Undone)*time.Second))
+				out.line(fmt.Sprintf("the settings will be rolled back in %v unless you run `cairn machine confirm`", time.Duration(got.Undone)*time.Second))
 			}
 			if !got.Time.IsZero() {
 				out.line(describeMachineClock(got))
@@ -64,7 +64,7 @@ func machineStatus() *cobra.Command {
 
 func machineLog() *cobra.Command {
 	return &cobra.Command{
-		Use: "log", Short: "Print what the machine's kernel and cairn have said since its start", Args: cobra.NoArgs,
+		Use: "log", Short: "Print the machine's kernel log and cairn log since boot", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return printPage(c, status.Log) },
 	}
 }
@@ -84,10 +84,10 @@ func printPage(c *cobra.Command, path string) error {
 
 func machineSettings() *cobra.Command {
 	return &cobra.Command{
-		Use: "settings [CAIRN.TOML]", Short: "Print the machine's cairn.toml, or give it another", Args: cobra.MaximumNArgs(1),
-		Long: "Print the machine's cairn.toml, which has its cluster's secret, or give it another one.\n" +
-			"The node starts anew with it. The machine goes back to the former one after five minutes, unless\n" +
-			"`cairn machine confirm` reaches it before.",
+		Use: "settings [CAIRN.TOML]", Short: "Print or replace the machine's cairn.toml", Args: cobra.MaximumNArgs(1),
+		Long: "Print the machine's cairn.toml, which contains the join secret, or replace it with the given\n" +
+			"file. The node restarts with the new settings. They are rolled back after five minutes unless\n" +
+			"you run `cairn machine confirm`.",
 		Example: "  cairn machine settings > cairn.toml\n  cairn machine settings cairn.toml\n  cairn machine confirm",
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -104,7 +104,7 @@ func machineSettings() *cobra.Command {
 			if _, err := at.send(c.Context(), http.MethodPost, status.Settings, status.SettingsType, bytes.NewReader(file)); err != nil {
 				return err
 			}
-			newPrinter(c).line("the node starts anew. Keep the settings within five minutes: cairn machine confirm")
+			newPrinter(c).line("the node is restarting. Confirm the settings within five minutes: cairn machine confirm")
 			return nil
 		},
 	}
@@ -121,9 +121,9 @@ func describeMachineClock(s status.Status) string {
 func machineSetTime() *cobra.Command {
 	return &cobra.Command{
 		Use: "set-time [TIME]", Short: "Set the clock of a machine that has no time server", Args: cobra.MaximumNArgs(1),
-		Long: "Set the machine's clock and its hardware clock to TIME, in the format of RFC 3339, or to this computer's\n" +
-			"time. A machine that gets the time from NTP or from other nodes refuses. Retention follows the clock:\n" +
-			"a time in the future deletes records early.",
+		Long: "Set the machine's system clock and hardware clock to TIME (RFC 3339), or to this computer's\n" +
+			"time. The request is refused if the machine gets its time from NTP or from other nodes.\n" +
+			"Retention depends on the clock: a time in the future deletes records early.",
 		Example: "  cairn machine set-time\n  cairn machine set-time 2027-03-01T14:30:00+01:00",
 		RunE: func(c *cobra.Command, args []string) error {
 			request := status.TimeRequest{Time: time.Now()}
@@ -162,22 +162,23 @@ func machineTell(name, short, path, done string) *cobra.Command {
 func machineReset() *cobra.Command {
 	c := &cobra.Command{
 		Use: "reset", Short: "Erase all of the machine's data and settings, and restart it", Args: cobra.NoArgs,
-		Long: "Erase all of the machine's data and settings, and restart it, as a card that was just written and has\n" +
-			"no cairn.toml. Take the node out of its cluster before, or evict it afterwards.",
+		Long: "Erase all of the machine's data and settings, and restart it. It then behaves like a freshly\n" +
+			"flashed SD card without a cairn.toml. Remove the node from its cluster first, or evict it\n" +
+			"afterwards.",
 		Example: "  cairn machine reset --i-know-that-data-are-lost",
 	}
-	keep := c.Flags().Bool("keep-settings", false, "begin anew with the settings that the machine has, as a node that joins its cluster")
-	sure := c.Flags().Bool("i-know-that-data-are-lost", false, "do it")
+	keep := c.Flags().Bool("keep-settings", false, "erase only the data: keep the settings and rejoin the cluster as a new node")
+	sure := c.Flags().Bool("i-know-that-data-are-lost", false, "confirm that the data will be erased")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if !*sure {
-			return usage("this erases all of the machine's data and settings. If that is what you want, say it with --i-know-that-data-are-lost")
+			return usage("this command erases all of the machine's data and settings. To proceed, add --i-know-that-data-are-lost")
 		}
 		body, err := json.Marshal(status.Erasing{KeepSettings: *keep})
 		if err == nil {
 			err = consoleCall(c, http.MethodPost, status.Reset, body, nil)
 		}
 		if err == nil {
-			newPrinter(c).line("the machine restarts, and erases its data")
+			newPrinter(c).line("the machine is restarting and will erase its data")
 		}
 		return err
 	}

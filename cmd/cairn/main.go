@@ -49,12 +49,12 @@ func main() {
 func rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "cairn",
-		Short:         "Real Kafka and real ZooKeeper on a few cheap machines, in one binary",
+		Short:         "A Kafka- and ZooKeeper-compatible server for a few cheap machines, in one binary",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Version:       version,
 	}
-	root.PersistentFlags().Bool("json", false, "print JSON for machines, one value a line")
+	root.PersistentFlags().Bool("json", false, "print machine-readable JSON, one value per line")
 	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(startCommand(), topicCommand(), groupCommand(), produceCommand(), consumeCommand(), zkCommand(), clusterCommand(), machineCommand(), joinCommand(), userCommand(), aclCommand(), quotaCommand(), clientConfigCommand(),
 		dataCommand(), dumpCommand(), backupCommand(), restoreCommand(), doctorCommand(), scrubCommand(), probeCommand(), tuneCommand(), versionCommand())
@@ -98,7 +98,7 @@ func group(c *cobra.Command) {
 		if len(args) == 0 {
 			return c.Help()
 		}
-		return usage("unknown command %q; `%s --help` lists what there is", args[0], c.CommandPath())
+		return usage("unknown command %q; `%s --help` lists the commands", args[0], c.CommandPath())
 	}
 }
 

@@ -126,7 +126,7 @@ func (n nearby) kafka(ctx context.Context, _, address string) (net.Conn, error) 
 	}
 	number, err := strconv.ParseUint(strings.TrimPrefix(name, "node-"), 10, 32)
 	if err != nil {
-		return nil, fmt.Errorf("a broker at %s cannot be reached through %s", address, n)
+		return nil, fmt.Errorf("the broker at %s cannot be reached through %s", address, n)
 	}
 	return n.speak(ctx, "kafka", node.LocalKafka+strconv.FormatUint(number, 10))
 }

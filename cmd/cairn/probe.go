@@ -21,14 +21,14 @@ import (
 func probeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "probe", Args: cobra.NoArgs,
-		Short: "Measure the disk of the data directory, in at most 10 s",
-		Long: "Measure the disk of the data directory: how long a flush takes (fdatasync), how fast long writes\n" +
-			"are, and how long a read takes. It takes at most 10 s, writes at most 32 MiB, and removes its\n" +
-			"file. A node that runs there goes on, and is slower meanwhile. The result is kept in the node's\n" +
-			"data directory, for `cairn tune`.",
+		Short: "Benchmark the disk that holds the data directory, in at most 10 s",
+		Long: "Measure the flush (fdatasync) latency, sequential write throughput and random read latency of\n" +
+			"the disk that holds the data directory. The benchmark takes at most 10 s, writes at most 32 MiB,\n" +
+			"and removes its test file. A node that uses the disk keeps running, but is slower during the\n" +
+			"benchmark. The result is saved in the node's data directory for `cairn tune`.",
 		Example: "  cairn probe\n  cairn probe --data /mnt/ssd",
 	}
-	data := c.Flags().String("data", "", "directory whose disk is measured"+dataHelp)
+	data := c.Flags().String("data", "", "directory on the disk to measure"+dataHelp)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		dir, err := dataDir(*data, string(host.This))
 		if err != nil {
@@ -79,7 +79,7 @@ func measureDisk(ctx context.Context, dir string) (probed, error) {
 		return p, nil
 	}
 	if err := probe.Keep(vfs.OS(), dir, p.Disk, p.Result); err != nil {
-		return p, fmt.Errorf("the disk was measured, and the result cannot be kept: %w", err)
+		return p, fmt.Errorf("the disk was measured, but the result could not be saved: %w", err)
 	}
 	p.Kept = true
 	return p, likeItsDir(filepath.Join(dir, probe.Kept))
@@ -107,7 +107,7 @@ func likeItsDir(name string) error {
 func (p probed) String() string {
 	on := strings.Join(p.on, " and ")
 	if on == "" {
-		on = "a disk that cannot be seen from here"
+		on = "an unidentified disk"
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s is on %s, %s\n", p.Dir, on, p.FileSystem)
@@ -118,14 +118,14 @@ func (p probed) String() string {
 	if p.Read.Count > 0 {
 		times("random read", p.Read)
 	} else {
-		fmt.Fprintf(&b, "%-12s not measured: %s has no reads past the page cache (O_DIRECT)\n", "random read", p.FileSystem)
+		fmt.Fprintf(&b, "%-12s not measured: %s does not support direct I/O (O_DIRECT)\n", "random read", p.FileSystem)
 	}
-	fmt.Fprintf(&b, "%-12s %.0f MB a second", "long write", float64(p.BytesPerSecond)/1e6)
+	fmt.Fprintf(&b, "%-12s %.0f MB/s", "long write", float64(p.BytesPerSecond)/1e6)
 	switch {
 	case p.Disk == "":
-		b.WriteString("\nThe result is not kept: it is unknown which disk that is")
+		b.WriteString("\nThe result was not saved: the disk could not be identified")
 	case !p.Kept:
-		b.WriteString("\nThe result is not kept: no node has its data there")
+		b.WriteString("\nThe result was not saved: this is not a node's data directory")
 	}
 	return b.String()
 }

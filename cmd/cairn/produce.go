@@ -18,15 +18,15 @@ const lineBytesMax = 16 << 20
 
 func produceCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "produce TOPIC [VALUE…]", Short: "Write records: the values given, or each line of standard input",
+		Use: "produce TOPIC [VALUE…]", Short: "Produce the given values, or each line of standard input, as records",
 		Args:    cobra.MinimumNArgs(1),
 		Example: "  cairn produce sensors 'temperature 21'\n  journalctl -f | cairn produce logs --key-separator ' '",
 	}
 	addBootstrap(c)
-	separator := c.Flags().String("key-separator", "", "what lies between key and value of a line; none means no key")
-	partition := c.Flags().Int32("partition", -1, "write to this partition alone")
-	codec := c.Flags().String("compress", "none", "none, gzip, snappy, lz4 or zstd")
-	timeout := c.Flags().Duration("timeout", giveUpAfter, "give up when records wait and none was acknowledged for this long, 0 for never; where it is not given, only after the end of the input")
+	separator := c.Flags().String("key-separator", "", "string that separates the key from the value in each line (default: records have no key)")
+	partition := c.Flags().Int32("partition", -1, "write all records to this partition")
+	codec := c.Flags().String("compress", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
+	timeout := c.Flags().Duration("timeout", giveUpAfter, "fail if no pending record is acknowledged for this long, 0 for never; the default applies only after the end of the input")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		compression, err := compressionOf(*codec)
 		if err != nil {

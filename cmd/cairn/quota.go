@@ -15,9 +15,10 @@ import (
 
 func quotaCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "quota", Short: "Say how much each Kafka client may use",
-		Long: "A quota is of a user, of a client id, of both together, or of an address. The name * is everybody who has none of\n" +
-			"their own. Each node counts for itself. There are " + strings.Join(quota.Names[:], ", ") + ".",
+		Use: "quota", Short: "Manage the quotas of Kafka clients",
+		Long: "A quota applies to a user, a client id, a combination of both, or an IP address. The name * sets\n" +
+			"the default for clients that have no quota of their own. Each node enforces quotas separately.\n" +
+			"The quotas are " + strings.Join(quota.Names[:], ", ") + ".",
 	}
 	addBootstrap(c)
 	group(c)
@@ -30,8 +31,8 @@ type quotaOf struct{ client, ip *string }
 
 func addQuotaOf(c *cobra.Command) quotaOf {
 	return quotaOf{
-		client: c.Flags().String("client-id", "", "what the client calls itself"),
-		ip:     c.Flags().String("ip", "", "address of clients, for connection_creation_rate"),
+		client: c.Flags().String("client-id", "", "client.id of the clients to limit"),
+		ip:     c.Flags().String("ip", "", "IP address of the clients to limit, for connection_creation_rate"),
 	}
 }
 
@@ -55,14 +56,14 @@ func (o quotaOf) entity(args []string) (kadm.ClientQuotaEntity, []string, error)
 		}
 	}
 	if len(e) == 0 {
-		return nil, nil, usage("say whose: a user, --client-id or --ip")
+		return nil, nil, usage("specify a user, --client-id or --ip")
 	}
 	return e, args, nil
 }
 
 func quotaSet() *cobra.Command {
 	c := &cobra.Command{
-		Use: "set [USER] QUOTA=VALUE…", Short: "Limit what clients use", Args: cobra.MinimumNArgs(1),
+		Use: "set [USER] QUOTA=VALUE…", Short: "Set quotas", Args: cobra.MinimumNArgs(1),
 		Example: "  cairn quota set sensor-7 producer_byte_rate=100000 consumer_byte_rate=200000\n" +
 			"  cairn quota set --client-id '*' request_percentage=25\n  cairn quota set --ip '*' connection_creation_rate=10",
 	}
@@ -77,21 +78,22 @@ func quotaSet() *cobra.Command {
 			name, text, _ := strings.Cut(arg, "=")
 			value, err := strconv.ParseFloat(text, 64)
 			if _, is := quota.KindOf(name); !is || err != nil {
-				return usage("%q: want QUOTA=NUMBER; there are %s", arg, strings.Join(quota.Names[:], ", "))
+				return usage("invalid quota %q: want QUOTA=NUMBER, where QUOTA is one of %s", arg, strings.Join(quota.Names[:], ", "))
 			}
 			ops = append(ops, kadm.AlterClientQuotaOp{Key: name, Value: value})
 		}
 		if len(ops) == 0 {
-			return usage("say how much, as in producer_byte_rate=100000; there are %s", strings.Join(quota.Names[:], ", "))
+			return usage("specify at least one quota, such as producer_byte_rate=100000; valid quotas are %s", strings.Join(quota.Names[:], ", "))
 		}
-		return alterQuotas(c, entity, ops, "is limited")
+		return alterQuotas(c, entity, ops, "is now limited")
 	}
 	return c
 }
 
 func quotaRemove() *cobra.Command {
 	c := &cobra.Command{
-		Use: "remove [USER] [QUOTA…]", Short: "Remove quotas", Long: "Without the name of a quota all go of that user, client id or address.",
+		Use: "remove [USER] [QUOTA…]", Short: "Remove quotas", Long: "Remove the named quotas of a user, client id or IP address. Without a quota name, remove all of\n" +
+			"its quotas.",
 		Example: "  cairn quota remove sensor-7 producer_byte_rate",
 	}
 	of := addQuotaOf(c)
@@ -111,11 +113,11 @@ func quotaRemove() *cobra.Command {
 		var ops []kadm.AlterClientQuotaOp
 		for _, name := range names {
 			if _, is := quota.KindOf(name); !is {
-				return usage("%q is no quota; there are %s", name, strings.Join(quota.Names[:], ", "))
+				return usage("unknown quota %q; valid quotas are %s", name, strings.Join(quota.Names[:], ", "))
 			}
 			ops = append(ops, kadm.AlterClientQuotaOp{Key: name, Remove: true})
 		}
-		return alterQuotas(c, entity, ops, "is limited no more by "+strings.Join(names, ", "))
+		return alterQuotas(c, entity, ops, "is no longer limited by "+strings.Join(names, ", "))
 	}
 	return c
 }

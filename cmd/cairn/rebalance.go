@@ -12,11 +12,11 @@ import (
 )
 
 func clusterRebalance() *cobra.Command {
-	c := &cobra.Command{Use: "rebalance", Short: "Look at what moves between nodes by itself, and pause it"}
+	c := &cobra.Command{Use: "rebalance", Short: "Show, pause and resume the automatic rebalancing of replicas and leaders"}
 	group(c)
 	c.AddCommand(rebalanceStatus(),
-		rebalanceControl("pause", "Begin no more moves; those under way go on to their end", "paused: nothing new is moved"),
-		rebalanceControl("resume", "Let replicas and leaders move again", "replicas and leaders move by themselves"))
+		rebalanceControl("pause", "Pause automatic rebalancing; moves in progress still finish", "automatic rebalancing is paused"),
+		rebalanceControl("resume", "Resume automatic rebalancing", "automatic rebalancing is on"))
 	return c
 }
 
@@ -35,7 +35,7 @@ func rebalanceControl(name, short, said string) *cobra.Command {
 
 func rebalanceStatus() *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Say which partitions move, which should, and why they do not", Args: cobra.NoArgs,
+		Use: "status", Short: "Show the partition moves in progress, the pending moves, and what blocks them", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got controller.RebalanceStatus
 			if err := consoleCall(c, http.MethodGet, "/rebalance", nil, &got); err != nil {
@@ -51,9 +51,9 @@ func rebalanceStatus() *cobra.Command {
 }
 
 func movesLine(got controller.RebalanceStatus) string {
-	state := "replicas and leaders move by themselves"
+	state := "automatic rebalancing is on"
 	if got.Paused {
-		state = "paused: nothing new is moved"
+		state = "automatic rebalancing is paused"
 	}
 	return fmt.Sprintf("%s; %d partitions move, at most %d at a time; %d more should", state, got.Moving, got.MovesMax, got.Waiting)
 }
@@ -97,7 +97,7 @@ func printRebalance(out printer, got controller.RebalanceStatus) error {
 	}
 	for _, cut := range []struct{ shown, all int }{{len(got.Moves), got.Moving}, {len(got.Wanted), got.Waiting}} {
 		if cut.all > cut.shown {
-			out.line(fmt.Sprintf("%d more are not shown", cut.all-cut.shown))
+			out.line(fmt.Sprintf("%d more not shown", cut.all-cut.shown))
 		}
 	}
 	return nil

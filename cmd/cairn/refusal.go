@@ -25,21 +25,21 @@ func advice(err error) string {
 	foreign := (*tls.CertificateVerificationError)(nil)
 	switch {
 	case errors.As(err, &foreign):
-		return "Who answers has no certificate of the authority in --ca: `cairn cluster ca`, on a node's machine, prints that of the cluster."
+		return "The server's certificate is not signed by the CA in --ca. Run `cairn cluster ca` on a node's machine to get the cluster's CA certificate."
 	case strings.Contains(err.Error(), "remote error: tls: bad certificate"): // crypto/tls has no type for it
-		return "The server does not take the certificate in --cert: `cairn user certificate NAME` makes another."
+		return "The server rejected the certificate in --cert. `cairn user certificate NAME` issues a new one."
 	case clusterFails(err):
-		return "The cluster could not do it now: `cairn doctor` says what is wrong."
+		return "The cluster cannot handle the request right now. Run `cairn doctor` to find out why."
 	case is(kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed):
-		return "Log in with --user as somebody who may, or have an admin give the right: `cairn acl allow --help`."
+		return "Use --user to log in as an authorized user, or ask an admin to grant the permission: `cairn acl allow --help`."
 	case is(kerr.GroupIDNotFound):
-		return "`cairn group list` shows what there is. Upper and lower case differ."
+		return "`cairn group list` shows the existing groups. Names are case-sensitive."
 	case is(kerr.SecurityDisabled):
-		return "ACLs count where [kafka] has authorizer.class.name = \"org.apache.kafka.metadata.authorizer.StandardAuthorizer\": set it on every node first."
+		return "ACLs are disabled. Set authorizer.class.name = \"org.apache.kafka.metadata.authorizer.StandardAuthorizer\" in the [kafka] table on every node first."
 	case is(zk.ErrNoAuth):
-		return "Log in with --user as somebody who may: the ACL of the znode decides, and below /cairn the user's role."
+		return "Use --user to log in as an authorized user. Access depends on the znode's ACL, and under /cairn on the user's role."
 	case strings.HasSuffix(err.Error(), fmt.Sprint("unknown error: ", int(jute.SessionClosedRequireSASLAuth))): // the library's words
-		return "This ZooKeeper asks for a login: give --user, with one who was made by `cairn user create NAME --zookeeper`."
+		return "This ZooKeeper listener requires a login: use --user with a user created by `cairn user create NAME --zookeeper`."
 	}
 	return ""
 }
@@ -59,8 +59,8 @@ func explainRefusal(ctx context.Context, client *kgo.Client, r *kgo.Record, err 
 	topic, _ := configs.On(r.Topic, nil)
 	for _, c := range topic.Configs {
 		if c.Key == "cleanup.policy" && strings.Contains(c.MaybeValue(), "compact") {
-			return fmt.Errorf("%w A record has no key, and a topic with cleanup.policy=%s takes only records that have one: "+
-				"write them as KEY:VALUE with --key-separator :", err, c.MaybeValue())
+			return fmt.Errorf("%w A record has no key, but a topic with cleanup.policy=%s requires keys: "+
+				"write records as KEY:VALUE and use --key-separator :", err, c.MaybeValue())
 		}
 	}
 	return err

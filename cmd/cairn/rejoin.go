@@ -22,19 +22,21 @@ func stoppedNode(data string) (node.Config, node.Deps) {
 		node.Deps{Runtime: mailbox.NewThreads(wall), Clock: wall, FS: vfs.OS(), Observer: observe.Discard(), Random: rand.Reader}
 }
 
-const rejoinHelp = `A node whose data belong to another ensemble than the other nodes serves nothing and changes nothing. That happens when
-most disks of a cluster were replaced and the rest came late, or when a node got the address of another cluster. Stop it,
-and say what is to become of its data:
+const rejoinHelp = `A node whose data belongs to a different ensemble than that of its peers refuses to serve clients
+and leaves its data unchanged. This happens when most disks of a cluster were replaced and the
+remaining nodes started late, or when a node was given the address of another cluster. Stop the
+node, and choose what to do with its data:
 
---discard  It joins the others and gets their data. What it held itself is set aside: the znodes in ensemble/aside, the
-           partitions in directories that end in -stray.
---keep     It goes on alone, from its own data, as cairn cluster recover does. The others go on as they were, until each is
-           stopped, told --discard, and started: then it joins this one. Partitions of Kafka stay without a leader where
-           this node may lack records that the others had: cairn doctor says how to go on.`
+--discard  The node joins its peers and copies their data. Its own data is archived: the znodes in
+           ensemble/aside, and the partitions in directories that end in -stray.
+--keep     The node continues alone with its own data, as after cairn cluster recover. Its peers
+           keep running separately. To make a peer join this node, stop the peer, run this command
+           with --discard on it, and start it. Kafka partitions stay without a leader if this node
+           may lack records that its peers had; cairn doctor explains how to recover them.`
 
 // keptNext is what to do once a node's data were kept. The others have data of their own, and give
 // them up for nobody.
-const keptNext = "Start it. Servers %v go on as they were: stop one after the other, run `cairn cluster rejoin --discard` on it, and start it."
+const keptNext = "Start this node. Servers %v keep running separately: stop each in turn, run `cairn cluster rejoin --discard` on it, and start it."
 
 func clusterRejoin() *cobra.Command {
 	c := &cobra.Command{
@@ -43,12 +45,12 @@ func clusterRejoin() *cobra.Command {
 		Example: "  cairn cluster rejoin --data /var/lib/cairn --discard",
 	}
 	data := c.Flags().String("data", configs.Defaults().Data, "the node's data directory")
-	discard := c.Flags().Bool("discard", false, "join the others, and set aside what this node holds")
-	keep := c.Flags().Bool("keep", false, "go on alone from what this node holds")
+	discard := c.Flags().Bool("discard", false, "archive this node's data and join the other nodes")
+	keep := c.Flags().Bool("keep", false, "continue alone with this node's data")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		switch out := newPrinter(c); {
 		case *discard == *keep:
-			return usage("say --keep or --discard\n\n%s", rejoinHelp)
+			return usage("specify either --keep or --discard\n\n%s", rejoinHelp)
 		case *keep:
 			return recoverNode(out, *data, keptNext)
 		default:
@@ -58,7 +60,7 @@ func clusterRejoin() *cobra.Command {
 			if out.json {
 				return out.object(map[string]bool{"discarded": true})
 			}
-			out.line(fmt.Sprintf("Start the node: it sets aside what %s holds, and joins the others.", *data))
+			out.line(fmt.Sprintf("Start the node. It will archive the data in %s and join the other nodes.", *data))
 			return nil
 		}
 	}

@@ -25,23 +25,27 @@ import (
 
 func restoreCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "restore FILE | --from-zookeeper DIR", Short: "Bring znodes back from a backup, or in from an Apache ZooKeeper",
+		Use: "restore FILE | --from-zookeeper DIR", Short: "Restore znodes from a backup, or import them from Apache ZooKeeper",
 		Args: cobra.MaximumNArgs(1),
-		Long: "Put the znodes of a backup, of a snapshot of ZooKeeper, or of the data directory of a ZooKeeper 3.8 or 3.9 that does not\n" +
-			"run, into the place of those that are there: all or nothing, on all nodes at once. Without --data it goes to a running node,\n" +
-			"and all sessions of clients end with it. With --data it goes to a node that does not run and has no znodes yet.\n" +
-			"/cairn is never touched; ephemerals, sessions and /zookeeper/config are not brought in.",
+		Long: "Replace the znodes with those from a cairn backup, a ZooKeeper snapshot, or the data directory\n" +
+			"of a stopped ZooKeeper 3.8 or 3.9. The replacement is atomic across all nodes. Ephemeral znodes,\n" +
+			"sessions and /zookeeper/config are not imported.\n\n" +
+			"Without --data, the znodes are sent to a running node, and all ZooKeeper client sessions expire.\n" +
+			"If the backup contains Kafka ACLs, quotas or users, they are restored too and overwrite the\n" +
+			"current ones. The rest of /cairn is unchanged.\n\n" +
+			"With --data, the znodes are written to a stopped node that has no znodes yet. ACLs, quotas and\n" +
+			"users are not restored in this mode.",
 		Example: "  cairn restore /backup/tree.cairn\n  cairn restore --data /var/lib/cairn /backup/tree.cairn\n" +
 			"  cairn restore --from-zookeeper /var/lib/zookeeper --data /var/lib/cairn",
 	}
 	addCarryFlags(c)
-	data := c.Flags().String("data", "", "data directory of a node that does not run")
-	from := c.Flags().String("from-zookeeper", "", "dataDir of a ZooKeeper that does not run")
-	logs := c.Flags().String("zookeeper-logs", "", "its dataLogDir, if it has one")
-	memory := c.Flags().String("memory", "", "how much memory the node may use, such as 512MiB, with --data; default is a share of the host's")
+	data := c.Flags().String("data", "", "data directory of a stopped node to restore into")
+	from := c.Flags().String("from-zookeeper", "", "dataDir of a stopped ZooKeeper server")
+	logs := c.Flags().String("zookeeper-logs", "", "dataLogDir of that ZooKeeper server, if it has one")
+	memory := c.Flags().String("memory", "", "with --data: the node's memory limit, such as 512MiB (default: a quarter of the machine's memory)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if (len(args) == 1) == (*from != "") || *logs != "" && *from == "" {
-			return usage("give a file, or a ZooKeeper's data directory with --from-zookeeper (and --zookeeper-logs)")
+			return usage("specify either a backup file or a ZooKeeper data directory with --from-zookeeper (and optionally --zookeeper-logs)")
 		}
 		r := &restoring{c: c, data: *data, from: *from, logs: *logs, memory: *memory}
 		if len(args) == 1 {
@@ -145,7 +149,7 @@ func (r *restoring) offline() error {
 	}
 	b, err := r.read(box.Limits.ZooKeeper.TreeBytesMax)
 	if errors.Is(err, znode.ErrTooLarge) || errors.Is(err, zkdata.ErrTooLarge) {
-		return fmt.Errorf("%w; a node with %d MiB of memory keeps trees of up to %d MiB: give more with --memory, here and to cairn start",
+		return fmt.Errorf("%w; a node with %d MiB of memory can hold up to %d MiB of znodes: raise --memory, both here and for cairn start",
 			err, box.Limits.Memory>>20, box.Limits.ZooKeeper.TreeBytesMax>>20)
 	}
 	if err != nil {
@@ -197,7 +201,7 @@ func (r *restoring) send(body io.Reader) error {
 		Reserved   int   `json:"reserved_left_out"`
 	}
 	if err := json.NewDecoder(answer.Body).Decode(&reply); err != nil {
-		return fmt.Errorf("read the answer: %w", err)
+		return fmt.Errorf("read the response: %w", err)
 	}
 	r.zxid, r.replacesWhatIsLive = reply.LastZxid, true
 	r.report = carry.Report{Nodes: reply.Nodes, Ephemerals: reply.Ephemerals, Reserved: reply.Reserved}
@@ -224,7 +228,7 @@ func (r *restoring) print() error {
 		out.line("Note: " + note + ".")
 	}
 	if r.replacesWhatIsLive {
-		out.line("All sessions of ZooKeeper clients have ended with it.")
+		out.line("All ZooKeeper client sessions have expired.")
 	}
 	return nil
 }

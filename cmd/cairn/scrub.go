@@ -17,13 +17,14 @@ import (
 func scrubCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "scrub [TOPIC]", Short: "Verify the stored data of all nodes now, and repair what is corrupt", Args: cobra.MaximumNArgs(1),
-		Long: "Verify every file of every running node, or the replicas of one topic, and repair corruption from good copies.\n" +
-			"Nodes also do this by themselves, once a week by default. The scrub continues if this command is interrupted.\n" +
-			"The exit code is 1 if corruption remains, records were lost, or something could not be verified.",
+		Long: "Verify every file of every running node, or the replicas of one topic, and repair corruption\n" +
+			"from intact copies. Nodes also scrub automatically, once a week by default. The scrub continues\n" +
+			"if this command is interrupted. The exit code is 1 if corruption remains, records were lost, or\n" +
+			"some data could not be verified.",
 	}
 	addHTTP(c)
-	status := c.Flags().Bool("status", false, "show each node's progress and the corruption it has found, and start nothing")
-	accept := c.Flags().Bool("accept-loss", false, "give up the records of TOPIC of which no reachable replica has a good copy, and clear its loss reports")
+	status := c.Flags().Bool("status", false, "show each node's progress and findings without starting a scrub")
+	accept := c.Flags().Bool("accept-loss", false, "discard the records of TOPIC that have no intact copy on a reachable replica, and clear its loss reports")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		request := doctor.ScrubRequest{AcceptLoss: *accept}
 		if len(args) > 0 {
@@ -31,9 +32,9 @@ func scrubCommand() *cobra.Command {
 		}
 		switch {
 		case *status && (*accept || len(args) > 0):
-			return usage("--status takes no topic and no --accept-loss")
+			return usage("--status cannot be combined with a topic or --accept-loss")
 		case (*accept || len(args) > 0) && request.Topic == "":
-			return usage("name a topic: cairn scrub [--accept-loss] TOPIC")
+			return usage("specify a topic: cairn scrub [--accept-loss] TOPIC")
 		case *status:
 			return scrubStatus(c)
 		}
@@ -48,7 +49,7 @@ func scrubCall(c *cobra.Command, method, path string, body []byte) (nodes []doct
 	}
 	err = consoleCall(c, method, path, body, &got)
 	if no := (*saidNo)(nil); errors.As(err, &no) && no.status == http.StatusNotFound {
-		err = errors.New("the node runs an older version of cairn, which has no scrub: upgrade it")
+		err = errors.New("the node runs an older version of cairn that does not support scrubbing: upgrade it")
 	}
 	return got.Nodes, err
 }
@@ -227,10 +228,10 @@ func scrubFindings(s doctor.ScrubStatus, ended bool) (lines []string, problems i
 		add(false, "loss accepted in partition %s: %s", r.Partition, r.Detail)
 	}
 	if s.Omitted > 0 {
-		add(false, "further reports, which the node's log has: %d", s.Omitted)
+		add(false, "additional reports in the node's log: %d", s.Omitted)
 	}
 	if s.Skipped > 0 && ended {
-		add(problems == 0, "partitions that are offline or still damaged, and were not verified completely: %d", s.Skipped)
+		add(problems == 0, "partitions not fully verified because they are offline or still corrupt: %d", s.Skipped)
 	}
 	return lines, problems
 }

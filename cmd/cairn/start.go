@@ -33,38 +33,39 @@ import (
 func startCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "start", Short: "Start a node: Kafka on :9092, ZooKeeper on :2181, HTTP on :9600", Args: cobra.NoArgs,
-		Long: "Start a node. With nothing said it keeps its data in ./cairn-data and listens on loopback. Every flag is also a\n" +
-			"key of cairn.toml (--config) and a variable: --data is CAIRN_DATA.",
+		Long: "Start a node. By default it stores its data in ./cairn-data and listens only on loopback. Each\n" +
+			"setting can also be given as a key in the configuration file (--config) or as an environment\n" +
+			"variable: for example, --data is CAIRN_DATA.",
 		Example: "  cairn start\n  cairn start --data /var/lib/cairn --lan\n  cairn start --zoo-cfg /etc/zookeeper/conf/zoo.cfg\n" +
 			"  cairn start --lan --join node-1.lan:9601 --join node-2.lan:9601 --join node-3.lan:9601",
 	}
 	d := configs.Defaults()
 	f := c.Flags()
-	f.String("config", os.Getenv("CAIRN_CONFIG"), "configuration file in TOML")
-	f.String("data", d.Data, "directory of everything that the node keeps")
-	f.String("kafka-listen", d.KafkaListen, "address for Kafka clients")
-	f.String("kafka-advertise", "", "host:port that Kafka clients are told; default is the address that they came in on")
-	f.String("zookeeper-listen", d.ZooKeeperListen, "address for ZooKeeper clients")
-	f.String("http-listen", d.HTTPListen, "address for metrics, health and ZooKeeper's admin commands")
-	f.StringSlice("join", nil, "host:port of every node of the cluster, this one among them, in the same order on all; repeated or with commas")
-	f.Int("node", 0, "which of --join this node is, from 1 on; default is the one whose address is this host's, with the port of --link-listen")
-	f.Int("box", 0, "the same as --node")
-	f.String("link-listen", d.LinkListen, "address for the other nodes of the cluster; default is its own of --join")
-	f.String("secret-file", "", "file with a cluster's secret: a machine that belongs to none looks for it on the LAN, and at the addresses of --join")
-	f.Int("expect", 0, "how many machines with that secret found the cluster, all that are switched on at the beginning; 0: only join one")
-	f.Bool("lan", false, "listen on all interfaces where no address is given")
-	f.String("zoo-cfg", "", "Apache ZooKeeper's zoo.cfg: the ZooKeeper wing alone, set up by it")
-	f.Bool("linearizable-reads", false, "ZooKeeper reads wait for a round among the servers, so that none shows an old value")
-	f.Bool("require-data", false, "start only where a node has its data already: a disk that is not mounted is no new node")
-	f.Bool("heed-settings", false, "honour each setting, or refuse to start, on data of the first release too")
-	f.Bool("public-metrics", false, "/metrics asks nobody for a login, though the cluster has users")
-	f.Bool("skip-busy-ports", false, "leave out a port for clients that another program has, until it is free")
-	f.String("roles", d.Roles, "what to serve: kafka, zookeeper, or both with a comma")
-	f.String("log-level", d.LogLevel, "debug, info, warn or error")
-	f.String("memory", "", "how much memory to use, such as 512MiB; default is a share of the host's")
-	f.String("clock", "", "trusted: the wall clock is right, retention by time may rely on it")
-	f.String("slow-requests", "", "log requests that take longer than this, such as 500ms, and what the time went to")
-	check := f.Bool("check", false, "say whether the settings are right, and start nothing")
+	f.String("config", os.Getenv("CAIRN_CONFIG"), "path of the TOML configuration file")
+	f.String("data", d.Data, "directory in which the node stores all its data")
+	f.String("kafka-listen", d.KafkaListen, "listen address for Kafka clients")
+	f.String("kafka-advertise", "", "host:port advertised to Kafka clients (default: the address that the client connected to)")
+	f.String("zookeeper-listen", d.ZooKeeperListen, "listen address for ZooKeeper clients")
+	f.String("http-listen", d.HTTPListen, "listen address for the HTTP API: metrics, health checks and admin commands")
+	f.StringSlice("join", nil, "host:port of every node of the cluster, including this one, in the same order on all nodes (repeatable or comma-separated)")
+	f.Int("node", 0, "this node's position in --join, starting at 1 (default: the entry with this machine's address and the port of --link-listen)")
+	f.Int("box", 0, "alias of --node")
+	f.String("link-listen", d.LinkListen, "listen address for the other nodes of the cluster; with --join, it defaults to this node's entry")
+	f.String("secret-file", "", "file with the join secret; a node without a cluster uses it to find one on the LAN or at the --join addresses")
+	f.Int("expect", 0, "initial number of machines that bootstrap a new cluster with the join secret; 0 only joins an existing cluster")
+	f.Bool("lan", false, "make listeners without an explicit address listen on all network interfaces")
+	f.String("zoo-cfg", "", "path of an Apache ZooKeeper zoo.cfg; the node serves only ZooKeeper, as configured by that file")
+	f.Bool("linearizable-reads", false, "make ZooKeeper reads linearizable: each read waits for a round trip between nodes and is never stale")
+	f.Bool("require-data", false, "refuse to start if the data directory holds no node, for example because its disk is not mounted")
+	f.Bool("heed-settings", false, "apply every setting or refuse to start, even on a data directory created by the first release, which ignored some settings")
+	f.Bool("public-metrics", false, "serve /metrics without authentication even if the cluster has users")
+	f.Bool("skip-busy-ports", false, "skip a client listener whose port is in use, and open it once the port is free")
+	f.String("roles", d.Roles, "protocols to serve: kafka, zookeeper, or both separated by a comma")
+	f.String("log-level", d.LogLevel, "log level: debug, info, warn or error")
+	f.String("memory", "", "memory limit, such as 512MiB (default: a quarter of the machine's or cgroup's memory)")
+	f.String("clock", "", "set to trusted to declare the wall clock correct, so that time-based retention can rely on it")
+	f.String("slow-requests", "", "log requests that take longer than this, such as 500ms, with the time spent in each stage")
+	check := f.Bool("check", false, "validate the settings and exit")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		cfg, err := configuration(c)
 		if err == nil && *check {
@@ -147,7 +148,7 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 		defer keeper.Stop()
 	}
 	if err := host.TimerSlack(timerSlack); err != nil {
-		log.Debug("timers keep their slack: a small request costs more", "error", err)
+		log.Debug("failed to set the timer slack; small requests will cost more", "error", err)
 	}
 	l := &life{cfg: cfg, site: site, keeper: keeper, log: log, out: out, restarts: service.RestartRequests()}
 	defer l.presence.end()
@@ -163,7 +164,7 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 		if !livesOn(err) || ctx.Err() != nil {
 			return err
 		}
-		log.Warn("starting anew", "reason", err)
+		log.Warn("restarting the node", "reason", err)
 	}
 }
 
@@ -171,7 +172,7 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 // to the service manager.
 func tellWaiting(log *slog.Logger, what string) {
 	if what == "" {
-		log.Info("the network is there: the start goes on")
+		log.Info("the network is available, continuing startup")
 		_ = service.Notify("STATUS=starting") // for people; the start does not need it
 		return
 	}
@@ -190,7 +191,7 @@ func unlessStopped(ctx context.Context, log *slog.Logger, err error) error {
 	if ctx.Err() == nil || !errors.Is(err, context.Cause(ctx)) {
 		return err
 	}
-	log.Info("stopped before the start was done", "reason", context.Cause(ctx))
+	log.Info("stopped during startup", "reason", context.Cause(ctx))
 	return nil
 }
 
@@ -221,7 +222,7 @@ func nodeConfig(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	}
 	if cfg.RequireData {
 		if id, err := datadir.Read(vfs.OS(), data); err != nil || id.Number == 0 {
-			return node.Config{}, errors.Join(fmt.Errorf("no node has its data in %s, and require-data wants one: is that disk mounted?", data), err)
+			return node.Config{}, errors.Join(fmt.Errorf("require-data is set, but %s contains no node data: is its disk mounted?", data), err)
 		}
 	}
 	slow, err := cfg.SlowFrom()

@@ -27,9 +27,9 @@ func topicCreate() *cobra.Command {
 		Use: "create TOPIC…", Short: "Create topics", Args: cobra.MinimumNArgs(1),
 		Example: "  cairn topic create sensors --partitions 3 --config retention.ms=86400000",
 	}
-	partitions := c.Flags().Int32("partitions", -1, "number of partitions; -1 is the broker's default")
-	replicas := c.Flags().Int16("replicas", -1, "replication factor; -1 grows with the number of nodes")
-	settings := c.Flags().StringArray("config", nil, "setting=value, repeated")
+	partitions := c.Flags().Int32("partitions", -1, "number of partitions; -1 uses the broker's default")
+	replicas := c.Flags().Int16("replicas", -1, "replication factor; -1 uses the broker's default, which grows with the number of nodes")
+	settings := c.Flags().StringArray("config", nil, "topic setting as name=value (repeatable)")
 	c.RunE = func(c *cobra.Command, names []string) error {
 		configs, err := assignments(*settings)
 		if err != nil {
@@ -86,7 +86,7 @@ func assignments(texts []string) (map[string]*string, error) {
 
 func topicList() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List topics", Args: cobra.NoArgs}
-	internal := c.Flags().Bool("internal", false, "list Kafka's own topics too")
+	internal := c.Flags().Bool("internal", false, "include internal topics")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		adm, err := admin(c)
 		if err != nil {
@@ -109,8 +109,8 @@ func topicList() *cobra.Command {
 }
 
 func topicDescribe() *cobra.Command {
-	c := &cobra.Command{Use: "describe TOPIC…", Short: "Show partitions, offsets and settings", Args: cobra.MinimumNArgs(1)}
-	all := c.Flags().Bool("all", false, "show all settings, not only those that were changed")
+	c := &cobra.Command{Use: "describe TOPIC…", Short: "Show the partitions, offsets and settings of topics", Args: cobra.MinimumNArgs(1)}
+	all := c.Flags().Bool("all", false, "show all settings, including defaults")
 	c.RunE = func(c *cobra.Command, names []string) error {
 		adm, err := admin(c)
 		if err != nil {
@@ -178,12 +178,12 @@ func describeTopic(c *cobra.Command, adm *kadm.Client, t kadm.TopicDetail, confi
 
 func topicAlter() *cobra.Command {
 	c := &cobra.Command{
-		Use: "alter TOPIC", Short: "Change settings or add partitions", Args: cobra.ExactArgs(1),
+		Use: "alter TOPIC", Short: "Change a topic's settings or add partitions", Args: cobra.ExactArgs(1),
 		Example: "  cairn topic alter sensors --config retention.ms=3600000 --partitions 6",
 	}
-	partitions := c.Flags().Int("partitions", 0, "grow to this many partitions")
-	set := c.Flags().StringArray("config", nil, "setting=value, repeated")
-	unset := c.Flags().StringArray("unset", nil, "setting to return to its default, repeated")
+	partitions := c.Flags().Int("partitions", 0, "increase the number of partitions to this value")
+	set := c.Flags().StringArray("config", nil, "topic setting as name=value (repeatable)")
+	unset := c.Flags().StringArray("unset", nil, "topic setting to reset to its default (repeatable)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		var changes []kadm.AlterConfig
 		configs, err := assignments(*set)
@@ -197,7 +197,7 @@ func topicAlter() *cobra.Command {
 			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 		}
 		if len(changes) == 0 && *partitions == 0 {
-			return usage("nothing to change: give --config, --unset or --partitions")
+			return usage("nothing to change: use --config, --unset or --partitions")
 		}
 		adm, err := admin(c)
 		if err != nil {
@@ -263,7 +263,7 @@ func topicDelete() *cobra.Command {
 func topicTrim() *cobra.Command {
 	c := &cobra.Command{Use: "trim TOPIC", Short: "Delete the records of one partition before an offset", Args: cobra.ExactArgs(1)}
 	partition := c.Flags().Int32("partition", 0, "partition")
-	before := c.Flags().Int64("before", -1, "first offset to keep; -1 deletes all that is acknowledged")
+	before := c.Flags().Int64("before", -1, "first offset to keep; -1 deletes all records up to the high watermark")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		adm, err := admin(c)
 		if err != nil {
@@ -281,7 +281,7 @@ func topicTrim() *cobra.Command {
 			if r.Err != nil {
 				return fmt.Errorf("trim %s-%d: %w", r.Topic, r.Partition, r.Err)
 			}
-			out.line(fmt.Sprintf("%s-%d starts at offset %d now.", r.Topic, r.Partition, r.LowWatermark))
+			out.line(fmt.Sprintf("%s-%d now starts at offset %d.", r.Topic, r.Partition, r.LowWatermark))
 			if out.json {
 				_ = out.object(map[string]any{"topic": r.Topic, "partition": r.Partition, "start": r.LowWatermark})
 			}

@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-const topicRecoverWarning = `Elect a leader for each partition that has none, from the replicas that are online, even if they
-are not in sync (an unclean leader election). Without TOPIC it covers all topics, internal ones too.
-Records that only offline replicas have are lost, also if those nodes return. Start every node that
-you still have first, then run this with --i-know-that-data-may-be-lost.`
+const topicRecoverWarning = `Elect a leader for each leaderless partition from its online replicas, even if they are not in sync
+(an unclean leader election). Without TOPIC, this covers all topics, including internal ones.
+Records that exist only on offline replicas are lost, even if those nodes return. First start every
+node that you still have, then run this command with --i-know-that-data-may-be-lost.`
 
 const (
 	// electionTimeout bounds the wait for new replicas to come online, and for the new leaders.
@@ -26,11 +26,11 @@ const (
 
 func topicRecover() *cobra.Command {
 	c := &cobra.Command{
-		Use: "recover [TOPIC…]", Short: "The last resort for partitions without a leader: go on with the replicas that are left",
+		Use: "recover [TOPIC…]", Short: "Force an unclean leader election for leaderless partitions (last resort)",
 		Long: topicRecoverWarning, Example: "  cairn topic recover --i-know-that-data-may-be-lost",
 	}
-	sure := c.Flags().Bool("i-know-that-data-may-be-lost", false, "do it")
-	empty := c.Flags().Bool("empty", false, "also restart partitions that have no online replica, empty and on other nodes")
+	sure := c.Flags().Bool("i-know-that-data-may-be-lost", false, "confirm that acknowledged records may be lost")
+	empty := c.Flags().Bool("empty", false, "also recreate partitions that have no online replica, as empty partitions on other nodes")
 	c.RunE = func(c *cobra.Command, names []string) error {
 		if !*sure {
 			return usage("%s", topicRecoverWarning)
@@ -44,7 +44,7 @@ func topicRecover() *cobra.Command {
 		out := newPrinter(c)
 		if len(rows) > 0 {
 			failed = errors.Join(out.table([]string{"TOPIC", "PARTITION", "LEADER", "RECORDS"}, rows), failed)
-			out.line("A partition is served once it has min.insync.replicas replicas in sync. Remove nodes that are lost with `cairn cluster remove`.")
+			out.line("A partition is available once it has min.insync.replicas in-sync replicas. Remove lost nodes with `cairn cluster remove`.")
 		} else if failed == nil {
 			out.line("Every partition has a leader.")
 		}
@@ -106,9 +106,9 @@ func replacements(p kadm.PartitionDetail, online []int32, allowed bool) ([]int32
 	others := slices.DeleteFunc(slices.Clone(online), func(id int32) bool { return slices.Contains(p.Replicas, id) })
 	switch {
 	case len(others) == 0:
-		return nil, fmt.Errorf("%s-%d has no online replica, and no other node can take it: add a node, or delete the topic", p.Topic, p.Partition)
+		return nil, fmt.Errorf("%s-%d has no online replica, and no other node can host it: add a node, or delete the topic", p.Topic, p.Partition)
 	case !allowed:
-		return nil, fmt.Errorf("%s-%d has no online replica: start a node of %v, or add --empty to give up its records", p.Topic, p.Partition, p.Replicas)
+		return nil, fmt.Errorf("%s-%d has no online replica: start one of the nodes %v, or add --empty to discard its records", p.Topic, p.Partition, p.Replicas)
 	}
 	first := int(p.Partition) % len(others)
 	return slices.Concat(others[first:], others[:first])[:min(len(p.Replicas), len(others))], nil

@@ -15,7 +15,7 @@ import (
 
 func tuneCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "tune", Short: "Fit the kernel's settings to cairn and to this machine, and take that back",
+		Use: "tune", Short: "Tune the kernel's settings for cairn on this machine, or revert them",
 	}
 	group(c)
 	c.AddCommand(tunePlan(), tuneCheck(), tuneApply(), tuneRevert(), tuneScript())
@@ -27,14 +27,14 @@ type tuned struct{ root, data string }
 
 func addMachine(c *cobra.Command) *tuned {
 	t := &tuned{}
-	c.Flags().StringVar(&t.data, "data", "", "the node's data directory: the rules follow its disk"+dataHelp)
+	c.Flags().StringVar(&t.data, "data", "", "the node's data directory, whose disk is tuned"+dataHelp)
 	addRoot(c, &t.root)
 	return t
 }
 
 func addRoot(c *cobra.Command, root *string) {
 	c.Flags().StringVar(root, "root", string(host.This),
-		"directory with the machine's /proc and /sys, as where a container has its host's files")
+		"directory that contains the machine's /proc and /sys, such as the host's root mounted in a container")
 }
 
 func (t *tuned) look() (tune.Facts, error) {
@@ -44,7 +44,7 @@ func (t *tuned) look() (tune.Facts, error) {
 	}
 	f := tune.Look(host.Root(t.root), data)
 	if f.Machine.Memory.Total == 0 {
-		return f, fmt.Errorf("--root %s: there is no machine's /proc", t.root)
+		return f, fmt.Errorf("--root %s: no /proc found in this directory", t.root)
 	}
 	return f, nil
 }
@@ -52,7 +52,7 @@ func (t *tuned) look() (tune.Facts, error) {
 // remedy says how settings are changed that are not as planned.
 func remedy(m host.Machine) string {
 	if m.Container != "" {
-		return "in a container, `cairn tune plan` says who can change them"
+		return "in a container, `cairn tune plan` explains how to change them"
 	}
 	return "`cairn tune apply` changes them"
 }
@@ -67,7 +67,7 @@ func many(n int) string {
 
 // addJournal is where the settings are noted that were changed.
 func addJournal(c *cobra.Command) *string {
-	return c.Flags().String("journal", "/var/lib/cairn-tune/journal.json", "file that says what the settings were before")
+	return c.Flags().String("journal", "/var/lib/cairn-tune/journal.json", "file that records the original values of the settings")
 }
 
 func openJournal(name string) (*tune.Journal, error) {
@@ -81,10 +81,12 @@ func openJournal(name string) (*tune.Journal, error) {
 func tunePlan() *cobra.Command {
 	c := &cobra.Command{
 		Use: "plan", Args: cobra.NoArgs,
-		Short: "Say what this machine is, and which settings would be changed and why",
-		Long: "Say what this machine is, and for each setting that matters to cairn what it is and what it\n" +
-			"should be. Nothing is changed.\n" +
-			"  change  cairn tune apply changes it\n  ok      as it should be\n  note    what no setting can mend",
+		Short: "Describe this machine, and show which kernel settings would be changed and why",
+		Long: "Describe this machine, and show the current and recommended value of each kernel setting that\n" +
+			"affects cairn. Nothing is changed.\n" +
+			"  change  cairn tune apply would change this setting\n" +
+			"  ok      the setting has the recommended value\n" +
+			"  note    an issue that no setting can fix",
 	}
 	t := addMachine(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -134,7 +136,7 @@ func printPlan(out printer, lines []tune.Line, notes []string) error {
 
 func tuneCheck() *cobra.Command {
 	c := &cobra.Command{
-		Use: "check", Short: "Say which settings are not as planned; exit code 1 when one is not",
+		Use: "check", Short: "List the kernel settings that differ from the plan; exit code 1 if any do",
 		Args: cobra.NoArgs,
 	}
 	t := addMachine(c)
@@ -158,9 +160,9 @@ func tuneCheck() *cobra.Command {
 func tuneApply() *cobra.Command {
 	c := &cobra.Command{
 		Use: "apply", Args: cobra.NoArgs,
-		Short: "Change the settings until the machine restarts; exit code 1 when the kernel refuses one",
-		Long: "Change the settings that `cairn tune plan` names, until the machine restarts. What they were is\n" +
-			"noted first, for `cairn tune revert`. Needs root.",
+		Short: "Apply the planned settings until the next reboot; exit code 1 if the kernel rejects one",
+		Long: "Apply the changes that `cairn tune plan` lists. They last until the next reboot. The original\n" +
+			"values are saved first, for `cairn tune revert`. Requires root.",
 	}
 	t, name := addMachine(c), addJournal(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -188,7 +190,7 @@ func printResults(out printer, results []tune.Result, err error, nothing string)
 	for _, r := range results {
 		if r.Error != "" {
 			failed++
-			out.line(fmt.Sprintf("failed  %s stays %s: %s", r.Name(), r.To, r.Error))
+			out.line(fmt.Sprintf("failed  %s remains %s: %s", r.Name(), r.To, r.Error))
 		} else {
 			out.line(fmt.Sprintf("changed %s from %s to %s", r.Name(), r.From, r.To))
 		}
@@ -214,21 +216,22 @@ func printResults(out printer, results []tune.Result, err error, nothing string)
 func tuneRevert() *cobra.Command {
 	c := &cobra.Command{
 		Use: "revert", Args: cobra.NoArgs,
-		Short: "Put back what the settings were before `cairn tune apply`; exit code 1 when one stays",
-		Long: "Put back what the settings were before the first `cairn tune apply` since the machine started.\n" +
-			"One that somebody has changed since is told and stays, unless --force is given. Needs root.",
+		Short: "Restore the settings that `cairn tune apply` changed; exit code 1 if one is not restored",
+		Long: "Restore the values that the settings had before the first `cairn tune apply` since boot. A\n" +
+			"setting that was modified after that is reported and left unchanged, unless you use --force.\n" +
+			"Requires root.",
 	}
 	var root string
 	addRoot(c, &root)
 	name := addJournal(c)
-	force := c.Flags().Bool("force", false, "put back also what somebody has changed since")
+	force := c.Flags().Bool("force", false, "also restore settings that were modified after they were applied")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		j, err := openJournal(*name)
 		if err != nil {
 			return err
 		}
 		results, err := tune.Revert(tune.Files(host.Root(root)), j, *force)
-		return printResults(newPrinter(c), results, err, "There is nothing to put back.")
+		return printResults(newPrinter(c), results, err, "There is nothing to revert.")
 	}
 	return c
 }
@@ -236,7 +239,7 @@ func tuneRevert() *cobra.Command {
 func tuneScript() *cobra.Command {
 	c := &cobra.Command{
 		Use: "script", Args: cobra.NoArgs,
-		Short:   "Print a shell script that changes the same settings without cairn",
+		Short:   "Print a shell script that applies the same settings without cairn",
 		Example: "  cairn tune script > tune.sh",
 	}
 	t := addMachine(c)

@@ -18,7 +18,7 @@ const (
 	serviceMoved    = "etc/systemd/system/cairn.service.d/data.conf"
 )
 
-const dataHelp = "; default is the installed service's, or else ./cairn-data"
+const dataHelp = " (default: the installed service's data directory, or else ./cairn-data)"
 
 // dataDir finds the data directory of this machine's node, for commands that ask no running node. The
 // first of these that says it counts: the flag, CAIRN_DATA, the file that CAIRN_CONFIG names, and the
@@ -32,7 +32,7 @@ func dataDir(said, root string) (string, error) {
 		cfg := configs.Defaults()
 		name := cmp.Or(os.Getenv("CAIRN_CONFIG"), filepath.Join(root, serviceSettings))
 		if err := cfg.ReadFile(name); err != nil && (os.Getenv("CAIRN_CONFIG") != "" || !errors.Is(err, fs.ErrNotExist)) {
-			return "", fmt.Errorf("find the node's data directory: %w; name it with --data", err)
+			return "", fmt.Errorf("find the node's data directory: %w; specify it with --data", err)
 		}
 		dir = cfg.Data
 	}

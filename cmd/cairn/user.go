@@ -24,31 +24,33 @@ import (
 
 func userCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "user", Short: "Create, list and delete the users who may log in, and change their passwords",
-		Long: "On a node's machine, root and the group cairn may do this. From elsewhere it takes a user with the role admin, and\n" +
-			"--ca. Kafka's clients log in at listeners that ask for it, such as SASL_SSL://:9093 among `listeners`; once there are\n" +
-			"users, the HTTP port asks for a login too.",
+		Use: "user", Short: "Manage users and their passwords, roles and certificates",
+		Long: "Manage users. On a node's machine, root and members of the group cairn can do this without a\n" +
+			"login. From another machine, log in as a user with the admin role and use --ca.\n\n" +
+			"Kafka clients authenticate on listeners that require it, such as SASL_SSL://:9093 in\n" +
+			"`listeners`. Once a user exists, the HTTP port also requires a login.",
 	}
 	addHTTP(c)
 	group(c)
-	c.AddCommand(userWithPassword("create", "Create a user"), userWithPassword("passwd", "Give a user another password"), userRole(), userCertificate(), userList(), userDelete())
+	c.AddCommand(userWithPassword("create", "Create a user"), userWithPassword("passwd", "Change a user's password"), userRole(), userCertificate(), userList(), userDelete())
 	return c
 }
 
 func userWithPassword(verb, short string) *cobra.Command {
 	c := &cobra.Command{
 		Use: verb + " NAME", Short: short, Args: cobra.ExactArgs(1),
-		Long:    "The password is asked for, or read from standard input or from a file: the first line counts.",
+		Long: "The command prompts for the password, or reads it from the first line of standard input or\n" +
+			"--password-file.",
 		Example: "  cairn user " + verb + " sensor-7\n  cairn user " + verb + " sensor-7 --password-file password.txt",
 	}
 	file, role, zookeeper := c.Flags().String("password-file", "", "file with the password"), new(string), new(bool)
 	secret, at, saved := new(string), new(string), new(string)
 	if verb == "create" {
-		zookeeper = c.Flags().Bool("zookeeper", false, "the user may log in to ZooKeeper too; what the cluster keeps for that is as good as the password")
-		secret = c.Flags().String("secret-file", "", "file with the cluster's secret: it makes users from elsewhere, without a login")
-		at = c.Flags().String("node", "", "with --secret-file: host:port of a node, where the others reach it; without it, the LAN is asked")
-		saved = c.Flags().String("save-ca", "", "with --secret-file: file for the certificate by which clients know the cluster")
-		role = c.Flags().String("role", "", "admin: may do everything; viewer: may read metrics and how the cluster stands")
+		zookeeper = c.Flags().Bool("zookeeper", false, "also allow ZooKeeper logins; the credential stored for this is as sensitive as the password")
+		secret = c.Flags().String("secret-file", "", "file with the join secret, to create the user from another machine without a login")
+		at = c.Flags().String("node", "", "with --secret-file: host:port of a node's cluster listener (default: discover a node on the LAN)")
+		saved = c.Flags().String("save-ca", "", "with --secret-file: save the cluster's CA certificate to this file")
+		role = c.Flags().String("role", "", "admin (full access) or viewer (read access to metrics and cluster status)")
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := access.CheckName(args[0]); err != nil {
@@ -71,7 +73,7 @@ func userWithPassword(verb, short string) *cobra.Command {
 			return err
 		}
 		newPrinter(c).line(map[string]string{
-			"create": "Created user " + args[0] + ".", "passwd": "User " + args[0] + " has another password.",
+			"create": "Created user " + args[0] + ".", "passwd": "User " + args[0] + " has a new password.",
 		}[verb])
 		return nil
 	}
@@ -124,12 +126,12 @@ func askPassword(c *cobra.Command, file string) (string, error) {
 			return "", err
 		}
 	case terminal.Is(in):
-		answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), "Password: ", "Once more: ")
+		answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), "Password: ", "Repeat password: ")
 		if err != nil {
 			return "", err
 		}
 		if password = answers[0]; password != answers[1] {
-			return "", errors.New("the two passwords differ")
+			return "", errors.New("the passwords do not match")
 		}
 	default:
 		b, err := io.ReadAll(io.LimitReader(in, secretMax))
@@ -169,9 +171,9 @@ func userCall(c *cobra.Command, verb string, q node.UserChange) error {
 
 func userRole() *cobra.Command {
 	return &cobra.Command{
-		Use: "role NAME [ROLE]", Short: "Make a user an admin or a viewer, or neither", Args: cobra.RangeArgs(1, 2),
-		Long: "An admin may do everything, and a viewer may read metrics and how the cluster stands. Without a role a user may do\n" +
-			"what ACLs allow.",
+		Use: "role NAME [ROLE]", Short: "Set a user's role to admin or viewer, or remove the role", Args: cobra.RangeArgs(1, 2),
+		Long: "An admin has full access. A viewer can read metrics and the cluster status. A user without a\n" +
+			"role can do only what the ACLs allow. Omit ROLE to remove the user's role.",
 		Example: "  cairn user role anna admin\n  cairn user role anna",
 		RunE: func(c *cobra.Command, args []string) error {
 			role, err := access.ParseRole(strings.Join(args[1:], ""))
@@ -192,16 +194,17 @@ func keyFile(user string) string { return strings.ReplaceAll(user, "/", "_") + "
 
 func userCertificate() *cobra.Command {
 	c := &cobra.Command{
-		Use: "certificate NAME", Short: "Write a key and a certificate by which a user logs in without a password", Args: cobra.ExactArgs(1),
-		Long:    "The file is a secret: whoever has it is that user. Kafka's clients show it at listeners that ask for certificates.",
+		Use: "certificate NAME", Short: "Issue a key and a client certificate with which a user can log in by mTLS", Args: cobra.ExactArgs(1),
+		Long: "Write a key and a client certificate to a PEM file. Keep the file secret: it is enough to log in\n" +
+			"as the user. Kafka clients present it on listeners that request client certificates.",
 		Example: "  cairn user certificate sensor-7\n  cairn user certificate sensor-7 --renew --to new.pem",
 	}
-	to := c.Flags().String("to", "", "file to write; default is NAME.pem; a file that is there stays")
-	renew := c.Flags().Bool("renew", false, "certificates that the user has got before count no more; connections that are open stay")
+	to := c.Flags().String("to", "", "file to write, which must not exist yet (default: NAME.pem)")
+	renew := c.Flags().Bool("renew", false, "revoke the user's earlier certificates; open connections are not closed")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		file, err := os.OpenFile(cmp.Or(*to, keyFile(args[0])), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if errors.Is(err, os.ErrExist) {
-			return fmt.Errorf("%w: it may be in use; name another with --to", err)
+			return fmt.Errorf("%w: it may be in use; choose another file with --to", err)
 		}
 		if err != nil {
 			return err
@@ -225,7 +228,7 @@ func userCertificate() *cobra.Command {
 
 func userList() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List the users and how each can log in", Args: cobra.NoArgs,
+		Use: "list", Short: "List the users with their roles and SASL mechanisms", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var list []node.UserShown
 			if err := consoleCall(c, http.MethodPost, "/users", []byte("{}"), &list); err != nil {
@@ -242,7 +245,7 @@ func userList() *cobra.Command {
 
 func userDelete() *cobra.Command {
 	return &cobra.Command{
-		Use: "delete NAME", Short: "Delete a user and end the user's connections", Args: cobra.ExactArgs(1),
+		Use: "delete NAME", Short: "Delete a user and close the user's connections", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := userCall(c, "delete", node.UserChange{Name: args[0]}); err != nil {
 				return err

@@ -88,7 +88,7 @@ func obstacles(ctx context.Context, client *kgo.Client, met *retries, topics ...
 	adm := kadm.NewClient(client) // it shares the client, which its owner closes
 	meta, err := adm.Metadata(ctx, topics...)
 	if err != nil {
-		return "the cluster does not answer: " + err.Error()
+		return "the cluster is not responding: " + err.Error()
 	}
 	var found []string
 	for _, t := range meta.Topics.Sorted() {
@@ -114,7 +114,7 @@ func obstacles(ctx context.Context, client *kgo.Client, met *retries, topics ...
 		found = append(found[:shown], fmt.Sprintf("%d more", more))
 	}
 	if len(found) == 0 {
-		return "no answer yet"
+		return "no response yet"
 	}
 	return strings.Join(found, ", ")
 }

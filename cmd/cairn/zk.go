@@ -12,8 +12,8 @@ import (
 
 func zkCommand() *cobra.Command {
 	c := &cobra.Command{Use: "zk", Short: "Read and write znodes of a ZooKeeper server"}
-	c.PersistentFlags().Var(newServers("CAIRN_SERVERS", "2181", true), "servers", "ZooKeeper addresses host:port, several with commas, and a chroot behind them (or CAIRN_SERVERS)")
-	c.PersistentFlags().String("auth", "", "user:password of the digest scheme")
+	c.PersistentFlags().Var(newServers("CAIRN_SERVERS", "2181", true), "servers", "ZooKeeper connect string: comma-separated host:port addresses and an optional chroot (or CAIRN_SERVERS)")
+	c.PersistentFlags().String("auth", "", "digest credentials as user:password")
 	addLogin(c)
 	group(c)
 	c.AddCommand(zkGet(), zkList(), zkSet(), zkCreate(), zkDelete(), zkStat(), zkWatch())
@@ -96,7 +96,7 @@ func orRoot(path string) string {
 
 func zkSet() *cobra.Command {
 	c := &cobra.Command{Use: "set PATH DATA", Short: "Replace a znode's data", Args: cobra.ExactArgs(2)}
-	version := c.Flags().Int32("version", -1, "only if the znode has this version")
+	version := c.Flags().Int32("version", -1, "set the data only if the znode has this version")
 	c.RunE = zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
 		stat, err := conn.Set(args[0], []byte(args[1]), *version)
 		if err != nil {
@@ -109,7 +109,7 @@ func zkSet() *cobra.Command {
 
 func zkCreate() *cobra.Command {
 	c := &cobra.Command{Use: "create PATH [DATA]", Short: "Create a znode", Args: cobra.RangeArgs(1, 2)}
-	sequence := c.Flags().BoolP("sequential", "s", false, "append a number that the server counts")
+	sequence := c.Flags().BoolP("sequential", "s", false, "append a sequence number to the name")
 	parents := c.Flags().BoolP("parents", "p", false, "create missing parents")
 	c.RunE = zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
 		var data []byte
@@ -169,7 +169,7 @@ func deleteBelow(conn *znodes, path string) error {
 
 func zkStat() *cobra.Command {
 	return &cobra.Command{
-		Use: "stat PATH", Short: "Show a znode's versions, times and owner", Args: cobra.ExactArgs(1),
+		Use: "stat PATH", Short: "Show a znode's version, timestamps and ephemeral owner", Args: cobra.ExactArgs(1),
 		RunE: zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
 			ok, stat, err := conn.Exists(args[0])
 			if err == nil && !ok {
@@ -193,7 +193,7 @@ func printStat(out printer, path string, s *zk.Stat) error {
 
 func zkWatch() *cobra.Command {
 	return &cobra.Command{
-		Use: "watch PATH", Short: "Print what happens to a znode and its children until interrupted", Args: cobra.ExactArgs(1),
+		Use: "watch PATH", Short: "Print events on a znode and its list of children until interrupted", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			conn, err := zooKeeper(c)
 			if err != nil {

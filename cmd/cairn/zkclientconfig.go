@@ -16,12 +16,12 @@ type zookeeperSettings struct {
 func (z zookeeperSettings) remarks(comment string) string {
 	text := ""
 	if z.TLS && z.OwnKeys {
-		text += comment + " " + caFile + ": the certificate of the authority that has signed the keys of the servers.\n"
+		text += comment + " " + caFile + ": the certificate of the CA that signed the servers' certificates.\n"
 	} else if z.TLS {
-		text += comment + " " + caFile + ": the cluster's certificate, from `cairn cluster ca`.\n"
+		text += comment + " " + caFile + ": the cluster's CA certificate, from `cairn cluster ca`.\n"
 	}
 	if z.user != "" {
-		text += comment + " The user must have been made with `cairn user create --zookeeper`.\n"
+		text += comment + " The user must have been created with `cairn user create --zookeeper`.\n"
 	}
 	return text
 }
@@ -34,7 +34,7 @@ func kazooSettings(z zookeeperSettings) string {
 	var b strings.Builder
 	b.WriteString(z.remarks("#"))
 	if z.user != "" {
-		b.WriteString("# It needs the package pure-sasl.\nimport os\n\n")
+		b.WriteString("# Requires the pure-sasl package.\nimport os\n\n")
 	}
 	fmt.Fprintf(&b, "settings = {\n    \"hosts\": %s,\n", literal(strings.Join(z.Servers, ",")))
 	if z.user != "" {

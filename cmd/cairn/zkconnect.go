@@ -77,7 +77,7 @@ func zooKeeper(c *cobra.Command) (*znodes, error) {
 			return &znodes{conn, chroot}, nil
 		case err := <-refused:
 			conn.Close()
-			return nil, fmt.Errorf("ZooKeeper at %s does not let %s in: %w", text, who.user, err)
+			return nil, fmt.Errorf("ZooKeeper at %s rejected the login of %s: %w", text, who.user, err)
 		case <-ctx.Done():
 			conn.Close()
 			reason := errors.New("no session within " + dialTime.String())

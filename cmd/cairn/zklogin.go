@@ -64,7 +64,7 @@ func (c *saslConn) logIn() error {
 	}
 	if len(challenge) == 0 {
 		if c.must {
-			return errors.New("nobody can log in there: leave --user away")
+			return errors.New("the server does not support SASL authentication: omit --user")
 		}
 		return nil
 	}
@@ -74,7 +74,7 @@ func (c *saslConn) logIn() error {
 	}
 	last, err := c.say(answer)
 	if err == nil && !check.Check(last) {
-		err = errors.New("the server does not know the password itself")
+		err = errors.New("the server failed to prove that it knows the password")
 	}
 	return err
 }
@@ -96,7 +96,7 @@ func (c *saslConn) say(token []byte) ([]byte, error) {
 		return nil, io.ErrUnexpectedEOF
 	}
 	if code := int32(binary.BigEndian.Uint32(reply[saslReplyHeader-4:])); code != 0 {
-		return nil, fmt.Errorf("the user or the password is wrong, or the user was not made for ZooKeeper (error %d)", code)
+		return nil, fmt.Errorf("wrong user name or password, or the user was not created with --zookeeper (error %d)", code)
 	}
 	body := reply[saslReplyHeader:]
 	if len(body) < 4 || int32(binary.BigEndian.Uint32(body)) <= 0 {
@@ -112,7 +112,7 @@ func readFrame(r io.Reader) ([]byte, error) {
 	}
 	n := binary.BigEndian.Uint32(length[:])
 	if n > saslFrameMax {
-		return nil, fmt.Errorf("a frame of %d bytes: this is no ZooKeeper", n)
+		return nil, fmt.Errorf("received a frame of %d bytes: this is not a ZooKeeper server", n)
 	}
 	frame := make([]byte, n)
 	_, err := io.ReadFull(r, frame)

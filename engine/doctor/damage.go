@@ -53,9 +53,9 @@ func DescribeDamage(r damage.Report) string {
 	case r.State == damage.Lost && accept != "":
 		return fmt.Sprintf("partition %s was corrupt and %s: %s. The damaged bytes are in %s. %s clears this report", r.Partition, r.Cause, r.Detail, r.Path, accept)
 	case r.State == damage.Waiting && accept != "":
-		return fmt.Sprintf("corruption in %s: %s. The repair continues when a good copy is reachable; %s gives the records up", where, r.Detail, accept)
+		return fmt.Sprintf("corruption in %s: %s. The repair continues when an intact copy is reachable; %s discards the records instead", where, r.Detail, accept)
 	case r.State == damage.Unrepairable && accept != "":
-		return fmt.Sprintf("corruption in %s: %s. Restore the file from a backup, or give the records up with %s", where, r.Detail, accept)
+		return fmt.Sprintf("corruption in %s: %s. Restore the file from a backup, or discard the records with %s", where, r.Detail, accept)
 	case r.State == damage.Repairing && r.Detail == "":
 		return fmt.Sprintf("corruption in %s is being repaired", where)
 	}

@@ -132,24 +132,24 @@ func (d *diagnosis) say(g Grade, format string, args ...any) {
 func (d *diagnosis) process(f *Facts) {
 	switch {
 	case f.Failed != nil:
-		d.say(Bad, "this node can serve no more and must be started again: %v", f.Failed)
+		d.say(Bad, "this node has failed and must be restarted: %v", f.Failed)
 	case f.Unready != nil:
-		d.say(Bad, "this node serves no clients: %v", f.Unready)
+		d.say(Bad, "this node is not serving clients: %v", f.Unready)
 	default:
-		d.say(Fine, "this node serves clients")
+		d.say(Fine, "this node is serving clients")
 	}
 	if f.Ensemble.Differs {
-		d.say(Bad, "this node's znodes differ from the others', and are fetched anew: look at its memory and its disk")
+		d.say(Bad, "this node's znodes differ from those of the other nodes and are being resynchronised: check its memory and its disk")
 	}
 	if err := f.Ensemble.Snapshot.Err; err != nil {
-		d.say(Bad, "the last snapshot of the znodes could not be written, and is tried again: %v", err)
+		d.say(Bad, "the last snapshot of the znodes failed and will be retried: %v", err)
 	}
 }
 
 // members says who is missing, and how many more may go.
 func (d *diagnosis) members(c ensemble.Cluster) {
 	if c.Trouble != "" && c.Leader == 0 {
-		d.say(Bad, "nothing can be written: %s", c.Trouble)
+		d.say(Bad, "the cluster cannot accept writes: %s", c.Trouble)
 	}
 	voters, alive := 0, 0
 	var builds []string
@@ -165,11 +165,11 @@ func (d *diagnosis) members(c ensemble.Cluster) {
 			d.say(Note, "node %d at %s has not joined the ensemble: start it, or remove it with `cairn cluster remove %d`", m.Server, m.Peer, m.Server)
 		case m.State == "leaving":
 		case !m.Alive:
-			d.say(Bad, "node %d at %s is not heard: start it, or see why the others cannot reach it", m.Server, m.Peer)
+			d.say(Bad, "node %d at %s is unreachable: start it, or check its network connection to the other nodes", m.Server, m.Peer)
 		case m.State == "joining":
 			d.say(Note, "node %d is joining and does not vote yet", m.Server)
 		case m.Behind > membersBehindMax:
-			d.say(Note, "node %d is %d entries behind: it catches up, or is too slow", m.Server, m.Behind)
+			d.say(Note, "node %d is %d raft log entries behind: it is catching up, or is too slow", m.Server, m.Behind)
 		}
 		if m.Build != "" && !slices.Contains(builds, m.Build) {
 			builds = append(builds, m.Build)
@@ -182,7 +182,7 @@ func (d *diagnosis) members(c ensemble.Cluster) {
 	switch {
 	case len(c.Members) < 2 || c.Leader == 0:
 	case voters == 1:
-		d.say(Note, "one of %d nodes votes: without node %d nothing can be written; with three nodes any one may fail", len(c.Members), c.Leader)
+		d.say(Note, "only one of %d nodes is a voter: writes stop if node %d fails; a cluster of three nodes tolerates the failure of any one", len(c.Members), c.Leader)
 	case spare == 0:
 		d.say(Note, "%d of %d voting nodes are there, and as many are needed: when one more fails, nothing can be written", alive, voters)
 	default:
@@ -244,7 +244,7 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 		}
 	}
 	if len(offline) > 0 && len(lost) == 0 {
-		d.say(Note, "start the nodes of the partitions that have no leader. If they are lost for good, %s", repair.advice())
+		d.say(Note, "start the nodes that host the leaderless partitions. If those nodes are permanently lost, %s", repair.advice())
 	}
 	if len(offline)+len(corrupt)+len(lost)+len(refused)+len(lacking) == 0 {
 		d.say(Fine, "all %d partitions are led and have their replicas", count)
@@ -263,7 +263,7 @@ func (d *diagnosis) brokers(s *catalog.Snapshot) {
 	for b := range s.Brokers() {
 		for _, dir := range b.LogDirs {
 			if dir.Failed {
-				d.say(Bad, "node %d cannot use its log directory %s: look at that disk, and at the node's log", b.ID, dir.Path)
+				d.say(Bad, "node %d cannot use its log directory %s: check that disk and the node's log", b.ID, dir.Path)
 			}
 		}
 		if n := len(b.Offline); n > 0 {
@@ -271,7 +271,7 @@ func (d *diagnosis) brokers(s *catalog.Snapshot) {
 		}
 	}
 	if s.Rebalance.Paused {
-		d.say(Note, "replicas and votes do not move by themselves: `cairn cluster rebalance resume` lets them")
+		d.say(Note, "automatic rebalancing of replicas and voters is paused: resume it with `cairn cluster rebalance resume`")
 	}
 }
 
@@ -288,7 +288,7 @@ func (d *diagnosis) unreachable(c ensemble.Cluster, s *catalog.Snapshot) {
 		}
 	}
 	if len(nodes) > 0 {
-		d.say(Bad, "Kafka clients on other machines do not reach the partitions that these nodes lead: %s; start them with --lan or --kafka-listen", strings.Join(nodes, ", "))
+		d.say(Bad, "Kafka clients on other machines cannot reach the partitions led by these nodes, which advertise only loopback: %s; start the nodes with --lan or --kafka-listen", strings.Join(nodes, ", "))
 	}
 }
 
@@ -322,7 +322,7 @@ func (d *diagnosis) settings(f *Facts) {
 	for _, u := range f.Unkept {
 		switch {
 		case u.Grave:
-			d.say(Bad, "the setting %s is not honoured: %s", u.Name, u.Why)
+			d.say(Bad, "the setting %s is not applied: %s", u.Name, u.Why)
 		case u.Why != "":
 			d.say(Note, "the setting %s has no effect: %s", u.Name, u.Why)
 		default:
@@ -330,7 +330,7 @@ func (d *diagnosis) settings(f *Facts) {
 		}
 	}
 	if len(harmless) > 0 {
-		d.say(Note, "these settings of Kafka have no effect in cairn: %s", strings.Join(harmless, ", "))
+		d.say(Note, "these Kafka settings have no effect in cairn: %s", strings.Join(harmless, ", "))
 	}
 	if f.Catalog == nil {
 		return
@@ -342,25 +342,25 @@ func (d *diagnosis) settings(f *Facts) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
-		d.say(Note, "the setting %s has no effect, and topics have it: %s", name, few(topics[name]))
+		d.say(Note, "the setting %s has no effect, but is set on these topics: %s", name, few(topics[name]))
 	}
 }
 
 func (d *diagnosis) space(f *Facts) {
 	switch s := f.Space; {
 	case s.Waits:
-		d.say(Bad, "the disk is full, and this node can write nothing: make room; it goes on by itself")
+		d.say(Bad, "the disk is full, and this node cannot write: free some space, and the node resumes automatically")
 	case s.Out():
-		d.say(Bad, "the disk is full, and ZooKeeper clients can add nothing: delete topics, znodes or other files")
+		d.say(Bad, "the disk is full, and ZooKeeper clients cannot add data: delete topics, znodes or other files")
 	case s.Short():
-		d.say(Bad, "the disk is nearly full, and ZooKeeper clients can write no more than 4 KiB at once: delete topics, znodes or other files")
+		d.say(Bad, "the disk is nearly full, and ZooKeeper writes are limited to 4 KiB each: delete topics, znodes or other files")
 	}
 	if most := f.Ensemble.TreeBytesMax; most > 0 {
 		switch used := f.Ensemble.TreeBytes * 100 / most; {
 		case used >= strain.FullPercentFailing:
-			d.say(Bad, "znodes take %d %% of the memory that they may take: delete some, or give cairn more with --memory", used)
+			d.say(Bad, "znodes use %d %% of their memory limit: delete some, or give cairn more memory with --memory", used)
 		case used >= strain.FullPercentLow:
-			d.say(Note, "znodes take %d %% of the memory that they may take", used)
+			d.say(Note, "znodes use %d %% of their memory limit", used)
 		}
 	}
 }
@@ -380,11 +380,11 @@ func (d *diagnosis) machine(m *strain.Machine) {
 func (d *diagnosis) time(f *Facts) {
 	switch {
 	case f.GoodClock:
-		d.say(Fine, "the clock is synchronised, or vouched for")
+		d.say(Fine, "the clock is synchronised or trusted")
 	case !f.Credible:
-		d.say(Bad, "the clock shows %s: retention by time waits until it is right; run an NTP client", f.Clock.UTC().Format(time.DateOnly))
+		d.say(Bad, "the clock shows %s: time-based retention is suspended until the clock is correct; run an NTP client", f.Clock.UTC().Format(time.DateOnly))
 	default:
-		d.say(Note, "the kernel does not say that the clock is synchronised; run an NTP client, or start with --clock trusted")
+		d.say(Note, "the kernel does not report the clock as synchronised; run an NTP client, or start with --clock trusted")
 	}
 }
 
@@ -393,17 +393,17 @@ const certificateSoon = 30 * 24 * time.Hour
 
 func (d *diagnosis) certificate(f *Facts) {
 	if len(f.NeedsClock) > 0 && !f.GoodClock {
-		d.say(Bad, "nobody can log in with %s while nothing keeps the clock right: run an NTP client, or start with --clock trusted", strings.Join(f.NeedsClock, " or "))
+		d.say(Bad, "logins with %s are refused while the clock is not synchronised: run an NTP client, or start with --clock trusted", strings.Join(f.NeedsClock, " or "))
 	}
 	switch left := f.Certificate.Sub(f.Clock); {
 	case f.Certificate.IsZero() || !f.Credible || left > certificateSoon:
 	case left <= 0:
-		d.say(Bad, "the certificate that clients are shown has ended on %s: put a new one into its file", f.Certificate.UTC().Format(time.DateOnly))
+		d.say(Bad, "the server's TLS certificate expired on %s: replace the certificate in its file", f.Certificate.UTC().Format(time.DateOnly))
 	default:
-		d.say(Note, "the certificate that clients are shown ends on %s: put a new one into its file before", f.Certificate.UTC().Format(time.DateOnly))
+		d.say(Note, "the server's TLS certificate expires on %s: replace the certificate in its file before then", f.Certificate.UTC().Format(time.DateOnly))
 	}
 	if !f.GoodClock && !f.Certificate.IsZero() {
-		d.say(Note, "the dates of clients' certificates are not looked at while nothing keeps the clock right")
+		d.say(Note, "the validity dates of client certificates are not checked while the clock is not synchronised")
 	}
 }
 
@@ -428,11 +428,11 @@ func (d *diagnosis) open(doors map[string]net.Addr) {
 	slices.Sort(open)
 	switch {
 	case len(open) > 0:
-		d.say(Note, "whoever reaches this node may read and write, because no login is asked for: %s", strings.Join(open, ", "))
+		d.say(Note, "these listeners are open to the network without authentication, so any client can read and write: %s", strings.Join(open, ", "))
 	case login:
-		d.say(Fine, "other machines reach this node only where clients log in")
+		d.say(Fine, "all listeners that are open to the network require authentication")
 	default:
-		d.say(Fine, "this node is reached from this machine alone")
+		d.say(Fine, "this node accepts clients only from this machine")
 	}
 }
 

@@ -21,8 +21,8 @@ func (r *recovery) add(s *catalog.Snapshot, p *catalog.Partition) {
 // advice is the command with its consequences.
 func (r *recovery) advice() string {
 	if !r.empty {
-		return "`cairn topic recover --i-know-that-data-may-be-lost` elects leaders from the replicas that are left, which may lack the last records"
+		return "`cairn topic recover --i-know-that-data-may-be-lost` elects leaders from the remaining replicas, which may lack the latest records"
 	}
-	return "`cairn topic recover --empty --i-know-that-data-may-be-lost` elects leaders from the replicas that are left, which may lack the last records, " +
-		"and restarts the partitions that have no replica left without any records"
+	return "`cairn topic recover --empty --i-know-that-data-may-be-lost` elects leaders from the remaining replicas, which may lack the latest records, " +
+		"and recreates partitions that have no replica left as empty partitions"
 }

@@ -61,7 +61,7 @@ func (d *diagnosis) limits(f *Facts) {
 // an operator, so a nearly full account is a problem only if new clients are refused.
 func (d *diagnosis) clientState(u budget.Usage) {
 	if u.EvictingEarly {
-		d.say(Bad, "node %d replicates more producer state than fits its memory, so retries may cause duplicates after it becomes a leader: "+
+		d.say(Bad, "node %d replicates more producer state than fits in its memory, so retries may cause duplicates after it becomes a leader: "+
 			"give it as much --memory as the other nodes", u.Node)
 	}
 	if u.Limit <= 0 || u.Used*100/u.Limit < strain.FullPercentLow {
