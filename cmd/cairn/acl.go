@@ -135,7 +135,7 @@ func aclGive(verb, short string) *cobra.Command {
 			return nil
 		})
 		if made > 0 {
-			newPrinter(c).line(fmt.Sprintf("%d ACLs are in place.", made))
+			newPrinter(c).line("Created " + count(made, "ACL") + ".")
 		}
 		return err
 	}
@@ -187,7 +187,7 @@ func aclRemove() *cobra.Command {
 			err = remove(kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny))
 		}
 		if err == nil {
-			newPrinter(c).line(fmt.Sprintf("%d ACLs removed.", gone))
+			newPrinter(c).line("Removed " + count(gone, "ACL") + ".")
 		}
 		return err
 	}

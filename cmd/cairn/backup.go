@@ -141,7 +141,8 @@ func backup(c *cobra.Command, format string, name func(zxid int64) string) error
 		return fmt.Errorf("backup: %w", err)
 	}
 	out := newPrinter(c)
-	out.line(fmt.Sprintf("Wrote %s: %d znodes, %d bytes, as of zxid 0x%x. %d ephemerals were left out.", to, nodes, size, zxid, left))
+	out.line(fmt.Sprintf("Wrote %s: %s, %s, as of zxid 0x%x. Skipped %s.",
+		to, count(nodes, "znode"), count(size, "byte"), zxid, count(left, "ephemeral znode")))
 	if out.json {
 		return out.object(map[string]any{"file": to, "nodes": nodes, "bytes": size, "zxid": fmt.Sprintf("0x%x", zxid), "ephemerals_left_out": left})
 	}

@@ -106,7 +106,7 @@ func printCluster(out printer, got clusterState) error {
 		}
 	}
 	if got.Leader != 0 {
-		line := fmt.Sprintf("server %d leads; %d of %d voters are alive; zxid 0x%x, term %d, rules %d", got.Leader, alive, voters, got.Zxid, got.Term, got.Rules)
+		line := fmt.Sprintf("server %d leads; %d of %s alive; zxid 0x%x, term %d, rules %d", got.Leader, alive, count(voters, "voter"), got.Zxid, got.Term, got.Rules)
 		if len(got.Ensemble) > node.ClusterDigits {
 			line += "; cluster " + got.Ensemble[:node.ClusterDigits] // as it is announced on the LAN
 		}
@@ -340,9 +340,9 @@ func printRecovery(out printer, got ensemble.Recovery, next string) error {
 	if out.json {
 		return out.object(got)
 	}
-	out.line(fmt.Sprintf("server %d votes alone from now on, with %d znodes, from zxid 0x%x.", got.Box, got.Nodes, got.Zxid))
+	out.line(fmt.Sprintf("server %d is now the only voter, with %s at zxid 0x%x.", got.Box, count(got.Nodes, "znode"), got.Zxid))
 	if got.Entries > 0 {
-		out.line(fmt.Sprintf("%d entries of its log that may not have been acknowledged to anybody were kept.", got.Entries))
+		out.line(fmt.Sprintf("Kept %s from its raft log that may never have been acknowledged.", count(got.Entries, "proposal")))
 	}
 	if len(got.ServersAway) > 0 {
 		slices.Sort(got.ServersAway)

@@ -119,7 +119,7 @@ func (u *updating) run(ctx context.Context) error {
 		}
 		switch step.Action {
 		case rollout.Done:
-			say(fmt.Sprintf("all %d nodes run version %s", len(nodes), u.version))
+			say(fmt.Sprintf("the cluster runs version %s on %s", u.version, count(len(nodes), "node")))
 			return nil
 		case rollout.Stop:
 			return errors.New(step.Why)

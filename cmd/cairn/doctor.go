@@ -51,7 +51,7 @@ func doctorCommand() *cobra.Command {
 			}
 		}
 		if bad > 0 {
-			return fmt.Errorf("%d problems found", bad)
+			return fmt.Errorf("%s found", count(bad, "problem"))
 		}
 		return nil
 	}

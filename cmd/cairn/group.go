@@ -82,7 +82,7 @@ func describeGroup(out printer, g kadm.DescribedGroupLag) error {
 	if g.State == "Dead" {
 		return fmt.Errorf("group %s does not exist", g.Group)
 	}
-	out.line(fmt.Sprintf("Group %s: %s, %d members, lag %d", g.Group, g.State, len(g.Members), g.Lag.Total()))
+	out.line(fmt.Sprintf("Group %s: %s, %s, lag %d", g.Group, g.State, count(len(g.Members), "member"), g.Lag.Total()))
 	var rows [][]any
 	for _, l := range g.Lag.Sorted() {
 		member, host := "-", "-"

@@ -80,18 +80,11 @@ func idleSummary(found, deleted int, dryRun bool) string {
 	case found == 0:
 		return "No group has been idle for that long. Nothing was deleted."
 	case dryRun:
-		return fmt.Sprintf("Would delete %s. Nothing was deleted (--dry-run).", idleGroups(found))
+		return fmt.Sprintf("Would delete %s. Nothing was deleted (--dry-run).", count(found, "idle group"))
 	case deleted < found:
-		return fmt.Sprintf("Deleted %d of %s.", deleted, idleGroups(found))
+		return fmt.Sprintf("Deleted %d of %s.", deleted, count(found, "idle group"))
 	}
-	return fmt.Sprintf("Deleted %s.", idleGroups(deleted))
-}
-
-func idleGroups(n int) string {
-	if n == 1 {
-		return "1 idle group"
-	}
-	return fmt.Sprint(n, " idle groups")
+	return fmt.Sprintf("Deleted %s.", count(deleted, "idle group"))
 }
 
 // groupsPerDeletion keeps a request, and the tombstones that it makes, small.

@@ -102,8 +102,8 @@ type placing struct {
 // node's address is told so.
 func (p *placing) place(ctx context.Context) (box int, missing string, err error) {
 	if p.stored > len(p.addresses) {
-		return 0, "", fmt.Errorf("by its data this node is number %d, and join names %d addresses: name all nodes, in the same order everywhere",
-			p.stored, len(p.addresses))
+		return 0, "", fmt.Errorf("the data directory belongs to node %d, but join lists only %s: list all nodes, in the same order on every node",
+			p.stored, count(len(p.addresses), "node"))
 	}
 	places, unknown, err := p.candidates(ctx)
 	switch {

@@ -54,7 +54,7 @@ func produceCommand() *cobra.Command {
 		if out.json {
 			_ = out.object(map[string]any{"topic": args[0], "acknowledged": n})
 		} else {
-			_, _ = fmt.Fprintf(c.ErrOrStderr(), "%d records acknowledged\n", n)
+			_, _ = fmt.Fprintf(c.ErrOrStderr(), "%s acknowledged\n", count(n, "record"))
 		}
 		return err
 	}
@@ -152,11 +152,11 @@ func (p *producing) watch(ctx context.Context, end context.CancelCauseFunc) {
 		}
 		why := obstacles(ctx, p.client, p.met, p.topic)
 		if over {
-			end(fmt.Errorf("%d records were not acknowledged for %v, and may have been written or not: %s; `cairn doctor` says more",
-				waiting, p.timeout, why))
+			end(fmt.Errorf("%s not acknowledged within %v, and may or may not have been written: %s; run `cairn doctor` for details",
+				count(waiting, "record"), p.timeout, why))
 			return
 		}
-		_, _ = fmt.Fprintf(p.errs, "cairn: %d records wait to be acknowledged: %s\n", waiting, why)
+		_, _ = fmt.Fprintf(p.errs, "cairn: waiting for %s to be acknowledged: %s\n", count(waiting, "record"), why)
 	}
 }
 

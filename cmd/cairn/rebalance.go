@@ -55,7 +55,7 @@ func movesLine(got controller.RebalanceStatus) string {
 	if got.Paused {
 		state = "automatic rebalancing is paused"
 	}
-	return fmt.Sprintf("%s; %d partitions move, at most %d at a time; %d more should", state, got.Moving, got.MovesMax, got.Waiting)
+	return fmt.Sprintf("%s; %s moving, at most %d at a time; %d more pending", state, count(got.Moving, "partition"), got.MovesMax, got.Waiting)
 }
 
 func printRebalance(out printer, got controller.RebalanceStatus) error {

@@ -218,11 +218,13 @@ func (r *restoring) print() error {
 		})
 	}
 	if r.report.Snapshot != "" {
-		out.line(fmt.Sprintf("Read %s and %d transactions of %d logs, up to zxid 0x%x.", r.report.Snapshot, r.report.Transactions, r.report.Logs, r.report.Zxid))
+		out.line(fmt.Sprintf("Read %s and %s from %s, up to zxid 0x%x.",
+			r.report.Snapshot, count(r.report.Transactions, "transaction"), count(r.report.Logs, "log"), r.report.Zxid))
 	}
-	out.line(fmt.Sprintf("Restored %d znodes; the tree is at zxid 0x%x now. %d ephemerals were left out.", r.report.Nodes, r.zxid, r.report.Ephemerals))
+	out.line(fmt.Sprintf("Restored %s; the tree is now at zxid 0x%x. Skipped %s.",
+		count(r.report.Nodes, "znode"), r.zxid, count(r.report.Ephemerals, "ephemeral znode")))
 	if r.report.Reserved > 0 {
-		out.line(fmt.Sprintf("%d znodes at and below /cairn were left out: that part is the nodes' own.", r.report.Reserved))
+		out.line(fmt.Sprintf("Skipped %s at or below /cairn, which is reserved for cairn.", count(r.report.Reserved, "znode")))
 	}
 	for _, note := range r.report.Notes {
 		out.line("Note: " + note + ".")

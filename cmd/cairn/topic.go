@@ -51,7 +51,7 @@ func topicCreate() *cobra.Command {
 				failed = append(failed, fmt.Errorf("create topic %s: %w", t.Topic, explained(t.Err, t.ErrMessage)))
 				continue
 			}
-			out.line(fmt.Sprintf("Created topic %s with %d partitions, %d replicas each.", t.Topic, t.NumPartitions, t.ReplicationFactor))
+			out.line(fmt.Sprintf("Created topic %s with %s and replication factor %d.", t.Topic, count(t.NumPartitions, "partition"), t.ReplicationFactor))
 			if out.json {
 				_ = out.object(map[string]any{"topic": t.Topic, "id": topicID(t.ID), "partitions": t.NumPartitions, "replicas": t.ReplicationFactor})
 			}

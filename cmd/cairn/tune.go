@@ -57,14 +57,6 @@ func remedy(m host.Machine) string {
 	return "`cairn tune apply` changes them"
 }
 
-// many counts settings.
-func many(n int) string {
-	if n == 1 {
-		return "1 setting"
-	}
-	return fmt.Sprintf("%d settings", n)
-}
-
 // addJournal is where the settings are noted that were changed.
 func addJournal(c *cobra.Command) *string {
 	return c.Flags().String("journal", "/var/lib/cairn-tune/journal.json", "file that records the original values of the settings")
@@ -150,7 +142,7 @@ func tuneCheck() *cobra.Command {
 			return err
 		}
 		if len(changes) > 0 {
-			return fmt.Errorf("not as planned: %s; %s", many(len(changes)), remedy(f.Machine))
+			return fmt.Errorf("not as planned: %s; %s", count(len(changes), "setting"), remedy(f.Machine))
 		}
 		return nil
 	}
@@ -206,7 +198,7 @@ func printResults(out printer, results []tune.Result, err error, nothing string)
 	case err != nil:
 		return err
 	case failed > 0:
-		return fmt.Errorf("%d of %s could not be changed", failed, many(len(results)))
+		return fmt.Errorf("%d of %s could not be changed", failed, count(len(results), "setting"))
 	case len(results) == 0:
 		out.line(nothing)
 	}

@@ -102,7 +102,7 @@ func obstacles(ctx context.Context, client *kgo.Client, met *retries, topics ...
 			case p.Leader < 0 || errors.Is(p.Err, kerr.LeaderNotAvailable):
 				found = append(found, fmt.Sprintf("%s-%d has no leader", t.Topic, p.Partition))
 			case len(p.ISR) < need:
-				found = append(found, fmt.Sprintf("%s-%d has %d replicas in sync and needs %d", t.Topic, p.Partition, len(p.ISR), need))
+				found = append(found, fmt.Sprintf("%s-%d has %s and needs %d", t.Topic, p.Partition, count(len(p.ISR), "in-sync replica"), need))
 			}
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/internal/budget"
+	"cairn/engine/internal/plural"
 	"cairn/engine/strain"
 )
 
@@ -93,10 +94,11 @@ func Diagnose(f *Facts) []Finding {
 		d.topics(f.Catalog)
 	}
 	if f.Late.Count > 0 {
-		d.say(Bad, "%d partitions have a transaction that nobody ends, and readers of committed records wait there: %s; abort it with kafka-transactions.sh", f.Late.Count, f.Late)
+		d.say(Bad, "hanging transactions block read_committed consumers in %s: %s; abort them with kafka-transactions.sh",
+			plural.Count(f.Late.Count, "partition"), f.Late)
 	}
 	if f.Long.Count > 0 {
-		d.say(Note, "%d transactions have been open for over a minute, and readers of committed records wait behind them: %s", f.Long.Count, f.Long)
+		d.say(Note, "read_committed consumers are blocked by %s open for over a minute: %s", plural.Count(f.Long.Count, "transaction"), f.Long)
 	}
 	d.settings(f)
 	d.space(f)
@@ -184,9 +186,9 @@ func (d *diagnosis) members(c ensemble.Cluster) {
 	case voters == 1:
 		d.say(Note, "only one of %d nodes is a voter: writes stop if node %d fails; a cluster of three nodes tolerates the failure of any one", len(c.Members), c.Leader)
 	case spare == 0:
-		d.say(Note, "%d of %d voting nodes are there, and as many are needed: when one more fails, nothing can be written", alive, voters)
+		d.say(Note, "%d of %d voters are online, the minimum for a quorum: writes stop if one more fails", alive, voters)
 	default:
-		d.say(Fine, "%d of %d voting nodes are there: %d more may fail", alive, voters, spare)
+		d.say(Fine, "%d of %d voters are online: the cluster tolerates %s", alive, voters, plural.Count(spare, "more failure"))
 	}
 }
 
@@ -232,22 +234,22 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 		grade Grade
 		text  string
 	}{
-		{offline, Bad, "have no leader, and cannot be read or written"},
-		{corrupt, Bad, "have no leader until their corruption is repaired"},
-		{lost, Bad, "have no leader: the nodes that had all of their records are there without them. If those disks are lost for good, " + repair.advice() +
-			". For a topic to do that by itself from now on, run `cairn topic alter TOPIC --config unclean.leader.election.enable=true`"},
-		{refused, Bad, "have fewer in-sync replicas than min.insync.replicas, and refuse records with acks=all"},
-		{lacking, Note, "have fewer in-sync replicas than they should: they are copied once their nodes are there"},
+		{offline, Bad, "no leader, so reads and writes fail"},
+		{corrupt, Bad, "no leader until corruption is repaired"},
+		{lost, Bad, "no leader: the nodes that had a complete copy are online, but without that data. If those disks are permanently lost, " + repair.advice() +
+			". To do this automatically for a topic in the future, run `cairn topic alter TOPIC --config unclean.leader.election.enable=true`"},
+		{refused, Bad, "fewer in-sync replicas than min.insync.replicas, so writes with acks=all are rejected"},
+		{lacking, Note, "fewer in-sync replicas than the replication factor; the other replicas catch up once their nodes are online"},
 	} {
 		if len(x.names) > 0 {
-			d.say(x.grade, "%d partitions %s: %s", len(x.names), x.text, few(x.names))
+			d.say(x.grade, "%s %s %s: %s", plural.Count(len(x.names), "partition"), plural.Choose(len(x.names), "has", "have"), x.text, few(x.names))
 		}
 	}
 	if len(offline) > 0 && len(lost) == 0 {
 		d.say(Note, "start the nodes that host the leaderless partitions. If those nodes are permanently lost, %s", repair.advice())
 	}
 	if len(offline)+len(corrupt)+len(lost)+len(refused)+len(lacking) == 0 {
-		d.say(Fine, "all %d partitions are led and have their replicas", count)
+		d.say(Fine, "every partition has a leader and all its replicas in sync (%s)", plural.Count(count, "partition"))
 	}
 }
 
@@ -267,7 +269,7 @@ func (d *diagnosis) brokers(s *catalog.Snapshot) {
 			}
 		}
 		if n := len(b.Offline); n > 0 {
-			d.say(Bad, "node %d cannot serve its replicas of %d topics: its log says why", b.ID, n)
+			d.say(Bad, "node %d cannot serve its replicas of %s: see the node's log for the reason", b.ID, plural.Count(n, "topic"))
 		}
 	}
 	if s.Rebalance.Paused {
@@ -309,10 +311,10 @@ func (d *diagnosis) topics(s *catalog.Snapshot) {
 		}
 	}
 	if len(unflushed) > 0 {
-		d.say(Note, "a power cut may take acknowledged records of %d topics with cairn.durability=replicated: %s", len(unflushed), few(unflushed))
+		d.say(Note, "a power failure can lose acknowledged records in %s with cairn.durability=replicated: %s", plural.Count(len(unflushed), "topic"), few(unflushed))
 	}
 	if len(unclean) > 0 {
-		d.say(Note, "an election may take acknowledged records of %d topics with unclean.leader.election.enable=true: %s", len(unclean), few(unclean))
+		d.say(Note, "a leader election can lose acknowledged records in %s with unclean.leader.election.enable=true: %s", plural.Count(len(unclean), "topic"), few(unclean))
 	}
 }
 
