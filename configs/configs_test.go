@@ -55,24 +55,24 @@ func TestBadInputSaysWhatToDo(t *testing.T) {
 		"roles = \"kafak\"":          `did you mean "kafka"?`,
 		"kafka-listen = \"nine\"":    "want host:port",
 		"kafka-listen = \"a:99999\"": "not in 0..65535",
-		"kafka-advertise = \"a:0\"":  "cannot come to port 0",
+		"kafka-advertise = \"a:0\"":  "cannot connect to port 0",
 		"memory = \"lots\"":          "512MiB",
 		"log-level = \"loud\"":       "want debug, info, warn or error",
-		"data = \"\"":                "names no directory",
+		"data = \"\"":                "data is empty",
 		"clock = \"maybe\"":          "want trusted",
 		"data = 3":                   "incompatible types",
-		"completely-different = 1":   "known are",
+		"completely-different = 1":   "valid names are",
 
-		"node = 1":                                "name the addresses of its nodes with join",
+		"node = 1":                                "list the addresses of its nodes in join",
 		"join = [\"a\"]":                          "want host:port",
-		"join = 3":                                "want addresses",
-		"join = [\"a:1\", 2]":                     "want addresses",
-		"join = [\":1\"]":                         "where to find the others",
-		"join = [\"a:1\", \"b:1\", \"a:1\"]":      "names a:1 twice",
-		"join = [\"a:1\", \"b:1\"]\nbox = 3":      "names the nodes 1 to 2",
-		"join = [\"a:1\", \"b:1\"]\nbox = 0":      "names the nodes 1 to 2",
-		"join = [\"a:1\"]\nlink-listen = \"\"":    "must reach this one",
-		"join = [\"a:1\"]\nzoo-cfg = \"zoo.cfg\"": "give one of them",
+		"join = 3":                                "want a list of host:port addresses",
+		"join = [\"a:1\", 2]":                     "want a list of host:port addresses",
+		"join = [\":1\"]":                         "that other nodes can connect to",
+		"join = [\"a:1\", \"b:1\", \"a:1\"]":      "lists a:1 twice",
+		"join = [\"a:1\", \"b:1\"]\nbox = 3":      "position in join from 1 to 2",
+		"join = [\"a:1\", \"b:1\"]\nbox = 0":      "position in join from 1 to 2",
+		"join = [\"a:1\"]\nlink-listen = \"\"":    "must be able to reach this node",
+		"join = [\"a:1\"]\nzoo-cfg = \"zoo.cfg\"": "set only one of them",
 	} {
 		if err := read(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q in it", text, err, want)
@@ -127,7 +127,7 @@ func TestAddressesAsPeopleHaveThem(t *testing.T) {
 			t.Errorf("%q: %q %q %v", test.text, got, chroot, err)
 		}
 	}
-	for text, want := range map[string]string{"https://a:9600": "https://, which is not served", "a:1/x,b:2/y": "two paths, /x and /y"} {
+	for text, want := range map[string]string{"https://a:9600": "unsupported scheme https://", "a:1/x,b:2/y": "two different chroot paths, /x and /y"} {
 		if _, _, err := Addresses(text, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", text, err)
 		}
@@ -158,7 +158,7 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 		}
 	}
 	c := Defaults()
-	if err := c.ReadFile(file(t, "lan = true\ndata = \"/donn\xe9es\"")); err == nil || !strings.Contains(err.Error(), "line 2 is not in UTF-8") {
+	if err := c.ReadFile(file(t, "lan = true\ndata = \"/donn\xe9es\"")); err == nil || !strings.Contains(err.Error(), "line 2 is not valid UTF-8") {
 		t.Error(err)
 	}
 }

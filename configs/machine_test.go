@@ -78,8 +78,8 @@ log.retention.hours = 24
 func TestForMachineRefuses(t *testing.T) {
 	for text, want := range map[string]string{
 		`secret = "` + machineSecret + `"`: "secret: ",
-		`secret-file = "/etc/secret"`:      "write the secret itself",
-		`Data = "/mnt"`:                    "leave it out",
+		`secret-file = "/etc/secret"`:      "set the join secret directly",
+		`Data = "/mnt"`:                    "remove this setting",
 		`lann = true`:                      `did you mean "lan"?`,
 		`expect = 3`:                       "secret = ",
 		"[network]\nhostname = 'a'":        `did you mean "network.host-name"?`,
@@ -92,7 +92,7 @@ func TestForMachineRefuses(t *testing.T) {
 		"secret = hunter":                                            "line 1: write secret in quotes",
 		"lan = yes":                                                  "line 1",
 		"kafka-listen = 'x'":                                         "kafka-listen",
-		"lan = true\n# f\xfcr":                                       "line 2 is not in UTF-8",
+		"lan = true\n# f\xfcr":                                       "line 2 is not valid UTF-8",
 	} {
 		_, err := ForMachine([]byte(text))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), machineSecret) || strings.Contains(err.Error(), "hunter") {

@@ -33,9 +33,9 @@ func TestAddressesAsPeopleHaveThem(t *testing.T) {
 		{args: []string{"zk", "stat", "/", "--servers", zoo + "/app/one/a/b"}, out: "/ "},
 		{args: []string{"zk", "rm", "/", "-r", "--servers", zoo + "/app/one"}},
 		{args: []string{"zk", "ls", "/app/one", "--servers", zoo}, out: ""},
-		{args: []string{"zk", "ls", "/", "--servers", zoo + "/x," + zoo + "/y"}, code: exitUsage, errs: "two paths"},
+		{args: []string{"zk", "ls", "/", "--servers", zoo + "/x," + zoo + "/y"}, code: exitUsage, errs: "two different chroot paths"},
 		{args: []string{"backup", "--to", t.TempDir() + "/tree", "--http", "http://" + web + "/"}, out: "znodes"},
-		{args: []string{"backup", "--to", t.TempDir() + "/tree", "--http", "https://" + web}, code: exitUsage, errs: "https://, which is not served"},
+		{args: []string{"backup", "--to", t.TempDir() + "/tree", "--http", "https://" + web}, code: exitUsage, errs: "unsupported scheme https://"},
 	} {
 		r := cairn("", test.args...)
 		if r.code != test.code || !strings.Contains(r.out, test.out) || !strings.Contains(r.errs, test.errs) {

@@ -24,23 +24,23 @@ func TestBackupAndRestore(t *testing.T) {
 	file, export := filepath.Join(dir, "tree"), filepath.Join(dir, "zookeeper")
 	s.tell([]step{
 		{line: "zk create /app one"},
-		{line: "backup --to " + file, out: []string{"4 znodes", "0 ephemerals were left out"}},
+		{line: "backup --to " + file, out: []string{"4 znodes", "Skipped 0 ephemeral znodes."}},
 		{line: "zk set /app two"},
 		{line: "zk create /later"},
-		{line: "restore " + file, out: []string{"Restored 4 znodes", "All sessions of ZooKeeper clients have ended"}},
+		{line: "restore " + file, out: []string{"Restored 4 znodes", "All ZooKeeper client sessions have expired"}},
 		{line: "zk get /app", out: []string{"one"}},
 		{line: "zk ls /later", code: exitFailed, errs: "node does not exist"},
 		{line: "backup --to-zookeeper " + export, out: []string{"snapshot.1000"}},
-		{line: "backup --to-zookeeper " + export, code: exitFailed, errs: "holds the data of a ZooKeeper already"},
-		{line: "restore --from-zookeeper " + zooKeeperData, out: []string{"Read snapshot.21", "Restored 19 znodes", "1 ephemerals were left out"}},
+		{line: "backup --to-zookeeper " + export, code: exitFailed, errs: "already contains ZooKeeper data"},
+		{line: "restore --from-zookeeper " + zooKeeperData, out: []string{"Read snapshot.21", "Restored 19 znodes", "Skipped 1 ephemeral znode."}},
 		{line: "zk get /m/x", out: []string{"set"}},
 		{line: "restore --from-zookeeper " + export, out: []string{"Restored 4 znodes"}},
 		{line: "zk get /app", out: []string{"one"}},
-		{line: "backup", code: exitUsage, errs: "give a file with --to"},
-		{line: "backup --users --to-zookeeper y", code: exitUsage, errs: "--users goes with --to"},
-		{line: "backup --to x --to-zookeeper y", code: exitUsage, errs: "give a file with --to"},
-		{line: "restore", code: exitUsage, errs: "give a file"},
-		{line: "restore x --from-zookeeper y", code: exitUsage, errs: "give a file"},
+		{line: "backup", code: exitUsage, errs: "specify either a file with --to"},
+		{line: "backup --users --to-zookeeper y", code: exitUsage, errs: "--users requires --to"},
+		{line: "backup --to x --to-zookeeper y", code: exitUsage, errs: "specify either a file with --to"},
+		{line: "restore", code: exitUsage, errs: "specify either a backup file"},
+		{line: "restore x --from-zookeeper y", code: exitUsage, errs: "specify either a backup file"},
 		{line: "restore " + filepath.Join(dir, "nothing"), code: exitFailed, errs: "no such file"},
 		{line: "restore --from-zookeeper " + dir + "/nothing", code: exitFailed, errs: "no ZooKeeper data"},
 	})
@@ -84,7 +84,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if err := vfs.ReplaceFile(vfs.OS(), beyond, func(w io.Writer) error { return carry.Write(w, large) }); err != nil {
 		t.Fatal(err)
 	}
-	if r := cairn("", "restore", "--data", data, "--memory", "64MiB", beyond); r.code != exitFailed || !strings.Contains(r.errs, "trees of up to 16 MiB: give more with --memory") {
+	if r := cairn("", "restore", "--data", data, "--memory", "64MiB", beyond); r.code != exitFailed || !strings.Contains(r.errs, "up to 16 MiB of znodes: raise --memory") {
 		t.Errorf("%+v", r)
 	}
 	if r := cairn("", "restore", "--json", "--data", data, file); r.code != exitOK || r.rows(t)[0]["nodes"] != 4.0 || r.rows(t)[0]["zxid"] == "0x0" {

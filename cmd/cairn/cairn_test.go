@@ -150,7 +150,7 @@ func TestTopicsRecordsAndGroups(t *testing.T) {
 	t.Parallel()
 	s := serveBox(t)
 	s.tell([]step{
-		{line: "topic create t --partitions 2 --config retention.ms=1000000", out: []string{"Created topic t with 2 partitions, 1 replicas"}},
+		{line: "topic create t --partitions 2 --config retention.ms=1000000", out: []string{"Created topic t with 2 partitions and replication factor 1"}},
 		{line: "topic create t", code: exitFailed, errs: "already exists"},
 		{line: "topic create u --config retention.ms=soon", code: exitFailed, errs: "retention.ms"},
 		{line: "topic create u --config retention", code: exitUsage, errs: "want setting=value"},
@@ -186,8 +186,8 @@ func TestTopicsRecordsAndGroups(t *testing.T) {
 		{line: "group delete g", code: exitFailed, errs: "delete group g"},
 		{line: "topic delete t j"},
 		{line: "topic delete t", code: exitFailed, errs: "delete topic t"},
-		{line: "doctor --json", out: []string{`"grade":"ok","text":"Kafka answers"`, `"text":"this node serves clients"`}},
-		{line: "cluster status", out: []string{"server 1 leads; 1 of 1 voters are alive", "1 participant leader yes 0 test -"}},
+		{line: "doctor --json", out: []string{`"grade":"ok","text":"Kafka is reachable"`, `"text":"this node is serving clients"`}},
+		{line: "cluster status", out: []string{"server 1 leads; 1 of 1 voter alive", "1 participant leader yes 0 test -"}},
 		{line: "cluster status --json", out: []string{`"leader":1`}},
 		{line: "cluster promote 1", code: exitFailed, errs: "alone"},
 	})
@@ -231,7 +231,7 @@ func TestDump(t *testing.T) {
 		errs string
 	}{
 		{base + ".index", exitOK, ""}, {base + ".timeindex", exitOK, ""}, {base + ".nothing", exitFailed, "no such file"},
-		{filepath.Join(s.data, "box.toml"), exitUsage, "not that of a segment"},
+		{filepath.Join(s.data, "box.toml"), exitUsage, "not a segment file"},
 	} {
 		if r := cairn("", "dump", c.file); r.code != c.code || !strings.Contains(r.errs, c.errs) {
 			t.Errorf("%s: exit %d %s", c.file, r.code, r.errs)
@@ -260,7 +260,7 @@ func TestExitCodes(t *testing.T) {
 		{"topic list --jsn", exitUsage, "--help"},
 		{"start --roles kafak", exitUsage, `did you mean "kafka"?`},
 		{"start --config /nowhere/cairn.toml", exitUsage, "/nowhere/cairn.toml"},
-		{"topic list --bootstrap " + nobody, exitUnready, "no Kafka answers at " + nobody},
+		{"topic list --bootstrap " + nobody, exitUnready, "cannot reach Kafka at " + nobody},
 		{"doctor --http " + nobody + " --bootstrap " + nobody, exitFailed, "problems found"},
 	} {
 		r := cairn("", strings.Fields(c.line)...)

@@ -41,7 +41,7 @@ func TestChecksRefuseWhatTheStartRefuses(t *testing.T) {
 		{"[kafka]\nlisteners = 'SASL_SSL://127.0.0.1:0'\n'sasl.enabled.mechanisms' = 'OAUTHBEARER'", "jwks.endpoint.url", anywhere},
 		{tls + "'ssl.enabled.protocols' = 'TLSv1'", "ssl.enabled.protocols", anywhere},
 		{tls + "'ssl.principal.mapping.rules' = 'nonsense'", "ssl.principal.mapping.rules", anywhere},
-		{"kafka-listen = '127.0.0.1:21099'\nhttp-listen = ':21099'", "have the same port", anywhere},
+		{"kafka-listen = '127.0.0.1:21099'\nhttp-listen = ':21099'", "use the same port", anywhere},
 		{tls + "'ssl.keystore.location' = '/missing.jks'", "/missing.jks", onMachine},
 		{"secret-file = '/missing'", "secret-file", nowhere},
 	} {

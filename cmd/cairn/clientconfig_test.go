@@ -193,9 +193,9 @@ func TestClientConfigForZooKeeper(t *testing.T) {
 		of     zookeeperSettings
 		want   string
 	}{
-		{"kazoo", secure, `# ca.pem: the cluster's certificate, from ` + "`cairn cluster ca`" + `.
-# The user must have been made with ` + "`cairn user create --zookeeper`" + `.
-# It needs the package pure-sasl.
+		{"kazoo", secure, `# ca.pem: the cluster's CA certificate, from ` + "`cairn cluster ca`" + `.
+# The user must have been created with ` + "`cairn user create --zookeeper`" + `.
+# Requires the pure-sasl package.
 import os
 
 settings = {
@@ -210,8 +210,8 @@ settings = {
 		{"zkcli", secure, `// CLIENT_JVMFLAGS='-Djava.security.auth.login.config=jaas.conf -Dzookeeper.fips-mode=false -Dzookeeper.client.secure=true ` +
 			`-Dzookeeper.clientCnxnSocket=org.apache.zookeeper.ClientCnxnSocketNetty -Dzookeeper.ssl.trustStore.type=PEM ` +
 			`-Dzookeeper.ssl.trustStore.location=ca.pem' zkCli.sh -server 10.0.0.1:2182
-// ca.pem: the cluster's certificate, from ` + "`cairn cluster ca`" + `.
-// The user must have been made with ` + "`cairn user create --zookeeper`" + `.
+// ca.pem: the cluster's CA certificate, from ` + "`cairn cluster ca`" + `.
+// The user must have been created with ` + "`cairn user create --zookeeper`" + `.
 // This file is jaas.conf.
 Client {
     org.apache.zookeeper.server.auth.DigestLoginModule required

@@ -55,8 +55,8 @@ func TestClusterRebalance(t *testing.T) {
 		return got.out
 	}
 	for _, want := range []string{
-		"paused: nothing new is moved; 1 partitions move, at most 10 at a time; 2 more should", "node 4  11m0s  now", "node 5  10s    in 9m50s",
-		"t-3    1,2,3     3       -         1,2", "u-0          1,4       2       4        no broker is left", "1 more are not shown",
+		"automatic rebalancing is paused; 1 partition moving, at most 10 at a time; 2 more pending", "node 4  11m0s  now", "node 5  10s    in 9m50s",
+		"t-3    1,2,3     3       -         1,2", "u-0          1,4       2       4        no broker is left", "1 more not shown",
 	} {
 		if out := run("status"); !strings.Contains(out, want) {
 			t.Errorf("%q is not in\n%s", want, out)

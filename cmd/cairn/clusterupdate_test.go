@@ -120,10 +120,10 @@ func TestClusterUpdate(t *testing.T) {
 		says   string
 		code   int
 	}{
-		{"all take it, the leader last", []string{"amd64", "pi", "amd64"}, []string{pc, pi}, -1, "[2,3,1]", "all 3 nodes run version v2", exitOK},
+		{"all take it, the leader last", []string{"amd64", "pi", "amd64"}, []string{pc, pi}, -1, "[2,3,1]", "runs version v2 on 3 nodes", exitOK},
 		{"it stops at the first that goes back", []string{"amd64", "amd64", "amd64"}, []string{pc}, 1, "[2]", "no network", exitFailed},
-		{"a kind of machine has no update", []string{"amd64", "pi"}, []string{pc}, -1, "null", "the kind pi", exitFailed},
-		{"a node came from a package", []string{"amd64", ""}, []string{pc}, -1, "null", "was not flashed", exitFailed},
+		{"a kind of machine has no update", []string{"amd64", "pi"}, []string{pc}, -1, "null", "board type pi", exitFailed},
+		{"a node came from a package", []string{"amd64", ""}, []string{pc}, -1, "null", "does not run the cairn image", exitFailed},
 		{"two files for one kind", []string{"amd64"}, []string{pc, pc}, -1, "null", "both for amd64", exitUsage},
 		{"no update at all", []string{"amd64"}, []string{os.Args[0]}, -1, "null", "no update file", exitFailed},
 	} {

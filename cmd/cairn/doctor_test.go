@@ -21,9 +21,9 @@ func TestDoctor(t *testing.T) {
 		"worst first": {map[string]string{"/doctor": `{"findings":[{"grade":"ok","text":"a"},{"grade":"note","text":"b"},{"grade":"bad","text":"c"}]}`},
 			exitFailed, "bad   c\nnote  b\nok    a\n"},
 		"well":             {map[string]string{"/doctor": `{"findings":[{"grade":"ok","text":"a"}]}`}, exitOK, "ok    a\n"},
-		"older":            {map[string]string{"/readyz": `{"ok":true}`, "/cluster": cluster}, exitFailed, "bad   node 3 at n3:9601 is not heard"},
-		"older, alone":     {map[string]string{"/readyz": `{"ok":true}`, "/cluster": "{}"}, exitOK, "runs an older cairn"},
-		"older, not ready": {map[string]string{"/readyz": `{"ok":false,"error":"the node is starting"}`}, exitFailed, "nothing can be written: the node is starting"},
+		"older":            {map[string]string{"/readyz": `{"ok":true}`, "/cluster": cluster}, exitFailed, "bad   node 3 at n3:9601 is unreachable"},
+		"older, alone":     {map[string]string{"/readyz": `{"ok":true}`, "/cluster": "{}"}, exitOK, "runs an older version of cairn"},
+		"older, not ready": {map[string]string{"/readyz": `{"ok":false,"error":"the node is starting"}`}, exitFailed, "cannot accept writes: the node is starting"},
 		"something else":   {nil, exitFailed, "is not a cairn node"},
 	} {
 		box := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

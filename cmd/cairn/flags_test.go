@@ -7,9 +7,9 @@ import (
 
 func TestAFlagSaysWhatItWants(t *testing.T) {
 	for line, want := range map[string]string{
-		"group reset g --offset abc":             `--offset "abc", want a whole number`,
-		"group reset g --offset 1e99":            `--offset "1e99", want a whole number`,
-		"consume t --max 9999999999999999999999": `--max "9999999999999999999999", want a number that is not so large`,
+		"group reset g --offset abc":             `--offset "abc", want an integer`,
+		"group reset g --offset 1e99":            `--offset "1e99", want an integer`,
+		"consume t --max 9999999999999999999999": `--max "9999999999999999999999", want a smaller number`,
 		"consume t --committed=perhaps":          `--committed "perhaps", want true or false`,
 		"consume t --nonsense":                   "unknown flag: --nonsense",
 	} {

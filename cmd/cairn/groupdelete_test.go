@@ -10,7 +10,7 @@ func TestDeleteIdleGroups(t *testing.T) {
 		{line: "group reset a --topic t --to end"},
 		{line: "group reset b --topic t --to end"},
 		{line: "group delete a --idle 1h", code: exitUsage, errs: "either group names or --idle"},
-		{line: "group delete a --dry-run", code: exitUsage, errs: "needs --idle"},
+		{line: "group delete a --dry-run", code: exitUsage, errs: "requires --idle"},
 		{line: "group delete --idle -1h", code: exitUsage, errs: "want 0s or more"},
 		{line: "group delete", code: exitUsage},
 		{line: "group delete --idle 24h", out: []string{"No group has been idle for that long. Nothing was deleted."}},

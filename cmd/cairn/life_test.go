@@ -90,7 +90,7 @@ func TestRequiredDataIsThere(t *testing.T) {
 	t.Parallel()
 	cfg := configs.Defaults()
 	cfg.Data, cfg.RequireData = t.TempDir(), true
-	if _, err := nodeConfig(&cfg, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "is that disk mounted") {
+	if _, err := nodeConfig(&cfg, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "is its disk mounted") {
 		t.Errorf("an empty directory: %v", err)
 	}
 	if left, err := os.ReadDir(cfg.Data); err != nil || len(left) > 0 {

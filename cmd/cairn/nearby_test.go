@@ -56,11 +56,11 @@ func TestCommandsOnTheNodesMachine(t *testing.T) {
 		{"zk create /a b", exitOK, "/a"},
 		{"zk get /a", exitOK, "b"},
 		{"zk ls /cairn/kafka", exitOK, "brokers"},
-		{"zk ls /cairn/kafka" + zoo, exitFailed, "Log in with --user"},
+		{"zk ls /cairn/kafka" + zoo, exitFailed, "Use --user to log in"},
 		{"zk get /a" + zoo + " --user anna --password-file " + password, exitOK, "b"},
-		{"zk get /a" + zoo + " --user anna --password-file " + other, exitFailed, "does not let anna in"},
-		{"zk get /a" + zoo + " --user eve --password-file " + password, exitFailed, "was not made for ZooKeeper"},
-		{"doctor", exitOK, "this node serves clients"},
+		{"zk get /a" + zoo + " --user anna --password-file " + other, exitFailed, "rejected the login of anna"},
+		{"zk get /a" + zoo + " --user eve --password-file " + password, exitFailed, "was not created with --zookeeper"},
+		{"doctor", exitOK, "this node is serving clients"},
 		{"cluster status", exitOK, ""},
 		{"backup --to " + filepath.Join(dir, "tree"), exitOK, "znodes"},
 		{"restore " + filepath.Join(dir, "tree"), exitOK, "Restored"},
@@ -68,7 +68,7 @@ func TestCommandsOnTheNodesMachine(t *testing.T) {
 		{"user list", exitOK, "viewer"},
 
 		{"doctor" + at, exitFailed, "this needs a login"},
-		{"doctor" + as("eve"), exitOK, "this node serves clients"},
+		{"doctor" + as("eve"), exitOK, "this node is serving clients"},
 		{"doctor" + as("anna"), exitFailed, "it takes the role viewer or admin"},
 		{"cluster status" + as("eve"), exitOK, ""},
 		{"cluster rebalance pause" + as("eve"), exitFailed, "it takes the role admin"},
@@ -78,8 +78,8 @@ func TestCommandsOnTheNodesMachine(t *testing.T) {
 		{"backup --to " + filepath.Join(dir, "tree") + at, exitFailed, "this needs a login"},
 		{"doctor" + as("nobody"), exitFailed, "the user or the password is wrong"},
 		{"user delete eve" + as("nobody"), exitFailed, "login as nobody: the user or the password is wrong"},
-		{"doctor --http 192.0.2.1:9600 --user eve --password-file " + password, exitUsage, "give --ca"},
-		{"doctor --ca " + password + at, exitUsage, "has no certificate"},
+		{"doctor --http 192.0.2.1:9600 --user eve --password-file " + password, exitUsage, "use --ca"},
+		{"doctor --ca " + password + at, exitUsage, "contains no PEM certificate"},
 	} {
 		got := cairn("", strings.Fields(step.line)...)
 		if got.code != step.code || !strings.Contains(got.out+got.errs, step.says) || strings.Contains(got.out+got.errs, "horse") {

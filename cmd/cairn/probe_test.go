@@ -21,7 +21,7 @@ func TestProbe(t *testing.T) {
 		t.Skip("the tests' directory is in memory")
 	}
 	r := cairn("", "probe", "--data", dir)
-	if r.code != exitOK || !strings.Contains(r.out, "flush        p50") || !strings.Contains(r.out, "is not kept") {
+	if r.code != exitOK || !strings.Contains(r.out, "flush        p50") || !strings.Contains(r.out, "was not saved") {
 		t.Errorf("code %d: %s%s", r.code, r.out, r.errs)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {

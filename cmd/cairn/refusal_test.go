@@ -9,6 +9,6 @@ func TestProduceWithoutAKey(t *testing.T) {
 		{line: "topic create prices --config cleanup.policy=compact"},
 		{line: "produce prices 42", code: 1, errs: "no key"},
 		{line: "produce prices 42 --compress gzip", code: 1, errs: "--key-separator"},
-		{in: "apple:42\n", line: "produce prices --key-separator :", errs: "1 records acknowledged"},
+		{in: "apple:42\n", line: "produce prices --key-separator :", errs: "1 record acknowledged"},
 	})
 }

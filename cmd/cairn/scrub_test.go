@@ -28,11 +28,11 @@ func TestScrub(t *testing.T) {
 		"lost":        {nil, started, ended(`"damage":[` + lost + `]`), exitFailed, "`cairn scrub --accept-loss t` clears this report"},
 		"accepted":    {[]string{"--accept-loss", "t"}, started, ended(`"accepted":[` + lost + `]`), exitOK, "loss accepted in partition t-0: lost offset 7"},
 		"other topic": {[]string{"u"}, started, ended(`"damage":[` + lost + `]`), exitOK, "no corruption found"},
-		"skipped":     {nil, started, ended(`"skipped_partitions":2`), exitFailed, "not verified completely: 2"},
+		"skipped":     {nil, started, ended(`"skipped_partitions":2`), exitFailed, "offline or still corrupt: 2"},
 		"restarted":   {nil, started, `{"nodes":[{"node":1}]}`, exitFailed, "restarted during the scrub"},
 		"refused":     {nil, `{"nodes":[{"node":1,"error":"busy"}]}`, ended(`"bytes":1`), exitFailed, "node 1: not verified: busy"},
 		"older":       {nil, "", "", exitFailed, "older version of cairn"},
-		"no topic":    {[]string{"--accept-loss"}, "", "", exitUsage, "name a topic"},
+		"no topic":    {[]string{"--accept-loss"}, "", "", exitUsage, "specify a topic"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

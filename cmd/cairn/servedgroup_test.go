@@ -30,10 +30,10 @@ func TestServedGroupIsDescribed(t *testing.T) {
 		n += fetches.NumRecords()
 	}
 	r := s.do("", "group describe g")
-	if r.code != exitOK || !strings.Contains(r.out, "Group g: Stable, 1 members, lag 3") || strings.Count(r.out, "127.0.0.1") != 2 {
+	if r.code != exitOK || !strings.Contains(r.out, "Group g: Stable, 1 member, lag 3") || strings.Count(r.out, "127.0.0.1") != 2 {
 		t.Errorf("%+v", r)
 	}
-	if r := s.do("", "group reset g --topic t --to start"); r.code != exitFailed || !strings.Contains(r.errs, "group g has members") {
+	if r := s.do("", "group reset g --topic t --to start"); r.code != exitFailed || !strings.Contains(r.errs, "group g has active members") {
 		t.Errorf("%+v", r)
 	}
 	if err := c.CommitUncommittedOffsets(t.Context()); err != nil {

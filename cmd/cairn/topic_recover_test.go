@@ -80,15 +80,15 @@ func TestDoctorNamesTheCommandThatRecoversPartitions(t *testing.T) {
 		m.start(t)
 	}
 	for _, m := range nodes {
-		m.until(t, "doctor", "this node serves clients")
+		m.until(t, "doctor", "this node is serving clients")
 	}
 	left := nodes[0]
 	left.until(t, "topic create replicated --partitions 1", "Created")
 	left.until(t, "topic create single --partitions 3 --replicas 1", "Created")
-	left.until(t, "produce replicated kept", "1 records acknowledged")
-	left.until(t, "doctor", "all 4 partitions are led and have their replicas")
+	left.until(t, "produce replicated kept", "1 record acknowledged")
+	left.until(t, "doctor", "all its replicas in sync (4 partitions)")
 	left.stop()
-	nodes[1].until(t, "produce replicated lost", "1 records acknowledged")
+	nodes[1].until(t, "produce replicated lost", "1 record acknowledged")
 	nodes[1].stop()
 	nodes[2].stop()
 	if r := cairn("", "cluster", "recover", "--data", left.data, "--i-know-that-data-may-be-lost"); r.code != exitOK {
@@ -116,10 +116,10 @@ func TestDoctorNamesTheCommandThatRecoversPartitions(t *testing.T) {
 	if r := cairn("", "cluster", "remove", "2", "3", "--http", left.http); r.code != exitOK {
 		t.Fatal(r.errs)
 	}
-	left.until(t, "doctor", "all 4 partitions are led and have their replicas")
+	left.until(t, "doctor", "all its replicas in sync (4 partitions)")
 	left.until(t, "consume replicated --from start --max 1 --idle 2s", "kept")
 	for partition := range 3 {
-		left.until(t, "produce single again --partition "+strconv.Itoa(partition), "1 records acknowledged")
+		left.until(t, "produce single again --partition "+strconv.Itoa(partition), "1 record acknowledged")
 	}
 	left.until(t, named[0][1], "Every partition has a leader")
 }

@@ -33,7 +33,7 @@ func TestTune(t *testing.T) {
 	do(exitOK, "Raspberry Pi 4 Model B", "plan")
 	do(exitFailed, "change  vm.swappiness from 60 to 1", "check")
 	do(exitOK, "put '/proc/sys/vm/swappiness' '1'", "script")
-	do(exitOK, "There is nothing to put back", "revert", "--journal", journal)
+	do(exitOK, "There is nothing to revert", "revert", "--journal", journal)
 	if is() != "60" {
 		t.Errorf("it was changed before apply: %s", is())
 	}
@@ -43,7 +43,7 @@ func TestTune(t *testing.T) {
 	if err := os.WriteFile(swappiness, []byte("30\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	do(exitFailed, "failed  vm.swappiness stays 30: somebody has changed it", "revert", "--journal", journal)
+	do(exitFailed, "failed  vm.swappiness remains 30: somebody has changed it", "revert", "--journal", journal)
 	rows := do(exitFailed, "", "revert", "--journal", journal, "--json").rows(t)
 	if len(rows) == 0 || rows[0]["to"] != "30" || rows[0]["error"] == nil {
 		t.Errorf("%v", rows)

@@ -37,7 +37,7 @@ func TestUsers(t *testing.T) {
 		{"\n", "user passwd anna", exitFailed, "the password is empty"},
 		{"correct horse\n", "user create ..", exitUsage, "nobody can be named"},
 		{"correct horse\n", "user create carl secret", exitUsage, "usage: cairn user create NAME"},
-		{"battery staple", "user passwd anna", exitOK, "User anna has another password."},
+		{"battery staple", "user passwd anna", exitOK, "User anna has a new password."},
 		{"battery staple", "user passwd carl", exitFailed, "user carl: there is no user of that name"},
 		{"", "user role bert viewer", exitOK, "User bert has the role viewer."},
 		{"", "user list", exitOK, "bert  viewer  SCRAM"},
@@ -60,10 +60,10 @@ func TestUsers(t *testing.T) {
 		says string
 	}{
 		{"topic create t --user anna --password-file " + other + login, exitOK, "Created topic t"},
-		{"topic list --user anna --password-file " + file + login, exitFailed, "does not let anna in"},
-		{"topic list --user anna" + login, exitUsage, "give --password-file"},
-		{"topic list" + login, exitFailed, "if it asks for a login, give --user"},
-		{"topic list --user anna --password-file " + other + " --bootstrap " + s.at["kafka"].String(), exitUsage, "leave --user away"},
+		{"topic list --user anna --password-file " + file + login, exitFailed, "rejected the login of anna"},
+		{"topic list --user anna" + login, exitUsage, "use --password-file"},
+		{"topic list" + login, exitFailed, "use --user if it requires authentication"},
+		{"topic list --user anna --password-file " + other + " --bootstrap " + s.at["kafka"].String(), exitUsage, "omit --user"},
 	} {
 		if got := cairn("", strings.Fields(step.line)...); got.code != step.code || !strings.Contains(got.out+got.errs, step.says) {
 			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.says)
@@ -102,13 +102,13 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 		says string
 	}{
 		{"topic list" + login + as + " --ca " + ca, exitOK, ""},
-		{"topic list" + login + as, exitUnready, "give --ca with the cluster's certificate"},
-		{"topic list" + login, exitFailed, "give --user, and if it speaks TLS, --ca"},
-		{"topic list" + login + " --ca " + ca, exitFailed, "if it asks for a login, give --user"},
-		{"topic list" + open + " --ca " + ca, exitFailed, "leave --ca away"},
-		{"topic list" + open + as + " --ca " + ca, exitFailed, "leave --ca away"},
+		{"topic list" + login + as, exitUnready, "use --ca with the cluster's CA certificate"},
+		{"topic list" + login, exitFailed, "use --user if it requires authentication, and --ca if it uses TLS"},
+		{"topic list" + login + " --ca " + ca, exitFailed, "use --user if it requires authentication"},
+		{"topic list" + open + " --ca " + ca, exitFailed, "omit --ca"},
+		{"topic list" + open + as + " --ca " + ca, exitFailed, "omit --ca"},
 		{"topic list" + login + as + " --ca " + own, exitUnready, "`cairn cluster ca`"},
-		{"user certificate anna --to " + own, exitFailed, "name another with --to"},
+		{"user certificate anna --to " + own, exitFailed, "choose another file with --to"},
 		{"zk ls /" + zoo + " --ca " + ca + " --cert " + own, exitOK, "zookeeper"},
 		{"user delete anna", exitOK, ""},
 		{"zk ls /" + zoo + " --ca " + ca + " --cert " + own, exitUnready, "`cairn user certificate NAME`"},
@@ -117,7 +117,7 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.says)
 		}
 	}
-	if text := advice(fmt.Errorf("ls /: %w", errors.New("unknown error: -124"))); !strings.Contains(text, "give --user") {
+	if text := advice(fmt.Errorf("ls /: %w", errors.New("unknown error: -124"))); !strings.Contains(text, "use --user") {
 		t.Errorf("%q", text)
 	}
 }

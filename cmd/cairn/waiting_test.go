@@ -64,7 +64,7 @@ func TestProduceGivesUp(t *testing.T) {
 	go func() { _, _ = io.WriteString(more, "a\n") }()
 	var out, errs bytes.Buffer
 	code := run([]string{"produce", "t", "--timeout", "1s", "--bootstrap", s.at["kafka"].String()}, in, &out, &errs)
-	if code != exitFailed || !strings.Contains(errs.String(), "t-0 has 1 replicas in sync and needs 2") {
+	if code != exitFailed || !strings.Contains(errs.String(), "t-0 has 1 in-sync replica and needs 2") {
 		t.Errorf("exit %d: %s", code, &errs)
 	}
 }
@@ -86,12 +86,12 @@ func TestConsumeIdleInSlowGroup(t *testing.T) {
 func TestConsumeOfMissingTopic(t *testing.T) {
 	t.Parallel()
 	s := serveBox(t)
-	s.tell([]step{{line: "consume nosuch --idle 200ms", errs: "there is no topic nosuch"}})
+	s.tell([]step{{line: "consume nosuch --idle 200ms", errs: "topic nosuch does not exist"}})
 	out, errs, code := &said{}, &said{}, make(chan int, 1)
 	go func() {
 		code <- run([]string{"consume", "later", "--from", "start", "--max", "1", "--bootstrap", s.at["kafka"].String()}, nil, out, errs)
 	}()
-	for deadline := time.Now().Add(30 * time.Second); !strings.Contains(errs.String(), "there is no topic later"); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(30 * time.Second); !strings.Contains(errs.String(), "topic later does not exist"); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("nothing is said of the topic: %q", errs)
 		}

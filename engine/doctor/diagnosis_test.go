@@ -75,59 +75,59 @@ func TestDiagnosis(t *testing.T) {
 		grade  Grade
 		want   string
 	}{
-		"failed":        {func(f *Facts) { f.Failed = errors.New("no space") }, Bad, "must be started again: no space"},
-		"not ready":     {func(f *Facts) { f.Unready = errors.New("the node is starting") }, Bad, "serves no clients"},
+		"failed":        {func(f *Facts) { f.Failed = errors.New("no space") }, Bad, "must be restarted: no space"},
+		"not ready":     {func(f *Facts) { f.Unready = errors.New("the node is starting") }, Bad, "is not serving clients"},
 		"other tree":    {func(f *Facts) { f.Ensemble.Differs = true }, Bad, "memory and its disk"},
 		"no snapshot":   {func(f *Facts) { f.Ensemble.Snapshot.Err = errors.New("x") }, Bad, "snapshot"},
-		"no quorum":     {func(f *Facts) { f.Cluster.Leader, f.Cluster.Trouble = 0, "no quorum: 1 of 3" }, Bad, "nothing can be written: no quorum"},
-		"one dead":      {func(f *Facts) { f.Cluster.Members[2].Alive = false }, Bad, "node 3 at n3:9601 is not heard"},
-		"none to spare": {func(f *Facts) { f.Cluster.Members[2].Alive = false }, Note, "when one more fails, nothing can be written"},
+		"no quorum":     {func(f *Facts) { f.Cluster.Leader, f.Cluster.Trouble = 0, "no quorum: 1 of 3" }, Bad, "cannot accept writes: no quorum"},
+		"one dead":      {func(f *Facts) { f.Cluster.Members[2].Alive = false }, Bad, "node 3 at n3:9601 is unreachable"},
+		"none to spare": {func(f *Facts) { f.Cluster.Members[2].Alive = false }, Note, "writes stop if one more fails"},
 		"two nodes": {func(f *Facts) {
 			f.Cluster.Members = f.Cluster.Members[:2]
 			f.Cluster.Members[1].State = "observer"
-		}, Note, "one of 2 nodes votes"},
+		}, Note, "one of 2 nodes is a voter"},
 		"never there":     {func(f *Facts) { f.Cluster.Members[2].State, f.Cluster.Members[2].Alive = "waiting", false }, Note, "cairn cluster remove 3"},
 		"joining":         {func(f *Facts) { f.Cluster.Members[2].State = "joining" }, Note, "node 3 is joining"},
-		"slow":            {func(f *Facts) { f.Cluster.Members[2].Behind = 5000 }, Note, "5000 entries behind"},
+		"slow":            {func(f *Facts) { f.Cluster.Members[2].Behind = 5000 }, Note, "5000 raft log entries behind"},
 		"builds":          {func(f *Facts) { f.Cluster.Members[2].Build = "b" }, Note, "different builds of cairn: a, b"},
-		"no leader":       {func(f *Facts) { f.Catalog = catalogOf(nil, nil) }, Bad, "1 partitions have no leader, and cannot be read or written: t-0"},
+		"no leader":       {func(f *Facts) { f.Catalog = catalogOf(nil, nil) }, Bad, "1 partition has no leader, so reads and writes fail: t-0"},
 		"lost":            {func(f *Facts) { f.Catalog = replacedDisks() }, Bad, "unclean.leader.election.enable=true`: t-0"},
-		"refused":         {func(f *Facts) { f.Catalog = catalogOf(nil, []int32{1}) }, Bad, "refuse records with acks=all: t-0"},
-		"lacks a replica": {func(f *Facts) { f.Catalog = catalogOf(nil, []int32{1, 2}) }, Note, "fewer in-sync replicas than they should"},
+		"refused":         {func(f *Facts) { f.Catalog = catalogOf(nil, []int32{1}) }, Bad, "writes with acks=all are rejected: t-0"},
+		"lacks a replica": {func(f *Facts) { f.Catalog = catalogOf(nil, []int32{1, 2}) }, Note, "fewer in-sync replicas than the replication factor"},
 		"clients sent to loopback": {func(f *Facts) {
 			data := catalog.EncodeBroker(&catalog.Broker{ID: 2, Endpoints: []catalog.Endpoint{{Listener: "PLAINTEXT", Host: "127.0.0.1", Port: 9092}}})
 			change := catalog.Change{Path: catalog.BrokerPath(2), Czxid: 2, Data: data}
 			f.Catalog = catalog.Project(f.Catalog, catalog.Batch{Zxid: 10, Changes: []catalog.Change{change}})
-		}, Bad, "that these nodes lead: 2; start them with --lan"},
+		}, Bad, "led by these nodes, which advertise only loopback: 2; start the nodes with --lan"},
 		"unflushed": {func(f *Facts) {
 			f.Catalog = catalogOf(map[string]string{"cairn.durability": "replicated"}, []int32{1, 2, 3})
-		}, Note, "a power cut may take acknowledged records of 1 topics"},
+		}, Note, "a power failure can lose acknowledged records in 1 topic with"},
 		"unclean": {func(f *Facts) {
 			f.Catalog = catalogOf(map[string]string{"unclean.leader.election.enable": "true"}, []int32{1, 2, 3})
-		}, Note, "an election may take acknowledged records"},
-		"transactions without end": {func(f *Facts) { f.Late = txn.SomeOf([]string{"t-1"}) }, Bad, "1 partitions have a transaction that nobody ends"},
-		"an open transaction":      {func(f *Facts) { f.Long = txn.SomeOf([]string{`"a" for 2m0s of at most 15m0s`, "b", "c", "d"}) }, Note, `4 transactions have been open for over a minute, and readers of committed records wait behind them: "a" for 2m0s of at most 15m0s, b, c and 1 more`},
-		"not honoured":             {func(f *Facts) { f.Unkept = []settings.Unkept{{Name: "ssl.x", Why: "no TLS", Grave: true}} }, Bad, "ssl.x is not honoured: no TLS"},
+		}, Note, "a leader election can lose acknowledged records"},
+		"transactions without end": {func(f *Facts) { f.Late = txn.SomeOf([]string{"t-1"}) }, Bad, "hanging transactions block read_committed consumers in 1 partition: t-1"},
+		"an open transaction":      {func(f *Facts) { f.Long = txn.SomeOf([]string{`"a" for 2m0s of at most 15m0s`, "b", "c", "d"}) }, Note, `read_committed consumers are blocked by 4 transactions open for over a minute: "a" for 2m0s of at most 15m0s, b, c and 1 more`},
+		"not honoured":             {func(f *Facts) { f.Unkept = []settings.Unkept{{Name: "ssl.x", Why: "no TLS", Grave: true}} }, Bad, "ssl.x is not applied: no TLS"},
 		"explained":                {func(f *Facts) { f.Unkept = []settings.Unkept{{Name: "node.id", Why: "--node"}} }, Note, "node.id has no effect: --node"},
 		"without effect":           {func(f *Facts) { f.Unkept = []settings.Unkept{{Name: "a"}, {Name: "b"}} }, Note, "no effect in cairn: a, b"},
 		"topic without effect": {func(f *Facts) {
 			f.Catalog = catalogOf(map[string]string{"compression.type": "gzip"}, []int32{1, 2, 3})
-		}, Note, "compression.type has no effect, and topics have it: t"},
+		}, Note, "compression.type has no effect, but is set on these topics: t"},
 		"full disk":                  {func(f *Facts) { f.Machine.Disks[0].Free = 1 << 30 }, Bad, "the disk of /data is 99 % full: 1024 MiB are left"},
-		"no room for the log":        {func(f *Facts) { f.Space.Waits = true }, Bad, "can write nothing: make room"},
-		"ballast used":               {func(f *Facts) { f.Space = ensemble.Space{Needed: 1, Held: 8, Lacks: 5} }, Bad, "can add nothing"},
-		"short of room":              {func(f *Facts) { f.Space = ensemble.Space{Free: 9, Needed: 10, Held: 8} }, Bad, "no more than 4 KiB at once"},
+		"no room for the log":        {func(f *Facts) { f.Space.Waits = true }, Bad, "cannot write: free some space"},
+		"ballast used":               {func(f *Facts) { f.Space = ensemble.Space{Needed: 1, Held: 8, Lacks: 5} }, Bad, "cannot add data"},
+		"short of room":              {func(f *Facts) { f.Space = ensemble.Space{Free: 9, Needed: 10, Held: 8} }, Bad, "limited to 4 KiB each"},
 		"tight disk":                 {func(f *Facts) { f.Machine.Disks[0].Free = 15 << 30 }, Note, "85 % full"},
 		"low voltage":                {func(f *Facts) { f.Machine.UnderVoltage = true }, Bad, "too little voltage"},
 		"slow disk":                  {func(f *Facts) { f.Machine.Disks[0].Flush = 20 * time.Millisecond }, Note, "slow disk"},
-		"full tree":                  {func(f *Facts) { f.Ensemble.TreeBytes = 99 }, Bad, "znodes take 99 %"},
+		"full tree":                  {func(f *Facts) { f.Ensemble.TreeBytes = 99 }, Bad, "znodes use 99 %"},
 		"early clock":                {func(f *Facts) { f.GoodClock, f.Credible, f.Clock = false, false, time.Unix(0, 0) }, Bad, "the clock shows 1970-01-01"},
 		"unproven":                   {func(f *Facts) { f.GoodClock = false }, Note, "--clock trusted"},
-		"tokens need the clock":      {func(f *Facts) { f.GoodClock, f.NeedsClock = false, []string{"access tokens"} }, Bad, "with access tokens while nothing"},
-		"certificate ends":           {func(f *Facts) { f.Certificate = f.Clock.Add(20 * 24 * time.Hour) }, Note, "clients are shown ends on"},
-		"certificate has ended":      {func(f *Facts) { f.Certificate = f.Clock.Add(-time.Hour) }, Bad, "has ended on"},
-		"open to a LAN with a login": {func(f *Facts) { f.Doors[KafkaLogin] = &net.TCPAddr{IP: net.IPv6zero, Port: 9093} }, Fine, "only where clients log in"},
-		"open to a LAN":              {func(f *Facts) { f.Doors["http"] = &net.TCPAddr{IP: net.IPv6zero, Port: 9600} }, Note, "no login is asked for: http ([::]:9600)"},
+		"tokens need the clock":      {func(f *Facts) { f.GoodClock, f.NeedsClock = false, []string{"access tokens"} }, Bad, "with access tokens are refused while the clock"},
+		"certificate ends":           {func(f *Facts) { f.Certificate = f.Clock.Add(20 * 24 * time.Hour) }, Note, "TLS certificate expires on"},
+		"certificate has ended":      {func(f *Facts) { f.Certificate = f.Clock.Add(-time.Hour) }, Bad, "expired on"},
+		"open to a LAN with a login": {func(f *Facts) { f.Doors[KafkaLogin] = &net.TCPAddr{IP: net.IPv6zero, Port: 9093} }, Fine, "open to the network require authentication"},
+		"open to a LAN":              {func(f *Facts) { f.Doors["http"] = &net.TCPAddr{IP: net.IPv6zero, Port: 9600} }, Note, "without authentication, so any client can read and write: http ([::]:9600)"},
 	} {
 		f := wellFacts()
 		c.change(f)
