@@ -122,6 +122,20 @@ func (k *keyHistory) stable() int64 {
 	return stable
 }
 
+// endsAbove reports whether the replica counts a transaction as ended whose marker is still above
+// the high watermark. A replica that was reopened does so, as in Kafka, and may compact past it.
+// That is safe, because the coordinator's decision is final before any marker is written.
+func (k *keyHistory) endsAbove(v *replica.View) (ends bool) {
+	if v.LastStable <= k.stable() {
+		return false
+	}
+	err := v.Log.Scan(v.HighWatermark, v.End, func(h *batch.Header, control []byte) error {
+		ends = ends || control != nil && k.open[h.ProducerID] != nil
+		return nil
+	})
+	return ends || err != nil
+}
+
 // keyTable has the offset of each key's value.
 type keyTable map[string]int64
 

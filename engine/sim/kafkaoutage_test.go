@@ -124,7 +124,7 @@ func (o *outages) changed(b *box, r *replica.Replica, old, v *replica.View) {
 		o.w.trace("%v: box %d is not read: %v", p, b.id, err) // another replica will be
 		return
 	}
-	if epoch, ok := o.judged[r]; v.HighWatermark == h.end && (!ok || epoch != v.LeaderEpoch) {
+	if epoch, ok := o.judged[r]; v.HighWatermark == h.end && (!ok || epoch != v.LeaderEpoch) && !h.endsAbove(v) {
 		if err := o.compare(b.id, p, v); err == nil {
 			o.judged[r] = v.LeaderEpoch
 		}
