@@ -122,14 +122,14 @@ type scheduled struct {
 	s        *Scheduler
 	task     task
 	group    *Group // nil: the Scheduler's own
-	runnable bool
+	runnable atomic.Bool
 	wake     time.Duration
 	done     bool
 }
 
 func (d *scheduled) wakeUp() {
 	d.s.Pass()
-	d.runnable = true
+	d.runnable.Store(true)
 	d.s.Pass()
 }
 
@@ -167,7 +167,7 @@ func (s *Scheduler) stepBefore(limit time.Duration) bool {
 	for i, d := range s.tasks {
 		switch {
 		case d.done || d.group != nil && d.group.paused:
-		case d.runnable || d.wake != 0 && d.wake <= now:
+		case d.runnable.Load() || d.wake != 0 && d.wake <= now:
 			ready = append(ready, i)
 		case d.wake != 0 && (next == 0 || d.wake < next):
 			next = d.wake
@@ -199,7 +199,7 @@ func (s *Scheduler) stepBefore(limit time.Duration) bool {
 func (s *Scheduler) stepTask(d *scheduled) {
 	s.Pass()
 	defer s.Pass()
-	d.runnable = false
+	d.runnable.Store(false)
 	if s.Trace != nil {
 		s.Trace(fmt.Sprintf("%d %v step %s", s.steps, s.clock.Now().Mono, d.task.name()))
 	}
@@ -210,7 +210,7 @@ func (s *Scheduler) stepTask(d *scheduled) {
 	more, wake, done := d.task.step(now)
 	d.wake, d.done = wake, done
 	if more {
-		d.runnable = true
+		d.runnable.Store(true)
 	}
 	if done {
 		s.forget(d)
