@@ -1,7 +1,8 @@
 # cairn: `make run` starts a cluster of one node, `make test` passes the tests. `make help` lists the rest.
 
 GO       ?= go
-VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+VERSION  ?= $(shell packaging/version)
+PREFIX   ?= /usr/local
 LDFLAGS  := -s -w -X main.version=$(VERSION)
 # The library of Kafka's messages is code that was generated for every version of each: inlined, it takes 0.7 MB more, and
 # no request is quicker. Its client is for cairn's commands alone.
@@ -28,6 +29,15 @@ run: build ## Build and start a cluster of one node in ./cairn-data (ARGS="…" 
 build: ## bin/cairn, static, for this machine
 	$(BUILD) -o bin/cairn ./cmd/cairn
 
+.PHONY: install
+install: build ## Copy bin/cairn to PREFIX/bin (default /usr/local), below DESTDIR if that is set
+	install -d '$(DESTDIR)$(PREFIX)/bin'
+	install -m 755 bin/cairn '$(DESTDIR)$(PREFIX)/bin/cairn'
+
+.PHONY: uninstall
+uninstall: ## Remove what `make install` installed; data stays
+	rm -f '$(DESTDIR)$(PREFIX)/bin/cairn'
+
 .PHONY: dist
 dist: ## bin/cairn-linux-{amd64,arm64,armv7,riscv64}
 	GOOS=linux GOARCH=amd64 $(BUILD) -o bin/cairn-linux-amd64 ./cmd/cairn
@@ -43,7 +53,7 @@ packages: ## bin/packages: .deb, .rpm, archives and an OCI image for all archite
 image: ## bin/images/cairn-{amd64,arm64,pi}.img and .img.xz: disks whose only program is cairn (BOARDS=pi builds one; UPDATE_KEY=FILE adds signed updates)
 	cd cmd/cairn-image && $(BUILD) -o ../../bin/cairn-image .
 	mkdir -p bin/images
-	set -e; export SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct); for board in $(BOARDS); do \
+	set -e; export SOURCE_DATE_EPOCH=$$(packaging/version --epoch); for board in $(BOARDS); do \
 		arch=$$board; [ $$board != pi ] || arch=arm64; \
 		GOOS=linux GOARCH=$$arch $(BUILD) -buildvcs=true -tags appliance,nethttpomithttp2 -o bin/images/cairn-$$arch ./cmd/cairn; \
 		[ -e bin/debian/$$arch ] || cmd/cairn-image/fetch bin/debian $$arch; \

@@ -113,7 +113,7 @@ func one(dir, ending string) (string, error) {
 	return strings.Join(all, " "), err
 }
 
-// versionOf is the version in a .deb's name: cairn_0.558+g0352a25_amd64.deb.
+// versionOf is the version in a .deb's name: cairn_0.20270301.091244+g1a2b3c4_amd64.deb.
 func versionOf(file string) string {
 	parts := strings.Split(filepath.Base(file), "_")
 	if len(parts) != 3 {
