@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs cairn from this archive on a system without .deb or .rpm packages.
-# Usage: ./install.sh            copies the files, and starts the service where there is systemd
-#        ./install.sh --remove   takes them away again; data and settings stay
+# Usage: ./install.sh            copies the files, and starts the service if systemd is running
+#        ./install.sh --remove   removes the files, and keeps the data and the settings
 set -eu
 umask 022 # the user cairn must be able to enter the directories that are created here
 cd "$(dirname "$0")/root"
@@ -19,7 +19,7 @@ if [ "${1:-}" = --remove ]; then
 	[ ! -e /var/lib/cairn-tune/journal.json ] || cairn tune revert || true
 	find . -type f ! -path './etc/cairn/*' | while read -r name; do rm -f "/$name"; done
 	if systemd; then systemctl daemon-reload; fi
-	echo "cairn is removed. Data in /var/lib/cairn and settings in /etc/cairn stay."
+	echo "cairn was removed. The data in /var/lib/cairn and the settings in /etc/cairn were kept."
 	exit 0
 elif [ $# -gt 0 ]; then
 	sed -n '3,4s/^# //p' ../install.sh >&2
@@ -31,11 +31,11 @@ upgrade=false
 find . -type f | while read -r name; do
 	mkdir -p "/$(dirname "$name")"
 	case $name in
-	./etc/*) [ ! -e "/$name" ] || continue ;; # settings are the administrator's
+	./etc/*) [ ! -e "/$name" ] || continue ;; # never overwrite the administrator's settings
 	esac
 	cp "$name" "/$name.new"
 	chmod u=rwX,go=rX "/$name.new" # tar may have applied the umask of the user who unpacked it
-	mv "/$name.new" "/$name" # a program that runs keeps its old file
+	mv "/$name.new" "/$name" # a running process keeps using the old file
 done
 getent passwd cairn >/dev/null || useradd --system --user-group --home-dir /var/lib/cairn --no-create-home --shell /usr/sbin/nologin cairn
 if has_systemctl && ! systemd; then
@@ -43,17 +43,17 @@ if has_systemctl && ! systemd; then
 	echo "cairn is installed. systemd is not running, so the service was not started."
 	exit 0
 elif ! systemd; then
-	echo "cairn is installed. There is no systemd: have your system run"
+	echo "cairn is installed. There is no systemd: configure your init system to run"
 	echo "  cairn start --config /etc/cairn/cairn.toml"
-	echo "as the user cairn, who needs the directory /var/lib/cairn."
+	echo "as the user cairn, with write access to /var/lib/cairn."
 	exit 0
 fi
 systemctl daemon-reload
 if systemctl --quiet is-active cairn.service; then
 	systemctl --no-block reload cairn.service
-	echo "cairn is upgraded, and restarts when it is its turn in the cluster."
+	echo "cairn is upgraded, and will restart when it is this node's turn."
 else
 	systemctl enable cairn.service
 	systemctl --no-block start cairn.service
-	echo "cairn starts: systemctl status cairn"
+	echo "cairn is starting: systemctl status cairn"
 fi

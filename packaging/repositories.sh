@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Makes signed apt and dnf repositories of packages, as static files for any web server or a folder.
+# Builds signed apt and dnf repositories, as static files for a web server or a local directory.
 # Usage: repositories.sh PACKAGES OUT
-# CAIRN_GPG_KEY names the key by its fingerprint; gpg has it (GNUPGHOME). OUT gets the public key too.
+# CAIRN_GPG_KEY is the fingerprint of the signing key in gpg's keyring (GNUPGHOME). The public key is
+# also written to OUT.
 set -euo pipefail
 packages=$(realpath "${1:?usage: repositories.sh PACKAGES OUT}") out=$(realpath -m "${2:?usage: repositories.sh PACKAGES OUT}")
-key=${CAIRN_GPG_KEY:?names the key that signs: see gpg --list-secret-keys}
+key=${CAIRN_GPG_KEY:?set it to the fingerprint of the signing key: see gpg --list-secret-keys}
 for tool in gpg:gnupg apt-ftparchive:apt-utils createrepo_c:createrepo-c rpmsign:rpm; do
 	command -v "${tool%:*}" >/dev/null || { echo "${tool%:*} is missing: install the Debian package ${tool#*:}" >&2 && exit 1; }
 done
@@ -32,7 +33,7 @@ sign --clearsign --output dists/stable/InRelease dists/stable/Release
 sign --detach-sign --output dists/stable/Release.gpg dists/stable/Release
 
 cp "$packages"/*.rpm "$out/rpm/"
-rpmsign --define "_gpg_name $key" --define "__gpg $(command -v gpg)" --addsign "$out"/rpm/*.rpm >/dev/null 2>&1 || { echo "rpmsign cannot sign the packages" >&2 && exit 1; } # what it prints is no error
+rpmsign --define "_gpg_name $key" --define "__gpg $(command -v gpg)" --addsign "$out"/rpm/*.rpm >/dev/null 2>&1 || { echo "rpmsign cannot sign the packages" >&2 && exit 1; } # it also prints to stderr on success
 createrepo_c --quiet "$out/rpm"
 sign --detach-sign "$out/rpm/repodata/repomd.xml"
 echo "$out: apt/ and rpm/, signed by $key; cairn.asc is the public key"

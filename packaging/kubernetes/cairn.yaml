@@ -1,9 +1,10 @@
 # Three cairn nodes on Kubernetes: kubectl apply -f cairn.yaml
 #
-# Clients in the cluster connect to cairn:9092 (Kafka) and cairn:2181 (ZooKeeper). No login is
-# asked for: whoever reaches these ports may read and write, so let a NetworkPolicy decide who does.
+# Clients in the cluster connect to cairn:9092 (Kafka) and cairn:2181 (ZooKeeper). There is no
+# authentication: any pod that reaches these ports can read and write. Restrict access with a
+# NetworkPolicy.
 #
-# For another number of nodes change replicas, CAIRN_JOIN and the disruption budget together.
+# To change the number of nodes, change replicas, CAIRN_JOIN and the disruption budget together.
 apiVersion: v1
 kind: Service
 metadata:
@@ -15,7 +16,8 @@ spec:
     - {name: kafka, port: 9092, targetPort: kafka}
     - {name: zookeeper, port: 2181, targetPort: zookeeper}
 ---
-# Gives each node a name of its own. The nodes must find each other before they are ready.
+# Headless service that gives each node a DNS name. The names must resolve before the pods are
+# ready, because the nodes need each other to become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -29,7 +31,7 @@ spec:
     - {name: nodes, port: 9601, targetPort: nodes}
     - {name: kafka, port: 9092, targetPort: kafka}
 ---
-# One node at a time may be taken away for maintenance.
+# Allow only one node at a time to be evicted for maintenance.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -47,7 +49,7 @@ metadata:
 spec:
   serviceName: cairn-nodes
   replicas: 3
-  # All start together: none is ready before most are there. An upgrade still goes one by one.
+  # Start all pods together, because none becomes ready without a quorum. Upgrades are still rolling.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: cairn}
@@ -56,7 +58,7 @@ spec:
       labels: {app.kubernetes.io/name: cairn}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9600"}
     spec:
-      terminationGracePeriodSeconds: 90 # others take over before a node goes
+      terminationGracePeriodSeconds: 90 # time to hand leadership to the other nodes
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -64,7 +66,7 @@ spec:
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # A machine that fails must not take two nodes with it.
+      # Spread the pods, so that one machine failure does not take down two nodes.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -73,7 +75,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: cairn}
       containers:
         - name: cairn
-          image: cairn:latest # as you have pushed it to your registry
+          image: cairn:latest # replace with the image in your registry
           imagePullPolicy: IfNotPresent
           env:
             - name: POD
@@ -82,7 +84,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: CAIRN_JOIN
               value: cairn-0.cairn-nodes:9601,cairn-1.cairn-nodes:9601,cairn-2.cairn-nodes:9601
-            # The name stays when the pod gets another address.
+            # Advertise the pod's DNS name, which is stable when its IP address changes.
             - name: CAIRN_KAFKA_ADVERTISE
               value: $(POD).cairn-nodes.$(NAMESPACE).svc:9092
           ports:
@@ -90,7 +92,7 @@ spec:
             - {name: zookeeper, containerPort: 2181}
             - {name: http, containerPort: 9600}
             - {name: nodes, containerPort: 9601}
-          # After a power cut the logs are looked through before the node answers.
+          # After a power failure, log recovery runs before the node responds.
           startupProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 2
@@ -104,7 +106,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # The node takes a quarter of the limit for itself, and the page cache the rest.
+          # The node uses a quarter of the memory limit and leaves the rest to the page cache.
           resources:
             requests: {cpu: 100m, memory: 128Mi}
             limits: {memory: 512Mi}

@@ -1,9 +1,11 @@
-# Alert rules for Prometheus: what people without an operator need to hear. docs/monitoring.md says
-# what to do about each. The rules take every target that serves cairn's metrics; a node that is down
-# is seen by its job's name, which must contain "cairn".
+# Prometheus alert rules for unattended cairn clusters. docs/monitoring.md explains how to respond to
+# each alert. The rules apply to every target that serves cairn's metrics. CairnNodeDown selects
+# targets by job name, which must contain "cairn".
 #
-# severity: critical: clients are refused, or data is at risk; warning: will be, unless somebody acts;
-# info: good to know.
+# Severities:
+#   critical  client requests fail, or data is at risk
+#   warning   the situation will become critical without action
+#   info      no action is required
 groups:
   - name: cairn
     rules:
@@ -13,55 +15,55 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is down"
-          description: Start it, or see why Prometheus cannot reach it. `cairn cluster status` on another node tells what the others see.
+          description: Start the node, or check why Prometheus cannot reach it. `cairn cluster status` on another node shows whether the cluster can reach it.
 
       - alert: CairnNoQuorum
         expr: cairn_ensemble_serving == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} hears too few nodes: nothing can be written there"
-          description: Start the nodes that are missing, or repair their network. `cairn doctor` names them.
+          summary: "{{ $labels.instance }} has no quorum and cannot accept writes"
+          description: Start the offline nodes, or repair their network. `cairn doctor` lists them.
 
       - alert: CairnNotReady
         expr: cairn_ready == 0
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} serves no clients"
-          description: "`cairn doctor` says why."
+          summary: "{{ $labels.instance }} is not serving clients"
+          description: "Run `cairn doctor` for the reason."
 
       - alert: CairnPartitionsWithoutLeader
         expr: max by (job) (cairn_offline_partitions) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} partitions have no leader, and cannot be read or written"
-          description: Start the nodes that hold them. `cairn doctor` names the partitions.
+          summary: "Partitions without a leader, which cannot be read or written: {{ $value }}"
+          description: Start the nodes that host their replicas. `cairn doctor` lists the partitions.
 
       - alert: CairnAcksAllRefused
         expr: cairn_under_min_isr_partitions > 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} partitions led by {{ $labels.instance }} refuse records with acks=all"
-          description: They have fewer in-sync replicas than min.insync.replicas. Start the nodes that are missing.
+          summary: "Partitions led by {{ $labels.instance }} that reject writes with acks=all: {{ $value }}"
+          description: They have fewer in-sync replicas than min.insync.replicas. Start the offline nodes.
 
       - alert: CairnUnderReplicated
         expr: cairn_under_replicated_partitions > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} partitions led by {{ $labels.instance }} lack a replica in sync"
-          description: A node is missing or too slow. `cairn doctor` says which.
+          summary: "Under-replicated partitions led by {{ $labels.instance }}: {{ $value }}"
+          description: A node is offline or too slow. `cairn doctor` shows which one.
 
       - alert: CairnLogDirectoryFailed
         expr: cairn_offline_replicas > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} cannot serve {{ $value }} replicas"
-          description: Look at its disk and its log. Replace the disk if it reports errors; other nodes lead meanwhile.
+          summary: "Offline replicas on {{ $labels.instance }}: {{ $value }}"
+          description: Check the node's disk and its log. Replace the disk if it reports errors. Other nodes lead the partitions in the meantime.
 
       - alert: CairnDiskNearlyFull
         expr: cairn_disk_free_bytes / cairn_disk_size_bytes < 0.05
@@ -69,14 +71,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ $labels.path }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
-          description: Producers are refused when it is full. Delete topics, or shorten retention.ms; or delete other files.
+          description: Produce requests fail when the disk is full. Delete topics, lower retention.ms, or delete other files.
 
       - alert: CairnProduceRefused
         expr: increase(cairn_log_refused_full_total[5m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses records: the disk of {{ $labels.dir }} is full"
-          description: Delete topics or records, or make room. The node goes on by itself.
+          summary: "{{ $labels.instance }} rejects produce requests: the disk of {{ $labels.dir }} is full"
+          description: Delete topics or records, or free other space. The node resumes automatically.
 
       - alert: CairnCorruption
         expr: cairn_corruption_unresolved > 0
@@ -84,38 +86,38 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has corrupt data that it could not repair"
-          description: Run `cairn doctor`. It names the node with a good copy, or the offsets that are lost.
+          description: Run `cairn doctor`. It shows which node has an intact copy, or which offsets are lost.
 
       - alert: CairnNoRoomForZnodes
         expr: cairn_ensemble_short_of_space > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "ZooKeeper clients of {{ $labels.instance }} can write little or nothing: the disk is nearly full"
+          summary: "ZooKeeper writes on {{ $labels.instance }} are restricted or rejected: the disk is nearly full"
           description: Delete topics, znodes or other files.
 
       - alert: CairnRecordsRemovedEarly
         expr: increase(cairn_log_budget_removed_bytes_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} removes oldest records before their time"
-          description: The disk is more than 80 % full. Make room, or shorten retention.ms to what is needed.
+          summary: "{{ $labels.instance }} is deleting the oldest records before their retention expires"
+          description: The disk is more than 80 % full. Free some space, or lower retention.ms.
 
       - alert: CairnDiskSlow
         expr: histogram_quantile(0.99, sum by (job, instance, device, le) (rate(cairn_syncer_round_seconds_bucket[10m]))) > 0.5
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is slow: one flush in a hundred takes {{ $value | humanizeDuration }} or more"
-          description: Each acknowledged record waits for a flush. Look for other programs that write, or for a card that fails.
+          summary: "The disk of {{ $labels.instance }} is slow: the p99 flush latency is {{ $value | humanizeDuration }}"
+          description: Each acknowledged record waits for a flush. Check for other programs that write to the disk, or for a failing SD card.
 
       - alert: CairnMachineStrained
         expr: cairn_machine_strain{by!~"disk|disk_speed"} > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has trouble with its {{ $labels.by }}"
-          description: "`cairn doctor` there says what is short, and what to do."
+          summary: "{{ $labels.instance }} has a resource problem: {{ $labels.by }}"
+          description: "Run `cairn doctor` on that node for details and a remedy."
 
       - alert: CairnClockNotSynchronised
         expr: cairn_clock_synchronised == 0
@@ -123,7 +125,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.instance }} is not synchronised"
-          description: Run an NTP client there, or start the node with --clock trusted if something else keeps the clock right.
+          description: Run an NTP client on that machine, or start the node with --clock trusted if the clock is kept correct in another way.
 
       - alert: CairnSettingWithoutEffect
         expr: cairn_setting_without_effect == 1
@@ -131,19 +133,19 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "The setting {{ $labels.setting }} of {{ $labels.instance }} has no effect"
-          description: "`cairn doctor` says why. Remove the setting if that is fine."
+          description: "`cairn doctor` shows the reason. Remove the setting if you do not need it."
 
       - alert: CairnConsumersBehind
         expr: sum by (job, group, topic) (min_over_time(cairn_group_lag_records[30m])) > 10000
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The group {{ $labels.group }} is {{ $value }} records behind in {{ $labels.topic }}, and has been for half an hour"
-          description: Its consumers are gone or too slow. `cairn group describe {{ $labels.group }}` tells more.
+          summary: "Group {{ $labels.group }} has lagged by at least {{ $value }} records on {{ $labels.topic }} for half an hour"
+          description: The group's consumers have stopped or are too slow. Run `cairn group describe {{ $labels.group }}` for details.
 
       - alert: CairnZnodesDiffer
         expr: increase(digest_mismatches_count[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "The znodes of {{ $labels.instance }} differed from the others', and were fetched anew"
-          description: Look at its memory and its disk.
+          summary: "The znodes of {{ $labels.instance }} differed from those of the other nodes and were resynchronised"
+          description: Check the node's memory and its disk.

@@ -1,4 +1,4 @@
-# After files are unpacked.
+# Functions for the scripts that run after the files are unpacked.
 #include common.sh
 
 make_user() {
@@ -9,27 +9,27 @@ make_user() {
 	useradd --system --user-group --home-dir /var/lib/cairn --no-create-home --shell /usr/sbin/nologin cairn
 }
 
-# may_start asks the administrator's policy, as invoke-rc.d does.
+# may_start consults the administrator's policy-rc.d, as invoke-rc.d does.
 may_start() {
 	[ ! -x /usr/sbin/policy-rc.d ] || /usr/sbin/policy-rc.d cairn start >/dev/null 2>&1 || [ $? -ne 101 ]
 }
 
-# start_first starts the service and says what it serves. The package manager does not wait for a
-# cluster whose other nodes are not there yet.
+# start_first starts the service and prints its status. It waits only briefly, so that the package
+# manager is not blocked by a cluster whose other nodes are still offline.
 start_first() {
 	systemctl --no-block start cairn.service || return 0
 	tries=150
 	while [ $((tries -= 1)) -gt 0 ] && ! systemctl --quiet is-active cairn.service; do sleep 0.1; done
 	echo "cairn is $(systemctl show --property=StatusText --value cairn.service)"
-	echo "Settings: /etc/cairn/cairn.toml. What is wrong: cairn doctor, journalctl -u cairn."
+	echo "Settings: /etc/cairn/cairn.toml. Diagnostics: cairn doctor, journalctl -u cairn."
 }
 
-# restart_in_turn lets the node that runs restart when it is its turn in the cluster. One that does
-# not run is started, unless it is disabled: it was removed before, and is installed again.
+# restart_in_turn requests a rolling restart of a running node. A stopped node is started unless
+# its service is disabled. That covers a package that was removed and is now reinstalled.
 restart_in_turn() {
 	case $(systemctl show --property=ActiveState --value cairn.service) in
 	active) systemctl --no-block reload cairn.service || true ;;
-	activating) systemctl --no-block restart cairn.service || true ;; # it serves nobody yet
+	activating) systemctl --no-block restart cairn.service || true ;; # no clients are served yet
 	*) ! systemctl --quiet is-enabled cairn.service || start_first ;;
 	esac
 }

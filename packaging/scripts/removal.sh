@@ -1,4 +1,4 @@
-# Before files go.
+# Functions for the scripts that run before the files are removed.
 #include common.sh
 
 stop_all() {
