@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/configs"
+	"cairn/engine/access"
 	"cairn/engine/broker/controller"
 	"cairn/engine/broker/settings"
 	"cairn/engine/ensemble/zkserver/zkadmin"
@@ -24,7 +25,7 @@ import (
 	"cairn/engine/limits"
 )
 
-const generated = "<!-- Generated from the code: `make generate` writes this page anew. -->\n\n"
+const generated = "<!-- Generated from the code by `make generate`. Do not edit. -->\n\n"
 
 // page is a Markdown page in the making.
 type page struct{ strings.Builder }
@@ -75,9 +76,9 @@ func sentence(text string) string {
 
 func settingsPage() string {
 	p := &page{}
-	p.say("# Settings\n\n%s- [cairn's own](#cairns-own)\n- [Kafka's broker settings](#kafkas-broker-settings)\n- [Topic settings](#topic-settings)\n- [zoo.cfg](#zoocfg)\n", generated)
-	p.say("## cairn's own\n")
-	p.prose("Flags win over variables, which win over the file that `--config` or `CAIRN_CONFIG` names. A flag is a key of the file under the same name, without its dashes.")
+	p.say("# Settings\n\n%s- [Node settings](#node-settings)\n- [Kafka broker settings](#kafka-broker-settings)\n- [Topic settings](#topic-settings)\n- [zoo.cfg](#zoocfg)\n", generated)
+	p.say("## Node settings\n")
+	p.prose("Flags override environment variables, which override the configuration file (`--config` or `CAIRN_CONFIG`). In the file, each setting has the name of its flag without the leading dashes.")
 	p.table("flag | variable | default | meaning")
 	start, _, _ := rootCommand().Find([]string{"start"})
 	start.Flags().VisitAll(func(f *pflag.Flag) {
@@ -87,21 +88,21 @@ func settingsPage() string {
 			p.row(code("--"+f.Name), code("CAIRN_"+strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))), code(given(f)), f.Usage)
 		}
 	})
-	p.row("table `[kafka]` of the file", "", "", "Broker settings by Kafka's names, as below.")
+	p.row("`[kafka]` table in the file", "", "", "Kafka broker settings, listed below.")
 
-	p.say("\n## Kafka's broker settings\n")
-	p.prose("Give them in the table `[kafka]` of the file. Those that are changed *while it runs* are also taken by `kafka-configs.sh --entity-type brokers`.")
+	p.say("\n## Kafka broker settings\n")
+	p.prose("Put these settings in the `[kafka]` table of the configuration file. A *static* setting takes effect at the next start. A *dynamic* setting can also be changed at run time with `kafka-configs.sh --entity-type brokers`.")
 	one, three := brokerSettings(1), brokerSettings(3)
-	p.table("setting | default | changed | meaning")
+	p.table("setting | default | update mode | meaning")
 	var idle []string
 	for i, e := range one {
 		if e.Effect == settings.NoEffect {
 			idle = append(idle, code(e.Name))
 			continue
 		}
-		changed := "at start"
+		changed := "static"
 		if d, _ := settings.BrokerDefinition(e.Name); d.Mode == settings.ClusterWide {
-			changed = "while it runs"
+			changed = "dynamic"
 		}
 		standard, derived := derivedDefaults[e.Name]
 		if !derived {
@@ -110,11 +111,11 @@ func settingsPage() string {
 		p.row(code(e.Name), standard, changed, e.Doc)
 	}
 	p.say("")
-	p.prose("These are accepted and have no effect. Those about security stop the start where they ask for something.")
+	p.prose("The following settings are accepted but have no effect. If one of them requests a security feature, the node refuses to start instead of ignoring it.")
 	p.prose("%s", strings.Join(idle, ", "))
 
 	p.say("## Topic settings\n")
-	p.prose("Give them to `cairn topic create` and `cairn topic alter` with `--config`, or to `kafka-configs.sh --entity-type topics`. The default of most is a broker setting.")
+	p.prose("Set these with the `--config` flag of `cairn topic create` and `cairn topic alter`, or with `kafka-configs.sh --entity-type topics`. Most take their default from a broker setting.")
 	p.table("setting | default | meaning")
 	idle = nil
 	broker := settings.NewBroker(settings.NewStatic(nil, nil), nil, nil)
@@ -127,17 +128,17 @@ func settingsPage() string {
 		p.row(code(e.Name), code(defaultOf(e, two[i])), e.Doc)
 	}
 	p.say("")
-	p.prose("These are accepted and have no effect: %s", strings.Join(idle, ", "))
+	p.prose("The following settings are accepted but have no effect: %s", strings.Join(idle, ", "))
 
 	p.say("## zoo.cfg\n")
-	p.prose("These keys do what they do in ZooKeeper 3.9.5. Those with `-D` are read from `SERVER_JVMFLAGS` alone; the others may be given there too, as `-Dzookeeper.KEY`, where ZooKeeper reads them so.")
+	p.prose("The following keys have the same meaning as in ZooKeeper 3.9.5. Keys that begin with `-D` are read only from `SERVER_JVMFLAGS`. The other keys can also be set there, as `-Dzookeeper.KEY`, if ZooKeeper accepts them as system properties.")
 	var keys []string
 	for _, key := range zoocfg.Effective() {
 		keys = append(keys, code(key))
 	}
 	p.prose("%s", strings.Join(keys, ", "))
-	p.prose("These have no effect. A key in **bold** protects data or access, and stops the start where it asks for something.")
-	p.table("key | instead")
+	p.prose("The following keys have no effect. Keys in **bold** concern durability or security: if one of them requests a feature, the node refuses to start instead of ignoring it.")
+	p.table("key | reason")
 	for _, u := range zoocfg.Idle() {
 		name := code(strings.Replace(u.Name+"|", ".|", ".*|", 1))
 		name = strings.Replace(name, "|", "", 1)
@@ -149,10 +150,10 @@ func settingsPage() string {
 	return p.text()
 }
 
-// derivedDefaults are those that a node makes from its disk and its flags.
+// derivedDefaults are the defaults that differ from the value in Kafka's registry of settings.
 var derivedDefaults = map[string]string{
 	"log.dir": "`topics` in the data directory", "log.dirs": "`topics` in the data directory", "listeners": "`--kafka-listen`",
-	"log.segment.bytes": "a 64th of the disk, from 16 MiB to 1 GiB",
+	"log.segment.bytes": "1/64 of the disk, between 16 MiB and 1 GiB", "sasl.enabled.mechanisms": code(strings.Join(access.Stored, ",")),
 }
 
 func brokerSettings(brokers int) []settings.Entry {
@@ -180,9 +181,9 @@ func given(f *pflag.Flag) string {
 
 func commandsPage() string {
 	p := &page{}
-	p.say("# Commands\n\n%s`cairn COMMAND --help` says the same. `--json` prints JSON, one value a line, with every command.\n", generated)
+	p.say("# Commands\n\n%s`cairn COMMAND --help` prints the same text. With `--json`, commands print JSON, one value per line.\n", generated)
 	root := rootCommand()
-	p.table("command | does")
+	p.table("command | description")
 	walk(root, func(c *cobra.Command) {
 		p.row(fmt.Sprintf("[%s](#%s)", c.CommandPath(), anchor(c.CommandPath())), sentence(c.Short))
 	})
@@ -273,11 +274,11 @@ func askForReference(t *testing.T) (r reference) {
 
 // zookeeperWords are the four-letter words of ZooKeeper 3.9.5, and what they tell.
 var zookeeperWords = []struct{ word, tells string }{
-	{"conf", "the configuration"}, {"cons", "the connections"}, {"crst", "resets what `cons` counts"}, {"dirs", "the size of the data"},
-	{"dump", "sessions and their ephemerals"}, {"envi", "versions and environment"}, {"gtmk", "the trace mask"}, {"hash", "digests of the tree"},
-	{"isro", "`ro` or `rw`"}, {"mntr", "metrics"}, {"ruok", "`imok`"}, {"srst", "resets what `srvr` counts"}, {"srvr", "role, zxid, latencies"},
-	{"stat", "the same with the connections"}, {"stmk", "sets the trace mask"}, {"wchc", "watches by session"}, {"wchp", "watches by path"},
-	{"wchs", "how many watches there are"},
+	{"conf", "configuration"}, {"cons", "client connections"}, {"crst", "resets the `cons` statistics"}, {"dirs", "size of the data on disk"},
+	{"dump", "sessions and their ephemeral znodes"}, {"envi", "versions and environment"}, {"gtmk", "the trace mask"}, {"hash", "digests of the tree"},
+	{"isro", "`ro` or `rw`"}, {"mntr", "metrics"}, {"ruok", "`imok`"}, {"srst", "resets the `srvr` statistics"}, {"srvr", "role, zxid, latencies"},
+	{"stat", "like `srvr`, plus the client connections"}, {"stmk", "sets the trace mask"}, {"wchc", "watches by session"}, {"wchp", "watches by path"},
+	{"wchs", "number of watches"},
 }
 
 var (
@@ -303,10 +304,10 @@ func (r *reference) kafkaName(key int16) string {
 
 func apisPage(r reference) string {
 	p := &page{}
-	p.say("# Served APIs\n\n%sA running node was asked for what it serves.\n", generated)
-	p.say("- [Kafka's requests](#kafkas-requests)\n- [ZooKeeper's requests](#zookeepers-requests)\n- [HTTP](#http)\n")
-	p.say("## Kafka's requests\n")
-	p.prose("The lowest versions are those of Kafka 4. Produce is served from version 3 on; 0 to 2 are named for clients that take a broker without them for one that knows no compression.")
+	p.say("# Served APIs\n\n%sThese lists were obtained by querying a running node.\n", generated)
+	p.say("- [Kafka requests](#kafka-requests)\n- [ZooKeeper requests](#zookeeper-requests)\n- [HTTP](#http)\n")
+	p.say("## Kafka requests\n")
+	p.prose("The minimum versions are the same as in Kafka 4. Produce is supported from version 3. Versions 0 to 2 are advertised only because some clients disable compression if a broker does not list them.")
 	p.table("key | request | versions")
 	r.kafka.EachKeySorted(func(key, first, last int16) {
 		versions := fmt.Sprintf("%d to %d", first, last)
@@ -320,17 +321,17 @@ func apisPage(r reference) string {
 		ops = append(ops, m[1])
 	}
 	slices.Sort(ops)
-	p.say("\n## ZooKeeper's requests\n")
+	p.say("\n## ZooKeeper requests\n")
 	p.prose("%s", code(strings.Join(ops, "`, `")))
-	p.prose("`sasl` is answered with an error. Four-letter words on the port for clients, those of `4lw.commands.whitelist` with a `zoo.cfg`:")
-	p.table("word | tells")
+	p.prose("The client port also accepts these four-letter words. With a `zoo.cfg`, only those in `4lw.commands.whitelist` are enabled.")
+	p.table("word | response")
 	for _, w := range zookeeperWords {
 		if _, ok := zkadmin.Word([4]byte([]byte(w.word))); ok {
 			p.row(code(w.word), w.tells)
 		}
 	}
 	p.say("\n## HTTP\n")
-	p.table("path | answers")
+	p.table("path | response")
 	for line := range strings.Lines(r.index) {
 		path, title, _ := strings.Cut(strings.TrimSpace(line), " ")
 		p.row(code(path), strings.TrimSpace(title))
@@ -340,7 +341,7 @@ func apisPage(r reference) string {
 		commands = append(commands, code(m[1]))
 	}
 	p.say("")
-	p.prose("Below `/commands/` are those of ZooKeeper's AdminServer: %s", strings.Join(commands, ", "))
+	p.prose("ZooKeeper's AdminServer commands are served under `/commands/`: %s", strings.Join(commands, ", "))
 	return p.text()
 }
 
@@ -352,7 +353,7 @@ func metricsPage(t *testing.T, served string) string {
 	p := &page{}
 	p.say("# Metrics\n\n%s", strings.TrimSpace(generated))
 	p.say("")
-	p.prose("`GET /metrics` on the HTTP port answers in Prometheus's format. [monitoring](../monitoring.md) says which to watch. Counters only grow; histograms have buckets for `histogram_quantile`; summaries are ZooKeeper's, with quantiles.")
+	p.prose("`GET /metrics` on the HTTP port returns these metrics in the Prometheus text format. [Monitoring](../monitoring.md) explains which ones to watch. Histograms have buckets for `histogram_quantile`. Summaries report quantiles, as in ZooKeeper.")
 	known, goCode := map[string]bool{}, source(t)
 	for line := range strings.Lines(read(t, filepath.Join(manual, "reference/metrics.tsv"))) {
 		line = strings.TrimSpace(line)
@@ -361,7 +362,7 @@ func metricsPage(t *testing.T, served string) string {
 				p.say("")
 			}
 			p.say("## %s\n", title)
-			p.table("metric | type | tells")
+			p.table("metric | type | description")
 			continue
 		}
 		f := strings.Split(line, "\t")
@@ -389,7 +390,7 @@ func metricsPage(t *testing.T, served string) string {
 func limitsTable() string {
 	p := &page{}
 	sizes := []uint64{64, 128, 256, 512, 1024, 2048, 4096}
-	head := "memory that cairn may use"
+	head := "memory limit"
 	for _, mib := range sizes {
 		head += " | " + bytesText(int64(mib)<<20)
 	}
@@ -398,19 +399,19 @@ func limitsTable() string {
 		what string
 		of   func(limits.Limits) string
 	}{
-		{"partitions on a node", func(l limits.Limits) string { return fmt.Sprint(l.Storage.PartitionsMax) }},
+		{"partitions per node", func(l limits.Limits) string { return fmt.Sprint(l.Storage.PartitionsMax) }},
 		{"Kafka connections", func(l limits.Limits) string { return fmt.Sprint(l.Kafka.ConnectionsMax) }},
-		{"largest request to produce", func(l limits.Limits) string { return bytesText(int64(l.Kafka.FrameBytesMax)) }},
+		{"largest produce request", func(l limits.Limits) string { return bytesText(int64(l.Kafka.FrameBytesMax)) }},
 		{"producer state", func(l limits.Limits) string { return bytesText(l.ClientState.ProducerBytesMax) }},
 		{"transactional ids in memory", func(l limits.Limits) string { return bytesText(l.ClientState.TransactionalIDBytesMax) }},
 		{"consumer groups with their offsets", func(l limits.Limits) string { return bytesText(l.Group.BytesMax) }},
-		{"offsets of a group", func(l limits.Limits) string { return fmt.Sprint(l.Group.OffsetsMax) }},
-		{"members of a group", func(l limits.Limits) string { return fmt.Sprint(l.Group.MembersMax) }},
+		{"offsets per group", func(l limits.Limits) string { return fmt.Sprint(l.Group.OffsetsMax) }},
+		{"members per group", func(l limits.Limits) string { return fmt.Sprint(l.Group.MembersMax) }},
 		{"users", func(l limits.Limits) string { return fmt.Sprint(l.ClientState.UsersMax) }},
 		{"znodes with their data", func(l limits.Limits) string { return bytesText(l.ZooKeeper.TreeBytesMax) }},
 		{"ZooKeeper connections", func(l limits.Limits) string { return fmt.Sprint(l.ZooKeeper.ConnectionsMax) }},
 		{"ZooKeeper sessions", func(l limits.Limits) string { return fmt.Sprint(l.ZooKeeper.SessionsMax) }},
-		{"watches on a node", func(l limits.Limits) string { return fmt.Sprint(l.ZooKeeper.WatchesMax) }},
+		{"watches per node", func(l limits.Limits) string { return fmt.Sprint(l.ZooKeeper.WatchesMax) }},
 	} {
 		cells := []string{row.what}
 		for _, mib := range sizes {
@@ -420,7 +421,7 @@ func limitsTable() string {
 	}
 	l := limits.Derive(1 << 30)
 	p.say("")
-	p.prose("Whatever the memory: %d ACLs, %d client quotas, %d connections of ZooKeeper clients from one address (`maxClientCnxns`), requests of ZooKeeper clients of at most %s (`-Djute.maxbuffer`), and %d nodes in a cluster.",
+	p.prose("These limits do not depend on memory: %d ACLs, %d client quotas, %d ZooKeeper connections per address (`maxClientCnxns`), %s per ZooKeeper request (`-Djute.maxbuffer`), and %d nodes per cluster.",
 		controller.ACLsMax, controller.QuotasMax, l.ZooKeeper.ConnectionsPerAddressMax, bytesText(int64(l.ZooKeeper.FrameBytesMax)+1), configs.JoinMax)
 	return p.text()
 }
