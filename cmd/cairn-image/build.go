@@ -35,26 +35,26 @@ func buildCommand() *cobra.Command {
 	var o buildOptions
 	c := &cobra.Command{
 		Use:   "build --board BOARD --cairn FILE --packages DIR --out FILE",
-		Short: "Build a disk image from Debian's kernel and the program cairn",
-		Long: `Build a disk image from Debian's kernel and the program cairn.
+		Short: "Build a disk image from Debian's kernel and the cairn binary",
+		Long: `Build a disk image from Debian's kernel and the cairn binary.
 
-The script cmd/cairn-image/fetch downloads the packages. The same packages, program
-and options give the same bytes. SOURCE_DATE_EPOCH sets the time of the files on
-the boot partition, in seconds since 1970.`,
+The script cmd/cairn-image/fetch downloads the required Debian packages. Builds are
+reproducible: the same packages, binary and options produce the same bytes.
+SOURCE_DATE_EPOCH (Unix time) sets the timestamp of the files on the boot partition.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.OutOrStdout()) },
 	}
 	f := c.Flags()
-	f.StringVar(&o.board, "board", "", "kind of machine: amd64, arm64, pi (Raspberry Pi 3 and 4), or armv7 (which has no disk image)")
-	f.StringVar(&o.cairn, "cairn", "", "the program, as bin/cairn-linux-amd64 of `make dist`")
-	f.StringVar(&o.packages, "packages", "", "directory with Debian's packages")
-	f.StringVar(&o.version, "version", version, "version of the program")
-	f.StringVar(&o.trust, "trust", "", "key of the updates that machines take, as a PEM file; a private one stays out of the image. Without it, they take none")
-	f.Uint64Var(&o.index, "index", 0, "rollback index: raise it when machines must never return to an older version")
+	f.StringVar(&o.board, "board", "", "board type: amd64, arm64, pi (Raspberry Pi 3 and 4), or armv7 (which has no disk image)")
+	f.StringVar(&o.cairn, "cairn", "", "the cairn binary, such as bin/cairn-linux-amd64 from make dist")
+	f.StringVar(&o.packages, "packages", "", "directory with the downloaded Debian packages")
+	f.StringVar(&o.version, "version", version, "version of the cairn binary")
+	f.StringVar(&o.trust, "trust", "", "PEM file with the key that signs updates; only the public key goes into the image. Without it, machines accept no updates")
+	f.Uint64Var(&o.index, "index", 0, "rollback index: increase it to prevent machines from returning to an older version")
 	f.StringVar(&o.cmdline, "cmdline", "", "the kernel's command line (default: the board's)")
-	f.StringVar(&o.config, "config", "", "settings for the machines: the file goes onto the boot partition as "+settingsName)
+	f.StringVar(&o.config, "config", "", "configuration file for the machines, copied to the boot partition as "+settingsName)
 	f.StringVar(&o.out, "out", "", "file to write the image to")
-	f.BoolVar(&o.xz, "xz", false, "also write the image packed, with .xz after its name, for Raspberry Pi Imager and Etcher")
+	f.BoolVar(&o.xz, "xz", false, "also write an xz-compressed copy, with the suffix .xz, for Raspberry Pi Imager and Etcher")
 	f.StringVar(&o.kernelOut, "kernel-out", "", "write the kernel here, for qemu's -kernel")
 	f.StringVar(&o.initrdOut, "initrd-out", "", "write the initramfs here, for qemu's -initrd")
 	require(c, "board", "cairn", "packages")
@@ -68,11 +68,11 @@ func (o *buildOptions) run(out io.Writer) error {
 	}
 	switch {
 	case o.out == "" && o.kernelOut == "" && o.initrdOut == "":
-		return errors.New("nothing to write: give --out FILE, or --kernel-out and --initrd-out")
+		return errors.New("nothing to write: use --out FILE, or --kernel-out and --initrd-out")
 	case o.out != "" && b.boot == nil:
 		return fmt.Errorf("--out: the board %s has no disk image; use --kernel-out and --initrd-out", b.name)
 	case o.out == "" && (o.config != "" || o.xz):
-		return errors.New("--config and --xz are for a disk image: give --out FILE")
+		return errors.New("--config and --xz require a disk image: use --out FILE")
 	case !versionWord.MatchString(o.version):
 		return fmt.Errorf("--version %q: want letters, digits, dots, hyphens, plus signs and underscores", o.version)
 	}

@@ -146,8 +146,8 @@ func TestBuildRefuses(t *testing.T) {
 		{"want one of amd64", "pdp11", program, out},
 		{"nothing to write", "amd64", program, ""},
 		{"has no disk image", "armv7", program, out},
-		{"no program for Linux", "amd64", text, out},
-		{"wants EM_AARCH64", "arm64", program, out},
+		{"not a Linux executable", "amd64", text, out},
+		{"requires EM_AARCH64", "arm64", program, out},
 	} {
 		err := build("--board", c.board, "--cairn", c.cairn, "--packages", dir, "--out", c.out, "--version", "v1")
 		if err == nil || !strings.Contains(err.Error(), c.want) {

@@ -20,21 +20,22 @@ func bundleCommand() *cobra.Command {
 	var update string
 	c := &cobra.Command{
 		Use:   "bundle --key FILE --out FILE IMAGE",
-		Short: "Sign what an image starts, as an update for machines that run an older image",
-		Long: `Sign what an image starts, as an update for machines that run an older image.
+		Short: "Create a signed update from an image, for machines that run an older image",
+		Long: `Create a signed update from an image, for machines that run an older image.
 
-A machine takes the update if its image was built with --trust and the same key.
-Make a key once, and keep it where no machine of the cluster can read it:
+A machine accepts the update only if its image was built with --trust and the same key.
+Generate the key once, and store it where no machine of the cluster can read it:
+
   openssl genpkey -algorithm ed25519 -out update.key
 
-To replace a key, build an image that trusts the new one, and give --key twice, with
-the new and the old one, until all machines run that image.`,
+To rotate the key, build an image that trusts the new key. Pass --key twice, with the
+new and the old key, until all machines run that image.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return signUpdate(c.OutOrStdout(), args[0], update, keys)
 		},
 	}
-	c.Flags().StringArrayVar(&keys, "key", nil, "private key that signs, as a PEM file; may be given more than once")
+	c.Flags().StringArrayVar(&keys, "key", nil, "PEM file with the private signing key (repeatable)")
 	c.Flags().StringVar(&update, "out", "", "file to write the update to")
 	require(c, "key", "out")
 	return c
@@ -61,7 +62,7 @@ func signUpdate(out io.Writer, path, update string, names []string) error {
 	if err := writeFile(update, func(f *os.File) error { return bundle.Write(f, m, ofVersion(l), keys...) }); err != nil {
 		return err
 	}
-	_, _ = fmt.Fprintf(out, "%s updates machines of the board %s to version %s, rollback index %d\n", update, l.Board, l.Version, l.Index)
+	_, _ = fmt.Fprintf(out, "%s updates machines with board type %s to version %s, rollback index %d\n", update, l.Board, l.Version, l.Index)
 	for _, key := range keys {
 		if public, ok := key.Public().(ed25519.PublicKey); ok {
 			_, _ = fmt.Fprintln(out, "signed by", bundle.Fingerprint(public))

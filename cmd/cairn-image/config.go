@@ -19,12 +19,12 @@ func configCommand() *cobra.Command {
 	var admin string
 	c := &cobra.Command{
 		Use:   "config --machines N FILE",
-		Short: "Make the settings for the machines of a new cluster",
-		Long: `Make the settings for the machines of a new cluster: a secret by which they find each
-other, and the password of the cluster's first user. The commands flash and build put
-the file onto cards with --config.
+		Short: "Generate the configuration file for the machines of a new cluster",
+		Long: `Generate the configuration file for the machines of a new cluster. It contains the join
+secret, with which the machines discover each other, and the password of the cluster's
+first user. Pass the file to the flash or build command with --config.
 
-A file that is there already stays as it is.`,
+An existing file is never overwritten.`,
 		Example: "  cairn-image config --machines 3 cairn.toml",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -39,24 +39,24 @@ A file that is there already stays as it is.`,
 			return nil
 		},
 	}
-	c.Flags().IntVar(&machines, "machines", 0, "how many machines found the cluster: all that are switched on at the beginning")
-	c.Flags().StringVar(&admin, "admin", "admin", "name of the cluster's first user, who may do everything")
+	c.Flags().IntVar(&machines, "machines", 0, "initial number of machines in the cluster")
+	c.Flags().StringVar(&admin, "admin", "admin", "name of the cluster's first user, an admin")
 	require(c, "machines")
 	return c
 }
 
-const nextSteps = `Keep %[1]s, and keep it to yourself: it has the cluster's secret and the password of %[2]s.
+const nextSteps = `Store %[1]s safely: it contains the cluster's join secret and the password of %[2]s.
 
-1. Write it onto a card for each machine: cairn-image flash IMAGE DEVICE --config %[1]s
-2. Switch on all machines (%[3]d). They serve once they have found each other.
-3. Look at them from another machine in their network:
+1. Flash an SD card for each machine: cairn-image flash IMAGE DEVICE --config %[1]s
+2. Power on all machines (%[3]d). They serve clients once they have discovered each other.
+3. Check the cluster from another machine on the same network:
    cairn cluster ca --secret-file %[1]s > ca.pem
    cairn doctor --http MACHINE:9600 --user %[2]s --ca ca.pem
 `
 
-const newSettingsFormat = `# Settings for the machines of one cluster. Keep this file to yourself.
+const newSettingsFormat = `# Settings for the machines of one cluster. Keep this file secret.
 
-expect = %d # machines that found the cluster: leave this out for one that comes later
+expect = %d # initial number of machines; omit this line on machines added later
 secret = %q
 
 [admin]
@@ -96,7 +96,7 @@ func newPassword() string {
 func writeNew(name string, write func(*os.File) error) error {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("%s is there already, and may be needed: name another file", name)
+		return fmt.Errorf("%s already exists and will not be overwritten: choose another file", name)
 	}
 	if err != nil {
 		return err

@@ -33,11 +33,12 @@ func flashCommand(host flash.Host) *cobra.Command {
 	f := flashing{host: host}
 	cmd := &cobra.Command{
 		Use:   "flash IMAGE [DEVICE | FILE.img]",
-		Short: "Write an image to a card, stick or disk, and check it",
-		Long: "Write an image to a card, stick or disk, read it back and compare. Without DEVICE, list the cards and\n" +
-			"sticks that are plugged in. The image may be packed with xz or zstd.\n\n" +
-			"It never writes to the disk of the running system or to one that is in use.\n\n" +
-			"With the name of a new file that ends in .img, make the disk of a virtual machine.",
+		Short: "Write an image to an SD card, USB stick or disk, and verify it",
+		Long: "Write an image to an SD card, USB stick or disk, then read it back to verify it. Without DEVICE,\n" +
+			"list the attached cards and sticks. The image may be compressed with xz or zstd.\n\n" +
+			"The command never writes to the disk of the running system or to a disk that is in use.\n\n" +
+			"If the target is the name of a new file that ends in .img, create a disk image for a virtual\n" +
+			"machine.",
 		Example: "  cairn-image flash cairn-amd64.img.xz\n  cairn-image flash cairn-amd64.img.xz /dev/sdb --config cairn.toml\n" +
 			"  cairn-image flash cairn-amd64.img.xz /dev/sdb --keep-data\n" +
 			"  cairn-image flash cairn-amd64.img.xz machine-1.img --config cairn.toml",
@@ -53,10 +54,10 @@ func flashCommand(host flash.Host) *cobra.Command {
 			return f.run(args[0], args[1])
 		},
 	}
-	cmd.Flags().StringVar(&f.config, "config", "", "settings for the machine: the file goes onto the boot partition as "+settingsName)
-	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask before writing to a usual card or stick")
-	cmd.Flags().StringVar(&f.erase, "erase", "", "do not ask before writing to this built-in or very large disk: its path, size and model, as shown")
-	cmd.Flags().BoolVar(&f.keep, "keep-data", false, "on a disk that cairn runs from: write only the system, as when it is damaged, and keep cairn's data")
+	cmd.Flags().StringVar(&f.config, "config", "", "configuration file for the machine, copied to the boot partition as "+settingsName)
+	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation before writing to an ordinary SD card or USB stick")
+	cmd.Flags().StringVar(&f.erase, "erase", "", "confirm writing to an internal or very large disk by giving its path, size and model exactly as displayed")
+	cmd.Flags().BoolVar(&f.keep, "keep-data", false, "on a disk that already holds cairn: rewrite only the system, for example to repair it, and keep the data")
 	return cmd
 }
 
@@ -71,10 +72,10 @@ func (f *flashing) list() error {
 	}
 	disks = slices.DeleteFunc(disks, func(d flash.Disk) bool { return !d.Removable || d.System })
 	if len(disks) == 0 {
-		f.say("No card or USB stick is plugged in.\n")
+		f.say("No SD card or USB stick was found.\n")
 		return nil
 	}
-	f.say("Cards and sticks. Run the command again with one of these as DEVICE:\n")
+	f.say("SD cards and USB sticks. Run the command again with one of these as DEVICE:\n")
 	for _, d := range disks {
 		note := ""
 		if err := d.Refusal(disk.Size); err != nil {
@@ -88,7 +89,7 @@ func (f *flashing) list() error {
 // file makes the disk of a virtual machine.
 func (f *flashing) file(path, name string) error {
 	if f.keep {
-		return fmt.Errorf("--keep-data is for disks: %s would be a new file", name)
+		return fmt.Errorf("--keep-data requires a device, but %s would be a new file", name)
 	}
 	_, layout, err := f.prepare(path)
 	if err != nil {
@@ -97,7 +98,7 @@ func (f *flashing) file(path, name string) error {
 	if err := writeNew(name, func(file *os.File) error { return disk.Write(file, layout) }); err != nil {
 		return err
 	}
-	f.say("cairn %s for %s: %s is a raw disk of %s.\nBefore the machine starts, make it as large as its disk is to be.\n",
+	f.say("cairn %s for %s: %s is a raw disk image of %s.\nBefore you start the virtual machine, enlarge the file to the disk size that you need.\n",
 		layout.Version, layout.Board, name, flash.Bytes(disk.Size))
 	return nil
 }
@@ -119,7 +120,7 @@ func (f *flashing) run(path, device string) error {
 	if now, err := f.target(device, image.Size()); err != nil {
 		return err
 	} else if !reflect.DeepEqual(now, target) {
-		return fmt.Errorf("%s is now another disk (%s): %w", device, now, errNothingWritten)
+		return fmt.Errorf("%s is now a different disk (%s): %w", device, now, errNothingWritten)
 	}
 	dev, err := f.host.Open(target)
 	if err != nil {
@@ -132,7 +133,7 @@ func (f *flashing) run(path, device string) error {
 	if err != nil {
 		return err
 	}
-	f.say("Done and checked. Put it into the machine and switch it on.\n")
+	f.say("Written and verified. Insert it into the machine and power the machine on.\n")
 	return nil
 }
 
@@ -144,7 +145,7 @@ func (f *flashing) write(dev flash.Device, size int64, image *disk.Memory, layou
 	}
 	table, err := disk.Renewed(dev, size, layout)
 	if err != nil {
-		return fmt.Errorf("there are no data to keep: %w; %w", err, errNothingWritten)
+		return fmt.Errorf("found no data to keep: %w; %w", err, errNothingWritten)
 	}
 	if err := flash.Renew(dev, image, disk.SystemAt, disk.SystemEnd, f.progress()); err != nil {
 		return err
@@ -196,12 +197,12 @@ func (f *flashing) confirm(d flash.Disk) error {
 	}
 	loss := "All data on it will be lost."
 	if f.keep {
-		loss = "Its system will be replaced; cairn's data stay."
+		loss = "Its system will be replaced; cairn's data will be kept."
 	}
 	if doubt == "" {
 		f.say("%s\n%s Write to it? [y/N] ", d, loss)
 	} else {
-		f.say("Is this the right disk? %s: %s.\n%s To go on, type its path, size and model as they stand here: ", d, doubt, loss)
+		f.say("Is this the right disk? %s: %s.\n%s To continue, type its path, size and model exactly as shown: ", d, doubt, loss)
 	}
 	answer, err := bufio.NewReader(f.in).ReadString('\n')
 	if err != nil && err != io.EOF {

@@ -182,7 +182,7 @@ func TestFlashKeepsTheData(t *testing.T) {
 		t.Fatal("the card is not damaged")
 	}
 
-	if out, err := runFlash(host, "y\n", image, "/dev/sdb", "--keep-data"); err != nil || !strings.Contains(out, "data stay") {
+	if out, err := runFlash(host, "y\n", image, "/dev/sdb", "--keep-data"); err != nil || !strings.Contains(out, "data will be kept") {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	layout, now, err := disk.Read(card, size)
@@ -258,7 +258,7 @@ func TestFlashListsCards(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 	host.disks = nil
-	if out, err = runFlash(host, "", "any.img"); err != nil || !strings.Contains(out, "No card") {
+	if out, err = runFlash(host, "", "any.img"); err != nil || !strings.Contains(out, "No SD card") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -16,8 +16,8 @@ import (
 func inspectCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "inspect IMAGE",
-		Short: "Show what an image holds: board, version, partitions, files and their checksums",
-		Long:  "Show what an image holds. It may be packed with xz or zstd.",
+		Short: "Show an image's board, version, partitions, files and checksums",
+		Long:  "Show the contents of an image. The image may be compressed with xz or zstd.",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			image, layout, table, err := openImage(args[0])

@@ -27,7 +27,7 @@ func main() {
 func rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "cairn-image",
-		Short:         "Disk images whose only program is cairn: build, look into and write them",
+		Short:         "Build, inspect and flash bootable disk images that run only cairn",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Version:       version,

@@ -63,7 +63,7 @@ func isRaspberryTree(file string) bool {
 // raspberryPi gives the files for a Raspberry Pi 3 or 4, whose firmware knows no EFI.
 func raspberryPi(b board, packages string, s *system, _, cmdline string) ([]fat.File, error) {
 	if len(s.trees) == 0 {
-		return nil, errors.New("the kernel's package has no device trees for a Raspberry Pi")
+		return nil, errors.New("the kernel package has no device trees for a Raspberry Pi")
 	}
 	place := slot.Tryboot{}.Place(slot.A)
 	files := []fat.File{
@@ -112,15 +112,15 @@ func withMessage(tree []byte) ([]byte, error) {
 	}
 	memory, ok := t.RootNode.LookupChildByName("reserved-memory")
 	if !ok {
-		return nil, errors.New("it has no reserved-memory")
+		return nil, errors.New("missing reserved-memory node")
 	}
 	cells, ok := memory.LookProperty("#address-cells")
 	if !ok {
-		return nil, errors.New("its reserved-memory has no #address-cells")
+		return nil, errors.New("the reserved-memory node has no #address-cells")
 	}
 	n, err := cells.AsU32()
 	if err != nil || n < 1 || n > 2 {
-		return nil, fmt.Errorf("its reserved-memory has addresses of %d cells, %w", n, err)
+		return nil, fmt.Errorf("the reserved-memory node has #address-cells %d, want 1 or 2: %w", n, err)
 	}
 	memory.Children = append(memory.Children, dt.NewNode(fmt.Sprintf("%s@%x", raspberry.MessageNode, raspberry.MessageAt), dt.WithProperty(
 		dt.PropertyU32Array("reg", append(make([]uint32, n-1), raspberry.MessageAt, raspberry.MessageSize)),

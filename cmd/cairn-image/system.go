@@ -44,7 +44,7 @@ func assemble(b board, packages string, cairn []byte, more []initramfs.File) (*s
 		}
 	}
 	if s.kernel == nil {
-		return nil, errors.New("the kernel's package has no boot/vmlinuz")
+		return nil, errors.New("the kernel package has no boot/vmlinuz")
 	}
 	tree, err := kmodule.NewTree(s.release, files)
 	if err != nil {
@@ -72,10 +72,10 @@ func assemble(b board, packages string, cairn []byte, more []initramfs.File) (*s
 func checkProgram(b board, program []byte) error {
 	file, err := elf.NewFile(bytes.NewReader(program))
 	if err != nil {
-		return fmt.Errorf("--cairn is no program for Linux: %w", err)
+		return fmt.Errorf("--cairn is not a Linux executable: %w", err)
 	}
 	if file.Machine != b.machine {
-		return fmt.Errorf("--cairn is a program for %v, and the board %s wants %v", file.Machine, b.name, b.machine)
+		return fmt.Errorf("--cairn is built for %v, but the board %s requires %v", file.Machine, b.name, b.machine)
 	}
 	for _, p := range file.Progs {
 		if p.Type == elf.PT_INTERP {
@@ -93,7 +93,7 @@ func readPackage(packages string, b board, start string, want func(string) bool)
 		return nil, err
 	}
 	if len(found) != 1 {
-		return nil, fmt.Errorf("%d files are %s, want one: cmd/cairn-image/fetch %s %s downloads it", len(found), pattern, packages, b.arch)
+		return nil, fmt.Errorf("found %d files that match %s, want one: run cmd/cairn-image/fetch %s %s to download it", len(found), pattern, packages, b.arch)
 	}
 	f, err := os.Open(found[0])
 	if err != nil {

@@ -50,8 +50,8 @@ type release struct {
 }
 
 func main() {
-	out := flag.String("out", "bin/packages", "directory of the results, made anew")
-	only := flag.String("arch", "", "Debian's names of the architectures to build, with commas; all without it")
+	out := flag.String("out", "bin/packages", "output directory; its previous contents are deleted")
+	only := flag.String("arch", "", "comma-separated Debian names of the architectures to build (default: all)")
 	flag.Parse()
 	if err := run(*out, *only); err != nil {
 		fmt.Fprintln(os.Stderr, "packages:", err)
@@ -117,7 +117,7 @@ func describe(out, only string) (*release, error) {
 		}
 	}
 	if len(r.arches) == 0 {
-		return nil, fmt.Errorf("no architecture is called %s", only)
+		return nil, fmt.Errorf("unknown architecture %s", only)
 	}
 	r.work, err = os.MkdirTemp("", "cairn-packages.")
 	return r, err

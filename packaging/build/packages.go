@@ -19,10 +19,10 @@ const (
 	summary    = "Kafka and ZooKeeper on a few small machines, in one binary"
 )
 
-const description = `cairn turns a few cheap machines into a dependable place for messages and
-agreement. It speaks the protocols of Apache Kafka and Apache ZooKeeper, so
-that their clients and tools work unchanged, and loses nothing that it has
-acknowledged when the power fails.`
+const description = `cairn is a message broker and coordination service for a few cheap machines.
+It implements the Apache Kafka and Apache ZooKeeper protocols, so existing
+clients and tools work unchanged. Acknowledged writes survive a power
+failure.`
 
 var links = regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`)
 

@@ -81,7 +81,7 @@ func (r *release) writeSums() error {
 	}
 	keyFile := os.Getenv("CAIRN_MINISIGN_KEY")
 	if keyFile == "" {
-		fmt.Fprintln(os.Stderr, "SHA256SUMS is not signed: CAIRN_MINISIGN_KEY names no key")
+		fmt.Fprintln(os.Stderr, "SHA256SUMS is not signed: CAIRN_MINISIGN_KEY is not set")
 		return nil
 	}
 	key, err := minisign.PrivateKeyFromFile(os.Getenv("CAIRN_MINISIGN_PASSWORD"), keyFile)

@@ -31,7 +31,7 @@ func (r *release) buildShared() error {
 		Format int `json:"data_format"`
 	}
 	if err := json.Unmarshal([]byte(text), &v); err != nil || v.Format == 0 {
-		return fmt.Errorf("cairn version --json names no data_format: %s", text)
+		return fmt.Errorf("cairn version --json reports no data_format: %s", text)
 	}
 	r.format = fmt.Sprint(v.Format)
 	for _, shell := range []string{"bash", "zsh", "fish"} {

@@ -57,7 +57,7 @@ func Files(pkg io.Reader, want func(path string) bool) (map[string][]byte, error
 		return nil, fmt.Errorf("read the package's files: %w", err)
 	}
 	if compressed.N > 0 { // the xz reader takes a stream that ends after its header for an empty one
-		return nil, fmt.Errorf("the package ends %d bytes early", compressed.N)
+		return nil, fmt.Errorf("the package is truncated: it ends %d bytes early", compressed.N)
 	}
 	return files, nil
 }
@@ -91,7 +91,7 @@ func member(r io.Reader, name string) (*io.LimitedReader, error) {
 		case called == name+".xz":
 			return &io.LimitedReader{R: r, N: size}, nil
 		case strings.HasPrefix(called, name):
-			return nil, fmt.Errorf("the package has %s, and only %s.xz can be read", called, name)
+			return nil, fmt.Errorf("the package contains %s, but only %s.xz is supported", called, name)
 		}
 		if _, err := io.CopyN(io.Discard, r, size+size%2); err != nil {
 			return nil, fmt.Errorf("skip %s of a Debian package: %w", called, err)

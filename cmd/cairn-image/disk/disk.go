@@ -69,11 +69,11 @@ type Layout struct {
 // Write writes an image of Size bytes. What w holds before has to be zeros, as in a new file.
 func Write(w io.WriterAt, l Layout) error {
 	if len(l.Meta) > MetaSize {
-		return fmt.Errorf("%d bytes for the partition %s, and it has %d", len(l.Meta), gpt.MetaName, MetaSize)
+		return fmt.Errorf("%d bytes do not fit into the partition %s of %d bytes", len(l.Meta), gpt.MetaName, MetaSize)
 	}
 	for _, word := range []string{l.Version, l.Board} {
 		if word == "" || strings.ContainsAny(word, " \r\n\t") {
-			return fmt.Errorf("the image's version and board are one word each: %q, %q", l.Version, l.Board)
+			return fmt.Errorf("the image's version and board must be one word each, got %q and %q", l.Version, l.Board)
 		}
 	}
 	volume := fat.Volume{Label: "CAIRN-BOOT", Serial: 0xCA12B007, Start: bootAt / gpt.SectorSize, Size: bootSize, Time: l.Time}
@@ -117,7 +117,7 @@ func Renewed(d io.ReaderAt, size int64, image Layout) (gpt.Table, error) {
 	}
 	for i, p := range table(false).Partitions {
 		if len(t.Partitions) <= i || t.Partitions[i].Name != p.Name || t.Partitions[i].First != p.First {
-			return t, fmt.Errorf("%w: it has other partitions", ErrNotCairn)
+			return t, fmt.Errorf("%w: unexpected partition layout", ErrNotCairn)
 		}
 	}
 	t.Hybrid = image.Hybrid
@@ -131,10 +131,10 @@ func Read(r io.ReaderAt, size int64) (Layout, gpt.Table, error) {
 		return Layout{}, t, fmt.Errorf("%w: %w", ErrNotCairn, err)
 	}
 	if len(t.Partitions) != 3 || t.Partitions[0].Name != gpt.BootName || t.Partitions[1].Name != gpt.MetaName || t.Partitions[2].Name != gpt.DataName {
-		return Layout{}, t, fmt.Errorf("%w: it has other partitions", ErrNotCairn)
+		return Layout{}, t, fmt.Errorf("%w: unexpected partition layout", ErrNotCairn)
 	}
 	if t.Sectors*gpt.SectorSize > size {
-		return Layout{}, t, fmt.Errorf("%w: %d bytes of %d are there", ErrIncomplete, size, t.Sectors*gpt.SectorSize)
+		return Layout{}, t, fmt.Errorf("%w: got %d of %d bytes", ErrIncomplete, size, t.Sectors*gpt.SectorSize)
 	}
 	boot, meta := t.Partitions[0], t.Partitions[1]
 	volume, files, err := fat.Read(io.NewSectionReader(r, boot.Offset(), boot.Size()))
@@ -149,7 +149,7 @@ func Read(r io.ReaderAt, size int64) (Layout, gpt.Table, error) {
 		if f.Name != about {
 			l.Boot = append(l.Boot, f)
 		} else if _, err := fmt.Sscanf(string(f.Data), aboutFormat, &l.Version, &l.Board, &l.Index); err != nil {
-			return l, t, fmt.Errorf("%s says %q: %w", about, f.Data, err)
+			return l, t, fmt.Errorf("%s has invalid contents %q: %w", about, f.Data, err)
 		}
 	}
 	if l.Version == "" {

@@ -43,7 +43,7 @@ func (m *Memory) ReadAt(p []byte, at int64) (int, error) {
 // WriteAt implements io.WriterAt. The image does not grow.
 func (m *Memory) WriteAt(p []byte, at int64) (int, error) {
 	if at < 0 || at+int64(len(p)) > m.size {
-		return 0, fmt.Errorf("write %d bytes at %d: the image has %d", len(p), at, m.size)
+		return 0, fmt.Errorf("write %d bytes at %d: the image has only %d bytes", len(p), at, m.size)
 	}
 	for n := 0; n < len(p); {
 		number, within := at/chunkSize, at%chunkSize

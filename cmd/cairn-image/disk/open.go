@@ -29,7 +29,7 @@ func Open(path string) (*Memory, error) {
 	for buf, at := make([]byte, chunkSize), int64(0); ; {
 		n, err := fill(r, buf)
 		if _, full := m.WriteAt(buf[:n], at); full != nil {
-			return nil, fmt.Errorf("%s holds more than %d bytes, which no cairn image does", path, int64(sizeMax))
+			return nil, fmt.Errorf("%s expands to more than %d bytes, too large for a cairn image", path, int64(sizeMax))
 		}
 		at += int64(n)
 		if err == io.EOF {
@@ -37,7 +37,7 @@ func Open(path string) (*Memory, error) {
 			return m, nil
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s is damaged or not complete (after %d bytes of the image): %w; download it again", path, at, err)
+			return nil, fmt.Errorf("%s is damaged or incomplete (after %d bytes of the image): %w; download it again", path, at, err)
 		}
 	}
 }

@@ -92,7 +92,7 @@ func (v Volume) geometry() (geometry, error) {
 // compares others in ways of its own.
 func checkName(name string) error {
 	if len(name) == 0 || len(name) > 255 {
-		return fmt.Errorf("a name has 1 to 255 characters: %q", name)
+		return fmt.Errorf("a name must have 1 to 255 characters: %q", name)
 	}
 	for _, c := range name {
 		if c < ' ' || c > '~' || strings.ContainsRune(`"*/:<>?\|`, c) {
@@ -100,7 +100,7 @@ func checkName(name string) error {
 		}
 	}
 	if last := name[len(name)-1]; last == '.' || last == ' ' {
-		return fmt.Errorf("the name %q ends in a dot or space, which FAT does not keep", name)
+		return fmt.Errorf("the name %q ends in a dot or space, which FAT does not preserve", name)
 	}
 	return nil
 }

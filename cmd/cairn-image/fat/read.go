@@ -110,7 +110,7 @@ func (rd *reader) chain(first uint32, size int64) ([]byte, error) {
 		}
 	}
 	if int64(len(data)) < size {
-		return nil, fmt.Errorf("%w: %d bytes of %d are there", ErrDamaged, len(data), size)
+		return nil, fmt.Errorf("%w: got %d of %d bytes", ErrDamaged, len(data), size)
 	}
 	if size >= 0 {
 		data = data[:size]

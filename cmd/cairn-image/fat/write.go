@@ -66,7 +66,7 @@ func tree(files []File) (*node, error) {
 	root := &node{dir: true}
 	for _, f := range files {
 		if len(f.Data) > fileMax {
-			return nil, fmt.Errorf("%s has %d bytes, and FAT32 allows %d", f.Name, len(f.Data), fileMax)
+			return nil, fmt.Errorf("%s has %d bytes, but FAT32 allows at most %d", f.Name, len(f.Data), fileMax)
 		}
 		at, parts := root, strings.Split(f.Name, "/")
 		for i, part := range parts {
@@ -79,7 +79,7 @@ func tree(files []File) (*node, error) {
 				at.children = append(at.children, &node{name: part, dir: !last})
 				have = len(at.children) - 1
 			} else if last || !at.children[have].dir || at.children[have].name != part {
-				return nil, fmt.Errorf("%s is there twice: FAT takes upper and lower case for the same", f.Name)
+				return nil, fmt.Errorf("%s appears twice: FAT names are case-insensitive", f.Name)
 			}
 			at = at.children[have]
 		}

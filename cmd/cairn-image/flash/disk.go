@@ -57,15 +57,15 @@ func (d Disk) String() string {
 func (d Disk) Refusal(imageSize int64) error {
 	switch {
 	case d.System:
-		return fmt.Errorf("%s holds the system that is running", d)
+		return fmt.Errorf("%s holds the running system", d)
 	case len(d.Mounted) > 0:
 		return fmt.Errorf("%s is in use (%s): unmount it first%s", d, strings.Join(d.Mounted, ", "), d.how())
 	case d.ReadOnly:
-		return fmt.Errorf("%s is write-protected: slide the lock on the card or its adapter", d)
+		return fmt.Errorf("%s is write-protected: slide the lock switch on the card or its adapter", d)
 	case d.Size < imageSize:
-		return fmt.Errorf("%s is too small: the image has %s", d, Bytes(imageSize))
+		return fmt.Errorf("%s is too small: the image needs %s", d, Bytes(imageSize))
 	case d.SectorSize != 512:
-		return fmt.Errorf("%s has sectors of %d bytes, and the image is made for 512", d, d.SectorSize)
+		return fmt.Errorf("%s has sectors of %d bytes, but the image requires 512", d, d.SectorSize)
 	}
 	return nil
 }
@@ -82,9 +82,9 @@ func (d Disk) how() string {
 func (d Disk) Doubt() string {
 	switch {
 	case !d.Removable:
-		return "it is built in, not a card or a USB stick"
+		return "it is an internal disk, not an SD card or a USB stick"
 	case d.Size > usualMax:
-		return "it is larger than the usual card or stick"
+		return "it is larger than a typical SD card or USB stick"
 	}
 	return ""
 }
@@ -96,7 +96,7 @@ func Find(disks []Disk, path string) (Disk, error) {
 			return d, nil
 		}
 	}
-	return Disk{}, fmt.Errorf("%s is no disk with a medium in it; give a whole disk, not a partition", path)
+	return Disk{}, fmt.Errorf("%s is not a disk, or has no medium in it; specify a whole disk, not a partition", path)
 }
 
 // Bytes writes a size as it is printed on cards: 31.9 GB.

@@ -23,12 +23,12 @@ func TestWhichDisksAreWrittenTo(t *testing.T) {
 	}{
 		{"a usual card", card(nil), "", ""},
 		{"a card as large as the image", card(func(d *Disk) { d.Size = image }), "", ""},
-		{"the system's disk", card(func(d *Disk) { d.System = true }), "holds the system", ""},
+		{"the system's disk", card(func(d *Disk) { d.System = true }), "holds the running system", ""},
 		{"a mounted card", card(func(d *Disk) { d.Mounted = []string{"/media/me/PHOTOS"} }), "/media/me/PHOTOS", ""},
 		{"a locked card", card(func(d *Disk) { d.ReadOnly = true }), "write-protected", ""},
 		{"a small card", card(func(d *Disk) { d.Size = image - 1 }), "too small", ""},
 		{"sectors of 4096 bytes", card(func(d *Disk) { d.SectorSize = 4096 }), "4096", ""},
-		{"a built-in disk", card(func(d *Disk) { d.Removable = false }), "", "built in"},
+		{"a built-in disk", card(func(d *Disk) { d.Removable = false }), "", "internal disk"},
 		{"a large USB disk", card(func(d *Disk) { d.Size = 2e12 }), "", "larger"},
 	} {
 		refusal := ""

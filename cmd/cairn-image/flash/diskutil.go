@@ -81,7 +81,7 @@ func parsePlist(r io.Reader) (map[string]any, error) {
 			if dict, ok := v.(map[string]any); ok || err != nil {
 				return dict, err
 			}
-			return nil, errors.New("the property list is no dictionary")
+			return nil, errors.New("the property list is not a dictionary")
 		}
 	}
 }

@@ -122,7 +122,7 @@ func (windowsHost) Open(d Disk) (Device, error) {
 	}
 	var number uint32
 	if _, err := fmt.Sscanf(d.Path, drivePath+"%d", &number); err != nil {
-		return nil, fmt.Errorf("%s is no disk: %w", d.Path, err)
+		return nil, fmt.Errorf("%s is not a disk: %w", d.Path, err)
 	}
 	dev := &windowsDevice{}
 	for _, v := range all {

@@ -15,11 +15,11 @@ const (
 
 // What goes wrong with cards, in the user's words. Each platform's file maps its own errors to them.
 var (
-	ErrGone     = errors.New("the disk does not answer: it was unplugged, or it is broken")
-	ErrReadOnly = errors.New("the disk is write-protected: slide the lock on the card or its adapter")
+	ErrGone     = errors.New("the disk is not responding: it was unplugged, or it is broken")
+	ErrReadOnly = errors.New("the disk is write-protected: slide the lock switch on the card or its adapter")
 	ErrDenied   = errors.New("no permission to write to disks: run this as administrator (sudo)")
-	ErrBusy     = errors.New("another program uses the disk: close it, or unmount the disk")
-	ErrDiffers  = errors.New("the disk does not hold what was written: it is worn out or a fake, use another one")
+	ErrBusy     = errors.New("another program is using the disk: close that program, or unmount the disk")
+	ErrDiffers  = errors.New("verification failed: the disk is worn out or counterfeit; use another one")
 )
 
 // Image is what Write writes. Its size is a multiple of a sector.
@@ -41,14 +41,14 @@ type Progress func(step string, done, total int64)
 func Write(dev Device, size int64, image Image, progress Progress) error {
 	total := image.Size()
 	if total > size || total%sectorSize != 0 {
-		return fmt.Errorf("an image of %d bytes does not go onto a disk of %d", total, size)
+		return fmt.Errorf("an image of %d bytes cannot be written to a disk of %d bytes", total, size)
 	}
 	if _, err := dev.WriteAt(make([]byte, min(chunkSize, total)), 0); err != nil {
 		return explain("erase the partition table", err)
 	}
 	if size-tableSize >= total {
 		if _, err := dev.WriteAt(make([]byte, tableSize), (size-tableSize)/sectorSize*sectorSize); err != nil {
-			return explain("erase the copy of the partition table", err)
+			return explain("erase the backup partition table", err)
 		}
 	}
 	w := writer{dev, image, total, progress}
@@ -104,7 +104,7 @@ func (w writer) put(from, to int64) error {
 // check has all that was written reach the disk, and compares it.
 func (w writer) check(from, to int64) error {
 	if err := w.dev.Sync(); err != nil {
-		return explain("write the last bytes", err)
+		return explain("flush the disk", err)
 	}
 	w.progress("writing", w.total, w.total)
 	got, want := make([]byte, chunkSize), make([]byte, chunkSize)

@@ -77,10 +77,10 @@ func listing(files []File) ([]cpio.Record, error) {
 	for _, f := range files {
 		name, ok := strings.CutPrefix(f.Path, "/")
 		if !ok || name == "" || path.Clean(f.Path) != f.Path {
-			return nil, fmt.Errorf("path %q in the initramfs: want one as /lib/file", f.Path)
+			return nil, fmt.Errorf("invalid path %q in the initramfs: want a clean absolute path such as /lib/file", f.Path)
 		}
 		if _, ok := byName[name]; ok {
-			return nil, fmt.Errorf("%s comes twice in the initramfs, or as a file and a folder", f.Path)
+			return nil, fmt.Errorf("%s appears twice in the initramfs, or as both a file and a directory", f.Path)
 		}
 		mode := uint64(cpio.S_IFREG | 0o644)
 		if f.Executable {
@@ -89,7 +89,7 @@ func listing(files []File) ([]cpio.Record, error) {
 		byName[name] = cpio.StaticRecord(f.Body, cpio.Info{Name: name, Mode: mode})
 		for folder := path.Dir(name); folder != "."; folder = path.Dir(folder) {
 			if r, ok := byName[folder]; ok && r.Mode&cpio.S_IFMT != cpio.S_IFDIR {
-				return nil, fmt.Errorf("/%s is a file and a folder in the initramfs", folder)
+				return nil, fmt.Errorf("/%s is both a file and a directory in the initramfs", folder)
 			}
 			byName[folder] = cpio.Directory(folder, 0o755)
 		}

@@ -27,7 +27,7 @@ func readInfo(module []byte) (info, error) {
 	}
 	section := file.Section(".modinfo")
 	if section == nil {
-		return m, fmt.Errorf("it has no section .modinfo")
+		return m, fmt.Errorf("missing section .modinfo")
 	}
 	text, err := section.Data()
 	if err != nil {
@@ -51,7 +51,7 @@ func readInfo(module []byte) (info, error) {
 		}
 	}
 	if m.name == "" {
-		return m, fmt.Errorf("its section .modinfo has no name")
+		return m, fmt.Errorf("section .modinfo has no name field")
 	}
 	return m, nil
 }

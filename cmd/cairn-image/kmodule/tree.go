@@ -50,7 +50,7 @@ func NewTree(release string, files map[string][]byte) (*Tree, error) {
 		t.builtin[underscored(strings.TrimSuffix(path.Base(file), ".ko"))] = true
 	}
 	if len(t.builtin) == 0 {
-		return nil, fmt.Errorf("the kernel's package has no %smodules.builtin, or an empty one", top)
+		return nil, fmt.Errorf("%smodules.builtin is missing or empty in the kernel package", top)
 	}
 	for file, body := range files {
 		if !strings.HasPrefix(file, top) || !strings.HasSuffix(file, ".ko") {
@@ -110,7 +110,7 @@ func (t *Tree) add(chosen map[string][]kmodule.Needed, name string) error {
 		return nil
 	}
 	if after := t.modules[name].after; len(after) > 0 {
-		return fmt.Errorf("module %s wants %v loaded after it, which the index cannot say", name, after)
+		return fmt.Errorf("module %s requires %v to be loaded after it, which the index cannot express", name, after)
 	}
 	before, err := t.before(name)
 	if err != nil {
@@ -149,7 +149,7 @@ func (t *Tree) walk(name string, seen map[string]bool, soft bool, visit func(str
 	seen[name] = true
 	m, ok := t.modules[name]
 	if !ok {
-		return fmt.Errorf("module %s is needed and not there: it is not in the kernel's package, or in a folder that is left out", name)
+		return fmt.Errorf("required module %s is missing: it is not in the kernel package, or is in an excluded directory", name)
 	}
 	needs := m.depends
 	if soft {

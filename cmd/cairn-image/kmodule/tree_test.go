@@ -74,8 +74,8 @@ xhci_pci xhci_hcd
 
 func TestChooseRefuses(t *testing.T) {
 	for want, modules := range map[string][][]string{
-		"jbd2 is needed and not there": {{"name=ext4", "depends=jbd2"}},
-		"loaded after it":              {{"name=ext4", "softdep=pre: a post: b"}},
+		"required module jbd2 is missing": {{"name=ext4", "depends=jbd2"}},
+		"loaded after it":                 {{"name=ext4", "softdep=pre: a post: b"}},
 	} {
 		if _, err := tree(t, modules...).Choose("amd64"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want one that says %q", err, want)

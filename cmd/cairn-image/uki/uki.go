@@ -58,14 +58,14 @@ func Build(stub []byte, sections []Section) ([]byte, error) {
 		return nil, fmt.Errorf("read the EFI stub: %w", err)
 	}
 	if end := l.tableEnd + len(sections)*sectionBytes; uint64(end) > l.headersEnd {
-		return nil, fmt.Errorf("the EFI stub's headers have no room for %d more sections: they would end at %d, and contents begin at %d", len(sections), end, l.headersEnd)
+		return nil, fmt.Errorf("the EFI stub's headers have no space for %d more sections: they would end at %d, but the contents begin at %d", len(sections), end, l.headersEnd)
 	}
 	out := pad(slices.Clone(stub[:l.fileEnd]), l.alignment) // without the symbols after it, which nothing needs
 	table := l.tableEnd
 	address := l.memoryEnd
 	for _, s := range sections {
 		if len(s.Name) > 8 || len(s.Body) == 0 {
-			return nil, fmt.Errorf("section %q of %d bytes: want a name of at most 8 bytes, and contents", s.Name, len(s.Body))
+			return nil, fmt.Errorf("section %q of %d bytes: want a name of at most 8 bytes and a non-empty body", s.Name, len(s.Body))
 		}
 		address = up(address, l.sectionAlignment)
 		size := up(uint64(len(s.Body)), l.alignment)
@@ -101,7 +101,7 @@ func readLayout(stub []byte) (*layout, error) {
 		return nil, err
 	}
 	if !bytes.HasPrefix(stub, []byte("MZ")) { // an object file, which the package reads too
-		return nil, errors.New("it is no program")
+		return nil, errors.New("not a PE executable")
 	}
 	l := &layout{sections: len(file.Sections), headersEnd: uint64(len(stub))}
 	l.coffAt = int(binary.LittleEndian.Uint32(stub[signatureAt:])) + 4
@@ -117,15 +117,15 @@ func readLayout(stub []byte) (*layout, error) {
 		l.sectionAlignment, l.alignment = uint64(h.SectionAlignment), uint64(h.FileAlignment)
 		l.memoryEnd, l.initialized = uint64(h.SizeOfImage), uint64(h.SizeOfInitializedData)
 	default:
-		return nil, errors.New("it is no program")
+		return nil, errors.New("not a PE executable")
 	}
 	if !powerOf2(l.sectionAlignment) || !powerOf2(l.alignment) {
-		return nil, fmt.Errorf("its sections are aligned to %d bytes in memory and %d in the file, want powers of 2", l.sectionAlignment, l.alignment)
+		return nil, fmt.Errorf("sections are aligned to %d bytes in memory and %d in the file, want powers of 2", l.sectionAlignment, l.alignment)
 	}
 	// Debian's x86-64 stub is aligned to 512 bytes. Firmware that protects memory wants whole pages.
 	l.sectionAlignment = max(l.sectionAlignment, pageBytes)
 	if at := l.optionalAt + directories + certificates*directoryBytes; at+directoryBytes <= l.tableEnd && binary.LittleEndian.Uint64(stub[at:]) != 0 {
-		return nil, fmt.Errorf("it is signed, and the signature would not hold for the image: sign the image instead")
+		return nil, fmt.Errorf("the stub is signed, and adding sections would invalidate the signature: sign the finished image instead")
 	}
 	for _, s := range file.Sections {
 		l.memoryEnd = max(l.memoryEnd, uint64(s.VirtualAddress)+uint64(s.VirtualSize))
@@ -135,7 +135,7 @@ func readLayout(stub []byte) (*layout, error) {
 		}
 	}
 	if l.fileEnd > uint64(len(stub)) {
-		return nil, fmt.Errorf("it has %d bytes, and its sections end at %d", len(stub), l.fileEnd)
+		return nil, fmt.Errorf("the file has %d bytes, but its sections end at %d", len(stub), l.fileEnd)
 	}
 	return l, nil
 }

@@ -87,12 +87,12 @@ func TestBuildRefuses(t *testing.T) {
 		stub     []byte
 		sections []Section
 	}{
-		{"no room for 17 more", good, many},
+		{"no space for 17 more", good, many},
 		{"at most 8 bytes", good, []Section{{".longname", []byte("x")}}},
-		{"and contents", good, []Section{{".linux", nil}}},
+		{"non-empty body", good, []Section{{".linux", nil}}},
 		{"sections end at", stripped[:0x900], one},
 		{"read the EFI stub", []byte("text"), one},
-		{"no program", stripped[68:], one},
+		{"not a PE executable", stripped[68:], one},
 		{"powers of 2", specimen.Stub(func(_ *pe.FileHeader, h *pe.OptionalHeader64) { h.FileAlignment = 0 }), one},
 		{"signed", specimen.Stub(func(_ *pe.FileHeader, h *pe.OptionalHeader64) {
 			h.DataDirectory[4] = pe.DataDirectory{VirtualAddress: 0xa00, Size: 8}
