@@ -20,25 +20,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Produce (0), versions 3 to 13, advertised from 0 (see table.go): appends one batch to each of a
-// number of partitions.
+// Produce (0), versions 3 to 13, advertised from 0 (see table.go): appends one batch to each
+// partition in the request.
 //
-// Checked here, before the partition is asked: acks, the topic (by id from version 13 on),
-// leadership, and everything about the batch that needs no partition state (produce_check.go).
-// Sequences, epochs and min.insync.replicas are the replica's. The answer leaves when all appends
-// are done; requests of one connection are pipelined and answered in order. A leader that is about
-// to be one is waited for (produce_wait.go). acks=0 has no answer; any error closes the connection
-// then, so that the client looks for the leader again.
+// The handler validates acks, the topic (by id from version 13 on), leadership, and every property
+// of the batch that needs no partition state (produce_check.go). The replica checks sequence
+// numbers, epochs and min.insync.replicas. The response is sent when all appends have completed.
+// Requests on one connection are pipelined and responses keep their order. If this node is about to
+// become the leader, the request waits for that (produce_wait.go). A request with acks=0 gets no
+// response; any error closes the connection instead, so that the client refreshes its metadata.
 //
-// An answer that says "not the leader" names the leader from version 10 on (KIP-951). Only the
-// admin client may write internal topics.
+// From version 10 on, a NOT_LEADER_OR_FOLLOWER response names the current leader (KIP-951). Only
+// the admin client may write to internal topics.
 //
-// Partitions take part in a transaction before its records are appended (joining.go).
+// A partition is added to a transaction before the transaction's records are appended
+// (txn_join.go).
 
-// adminClientID is the client that Kafka lets write internal topics.
+// adminClientID is the only client id that Kafka allows to write to internal topics.
 const adminClientID = "__admin_client"
 
-// produce is a Produce request under way. It is pooled with everything that it holds.
+// produce is the state of an in-flight Produce request. It is pooled together with its slices.
 type produce struct {
 	s       *Server
 	r       *request
@@ -52,12 +53,12 @@ type produce struct {
 	used    int
 	putBack func()
 
-	recent    bool            // snap was taken anew
-	patience  context.Context //nolint:containedctx // that of waiting for it and for leaders, nil before the first wait
-	impatient context.CancelFunc
+	recent     bool            // snap has been refreshed by catchUp
+	waitCtx    context.Context //nolint:containedctx // bounds the waits of produce_wait.go; nil before the first
+	cancelWait context.CancelFunc
 }
 
-// produceAppend is one partition of it.
+// produceAppend is the append to one partition of a Produce request.
 type produceAppend struct {
 	replica.AppendRequest
 	p      *produce
@@ -78,20 +79,20 @@ func (s *Server) takeProduce(r *request) *produce {
 	return p
 }
 
-// produceKeepMax is the number of partitions up to which a produce is kept for the next request.
+// produceKeepMax is the largest number of partitions for which a produce is returned to the pool.
 const produceKeepMax = 64
 
-// release gives the produce back to the pool, once its answer was sent.
+// release returns p to the pool after its response has been sent.
 func (p *produce) release() {
 	for _, a := range p.appends[:p.used] {
 		a.Batch, a.Behind, a.leader, a.topic, a.in, a.out, a.Err = nil, nil, nil, nil, nil, nil, nil
 	}
 	p.r, p.req, p.snap, p.used = nil, nil, nil, 0
 	p.failed.Store(false)
-	if p.impatient != nil {
-		p.impatient()
+	if p.cancelWait != nil {
+		p.cancelWait()
 	}
-	p.recent, p.patience, p.impatient = false, nil, nil
+	p.recent, p.waitCtx, p.cancelWait = false, nil, nil
 	if len(p.appends) <= produceKeepMax && cap(p.resp.Topics) <= produceKeepMax {
 		p.s.produces.Put(p)
 	}
@@ -117,10 +118,10 @@ func (s *Server) handle00Produce(r *request) {
 		}
 	}
 	if partitions > s.limits.ProducePartitionsMax {
-		r.closeConn(fmt.Sprintf("%d partitions, allowed %d", partitions, s.limits.ProducePartitionsMax))
+		r.closeConn(fmt.Sprintf("%d partitions in one request, the maximum is %d", partitions, s.limits.ProducePartitionsMax))
 		return
 	}
-	r.uses(quota.Produce, float64(bytes))
+	r.recordUsage(quota.Produce, float64(bytes))
 	p := s.takeProduce(r)
 	p.prepare()
 	p.left.Store(int32(p.used) + 1)
@@ -149,7 +150,7 @@ func (s *Server) handle00Produce(r *request) {
 	p.done1()
 }
 
-// prepare lays out the answer and checks every batch.
+// prepare builds the response skeleton and validates every batch.
 func (p *produce) prepare() {
 	p.resp.Brokers, p.resp.ThrottleMillis = p.resp.Brokers[:0], 0
 	p.resp.Topics = grow(p.resp.Topics, len(p.req.Topics))
@@ -198,7 +199,7 @@ func (p *produce) prepare() {
 	}
 }
 
-// grow makes a slice n long and keeps what its elements hold, for use again.
+// grow resizes s to n elements without clearing them, so that their slices can be reused.
 func grow[T any](s []T, n int) []T {
 	if n <= cap(s) {
 		return s[:n]
@@ -206,7 +207,7 @@ func grow[T any](s []T, n int) []T {
 	return append(s[:cap(s)], make([]T, n-cap(s))...)
 }
 
-// done is the end of one append, on the partition owner's goroutine.
+// done completes one append. It runs on the goroutine of the partition's owner.
 func (a *produceAppend) done(*replica.AppendRequest) {
 	a.out.LogStartOffset = a.LogStart
 	if a.Err != nil {
@@ -217,11 +218,11 @@ func (a *produceAppend) done(*replica.AppendRequest) {
 	a.p.done1()
 }
 
-// errDiskFull is what a producer is told; the log has the rest.
-var errDiskFull = errors.New("the disk of the node is full: delete topics or records, or make room, and send the record again")
+// errDiskFull is the message that a producer receives. The details are in the node's log.
+var errDiskFull = errors.New("the disk of the node is full: delete topics or records, or free disk space, and then retry")
 
-// fail writes an error into the answer. The text is for what a producer can do something about, and
-// the records are those that it need not send again (KIP-467).
+// fail records an error in the response. It adds a message if the producer can act on the error,
+// and lists the invalid records, which the producer need not resend (KIP-467).
 func (a *produceAppend) fail(code int16, err error) {
 	a.p.failed.Store(true)
 	a.out.ErrorCode = code
@@ -247,7 +248,7 @@ func (a *produceAppend) fail(code int16, err error) {
 	a.out.ErrorMessage = &text
 }
 
-// done1 counts one partition; after the last one the request is answered.
+// done1 marks one partition as complete, and responds after the last one.
 func (p *produce) done1() {
 	if p.left.Add(-1) > 0 {
 		return
@@ -273,7 +274,8 @@ func (p *produce) done1() {
 	p.r.respondOwned(&p.resp)
 }
 
-// lost tells what became of the records of a request with acks=0: nobody else will.
+// lost describes why the records of an acks=0 request were dropped. The text is for the log,
+// because the client gets no response.
 func (p *produce) lost() string {
 	for _, a := range p.appends[:p.used] {
 		if code := a.out.ErrorCode; code != codeNone {
@@ -287,7 +289,8 @@ func (p *produce) lost() string {
 	return "records with acks=0 are lost"
 }
 
-// nameLeaders tells who leads the partitions that this box does not.
+// nameLeaders adds the current leader to the response for each partition that this node does not
+// lead.
 func (p *produce) nameLeaders() {
 	var named map[int32]bool
 	for _, a := range p.appends[:p.used] {

@@ -18,35 +18,39 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Fetch (1), versions 4 to 18: records of a number of partitions as file spans, up to the high
-// watermark, or the last stable offset for read_committed, which also gets the aborted transactions
-// that overlap the batches returned.
+// Fetch (1), versions 4 to 18: returns records of the requested partitions as file spans, up to the
+// high watermark. With read_committed it stops at the last stable offset, and also returns the
+// aborted transactions that overlap the returned batches.
 //
-// A request that finds less than its minimum of bytes, and no error, is parked until a high
-// watermark (not a log end) moves, leadership or health changes, or its time is over. Limits
-// (KIP-74): the first partition that has something returns a whole batch even beyond the limits;
-// the total is also bounded by fetch.max.bytes. Sessions (KIP-227) are in fetch_session.go. Leader
-// epochs are checked (KIP-320), a diverging log is told where it parted (KIP-595), and a client at
-// the wrong box is told the leader from version 16 on (KIP-951). Answers may begin before the
-// fetched offset and end inside a batch. An offset between the high watermark and the log's end is
-// no error.
+// A request that finds neither an error nor its minimum number of bytes is parked until a high
+// watermark (not a log end offset) advances, a partition's leadership or health changes, or its
+// maximum wait expires.
 //
-// Goroutines: the first look runs on the connection's reading goroutine, later ones on its
-// responder.
+//   - The first partition with data returns a whole batch even if that exceeds the size limits
+//     (KIP-74). The total is also limited by fetch.max.bytes.
+//   - Fetch sessions (KIP-227) are in fetch_session.go.
+//   - Leader epochs are checked (KIP-320), and a diverging log is reported with the offset at which
+//     it diverges (KIP-595).
+//   - From version 16 on, a client that fetches from the wrong node is told the leader (KIP-951).
+//   - A response may begin before the fetch offset and end inside a batch.
+//   - A fetch offset between the high watermark and the log end offset is not an error.
 //
-// On a connection of another box (ServeBox) it is a follower's: it is given everything up to the
-// log's end, and waits for that to move, or for another request to come behind: the follower has
-// more to ask. Where it fetches acknowledges nothing. In a session, of which boxes have their own
-// apart from clients', it looks only at partitions with news (followersession.go). The replica id
-// in the request is not looked at, nor believed. A follower that is not in sync is given a
-// throttled replica no faster than leader.replication.throttled.rate (KIP-73).
+// The first poll of the partitions runs on the connection's reader goroutine, and later polls on
+// its responder goroutine.
 //
-// A consumer may read from a follower (KIP-392, version 11 on), as far as that knows the high
-// watermark. Where replica.selector.class says so, a leader sends a consumer that names its rack to
-// an in-sync replica in it.
+// A fetch on a connection from another node (ServeBox) is a follower fetch. It reads up to the log
+// end offset, and waits until that advances or until the follower sends another request. Unlike in
+// Kafka, its fetch offset acknowledges nothing, and the replica id in the request is ignored.
+// Follower sessions have their own cache, and poll only partitions that have changed
+// (followersession.go). An out-of-sync follower reads a throttled replica at no more than
+// leader.replication.throttled.rate (KIP-73).
 //
-// zstd is served to old versions too:
-// Kafka would have to open the batch to know, and those clients cannot have produced it.
+// From version 11 on, a consumer may fetch from a follower, up to the high watermark that the
+// follower knows (KIP-392). If replica.selector.class is set, the leader redirects a consumer that
+// names its rack to an in-sync replica in that rack.
+//
+// zstd batches are also served to old versions. Detecting them would require reading the batch, and
+// such clients cannot have produced them.
 
 // fetchPart is one partition of a fetch.
 type fetchPart struct {
@@ -57,9 +61,9 @@ type fetchPart struct {
 	maxBytes         int32
 	leaderEpoch      int32
 	lastFetchedEpoch int32
-	cached           *sessionPartition // of the session, if there is one
+	cached           *sessionPartition // the partition's session state; nil without a session
 
-	// What the last look found.
+	// Results of the last poll.
 	code                                int16
 	topic                               *catalog.Topic
 	replica                             Replica
@@ -67,46 +71,49 @@ type fetchPart struct {
 	highWatermark, lastStable, logStart int64
 	span                                seglog.Span
 	aborted                             []wire.FetchAborted
-	purges                              partition.Purges // of a follower's span
+	purges                              partition.Purges // for the span, if it goes to a follower
 	diverging                           *wire.FetchEpochEnd
 	preferred                           int32 // the replica to read from instead, or -1
-	led                                 bool  // this box was found to lead: whoever waits for a leader is not left with a follower
-	tell                                bool  // it is in the answer
-	follows                             bool  // the partition is one of another box's session
-	knownStart                          int64 // the log's start that this box knows of; -1: none
+	// an earlier poll found this node to be the leader, so the request fails if it becomes a
+	// follower
+	led        bool
+	tell       bool  // the partition is included in the response
+	follows    bool  // the partition belongs to a follower's session
+	knownStart int64 // the log start offset that the follower knows, or -1
 }
 
 func (p *fetchPart) length() int { return p.span.Length }
 
-// fetch is a Fetch request under way. It is pooled with everything that it holds.
+// fetch is the state of an in-flight Fetch request. It is pooled together with its slices.
 type fetch struct {
 	s       *Server
 	r       *request
 	version int16
 	session *fetchSession
-	id      int32 // of the session, in the answer
-	full    bool  // the answer tells of all partitions
+	id      int32 // the session id for the response
+	full    bool  // the response lists all partitions
 
 	maxBytes, minBytes int
 	committed          bool
 	checksPurges       bool          // see checkOldFollower
-	rack               string        // the client's, where it is to be sent to a replica there
-	deadline           time.Duration // monotonic; 0 means that it does not wait
+	rack               string        // the client's rack; empty unless rack-aware selection applies
+	deadline           time.Duration // monotonic time; 0 means do not wait
 
-	mu      sync.Mutex // protects the fields below: a parked fetch is woken by partitions, its timer, or the connection's end
+	// protects the fields below, because partitions, timers and the closing connection all wake a
+	// parked fetch
+	mu      sync.Mutex
 	parts   []fetchPart
 	snap    *catalog.Snapshot
 	encoder wire.FetchEncoder
 	waiter  *replica.Waiter
 	timer   *time.Timer
-	again   *time.Timer   // for what the throttle holds back
-	held    time.Duration // after which it may give more of what the throttle holds back; 0: it holds nothing back
-	over    bool          // answered or abandoned
+	again   *time.Timer   // polls again when the replication throttle allows more data
+	held    time.Duration // delay until the throttle allows more data; 0 if no data is withheld
+	over    bool          // responded to or abandoned
 	sent    func()
 }
 
-// fetchWaitMax is the longest that a fetch waits, whatever it asks for; Kafka's clients ask for
-// half a second.
+// fetchWaitMax caps the maximum wait of a fetch. Kafka's clients request half a second.
 const fetchWaitMax = 10 * time.Minute
 
 func (s *Server) handle01Fetch(r *request) {
@@ -126,21 +133,21 @@ func (s *Server) handle01Fetch(r *request) {
 	}
 	f.maxBytes = max(min(int(req.MaxBytes), s.settings().FetchMaxBytes), 0)
 	if l := r.conn.limit(quota.Fetch, r.clientID); l.Rate > 0 {
-		f.maxBytes = min(f.maxBytes, int(min(l.Rate*quota.Burst.Seconds()/2, 1<<30))) // less than may be had at once
+		f.maxBytes = min(f.maxBytes, int(min(l.Rate*quota.Burst.Seconds()/2, 1<<30))) // stay below the quota's burst
 	}
 	f.minBytes = max(min(int(req.MinBytes), f.maxBytes), 0)
 	f.committed, f.checksPurges = req.IsolationLevel == 1, checksPurges(req)
-	if f.rack = ""; s.settings().RackAware && !r.conn.isBox() {
+	if f.rack = ""; s.settings().RackAware && !r.conn.isPeer() {
 		f.rack = req.Rack
 	}
 	f.deadline = 0
 	if req.MaxWaitMillis > 0 {
 		f.deadline = r.now() + min(time.Duration(req.MaxWaitMillis)*time.Millisecond, fetchWaitMax)
 	}
-	f.look(false)
+	f.poll(false)
 }
 
-// open finds out what is asked for: by the request alone, or with its session.
+// open determines the partitions to fetch, from the request and its session, if any.
 func (f *fetch) open(req *kmsg.FetchRequest) int16 {
 	sessions := f.r.conn.sessions()
 	f.session, f.id, f.full = nil, 0, true
@@ -160,7 +167,7 @@ func (f *fetch) open(req *kmsg.FetchRequest) int16 {
 				return code
 			}
 			if s == nil {
-				return codeNone // nothing is left to fetch
+				return codeNone // the session has no partitions left
 			}
 			f.session, f.full = s, false
 		}
@@ -185,20 +192,21 @@ func (f *fetch) open(req *kmsg.FetchRequest) int16 {
 	return codeNone
 }
 
-// beginSession begins a session. A box's ends with its connection, or when that begins another:
-// before it does, for the two are not to count together.
+// beginSession creates a fetch session. A follower's session ends when its connection closes or
+// starts another session. The old session is removed first, so that the two never count against the
+// cache limits together.
 func (f *fetch) beginSession(req *kmsg.FetchRequest) {
 	c := f.r.conn
 	if c.session != 0 {
 		c.sessions().end(c.session)
 		c.session = 0
 	}
-	if f.session = c.sessions().begin(f.r.now(), req); f.session != nil && c.isBox() {
+	if f.session = c.sessions().begin(f.r.now(), req); f.session != nil && c.isPeer() {
 		c.session = f.session.id
 	}
 }
 
-// followed is set where only what has news is looked at.
+// followed returns the state of a follower's session, or nil for any other fetch.
 func (f *fetch) followed() *followed {
 	if f.session == nil {
 		return nil
@@ -206,19 +214,21 @@ func (f *fetch) followed() *followed {
 	return f.session.followed
 }
 
-// rests says that a follower has all of a partition, and was told so.
-func (p *fetchPart) rests() bool {
+// upToDate reports whether the follower has the whole partition and has been sent its current
+// state.
+func (p *fetchPart) upToDate() bool {
 	return p.code == codeNone && p.diverging == nil && p.view != nil && p.offset == p.view.End && p.cached.told
 }
 
-// newToFollower says that a follower was told nothing of a partition in this epoch, or of another
-// start of the log: who waits to be in sync, or for a deletion, waits for the answer.
+// newToFollower reports whether the follower lacks the current log start offset, because it has had
+// no response in this leader epoch or the offset has moved. The response must not be delayed then:
+// joining the ISR and DeleteRecords both wait for it.
 func (p *fetchPart) newToFollower() bool {
 	return p.follows && p.code == codeNone && p.logStart != p.knownStart
 }
 
-// look looks at all partitions and answers, or parks the request. last says that the time is over.
-func (f *fetch) look(last bool) {
+// poll reads all partitions, and then responds or parks the request. last forces a response.
+func (f *fetch) poll(last bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.over {
@@ -228,7 +238,7 @@ func (f *fetch) look(last bool) {
 		f.waiter.Cancel()
 		f.waiter = nil
 	}
-	f.lookNoMore()
+	f.stopThrottleTimer()
 	f.held = 0
 	f.snap = f.s.deps.Catalog.Current()
 	if f.followed() != nil {
@@ -243,8 +253,8 @@ func (f *fetch) look(last bool) {
 	f.park()
 }
 
-// readAll looks at the partitions in order. ready says that there is an error or a divergence to
-// tell at once.
+// readAll reads the partitions in order. ready reports that the response must be sent at once, for
+// example because of an error or a diverging log.
 func (f *fetch) readAll() (bytes int, ready bool) {
 	left := f.maxBytes
 	for i := range f.parts {
@@ -259,7 +269,8 @@ func (f *fetch) readAll() (bytes int, ready bool) {
 	return bytes, ready
 }
 
-// read looks at one partition. atLeastOne lets a batch through that is longer than what is left.
+// read reads one partition. If atLeastOne is set, the first batch is returned even if it is larger
+// than left.
 func (f *fetch) read(p *fetchPart, left int, atLeastOne bool) {
 	p.highWatermark, p.lastStable, p.logStart, p.preferred = -1, -1, -1, -1
 	p.span, p.aborted, p.diverging, p.replica, p.view = seglog.Span{}, nil, nil, nil, nil
@@ -267,7 +278,7 @@ func (f *fetch) read(p *fetchPart, left int, atLeastOne bool) {
 	if p.code != codeNone {
 		return
 	}
-	if f.version >= 11 && !f.r.conn.isBox() {
+	if f.version >= 11 && !f.r.conn.isPeer() {
 		p.replica, p.view, p.code = f.s.findReplica(p.topic, p.partition)
 	} else {
 		p.replica, p.view, p.code = f.s.findLeader(p.topic, p.partition)
@@ -284,7 +295,8 @@ func (f *fetch) read(p *fetchPart, left int, atLeastOne bool) {
 	}
 	err := f.readView(p, left, atLeastOne)
 	if errors.Is(err, seglog.ErrOutOfRange) {
-		if newer := p.replica.View(); newer != p.view { // what was there was deleted since: a newer view decides
+		// the records were deleted after the view was taken: retry with the newer view
+		if newer := p.replica.View(); newer != p.view {
 			p.view = newer
 			err = f.readView(p, left, atLeastOne)
 		}
@@ -301,7 +313,7 @@ func (f *fetch) read(p *fetchPart, left int, atLeastOne bool) {
 func (f *fetch) readView(p *fetchPart, left int, atLeastOne bool) (err error) {
 	v := p.view
 	p.highWatermark, p.lastStable, p.logStart = v.HighWatermark, v.LastStable, v.Start
-	if f.r.conn.isBox() {
+	if f.r.conn.isPeer() {
 		return f.readFollower(p, left, atLeastOne)
 	}
 	if p.lastFetchedEpoch >= 0 && f.version >= 12 {
@@ -318,7 +330,7 @@ func (f *fetch) readView(p *fetchPart, left int, atLeastOne bool) (err error) {
 		return seglog.ErrOutOfRange
 	}
 	if f.rack != "" && v.Leader && p.offset <= v.HighWatermark {
-		if id, ok := f.s.nearer(f.snap, p.topic, p.partition, f.rack); ok {
+		if id, ok := f.s.preferredReplica(f.snap, p.topic, p.partition, f.rack); ok {
 			p.preferred = id
 			return nil
 		}
@@ -345,7 +357,7 @@ func (f *fetch) readView(p *fetchPart, left int, atLeastOne bool) (err error) {
 	return err
 }
 
-// readFollower looks at one partition for a follower.
+// readFollower reads one partition for a follower.
 func (f *fetch) readFollower(p *fetchPart, left int, atLeastOne bool) error {
 	at := replica.Position{Epoch: p.leaderEpoch, Offset: p.offset, LastEpoch: p.lastFetchedEpoch}
 	left = min(max(int(p.maxBytes), 0), left)
@@ -372,11 +384,11 @@ func (f *fetch) readFollower(p *fetchPart, left int, atLeastOne bool) error {
 	return f.checkOldFollower(p, at, &a)
 }
 
-// throttled reports whether a follower is given no more of a partition than
-// leader.replication.throttled.rate lets through: where its topic says so, and the follower is not
+// throttled reports whether leader.replication.throttled.rate applies to this partition, and
+// returns that rate. It applies if the topic lists the replica as throttled and the follower is not
 // in sync (ReplicaManager.shouldLeaderThrottle).
 func (f *fetch) throttled(p *fetchPart) (rate int64, ok bool) {
-	if p.topic == nil || !f.r.conn.isBox() || !p.topic.Settings.LeaderThrottled.Has(p.partition, f.s.cfg.BrokerID) {
+	if p.topic == nil || !f.r.conn.isPeer() || !p.topic.Settings.LeaderThrottled.Has(p.partition, f.s.cfg.BrokerID) {
 		return 0, false
 	}
 	cp := p.topic.Partition(p.partition)
@@ -386,7 +398,7 @@ func (f *fetch) throttled(p *fetchPart) (rate int64, ok bool) {
 	return f.snap.Settings.Int("leader.replication.throttled.rate"), true
 }
 
-func (f *fetch) lookNoMore() {
+func (f *fetch) stopThrottleTimer() {
 	if f.again != nil {
 		f.again.Stop()
 		f.again = nil
@@ -400,14 +412,14 @@ func (f *fetch) releaseSpans() {
 	}
 }
 
-// park waits for partitions to move. mu is held, so that whoever wakes it waits until everything is
-// set up.
+// park makes the fetch wait for a change in its partitions. f.mu is held, so a wake-up cannot run
+// until the setup is complete.
 func (f *fetch) park() {
 	if f.timer == nil {
 		now := f.r.now()
 		f.r.moments.kept = now
 		wait := f.deadline - now
-		f.timer = time.AfterFunc(wait, func() { f.r.later(func() { f.look(true) }) })
+		f.timer = time.AfterFunc(wait, func() { f.r.later(func() { f.poll(true) }) })
 		if !f.r.onClose(f.abandon) {
 			f.timer.Stop()
 			f.timer, f.over = nil, true
@@ -415,20 +427,20 @@ func (f *fetch) park() {
 			return
 		}
 	}
-	wake := func() { f.r.later(func() { f.look(false) }) }
+	wake := func() { f.r.later(func() { f.poll(false) }) }
 	if f.held > 0 {
 		f.again = time.AfterFunc(f.held, wake)
 	}
 	if list := f.followed(); list != nil {
-		f.r.onNext(func() { f.r.later(func() { f.look(true) }) })
+		f.r.onNext(func() { f.r.later(func() { f.poll(true) }) })
 		f.watch(list)
 		list.park(wake)
 		return
 	}
 	f.waiter = replica.NewWaiter(wake)
-	if f.r.conn.isBox() {
+	if f.r.conn.isPeer() {
 		f.waiter = replica.NewFollowerWaiter(wake)
-		f.r.onNext(func() { f.r.later(func() { f.look(true) }) })
+		f.r.onNext(func() { f.r.later(func() { f.poll(true) }) })
 	}
 	n := 0
 	for i := range f.parts {
@@ -443,7 +455,8 @@ func (f *fetch) park() {
 	}
 }
 
-// watch has all partitions noted when they move that were looked at.
+// watch registers a watcher on each polled partition, which queues the partition for polling when
+// it changes.
 func (f *fetch) watch(list *followed) {
 	for i := range f.parts {
 		if p := &f.parts[i]; p.replica != nil {
@@ -452,8 +465,8 @@ func (f *fetch) watch(list *followed) {
 	}
 }
 
-// abandon ends a parked fetch whose connection has closed. The fetch is left to the collector: a
-// wake-up may be on its way.
+// abandon ends a parked fetch whose connection has closed. The fetch is not returned to the pool,
+// because a pending wake-up may still use it.
 func (f *fetch) abandon() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -467,7 +480,7 @@ func (f *fetch) abandon() {
 }
 
 func (f *fetch) unpark() {
-	f.lookNoMore()
+	f.stopThrottleTimer()
 	if f.waiter != nil {
 		f.waiter.Cancel()
 		f.waiter = nil
@@ -481,7 +494,7 @@ func (f *fetch) unpark() {
 	}
 }
 
-// answer encodes what was found. mu is held.
+// answer encodes and sends the results of the last poll. f.mu is held.
 func (f *fetch) answer() {
 	parked := f.timer != nil
 	f.over = true
@@ -491,7 +504,7 @@ func (f *fetch) answer() {
 	}
 	if list := f.followed(); list != nil {
 		f.watch(list)
-		list.giveBack(f.parts, (*fetchPart).rests)
+		list.giveBack(f.parts, (*fetchPart).upToDate)
 	}
 	taken := 0
 	for i := range f.parts {
@@ -499,14 +512,14 @@ func (f *fetch) answer() {
 		if p.span.Length == 0 {
 			continue
 		}
-		if !f.r.conn.isBox() {
+		if !f.r.conn.isPeer() {
 			p.replica.Sent(p.span.Length)
 			taken += p.span.Length
 		} else if rate, ok := f.throttled(p); ok {
 			f.s.throttle.Took(f.r.now(), rate, p.span.Length)
 		}
 	}
-	f.r.uses(quota.Fetch, float64(taken))
+	f.r.recordUsage(quota.Fetch, float64(taken))
 	parts, err := f.encode()
 	if err != nil {
 		f.releaseSpans()
@@ -514,13 +527,14 @@ func (f *fetch) answer() {
 		return
 	}
 	if parked {
-		f.r.respondParts(parts, f.releaseSpans) // a late wake-up may still hold this fetch: it is not used again
+		// not returned to the pool: a late wake-up may still use this fetch
+		f.r.respondParts(parts, f.releaseSpans)
 		return
 	}
 	f.r.respondParts(parts, f.sent)
 }
 
-// release gives the fetch back to the pool, once its answer was sent.
+// release returns f to the pool after its response has been sent.
 func (f *fetch) release() {
 	f.releaseSpans()
 	clear(f.parts)
@@ -530,5 +544,5 @@ func (f *fetch) release() {
 	}
 }
 
-// fetchKeepMax is the number of partitions up to which a fetch is kept for the next request.
+// fetchKeepMax is the largest number of partitions for which a fetch is returned to the pool.
 const fetchKeepMax = 256

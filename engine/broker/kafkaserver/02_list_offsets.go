@@ -9,19 +9,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ListOffsets (2), versions 1 to 11: the offset of a timestamp, or of one of the special
-// timestamps: -1 latest (the high watermark, or the last stable offset for read_committed), -2
-// earliest, -3 the record with the greatest timestamp (v7), -4 earliest on local disks (v8), -5
-// latest on remote storage (v9) and -6 earliest that is still to be uploaded there (v11), of which
-// there is none. No match is offset -1 and timestamp -1 without an error. A partition that is named
-// twice is INVALID_REQUEST.
+// ListOffsets (2), versions 1 to 11: returns the offset for a timestamp. Negative timestamps are
+// special:
 //
-// A leader whose high watermark has not reached the beginning of its epoch has no latest offset
-// yet, and cannot say that no record has a timestamp: OFFSET_NOT_AVAILABLE, before version 5
-// LEADER_NOT_AVAILABLE (Partition.scala, fetchOffsetForTimestamp).
+//   - -1: the latest offset (the high watermark, or the last stable offset for read_committed)
+//   - -2: the earliest offset
+//   - -3: the record with the greatest timestamp (v7)
+//   - -4: the earliest offset on local disk (v8)
+//   - -5: the latest offset in tiered storage (v9); never matches
+//   - -6: the earliest offset pending upload to tiered storage (v11); never matches
 //
-// It runs on the connection's reading goroutine and reads indexes, and for timestamps a stretch of
-// log.
+// If nothing matches, the offset and timestamp are -1, without an error. A duplicate partition gets
+// INVALID_REQUEST.
+//
+// Until a new leader's high watermark reaches the start of its epoch, it can neither report the
+// latest offset nor rule out a match for a timestamp. It returns OFFSET_NOT_AVAILABLE, or
+// LEADER_NOT_AVAILABLE before version 5 (Partition.scala, fetchOffsetForTimestamp).
+//
+// The handler runs on the connection's reader goroutine. It reads the indexes and, for a timestamp,
+// part of the log.
 
 const (
 	timestampLatest               int64 = -1
@@ -32,7 +38,7 @@ const (
 	timestampEarliestPendingTiers int64 = -6
 )
 
-// specialSince is the first version that has a special timestamp.
+// specialSince maps each special timestamp to the first version that supports it.
 var specialSince = map[int64]int16{
 	timestampLatest: 0, timestampEarliest: 0, timestampMax: 7, timestampEarliestLocal: 8, timestampLatestTiered: 9,
 	timestampEarliestPendingTiers: 11,
@@ -89,7 +95,7 @@ func (s *Server) listOffset(version int16, committed bool, t *catalog.Topic, in 
 	if committed {
 		limit = v.LastStable
 	}
-	unknown := codeNone // what is said when nothing was found
+	unknown := codeNone // the error code if nothing is found
 	if !caughtUp(v) {
 		unknown = kerr.OffsetNotAvailable.Code
 		if version < 5 {

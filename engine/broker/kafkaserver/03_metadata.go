@@ -10,22 +10,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Metadata (3), versions 0 to 13: brokers, the controller, topics with their partitions.
+// Metadata (3), versions 0 to 13: returns the brokers, the controller, and topics with their
+// partitions.
 //
-// Null topics (v1+), or an empty list in version 0, mean all; an empty list from version 1 on means
-// none. From version 10 on a topic may be asked for by id; a null name with a zero id, or before
-// version 12 any null name, is INVALID_REQUEST. An id that nobody has is UNKNOWN_TOPIC_ID with a
-// null name. A topic that is missing is created if the broker's setting and, from version 4 on, the
-// request allow it; this answer then still says UNKNOWN_TOPIC_OR_PARTITION, as Kafka's, and the
-// client asks again. A topic that is named again is answered once, as by Kafka. Partitions without
-// a leader are listed with LEADER_NOT_AVAILABLE.
+// A null topic list, or an empty list in version 0, requests all topics. From version 1 on, an
+// empty list requests none. From version 10 on, a topic may be requested by id. A null name gets
+// INVALID_REQUEST if the id is zero or the version is below 12. An unknown id gets UNKNOWN_TOPIC_ID
+// and a null name. Duplicate topics are described once, as in Kafka. Partitions without a leader
+// are listed with LEADER_NOT_AVAILABLE.
 //
-// Brokers are given under the address of the listener that the client came in on. The controller is
-// always a live broker.
+// A missing topic is created if auto.create.topics.enable and, from version 4 on, the request allow
+// it. As in Kafka, the response still says UNKNOWN_TOPIC_OR_PARTITION, and the client retries.
 //
-// A topic that the client may not describe is TOPIC_AUTHORIZATION_FAILED, whether it is there or
-// not, and is left out where all are asked for. One that the client may not create is refused in
-// the same way.
+// Brokers are listed with their addresses for the listener that the client connected to. The
+// controller is always a live broker.
+//
+// A topic that the client may not describe gets TOPIC_AUTHORIZATION_FAILED whether or not it
+// exists, and is omitted when all topics are requested. A missing topic that the client may not
+// create gets the same error.
 
 func (s *Server) handle03Metadata(r *request) {
 	req := r.body.(*kmsg.MetadataRequest)
@@ -44,7 +46,7 @@ func (s *Server) handle03Metadata(r *request) {
 	asked := req.IncludeTopicAuthorizedOperations
 	if req.Topics == nil || r.version == 0 && len(req.Topics) == 0 {
 		resp.Topics = make([]kmsg.MetadataResponseTopic, 0, snap.TopicCount())
-		sees := r.sight(acl.Describe, acl.Topic)
+		sees := r.permits(acl.Describe, acl.Topic)
 		for t := range snap.Topics() {
 			if !t.Deleting && sees(t.Name) {
 				resp.Topics = append(resp.Topics, r.describeTopic(snap, t, asked))
@@ -65,7 +67,7 @@ func (s *Server) handle03Metadata(r *request) {
 	r.respond(resp)
 }
 
-// metadataTopic answers for one topic that was asked for.
+// metadataTopic builds the response for one requested topic.
 func (s *Server) metadataTopic(r *request, snap *catalog.Snapshot, in *kmsg.MetadataRequestTopic, create, asked bool) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
 	out.AuthorizedOperations = notAsked
@@ -74,7 +76,7 @@ func (s *Server) metadataTopic(r *request, snap *catalog.Snapshot, in *kmsg.Meta
 	if in.Topic == nil && (version < 12 || !byID) || version < 12 && byID {
 		out.ErrorCode = kerr.InvalidRequest.Code
 		if out.Topic == nil && version < 12 {
-			out.Topic = new(string) // it may not be null there
+			out.Topic = new(string) // the name is not nullable in these versions
 		}
 		return out
 	}
@@ -102,9 +104,9 @@ func (s *Server) metadataTopic(r *request, snap *catalog.Snapshot, in *kmsg.Meta
 	return out
 }
 
-// mayCreate tells whether the client may make a topic of that name.
+// mayCreate reports whether the client is authorized to create the topic.
 func (r *request) mayCreate(topic string) bool {
-	return r.seesCluster(acl.Create) || r.may(acl.Create, acl.Topic, topic)
+	return r.permitsCluster(acl.Create) || r.may(acl.Create, acl.Topic, topic)
 }
 
 func (r *request) describeTopic(snap *catalog.Snapshot, t *catalog.Topic, asked bool) kmsg.MetadataResponseTopic {
@@ -124,7 +126,7 @@ func (r *request) describeTopic(snap *catalog.Snapshot, t *catalog.Topic, asked 
 	return out
 }
 
-// topicNameMax is the longest name of a topic (Topic.java).
+// topicNameMax is the maximum length of a topic name (Topic.java).
 const topicNameMax = 249
 
 // validTopicName applies Kafka's rule for names (Topic.validate).

@@ -12,11 +12,11 @@ import (
 
 // OffsetCommit (8), versions 2 to 10: commits offsets of a group.
 //
-// Topics and partitions that do not exist are UNKNOWN_TOPIC_OR_PARTITION, ids that nobody has
-// UNKNOWN_TOPIC_ID (version 10 names topics by id); what is left goes to the group, whose error, if
-// there is one, stands at each of its partitions. Answered once the offsets are behind the high
-// watermark. An unknown group is GROUP_ID_NOT_FOUND from version 9 on and ILLEGAL_GENERATION
-// before, unless the commit comes from outside a group.
+// Unknown topics and partitions get UNKNOWN_TOPIC_OR_PARTITION. Version 10 identifies topics by id,
+// and an unknown id gets UNKNOWN_TOPIC_ID. The remaining partitions go to the group coordinator,
+// and a group-level error is reported on each of them. The response is sent once the high watermark
+// has passed the offset records. An unknown group gets GROUP_ID_NOT_FOUND from version 9 on and
+// ILLEGAL_GENERATION before that, unless the commit comes from a consumer without group membership.
 
 func (s *Server) handle08OffsetCommit(r *request) {
 	req := r.body.(*kmsg.OffsetCommitRequest)
@@ -54,10 +54,10 @@ func (s *Server) handle08OffsetCommit(r *request) {
 	})
 }
 
-// retentionMax keeps an offset's time to live from overflowing.
+// retentionMax caps an offset's retention time so that it cannot overflow.
 const retentionMax = 100 * 365 * 24 * time.Hour
 
-// refusedCommit is the answer to a client that has no right to the group.
+// refusedCommit builds the response for a client that is not authorized for the group.
 func refusedCommit(req *kmsg.OffsetCommitRequest) []kmsg.OffsetCommitResponseTopic {
 	topics := make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	for i := range req.Topics {
@@ -70,8 +70,8 @@ func refusedCommit(req *kmsg.OffsetCommitRequest) []kmsg.OffsetCommitResponseTop
 	return topics
 }
 
-// committable lays out the answer and gives to q the partitions that exist. It returns where in the
-// answer each of them stands, by topic and partition, in the order of q.
+// committable builds the response skeleton and adds the existing partitions to q. For each
+// partition of q, in order, it returns the topic and partition index in the response.
 func (s *Server) committable(r *request, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, q *group.Commit) (where [][2]int) {
 	snap, version := s.deps.Catalog.Current(), r.version
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))

@@ -12,18 +12,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// OffsetFetch (9), versions 1 to 10: committed offsets, of one group up to version 7, of several
-// from 8 on.
+// OffsetFetch (9), versions 1 to 10: returns the committed offsets of one group or, from version 8
+// on, of several.
 //
-// Null topics mean all that the group has committed (from version 2 on). A group or an offset that
-// is not there is no error: the offset is -1. requireStable (version 7 on, KIP-447) answers
-// UNSTABLE_OFFSET_COMMIT for partitions with offsets of a transaction under way. Version 10 names
-// topics by id; offsets of topics that are no more are left out when all are asked for. Member id
-// and epoch (version 9 on) belong to KIP-848 and are not looked at, as for Kafka's classic groups.
-// Version 1 has no error of its own: it stands at each partition. Groups and partitions that are
-// named again are answered once. Topics that the client may not describe are refused, and left out
-// where all are asked for. A node that cannot confirm that it is still the coordinator responds
-// with NOT_COORDINATOR: see offsetReader.
+//   - From version 2 on, a null topic list requests all offsets that the group has committed.
+//   - An unknown group or a missing offset is not an error: the offset is -1.
+//   - With requireStable (version 7, KIP-447), partitions that have offsets in an open transaction
+//     get UNSTABLE_OFFSET_COMMIT.
+//   - Version 10 identifies topics by id, and omits deleted topics when all offsets are requested.
+//   - The member id and epoch (version 9) belong to KIP-848. As in Kafka, classic groups ignore
+//     them.
+//   - Version 1 has no top-level error field, so a group error is reported on each partition.
+//   - Duplicate groups and partitions appear once in the response.
+//   - Topics that the client may not describe get an error, or are omitted when all offsets are
+//     requested.
+//   - A node that cannot confirm that it is still the coordinator returns NOT_COORDINATOR: see
+//     offsetReader.
 
 func (s *Server) handle09OffsetFetch(r *request) {
 	req := r.body.(*kmsg.OffsetFetchRequest)
@@ -44,7 +48,7 @@ func (s *Server) handle09OffsetFetch(r *request) {
 			denied = appendNamed(denied, names, t.Topic, t.Partitions)
 		}
 	}
-	sees := r.sight(acl.Describe, acl.Topic)
+	sees := r.permits(acl.Describe, acl.Topic)
 	answer := func(answer group.Answer) {
 		a := answer.(*group.FetchAnswer)
 		resp := kmsg.NewPtrOffsetFetchResponse()
@@ -76,7 +80,7 @@ func (s *Server) handle09OffsetFetch(r *request) {
 	(&offsetReader{s: s, r: r}).fetch(q, answer)
 }
 
-// failedTopics puts an error at each partition.
+// failedTopics returns the given partitions, each with the error err.
 func failedTopics(of []group.TopicPartitions, err *kerr.Error) []group.FetchedTopic {
 	topics := make([]group.FetchedTopic, 0, len(of))
 	for _, t := range of {
@@ -89,7 +93,8 @@ func failedTopics(of []group.TopicPartitions, err *kerr.Error) []group.FetchedTo
 	return topics
 }
 
-// fetchOffsetsOfGroups asks each group's coordinator and answers when all have.
+// fetchOffsetsOfGroups queries the coordinator for each group, and responds when all results are
+// in.
 func (s *Server) fetchOffsetsOfGroups(r *request, req *kmsg.OffsetFetchRequest) {
 	offsets := total(len(req.Groups), func(i int) int {
 		topics := req.Groups[i].Topics
@@ -103,7 +108,7 @@ func (s *Server) fetchOffsetsOfGroups(r *request, req *kmsg.OffsetFetchRequest) 
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	resp.Groups = make([]kmsg.OffsetFetchResponseGroup, len(req.Groups))
 	g := gather{left: len(req.Groups) + 1, done: func() { r.respondOwned(resp) }}
-	snap, sees := s.deps.Catalog.Current(), r.sight(acl.Describe, acl.Topic)
+	snap, sees := s.deps.Catalog.Current(), r.permits(acl.Describe, acl.Topic)
 	reader := offsetReader{s: s, r: r}
 	for i := range req.Groups {
 		in, out := &req.Groups[i], &resp.Groups[i]
@@ -135,8 +140,8 @@ func (s *Server) fetchOffsetsOfGroups(r *request, req *kmsg.OffsetFetchRequest) 
 	g.one()
 }
 
-// fetchedTopics are the topics to ask the group for, by name, and the answers for ids that nobody
-// has and for topics that the client has no right to.
+// fetchedTopics splits the requested topics into those to look up in the group, by name, and error
+// responses for unknown topic ids and unauthorized topics.
 func (r *request) fetchedTopics(snap *catalog.Snapshot, in *kmsg.OffsetFetchRequestGroup) (ask []group.TopicPartitions, missing []kmsg.OffsetFetchResponseGroupTopic) {
 	names := named[partitionKey]{}
 	for _, t := range in.Topics {
@@ -168,7 +173,7 @@ func (r *request) fetchedTopics(snap *catalog.Snapshot, in *kmsg.OffsetFetchRequ
 	return ask, missing
 }
 
-// appendNamed appends the partitions of a topic that were not named before.
+// appendNamed appends a topic's partitions, skipping those that are already in names.
 func appendNamed(to []group.TopicPartitions, names named[partitionKey], topic string, partitions []int32) []group.TopicPartitions {
 	t := group.TopicPartitions{Topic: topic}
 	for _, p := range partitions {
@@ -206,7 +211,7 @@ func offsetFetchTopics(snap *catalog.Snapshot, byID, all bool, topics []group.Fe
 	return list
 }
 
-// gather waits for a number of answers, which may come on any goroutine, and calls done once after
+// gather counts outstanding results, which may arrive on any goroutine, and calls done once after
 // the last.
 type gather struct {
 	mu   sync.Mutex // protects left; nothing is called while it is held
@@ -214,7 +219,7 @@ type gather struct {
 	done func()
 }
 
-// more adds an answer to those that are waited for.
+// more adds one to the number of outstanding results.
 func (g *gather) more() {
 	g.mu.Lock()
 	g.left++

@@ -8,16 +8,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// FindCoordinator (10), versions 0 to 6: which broker keeps a group; one key up to version 3,
-// several from 4 on.
+// FindCoordinator (10), versions 0 to 6: returns the coordinator of a group or transactional id. A
+// request has one key up to version 3, and several from version 4 on.
 //
-// A group belongs to the leader of partition abs(hash(group id)) mod n of __consumer_offsets, and a
-// transactional id likewise to that of __transaction_state. The topic is created when somebody
-// first asks; until its partition is led the answer is COORDINATOR_NOT_AVAILABLE, and clients ask
-// again. So do transactional producers while a node runs a build that has no transactions. Keys of
-// share groups, and types that nobody knows, are INVALID_REQUEST.
+// A group's coordinator is the leader of partition abs(hash(group id)) mod n of __consumer_offsets.
+// Transactional ids map to __transaction_state in the same way. Each topic is created on the first
+// request that needs it. Until the partition has a leader, the response is
+// COORDINATOR_NOT_AVAILABLE and clients retry. Transactional producers get the same error while any
+// node runs a release without transactions. Share group keys and unknown key types get
+// INVALID_REQUEST.
 
-// The types of keys (FindCoordinatorRequest.CoordinatorType).
+// Key types (FindCoordinatorRequest.CoordinatorType).
 const (
 	groupCoordinator       int8 = 0
 	transactionCoordinator int8 = 1
@@ -25,8 +26,8 @@ const (
 
 var (
 	textCoordinatorMissing = "The coordinator is not available."
-	textNoTransactions     = "A node runs an older cairn, which has no transactions."
-	textCoordinatorType    = "The coordinator type is not served."
+	textNoTransactions     = "Transactions are unavailable because a node runs an older cairn that does not support them."
+	textCoordinatorType    = "The coordinator type is not supported."
 	textGroupDenied        = "Group authorization failed."
 	textTransactionDenied  = "Transactional Id authorization failed."
 	textNone               = "NONE"
@@ -69,7 +70,7 @@ func (s *Server) findCoordinator(r *request, nodes []node, snap *catalog.Snapsho
 	case kind == transactionCoordinator && !r.may(acl.Describe, acl.TransactionalID, key):
 		out.ErrorCode, out.ErrorMessage = kerr.TransactionalIDAuthorizationFailed.Code, &textTransactionDenied
 		return out
-	case kind == transactionCoordinator && !(transactional{s}).everywhere(r, snap, key):
+	case kind == transactionCoordinator && !(transactional{s}).transactionsEnabled(r, snap, key):
 		out.ErrorCode, out.ErrorMessage = kerr.CoordinatorNotAvailable.Code, &textNoTransactions
 		return out
 	case kind == transactionCoordinator:
@@ -82,7 +83,8 @@ func (s *Server) findCoordinator(r *request, nodes []node, snap *catalog.Snapsho
 	topic := visible(snap.Topic(internal))
 	if topic == nil {
 		if internal == catalog.TransactionStateTopic && snap.Topic(catalog.GroupOffsetsTopic) == nil {
-			// AddOffsetsToTxn asks for it, and kafkajs does not try that again.
+			// Create __consumer_offsets early: AddOffsetsToTxn needs it, and kafkajs does not retry
+			// that request.
 			createInternal(s, catalog.GroupOffsetsTopic)
 		}
 		createInternal(s, internal)
@@ -100,19 +102,19 @@ func (s *Server) findCoordinator(r *request, nodes []node, snap *catalog.Snapsho
 	return out
 }
 
-// createInternal has a topic made in which coordinators keep what they know.
+// createInternal starts the creation of a coordinator's internal topic.
 func createInternal(s *Server, topic string) {
 	if err := s.deps.AutoCreator.AutoCreate(topic); err != nil && s.unknownErrors.first(err.Error()) {
 		s.log.Error("cannot create an internal topic", "topic", topic, "err", err)
 	}
 }
 
-// everywhere tells whether all nodes have transactions. If not, the log tells of a producer that
-// waits for them.
-func (s transactional) everywhere(r *request, snap *catalog.Snapshot, id string) bool {
+// transactionsEnabled reports whether all nodes support transactions. If not, it logs that a
+// producer is waiting for them.
+func (s transactional) transactionsEnabled(r *request, snap *catalog.Snapshot, id string) bool {
 	if snap.Level(catalog.Transactions) > 0 {
 		return true
 	}
-	s.sayTransactional(r, id)
+	s.logTransactionsUnavailable(r, id)
 	return false
 }

@@ -11,14 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// JoinGroup (11), versions 0 to 9: a member joins a group, or joins it again, and waits for the
-// next generation.
+// JoinGroup (11), versions 0 to 9: a member joins or rejoins a group, and waits for the next
+// generation.
 //
-// The rules are package group's: MEMBER_ID_REQUIRED for new dynamic members from version 4 on
-// (KIP-394), static members (version 5, KIP-345), the members for the leader alone, skipAssignment
-// (version 9, KIP-814). The request waits until the generation is complete, up to the slowest
-// member's rebalance timeout. When the client hangs up meanwhile its member stays until its session
-// ends.
+// Package group implements the rules: MEMBER_ID_REQUIRED for new dynamic members (version 4,
+// KIP-394), static members (version 5, KIP-345), the member list for the leader only, and
+// skipAssignment (version 9, KIP-814). The request waits until all members have joined, at most for
+// the longest rebalance timeout of any member. If the client disconnects meanwhile, its member
+// remains until its session expires.
 
 func (s *Server) handle11JoinGroup(r *request) {
 	req := r.body.(*kmsg.JoinGroupRequest)

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Heartbeat (12), versions 0 to 4: keeps a member's session and tells it of rebalances. While the
-// group is being loaded it succeeds, so that members do not give their partitions up.
+// Heartbeat (12), versions 0 to 4: keeps a member's session alive and notifies it of rebalances. It
+// succeeds while the group is being loaded, so that members keep their partitions.
 
 func (s *Server) handle12Heartbeat(r *request) {
 	req := r.body.(*kmsg.HeartbeatRequest)

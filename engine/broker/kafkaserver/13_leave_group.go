@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// LeaveGroup (13), versions 0 to 5: a member leaves; from version 3 on several, each with its own
-// outcome, and static members by instance id alone. Before version 3 the one member's error is the
-// answer's.
+// LeaveGroup (13), versions 0 to 5: removes members from a group. Before version 3, a request has
+// one member, whose error is the top-level error. From version 3 on it has several, each with its
+// own result, and a static member can be identified by its instance id alone.
 
 func (s *Server) handle13LeaveGroup(r *request) {
 	req := r.body.(*kmsg.LeaveGroupRequest)

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// SyncGroup (14), versions 0 to 5: the leader hands the assignment in, everybody gets theirs, once
-// it is behind the high watermark. Followers wait for the leader. From version 5 on protocol type
-// and name must be given, and match.
+// SyncGroup (14), versions 0 to 5: the group leader submits the assignment, and the other members
+// wait for it. Each member receives its part once the high watermark has passed the assignment's
+// record. From version 5 on, the protocol type and name are required and must match the group's.
 
 func (s *Server) handle14SyncGroup(r *request) {
 	req := r.body.(*kmsg.SyncGroupRequest)

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeGroups (15), versions 0 to 6: state and members of groups.
+// DescribeGroups (15), versions 0 to 6: returns the state and members of groups.
 //
-// A group that does not exist is described as Dead; from version 6 on it is GROUP_ID_NOT_FOUND as
-// well. Metadata is shown of Stable groups only. A group that is named again is described once.
+// An unknown group is described as Dead, and from version 6 on also gets GROUP_ID_NOT_FOUND. Member
+// metadata is returned only for Stable groups. Duplicate groups are described once.
 
 func (s *Server) handle15DescribeGroups(r *request) {
 	req := r.body.(*kmsg.DescribeGroupsRequest)

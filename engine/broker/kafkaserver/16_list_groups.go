@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ListGroups (16), versions 0 to 5: the groups that this broker coordinates, by state (version 4
-// on) and by type (version 5 on); both filters ignore case, and an empty one lets everything
-// through. While any of this broker's coordinators is being loaded
-// the answer is COORDINATOR_LOAD_IN_PROGRESS. A client that may not describe the cluster is told of
-// the groups that it may describe.
+// ListGroups (16), versions 0 to 5: lists the groups that this broker coordinates, filtered by
+// state (version 4) and by type (version 5). Both filters ignore case, and an empty filter matches
+// everything. While this broker is loading any partition of __consumer_offsets, the response is
+// COORDINATOR_LOAD_IN_PROGRESS. A client that may not describe the cluster sees only the groups
+// that it may describe.
 
 const classicType, servedType = "classic", "consumer"
 
@@ -24,7 +24,7 @@ func (s *Server) handle16ListGroups(r *request) {
 	wanted := func(kind string) bool {
 		return len(req.TypesFilter) == 0 || slices.ContainsFunc(req.TypesFilter, func(t string) bool { return strings.EqualFold(t, kind) })
 	}
-	all, sees := r.seesCluster(acl.Describe), r.sight(acl.Describe, acl.Group)
+	all, sees := r.permitsCluster(acl.Describe), r.permits(acl.Describe, acl.Group)
 	s.deps.Groups.List(r.context(), req.StatesFilter, func(list []group.Listed, err *kerr.Error) {
 		resp := kmsg.NewPtrListGroupsResponse()
 		resp.ErrorCode = groupCode(err)

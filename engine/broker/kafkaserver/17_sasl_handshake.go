@@ -10,14 +10,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// SaslHandshake (17), versions 0 and 1: the client names the mechanism by which it logs in.
+// SaslHandshake (17), versions 0 and 1: the client selects a SASL mechanism.
 //
-// After version 1 its messages come in SaslAuthenticate, after version 0 as they are (login.go). A
-// mechanism that is not served is error 33 with those that are. Kafka ends the connection then;
-// here the client may name another one, as franz-go does. Where no login is asked for, and again
-// within a second, it is ILLEGAL_SASL_STATE (KafkaApis,
-// KafkaChannel.maybeBeginServerReauthentication). A client that has logged in may do so again on
-// the same connection (KIP-368).
+// After version 1, the SASL messages arrive in SaslAuthenticate requests. After version 0, they
+// arrive raw (login.go). An unsupported mechanism gets UNSUPPORTED_SASL_MECHANISM and the list of
+// enabled mechanisms. Kafka then closes the connection; cairn lets the client try another
+// mechanism, as franz-go does.
+//
+// An authenticated client may re-authenticate on the same connection (KIP-368). Doing so within a
+// second gets ILLEGAL_SASL_STATE, as does a handshake on a listener without SASL (KafkaApis,
+// KafkaChannel.maybeBeginServerReauthentication).
 
 const keySASLHandshake = 17
 
@@ -26,11 +28,11 @@ func (s *Server) handle17SASLHandshake(r *request) {
 	resp := kmsg.NewPtrSASLHandshakeResponse()
 	l, offered, now := &r.conn.login, r.conn.listener.config.Login, r.now()
 	switch {
-	case !r.conn.asksLogin(), l.who.Load() != nil && now-l.began < loginAgainMin:
+	case !r.conn.requiresSASL(), l.who.Load() != nil && now-l.began < loginAgainMin:
 		resp.ErrorCode = kerr.IllegalSaslState.Code
 	case !slices.Contains(offered, req.Mechanism):
 		resp.ErrorCode, resp.SupportedMechanisms = kerr.UnsupportedSaslMechanism.Code, offered
-		s.say(r.conn, "Kafka client cannot log in so", fmt.Errorf("%w: mechanism %q is not among %v", errLogin, *shown(req.Mechanism), offered))
+		s.logRejected(r.conn, "Kafka client requested an unsupported SASL mechanism", fmt.Errorf("%w: mechanism %q is not one of the enabled mechanisms %v", errLogin, *shown(req.Mechanism), offered))
 	default:
 		resp.SupportedMechanisms = offered
 		if req.Mechanism == access.OAuthBearer {

@@ -11,17 +11,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ApiVersions (18), versions 0 to 4: what this server serves, from the table.
+// ApiVersions (18), versions 0 to 4: lists the APIs and versions in the API table.
 //
-// The response header is version 0 at every version. A version from the future is answered at
-// version 0 with error 35 and the whole list (conn.unknownApiVersions). From version 3 on the
-// client's software name and version must look like such (KIP-511), else INVALID_REQUEST. Produce
-// is advertised from 0 though 0 to 2 are refused (KAFKA-18659).
+// The response header is always version 0. A request with an unknown version gets a version 0
+// response with UNSUPPORTED_VERSION and the full list (conn.unknownApiVersions). From version 3 on,
+// a malformed client software name or version gets INVALID_REQUEST (KIP-511). Produce is advertised
+// from version 0, although versions 0 to 2 are rejected (KAFKA-18659).
 //
-// It names the features of the cluster and the levels at which they are. By them clients decide
-// which protocol of transactions they speak. Java's take note of a level only under an epoch that
-// they have not seen, so the epoch is that of the catalog, which rises with each change. Features
-// whose least level is 0 are named from version 4 on: older clients cannot read that (KAFKA-17011).
+// The response also lists the cluster's features and their levels, from which clients choose a
+// transaction protocol. The Java client accepts new levels only with a new features epoch, so the
+// epoch is the catalog's zxid, which increases with every change. Features with a minimum level of
+// 0 are listed only from version 4 on, because older clients cannot parse them (KAFKA-17011).
 
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
@@ -52,7 +52,7 @@ func (s *Server) handle18ApiVersions(r *request) {
 	r.respond(resp)
 }
 
-// apiVersions is the answer with that error code.
+// apiVersions builds an ApiVersions response with the given error code.
 func (s *Server) apiVersions(code int16) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = code

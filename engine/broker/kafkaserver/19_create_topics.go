@@ -9,18 +9,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// CreateTopics (19), versions 2 to 7: new topics.
+// CreateTopics (19), versions 2 to 7: creates topics.
 //
-// The controller checks each topic by itself and answers when the catalog shows it, so that the
-// client's next Metadata does. From version 4 on -1 partitions or replicas mean the broker's
-// defaults; from 5 on the answer carries the topic's settings, if the client may describe them, and
-// from 7 on its id.
+// The controller validates each topic separately. The response is sent once the topics are in this
+// node's catalog, so the client's next Metadata request finds them. From version 4 on, a partition
+// count or replication factor of -1 selects the broker's default. From version 5 on, the response
+// includes the topic's settings if the client may describe them, and from version 7 on its id.
 
 func (s *Server) handle19CreateTopics(r *request) {
 	req := r.body.(*kmsg.CreateTopicsRequest)
 	ask := controller.CreateTopics{ValidateOnly: req.ValidateOnly, Timeout: millis(req.TimeoutMillis)}
 	denied := named[string]{}
-	everywhere := r.seesCluster(acl.Create)
+	everywhere := r.permitsCluster(acl.Create)
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if !everywhere && !r.may(acl.Create, acl.Topic, t.Topic) {
@@ -36,7 +36,7 @@ func (s *Server) handle19CreateTopics(r *request) {
 		}
 		ask.Topics = append(ask.Topics, topic)
 	}
-	sees := r.sight(acl.DescribeConfigs, acl.Topic)
+	sees := r.permits(acl.DescribeConfigs, acl.Topic)
 	r.createTopics(ask, func(topics []controller.CreatedTopic) {
 		resp := kmsg.NewPtrCreateTopicsResponse()
 		snap := s.deps.Catalog.Current()

@@ -9,11 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DeleteTopics (20), versions 1 to 6: topics by name, from version 6 on also by id.
+// DeleteTopics (20), versions 1 to 6: deletes topics by name or, from version 6 on, by id.
 //
-// It is answered when the topics are gone from the catalog, so that a topic of the same name can be
-// created at once. Versions below 3 do not know the error for delete.topic.enable=false and get
-// INVALID_REQUEST.
+// The response is sent once the topics are gone from the catalog, so a topic of the same name can
+// be created immediately. With delete.topic.enable=false, versions below 3 get INVALID_REQUEST,
+// because they do not know TOPIC_DELETION_DISABLED.
 
 func (s *Server) handle20DeleteTopics(r *request) {
 	req := r.body.(*kmsg.DeleteTopicsRequest)
@@ -25,7 +25,7 @@ func (s *Server) handle20DeleteTopics(r *request) {
 		ask.Topics = append(ask.Topics, controller.TopicRef{Name: req.Topics[i].Topic, ID: catalog.UUID(req.Topics[i].TopicID)})
 	}
 	var denied []controller.DeletedTopic
-	if !r.seesCluster(acl.Delete) {
+	if !r.permitsCluster(acl.Delete) {
 		ask.Topics, denied = r.deletable(ask.Topics)
 	}
 	r.deleteTopics(ask, func(topics []controller.DeletedTopic) {
@@ -43,15 +43,17 @@ func (s *Server) handle20DeleteTopics(r *request) {
 	})
 }
 
-// deletable parts topics into those that the client may delete and answers for the others. A topic
-// that it may describe and that is not there is told so. The controller is asked about nothing
-// else: it may know of topics that this node does not show yet.
+// deletable splits topics into those that the client may delete and error results for the rest. A
+// missing topic that the client may describe is reported as unknown. Missing topics are not
+// forwarded to the controller, because it may know topics that this node has not seen yet and so
+// could not authorize.
 func (r *request) deletable(topics []controller.TopicRef) (may []controller.TopicRef, denied []controller.DeletedTopic) {
 	snap := r.conn.server.deps.Catalog.Current()
 	for _, t := range topics {
 		byID := t.Name == nil
 		if byID == t.ID.IsZero() {
-			may = append(may, t) // both or neither: it is refused whoever asks
+			// has both a name and an id, or neither: the controller rejects it for any client
+			may = append(may, t)
 			continue
 		}
 		answer := controller.DeletedTopic{Name: t.Name, ID: t.ID, Err: &controller.Error{Kind: kerr.TopicAuthorizationFailed}}

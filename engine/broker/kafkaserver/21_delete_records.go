@@ -11,16 +11,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DeleteRecords (21), versions 0 to 2: moves the start of partitions forward to an offset, -1 for
-// the high watermark, and answers with the new start once that is on stable storage on every
-// replica whose box is there or that may lead when it is back, so that it stays whoever leads next
-// (Kafka's DelayedDeleteRecords waits for those alone that are there). Until the request's time is
-// over some may not have followed: REQUEST_TIMED_OUT, and the leader's records are gone all the
-// same. The files go later, by retention.
+// DeleteRecords (21), versions 0 to 2: advances the log start offset of partitions. An offset of -1
+// means the high watermark. Retention deletes the files later.
 //
-// Internal topics are refused (INVALID_TOPIC_EXCEPTION), and topics whose cleanup.policy has no
-// delete (POLICY_VIOLATION), as in Kafka's ReplicaManager. A partition that is named twice is
-// INVALID_REQUEST.
+// The response is sent once the new log start offset is durable on every replica that is online or
+// could become leader when it returns, so the deletion survives any leader change. (Kafka's
+// DelayedDeleteRecords waits only for online replicas.) If some replicas have not caught up within
+// the request's timeout, the result is REQUEST_TIMED_OUT, although the leader has deleted the
+// records.
+//
+// As in Kafka's ReplicaManager, internal topics get INVALID_TOPIC_EXCEPTION, and topics without
+// delete in cleanup.policy get POLICY_VIOLATION. A duplicate partition gets INVALID_REQUEST.
 
 func (s *Server) handle21DeleteRecords(r *request) {
 	req := r.body.(*kmsg.DeleteRecordsRequest)
@@ -46,7 +47,7 @@ func (s *Server) handle21DeleteRecords(r *request) {
 	}, func() { s.deletedEverywhere(r, req.TimeoutMillis, resp) })
 }
 
-// deletedEverywhere answers when the other replicas have followed.
+// deletedEverywhere responds once the other replicas have advanced their log start offsets.
 func (s *Server) deletedEverywhere(r *request, timeout int32, resp *kmsg.DeleteRecordsResponse) {
 	var starts []LogStart
 	var parts []*kmsg.DeleteRecordsResponseTopicPartition
@@ -74,7 +75,7 @@ func (s *Server) deletedEverywhere(r *request, timeout int32, resp *kmsg.DeleteR
 	})
 }
 
-// deleteWaitMax is the longest that a deletion waits for followers, whatever it asks for.
+// deleteWaitMax caps how long DeleteRecords waits for followers.
 const deleteWaitMax = 10 * time.Minute
 
 func deletable(t *catalog.Topic) int16 {

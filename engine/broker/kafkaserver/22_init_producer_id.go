@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// InitProducerId (22), versions 0 to 5: gives an idempotent producer a fresh id with epoch 0. A
-// producer that names its old id (v3+, KIP-360) gets a fresh one too, as from Kafka.
+// InitProducerId (22), versions 0 to 5: gives an idempotent producer a new producer id with epoch
+// 0. As in Kafka, a producer that sends its previous id (version 3, KIP-360) also gets a new one.
 //
-// A transactional id has a producer id that stays, and an epoch that rises: older producers of that
-// id are fenced. A transaction that one of them has left open is aborted first.
+// A transactional id keeps its producer id and gets a higher epoch, which fences earlier producers
+// with that transactional id. Any transaction that they left open is aborted first.
 
 func (s *Server) handle22InitProducerID(r *request) {
 	req := r.body.(*kmsg.InitProducerIDRequest)
@@ -24,7 +24,7 @@ func (s *Server) handle22InitProducerID(r *request) {
 		switch {
 		case !r.may(acl.Write, acl.TransactionalID, *id):
 			resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
-		case !(transactional{s}).everywhere(r, s.deps.Catalog.Current(), *id):
+		case !(transactional{s}).transactionsEnabled(r, s.deps.Catalog.Current(), *id):
 			resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
 		default:
 			transactional{s}.begin(r, req, resp)
@@ -40,7 +40,8 @@ func (s *Server) handle22InitProducerID(r *request) {
 	}
 	s.deps.ProducerIDs.Next(func(id int64, err error) {
 		if err != nil {
-			// Kafka's brokers answer this while they wait for a block of ids; clients try again.
+			// Kafka's brokers return COORDINATOR_LOAD_IN_PROGRESS while they wait for a block of
+			// ids, and clients retry it.
 			switch resp.ErrorCode = s.codeOf(err); resp.ErrorCode {
 			case kerr.NotController.Code, kerr.RequestTimedOut.Code, kerr.BrokerNotAvailable.Code:
 				resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code

@@ -6,10 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// OffsetForLeaderEpoch (23), versions 2 to 4: the greatest leader epoch that is not above the one
-// asked for, and the offset at which it ends; -1 and -1 when there is none (KIP-101, KIP-279).
-// Consumers find with it whether the log was cut under them (KIP-320). librdkafka asks exactly
-// version 2.
+// OffsetForLeaderEpoch (23), versions 2 to 4: returns the greatest leader epoch that does not
+// exceed the requested epoch, and its end offset. Both are -1 if there is no such epoch (KIP-101,
+// KIP-279). Consumers use it to detect log truncation (KIP-320). librdkafka uses only version 2.
 
 func (s *Server) handle23OffsetForLeaderEpoch(r *request) {
 	req := r.body.(*kmsg.OffsetForLeaderEpochRequest)

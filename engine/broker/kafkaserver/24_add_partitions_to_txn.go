@@ -9,12 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AddPartitionsToTxn (24), versions 0 to 3: takes partitions into a transaction, before records are
-// sent there. Only brokers speak higher versions, and cairn's ask each other over the link. Clients
-// of the protocol in which epochs rise leave this to Produce.
+// AddPartitionsToTxn (24), versions 0 to 3: adds partitions to a transaction before the producer
+// writes to them. Higher versions are for brokers, and cairn nodes use the link instead. With
+// transaction protocol version 2 (KIP-890), Produce adds the partitions implicitly.
 //
-// If one of the partitions cannot be added none is: the others are OPERATION_NOT_ATTEMPTED. Nobody
-// but a group's coordinator writes to internal topics.
+// If any partition cannot be added, none is, and the others get OPERATION_NOT_ATTEMPTED. Internal
+// topics are rejected, because only coordinators write to them.
 
 func (s transactional) handle24AddPartitionsToTxn(r *request) {
 	req := r.body.(*kmsg.AddPartitionsToTxnRequest)
@@ -44,7 +44,8 @@ func (s transactional) handle24AddPartitionsToTxn(r *request) {
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	// set gives every partition that has no error this one.
+	// set assigns code to every partition that has no error yet, or to all if the client is not
+	// authorized.
 	set := func(code int16) {
 		for i := range resp.Topics {
 			for j := range resp.Topics[i].Partitions {
@@ -69,7 +70,8 @@ func (s transactional) handle24AddPartitionsToTxn(r *request) {
 	}
 }
 
-// fencedCode is the code of an answer. Old clients do not know PRODUCER_FENCED (KIP-588).
+// fencedCode returns the error code for err. Old clients do not know PRODUCER_FENCED and get
+// INVALID_PRODUCER_EPOCH instead (KIP-588).
 func fencedCode(err *kerr.Error, old bool) int16 {
 	if err == kerr.ProducerFenced && old {
 		return kerr.InvalidProducerEpoch.Code

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AddOffsetsToTxn (25), versions 0 to 4: takes the partition of __consumer_offsets that a group
-// belongs to into a transaction, before TxnOffsetCommit. Clients of the protocol in which epochs
-// rise leave this to TxnOffsetCommit.
+// AddOffsetsToTxn (25), versions 0 to 4: adds a group's partition of __consumer_offsets to a
+// transaction, before TxnOffsetCommit. With transaction protocol version 2 (KIP-890),
+// TxnOffsetCommit adds the partition implicitly.
 
 func (s transactional) handle25AddOffsetsToTxn(r *request) {
 	req := r.body.(*kmsg.AddOffsetsToTxnRequest)
@@ -36,8 +36,8 @@ func (s transactional) handle25AddOffsetsToTxn(r *request) {
 	r.respond(resp)
 }
 
-// offsetsOf is where a group's offsets are kept. The first group that anybody looks for makes that
-// topic.
+// offsetsOf returns the partition of __consumer_offsets that stores a group's offsets. If the topic
+// does not exist yet, offsetsOf starts its creation and returns false.
 func (s transactional) offsetsOf(group string) (txn.Partition, bool) {
 	topic := visible(s.deps.Catalog.Current().Topic(catalog.GroupOffsetsTopic))
 	if topic == nil {

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// EndTxn (26), versions 0 to 5: commits or aborts a transaction. It is answered once the outcome is
-// durable; the partitions hear of it behind that. From version 5 on the producer's epoch rises with
-// each transaction, and the answer says with which it goes on.
+// EndTxn (26), versions 0 to 5: commits or aborts a transaction. The response is sent once the
+// decision is durable, and the markers are written to the partitions afterwards. From version 5 on,
+// every transaction bumps the producer epoch, and the response carries the new epoch.
 
 func (s transactional) handle26EndTxn(r *request) {
 	req := r.body.(*kmsg.EndTxnRequest)

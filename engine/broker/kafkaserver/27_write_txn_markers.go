@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// WriteTxnMarkers (27), versions 1 and 2: writes the end of transactions to partitions that this
-// node leads. Admins abort a transaction with it that has lost its coordinator
-// (kafka-transactions.sh abort); cairn's coordinators ask over the link.
+// WriteTxnMarkers (27), versions 1 and 2: writes commit or abort markers to partitions that this
+// node leads. Administrators use it to abort a hanging transaction (kafka-transactions.sh abort).
+// cairn's coordinators send their markers over the link instead.
 
 func (s transactional) handle27WriteTxnMarkers(r *request) {
 	req := r.body.(*kmsg.WriteTxnMarkersRequest)
@@ -21,7 +21,7 @@ func (s transactional) handle27WriteTxnMarkers(r *request) {
 		return
 	}
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
-	allowed := r.seesCluster(acl.Alter) || r.mayCluster(acl.ClusterAction)
+	allowed := r.permitsCluster(acl.Alter) || r.mayCluster(acl.ClusterAction)
 	resp.Markers = make([]kmsg.WriteTxnMarkersResponseMarker, len(req.Markers))
 	g := &gather{left: 1, done: func() { r.respondOwned(resp) }}
 	for i := range req.Markers {

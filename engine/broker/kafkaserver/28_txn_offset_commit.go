@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TxnOffsetCommit (28), versions 0 to 5: commits offsets of a group that count once the transaction
-// commits. From version 5 on it takes the group's partition of __consumer_offsets into the
-// transaction; before, AddOffsetsToTxn has.
+// TxnOffsetCommit (28), versions 0 to 5: commits group offsets that take effect when the
+// transaction commits. From version 5 on, it also adds the group's partition of __consumer_offsets
+// to the transaction. With earlier versions, the client calls AddOffsetsToTxn first.
 
 func (s transactional) handle28TxnOffsetCommit(r *request) {
 	req := r.body.(*kmsg.TxnOffsetCommitRequest)
@@ -69,8 +69,8 @@ func (s transactional) handle28TxnOffsetCommit(r *request) {
 	})
 }
 
-// committableInTxn lays out the answer and gives to q the partitions that exist, as committable
-// does.
+// committableInTxn is committable for TxnOffsetCommit: it builds the response skeleton and adds the
+// existing partitions to q.
 func (s transactional) committableInTxn(r *request, resp *kmsg.TxnOffsetCommitResponse, q *group.Commit, refused int16) (where [][2]int) {
 	snap := s.deps.Catalog.Current()
 	for i, t := range r.body.(*kmsg.TxnOffsetCommitRequest).Topics {
@@ -108,8 +108,7 @@ func (s transactional) committableInTxn(r *request, resp *kmsg.TxnOffsetCommitRe
 	return where
 }
 
-// joinOffsets makes sure that the group's partition of __consumer_offsets takes part in the
-// transaction.
+// joinOffsets ensures that the group's partition of __consumer_offsets is part of the transaction.
 func (s transactional) joinOffsets(r *request, req *kmsg.TxnOffsetCommitRequest, done func(verified uint64, refused int16)) {
 	offsets, ok := s.offsetsOf(req.Group)
 	if !ok {
@@ -121,20 +120,22 @@ func (s transactional) joinOffsets(r *request, req *kmsg.TxnOffsetCommitRequest,
 		done(0, kerr.NotCoordinator.Code)
 		return
 	}
-	j := &joining{leader: leader, partition: offsets, header: batch.Header{ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch, BaseSequence: batch.NoSequence}}
+	j := &txnJoin{leader: leader, partition: offsets, header: batch.Header{ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch, BaseSequence: batch.NoSequence}}
 	q := &txn.Add{Target: txn.Target{ID: req.TransactionalID}, Producer: req.ProducerID, Epoch: req.ProducerEpoch, Verify: r.version < 5}
 	if !q.Verify {
 		q.Version = txn.BumpsEpoch
 	}
-	s.join(r.context(), q, []*joining{j}, func() {
+	s.join(r.context(), q, []*txnJoin{j}, func() {
 		switch code := s.codeOf(j.err); {
 		case code == kerr.TransactionAbortable.Code && r.version < 4:
 			done(0, kerr.InvalidTxnState.Code)
 		case code == kerr.ProducerFenced.Code:
 			done(0, kerr.InvalidProducerEpoch.Code)
-		case code == kerr.NotCoordinator.Code: // of the transaction: the group's is here
+		// refers to the transaction coordinator; this node is still the group's coordinator
+		case code == kerr.NotCoordinator.Code:
 			done(0, kerr.CoordinatorLoadInProgress.Code)
-		case code == kerr.NotEnoughReplicas.Code: // no memory for the producer; not all clients retry that code here
+		// producer state is full; not all clients retry NOT_ENOUGH_REPLICAS for this API
+		case code == kerr.NotEnoughReplicas.Code:
 			done(0, kerr.CoordinatorLoadInProgress.Code)
 		default:
 			done(j.verified, code)

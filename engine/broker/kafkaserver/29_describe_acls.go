@@ -7,12 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeAcls (29), versions 1 to 3: the ACLs that a filter names, by resource.
+// DescribeAcls (29), versions 1 to 3: returns the ACLs that match a filter, grouped by resource.
 //
-// Without an authorizer Kafka answers SECURITY_DISABLED, not an empty list: user interfaces probe
-// for that, and MirrorMaker stops copying ACLs.
+// Without an authorizer the response is SECURITY_DISABLED rather than an empty list, as in Kafka.
+// User interfaces probe for that error, and MirrorMaker stops copying ACLs when it sees it.
 
-// The texts of SECURITY_DISABLED: the broker answers descriptions, Kafka's controller the changes.
+// Kafka's two messages for SECURITY_DISABLED: the broker's for DescribeAcls, and the controller's
+// for ACL changes.
 const (
 	noAuthorizerOnBroker = "No Authorizer is configured on the broker"
 	noAuthorizer         = "No Authorizer is configured."

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// CreateAcls (30), versions 1 to 3: adds ACLs, which count on this node when it is answered.
-// Without an authorizer each is SECURITY_DISABLED.
+// CreateAcls (30), versions 1 to 3: adds ACLs. They are in effect on this node when the response is
+// sent. Without an authorizer, each ACL gets SECURITY_DISABLED.
 
-// What one request may name: MirrorMaker sends all ACLs of a cluster at once.
+// Per-request limits. MirrorMaker sends all of a cluster's ACLs in one request.
 const (
 	aclsPerRequestMax    = 10_000
 	filtersPerRequestMax = 1000
@@ -47,7 +47,7 @@ func (s *Server) handle30CreateACLs(r *request) {
 	s.deps.ACLs.CreateACLs(acls, func(results []controller.ACLResult) { s.whenRecent(func() { answer(results) }) })
 }
 
-// mayChangeACLs is why the client may not; nil where it may.
+// mayChangeACLs returns nil if the client may change ACLs, and otherwise the error to respond with.
 func (r *request) mayChangeACLs() *controller.Error {
 	switch {
 	case r.conn.server.authorizer == nil:

@@ -9,8 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DeleteAcls (31), versions 1 to 3: deletes the ACLs that filters name, and answers with them. They
-// count no more on this node then. Without an authorizer each filter is SECURITY_DISABLED.
+// DeleteAcls (31), versions 1 to 3: deletes the ACLs that match the filters and returns them. They
+// no longer apply on this node when the response is sent. Without an authorizer, each filter gets
+// SECURITY_DISABLED.
 
 func (s *Server) handle31DeleteACLs(r *request) {
 	req := r.body.(*kmsg.DeleteACLsRequest)

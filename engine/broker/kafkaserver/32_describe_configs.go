@@ -14,14 +14,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeConfigs (32), versions 1 to 4: the settings of topics and brokers, with where each value
-// comes from.
+// DescribeConfigs (32), versions 1 to 4: returns the settings of topics, brokers and groups, with
+// the source of each value.
 //
-// Every setting of a topic is listed, the defaults too: Schema Registry and Connect fail without
-// cleanup.policy. A setting's source is that of its first synonym, synonyms come most specific
-// first, sensitive values are null (ConfigHelper). An empty broker name means the dynamic settings
-// of all brokers, of which only those that are set are listed. A resource that is named again is
-// described once. Client metrics and loggers have no settings here and are answered with none.
+// Every topic setting is listed, including defaults, because Schema Registry and Connect fail
+// without cleanup.policy. Synonyms are ordered from most to least specific, a setting's source is
+// that of its first synonym, and sensitive values are null (ConfigHelper). An empty broker name
+// selects the cluster-wide dynamic settings, and lists only those that are set. Duplicate resources
+// are described once. Client metrics and broker loggers have no settings in cairn, and get an empty
+// list.
 
 type resourceName struct {
 	kind kmsg.ConfigResourceType
@@ -45,7 +46,7 @@ func (s *Server) handle32DescribeConfigs(r *request) {
 		if err == nil {
 			entries, err = describeResource(snap, res)
 		}
-		out.ErrorMessage = new(string) // Kafka leaves it empty, not null, and its tools print that
+		out.ErrorMessage = new(string) // Kafka sends an empty string rather than null, and its tools print it
 		if e := controller.AsError(err); e != nil {
 			out.ErrorCode, out.ErrorMessage = e.Kind.Code, &e.Message
 		}
@@ -77,7 +78,7 @@ func describeResource(snap *catalog.Snapshot, res *kmsg.DescribeConfigsRequestRe
 			return snap.Settings.DescribeBrokerDefault(snap.BrokerCount(), res.ConfigNames), nil
 		}
 		id, err := strconv.ParseInt(res.ResourceName, 10, 32)
-		if err != nil || strconv.FormatInt(id, 10) != res.ResourceName { // 01 would be broker 1 under another name
+		if err != nil || strconv.FormatInt(id, 10) != res.ResourceName { // reject 01 as an alias for broker 1
 			return nil, invalid("Broker id must be an integer, but it is: %s", res.ResourceName)
 		}
 		if snap.Broker(int32(id)) == nil {

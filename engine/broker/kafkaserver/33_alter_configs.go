@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AlterConfigs (33), versions 0 to 2: replaces all settings of a resource; those that are not named
-// return to their defaults. Old tools and user interfaces use it; the newer API is
+// AlterConfigs (33), versions 0 to 2: replaces all settings of a resource. Settings that the
+// request omits revert to their defaults. Old tools and user interfaces use it; the newer API is
 // IncrementalAlterConfigs (44).
 
 func (s *Server) handle33AlterConfigs(r *request) {

@@ -7,12 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AlterReplicaLogDirs (34), versions 1 and 2: the log directory that a replica of this box is to be
-// in. Kafka's reassignment tool says it for each replica of a plan that names directories, as those
-// that it prints do. A replica that is there already is no error; where it is to come to this box
-// and is not here yet, REPLICA_NOT_AVAILABLE has the tool ask again.
+// AlterReplicaLogDirs (34), versions 1 and 2: assigns replicas on this node to log directories.
+// Kafka's reassignment tool sends it for each replica if the plan names directories, as the plans
+// that it generates do. A replica that is already in the requested directory succeeds. A replica
+// that has not arrived on this node yet gets REPLICA_NOT_AVAILABLE, which makes the tool retry.
 //
-// Not done: a move from one log directory of a box to another, KAFKA_STORAGE_ERROR.
+// Moving a replica between two log directories of one node is not supported, and gets
+// KAFKA_STORAGE_ERROR.
 
 func (s *Server) handle34AlterReplicaLogDirs(r *request) {
 	req := r.body.(*kmsg.AlterReplicaLogDirsRequest)
@@ -26,7 +27,7 @@ func (s *Server) handle34AlterReplicaLogDirs(r *request) {
 			where[partitionKey{topic: rep.Topic, partition: rep.Partition}] = d.Path
 		}
 	}
-	places := map[string]int{} // of topics in the answer
+	places := map[string]int{} // index of each topic in the response
 	for i := range req.Dirs {
 		dir, ok := known[req.Dirs[i].Dir]
 		for j := range req.Dirs[i].Topics {

@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeLogDirs (35), versions 1 to 4: the log directories of this box with the sizes of their
-// partitions, all or those that are named (null means all, an empty list none), and from version 4
-// on the size of their device (KIP-827). A failed directory is listed with KAFKA_STORAGE_ERROR and
-// no partitions.
+// DescribeLogDirs (35), versions 1 to 4: returns this node's log directories and the sizes of the
+// requested partitions. A null list requests all partitions, and an empty list none. From version 4
+// on, it also returns the size of each directory's device (KIP-827). A failed directory is listed
+// with KAFKA_STORAGE_ERROR and no partitions.
 
 func (s *Server) handle35DescribeLogDirs(r *request) {
 	req := r.body.(*kmsg.DescribeLogDirsRequest)
@@ -41,7 +41,7 @@ func (s *Server) handle35DescribeLogDirs(r *request) {
 	r.respond(resp)
 }
 
-// logDirTopics groups the replicas of a directory by topic, in the order of names and numbers.
+// logDirTopics groups the replicas of a directory by topic, sorted by topic name and partition.
 func logDirTopics(replicas []LogDirReplica, wanted named[partitionKey], all bool) []kmsg.DescribeLogDirsResponseDirTopic {
 	replicas = slices.Clone(replicas)
 	slices.SortFunc(replicas, func(a, b LogDirReplica) int {

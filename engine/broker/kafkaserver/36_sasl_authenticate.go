@@ -5,11 +5,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// SaslAuthenticate (36), versions 0 to 2: a message of the login that SaslHandshake has begun.
+// SaslAuthenticate (36), versions 0 to 2: carries one message of the SASL exchange that
+// SaslHandshake started.
 //
-// From version 1 on the last answer says after what time the client must log in again (KIP-368). A
-// login that fails is error 58, later than others and with the same text for every reason, and the
-// end of the connection.
+// From version 1 on, the final response gives the time after which the client must re-authenticate
+// (KIP-368). A failure gets SASL_AUTHENTICATION_FAILED after a delay, with the same message
+// whatever the cause, and then the connection is closed.
 
 const keySASLAuthenticate = 36
 

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// CreatePartitions (37), versions 0 to 3: lets topics grow to a number of partitions. Topics never
-// shrink. It is answered when every new partition has a leader.
+// CreatePartitions (37), versions 0 to 3: increases the partition count of topics. The count cannot
+// be decreased. The response is sent once every new partition has a leader.
 
 func (s *Server) handle37CreatePartitions(r *request) {
 	req := r.body.(*kmsg.CreatePartitionsRequest)

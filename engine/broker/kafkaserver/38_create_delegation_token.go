@@ -11,10 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// CreateDelegationToken (38), versions 1 to 3: a token by which programs log in as its owner. Whoever
-// makes one for somebody else needs the right CREATE_TOKENS on that user (KIP-373).
+// CreateDelegationToken (38), versions 1 to 3: creates a token with which applications authenticate
+// as the token's owner. Creating a token for another user requires the CREATE_TOKENS permission on
+// that user (KIP-373).
 
-// renewersMax bounds who may renew a token.
+// renewersMax is the maximum number of renewers of a token.
 const renewersMax = 100
 
 func handle38CreateDelegationToken(s *Server, r *request) {
@@ -37,8 +38,8 @@ func handle38CreateDelegationToken(s *Server, r *request) {
 	}
 	resp.PrincipalType, resp.PrincipalName = splitPrincipal(t.Owner)
 	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = splitPrincipal(t.Requester)
-	// Without an authorizer there are no rights: then each makes its own.
-	if code == 0 && t.Owner != t.Requester && !r.isAdmin() && (r.judge() == nil || !r.may(acl.CreateTokens, acl.UserResource, t.Owner)) {
+	// Without an authorizer, only admins can create tokens for other users.
+	if code == 0 && t.Owner != t.Requester && !r.isAdmin() && (r.activeAuthorizer() == nil || !r.may(acl.CreateTokens, acl.UserResource, t.Owner)) {
 		code = kerr.DelegationTokenAuthorizationFailed.Code
 	}
 	for _, renewer := range req.Renewers {
@@ -63,7 +64,7 @@ func handle38CreateDelegationToken(s *Server, r *request) {
 	r.respond(resp)
 }
 
-// milliseconds is a time that a client gives, without an overflow.
+// milliseconds converts a client-supplied number of milliseconds to a duration, without overflow.
 func milliseconds(n int64) time.Duration {
 	const most = int64(1<<62) / int64(time.Millisecond)
 	return time.Duration(max(min(n, most), -1)) * time.Millisecond

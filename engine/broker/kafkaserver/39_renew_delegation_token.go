@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// RenewDelegationToken (39), versions 1 and 2: has a token last longer, up to the end that it got when
-// it was made. Its owner may do so, and those whom the owner named.
+// RenewDelegationToken (39), versions 1 and 2: extends a token's expiry time, up to the maximum
+// lifetime set at its creation. The token's owner and its renewers may do so.
 
 func handle39RenewDelegationToken(s *Server, r *request) {
 	req := r.body.(*kmsg.RenewDelegationTokenRequest)
@@ -17,7 +17,8 @@ func handle39RenewDelegationToken(s *Server, r *request) {
 	r.respond(resp)
 }
 
-// renewToken is the change that both APIs make.
+// renewToken changes a token's expiry time, for both RenewDelegationToken and
+// ExpireDelegationToken.
 func renewToken(s *Server, r *request, secret []byte, millis int64, ends bool) (code int16, expires int64) {
 	tokens, who, code := tokensOf(s, r)
 	expires = -1 // DelegationTokenManager.ErrorTimestamp

@@ -2,8 +2,8 @@ package kafkaserver
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// ExpireDelegationToken (40), versions 1 and 2: has a token end after a time, or at once where that is
-// below 0.
+// ExpireDelegationToken (40), versions 1 and 2: makes a token expire after the given period, or
+// immediately if the period is negative.
 
 func handle40ExpireDelegationToken(s *Server, r *request) {
 	req := r.body.(*kmsg.ExpireDelegationTokenRequest)

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeDelegationToken (41), versions 1 to 3: the tokens of some owners, or all, as far as the
-// client may see them: its own, those that it may renew, and those that ACLs let it describe
-// (DelegationTokenManager.filterToken).
+// DescribeDelegationToken (41), versions 1 to 3: returns the tokens of the given owners, or of all
+// owners. A client sees only its own tokens, those that it may renew, and those that ACLs allow it
+// to describe (DelegationTokenManager.filterToken).
 
 func handle41DescribeDelegationToken(s *Server, r *request) {
 	req := r.body.(*kmsg.DescribeDelegationTokenRequest)
@@ -21,14 +21,14 @@ func handle41DescribeDelegationToken(s *Server, r *request) {
 		r.respond(resp)
 		return
 	}
-	// Nobody else may log in with what is told here, so that rights are asked for one by one.
-	seesToken, seesOwner := r.sight(acl.Describe, acl.DelegationToken), r.sight(acl.DescribeTokens, acl.UserResource)
+	// The response contains each token's secret, so every token is authorized individually.
+	seesToken, seesOwner := r.permits(acl.Describe, acl.DelegationToken), r.permits(acl.DescribeTokens, acl.UserResource)
 	for _, t := range tokens.All(s.deps.Clock.Now().Wall) {
 		wanted := req.Owners == nil || slices.ContainsFunc(req.Owners, func(o kmsg.DescribeDelegationTokenRequestOwner) bool {
 			return t.Concerns(o.PrincipalType + ":" + o.PrincipalName)
 		})
-		// Without an authorizer there are no rights: then each sees its own.
-		if !wanted || !t.MayRenew(who) && (r.judge() == nil || !seesToken(t.ID) && !seesOwner(t.Owner)) {
+		// Without an authorizer, a client sees only the tokens that it may renew.
+		if !wanted || !t.MayRenew(who) && (r.activeAuthorizer() == nil || !seesToken(t.ID) && !seesOwner(t.Owner)) {
 			continue
 		}
 		d := kmsg.NewDescribeDelegationTokenResponseTokenDetail()

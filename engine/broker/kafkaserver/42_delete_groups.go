@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DeleteGroups (42), versions 0 to 3: removes groups without members, with their offsets.
-// NON_EMPTY_GROUP and GROUP_ID_NOT_FOUND otherwise. Answered once the tombstones are behind the
-// high watermark. A group that is named twice is deleted once.
+// DeleteGroups (42), versions 0 to 3: deletes empty groups and their offsets. Other groups get
+// NON_EMPTY_GROUP or GROUP_ID_NOT_FOUND. The response is sent once the high watermark has passed
+// the tombstones. Duplicate groups are deleted once.
 
 func (s *Server) handle42DeleteGroups(r *request) {
 	req := r.body.(*kmsg.DeleteGroupsRequest)

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ElectLeaders (43), versions 0 to 2: makes the preferred replicas leaders, or, from version 1 on,
-// any living replica of a partition without a leader. A null list means every partition, and then
-// those that need no election are left out.
+// ElectLeaders (43), versions 0 to 2: runs a preferred leader election or, from version 1 on, an
+// unclean election, which may choose any live replica of a leaderless partition. A null list
+// selects all partitions, and the response then omits those that need no election.
 
 func (s *Server) handle43ElectLeaders(r *request) {
 	req := r.body.(*kmsg.ElectLeadersRequest)

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// IncrementalAlterConfigs (44), versions 0 and 1: sets, deletes, appends to and subtracts from
-// single settings of topics and brokers. Each resource is changed as a whole or not at all; changes
-// are in force when it is answered.
+// IncrementalAlterConfigs (44), versions 0 and 1: sets, deletes, appends to or subtracts from
+// individual settings of topics, brokers and groups. The changes to each resource are atomic, and
+// are in effect when the response is sent.
 
 func (s *Server) handle44IncrementalAlterConfigs(r *request) {
 	req := r.body.(*kmsg.IncrementalAlterConfigsRequest)

@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AlterPartitionReassignments (45), versions 0 and 1: other replicas for partitions; null replicas
-// cancel.
+// AlterPartitionReassignments (45), versions 0 and 1: assigns new replicas to partitions. A null
+// replica list cancels a reassignment.
 //
-// It is answered when the reassignment has begun, and not when it is done: tools ask for that with
-// 46. Replicas that are added copy the partition and join the ISR; when all that are to stay are in
-// it, the others go. From version 1 on a request can forbid a change of the replication factor
-// (KIP-860).
+// The response is sent once the reassignment has started; tools poll ListPartitionReassignments
+// (46) for its completion. The added replicas copy the partition and join the ISR. When all target
+// replicas are in the ISR, the other replicas are removed. From version 1 on, a request can forbid
+// a change of the replication factor (KIP-860).
 
 func (s *Server) handle45AlterPartitionReassignments(r *request) {
 	req := r.body.(*kmsg.AlterPartitionAssignmentsRequest)

@@ -11,15 +11,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ListPartitionReassignments (46), version 0: the reassignments under way, of all partitions if the
-// list is null. kafka-topics --describe asks for them before it prints anything.
+// ListPartitionReassignments (46), version 0: lists the reassignments in progress. A null list
+// selects all partitions. kafka-topics --describe sends this request before it prints anything.
 //
-// Kafka asks the controller; here every box answers once its catalog has come to where the ensemble
-// is. Whoever has just begun a reassignment and asks another box how it stands would otherwise hear
-// that there is none, and take it for done. Without a leader of the ensemble the answer is what
-// this box knows: a cluster in trouble is one that people look at.
+// Kafka forwards it to the controller. In cairn, any node responds, after its catalog has caught up
+// with the ensemble. Without that wait, a client that had just started a reassignment through
+// another node would find none and assume that it had finished. If the ensemble has no leader, the
+// node responds with what it knows, so that operators can still inspect an unhealthy cluster.
 
-// recentWait is how long the catalog may take to be recent.
+// recentWait is how long a request waits for the catalog to catch up.
 const recentWait = 2 * time.Second
 
 func (s *Server) handle46ListPartitionReassignments(r *request) {
@@ -32,8 +32,8 @@ func (s *Server) handle46ListPartitionReassignments(r *request) {
 	s.whenRecent(func() { s.answerReassignments(r) })
 }
 
-// whenRecent calls f once, from any goroutine, when the catalog shows all that was committed before
-// the call, or after recentWait.
+// whenRecent calls f once, on any goroutine, when the catalog reflects everything committed before
+// the call, or after recentWait at the latest.
 func (s *Server) whenRecent(f func()) {
 	if s.deps.Recent == nil {
 		f()

@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// OffsetDelete (47), version 0: removes committed offsets of a group (KIP-496). Topics that the
-// group's members subscribe to keep theirs: GROUP_SUBSCRIBED_TO_TOPIC. Topics and partitions that
-// do not exist are UNKNOWN_TOPIC_OR_PARTITION. An error of the whole group leaves the list of
-// topics empty.
+// OffsetDelete (47), version 0: deletes committed offsets of a group (KIP-496). Topics that the
+// group's members subscribe to keep their offsets, and get GROUP_SUBSCRIBED_TO_TOPIC. Unknown
+// topics and partitions get UNKNOWN_TOPIC_OR_PARTITION. With a group-level error, the response has
+// no topics.
 
 func (s *Server) handle47OffsetDelete(r *request) {
 	req := r.body.(*kmsg.OffsetDeleteRequest)

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeClientQuotas (48), versions 0 and 1: the quotas of the entities that a filter names
-// (KIP-546, ClientQuotasImage.describe).
+// DescribeClientQuotas (48), versions 0 and 1: returns the quotas of the entities that match a
+// filter (KIP-546, ClientQuotasImage.describe).
 
 func (s *Server) handle48DescribeClientQuotas(r *request) {
 	req := r.body.(*kmsg.DescribeClientQuotasRequest)
@@ -31,7 +31,7 @@ func (s *Server) handle48DescribeClientQuotas(r *request) {
 	r.respond(resp)
 }
 
-// entityTypes are the parts of an entity, in the order in which they are shown.
+// entityTypes lists the components of a quota entity, in response order.
 var entityTypes = []string{"user", "client-id", "ip"}
 
 func shownQuotas(e quota.Entity, rates quota.Rates) kmsg.DescribeClientQuotasResponseEntry {
@@ -57,7 +57,7 @@ func shownQuotas(e quota.Entity, rates quota.Rates) kmsg.DescribeClientQuotasRes
 	return out
 }
 
-// quotaFilter reads a filter, or says what is wrong with it.
+// quotaFilter parses the request's filter. If the filter is invalid, fault is the error message.
 func quotaFilter(req *kmsg.DescribeClientQuotasRequest) (matches func(quota.Entity) bool, fault string) {
 	var wanted quota.Entity
 	specified := map[string]bool{}
@@ -69,7 +69,7 @@ func quotaFilter(req *kmsg.DescribeClientQuotasRequest) (matches func(quota.Enti
 		case p.Is:
 			return nil, "Entity type " + c.EntityType + " cannot appear more than once in the filter."
 		case (c.MatchType == kmsg.QuotasMatchTypeExact) != (c.Match != nil) || c.MatchType < 0 || c.MatchType > 2:
-			return nil, "The match of a filter does not fit its type."
+			return nil, "Invalid filter component: the match type is unknown, or inconsistent with the match value."
 		}
 		switch c.MatchType {
 		case kmsg.QuotasMatchTypeExact:

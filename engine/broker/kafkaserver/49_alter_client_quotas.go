@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AlterClientQuotas (49), versions 0 and 1: changes the quotas of users, client ids and addresses,
-// which count on this node when it is answered (KIP-546).
+// AlterClientQuotas (49), versions 0 and 1: changes the quotas of users, client ids and IP
+// addresses (KIP-546). The changes are in effect on this node when the response is sent.
 
-// quotasPerRequestMax bounds the entities of one request.
+// quotasPerRequestMax is the maximum number of entities in one request.
 const quotasPerRequestMax = 1000
 
 func handle49AlterClientQuotas(s *Server, r *request) {
@@ -23,7 +23,7 @@ func handle49AlterClientQuotas(s *Server, r *request) {
 	resp := kmsg.NewPtrAlterClientQuotasResponse()
 	may := r.mayCluster(acl.AlterConfigs)
 	ask := controller.AlterQuotas{ValidateOnly: req.ValidateOnly}
-	var asked []int // entries of the answer that the controller is asked for
+	var asked []int // indexes of the response entries that are forwarded to the controller
 	seen := map[quota.Entity]bool{}
 	for i, e := range req.Entries {
 		out := kmsg.NewAlterClientQuotasResponseEntry()
@@ -37,7 +37,7 @@ func handle49AlterClientQuotas(s *Server, r *request) {
 		case !may:
 			out.ErrorCode, fault = kerr.ClusterAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Description
 		case fault == "" && seen[q.Entity]:
-			fault = "The entity is there twice."
+			fault = "The request contains the same entity more than once."
 			fallthrough
 		case fault != "":
 			out.ErrorCode = kerr.InvalidRequest.Code
@@ -63,7 +63,7 @@ func handle49AlterClientQuotas(s *Server, r *request) {
 	})
 }
 
-// quotasOf reads one change, or says what is wrong with it.
+// quotasOf parses one entry of the request. If the entry is invalid, fault is the error message.
 func quotasOf(e *kmsg.AlterClientQuotasRequestEntry) (q controller.QuotasOf, fault string) {
 	for _, part := range e.Entity {
 		p := q.Entity.Part(part.Type)

@@ -10,12 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeUserScramCredentials (50), version 0: the users, with the mechanisms and iterations of
-// their credentials, and none of their keys. Null or no names ask for all. A user that is not there
-// is RESOURCE_NOT_FOUND, one that is named twice is DUPLICATE_RESOURCE.
+// DescribeUserScramCredentials (50), version 0: returns the mechanisms and iteration counts of
+// users' credentials, but never their keys. A null or empty list selects all users. An unknown user
+// gets RESOURCE_NOT_FOUND, and a duplicate gets DUPLICATE_RESOURCE.
 
-// usersPerRequestMax bounds what one request may name: the texts of the answer are longer than the
-// names.
+// usersPerRequestMax limits the users in one request, because the error messages make the response
+// larger than the request.
 const usersPerRequestMax = 10_000
 
 func (s *Server) handle50DescribeUserSCRAMCredentials(r *request) {
@@ -42,7 +42,7 @@ func (s *Server) handle50DescribeUserSCRAMCredentials(r *request) {
 		name := req.Users[i].Name
 		again, is := names[name]
 		if !is {
-			continue // it has its answer
+			continue // already in the response
 		}
 		delete(names, name)
 		result, message := kmsg.NewDescribeUserSCRAMCredentialsResponseResult(), ""
@@ -80,5 +80,5 @@ func describeUser(u access.User) kmsg.DescribeUserSCRAMCredentialsResponseResult
 	return result
 }
 
-// scramMechanisms are the mechanisms by their numbers on the wire (ScramMechanism).
+// scramMechanisms maps wire protocol numbers to mechanisms (ScramMechanism).
 var scramMechanisms = []string{1: access.ScramSHA256, 2: access.ScramSHA512}

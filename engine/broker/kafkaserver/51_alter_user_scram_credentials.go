@@ -13,13 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AlterUserScramCredentials (51), version 0: makes, changes and deletes users by one credential at
-// a time (KIP-554). The client has salted and hashed the password. One who has no credential left
-// is deleted.
+// AlterUserScramCredentials (51), version 0: creates, changes and deletes users' SCRAM credentials
+// (KIP-554). The client sends the salted and hashed password. A user whose last credential is
+// deleted is deleted too.
 //
-// As in Kafka 4 a request changes one credential of a user at most, and errors are those of its
-// ScramControlManager. cairn takes at most alteredUsersMax changes at a time: each is an entry in
-// the log of the tree.
+// As in Kafka 4, a request may change at most one credential per user, and the errors match
+// ScramControlManager. cairn accepts at most alteredUsersMax changes per request, because each
+// change is a separate entry in the raft log.
 
 const (
 	alteredUsersMax = 100
@@ -45,7 +45,7 @@ func (s *Server) handle51AlterUserSCRAMCredentials(r *request) {
 	alter := func(name string, number int8, change func(u access.User, mechanism string) (access.User, error)) {
 		again, is := names[name]
 		if !is {
-			return // it has its result
+			return // already in the response
 		}
 		delete(names, name)
 		err := error(userError{kerr.DuplicateResource, "A user credential cannot be altered twice in the same request"})
@@ -54,7 +54,7 @@ func (s *Server) handle51AlterUserSCRAMCredentials(r *request) {
 		} else if !again {
 			err = s.alterUser(ctx, name, number, func(u access.User, mechanism string) (access.User, error) {
 				if !admin && (u.Role() != access.NoRole || s.authorizer != nil && slices.Contains(s.authorizer.config.SuperUsers, acl.UserPrefix+name)) {
-					return u, userError{kerr.ClusterAuthorizationFailed, "Users with a role and super users are changed by admins alone"}
+					return u, userError{kerr.ClusterAuthorizationFailed, "Only admins may change super users and users that have a role"}
 				}
 				return change(u, mechanism)
 			})
@@ -90,7 +90,7 @@ func (s *Server) handle51AlterUserSCRAMCredentials(r *request) {
 	r.respond(resp)
 }
 
-// userError is an error with the words that a client is told.
+// userError is a Kafka error with the message to send to the client.
 type userError struct {
 	kind *kerr.Error
 	text string

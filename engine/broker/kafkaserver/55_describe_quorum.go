@@ -9,36 +9,35 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeQuorum (55), versions 0 to 2: who agrees on the cluster's metadata, which is what
-// kafka-metadata-quorum.sh shows. Here that is the ensemble: its voters stand for Kafka's, its
-// observers for the observers. There is no __cluster_metadata to fetch; offsets are positions in
-// the ensemble's log.
+// DescribeQuorum (55), versions 0 to 2: describes the metadata quorum, for
+// kafka-metadata-quorum.sh. In cairn that quorum is the ensemble, with its voters and observers.
+// There is no __cluster_metadata topic to fetch; the offsets are indexes in the ensemble's raft
+// log.
 
-// metadataTopic is the name that Kafka gives the log of its metadata
-// (Topic.CLUSTER_METADATA_TOPIC_NAME).
+// metadataTopic is the name of Kafka's metadata log (Topic.CLUSTER_METADATA_TOPIC_NAME).
 const metadataTopic = "__cluster_metadata"
 
-// Quorum is the ensemble as DescribeQuorum shows it.
+// Quorum is the state of the ensemble that DescribeQuorum reports.
 type Quorum struct {
-	Leader  int32 // -1 where none is known
+	Leader  int32 // -1 if unknown
 	Epoch   int32
-	End     int64 // of the leader's log
+	End     int64 // end of the leader's log
 	Members []QuorumMember
 }
 
-// QuorumMember is one server of the ensemble.
+// QuorumMember is one node of the ensemble.
 type QuorumMember struct {
 	ID    int32
 	Votes bool
 	Alive bool
-	// Behind is how many entries it lacks, -1 where nobody knows.
+	// Behind is the number of log entries that the node lacks, or -1 if unknown.
 	Behind int64
-	// Host and Port are where the others reach it; empty where it has no others.
+	// Host and Port are the node's peer address. They are empty in a single-node cluster.
 	Host string
 	Port uint16
 }
 
-var errNoQuorum = errors.New("there is no ensemble here to describe")
+var errNoQuorum = errors.New("this broker has no metadata quorum to describe")
 
 func (s *Server) handle55DescribeQuorum(r *request) {
 	req := r.body.(*kmsg.DescribeQuorumRequest)
@@ -74,9 +73,11 @@ func (s *Server) answerQuorum(r *request, req *kmsg.DescribeQuorumRequest, q Quo
 			case t.Topic != metadataTopic || p.Partition != 0:
 				partition.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case described:
-				partition.ErrorCode = kerr.InvalidRequest.Code // once is enough for everybody, and a long answer asked for a thousand times is not
+				// a duplicate: describing it again would let a small request produce a huge
+				// response
+				partition.ErrorCode = kerr.InvalidRequest.Code
 			case q.Leader < 0:
-				partition.ErrorCode = kerr.NotLeaderForPartition.Code // clients ask again
+				partition.ErrorCode = kerr.NotLeaderForPartition.Code // clients retry
 			default:
 				described = true
 				s.describeQuorum(&partition, q)

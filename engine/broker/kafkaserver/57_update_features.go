@@ -9,9 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// UpdateFeatures (57), versions 0 to 2: sets the levels of the cluster's features. ApiVersions
-// names none, so none can be raised; level 0 takes a feature away, which is not there. Nothing is
-// changed when one of them is refused. From version 2 on one error stands for all.
+// UpdateFeatures (57), versions 0 to 2: in Kafka, sets the cluster's feature levels. cairn raises
+// its feature levels automatically, so this handler changes nothing. It rejects every level other
+// than 0, and accepts level 0 (disable) without effect. From version 2 on, the first error is the
+// top-level error.
 
 func (s *Server) handle57UpdateFeatures(r *request) {
 	req := r.body.(*kmsg.UpdateFeaturesRequest)
@@ -26,7 +27,7 @@ func (s *Server) handle57UpdateFeatures(r *request) {
 		result := kmsg.NewUpdateFeaturesResponseResult()
 		result.Feature = f.Feature
 		if f.MaxVersionLevel != 0 {
-			text := fmt.Sprintf("cairn has no feature %.64q; its own rules are raised by themselves once all nodes know them", f.Feature)
+			text := fmt.Sprintf("cannot update feature %.64q: cairn raises feature levels automatically once all nodes support them", f.Feature)
 			result.ErrorCode, result.ErrorMessage = kerr.InvalidUpdateVersion.Code, &text
 			if first == nil {
 				first = &text

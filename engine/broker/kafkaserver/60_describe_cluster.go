@@ -5,9 +5,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeCluster (60), versions 0 to 2: brokers, controller and cluster id, as Metadata without
-// topics. Only brokers can be asked about: the controllers are no endpoints of their own
-// (MISMATCHED_ENDPOINT_TYPE).
+// DescribeCluster (60), versions 0 to 2: returns the brokers, the controller and the cluster id,
+// like Metadata without topics. cairn has no separate controller endpoints, so a request for them
+// gets MISMATCHED_ENDPOINT_TYPE.
 
 // Endpoint types (KIP-919).
 const (
@@ -22,7 +22,7 @@ func (s *Server) handle60DescribeCluster(r *request) {
 	resp.ControllerID, resp.ClusterID, resp.EndpointType = -1, snap.ClusterID, req.EndpointType
 	resp.ClusterAuthorizedOperations = notAsked
 	if r.version >= 1 && req.EndpointType != endpointBrokers {
-		text := "this endpoint is a broker's"
+		text := "this is a broker endpoint; other endpoint types are not supported"
 		resp.ErrorCode, resp.ErrorMessage = kerr.UnsupportedEndpointType.Code, &text
 		if req.EndpointType == endpointControllers {
 			resp.ErrorCode = kerr.MismatchedEndpointType.Code

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeProducers (61), version 0: the idempotent and transactional producers that the leaders of
-// partitions know (KIP-664). A partition that is named twice is INVALID_REQUEST.
+// DescribeProducers (61), version 0: returns the idempotent and transactional producers known to
+// each partition's leader (KIP-664). A duplicate partition gets INVALID_REQUEST.
 
 func (s transactional) handle61DescribeProducers(r *request) {
 	req := r.body.(*kmsg.DescribeProducersRequest)

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeTransactions (65), version 0: tells of transactions that this node coordinates (KIP-664).
-// Topics that the client may not describe are left out.
+// DescribeTransactions (65), version 0: describes transactions that this node coordinates
+// (KIP-664). Topics that the client may not describe are omitted.
 
 func (s transactional) handle65DescribeTransactions(r *request) {
 	req := r.body.(*kmsg.DescribeTransactionsRequest)
@@ -18,7 +18,7 @@ func (s transactional) handle65DescribeTransactions(r *request) {
 	}
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	resp.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(req.TransactionalIDs))
-	sees := r.sight(acl.Describe, acl.Topic)
+	sees := r.permits(acl.Describe, acl.Topic)
 	g := &gather{left: 1, done: func() { r.respondOwned(resp) }}
 	for i, id := range req.TransactionalIDs {
 		out := &resp.TransactionStates[i]
@@ -40,7 +40,7 @@ func (s transactional) handle65DescribeTransactions(r *request) {
 func describeTransaction(out *kmsg.DescribeTransactionsResponseTransactionState, d *txn.Described, sees func(topic string) bool) {
 	out.State, out.TimeoutMillis, out.StartTimestamp = d.State.String(), int32(d.Timeout.Milliseconds()), d.Started
 	out.ProducerID, out.ProducerEpoch = d.Producer, d.Epoch
-	for _, p := range d.Partitions { // in the order of their topics
+	for _, p := range d.Partitions { // sorted by topic
 		if n := len(out.Topics); n == 0 || out.Topics[n-1].Topic != p.Topic {
 			if !sees(p.Topic) {
 				continue

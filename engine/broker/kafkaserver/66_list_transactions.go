@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ListTransactions (66), versions 0 to 2: the transactional ids that this node coordinates
-// (KIP-664), by their state, their producer, how long their transaction has lasted (version 1), or
-// a regular expression for the whole id (version 2). States that nobody knows are named in the
-// answer. Idle ids that were evicted from memory are not listed.
+// ListTransactions (66), versions 0 to 2: lists the transactional ids that this node coordinates
+// (KIP-664). They can be filtered by state, producer id, transaction duration (version 1), and a
+// regular expression that must match the whole id (version 2). The response reports unknown state
+// filters. Idle ids that were evicted from memory are not listed.
 
 func (s transactional) handle66ListTransactions(r *request) {
 	req := r.body.(*kmsg.ListTransactionsRequest)
@@ -35,7 +35,7 @@ func (s transactional) handle66ListTransactions(r *request) {
 			return
 		}
 	}
-	sees, now := r.sight(acl.Describe, acl.TransactionalID), s.deps.Clock.Now().UnixMilli()
+	sees, now := r.permits(acl.Describe, acl.TransactionalID), s.deps.Clock.Now().UnixMilli()
 	wanted := func(d *txn.Described) bool {
 		return (len(req.StateFilters) == 0 || slices.Contains(req.StateFilters, d.State.String())) &&
 			(len(req.ProducerIDFilters) == 0 || slices.Contains(req.ProducerIDFilters, d.Producer)) &&

@@ -13,12 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ConsumerGroupHeartbeat (68), versions 0 and 1: keeps a member of a group whose partitions the
-// server assigns, and tells it what to give up and what to take (KIP-848). Version 1 has regular
-// expressions, for the topics that the member may describe; there the member draws its own id.
+// ConsumerGroupHeartbeat (68), versions 0 and 1: keeps a member of a consumer-protocol group alive,
+// and returns the assignment that the coordinator computed for it (KIP-848). In version 1, the
+// member generates its own id and may subscribe by regular expression, which matches only topics
+// that it may describe.
 //
-// While a node runs a build that has no such groups, or where the settings do not want them, it is
-// UNSUPPORTED_VERSION.
+// The response is UNSUPPORTED_VERSION while any node runs a release without such groups, or if
+// group.coordinator.rebalance.protocols disables them.
 
 func handle68ConsumerGroupHeartbeat(s *Server, r *request) {
 	req := r.body.(*kmsg.ConsumerGroupHeartbeatRequest)
@@ -57,8 +58,8 @@ func handle68ConsumerGroupHeartbeat(s *Server, r *request) {
 			q.Owned = append(q.Owned, group.Partition{Topic: t.TopicID, Number: n})
 		}
 	}
-	if r.judge() != nil {
-		q.Sees = r.sight(acl.Describe, acl.Topic)
+	if r.activeAuthorizer() != nil {
+		q.Sees = r.permits(acl.Describe, acl.Topic)
 	}
 	s.deps.Groups.Ask(r.context(), q, func(answer group.Answer) {
 		a := answer.(*group.BeatAnswer)
@@ -85,7 +86,7 @@ func servesGroups(now *catalog.Snapshot) bool {
 	return now.Level(catalog.ServedGroups) != 0 && slices.ContainsFunc(wanted, func(p string) bool { return strings.TrimSpace(p) == "consumer" })
 }
 
-// heartbeatAssignment has partitions, which are in order, by topic.
+// heartbeatAssignment groups a sorted list of partitions by topic.
 func heartbeatAssignment(all []group.Partition) *kmsg.ConsumerGroupHeartbeatResponseAssignment {
 	out := &kmsg.ConsumerGroupHeartbeatResponseAssignment{Topics: []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{}}
 	for parts := range group.ByTopic(all) {

@@ -11,9 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ConsumerGroupDescribe (69), versions 0 and 1: state, members and assignments of groups whose
-// partitions the server assigns. Any other group is GROUP_ID_NOT_FOUND, and tools then ask by
-// DescribeGroups. A client that may not describe every topic of a group is not told of its members.
+// ConsumerGroupDescribe (69), versions 0 and 1: returns the state, members and assignments of
+// consumer-protocol groups (KIP-848). Any other group gets GROUP_ID_NOT_FOUND, and tools then fall
+// back to DescribeGroups. The members are withheld from a client that may not describe all of the
+// group's topics.
 
 func handle69ConsumerGroupDescribe(s *Server, r *request) {
 	req := r.body.(*kmsg.ConsumerGroupDescribeRequest)
@@ -24,7 +25,7 @@ func handle69ConsumerGroupDescribe(s *Server, r *request) {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
 	g := gather{left: len(req.Groups) + 1, done: func() { r.respondOwned(resp) }}
-	sees, asked := r.sight(acl.Describe, acl.Topic), req.IncludeAuthorizedOperations
+	sees, asked := r.permits(acl.Describe, acl.Topic), req.IncludeAuthorizedOperations
 	for i, id := range req.Groups {
 		out := &resp.Groups[i]
 		*out = kmsg.NewConsumerGroupDescribeResponseGroup()

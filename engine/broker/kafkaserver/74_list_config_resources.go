@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ListConfigResources (74), versions 0 and 1: what has settings (KIP-1142). Version 0 asks for
-// client metrics alone, of which there are none; from version 1 on for the types that are named, or
-// for topics, brokers, broker loggers, client metrics and groups.
+// ListConfigResources (74), versions 0 and 1: lists the resources that have settings (KIP-1142).
+// Version 0 lists only client metrics resources, and cairn has none. Version 1 lists the requested
+// types, which default to topics, brokers, broker loggers, client metrics and groups.
 
 func (s *Server) handle74ListConfigResources(r *request) {
 	req := r.body.(*kmsg.ListConfigResourcesRequest)

@@ -10,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeTopicPartitions (75), version 0 (KIP-966): partitions of topics, in pages of at most
-// max.request.partition.size.limit (2000). Topics are sorted by name; an answer that is cut short
-// ends with a cursor, from which the client asks on. An empty list of topics means all that the
-// client may describe. A cursor whose topic is not among the topics asked for is INVALID_REQUEST,
-// which here closes the connection, since the answer has no field for it.
+// DescribeTopicPartitions (75), version 0 (KIP-966): describes the partitions of topics, in pages
+// of at most 2000 (Kafka's max.request.partition.size.limit). Topics are sorted by name, and an
+// incomplete response ends with a cursor for the next request. An empty list selects all topics
+// that the client may describe. A cursor for a topic that was not requested is INVALID_REQUEST in
+// Kafka; cairn closes the connection, because the response has no top-level error field.
 
-// describePageMax is how many partitions one answer has at most.
+// describePageMax is the maximum number of partitions in one response.
 const describePageMax = 2000
 
 func (s *Server) handle75DescribeTopicPartitions(r *request) {
@@ -32,7 +32,7 @@ func (s *Server) handle75DescribeTopicPartitions(r *request) {
 	if req.Cursor != nil {
 		from, first = req.Cursor.Topic, req.Cursor.Partition
 		if len(names) > 0 && !slices.Contains(names, from) || first < 0 {
-			r.closeConn("cursor outside of the topics asked for")
+			r.closeConn("the cursor does not point to a partition of the requested topics")
 			return
 		}
 	}
@@ -41,7 +41,7 @@ func (s *Server) handle75DescribeTopicPartitions(r *request) {
 		page.left = n
 	}
 	if len(names) == 0 {
-		sees := r.sight(acl.Describe, acl.Topic)
+		sees := r.permits(acl.Describe, acl.Topic)
 		for t := range page.snap.TopicsFrom(from) {
 			if !t.Deleting && sees(t.Name) && !page.topic(t.Name, t, codeNone, startAt(t.Name, from, first)) {
 				break
@@ -62,7 +62,8 @@ func (s *Server) handle75DescribeTopicPartitions(r *request) {
 	r.respond(page.resp)
 }
 
-// startAt is the first partition of a topic: the cursor's if it is the cursor's topic.
+// startAt returns the first partition to describe: the cursor's partition for the cursor's topic,
+// and 0 for any other topic.
 func startAt(name, from string, first int32) int {
 	if name == from {
 		return int(first)
@@ -70,7 +71,7 @@ func startAt(name, from string, first int32) int {
 	return 0
 }
 
-// topicPage gathers one answer.
+// topicPage accumulates one page of the response.
 type topicPage struct {
 	r    *request
 	snap *catalog.Snapshot
@@ -78,8 +79,8 @@ type topicPage struct {
 	resp *kmsg.DescribeTopicPartitionsResponse
 }
 
-// topic adds a topic from a partition on, or the code that says why it cannot be described. It
-// reports false when the page is full.
+// topic adds t to the page, starting at partition from. If t is nil, it adds the error code
+// instead. It returns false when the page is full.
 func (g *topicPage) topic(name string, t *catalog.Topic, code int16, from int) bool {
 	if g.left == 0 {
 		g.cursor(name, from)
@@ -92,13 +93,13 @@ func (g *topicPage) topic(name string, t *catalog.Topic, code int16, from int) b
 		if out.ErrorCode = code; code == kerr.UnknownTopicOrPartition.Code && !validTopicName(name) {
 			out.ErrorCode = kerr.InvalidTopicException.Code
 		}
-		g.left-- // it takes its place on the page, so that unknown names are bounded too
+		g.left-- // unknown topics count against the page size too
 		g.resp.Topics = append(g.resp.Topics, out)
 		return true
 	}
 	out.TopicID, out.IsInternal = t.ID, t.Internal()
 	out.AuthorizedOperations = g.r.operations(true, topicOperations, acl.Topic, t.Name)
-	from = min(from, len(t.Partitions)) // a cursor may say anything
+	from = min(from, len(t.Partitions)) // the client's cursor may be out of range
 	end := min(len(t.Partitions), from+g.left)
 	for i := from; i < end; i++ {
 		out.Partitions = append(out.Partitions, describePartition(g.snap, t, i))
@@ -123,7 +124,8 @@ func describePartition(snap *catalog.Snapshot, t *catalog.Topic, i int) kmsg.Des
 	p := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 	p.Partition, p.LeaderID, p.LeaderEpoch = int32(i), snap.LeaderOf(part), part.LeaderEpoch
 	p.Replicas, p.ISR, p.OfflineReplicas = part.Replicas, part.ISR, snap.Offline(part)
-	p.EligibleLeaderReplicas, p.LastKnownELR = append([]int32{}, part.ELR...), []int32{} // Java's client takes no null here
+	// the Java client does not accept null here
+	p.EligibleLeaderReplicas, p.LastKnownELR = append([]int32{}, part.ELR...), []int32{}
 	if p.LeaderID < 0 {
 		p.LeaderID, p.ErrorCode = -1, kerr.LeaderNotAvailable.Code
 	}

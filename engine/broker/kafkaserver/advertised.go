@@ -5,18 +5,20 @@ import (
 	"net/netip"
 )
 
-// toldHost is what a client is told of the address that it came in on. A link-local IPv6 address is
-// of no use to it: the zone that belongs to it is an interface of the client, which nobody here
-// knows, and connecting without one fails (librdkafka hands the text to getaddrinfo; Java asks for
-// the scope since JDK 13). Such clients come because raspberrypi.local resolves to all addresses of
-// a machine, so they get another one of the same interface: IPv4 first, which most have there.
-func toldHost(local netip.Addr, onInterface func(zone string) []netip.Addr) string {
+// advertisedHost returns the host to advertise to a client that connected to the address local.
+//
+// A link-local IPv6 address is useless to the client. It needs a zone that names one of the
+// client's own network interfaces, which the node cannot know, and connecting without a zone fails
+// (librdkafka passes the text to getaddrinfo; Java requires the scope since JDK 13). Clients arrive
+// on such addresses because a name like raspberrypi.local resolves to all addresses of a machine.
+// They are given another address of the same interface, preferably IPv4, which most clients have.
+func advertisedHost(local netip.Addr, onInterface func(zone string) []netip.Addr) string {
 	local = local.Unmap()
 	if !local.Is6() || !local.IsLinkLocalUnicast() {
 		return local.WithZone("").String()
 	}
-	// With nothing else there, the zone serves clients on this machine, and those whose interface
-	// has the same name.
+	// Fall back to the address with this node's zone. That works for clients on this machine, and
+	// for clients whose interface has the same name.
 	best := local
 	for _, a := range onInterface(local.Zone()) {
 		switch a = a.Unmap(); {
@@ -28,7 +30,8 @@ func toldHost(local netip.Addr, onInterface func(zone string) []netip.Addr) stri
 	return best.String()
 }
 
-// interfaceAddresses are the addresses of an interface; none where it has just gone.
+// interfaceAddresses returns the addresses of a network interface, or nil if the interface no
+// longer exists.
 func interfaceAddresses(zone string) []netip.Addr {
 	i, err := net.InterfaceByName(zone)
 	if err != nil {
@@ -49,8 +52,8 @@ func interfaceAddresses(zone string) []netip.Addr {
 	return list
 }
 
-// isUnspecified tells whether a host stands for every interface, which says nothing to another
-// machine.
+// isUnspecified reports whether host is empty or a wildcard address, which other machines cannot
+// connect to.
 func isUnspecified(host string) bool {
 	a, err := netip.ParseAddr(host)
 	return host == "" || err == nil && a.Unmap().IsUnspecified()

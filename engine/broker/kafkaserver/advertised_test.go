@@ -24,7 +24,7 @@ func TestClientsAreToldWhatTheyCanUse(t *testing.T) {
 		{"fe80::1%eth0", "fe80::1", "fe80::1%eth0"},
 		{"fe80::1%eth0", "", "fe80::1%eth0"},
 	} {
-		got := toldHost(netip.MustParseAddr(test.local), func(zone string) (list []netip.Addr) {
+		got := advertisedHost(netip.MustParseAddr(test.local), func(zone string) (list []netip.Addr) {
 			if zone != "eth0" {
 				t.Errorf("%s: asks for the addresses of %q", test.local, zone)
 			}

@@ -9,43 +9,44 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// named remembers what a request names: the value is true for what it names more than once. A frame
-// has room to name one thing hundreds of thousands of times, and each time would cost what the
-// thing costs: a topic all its partitions, a partition a question to its leader. So a description
-// tells of a thing once, and a partition that is to be asked or changed and is named twice is
-// INVALID_REQUEST, as in Kafka's ListOffsets.
+// named is the set of resources that a request lists. The value is true for duplicates.
+//
+// One frame can repeat a resource hundreds of thousands of times, and each repetition would cost as
+// much as the first: all partitions of a topic, or a call to a partition's leader. So describe APIs
+// report each resource once, and APIs that query or change partitions return INVALID_REQUEST for
+// duplicates, as Kafka's ListOffsets does.
 type named[K comparable] map[K]bool
 
-// first notes a name and reports whether it is new.
+// first adds key to the set and reports whether it is new.
 func (n named[K]) first(key K) bool {
 	_, again := n[key]
 	n[key] = again
 	return !again
 }
 
-// once is the list with each name where it comes first.
+// once removes duplicates from ids in place, keeping the first occurrence of each.
 func once(ids []string) []string {
 	names := named[string]{}
 	return slices.DeleteFunc(ids, func(id string) bool { return !names.first(id) })
 }
 
-// namedTopic are the partitions of one topic that a request of an API names which asks their
-// leaders.
+// namedTopic describes the requested partitions of one topic, for askLeaders.
 type namedTopic struct {
 	name  string
 	count int
-	// partition gives the number of the i-th, and where its error stands in the answer.
+	// partition returns the number of the i-th partition, and a pointer to its error code in the
+	// response.
 	partition func(i int) (number int32, code *int16)
-	// needs is what the client must be allowed to do with the topic.
+	// needs is the operation that the client must be authorized for on the topic.
 	needs acl.Operation
-	// refuse is why the topic takes no such request; nil if every topic does.
+	// refuse returns an error code if the topic does not support the request. It may be nil.
 	refuse func(*catalog.Topic) int16
-	// ask asks the leader of the i-th and ends with done, on any goroutine.
+	// ask sends the request for the i-th partition to its leader, and calls done on any goroutine.
 	ask func(i int, leader Replica, done func())
 }
 
-// askLeaders asks the leader of every partition that a request names. done is called once, on any
-// goroutine, when all have answered.
+// askLeaders calls ask for every requested partition that this node leads, and sets error codes for
+// the others. It calls done once, on any goroutine, when all calls have completed.
 func (r *request) askLeaders(topics int, topic func(i int) namedTopic, done func()) {
 	names := named[partitionKey]{}
 	for i := range topics {

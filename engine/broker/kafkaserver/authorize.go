@@ -14,36 +14,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// What handlers ask before they do what a client wants. Without an authorizer the client may do
-// everything, and so may another box on its connection. With one, the ACLs decide that the catalog
-// shows at that moment (package acl).
+// Authorization checks for the handlers. Without an authorizer, every client has full access, and
+// connections from other nodes always do. With an authorizer, the ACLs in the current catalog
+// snapshot decide (package acl).
 //
-// Kafka's rule for all answers: what a client may not describe looks the same whether it is there
-// or not. So a name is judged before it is looked up.
+// As in Kafka, a response must not reveal whether a resource exists to a client that may not
+// describe it. So a name is authorized before it is looked up.
 
-// authorizer is who judges clients.
+// authorizer enforces ACLs on clients.
 type authorizer struct {
 	config  *acl.Config
 	deps    *Deps
 	denied  *observe.Counter
 	audited observe.Seldom
-	changes atomic.Int64 // of users, that have been heard of
+	changes atomic.Int64 // number of user changes seen so far
 }
 
-// judge is the authorizer that the client of a request has to do with; nil where the client may do
-// everything.
-func (r *request) judge() *authorizer {
+// activeAuthorizer returns the authorizer that applies to the request, or nil if the client has
+// full access.
+func (r *request) activeAuthorizer() *authorizer {
 	c := r.conn
-	if c.isBox() || c.listener == localListener {
+	if c.isPeer() || c.listener == localListener {
 		return nil
 	}
 	return c.server.authorizer
 }
 
-// may tells whether the client may do something to the resource of that name. The log says what it
-// may not.
+// may reports whether the client is authorized for an operation on the named resource. Denials are
+// logged.
 func (r *request) may(o acl.Operation, t acl.ResourceType, name string) bool {
-	a := r.judge()
+	a := r.activeAuthorizer()
 	if a == nil {
 		return true
 	}
@@ -55,12 +55,13 @@ func (r *request) may(o acl.Operation, t acl.ResourceType, name string) bool {
 
 func (r *request) mayCluster(o acl.Operation) bool { return r.may(o, acl.Cluster, acl.ClusterName) }
 
-// isAdmin tells whether the client may change who is an admin, with an authorizer and without one. A
-// program that acts for an admin by a token may not: others may be told the token.
+// isAdmin reports whether the client may manage admin users, whether or not there is an authorizer.
+// A client that authenticated with an admin's delegation token may not, because other users can be
+// allowed to read that token.
 func (r *request) isAdmin() bool {
 	c := r.conn
 	switch {
-	case c.isBox() || c.listener == localListener:
+	case c.isPeer() || c.listener == localListener:
 		return true
 	case c.login.byToken:
 		return false
@@ -72,11 +73,12 @@ func (r *request) isAdmin() bool {
 	return who != nil && users != nil && users.RoleOf(*who) == access.Admin
 }
 
-// sight tells of names of a type whether the client may do something to them. It is for lists,
-// which leave out what the client has no right to, and for rights that another one stands for: the
-// log does not tell. What it gives may be called from any goroutine.
-func (r *request) sight(o acl.Operation, t acl.ResourceType) func(name string) bool {
-	a := r.judge()
+// permits returns a function that reports whether the client is authorized for operation o on a
+// named resource of type t. Unlike may, it does not log denials. It is meant for filtering lists,
+// and for checks where another permission can grant access instead. The function may be called from
+// any goroutine.
+func (r *request) permits(o acl.Operation, t acl.ResourceType) func(name string) bool {
+	a := r.activeAuthorizer()
 	if a == nil {
 		return func(string) bool { return true }
 	}
@@ -84,13 +86,15 @@ func (r *request) sight(o acl.Operation, t acl.ResourceType) func(name string) b
 	return func(name string) bool { return acls.Judge(who, o, t, name).Allowed() }
 }
 
-func (r *request) seesCluster(o acl.Operation) bool { return r.sight(o, acl.Cluster)(acl.ClusterName) }
+func (r *request) permitsCluster(o acl.Operation) bool {
+	return r.permits(o, acl.Cluster)(acl.ClusterName)
+}
 
-// mayProduce tells whether an idempotent producer may have an id: it may write to the cluster as a
-// whole, or to some topic (KIP-679).
+// mayProduce reports whether an idempotent producer may obtain a producer id. That requires
+// IDEMPOTENT_WRITE on the cluster or WRITE on any topic (KIP-679).
 func (r *request) mayProduce() bool {
-	a := r.judge()
-	if a == nil || r.seesCluster(acl.IdempotentWrite) {
+	a := r.activeAuthorizer()
+	if a == nil || r.permitsCluster(acl.IdempotentWrite) {
 		return true
 	}
 	who := a.who(r.conn)
@@ -101,9 +105,9 @@ func (r *request) mayProduce() bool {
 	return false
 }
 
-// mayConfigure is why the client may not read or change the settings of a resource; nil where it
-// may. Settings of brokers are the cluster's (ConfigHelper.handleDescribeConfigsRequest,
-// ControllerApis.authorizeAlterResource).
+// mayConfigure returns an error if the client is not authorized to describe or alter the settings
+// of a resource. Broker settings are authorized against the cluster resource
+// (ConfigHelper.handleDescribeConfigsRequest, ControllerApis.authorizeAlterResource).
 func (r *request) mayConfigure(o acl.Operation, t controller.ResourceType, name string) error {
 	on, refused, what := acl.Cluster, kerr.ClusterAuthorizationFailed, "Cluster"
 	switch t {
@@ -120,9 +124,9 @@ func (r *request) mayConfigure(o acl.Operation, t controller.ResourceType, name 
 	return &controller.Error{Kind: refused, Message: what + " authorization failed."}
 }
 
-// findTopic is findTopic for a client that wants to do something with the topic. An id tells
-// nothing by itself, and whoever knows it is told that it has no right to the topic
-// (KafkaApis.handleTopicMetadataRequest).
+// findTopic looks up a topic and authorizes the client for operation o on it. A lookup by id is
+// authorized only after the topic is found, so it reveals that the id exists, but not the topic's
+// name (KafkaApis.handleTopicMetadataRequest).
 func (r *request) findTopic(snap *catalog.Snapshot, name string, id [16]byte, byID bool, o acl.Operation) (*catalog.Topic, int16) {
 	if !byID && !r.may(o, acl.Topic, name) {
 		return nil, kerr.TopicAuthorizationFailed.Code
@@ -134,24 +138,26 @@ func (r *request) findTopic(snap *catalog.Snapshot, name string, id [16]byte, by
 	return t, code
 }
 
-// Bits of the operations that a client may do, where it asked (KIP-430). Without an authorizer that
-// is everything that the resource knows (AclEntry.supportedOperations).
+// Bit masks for the authorized operations field of a response (KIP-430). Without an authorizer, the
+// field has every operation that the resource type supports (AclEntry.supportedOperations).
 const (
 	topicOperations   int32 = 1<<acl.Read | 1<<acl.Write | 1<<acl.Create | 1<<acl.Delete | 1<<acl.Alter | 1<<acl.Describe | 1<<acl.DescribeConfigs | 1<<acl.AlterConfigs
 	clusterOperations int32 = 1<<acl.Create | 1<<acl.Alter | 1<<acl.Describe | 1<<acl.ClusterAction | 1<<acl.DescribeConfigs | 1<<acl.AlterConfigs | 1<<acl.IdempotentWrite
 	groupOperations   int32 = 1<<acl.Read | 1<<acl.Delete | 1<<acl.Describe
 	notAsked          int32 = -1 << 31
 
-	// settingsOperations are for groups too, of which the first release told no client.
+	// settingsOperations also apply to groups. They are not in groupOperations because the first
+	// release did not report them, and are added only if there is an authorizer.
 	settingsOperations int32 = 1<<acl.DescribeConfigs | 1<<acl.AlterConfigs
 )
 
-// operations are those of all that the client may do, where it asked for them.
+// operations returns the subset of the operations in all that the client is authorized for, or
+// notAsked if the client did not request it.
 func (r *request) operations(asked bool, all int32, t acl.ResourceType, name string) int32 {
 	if !asked {
 		return notAsked
 	}
-	if a := r.judge(); a != nil {
+	if a := r.activeAuthorizer(); a != nil {
 		if t == acl.Group {
 			all |= settingsOperations
 		}
@@ -160,7 +166,8 @@ func (r *request) operations(asked bool, all int32, t acl.ResourceType, name str
 	return all
 }
 
-// onCluster is operations for the cluster, which are none for a client that may not describe it.
+// onCluster returns the client's authorized operations on the cluster. The set is empty if the
+// client may not describe the cluster.
 func (r *request) onCluster(asked bool) int32 {
 	if asked && !r.mayCluster(acl.Describe) {
 		return 0
@@ -170,9 +177,10 @@ func (r *request) onCluster(asked bool) int32 {
 
 func (a *authorizer) acls() *acl.Set { return &a.deps.Catalog.Current().ACLs }
 
-// who is a connection's client as the rules know it. An admin among the users is a super user.
+// who returns the connection's identity for ACL checks, and caches it. A user with the admin role
+// is a super user.
 func (a *authorizer) who(c *conn) *acl.Client {
-	if known := c.rights.Load(); known != nil {
+	if known := c.aclClient.Load(); known != nil {
 		return known
 	}
 	changes := a.changes.Load()
@@ -182,16 +190,16 @@ func (a *authorizer) who(c *conn) *acl.Client {
 	}
 	client := a.config.Client(principal, c.clientAddr)
 	client.Super = client.Super || admin
-	c.rights.Store(&client)
+	c.aclClient.Store(&client)
 	if a.changes.Load() != changes {
-		c.rights.Store(nil) // whoever forgets them may have done so before they were stored
+		c.aclClient.Store(nil) // a concurrent invalidation may have run before the store above
 	}
 	return &client
 }
 
-// forgetRights has connections find out anew who their clients are after each change of a user,
-// whose role it may be, until the server stops.
-func (a *authorizer) forgetRights(s *Server, changes <-chan struct{}) {
+// invalidateClients clears every connection's cached identity whenever a user changes, because the
+// user's role may have changed. It runs until the server stops.
+func (a *authorizer) invalidateClients(s *Server, changes <-chan struct{}) {
 	for {
 		select {
 		case <-changes:
@@ -201,14 +209,14 @@ func (a *authorizer) forgetRights(s *Server, changes <-chan struct{}) {
 		a.changes.Add(1)
 		s.mu.Lock()
 		for c := range s.conns {
-			c.rights.Store(nil)
+			c.aclClient.Store(nil)
 		}
 		s.mu.Unlock()
 	}
 }
 
-// audit logs what a client was not allowed to do and, at the level of debugging, what it was: once
-// in a while for each client and operation, with a count, so that nobody can fill the log.
+// audit logs denied operations, and allowed operations at debug level. Lines are rate-limited per
+// principal and operation and carry a count, so that a client cannot flood the log.
 func (a *authorizer) audit(r *request, who *acl.Client, v acl.Verdict, o acl.Operation, t acl.ResourceType, name string) {
 	level, what := slog.LevelDebug, "Kafka client allowed"
 	if !v.Allowed() {

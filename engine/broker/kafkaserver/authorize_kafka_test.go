@@ -15,8 +15,8 @@ import (
 // and the super user admin.
 type reference struct {
 	*aclRig
-	admin *client
-	judge *judge
+	admin            *client
+	activeAuthorizer *activeAuthorizer
 	// without has the topic orders be gone.
 	without bool
 }
@@ -31,7 +31,7 @@ func TestKafkaJudgesAlike(t *testing.T) {
 	r := &reference{aclRig: &aclRig{groupRig: &groupRig{rig: &rig{t: t, address: address}}}}
 	r.admin = r.as("admin")
 	versions := ask(r.admin, 3, &kmsg.ApiVersionsRequest{ClientSoftwareName: "cairn", ClientSoftwareVersion: "1"}, kmsg.NewPtrApiVersionsResponse())
-	r.judge = &judge{anna: r.as("anna"), only: r.only, serves: func(a *api) (from, to int16) {
+	r.activeAuthorizer = &activeAuthorizer{anna: r.as("anna"), only: r.only, serves: func(a *api) (from, to int16) {
 		for _, k := range versions.ApiKeys {
 			if k.ApiKey == a.key {
 				return max(k.MinVersion, a.min), min(k.MaxVersion, a.max)
@@ -47,19 +47,19 @@ func TestKafkaJudgesAlike(t *testing.T) {
 		_ = ask(r.admin, 1, &kmsg.FindCoordinatorRequest{CoordinatorKey: "orders"}, kmsg.NewPtrFindCoordinatorResponse())
 		return codesIn(reflect.ValueOf(ask(r.admin, 9, req, kmsg.NewPtrOffsetCommitResponse()))) == nil
 	})
-	for _, c := range []*client{r.admin, r.judge.anna} {
+	for _, c := range []*client{r.admin, r.activeAuthorizer.anna} {
 		_ = c.conn.SetDeadline(time.Now().Add(5 * time.Minute))
 	}
 	r.wait("the transactional id to be known", func() bool {
 		_ = ask(r.admin, 1, &kmsg.FindCoordinatorRequest{CoordinatorKey: "orders", CoordinatorType: 1}, kmsg.NewPtrFindCoordinatorResponse())
 		return ask(r.admin, 5, transactionalID("orders"), kmsg.NewPtrInitProducerIDResponse()).ErrorCode == 0
 	})
-	r.judge.tellOperations(t)
+	r.activeAuthorizer.tellOperations(t)
 	table := newTable()
 	for _, e := range judgedAPIs {
 		r.without = e.key == 19
 		if a := table.find(e.key); e.key != keySASLHandshake && e.key != keySASLAuthenticate && e.key != wire.KeyApiVersions {
-			r.judge.try(t, a, &e)
+			r.activeAuthorizer.try(t, a, &e)
 		}
 	}
 	r.only(nil, "") // what comes next begins without ACLs
@@ -81,7 +81,7 @@ func (r *reference) topic() {
 		r.id = resp.Topics[0].TopicID
 		return codesIn(reflect.ValueOf(resp)) == nil
 	})
-	r.judge.id = r.id
+	r.activeAuthorizer.id = r.id
 }
 
 // only is aclRig's, through Kafka's protocol.

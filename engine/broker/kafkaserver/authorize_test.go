@@ -347,8 +347,8 @@ func rightOf(t testing.TB, need, name string) acl.Binding {
 	return b
 }
 
-// judge is a server whose answers are tried: cairn's own, or one of genuine Kafka.
-type judge struct {
+// activeAuthorizer is a server whose answers are tried: cairn's own, or one of genuine Kafka.
+type activeAuthorizer struct {
 	anna *client // who has logged in
 	only func(needs []string, name string)
 	id   catalog.UUID // of the topic orders
@@ -360,7 +360,7 @@ type judge struct {
 
 // try has anna do what an entry of judgedAPIs is about, at each version: without rights, with one
 // too few, and with just those that are needed.
-func (j *judge) try(t *testing.T, a *api, e *judgedAPI) {
+func (j *activeAuthorizer) try(t *testing.T, a *api, e *judgedAPI) {
 	from, to := j.serves(a)
 	if e.to != 0 {
 		to = min(to, e.to)
@@ -398,7 +398,7 @@ func isDenial(code int16) bool {
 }
 
 // request asks for what has that name.
-func (j *judge) request(a *api, e *judgedAPI, version int16, name string) kmsg.Request {
+func (j *activeAuthorizer) request(a *api, e *judgedAPI, version int16, name string) kmsg.Request {
 	req, id := a.new(), [16]byte{}
 	if d, ok := req.(interface{ Default() }); ok {
 		d.Default()
@@ -414,7 +414,7 @@ func (j *judge) request(a *api, e *judgedAPI, version int16, name string) kmsg.R
 }
 
 // answer gives the answer to anna, and the errors in it.
-func (j *judge) answer(t *testing.T, a *api, e *judgedAPI, version int16, name string) ([]byte, []int16) {
+func (j *activeAuthorizer) answer(t *testing.T, a *api, e *judgedAPI, version int16, name string) ([]byte, []int16) {
 	j.anna.send(version, j.request(a, e, version, name))
 	_, body, err := j.anna.readFrame()
 	if err != nil {
@@ -432,7 +432,7 @@ func (j *judge) answer(t *testing.T, a *api, e *judgedAPI, version int16, name s
 }
 
 // operations are what anna is told that she may do with the topic, the group and the cluster.
-func (j *judge) operations(t *testing.T) [3]int32 {
+func (j *activeAuthorizer) operations(t *testing.T) [3]int32 {
 	t.Helper()
 	name := "orders"
 	m := kmsg.NewPtrMetadataRequest()
@@ -447,7 +447,7 @@ func (j *judge) operations(t *testing.T) [3]int32 {
 }
 
 // tellOperations compares what clients are told of their rights (KIP-430).
-func (j *judge) tellOperations(t *testing.T) {
+func (j *activeAuthorizer) tellOperations(t *testing.T) {
 	const none = notAsked
 	for _, c := range []struct {
 		needs                 []string
@@ -469,7 +469,7 @@ func (j *judge) tellOperations(t *testing.T) {
 // just those that are needed. Whoever has none cannot tell whether a topic or group is there.
 func TestEveryAPIIsJudged(t *testing.T) {
 	g := newACLRig(t)
-	j := judge{anna: g.as("anna"), only: g.only, id: g.id, serves: func(a *api) (int16, int16) { return a.min, a.max }, whole: true}
+	j := activeAuthorizer{anna: g.as("anna"), only: g.only, id: g.id, serves: func(a *api) (int16, int16) { return a.min, a.max }, whole: true}
 	j.tellOperations(t)
 	told := map[int16]bool{}
 	for _, e := range judgedAPIs {
@@ -481,7 +481,7 @@ func TestEveryAPIIsJudged(t *testing.T) {
 		if e.key == keySASLHandshake || e.key == keySASLAuthenticate || e.key == wire.KeyApiVersions {
 			continue
 		}
-		if stranger := speak(t, g.rig); stranger.say(j.request(a, &e, a.max, "orders"), a.new().ResponseKind()) == nil {
+		if stranger := speak(t, g.rig); stranger.logRejected(j.request(a, &e, a.max, "orders"), a.new().ResponseKind()) == nil {
 			t.Errorf("%s is answered before a login", a.name)
 		}
 		j.try(t, a, &e)

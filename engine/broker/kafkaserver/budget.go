@@ -6,59 +6,59 @@ import (
 	"time"
 )
 
-// budget is the memory that requests in hand and answers not yet sent may take, over all
-// connections. Whoever wants to read a frame waits in line for room; what has to be allocated
-// anyway (an answer) is taken without waiting and makes those in line wait longer. Whoever holds
-// memory and needs more is served before those who hold none, because they may be waiting for just
-// what it holds.
+// budget limits the memory of in-flight requests and unsent responses across all connections. A
+// reader waits in a FIFO queue before it reads a frame. Memory that must be allocated regardless,
+// such as a response, is charged without waiting, and delays the queue. Requests that hold memory
+// and need more are served before new requests, because the new requests may be waiting for exactly
+// that memory.
 type budget struct {
-	now func() time.Duration // asked by who waits
+	now func() time.Duration // times the waits
 
 	mu    sync.Mutex // protects the fields below; nothing is called while it is held
 	max   int64
 	used  int64
-	line  []*place
-	more  []*place // of those who hold memory already: served first
-	waits int64    // how often somebody had to wait, for the metrics
+	line  []*reservation
+	more  []*reservation // requests that already hold memory; served before line
+	waits int64          // number of waits, for the metrics
 }
 
-// place is a position in the line.
-type place struct {
-	n    int64
-	room chan struct{}
+// reservation is a queued request for n bytes.
+type reservation struct {
+	n       int64
+	granted chan struct{}
 }
 
-// take takes n bytes as soon as there is room, in order of arrival. It reports false if done is
-// closed first, or if n is more than there will ever be. waited says for how long.
+// take acquires n bytes, waiting in arrival order until they are available. It returns false if
+// done is closed first, or if n exceeds the whole budget. waited is the time spent waiting.
 func (b *budget) take(n int64, done <-chan struct{}) (waited time.Duration, ok bool) {
 	return b.queue(&b.line, n, done)
 }
 
-// takeMore is take for who holds memory already. All who do may wait for each other, so that it
-// must not wait for ever.
+// takeMore is take for a caller that already holds memory. Such callers can deadlock with each
+// other, so done must have a timeout.
 func (b *budget) takeMore(n int64, done <-chan struct{}) (waited time.Duration, ok bool) {
 	return b.queue(&b.more, n, done)
 }
 
-func (b *budget) queue(line *[]*place, n int64, done <-chan struct{}) (waited time.Duration, ok bool) {
+func (b *budget) queue(line *[]*reservation, n int64, done <-chan struct{}) (waited time.Duration, ok bool) {
 	b.mu.Lock()
 	if n > b.max {
 		b.mu.Unlock()
 		return 0, false
 	}
-	if len(b.more) == 0 && len(*line) == 0 && b.used+n <= b.max { // without allocating
+	if len(b.more) == 0 && len(*line) == 0 && b.used+n <= b.max { // fast path, without an allocation
 		b.used += n
 		b.mu.Unlock()
 		return 0, true
 	}
-	p := &place{n: n, room: make(chan struct{})}
+	p := &reservation{n: n, granted: make(chan struct{})}
 	*line = append(*line, p)
-	b.admit() // who holds memory may find room that is too small for the first of those who do not
+	b.admit() // a takeMore may fit even though the head of line does not
 	b.waits++
 	b.mu.Unlock()
 	began := b.now()
 	select {
-	case <-p.room:
+	case <-p.granted:
 		return b.now() - began, true
 	case <-done:
 	}
@@ -69,19 +69,19 @@ func (b *budget) queue(line *[]*place, n int64, done <-chan struct{}) (waited ti
 		b.admit()
 		return 0, false
 	}
-	b.used -= n // room was made at the same moment
+	b.used -= n // granted just as done was closed: give it back
 	b.admit()
 	return 0, false
 }
 
-// force takes n bytes that are allocated in any case.
+// force charges n bytes without waiting, even if that exceeds the budget.
 func (b *budget) force(n int64) {
 	b.mu.Lock()
 	b.used += n
 	b.mu.Unlock()
 }
 
-// give gives n bytes back.
+// give releases n bytes.
 func (b *budget) give(n int64) {
 	if n == 0 {
 		return
@@ -92,12 +92,12 @@ func (b *budget) give(n int64) {
 	b.mu.Unlock()
 }
 
-// admit lets in the first of the lines, as many as there is room for. mu is held.
+// admit grants queued reservations in order, as long as they fit. b.mu is held.
 func (b *budget) admit() {
-	for _, line := range [...]*[]*place{&b.more, &b.line} {
+	for _, line := range [...]*[]*reservation{&b.more, &b.line} {
 		for len(*line) > 0 && b.used+(*line)[0].n <= b.max {
 			b.used += (*line)[0].n
-			close((*line)[0].room)
+			close((*line)[0].granted)
 			*line = (*line)[1:]
 		}
 		if len(*line) > 0 {
@@ -106,14 +106,14 @@ func (b *budget) admit() {
 	}
 }
 
-// load is how much is taken and how often somebody waited.
+// load returns the bytes in use and the number of waits so far.
 func (b *budget) load() (used, waits int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.used, b.waits
 }
 
-// bufferPool keeps buffers for encoded answers. Large ones are not kept.
+// bufferPool pools buffers for encoded responses. It drops large buffers.
 type bufferPool struct{ pool sync.Pool }
 
 const bufferKeepMax = 64 << 10

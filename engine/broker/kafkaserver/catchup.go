@@ -10,24 +10,25 @@ import (
 	"cairn/platform/door"
 )
 
-// A node that starts knows no topics yet, and has users and ACLs as they were some time before its
-// end. The rest comes within moments, once most voting nodes are there. Until then it would say
-// that a topic does not exist, and refuse clients that have every right. These give up: for them it
-// is no fault that passes. So clients wait at the door until the node has caught up once.
+// A node that has just started knows no topics, and its users and ACLs may be stale. It catches up
+// within moments, once a majority of the voters is reachable. Until then it would report existing
+// topics as unknown and reject authorized clients, and clients treat those errors as fatal. So new
+// connections wait until the node has caught up for the first time.
 
 const (
-	// catchUpMax is how long a client waits at most. Then its connection ends, and it tries another
-	// broker: this one may be cut off from the majority.
+	// catchUpMax is the longest that a new connection waits. It is then closed so that the client
+	// tries another broker, because this node may be cut off from the majority.
 	catchUpMax   = 5 * time.Second
-	catchUpPause = 100 * time.Millisecond // before the ensemble is asked again that could not answer
+	catchUpPause = 100 * time.Millisecond // delay before retrying a failed sync with the ensemble
 )
 
-var errBehind = errors.New("this node has just started, and has not heard yet from most of the nodes that vote which topics there are, and who may do what")
+var errNotCaughtUp = errors.New("this node has just started and has not yet received the current topics and ACLs from a majority of the voters")
 
-// catchUp is when the node knows which topics there are, and who may do what.
-type catchUp chan struct{} // closed then
+// catchUp signals that the node's topics, users and ACLs are current.
+type catchUp chan struct{} // closed once the node has caught up
 
-// follow asks until the catalog and the users show all that was committed before.
+// follow retries recent until the catalog and the users reflect everything committed earlier, and
+// then closes u.
 func (u catchUp) follow(ctx context.Context, recent func(done func(error))) {
 	for {
 		done := make(chan error, 1)
@@ -49,18 +50,18 @@ func (u catchUp) follow(ctx context.Context, recent func(done func(error))) {
 	}
 }
 
-// before has a handshake wait until then.
+// before wraps a handshake so that it first waits for the node to catch up.
 func (u catchUp) before(next door.Handshake) door.Handshake {
 	return func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
 		select {
-		case <-u: // as nearly always: without a timer
+		case <-u: // the common case needs no timer
 		default:
 			select {
 			case <-u:
 			case <-time.After(catchUpMax):
-				return nil, nil, errBehind
+				return nil, nil, errNotCaughtUp
 			case <-ctx.Done():
-				return nil, nil, errBehind
+				return nil, nil, errNotCaughtUp
 			}
 		}
 		return next(ctx, c)

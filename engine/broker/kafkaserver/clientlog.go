@@ -10,25 +10,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// What clients run into is logged where people look, once in a while and with a count: a client
-// that tries again for ever, or a stranger, must not fill the log.
+// Client errors are logged as warnings, so that operators see them. The lines are rate-limited and
+// carry a count, so that neither a retrying nor an unauthenticated client can flood the log.
 
-// errRefused says that a request is answered by closing the connection.
+// errRefused marks a request that is rejected by closing the connection.
 var errRefused = errors.New("request refused")
 
-// notServed tells which request is not served.
+// notServed returns the error for an unsupported API or version.
 func (s *Server) notServed(route wire.Header) error {
 	if a := s.table.find(route.Key); a != nil {
-		return fmt.Errorf("%w: %s version %d, this node serves %d to %d", errNotServed, a.name, route.Version, a.min, a.max)
+		return fmt.Errorf("%w: %s version %d; this node supports versions %d to %d", errNotServed, a.name, route.Version, a.min, a.max)
 	}
 	return fmt.Errorf("%w: %s (API key %d)", errNotServed, kmsg.NameForKey(route.Key), route.Key)
 }
 
-// sayEnded logs a connection that this server has ended because of what came on it.
-func (s *Server) sayEnded(c *conn, reason error) { s.say(c, "Kafka client disconnected", reason) }
+// logClosed logs a connection that the server closed because of a client error.
+func (s *Server) logClosed(c *conn, reason error) {
+	s.logRejected(c, "Kafka client disconnected", reason)
+}
 
-// say logs what came on a connection and was not taken.
-func (s *Server) say(c *conn, what string, reason error) {
+// logRejected logs why a client's request was rejected. It ignores reasons other than client
+// errors.
+func (s *Server) logRejected(c *conn, what string, reason error) {
 	kind := "request"
 	args := []any{"reason", reason, "client", c.net.RemoteAddr()}
 	switch {
@@ -40,27 +43,28 @@ func (s *Server) say(c *conn, what string, reason error) {
 		kind = "foreign"
 	case errors.Is(reason, wire.ErrFrame):
 		kind = "frame"
-		args = append(args, "help", fmt.Sprintf("requests may have %d bytes here, more with a greater --memory", s.limits.FrameBytesMax))
+		args = append(args, "help", fmt.Sprintf("the maximum request size on this node is %d bytes; raise --memory to increase it", s.limits.FrameBytesMax))
 	case errors.Is(reason, wire.ErrHeader), errors.Is(reason, wire.ErrBody):
 	default:
 		return
 	}
-	if times, due := s.said.Due(kind, s.deps.Clock.Now().Mono); due {
+	if times, due := s.logLimit.Due(kind, s.deps.Clock.Now().Mono); due {
 		s.log.Warn(what, append(args, "client_id", shownOr(c.shownID.Load()), "software", shownOr(c.software.Load()), "times", times)...)
 	}
 }
 
-// sayTransactional logs a producer that wants transactions while not all nodes have them.
-func (s *Server) sayTransactional(r *request, id string) {
-	if times, due := s.said.Due("transactions", s.deps.Clock.Now().Mono); due {
-		s.log.Warn("transactional producer waits: a node runs an older cairn, which has no transactions",
+// logTransactionsUnavailable logs a transactional producer that must wait because some node does
+// not support transactions.
+func (s *Server) logTransactionsUnavailable(r *request, id string) {
+	if times, due := s.logLimit.Due("transactions", s.deps.Clock.Now().Mono); due {
+		s.log.Warn("transactional producer waits because a node runs an older cairn without transactions; upgrade that node",
 			"transactional_id", *shown(id), "client", r.conn.net.RemoteAddr(), "client_id", *shown(r.clientID),
 			"software", shownOr(r.conn.software.Load()), "times", times)
 	}
 }
 
-// peekClientID reads the client's id from a request that is not taken in, as far as it has come
-// (RequestHeader, version 1 and later).
+// peekClientID extracts the client id of a rejected request for the log, from the bytes that are
+// already buffered (RequestHeader, version 1 and later).
 func (c *conn) peekClientID() {
 	const at = 4 + wire.HeaderMin
 	b, _ := c.reader.Peek(min(c.reader.Buffered(), at+2+nameShownMax))
@@ -72,7 +76,7 @@ func (c *conn) peekClientID() {
 	}
 }
 
-// nameShownMax is how much of a name that a client gives itself is logged, in bytes.
+// nameShownMax is the length in bytes to which client-supplied names are truncated in the log.
 const nameShownMax = 64
 
 func shown(name string) *string {

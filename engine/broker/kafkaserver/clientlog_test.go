@@ -42,8 +42,8 @@ func TestWhyAClientWasDisconnected(t *testing.T) {
 		want  []string
 	}{
 		{func(c *client) []byte { return c.frame(0, unknown) }, []string{"ShareAcknowledge", "client_id=rig", `software="librdkafka 1.0"`}},
-		{func(c *client) []byte { return c.frame(2, tooOld) }, []string{"Fetch version 2, this node serves 4 to 18"}},
-		{func(*client) []byte { return long }, []string{"2130706432 bytes", fmt.Sprintf("%d bytes here", r.limits.FrameBytesMax)}},
+		{func(c *client) []byte { return c.frame(2, tooOld) }, []string{"Fetch version 2; this node supports versions 4 to 18"}},
+		{func(*client) []byte { return long }, []string{"2130706432 bytes", fmt.Sprintf("on this node is %d bytes", r.limits.FrameBytesMax)}},
 		{func(*client) []byte { return []byte("GET / HTTP/1.1\r\n\r\n") }, []string{"HTTP"}},
 		{func(c *client) []byte { return c.frame(9, produceRequest("gone", 0, 0, batchOf(nil, "v"))) }, []string{"acks=0 are lost", "UNKNOWN_TOPIC_OR_PARTITION"}},
 	} {

@@ -1,4 +1,4 @@
 package kafkaserver
 
-// codeNone is no error. The others are package kerr's.
+// codeNone is the error code for success. Package kerr has all other codes.
 const codeNone int16 = 0

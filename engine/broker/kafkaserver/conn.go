@@ -17,12 +17,13 @@ import (
 	"cairn/platform/sockio"
 )
 
-// conn is one client's connection. Its reading goroutine takes requests in, runs handlers and sends
-// what they answer at once; its responder goroutine sends what comes later and runs continuations.
+// conn is one client connection. Its reader goroutine reads requests, runs their handlers, and
+// sends the responses that are ready immediately. Its responder goroutine sends later responses and
+// runs continuations.
 //
-// Order: requests stand in queue from before their handler runs until their answer has left. One is
-// handled at a time, except that requests of a pipelined API follow one another up to
-// limits.PipelineMax.
+// A request stays in queue from before its handler runs until its response has been sent. Requests
+// are handled one at a time, except that up to limits.PipelineMax consecutive requests of a
+// pipelined API may be in flight.
 type conn struct {
 	server     *Server
 	listener   *listener
@@ -30,37 +31,40 @@ type conn struct {
 	reader     *bufio.Reader
 	writer     *sockio.Writer
 	clientAddr netip.Addr
-	localHost  string // the address that the client came in on
+	localHost  string // the local address that the client connected to
 	localPort  int32
-	broker     int32 // of the box whose connection it is; -1: a client's
-	session    int32 // its fetch session, 0: none; the reader's
+	broker     int32 // the peer's broker id, or -1 for a client connection
+	session    int32 // the peer's fetch session id, or 0; reader goroutine only
 	ctx        context.Context
 	cancel     context.CancelFunc
-	refused    refusedFirst           // the reader's
-	clientID   string                 // of the last request; the reader's
-	shownID    atomic.Pointer[string] // the same for the log, and what the client says that it is; nil before it does
-	software   atomic.Pointer[string]
-	login      login
-	producers  ConnectedProducers
-	rights     atomic.Pointer[acl.Client] // who the client is to the authorizer, once it was asked
+	refused    refusedFirst // reader goroutine only
+	clientID   string       // of the last request; reader goroutine only
+	// the client id for the log, nil until known; software is the client's name and version
+	shownID   atomic.Pointer[string]
+	software  atomic.Pointer[string]
+	login     login
+	producers ConnectedProducers
+	aclClient atomic.Pointer[acl.Client] // cached identity for ACL checks
 
-	work  chan struct{} // wakes the responder; holds at most one
-	moved chan struct{} // wakes the reader when the queue got shorter; holds at most one
+	work  chan struct{} // wakes the responder; capacity 1
+	moved chan struct{} // wakes the reader when the queue shrinks; capacity 1
 
-	mu       sync.Mutex // protects the fields below and the answers of the requests in queue; nothing is called while it is held
+	// protects the fields below and the responses of queued requests; nothing is called while it is
+	// held
+	mu       sync.Mutex
 	queue    []*request // in order of arrival
-	bytes    int64      // frames of the requests in queue
+	bytes    int64      // total frame size of the queued requests
 	tasks    []func()
 	onClose  func()
-	onNext   func()     // the request in hand waits, and is to end its wait when another is behind it
-	sending  bool       // one goroutine at a time sends
-	batch    []*request // what it sends
+	onNext   func()     // ends the wait of the parked request when another request arrives
+	sending  bool       // a goroutine is sending; only one may at a time
+	batch    []*request // the requests whose responses are being sent
 	closed   bool
-	stopping bool // no further request is read
+	stopping bool // no further requests are read
 }
 
-// readerBytes is the buffer of a connection: several small requests come with one read, larger
-// bodies bypass it.
+// readerBytes is the size of a connection's read buffer. One read can fetch several small requests,
+// and larger bodies bypass the buffer.
 const readerBytes = 4 << 10
 
 func newConn(s *Server, l *listener, nc net.Conn) *conn {
@@ -75,13 +79,14 @@ func newConn(s *Server, l *listener, nc net.Conn) *conn {
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.clientAddr = addrOf(nc.RemoteAddr())
 	if local, ok := nc.LocalAddr().(*net.TCPAddr); ok {
-		c.localHost, c.localPort = toldHost(local.AddrPort().Addr(), interfaceAddresses), int32(local.Port)
+		c.localHost, c.localPort = advertisedHost(local.AddrPort().Addr(), interfaceAddresses), int32(local.Port)
 	}
 	return c
 }
 
-// isBox says that this is the connection of another box, whose Fetch is a follower's.
-func (c *conn) isBox() bool { return c.broker >= 0 }
+// isPeer reports whether the connection comes from another node, so that its fetches are follower
+// fetches.
+func (c *conn) isPeer() bool { return c.broker >= 0 }
 
 func addrOf(a net.Addr) netip.Addr {
 	if tcp, ok := a.(*net.TCPAddr); ok {
@@ -90,14 +95,15 @@ func addrOf(a net.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// Ends of a connection that let earlier requests be answered.
+// Reasons for closing a connection after its earlier requests have been responded to.
 var (
-	errStopping  = errors.New("server stops")
-	errNotServed = errors.New("request is not served")
+	errStopping  = errors.New("the server is shutting down")
+	errNotServed = errors.New("unsupported request")
 )
 
-// orderly reports whether what is in hand is answered before the connection closes: the client has
-// said something wrong, but is there.
+// orderly reports whether in-flight requests get their responses before the connection is closed
+// for err. That is the case if the client is still connected: it sent an invalid request, or the
+// server is shutting down.
 func orderly(err error) bool {
 	for _, target := range [...]error{errStopping, errNotServed, errLogin, wire.ErrFrame, wire.ErrHeader, wire.ErrBody} {
 		if errors.Is(err, target) {
@@ -107,7 +113,7 @@ func orderly(err error) bool {
 	return false
 }
 
-// read is the reading goroutine.
+// read is the main loop of the reader goroutine.
 func (c *conn) read() {
 	var err error
 	for err == nil {
@@ -119,7 +125,7 @@ func (c *conn) read() {
 	c.shut(err)
 }
 
-// next takes in one request and has it handled.
+// next reads one request and runs its handler.
 func (c *conn) next() error {
 	if c.login.raw {
 		return c.rawStep()
@@ -128,7 +134,7 @@ func (c *conn) next() error {
 	if err != nil {
 		return err
 	}
-	if err := c.mayAsk(route.Key, length); err != nil {
+	if err := c.checkAuthenticated(route.Key, length); err != nil {
 		return err
 	}
 	a := c.server.table.find(route.Key)
@@ -141,15 +147,15 @@ func (c *conn) next() error {
 	case length > c.server.limits.FrameBytesMax:
 		return c.refuseLong(a, route, length)
 	case !a.records && length > c.server.limits.ControlFrameBytesMax:
-		return fmt.Errorf("%w: %s of %d bytes, allowed %d", wire.ErrFrame, a.name, length, c.server.limits.ControlFrameBytesMax)
+		return fmt.Errorf("%w: %s request of %d bytes exceeds the limit of %d", wire.ErrFrame, a.name, length, c.server.limits.ControlFrameBytesMax)
 	}
-	if err := c.pay(a); err != nil {
+	if err := c.awaitThrottle(a); err != nil {
 		return err
 	}
 	if err := c.waitTurn(a, int64(wire.FrameCost(length))); err != nil {
 		return err
 	}
-	r, err := c.takeIn(a, route, length)
+	r, err := c.readRequest(a, route, length)
 	if err != nil {
 		return err
 	}
@@ -157,15 +163,15 @@ func (c *conn) next() error {
 	return c.login.failed
 }
 
-// await waits for the beginning of a frame and reads length, key, version and correlation id
-// without consuming them. While requests are in hand a silent client is not idle.
+// await waits for the next frame and peeks at its length, API key, version and correlation id. The
+// idle timeout does not apply while requests are in flight.
 func (c *conn) await() (wire.Header, int, error) {
 	for {
 		if c.isStopping() {
 			return wire.Header{}, 0, errStopping
 		}
 		if c.reader.Buffered() >= 4+wire.HeaderMin {
-			break // it came with the one before: no deadline is needed
+			break // already buffered, so no deadline is needed
 		}
 		if idle := c.idle(); idle > 0 {
 			c.setReadDeadline(time.Now().Add(idle))
@@ -177,10 +183,10 @@ func (c *conn) await() (wire.Header, int, error) {
 			break
 		}
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			if c.inHand() > 0 || c.isStopping() {
+			if c.inFlight() > 0 || c.isStopping() {
 				continue
 			}
-			return wire.Header{}, 0, fmt.Errorf("idle: %w", err)
+			return wire.Header{}, 0, fmt.Errorf("idle timeout: %w", err)
 		}
 		return wire.Header{}, 0, err
 	}
@@ -204,7 +210,7 @@ func (c *conn) await() (wire.Header, int, error) {
 	return route, n, err
 }
 
-// setReadDeadline sets the deadline unless the server stops, which has set one in the past.
+// setReadDeadline sets the read deadline, unless stop has already set one in the past.
 func (c *conn) setReadDeadline(t time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -219,28 +225,28 @@ func (c *conn) isStopping() bool {
 	return c.stopping
 }
 
-func (c *conn) inHand() int {
+func (c *conn) inFlight() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.queue)
 }
 
-// waitTurn waits until a request of that API may be taken in: nothing is in hand, or only requests
-// of the same pipelined API and not too many of them.
+// waitTurn waits until a request of API a may be read. That is when no request is in flight, or
+// when a is pipelined and the in-flight requests of a are within the pipeline limits.
 func (c *conn) waitTurn(a *api, cost int64) error {
 	for {
 		c.mu.Lock()
 		n := len(c.queue)
 		free := n == 0 || a.pipelined && c.queue[n-1].api == a &&
 			n < c.server.limits.PipelineMax && c.bytes+cost <= c.server.limits.RequestBytesPerConnectionMax
-		hurry := c.onNext
+		endWait := c.onNext
 		c.onNext = nil
 		c.mu.Unlock()
 		if free {
 			return nil
 		}
-		if hurry != nil {
-			hurry()
+		if endWait != nil {
+			endWait()
 		}
 		select {
 		case <-c.moved:
@@ -250,21 +256,21 @@ func (c *conn) waitTurn(a *api, cost int64) error {
 	}
 }
 
-// bulkyBytes is the room that a bulky request waits for before it makes its answer, whose size
-// nobody knows yet.
+// bulkyBytes is the memory that a bulky request reserves before it builds its response, whose size
+// is not known yet.
 const bulkyBytes = 64 << 10
 
-// makeRoom waits for a bulky request's place and, with the place taken, for room again: answers
-// that have been made since it was let in may have used it. By the time that it gives up, those
-// that nobody reads have been dropped, so that what is missing is held by requests which wait
-// themselves.
-func (c *conn) makeRoom(r *request) bool {
+// reserveBulky waits for one of the slots for bulky requests, and then for bulkyBytes of the
+// budget, which responses built since the request was read may have used up. It gives up after
+// StallTimeout. By then, responses that clients do not read have been dropped, so the missing
+// memory is held by other waiting requests.
+func (c *conn) reserveBulky(r *request) bool {
 	s := c.server
 	select {
 	case s.bulky <- struct{}{}:
 		r.bulky = true
 	case <-c.ctx.Done():
-		return true // nobody reads the answer
+		return true // the connection is closed, so the response will be dropped
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, s.limits.StallTimeout)
 	defer cancel()
@@ -276,14 +282,14 @@ func (c *conn) makeRoom(r *request) bool {
 	return true
 }
 
-// handle runs the handler and sends what is ready.
+// handle runs the request's handler and sends the responses that are ready.
 func (c *conn) handle(r *request) {
-	if r.api.bulky && !c.makeRoom(r) {
-		r.closeConn("no memory for the answer")
+	if r.api.bulky && !c.reserveBulky(r) {
+		r.closeConn("not enough memory for the response")
 	} else {
 		work := c.begin(r.clientID)
 		r.api.handle(c.server, r)
-		c.handled(work)
+		c.chargeHandler(work)
 	}
 	c.mu.Lock()
 	r.inline = false
@@ -291,8 +297,8 @@ func (c *conn) handle(r *request) {
 	c.send()
 }
 
-// complete marks a request as answered. It may be called from any goroutine and does not block. The
-// request's frame is free from here on.
+// complete marks a request's response as ready and releases the request's frame. It may be called
+// from any goroutine and does not block.
 func (c *conn) complete(r *request) {
 	s := c.server
 	s.frames.Put(r.frame)
@@ -312,7 +318,7 @@ func (c *conn) complete(r *request) {
 	}
 	c.mu.Lock()
 	if r.inline && r.moments.kept == 0 {
-		r.moments.kept = r.moments.ready // the handler answered by itself
+		r.moments.kept = r.moments.ready // the handler responded synchronously
 	}
 	r.frame = nil
 	if !r.api.reused {
@@ -368,7 +374,7 @@ func (c *conn) later(f func()) {
 	signal(c.work)
 }
 
-// respond is the responder goroutine.
+// respond is the main loop of the responder goroutine.
 func (c *conn) respond() {
 	for {
 		select {
@@ -387,9 +393,9 @@ func (c *conn) respond() {
 	}
 }
 
-// drain waits, after the last request was read, until everything in hand has been answered.
+// drain waits until the responses to all in-flight requests have been sent.
 func (c *conn) drain() {
-	for c.inHand() > 0 {
+	for c.inFlight() > 0 {
 		select {
 		case <-c.moved:
 		case <-c.ctx.Done():
@@ -398,7 +404,7 @@ func (c *conn) drain() {
 	}
 }
 
-// stop has the connection close once what is in hand has been answered.
+// stop makes the connection close once the responses to its in-flight requests have been sent.
 func (c *conn) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -406,7 +412,7 @@ func (c *conn) stop() {
 	_ = c.net.SetReadDeadline(time.Unix(1, 0))
 }
 
-// shut closes the connection. The first reason counts.
+// shut closes the connection. Only the first call has an effect.
 func (c *conn) shut(reason error) {
 	c.mu.Lock()
 	if c.closed {
@@ -416,7 +422,9 @@ func (c *conn) shut(reason error) {
 	c.closed = true
 	onClose := c.onClose
 	c.onClose, c.onNext, c.tasks = nil, nil, nil
-	var unsent []*request // answers that nobody will read; those that are taken are the sender's, those not ready finish later
+	// Ready responses that will never be sent. The sender finishes the requests that it has taken,
+	// and complete finishes those that are not ready yet.
+	var unsent []*request
 	for _, r := range c.queue {
 		if r.ready && !r.taken {
 			unsent = append(unsent, r)

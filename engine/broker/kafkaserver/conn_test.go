@@ -185,11 +185,11 @@ func TestTurns(t *testing.T) {
 	s := &Server{limits: limits.Kafka{PipelineMax: 5, RequestBytesPerConnectionMax: 1000}}
 	produce, fetch := &api{pipelined: true}, &api{}
 	for name, x := range map[string]struct {
-		inHand int
-		of     *api
-		bytes  int64
-		next   *api
-		free   bool
+		inFlight int
+		of       *api
+		bytes    int64
+		next     *api
+		free     bool
 	}{
 		"nothing in hand":         {0, nil, 0, fetch, true},
 		"one that is alone":       {1, fetch, 0, fetch, false},
@@ -203,7 +203,7 @@ func TestTurns(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		c := &conn{server: s, ctx: ctx, bytes: x.bytes}
-		for range x.inHand {
+		for range x.inFlight {
 			c.queue = append(c.queue, &request{api: x.of})
 		}
 		if err := c.waitTurn(x.next, 100); (err == nil) != x.free {

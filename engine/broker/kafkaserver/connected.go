@@ -30,5 +30,5 @@ func (c *conn) useProducerOf(b []byte) {
 	}
 }
 
-// OpenConnections is the number of a server's open connections.
+// OpenConnections returns the number of open connections of s.
 func OpenConnections(s *Server) int64 { return s.open.Load() }

@@ -12,13 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// What the four APIs of delegation tokens share (KIP-48). Only a client that has logged in gets any, and
-// not with a token (KafkaApis.allowTokenRequests).
+// Helpers shared by the four delegation token APIs (KIP-48). They are available only to clients
+// that authenticated by some means other than a delegation token (KafkaApis.allowTokenRequests).
 
-// tokenTime is how long a change of a token may take.
+// tokenTime is the timeout for changing a token.
 const tokenTime = 20 * time.Second
 
-// tokensOf are the cluster's tokens, or the error for a client that may not deal with them.
+// tokensOf returns the cluster's delegation tokens and the client's identity, or an error code if
+// the client may not use the token APIs.
 func tokensOf(s *Server, r *request) (*access.Delegations, access.Client, int16) {
 	l := &r.conn.login
 	who := l.who.Load()
@@ -28,13 +29,13 @@ func tokensOf(s *Server, r *request) (*access.Delegations, access.Client, int16)
 	case s.deps.Users == nil || s.deps.Users.Tokens == nil:
 		return nil, *who, kerr.DelegationTokenAuthDisabled.Code
 	case s.deps.GoodClock != nil && !s.deps.GoodClock(s.deps.Clock.Now()):
-		s.say(r.conn, "no delegation tokens while the clock is not known to be right", errLogin)
+		s.logRejected(r.conn, "delegation tokens are unavailable until the node's clock is trusted", errLogin)
 		return nil, *who, kerr.DelegationTokenAuthDisabled.Code
 	}
 	return s.deps.Users.Tokens, *who, 0
 }
 
-// changeToken runs a change with a time limit.
+// changeToken runs change with a timeout, and returns the error code for its result.
 func (r *request) changeToken(change func(ctx context.Context, now time.Time) error) int16 {
 	ctx, cancel := context.WithTimeout(r.context(), tokenTime)
 	defer cancel()
@@ -50,7 +51,7 @@ func (r *request) changeToken(change func(ctx context.Context, now time.Time) er
 	return r.conn.server.codeOf(err)
 }
 
-// splitPrincipal takes User:anna apart.
+// splitPrincipal splits a principal such as User:anna into its type and name.
 func splitPrincipal(principal string) (kind, name string) {
 	kind, name, _ = strings.Cut(principal, ":")
 	return kind, name

@@ -14,8 +14,8 @@ import (
 	"cairn/platform/observe"
 )
 
-// Deps is everything that the server needs of the rest of the box. All of it may be called from any
-// goroutine.
+// Deps holds everything that the server needs from the rest of the node. All of it must be safe for
+// concurrent use.
 type Deps struct {
 	Clock    clock.Clock
 	Observer *observe.Observer
@@ -31,62 +31,66 @@ type Deps struct {
 	Transactions Transactions
 	Controller   Controller
 	Configs      Configs
-	// ACLs changes the ACLs; nil only where there is no authorizer.
+	// ACLs changes the ACLs. It may be nil only if there is no authorizer.
 	ACLs ACLs
-	// Users are those who may log in; nil where no listener asks for it.
+	// Users authenticates clients. It may be nil if no listener requires authentication.
 	Users *access.Users
 	// TrackProducers is called for each new connection. It may be nil.
 	TrackProducers func() ConnectedProducers
-	// Settings returns the broker's settings as they are now; they change while running.
+	// Settings returns the broker's current settings, which can change at run time.
 	Settings func() Settings
-	// GoodClock says whether something keeps the wall clock right; without it no record is refused
-	// for its timestamp. Nil: it does.
+	// GoodClock reports whether the wall clock is trusted. While it is not, no record is rejected
+	// for its timestamp. If GoodClock is nil, the clock is always trusted.
 	GoodClock func(clock.Now) bool
-	// Recent calls done once the catalog shows all that was committed before the call, from any
-	// goroutine; it may take for ever where the ensemble has no leader. Nil where the catalog
-	// always does.
+	// Recent calls done, on any goroutine, once the catalog reflects everything committed before
+	// the call. That may never happen while the ensemble has no leader. Recent is nil if the
+	// catalog is always current.
 	Recent func(done func(error))
-	// AwaitLeader calls done once this box leads a partition that the catalog gives it to lead, or
-	// will not; after ctx has ended perhaps never. Nil where it leads at once.
+	// AwaitLeader calls done once this node has become the leader of a partition that the catalog
+	// assigns to it, or once it is clear that it will not. done may never be called after ctx has
+	// ended. AwaitLeader is nil if leadership takes effect immediately.
 	AwaitLeader func(ctx context.Context, topic string, partition int32, done func())
-	// Quorum calls done once, from any goroutine, with the ensemble as its leader sees it. Nil
-	// where there is none.
+	// Quorum calls done once, on any goroutine, with the state of the ensemble as its leader sees
+	// it. Quorum is nil if there is no ensemble.
 	Quorum func(done func(Quorum, error))
-	// Serving says whether this box hears the majority of the ensemble. One that does not may lead
-	// no more and not know it. Nil: it does.
+	// Serving reports whether this node can reach a majority of the ensemble. If it cannot, it may
+	// have lost leaderships without knowing it. A nil Serving counts as true.
 	Serving func() bool
-	// AwaitStarts calls done once, from any goroutine, when every other replica of the partitions,
-	// where its box is there or may lead when it is back, has let go of what lies before those
-	// starts and has that on stable storage, or when the wait or ctx is over; late says which have
-	// not. Nil where there are no others.
+	// AwaitStarts waits until the given log start offsets are durable on every other replica that
+	// is online or could become leader when it returns. It calls done once, on any goroutine, when
+	// that is so or when wait or ctx has expired. late marks the partitions that did not finish in
+	// time. AwaitStarts is nil if there are no other nodes.
 	AwaitStarts func(ctx context.Context, starts []LogStart, wait time.Duration, done func(late []bool))
-	// SessionID draws the id of a new fetch session: any positive number that does not repeat soon.
+	// SessionID generates the id of a new fetch session: any positive number that does not repeat
+	// soon.
 	SessionID func() int32
 }
 
-// Settings are the broker's dynamic settings that the data path reads, under Kafka's names.
+// Settings holds the dynamic broker settings that the data path reads.
 type Settings struct {
 	AutoCreateTopics bool          // auto.create.topics.enable
 	ConnectionsIdle  time.Duration // connections.max.idle.ms; 0 means never
-	FetchMaxBytes    int           // fetch.max.bytes: the most that one Fetch answers
-	RackAware        bool          // replica.selector.class: consumers are sent to replicas in their rack
+	FetchMaxBytes    int           // fetch.max.bytes: the maximum size of a Fetch response
+	RackAware        bool          // replica.selector.class: redirect consumers to replicas in their rack
 }
 
-// Catalog gives the state of the cluster as this box has applied it: *catalog.Catalog.
+// Catalog provides the cluster metadata that this node has applied. *catalog.Catalog implements it.
 type Catalog interface {
-	// Current returns an immutable snapshot, never nil. A handler takes one and answers from it
-	// alone.
+	// Current returns an immutable snapshot, never nil. A handler builds its whole response from
+	// one snapshot.
 	Current() *catalog.Snapshot
 }
 
-// Replicas finds this box's replicas.
+// Replicas looks up this node's replicas.
 type Replicas interface {
-	// Lookup returns the local replica. The error is, or wraps, one of those in the error table:
-	// not a replica here, still opening, its directory failed.
+	// Lookup returns the local replica of a partition. It fails if this node has no such replica,
+	// the replica is still opening, or its log directory has failed. The error is, or wraps, an
+	// entry of errorCodes.
 	Lookup(topic string, partition int32) (Replica, error)
 }
 
-// Replica is one partition's log on this box: *replica.Replica, which documents the methods.
+// Replica is a partition's replica on this node. *replica.Replica implements it and documents the
+// methods.
 type Replica interface {
 	TopicID() seglog.ID
 	View() *replica.View
@@ -97,14 +101,14 @@ type Replica interface {
 	Producers(ctx context.Context, f func(*partition.Producers, error))
 }
 
-// LogStart is where a partition's log begins.
+// LogStart is the log start offset of a partition.
 type LogStart struct {
 	Topic     string
 	Partition int32
 	Offset    int64
 }
 
-// LocalReplicas makes Replicas of the topics room.
+// LocalReplicas adapts the Lookup method of package topics to the Replicas interface.
 func LocalReplicas(t interface {
 	Lookup(topic string, partition int32) (*replica.Replica, error)
 }) Replicas {
@@ -113,7 +117,7 @@ func LocalReplicas(t interface {
 
 type localReplicas func(topic string, partition int32) (*replica.Replica, error)
 
-// Lookup keeps a nil *replica.Replica from becoming a Replica that is not nil.
+// Lookup avoids wrapping a nil *replica.Replica in a non-nil Replica.
 func (f localReplicas) Lookup(topic string, partition int32) (Replica, error) {
 	r, err := f(topic, partition)
 	if err != nil {
@@ -122,23 +126,23 @@ func (f localReplicas) Lookup(topic string, partition int32) (Replica, error) {
 	return r, nil
 }
 
-// ProducerIDs gives out producer ids that nobody else gets, from blocks that the cluster gives to
-// this box.
+// ProducerIDs allocates cluster-wide unique producer ids, from blocks that the controller assigns
+// to this node.
 type ProducerIDs interface {
-	// Next calls done once with a fresh id. It may take a round of agreement when a block is used
-	// up.
+	// Next calls done once with a new id. If the current block is used up, that takes a round of
+	// consensus.
 	Next(done func(id int64, err error))
 }
 
-// AutoCreator creates topics that clients ask Metadata for.
+// AutoCreator creates the missing topics that clients name in Metadata requests.
 type AutoCreator interface {
-	// AutoCreate starts the creation of a topic with the broker's defaults and does not wait for
-	// it. A topic that is there or on its way is no error. It returns why a topic cannot be
-	// created, such as an invalid or colliding name.
+	// AutoCreate starts the creation of a topic with the broker's defaults, and does not wait for
+	// it. It succeeds if the topic exists or is being created. It returns an error if the topic
+	// cannot be created, for example because its name is invalid or collides with another.
 	AutoCreate(topic string) error
 }
 
-// LogDirs describes the directories of this box.
+// LogDirs describes this node's log directories.
 type LogDirs interface {
 	Describe() []LogDir
 }
@@ -146,7 +150,7 @@ type LogDirs interface {
 // LogDir is one log directory.
 type LogDir struct {
 	Path       string
-	Err        error // why it failed; nil for a healthy one
+	Err        error // why the directory failed; nil if it is healthy
 	Replicas   []LogDirReplica
 	TotalBytes int64 // of the device; -1 if unknown
 	FreeBytes  int64 // of the device; -1 if unknown
@@ -157,5 +161,5 @@ type LogDirReplica struct {
 	Topic     string
 	Partition int32
 	Bytes     int64
-	Lag       int64 // how far its end is behind the high watermark
+	Lag       int64 // how far its log end offset is behind the high watermark
 }

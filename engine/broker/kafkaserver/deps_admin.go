@@ -8,8 +8,8 @@ import (
 	"cairn/engine/broker/controller"
 )
 
-// Controller is what the admin APIs need to change the cluster: *controller.Controller. done is
-// called once, when this box's catalog shows the result, from any goroutine.
+// Controller applies the changes that the admin APIs request. *controller.Controller implements it.
+// Each method calls done once, on any goroutine, when this node's catalog reflects the result.
 type Controller interface {
 	CreateTopics(req controller.CreateTopics, done func([]controller.CreatedTopic))
 	DeleteTopics(req controller.DeleteTopics, done func([]controller.DeletedTopic))
@@ -20,18 +20,19 @@ type Controller interface {
 	AlterReassignments(req controller.AlterReassignments, done func([]controller.PartitionResult))
 }
 
-// ACLs changes the ACLs of the cluster: *controller.Controller. done is called as for Controller.
+// ACLs changes the cluster's ACLs. *controller.Controller implements it. done is called as for
+// Controller.
 type ACLs interface {
 	CreateACLs(acls []acl.Binding, done func([]controller.ACLResult))
 	DeleteACLs(filters []acl.Filter, done func([]controller.DeletedACLs))
 }
 
-// Configs is what DescribeConfigs reads: *catalog.Catalog.
+// Configs provides the snapshot that DescribeConfigs reads. *catalog.Catalog implements it.
 type Configs interface {
 	Current() *catalog.Snapshot
 }
 
-// refusal is an error of the controller as it goes on the wire.
+// refusal converts a controller error to the error code and message of a response.
 func refusal(err *controller.Error) (code int16, message *string) {
 	if err == nil {
 		return codeNone, nil

@@ -9,14 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Groups is what the group APIs need of the coordinators: *coordinator.Coordinator, which documents
-// the methods. done is called once, on the owner's goroutine, and must not block.
+// Groups is the group coordinator. *coordinator.Coordinator implements it and documents the
+// methods. done is called once, on the coordinator's goroutine, and must not block.
 type Groups interface {
 	Ask(ctx context.Context, q group.Request, done func(group.Answer))
 	List(ctx context.Context, states []string, done func([]group.Listed, *kerr.Error))
 }
 
-// groupCode is the code of an answer's error.
+// groupCode returns the error code of err, which may be nil.
 func groupCode(err *kerr.Error) int16 {
 	if err == nil {
 		return codeNone
@@ -24,11 +24,12 @@ func groupCode(err *kerr.Error) int16 {
 	return err.Code
 }
 
-// park readies a request to wait for other members, for minutes perhaps. Its frame and its share of
-// the budget are given back: everything in them must have been copied, or few members could stop
-// the reading of all connections. The request is given up if its connection closes, since nobody
-// would read the answer; the member itself stays until its session ends, as in Kafka. It reports
-// false when the connection is closed already.
+// park prepares a request to wait for other group members, possibly for minutes. It releases the
+// request's frame and its share of the budget, because a few waiting members could otherwise block
+// reads on all connections. The caller must have copied all that it needs from the request.
+//
+// If the connection closes, the request is abandoned, but the member remains until its session
+// expires, as in Kafka. park returns false if the connection is already closed.
 func (r *request) park() bool {
 	s := r.conn.server
 	s.frames.Put(r.frame)
@@ -41,7 +42,7 @@ func (r *request) park() bool {
 	return false
 }
 
-// orEmpty is the string, empty for null.
+// orEmpty returns *v, or "" if v is nil.
 func orEmpty(v *string) string {
 	if v == nil {
 		return ""
@@ -49,20 +50,20 @@ func orEmpty(v *string) string {
 	return *v
 }
 
-// What one request may name. Kafka has no such bound; here a small frame must not make a large
-// answer. Clients name tens.
+// Per-request limits, which keep a small request from producing a huge response. Kafka has no such
+// limits. Typical requests list a few dozen items.
 const (
 	groupsPerRequestMax  = 10_000
 	offsetsPerRequestMax = 100_000
 )
 
-// tooMany closes the connection of a request that names more than it may, and reports whether it
+// tooMany closes the connection if the request lists more than most items, and reports whether it
 // did.
 func (r *request) tooMany(what string, n, most int) bool {
 	if n <= most {
 		return false
 	}
-	r.closeConn(fmt.Sprintf("%d %s in one request, at most %d", n, what, most))
+	r.closeConn(fmt.Sprintf("%d %s in one request, the maximum is %d", n, what, most))
 	return true
 }
 

@@ -1,33 +1,31 @@
-// Package kafkaserver serves the Kafka protocol on sockets. It splits the bytes of a connection
-// into frames and checks each frame before it decodes it. Then it calls one handler per API, and
-// sends the answers in the order of the requests. Records leave as ranges of files
-// (platform/sockio); this package opens no record batch.
+// Package kafkaserver implements the server side of the Kafka protocol. It splits each connection
+// into frames, validates a frame before decoding it, calls the handler for its API, and sends the
+// responses in request order. Produced batches are validated here, and decompressed if necessary.
+// Fetched records are sent as file ranges (platform/sockio), without being parsed.
 //
-// It exists so that no other package has to know what a Kafka client sends. It stores no state of
-// the cluster: topics come from the Catalog, records from the Replicas, groups from Groups, and
-// changes go through the Controller. Those interfaces are declared here; package broker implements
-// them, and tests use fakes.
+// The package keeps the wire protocol out of the rest of the broker. It stores no cluster state:
+// topics come from the Catalog, records from the Replicas, groups from Groups, and changes go
+// through the Controller. Those interfaces are declared here; package broker implements them, and
+// tests use fakes.
 //
-// Goroutines: one per listener accepts, and two serve each connection.
+// Each listener has a goroutine that accepts connections, and each connection has two:
 //
-//   - The first reads frames and runs the handlers.
-//   - The second (the responder) writes the answers that come later, and continues fetches that had
-//     to wait.
+//   - The reader reads frames and runs the handlers.
+//   - The responder sends the responses that complete later, and resumes parked fetches.
 //
-// A handler answers exactly once: at once, or later from any goroutine. Owners call back into this
-// package, and those callbacks never block.
+// A handler responds exactly once, either immediately or later from any goroutine. Other components
+// call back into this package on their own goroutines, and those callbacks never block.
 //
-// The package must not import the ensemble wing, touch a disk, change a partition, or use memory
-// that limits.Kafka does not count.
+// The package must not import the ensemble's packages, open files, modify a partition directly, or
+// use memory that limits.Kafka does not account for.
 //
 // Files:
 //
-//   - One file per API, numbered by its key; table.go and its siblings list the APIs and versions
-//     that are served.
-//   - server.go: listeners, limits, stop.
-//   - conn.go: the two goroutines; intake.go: from frame to request; send.go: answers in order.
-//   - request.go: what a handler sees; budget.go: memory.
-//   - authorize.go: what a client may do.
-//   - deps.go and its siblings: what the server needs of other packages.
-//   - codes.go and errors.go: Kafka's error codes, and which error becomes which code.
+//   - One file per API, numbered by its key. table*.go list the supported APIs and versions.
+//   - server.go and listeners.go: startup, listeners and shutdown.
+//   - conn.go: the two goroutines. intake.go: decoding requests. send.go: sending responses.
+//   - request.go: the handlers' view of a request. budget.go: memory accounting.
+//   - login.go: authentication. authorize.go: authorization. quotas.go: client quotas.
+//   - deps*.go: the interfaces to other packages.
+//   - codes.go and errors.go: the mapping from Go errors to Kafka error codes.
 package kafkaserver

@@ -16,14 +16,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// errorCodes is the one table of which error of the rooms below is which code on the wire. The
-// first match counts.
+// errorCodes maps the errors of lower-level packages to Kafka error codes. The first match wins.
 var errorCodes = []struct {
 	err  error
 	code int16
 }{
 	{topics.ErrUnknown, kerr.UnknownTopicOrPartition.Code},
-	{topics.ErrOpening, kerr.NotLeaderForPartition.Code}, // clients ask again; LEADER_NOT_AVAILABLE in a Fetch kills a Java consumer
+	// clients retry; LEADER_NOT_AVAILABLE in a Fetch is fatal to a Java consumer
+	{topics.ErrOpening, kerr.NotLeaderForPartition.Code},
 	{topics.ErrOffline, kerr.KafkaStorageError.Code},
 
 	{partition.ErrNotLeader, kerr.NotLeaderForPartition.Code},
@@ -31,20 +31,23 @@ var errorCodes = []struct {
 	{partition.ErrUnknownEpoch, kerr.UnknownLeaderEpoch.Code},
 	{partition.ErrStaleEpoch, kerr.NotLeaderForPartition.Code},
 	{partition.ErrNotEnoughReplicas, kerr.NotEnoughReplicas.Code},
-	{partition.ErrProducerStateFull, kerr.NotEnoughReplicas.Code}, // every client retries it, at the same leader
+	// all clients retry this code, on the same leader
+	{partition.ErrProducerStateFull, kerr.NotEnoughReplicas.Code},
 	{partition.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber.Code},
 	{partition.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch.Code},
 	{partition.ErrInvalidTxnState, kerr.InvalidTxnState.Code},
 	{partition.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced.Code},
 
 	{replica.ErrTimeout, kerr.RequestTimedOut.Code},
-	{replica.ErrBusy, kerr.RequestTimedOut.Code}, // retriable, and no reason to look for another leader
+	// retriable, and does not trigger a search for another leader
+	{replica.ErrBusy, kerr.RequestTimedOut.Code},
 	{replica.ErrClosed, kerr.NotLeaderForPartition.Code},
 	{replica.ErrTooLarge, kerr.MessageTooLarge.Code},
 
 	{seglog.ErrOutOfRange, kerr.OffsetOutOfRange.Code},
 	{partition.ErrNoCommonEpoch, kerr.OffsetOutOfRange.Code},
-	{seglog.ErrFull, kerr.KafkaStorageError.Code}, // as Kafka, whose directory goes offline; here the next retry may succeed
+	// as in Kafka; but the directory stays online, so a retry may succeed
+	{seglog.ErrFull, kerr.KafkaStorageError.Code},
 	{seglog.ErrFailed, kerr.KafkaStorageError.Code},
 	{seglog.ErrCorrupt, kerr.KafkaStorageError.Code},
 	{seglog.ErrClosed, kerr.NotLeaderForPartition.Code},
@@ -67,11 +70,13 @@ var errorCodes = []struct {
 	{catalog.ErrClosed, kerr.BrokerNotAvailable.Code},
 
 	{context.DeadlineExceeded, kerr.RequestTimedOut.Code},
-	{context.Canceled, kerr.NotLeaderForPartition.Code}, // the box stops, or nobody reads the answer
+	// the node is stopping, or the client has disconnected
+	{context.Canceled, kerr.NotLeaderForPartition.Code},
 }
 
-// codeOf finds the code of an error: 0 for nil, the code of one of kerr's errors, that of the
-// table. An error that no table knows is UNKNOWN_SERVER_ERROR and logged, once for each text.
+// codeOf returns the Kafka error code for err: 0 for nil, the code of a kerr error, or the code
+// from errorCodes. Any other error becomes UNKNOWN_SERVER_ERROR, and is logged once per distinct
+// message.
 func (s *Server) codeOf(err error) int16 {
 	if err == nil {
 		return codeNone
@@ -86,7 +91,7 @@ func (s *Server) codeOf(err error) int16 {
 		}
 	}
 	if s.unknownErrors.first(err.Error()) {
-		s.log.Error("error that has no Kafka code", "err", err)
+		s.log.Error("unexpected error, returned to the client as UNKNOWN_SERVER_ERROR", "err", err)
 	}
 	return kerr.UnknownServerError.Code
 }
@@ -98,7 +103,8 @@ type errorLog struct {
 	seen map[string]struct{}
 }
 
-// errorLogMax bounds the texts that are remembered; beyond it nothing new is logged.
+// errorLogMax is the maximum number of remembered messages. Once it is reached, new errors are not
+// logged.
 const errorLogMax = 256
 
 func (l *errorLog) first(text string) bool {

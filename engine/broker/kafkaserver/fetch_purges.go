@@ -11,14 +11,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// checksPurges reports whether a follower says that it looks at wire.FetchPurges.
+// checksPurges reports whether the follower's request declares support for wire.FetchPurges.
 func checksPurges(req *kmsg.FetchRequest) (checks bool) {
 	req.UnknownTags.Each(func(tag uint32, _ []byte) { checks = checks || tag == wire.FetchPurgesTag })
 	return checks
 }
 
-// checkOldFollower withholds records from a follower of an older build that has missed purged
-// tombstones or markers. It would serve deleted or aborted records once it leads.
+// checkOldFollower withholds records from a follower that runs an older release and has missed
+// tombstones or markers that compaction has since purged. As leader, that follower would serve
+// deleted or aborted records.
 func (f *fetch) checkOldFollower(p *fetchPart, at replica.Position, a *replica.Answer) error {
 	if f.checksPurges {
 		return nil
@@ -27,7 +28,7 @@ func (f *fetch) checkOldFollower(p *fetchPart, at replica.Position, a *replica.A
 	if !errors.Is(err, partition.ErrOutdated) {
 		return err
 	}
-	if times, due := f.s.said.Due("outdated follower", f.r.now()); due {
+	if times, due := f.s.logLimit.Due("outdated follower", f.r.now()); due {
 		f.s.deps.Observer.Log.Warn("a follower missed deletions that compaction has since removed, and stays out of sync; upgrade that node",
 			"node", f.r.conn.broker, "topic", p.topic.Name, "partition", p.partition, "times", times)
 	}

@@ -13,22 +13,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Fetch sessions (KIP-227): a client names its partitions once, and from then on only says what
-// changed; the answers hold only partitions that have something to say. The server keeps the
-// session under an id and an epoch that counts the requests. A client that gets id 0 in an answer
-// has no session and names everything each time.
+// Fetch sessions (KIP-227): a client lists its partitions once and then sends only changes, and
+// responses include only partitions that have changed. The server identifies a session by an id,
+// and counts its requests with an epoch. Session id 0 in a response means that the client has no
+// session, and must list all partitions in every request.
 
-// Epochs with a meaning of their own (FetchMetadata.java).
+// Special session epochs (FetchMetadata.java).
 const (
-	sessionEpochInitial int32 = 0  // begin a session
-	sessionEpochFinal   int32 = -1 // no session, or the end of one
+	sessionEpochInitial int32 = 0  // create a session
+	sessionEpochFinal   int32 = -1 // use no session, or close one
 )
 
-// sessionIdleMin is how long a session must have been unused before another takes its place in a
-// full cache (min.incremental.fetch.session.eviction.ms).
+// sessionIdleMin is how long a session must be idle before a full cache may evict it
+// (min.incremental.fetch.session.eviction.ms).
 const sessionIdleMin = 2 * time.Minute
 
-// partitionKey names a partition within a session: by topic id if the session uses ids, else by
+// partitionKey identifies a partition: by topic id if the request uses ids, and otherwise by topic
 // name.
 type partitionKey struct {
 	topic     string
@@ -36,8 +36,8 @@ type partitionKey struct {
 	partition int32
 }
 
-// sessionPartition is what a session remembers of a partition: what the client asked, and what it
-// was told last.
+// sessionPartition is a session's state for one partition: the client's fetch parameters, and the
+// offsets last sent to the client.
 type sessionPartition struct {
 	key              partitionKey
 	offset           int64
@@ -46,55 +46,55 @@ type sessionPartition struct {
 	lastFetchedEpoch int32
 
 	highWatermark, lastStable, logStart int64
-	told                                bool  // false: whatever there is, the client is told
-	knownStart                          int64 // the log's start as another box knows it, -1 before it was told
+	told                                bool  // if false, the next response includes the partition even if nothing has changed
+	knownStart                          int64 // the log start offset that the follower knows, or -1
 
-	// Of a session of another box, under followed.mu.
+	// For follower sessions only; protected by followed.mu.
 	noted, held, gone bool
-	watcher           *replica.Waiter // at the replica; nil when it has woken, or there is none
+	watcher           *replica.Waiter // registered with the replica; nil if there is none or it has fired
 }
 
-// fetchSession is one session. Its partitions are touched under fetchSessions.mu only.
+// fetchSession is one fetch session. fetchSessions.mu protects its partitions.
 type fetchSession struct {
 	id         int32
 	epoch      int32 // of the next request
 	byID       bool
-	partitions map[partitionKey]*list.Element // of order
+	partitions map[partitionKey]*list.Element // elements of order
 	order      *list.List                     // *sessionPartition; the front is served first
 	used       time.Duration
-	place      *list.Element // in fetchSessions.age
-	followed   *followed     // of another box; nil of a client
+	ageEntry   *list.Element // in fetchSessions.age
+	followed   *followed     // set for a follower's session, nil for a client's
 }
 
-// fetchSessions is a bounded cache of sessions. Clients have one, and other boxes another: a
-// follower that gets no session copies nothing, so that it must not lack one for what clients hold
-// (Kafka's privileged sessions put others out, FetchSession.scala), and no client that guesses an
-// id comes to a follower's session.
+// fetchSessions is a bounded cache of fetch sessions. Clients and followers have separate caches,
+// for two reasons. A follower cannot replicate without a session, so clients must not be able to
+// crowd it out (Kafka lets privileged sessions evict others, FetchSession.scala). And a client must
+// not reach a follower's session by guessing its id.
 type fetchSessions struct {
 	max, partitionsMax int
-	boxes              bool // the sessions are other boxes'
-	draw               func() int32
+	peers              bool // this is the cache of follower sessions
+	newID              func() int32
 
 	mu         sync.Mutex // protects the fields below and all sessions; nothing is called while it is held
 	byID       map[int32]*fetchSession
-	age        *list.List // *fetchSession, the one unused longest in front
+	age        *list.List // *fetchSession, least recently used first
 	partitions int
 }
 
-func newFetchSessions(l limits.Kafka, draw func() int32) *fetchSessions {
-	return &fetchSessions{max: l.FetchSessionsMax, partitionsMax: l.FetchSessionPartitionsMax, draw: draw, byID: map[int32]*fetchSession{}, age: list.New()}
+func newFetchSessions(l limits.Kafka, newID func() int32) *fetchSessions {
+	return &fetchSessions{max: l.FetchSessionsMax, partitionsMax: l.FetchSessionPartitionsMax, newID: newID, byID: map[int32]*fetchSession{}, age: list.New()}
 }
 
-func newFollowSessions(l limits.Kafka, draw func() int32) *fetchSessions {
-	f := newFetchSessions(l, draw)
-	f.max, f.partitionsMax, f.boxes = l.FollowSessionsMax, l.FollowSessionPartitionsMax, true
+func newFollowSessions(l limits.Kafka, newID func() int32) *fetchSessions {
+	f := newFetchSessions(l, newID)
+	f.max, f.partitionsMax, f.peers = l.FollowSessionsMax, l.FollowSessionPartitionsMax, true
 	return f
 }
 
-// sessions is the cache that the connection's sessions are in, which whoever handed it over
-// decides, and nothing that is said on it.
+// sessions returns the session cache for the connection. The choice depends on how the connection
+// was accepted, never on the content of a request.
 func (c *conn) sessions() *fetchSessions {
-	if c.isBox() {
+	if c.isPeer() {
 		return c.server.follows
 	}
 	return c.server.sessions
@@ -106,8 +106,8 @@ func (f *fetchSessions) count() int {
 	return len(f.byID)
 }
 
-// begin makes a session of what a full request names, or returns nil if there is no room: the
-// client fetches without.
+// begin creates a session from a full fetch request. It returns nil if the cache is full, and the
+// client then fetches without a session.
 func (f *fetchSessions) begin(now time.Duration, req *kmsg.FetchRequest) *fetchSession {
 	n := 0
 	for i := range req.Topics {
@@ -126,14 +126,14 @@ func (f *fetchSessions) begin(now time.Duration, req *kmsg.FetchRequest) *fetchS
 		f.remove(oldest)
 	}
 	s := &fetchSession{epoch: 1, byID: req.Version >= 13, used: now, partitions: map[partitionKey]*list.Element{}, order: list.New()}
-	if f.boxes {
+	if f.peers {
 		s.followed = &followed{}
 	}
 	for s.id <= 0 || f.byID[s.id] != nil {
-		s.id = f.draw() & 0x7fffffff
+		s.id = f.newID() & 0x7fffffff
 	}
 	f.byID[s.id] = s
-	s.place = f.age.PushBack(s)
+	s.ageEntry = f.age.PushBack(s)
 	if !f.update(s, req) {
 		f.remove(s)
 		return nil
@@ -141,8 +141,9 @@ func (f *fetchSessions) begin(now time.Duration, req *kmsg.FetchRequest) *fetchS
 	return s
 }
 
-// next finds the session of an incremental request and brings it up to date. The code says why
-// there is none; a session that has lost its last partition is over, and nil without a code.
+// next looks up the session of an incremental request and applies the request's changes. On failure
+// it returns nil and an error code. If the request removes the last partition, the session ends,
+// and next returns nil and codeNone.
 func (f *fetchSessions) next(now time.Duration, req *kmsg.FetchRequest) (*fetchSession, int16) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -157,7 +158,9 @@ func (f *fetchSessions) next(now time.Duration, req *kmsg.FetchRequest) (*fetchS
 	}
 	f.forget(s, req)
 	if !f.update(s, req) {
-		f.remove(s) // too many partitions, or none that could be: the client begins anew, and gets no session
+		// too many partitions or an invalid topic name: the client falls back to a full fetch
+		// without a session
+		f.remove(s)
 		return nil, kerr.FetchSessionIDNotFound.Code
 	}
 	if s.order.Len() == 0 {
@@ -168,11 +171,11 @@ func (f *fetchSessions) next(now time.Duration, req *kmsg.FetchRequest) (*fetchS
 	if s.epoch++; s.epoch <= 0 {
 		s.epoch = 1
 	}
-	f.age.MoveToBack(s.place)
+	f.age.MoveToBack(s.ageEntry)
 	return s, codeNone
 }
 
-// end forgets a session that its client is done with.
+// end removes a session that its client has closed.
 func (f *fetchSessions) end(id int32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -183,7 +186,7 @@ func (f *fetchSessions) end(id int32) {
 
 func (f *fetchSessions) remove(s *fetchSession) {
 	delete(f.byID, s.id)
-	f.age.Remove(s.place)
+	f.age.Remove(s.ageEntry)
 	f.partitions -= s.order.Len()
 	if s.followed != nil {
 		s.followed.end(s)
@@ -207,15 +210,15 @@ func (f *fetchSessions) forget(s *fetchSession, req *kmsg.FetchRequest) {
 	}
 }
 
-// update notes what the request says of its partitions. It reports false when the cache is full, or
-// a name is too long.
+// update stores the request's fetch parameters in the session. It returns false if the cache is
+// full or a topic name is too long.
 func (f *fetchSessions) update(s *fetchSession, req *kmsg.FetchRequest) bool {
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if len(t.Topic) > topicNameMax {
-			return false // no topic's name, and names are not what is counted
+			return false // no topic has such a name, and the cache limits do not count the bytes of names
 		}
-		name := "" // a copy: the request's is borrowed
+		name := "" // a copy, because the request's string points into the frame
 		for j := range t.Partitions {
 			in := &t.Partitions[j]
 			key := partitionKey{t.Topic, t.TopicID, in.Partition}
@@ -234,7 +237,9 @@ func (f *fetchSessions) update(s *fetchSession, req *kmsg.FetchRequest) bool {
 			}
 			p := e.Value.(*sessionPartition)
 			if p.leaderEpoch != in.CurrentLeaderEpoch {
-				p.told = false // a follower does not know before that its log agrees with this epoch's, also where there is no news
+				// respond even without new data, so that the follower learns that its log matches
+				// the new epoch's leader
+				p.told = false
 			}
 			p.offset, p.maxBytes = in.FetchOffset, in.PartitionMaxBytes
 			p.leaderEpoch, p.lastFetchedEpoch, p.knownStart = in.CurrentLeaderEpoch, in.LastFetchedEpoch, in.LogStartOffset
@@ -246,7 +251,7 @@ func (f *fetchSessions) update(s *fetchSession, req *kmsg.FetchRequest) bool {
 	return true
 }
 
-// take appends what a look of another box's request is about: what has news.
+// take appends the partitions of a follower's session that have changed and must be polled.
 func (f *fetchSessions) take(s *fetchSession, to []fetchPart) []fetchPart {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -258,7 +263,7 @@ func (f *fetchSessions) take(s *fetchSession, to []fetchPart) []fetchPart {
 	return to
 }
 
-// list appends what a session's request asks for, in the order in which it is to be served.
+// list appends all partitions of a session, in the order in which they are served.
 func (f *fetchSessions) list(s *fetchSession, to []fetchPart) []fetchPart {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -275,9 +280,9 @@ func partOf(p *sessionPartition) fetchPart {
 	}
 }
 
-// settle decides which partitions an incremental answer tells of (FetchSession.CachedPartition),
-// notes what it tells, and moves partitions that gave records behind the others, so that none
-// starves (KIP-74).
+// settle selects the partitions that an incremental response includes
+// (FetchSession.CachedPartition), and records the offsets sent. It moves partitions that returned
+// records to the back, so that none starves (KIP-74).
 func (f *fetchSessions) settle(s *fetchSession, parts []fetchPart, incremental bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -290,7 +295,8 @@ func (f *fetchSessions) settle(s *fetchSession, parts []fetchPart, incremental b
 			continue
 		}
 		c.highWatermark, c.lastStable, c.logStart = p.highWatermark, p.lastStable, p.logStart
-		c.told = p.code == codeNone && p.diverging == nil // after an error, or a cut, the next answer tells whatever there is
+		// after an error or a divergence, the next response must include the partition
+		c.told = p.code == codeNone && p.diverging == nil
 		if c.told {
 			c.knownStart = p.logStart
 		}

@@ -7,23 +7,28 @@ import (
 	"cairn/engine/broker/replica"
 )
 
-// followed is what a fetch session of another box has beside a client's: its requests look at
-// partitions of which there is news alone. A box follows thousands of partitions in one session,
-// and most are idle: what a request costs must not depend on those.
+// followed is the extra state of a follower's fetch session, which lets a request poll only the
+// partitions that have changed. A node follows thousands of partitions in one session and most are
+// idle, so the cost of a request must not depend on the idle ones.
 //
-// Each partition of the session is in one of three places: noted, to be looked at by the next look;
-// held by the request under way; or at rest, with a watcher at its replica, which notes it when
-// something moves. One that is held may be noted as well: something has moved since the last look
-// of its request.
+// Each partition of the session is in one of three states:
+//
+//   - noted: queued for the next poll;
+//   - held: owned by the in-flight request;
+//   - idle: a watcher on its replica notes it when the replica changes.
+//
+// A held partition is also noted if it has changed since its request last polled it.
 type followed struct {
-	mu     sync.Mutex          // protects what follows, and the fields of sessionPartition that say so; a leaf
-	noted  []*sessionPartition // those that are noted and not held
-	urgent bool                // one of them has been noted since the last look that is not to wait
-	wake   func()              // of the request that waits; nil: none
+	// protects the fields below and the follower fields of sessionPartition; no lock is taken while
+	// it is held
+	mu     sync.Mutex
+	noted  []*sessionPartition // the partitions that are noted and not held
+	urgent bool                // a partition was noted as urgent since the last poll
+	wake   func()              // wakes the parked request; nil if there is none
 	over   bool                // the session has ended
 }
 
-// note has a partition looked at; urgent wakes the request that waits.
+// note queues a partition for the next poll. If urgent is set, it also wakes the parked request.
 func (f *followed) note(c *sessionPartition, urgent bool) {
 	f.mu.Lock()
 	if f.over || c.gone {
@@ -46,7 +51,8 @@ func (f *followed) note(c *sessionPartition, urgent bool) {
 	}
 }
 
-// take gives what is noted to a request, which looks at it and once more at what it holds.
+// take hands the noted partitions to a request, which then polls them together with those that it
+// already holds.
 func (f *followed) take(held []fetchPart, each func(*sessionPartition)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -63,11 +69,12 @@ func (f *followed) take(held []fetchPart, each func(*sessionPartition)) {
 		each(c)
 	}
 	if f.noted = f.noted[:0]; cap(f.noted) > fetchKeepMax {
-		f.noted = nil // all of them were noted when the session began
+		f.noted = nil // release the large slice from the session's first request, which noted every partition
 	}
 }
 
-// park has wake called when something is urgent, at once if it is already.
+// park arranges for wake to be called when a partition is noted as urgent, or calls it now if one
+// already is.
 func (f *followed) park(wake func()) {
 	f.mu.Lock()
 	now := f.urgent
@@ -80,14 +87,14 @@ func (f *followed) park(wake func()) {
 	}
 }
 
-// unpark ends that.
+// unpark cancels park.
 func (f *followed) unpark() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.wake = nil
 }
 
-// watch has a partition noted when its replica shows another view than the one that was looked at.
+// watch arranges for a partition to be noted when its replica publishes a newer view than seen.
 func (f *followed) watch(ctx context.Context, c *sessionPartition, r Replica, seen *replica.View) {
 	f.mu.Lock()
 	if c.watcher != nil || c.gone || f.over {
@@ -108,12 +115,13 @@ func (f *followed) watch(ctx context.Context, c *sessionPartition, r Replica, se
 	r.Await(ctx, seen, w)
 }
 
-// giveBack ends what a request held: those that are at rest are left to their watchers, the others
-// are noted, or stay so.
-func (f *followed) giveBack(parts []fetchPart, rests func(*fetchPart) bool) {
+// giveBack releases the partitions that a request held. Unchanged, up-to-date partitions are left
+// to their watchers, and the others are noted for the next request.
+func (f *followed) giveBack(parts []fetchPart, upToDate func(*fetchPart) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, served := range []bool{false, true} { // what gave records comes behind the others, so that none starves
+	// partitions that returned records go last, so that none starves
+	for _, served := range []bool{false, true} {
 		for i := range parts {
 			p := &parts[i]
 			c := p.cached
@@ -121,7 +129,7 @@ func (f *followed) giveBack(parts []fetchPart, rests func(*fetchPart) bool) {
 				continue
 			}
 			c.held = false
-			if !c.gone && !f.over && (c.noted || c.watcher == nil || !rests(p)) {
+			if !c.gone && !f.over && (c.noted || c.watcher == nil || !upToDate(p)) {
 				c.noted = true
 				f.noted = append(f.noted, c)
 			}
@@ -129,7 +137,7 @@ func (f *followed) giveBack(parts []fetchPart, rests func(*fetchPart) bool) {
 	}
 }
 
-// forget lets go of a partition that the session has no more.
+// forget stops watching a partition that was removed from the session.
 func (f *followed) forget(c *sessionPartition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -137,7 +145,7 @@ func (f *followed) forget(c *sessionPartition) {
 	f.unwatch(c)
 }
 
-// end lets go of all partitions of a session.
+// end stops watching all partitions of a session.
 func (f *followed) end(s *fetchSession) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

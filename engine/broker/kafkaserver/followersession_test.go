@@ -214,7 +214,7 @@ func TestNewsBetweenTheLookAndTheAnswerAreToldNext(t *testing.T) {
 	before := look(nil)
 	rep.Vouch(second, 1, 1)
 	r.wait("the high watermark to be noted", noted)
-	f.giveBack(before, (*fetchPart).rests)
+	f.giveBack(before, (*fetchPart).upToDate)
 	after := look(nil)
 	if len(before) != 1 || before[0].highWatermark != 0 || len(after) != 1 || after[0].highWatermark != 1 {
 		t.Fatalf("looked at before: %+v, after: %+v", before, after)
@@ -225,7 +225,7 @@ func TestNewsBetweenTheLookAndTheAnswerAreToldNext(t *testing.T) {
 	rep.Vouch(second, 1, 2)
 	r.wait("the next high watermark to be noted", noted)
 	after = look(after)
-	f.giveBack(after, (*fetchPart).rests)
+	f.giveBack(after, (*fetchPart).upToDate)
 	if again := look(nil); len(after) != 1 || after[0].highWatermark != 2 || len(again) != 0 {
 		t.Fatalf("looked at last: %+v, and again: %+v", after, again)
 	}

@@ -119,11 +119,11 @@ func TestDamagedRequests(t *testing.T) {
 		c.write(frame)
 		// A Produce may have become one with acks=0, a Fetch a long poll: those need not be
 		// answered soon.
-		patience, quiet := 20*time.Second, frame[5] == wire.KeyProduce || frame[5] == wire.KeyFetch
+		waitCtx, quiet := 20*time.Second, frame[5] == wire.KeyProduce || frame[5] == wire.KeyFetch
 		if quiet {
-			patience = 20 * time.Millisecond
+			waitCtx = 20 * time.Millisecond
 		}
-		_ = c.conn.SetReadDeadline(time.Now().Add(patience))
+		_ = c.conn.SetReadDeadline(time.Now().Add(waitCtx))
 		if _, _, err := c.readFrame(); err != nil {
 			var ne net.Error
 			if errors.As(err, &ne) && ne.Timeout() && !quiet {

@@ -12,15 +12,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// workFactor times the length of a larger request without records is taken for what it needs to be
-// handled: a partition that takes 16 bytes in a Fetch takes some 250 here.
+// A request without records that is longer than workFree reserves workFactor times its length as
+// working memory. For example, a partition takes 16 bytes in a Fetch request and about 250 in its
+// handler.
 const (
 	workFactor = 16
 	workFree   = 64 << 10
 )
 
-// takeIn reads a frame, checks and decodes it. What it returns is in the queue.
-func (c *conn) takeIn(a *api, route wire.Header, length int) (*request, error) {
+// readRequest reads, validates and decodes a frame, and appends the request to the queue.
+func (c *conn) readRequest(a *api, route wire.Header, length int) (*request, error) {
 	s := c.server
 	cost := int64(wire.FrameCost(length))
 	if !a.records && length > workFree {
@@ -28,7 +29,7 @@ func (c *conn) takeIn(a *api, route wire.Header, length int) (*request, error) {
 	}
 	waited, ok := s.budget.take(cost, c.ctx.Done())
 	if !ok {
-		return nil, errors.New("no memory for the request")
+		return nil, errors.New("not enough memory for the request")
 	}
 	frame := s.frames.Get(length)
 	giveUp := func(err error) (*request, error) {
@@ -49,7 +50,7 @@ func (c *conn) takeIn(a *api, route wire.Header, length int) (*request, error) {
 	}
 	longer, ok := c.takeDecoded(decoded)
 	if !ok {
-		return giveUp(fmt.Errorf("%w: no memory to decode %s into %d bytes", errRefused, a.name, decoded))
+		return giveUp(fmt.Errorf("%w: not enough memory to decode the %s request, which needs %d bytes", errRefused, a.name, decoded))
 	}
 	cost += decoded
 	if err := decode(a, r.body, body); err != nil {
@@ -64,7 +65,8 @@ func (c *conn) takeIn(a *api, route wire.Header, length int) (*request, error) {
 	return r, nil
 }
 
-// expect sets the time by which a frame must have arrived, unless it is here already.
+// expect sets the read deadline for a frame of the given length, unless the frame is already
+// buffered.
 func (c *conn) expect(length int) {
 	if c.reader.Buffered() < 4+length {
 		slow := time.Duration(length/c.server.limits.FrameRateMin) * time.Second
@@ -72,7 +74,7 @@ func (c *conn) expect(length int) {
 	}
 }
 
-// parse takes header and body apart and makes the request.
+// parse splits a frame into header and body, prescans the body, and creates the request.
 func (c *conn) parse(a *api, frame *wire.Frame) (body []byte, decoded int64, r *request, err error) {
 	route := wire.ParseRoute(frame.B)
 	h, body, err := wire.ParseHeader(frame.B, a.schema.Flexible(route.Version))
@@ -94,13 +96,13 @@ func (c *conn) parse(a *api, frame *wire.Frame) (body []byte, decoded int64, r *
 	return body, decoded, r, nil
 }
 
-// decodeWait is how long a request waits for the memory that it decodes into. It holds its frame
-// meanwhile, so all who wait could wait for each other: after this time it is refused and its frame
-// comes free.
+// decodeWait is how long a request waits for the memory to decode into. It holds its frame
+// meanwhile, so waiting requests could deadlock. After this timeout, the request is rejected and
+// its frame is released.
 const decodeWait = 5 * time.Second
 
-// decodedFree is what a request may decode into without asking: handlers take more than that
-// themselves.
+// decodedFree is the decoded size up to which a request does not wait for the budget. Handlers
+// themselves allocate more than that.
 const decodedFree = 64 << 10
 
 func (c *conn) takeDecoded(n int64) (waited time.Duration, ok bool) {
@@ -120,9 +122,9 @@ func decode(a *api, req kmsg.Request, body []byte) error {
 	return req.ReadFrom(body)
 }
 
-// unknownApiVersions answers an ApiVersions of a version from the future: it is not parsed, and
-// answered at version 0 with error 35 and the list of what is served, from which every client finds
-// its way (KIP-511, RequestContext.java).
+// unknownApiVersions handles an ApiVersions request whose version is too new. It skips the body,
+// and responds at version 0 with UNSUPPORTED_VERSION and the supported versions, which every client
+// can parse (KIP-511, RequestContext.java).
 func (c *conn) unknownApiVersions(a *api, route wire.Header, length int) error {
 	if err := c.waitTurn(a, 0); err != nil {
 		return err
@@ -136,7 +138,8 @@ func (c *conn) unknownApiVersions(a *api, route wire.Header, length int) error {
 	return nil
 }
 
-// answerUnread answers a request that was read past, behind those in front of it.
+// answerUnread queues the response to a request whose body was skipped, after the responses to
+// earlier requests.
 func (c *conn) answerUnread(a *api, route wire.Header, resp kmsg.Response) {
 	r := &request{conn: c, api: a, version: route.Version, correlation: route.Correlation, inline: true, arrived: c.server.deps.Clock.Now().Mono}
 	c.mu.Lock()

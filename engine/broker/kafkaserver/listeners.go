@@ -12,37 +12,38 @@ import (
 	"cairn/platform/sockio"
 )
 
-// ListenerConfig is one listener.
+// ListenerConfig configures one listener.
 type ListenerConfig struct {
-	// Name of the listener in upper case, such as PLAINTEXT: clients are shown the addresses that
-	// brokers have under the same name.
+	// Name is the listener's name in upper case, such as PLAINTEXT. Clients are given the addresses
+	// of the other brokers' listeners with the same name.
 	Name string
-	// Address to listen on, host:port; port 0 takes any.
+	// Address is the host:port to listen on. Port 0 picks a free port.
 	Address string
-	// AdvertisedHost and AdvertisedPort are what clients are told. Empty and 0 mean the address
-	// that the client came in on, which is right wherever no address translation stands between.
+	// AdvertisedHost and AdvertisedPort are the address given to clients. Empty and 0 mean the
+	// address that the client connected to, which is correct unless there is NAT in between.
 	AdvertisedHost string
 	AdvertisedPort int32
-	// Login are the mechanisms by which clients log in, of those of package access; nil: whoever
-	// connects is served.
+	// Login lists the enabled SASL mechanisms, as named in package access. If it is nil, the
+	// listener does not use SASL.
 	Login []string
-	// Token checks access tokens, where access.OAuthBearer is among them.
+	// Token validates access tokens if Login includes access.OAuthBearer.
 	Token access.TokenCheck
-	// TLS says how the listener speaks TLS; nil: it does not. Where clients do not log in, they are
-	// whom their certificates say.
+	// TLS configures TLS, and is nil for an unencrypted listener. Without SASL, clients are
+	// identified by their certificates.
 	TLS TLS
 }
 
-// TLS is how a listener speaks it, and whom it takes a client for: *authority.Policy.
+// TLS provides a listener's TLS configuration and maps client certificates to identities.
+// *authority.Policy implements it.
 type TLS interface {
-	// Config is the server's end of all connections. It judges the clients' certificates.
+	// Config returns the server-side TLS configuration, which also verifies client certificates.
 	Config() *tls.Config
-	// Client is who has shown a certificate; nil: nobody has.
+	// Client returns the identity in the client's certificate, or nil if it presented none.
 	Client(tls.ConnectionState) (*access.Client, error)
 }
 
-// strangersShare is how many connections may not have logged in yet, as a part of ConnectionsMax.
-const strangersShare = 8
+// unauthenticatedShare limits unauthenticated connections to ConnectionsMax/unauthenticatedShare.
+const unauthenticatedShare = 8
 
 type listener struct {
 	config ListenerConfig
@@ -56,7 +57,7 @@ func (s *Server) openListeners() {
 		door.FullAddress: m.Counter("cairn_kafka_connections_refused_total", "reason", "address"),
 	}
 	places := &door.Places{
-		Max: s.limits.ConnectionsMax, PerAddressMax: s.limits.ConnectionsPerAddressMax, StrangersMax: max(s.limits.ConnectionsMax/strangersShare, 1),
+		Max: s.limits.ConnectionsMax, PerAddressMax: s.limits.ConnectionsPerAddressMax, StrangersMax: max(s.limits.ConnectionsMax/unauthenticatedShare, 1),
 	}
 	for _, lc := range s.cfg.Listeners {
 		l := &listener{config: lc}
@@ -67,13 +68,13 @@ func (s *Server) openListeners() {
 		if lc.TLS != nil {
 			cfg.Handshake = overTLS(lc.TLS.Config())
 		}
-		cfg.Handshake, cfg.HandshakeTimeout = s.caughtUp.before(paced(s, cfg.Handshake)), loginTime
-		l.door = door.New(cfg, func(g *door.Guest) { s.welcome(l, g) })
+		cfg.Handshake, cfg.HandshakeTimeout = s.caughtUp.before(limitConnectionRate(s, cfg.Handshake)), loginTime
+		l.door = door.New(cfg, func(g *door.Guest) { s.serveAccepted(l, g) })
 		s.listeners = append(s.listeners, l)
 	}
 }
 
-// overTLS is a handshake whose certificates the configuration judges.
+// overTLS returns a TLS handshake that uses cfg, which also verifies client certificates.
 func overTLS(cfg *tls.Config) door.Handshake {
 	return func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
 		t := tls.Server(sockio.NewRecords(c), cfg)
@@ -81,15 +82,16 @@ func overTLS(cfg *tls.Config) door.Handshake {
 	}
 }
 
-// welcome serves a connection that has come in at a listener.
-func (s *Server) welcome(l *listener, g *door.Guest) {
+// serveAccepted serves a connection that a listener has accepted.
+func (s *Server) serveAccepted(l *listener, g *door.Guest) {
 	s.accepted.Inc()
 	c := newConn(s, l, g.Conn)
-	if c.asksLogin() {
+	if c.requiresSASL() {
 		c.login.known = g.Known
 	} else if t, ok := g.Conn.(*tls.Conn); ok {
 		who, err := l.config.TLS.Client(t.ConnectionState())
-		if err != nil || !g.Known() { // deleted since the handshake, or one more than may be there
+		// the user was deleted after the handshake, or the connection limit is reached
+		if err != nil || !g.Known() {
 			c.cancel()
 			return
 		}
@@ -100,11 +102,11 @@ func (s *Server) welcome(l *listener, g *door.Guest) {
 
 func (s *Server) closeListeners() {
 	for _, l := range s.listeners {
-		_ = l.door.Close() // who came in goes on
+		_ = l.door.Close() // accepted connections stay open
 	}
 }
 
-// Address is where the listener of that name listens, nil if there is none.
+// Address returns the bound address of the named listener, or nil if there is no such listener.
 func (s *Server) Address(name string) net.Addr {
 	for _, l := range s.listeners {
 		if l.config.Name == name {
@@ -114,7 +116,7 @@ func (s *Server) Address(name string) net.Addr {
 	return nil
 }
 
-// advertised is where clients of a connection reach this box.
+// advertised returns the address of this node to advertise to the connection's client.
 func (c *conn) advertised() (host string, port int32) {
 	host, port = c.listener.config.AdvertisedHost, c.listener.config.AdvertisedPort
 	if host == "" {

@@ -5,19 +5,19 @@ import (
 	"strconv"
 )
 
-// localListener names what comes in at a node's unix socket. Nobody registers an address under it:
-// its clients are told LocalHost, and whoever opens their connections knows the way.
+// localListener is the pseudo-listener for connections to a node's unix socket. Brokers register no
+// address for it. Its clients are given LocalHost names, which their dialer resolves.
 var localListener = &listener{config: ListenerConfig{Name: "LOCAL"}}
 
-// localPort goes with LocalHost, since no client takes port 0.
+// localPort is the dummy port advertised with LocalHost. Clients reject port 0.
 const localPort = 1
 
-// LocalHost is the address of a broker for clients of a unix socket.
+// LocalHost returns the host name under which a broker is advertised to unix socket clients.
 func LocalHost(broker int32) string { return "node-" + strconv.Itoa(int(broker)) }
 
-// ServeLocal serves a client that came in at the unix socket of this node, or of another one that
-// has passed it on. It needs no login and may do everything. ServeLocal returns when the connection
-// has ended, at the latest with the server.
+// ServeLocal serves a client of this node's unix socket, or one that another node has forwarded
+// from its unix socket. The client is not authenticated and has full access. ServeLocal returns
+// when the connection closes, at the latest when the server stops.
 func (s *Server) ServeLocal(nc net.Conn) {
 	c := newConn(s, localListener, nc)
 	c.localHost, c.localPort = LocalHost(s.cfg.BrokerID), localPort

@@ -13,39 +13,40 @@ import (
 	"cairn/platform/sockio"
 )
 
-// login is how far the client of a connection has proved who it is, where its listener asks for
-// that. It belongs to the reading goroutine, but for who.
+// login is the authentication state of a connection. Except for its atomic fields, only the reader
+// goroutine uses it.
 type login struct {
-	attempt *access.Login                 // under way since a handshake; nil: none
-	raw     bool                          // the attempt's messages come without requests around them (SaslHandshake 0)
-	who     atomic.Pointer[access.Client] // nil until the client has logged in
-	began   time.Duration                 // the last handshake; this and the next on the server's monotonic clock
-	lasts   time.Duration                 // how long the last login counts; 0: for ever
-	until   time.Duration                 // when the client must have logged in again; 0: never
-	byToken bool                          // by a delegation token, which gives no right to others
-	failed  error                         // why the connection ends once the answer has left
-	use     atomic.Pointer[allowance]     // what the client may use, once it was asked
-	known   func() bool                   // takes a place among those who have logged in; false: there is none
+	attempt *access.Login                 // the SASL exchange in progress, or nil
+	raw     bool                          // SASL messages arrive without Kafka request headers (SaslHandshake version 0)
+	who     atomic.Pointer[access.Client] // nil until the client has authenticated
+	began   time.Duration                 // monotonic time of the last SaslHandshake
+	lasts   time.Duration                 // lifetime of the SASL session; 0 means unlimited
+	until   time.Duration                 // monotonic time by which the client must re-authenticate; 0 means never
+	byToken bool                          // authenticated with a delegation token, and so may not use the token APIs
+	failed  error                         // if set, the connection is closed with this error after the response is sent
+	use     atomic.Pointer[allowance]     // the client's cached quotas
+	known   func() bool                   // claims a slot for an authenticated connection; false if none is free
 }
 
-// errLogin ends a connection whose client does not prove who it is.
-var errLogin = errors.New("no login")
+// errLogin closes the connection of a client that fails to authenticate.
+var errLogin = errors.New("authentication failed")
 
 const (
-	// loginTime is how long a client that has yet to log in may be silent.
+	// loginTime is the idle timeout of an unauthenticated connection.
 	loginTime = 30 * time.Second
-	// loginAgainMin is how long a client that has logged in must wait before it does so again
+	// loginAgainMin is the minimum interval between two authentications on one connection
 	// (KafkaChannel.MIN_REAUTH_INTERVAL_ONE_SECOND_NANOS).
 	loginAgainMin = time.Second
 )
 
-// asksLogin tells whether clients must log in here.
-func (c *conn) asksLogin() bool { return len(c.listener.config.Login) > 0 }
+// requiresSASL reports whether the connection's listener requires SASL authentication.
+func (c *conn) requiresSASL() bool { return len(c.listener.config.Login) > 0 }
 
-// mayAsk tells whether a request may be taken in: before the login, and amid another one, only
-// those that lead to it. Nothing else is read of others, whatever their length.
-func (c *conn) mayAsk(key int16, length int) error {
-	if !c.asksLogin() {
+// checkAuthenticated returns an error if a request may not be read in the current authentication
+// state. Before authentication and during re-authentication, only ApiVersions, SaslHandshake and
+// SaslAuthenticate are allowed. The body of any other request is never read.
+func (c *conn) checkAuthenticated(key int16, length int) error {
+	if !c.requiresSASL() {
 		return nil
 	}
 	l := &c.login
@@ -53,46 +54,47 @@ func (c *conn) mayAsk(key int16, length int) error {
 	switch {
 	case key == wire.KeyApiVersions, key == keySASLHandshake, key == keySASLAuthenticate:
 		if most := c.server.limits.FrameBytesBeforeLoginMax; !in && length > most {
-			return fmt.Errorf("%w: %d bytes before the login, allowed %d", wire.ErrFrame, length, most)
+			return fmt.Errorf("%w: request of %d bytes exceeds the limit of %d for unauthenticated clients", wire.ErrFrame, length, most)
 		}
 		return nil
 	case !in, l.attempt != nil:
-		return fmt.Errorf("%w: another request before the login is complete", errLogin)
+		return fmt.Errorf("%w: the client sent a request before completing SASL authentication", errLogin)
 	case l.until != 0 && c.server.deps.Clock.Now().Mono > l.until:
-		return fmt.Errorf("%w: the client has not logged in again in time (connections.max.reauth.ms)", errLogin)
+		return fmt.Errorf("%w: the client did not re-authenticate in time (connections.max.reauth.ms)", errLogin)
 	}
 	return nil
 }
 
-// idle is how long the client may be silent; 0: for ever.
+// idle returns the connection's idle timeout. 0 means no timeout.
 func (c *conn) idle() time.Duration {
 	idle := c.server.settings().ConnectionsIdle
-	if c.asksLogin() && c.login.who.Load() == nil && (idle <= 0 || idle > loginTime) {
+	if c.requiresSASL() && c.login.who.Load() == nil && (idle <= 0 || idle > loginTime) {
 		return loginTime
 	}
 	return idle
 }
 
-// step carries the login on by a message of the client. After an error, which comes late so that
-// guessing takes its time, the connection ends.
+// step processes one SASL message from the client. An error closes the connection, and is delayed
+// to slow down password guessing.
 func (c *conn) step(message []byte) (answer []byte, err error) {
 	s, l := c.server, &c.login
 	answer, who, err := l.attempt.Step(message)
 	if was := l.who.Load(); err == nil && who != nil && was != nil && *was != *who {
-		err = errors.New("a client wants to become another user")
+		err = errors.New("the client tried to re-authenticate as a different user")
 	}
 	if err == nil && who != nil {
 		l.who.Store(who)
-		if !s.deps.Users.Is(*who) { // deleted meanwhile: whoever ended its connections has not seen this one
+		// the user was just deleted, and closeDeletedUsers may have missed this connection
+		if !s.deps.Users.Is(*who) {
 			err = errUserGone
 		}
 	}
 	if err == nil && who != nil && !l.known() {
-		err = errors.New("as many have logged in as may be connected")
+		err = errors.New("the limit of authenticated connections is reached")
 	}
 	if err != nil {
 		if errors.Is(err, access.ErrGuessed) {
-			s.unheard.Inc()
+			s.loginsBlocked.Inc()
 		} else {
 			s.notLoggedIn.Inc()
 		}
@@ -108,7 +110,7 @@ func (c *conn) step(message []byte) (answer []byte, err error) {
 		now := s.deps.Clock.Now()
 		l.lasts = s.cfg.LoginAgain
 		if ends := l.attempt.Ends; !ends.IsZero() && (l.lasts <= 0 || ends.Sub(now.Wall) < l.lasts) {
-			l.lasts = max(ends.Sub(now.Wall), time.Millisecond) // 0 would be for ever
+			l.lasts = max(ends.Sub(now.Wall), time.Millisecond) // 0 would mean unlimited
 		}
 		l.byToken = l.attempt.ByToken
 		l.attempt, l.raw, l.until = nil, false, 0
@@ -119,8 +121,8 @@ func (c *conn) step(message []byte) (answer []byte, err error) {
 	return answer, nil
 }
 
-// rawStep reads a message of a login that has no request around it, only its length in front, and
-// answers in the same way (SaslHandshake 0, KIP-43).
+// rawStep reads one length-prefixed SASL message without a Kafka request header, and responds in
+// the same format (SaslHandshake version 0, KIP-43).
 func (c *conn) rawStep() error {
 	if err := c.waitTurn(c.server.table.find(keySASLHandshake), 0); err != nil {
 		return err
@@ -132,7 +134,7 @@ func (c *conn) rawStep() error {
 	}
 	n := binary.BigEndian.Uint32(length[:])
 	if n > access.MessageMax {
-		return fmt.Errorf("%w: a login of %d bytes, allowed %d", wire.ErrFrame, n, access.MessageMax)
+		return fmt.Errorf("%w: SASL message of %d bytes exceeds the limit of %d", wire.ErrFrame, n, access.MessageMax)
 	}
 	message := make([]byte, n)
 	if _, err := io.ReadFull(c.reader, message); err != nil {
@@ -148,8 +150,9 @@ func (c *conn) rawStep() error {
 
 var errUserGone = fmt.Errorf("%w: the user was deleted", errLogin)
 
-// endGone ends the connections of deleted users after each change, until the server stops.
-func (s *Server) endGone(changes <-chan struct{}) {
+// closeDeletedUsers closes the connections of deleted users whenever the users change. It runs
+// until the server stops.
+func (s *Server) closeDeletedUsers(changes <-chan struct{}) {
 	for {
 		select {
 		case <-changes:

@@ -91,7 +91,7 @@ func TestRealClientLogsIn(t *testing.T) {
 	if in, out := r.loggedIn.Get(), r.notLoggedIn.Get(); in < 3 || out < 6 {
 		t.Errorf("counted %d logins, and %d refused", in, out)
 	}
-	if text := log.String(); !strings.Contains(text, "no login: ") || strings.Contains(text, "horse") || strings.Contains(text, "bert") {
+	if text := log.String(); !strings.Contains(text, "authentication failed: ") || strings.Contains(text, "horse") || strings.Contains(text, "bert") {
 		t.Errorf("the log says %s", text)
 	}
 }
@@ -113,8 +113,8 @@ func speak(t *testing.T, r *rig) speaker {
 	return speaker{c, t}
 }
 
-// say sends a request and reads the answer, if there is one before the connection ends.
-func (s speaker) say(req kmsg.Request, resp kmsg.Response) error {
+// logRejected sends a request and reads the answer, if there is one before the connection ends.
+func (s speaker) logRejected(req kmsg.Request, resp kmsg.Response) error {
 	s.t.Helper()
 	if _, err := s.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)); err != nil {
 		return err
@@ -144,7 +144,7 @@ func (s speaker) frame() ([]byte, error) {
 func (s speaker) handshake(version int16, mechanism string) (int16, error) {
 	req, resp := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLHandshakeResponse()
 	req.Version, req.Mechanism = version, mechanism
-	err := s.say(req, resp)
+	err := s.logRejected(req, resp)
 	return resp.ErrorCode, err
 }
 
@@ -166,7 +166,7 @@ func (s speaker) begin() {
 func (s speaker) authenticate(message string) (*kmsg.SASLAuthenticateResponse, error) {
 	req, resp := kmsg.NewPtrSASLAuthenticateRequest(), kmsg.NewPtrSASLAuthenticateResponse()
 	req.Version, req.SASLAuthBytes = 2, []byte(message)
-	return resp, s.say(req, resp)
+	return resp, s.logRejected(req, resp)
 }
 
 func (s speaker) login() *kmsg.SASLAuthenticateResponse {
@@ -188,7 +188,7 @@ func TestNothingBeforeTheLogin(t *testing.T) {
 		a := &r.table[i]
 		s, req := speak(t, r), a.new()
 		req.SetVersion(a.max)
-		err := s.say(req, kmsg.ResponseForKey(a.key))
+		err := s.logRejected(req, kmsg.ResponseForKey(a.key))
 		open := a.key == wire.KeyApiVersions || a.key == keySASLHandshake || a.key == keySASLAuthenticate
 		if ended := errors.Is(err, io.EOF) || err != nil && strings.Contains(err.Error(), "reset"); ended == open {
 			t.Errorf("%s before the login: %v", a.name, err)
@@ -198,14 +198,14 @@ func TestNothingBeforeTheLogin(t *testing.T) {
 	if code, err := s.handshake(1, access.ScramSHA256); code != 0 || err != nil {
 		t.Fatal(code, err)
 	}
-	if err := s.say(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); err == nil {
+	if err := s.logRejected(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); err == nil {
 		t.Error("Metadata is answered amid a login")
 	}
 	s = speak(t, r)
 	if code, err := s.handshake(1, "GSSAPI"); code != kerr.UnsupportedSaslMechanism.Code || err != nil {
 		t.Errorf("GSSAPI: %d %v", code, err)
 	}
-	if err := s.say(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); err == nil {
+	if err := s.logRejected(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); err == nil {
 		t.Error("Metadata is answered after a mechanism that is not served")
 	}
 }
@@ -223,7 +223,7 @@ func TestLoginWithoutRequests(t *testing.T) {
 		if b, err := s.frame(); (err == nil) != ok || len(b) != 0 {
 			t.Errorf("%s: %q %v", secret, b, err)
 		}
-		if err := s.say(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); (err == nil) != ok {
+		if err := s.logRejected(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); (err == nil) != ok {
 			t.Errorf("%s: Metadata after it: %v", secret, err)
 		}
 	}
@@ -241,7 +241,7 @@ func TestClientsLogInAgain(t *testing.T) {
 	if code, err := s.handshake(1, access.Plain); code != kerr.IllegalSaslState.Code || err != nil {
 		t.Errorf("again at once: %d %v", code, err)
 	}
-	metadata := func() error { return s.say(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()) }
+	metadata := func() error { return s.logRejected(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()) }
 	if err := metadata(); err != nil {
 		t.Fatal(err)
 	}
@@ -293,7 +293,7 @@ func TestDeletedUsersConnectionsEnd(t *testing.T) {
 	if _, err := bert.frame(); err == nil || errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("after its user was deleted: %v", err)
 	}
-	if err := anna.say(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); err != nil {
+	if err := anna.logRejected(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); err != nil {
 		t.Errorf("another user: %v", err)
 	}
 }
@@ -351,7 +351,7 @@ func TestLoginWhereNoneIsAskedFor(t *testing.T) {
 	if resp, err := s.authenticate("x"); err != nil || resp.ErrorCode != kerr.IllegalSaslState.Code {
 		t.Errorf("%+v %v", resp, err)
 	}
-	if err := s.say(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); err != nil {
+	if err := s.logRejected(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); err != nil {
 		t.Error(err)
 	}
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// visible is the topic if clients may see it: a topic that is being deleted does not exist for
-// them.
+// visible returns t, or nil if t is being deleted. Clients must not see such topics.
 func visible(t *catalog.Topic) *catalog.Topic {
 	if t == nil || t.Deleting {
 		return nil
@@ -20,8 +19,8 @@ func visible(t *catalog.Topic) *catalog.Topic {
 	return t
 }
 
-// findTopic finds a topic by id where the version of the API has ids, else by name. The code says
-// why there is none.
+// findTopic looks up a topic by id or by name. If there is no such topic, it returns nil and an
+// error code.
 func findTopic(snap *catalog.Snapshot, name string, id [16]byte, byID bool) (*catalog.Topic, int16) {
 	if byID {
 		if t := visible(snap.TopicByID(catalog.UUID(id))); t != nil {
@@ -35,7 +34,8 @@ func findTopic(snap *catalog.Snapshot, name string, id [16]byte, byID bool) (*ca
 	return nil, kerr.UnknownTopicOrPartition.Code
 }
 
-// findLeader finds the local replica that leads a partition, and its present view.
+// findLeader returns the local replica of a partition and its current view, or an error code if
+// that replica is not the leader.
 func (s *Server) findLeader(t *catalog.Topic, p int32) (Replica, *replica.View, int16) {
 	rep, v, code := s.findReplica(t, p)
 	if code == codeNone && !v.Leader {
@@ -44,8 +44,7 @@ func (s *Server) findLeader(t *catalog.Topic, p int32) (Replica, *replica.View, 
 	return rep, v, code
 }
 
-// findReplica finds the local replica of a partition, whether it leads or follows, and its present
-// view.
+// findReplica returns the local replica of a partition, leader or follower, and its current view.
 func (s *Server) findReplica(t *catalog.Topic, p int32) (Replica, *replica.View, int16) {
 	if t.Partition(p) == nil {
 		return nil, nil, kerr.UnknownTopicOrPartition.Code
@@ -53,11 +52,11 @@ func (s *Server) findReplica(t *catalog.Topic, p int32) (Replica, *replica.View,
 	rep, err := s.deps.Replicas.Lookup(t.Name, p)
 	switch {
 	case errors.Is(err, topics.ErrUnknown):
-		return nil, nil, kerr.NotLeaderForPartition.Code // the partition is there, but not on this box
+		return nil, nil, kerr.NotLeaderForPartition.Code // the partition exists, but not on this node
 	case err != nil:
 		return nil, nil, s.codeOf(err)
 	case rep.TopicID() != seglog.ID(t.ID):
-		return nil, nil, kerr.NotLeaderForPartition.Code // a topic of that name was deleted and created anew
+		return nil, nil, kerr.NotLeaderForPartition.Code // the topic was deleted and recreated
 	}
 	v := rep.View()
 	if v.Err != nil {
@@ -66,10 +65,10 @@ func (s *Server) findReplica(t *catalog.Topic, p int32) (Replica, *replica.View,
 	return rep, v, codeNone
 }
 
-// nearer is an in-sync replica in the client's rack that it is to read from instead of this leader
-// (KIP-392, RackAwareReplicaSelector); ok is false where there is none, or this box is one.
-// Everything below the high watermark is on all that are in sync.
-func (s *Server) nearer(snap *catalog.Snapshot, t *catalog.Topic, partition int32, rack string) (id int32, ok bool) {
+// preferredReplica returns an in-sync replica in the client's rack to fetch from instead of this
+// leader (KIP-392, RackAwareReplicaSelector). ok is false if there is none, or if this node is in
+// that rack. Every in-sync replica has all records below the high watermark.
+func (s *Server) preferredReplica(snap *catalog.Snapshot, t *catalog.Topic, partition int32, rack string) (id int32, ok bool) {
 	own := snap.Broker(s.cfg.BrokerID)
 	p := t.Partition(partition)
 	if p == nil || own == nil || own.Rack == rack {
@@ -83,7 +82,7 @@ func (s *Server) nearer(snap *catalog.Snapshot, t *catalog.Topic, partition int3
 	return -1, false
 }
 
-// node is where clients reach a broker.
+// node is a broker's address as advertised to clients.
 type node struct {
 	id   int32
 	host string
@@ -91,9 +90,9 @@ type node struct {
 	rack *string
 }
 
-// nodes are the live brokers under the addresses of the listener that the client came in on. This
-// box is among them even before its registration is seen, so that a client that asks early has
-// somebody to ask again.
+// nodes returns the live brokers with their addresses for the listener that the client connected
+// to. This node is included even before its registration reaches the catalog, so that an early
+// client has a broker to retry with.
 func (s *Server) nodes(c *conn, snap *catalog.Snapshot) []node {
 	list := make([]node, 0, snap.BrokerCount()+1)
 	self := false
@@ -113,7 +112,7 @@ func (s *Server) nodes(c *conn, snap *catalog.Snapshot) []node {
 				n.host = s.cfg.PeerHost(b.ID, c.localHost)
 			}
 			if !ok || n.host == "" {
-				continue // that broker cannot be reached by who came in here
+				continue // that broker has no address for this listener
 			}
 		}
 		list = append(list, n)
@@ -126,8 +125,8 @@ func (s *Server) nodes(c *conn, snap *catalog.Snapshot) []node {
 	return list
 }
 
-// controllerID is a live broker to send admin requests to: the controller's if it has a broker,
-// else this one, which forwards.
+// controllerID returns a live broker for admin requests: the controller if its node is a registered
+// broker, and otherwise this broker, which forwards them.
 func (s *Server) controllerID(snap *catalog.Snapshot) int32 {
 	if snap.ControllerID >= 0 && snap.Broker(snap.ControllerID) != nil {
 		return snap.ControllerID
@@ -135,8 +134,8 @@ func (s *Server) controllerID(snap *catalog.Snapshot) int32 {
 	return s.cfg.BrokerID
 }
 
-// currentLeader tells a client that asked the wrong box who leads (KIP-951); ok is false when
-// nobody else does.
+// currentLeader returns the leader to report to a client that sent its request to the wrong node
+// (KIP-951). ok is false if code is not a leadership error or the partition has no leader.
 func (s *Server) currentLeader(snap *catalog.Snapshot, t *catalog.Topic, p int32, code int16) (leader, epoch int32, ok bool) {
 	if code != kerr.NotLeaderForPartition.Code && code != kerr.FencedLeaderEpoch.Code || t == nil {
 		return -1, -1, false

@@ -9,7 +9,8 @@ import (
 	"cairn/engine/broker/group"
 )
 
-// confirmWaitMax outlasts an election in the ensemble. After it, the client looks for another node.
+// confirmWaitMax is how long a read waits for the catalog to catch up. It is longer than an
+// election in the ensemble. After it, the client gets NOT_COORDINATOR and looks for another node.
 const confirmWaitMax = 2 * time.Second
 
 // offsetReader reads committed offsets for one request.
@@ -24,7 +25,8 @@ type offsetReader struct {
 	checked, current bool
 }
 
-// fetch calls done once. It may block the connection's goroutine, for confirmWaitMax per request.
+// fetch reads the offsets and calls done once. It may block the connection's reader goroutine for
+// up to confirmWaitMax per request.
 func (o *offsetReader) fetch(q *group.FetchOffsets, done func(group.Answer)) {
 	if !o.checked {
 		o.checked, o.current = true, o.awaitCatalog()
@@ -36,7 +38,8 @@ func (o *offsetReader) fetch(q *group.FetchOffsets, done func(group.Answer)) {
 	o.s.deps.Groups.Ask(o.r.context(), q, done)
 }
 
-// awaitCatalog reports whether the catalog shows every election that came before the request.
+// awaitCatalog waits until the catalog reflects every election that preceded the request, and
+// reports whether it succeeded.
 func (o *offsetReader) awaitCatalog() bool {
 	deps := &o.s.deps
 	if deps.Serving != nil && !deps.Serving() {

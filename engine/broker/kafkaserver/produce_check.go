@@ -14,30 +14,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Refusals of a batch that have codes of their own on the Produce path.
+// Batch validation errors that produceCode maps to specific error codes.
 var (
 	errCompression = errors.New("zstd needs Produce version 7 or later")
-	errSegment     = errors.New("batch longer than a segment")
+	errSegment     = errors.New("batch is larger than a segment")
 	errTimestamp   = errors.New("timestamp out of range")
 )
 
 // zstdVersion is the first Produce version whose clients know zstd (KIP-110).
 const zstdVersion = 7
 
-// checkProduced checks what a producer sent for one partition, as far as no partition state is
-// needed (ProduceRequest.validateRecords, LogValidator): exactly one whole v2 batch, its size, CRC
-// and header, and the records. Compressed records are looked at only where unseen says so. A wrong
-// max timestamp in the header is corrected in place. It tells whether the batch belongs to a
-// transaction.
+// checkProduced performs the checks on one partition's data that need no partition state
+// (ProduceRequest.validateRecords, LogValidator). The data must be exactly one complete v2 batch
+// with a valid size, CRC, header and records. Compressed records are not checked if trustsHeader
+// returns true. A wrong max timestamp in the header is corrected in place. The result reports
+// whether the batch is transactional.
 func (s *Server) checkProduced(b []byte, t *catalog.Topic, version int16, now clock.Now) (transactional bool, err error) {
 	h, err := batch.Parse(b)
 	switch {
 	case errors.Is(err, batch.ErrTruncated), errors.Is(err, batch.ErrMagic):
-		return false, fmt.Errorf("%w: not a batch of format 2: %w", batch.ErrInvalid, err)
+		return false, fmt.Errorf("%w: not a record batch of format version 2: %w", batch.ErrInvalid, err)
 	case err != nil:
 		return false, err
 	case h.Size() != len(b):
-		return false, fmt.Errorf("%w: batch of %d bytes in %d: a produced partition holds exactly one", batch.ErrInvalid, h.Size(), len(b))
+		return false, fmt.Errorf("%w: the batch has %d bytes but the partition's data has %d: a Produce request must have exactly one batch per partition", batch.ErrInvalid, h.Size(), len(b))
 	}
 	set := t.Settings
 	codec := h.Attributes.Codec()
@@ -53,22 +53,24 @@ func (s *Server) checkProduced(b []byte, t *catalog.Topic, version int16, now cl
 	if err := batch.VerifyCRC(b); err != nil {
 		return false, err
 	}
-	if codec != batch.None && s.unseen(set, &h, now) {
+	if codec != batch.None && s.trustsHeader(set, &h, now) {
 		return h.Attributes.Transactional(), nil
 	}
 	return h.Attributes.Transactional(), s.checkRecords(&h, b, set, now)
 }
 
-// unseen says whether a compressed batch is appended without a look at its records, because its
-// header can do no harm:
+// trustsHeader reports whether a compressed batch can be appended without decompressing it, because
+// a wrong header could do no harm. That requires all of the following:
 //
-//   - The topic is not compacted. Compaction would remove records without a key.
-//   - The max timestamp is at most seglog.TimestampDoubt old. Retention and look-ups by time allow for that much.
-//   - It is not so far ahead that retention would ignore it, and no timestamp has to be refused. The header names the greatest, and not
-//     the least. A clock that nobody sets refuses none.
+//   - The topic is not compacted, since compaction would drop records without a key.
+//   - The max timestamp is at most seglog.TimestampDoubt old. Retention and lookups by timestamp
+//     tolerate an error of that size.
+//   - The max timestamp is not so far ahead that retention would ignore it or the topic would
+//     reject it, and the topic has no limit on old timestamps, which the header cannot show. This
+//     condition does not apply while the clock is untrusted.
 //
-// A topic with LogAppendTime has its batches stamped, whatever they say.
-func (s *Server) unseen(set *settings.Topic, h *batch.Header, now clock.Now) bool {
+// The timestamp conditions do not apply with LogAppendTime, which overwrites the batch's timestamp.
+func (s *Server) trustsHeader(set *settings.Topic, h *batch.Header, now clock.Now) bool {
 	ms := now.UnixMilli()
 	switch {
 	case set.ValidateCompressed || set.Compact:
@@ -85,8 +87,8 @@ func (s *Server) unseen(set *settings.Topic, h *batch.Header, now clock.Now) boo
 	return h.MaxTimestamp <= ms+ahead.Milliseconds() && !limited(set.TimestampBeforeMax) || !s.goodClock(now)
 }
 
-// checkRecords walks the records, unpacking them if they are compressed, and corrects the header's
-// max timestamp. At most a few batches are unpacked at a time.
+// checkRecords validates the records, decompressing them if necessary, and corrects the header's
+// max timestamp. At most openersMax batches are decompressed at a time.
 func (s *Server) checkRecords(h *batch.Header, b []byte, set *settings.Topic, now clock.Now) error {
 	records := b[batch.HeaderSize:]
 	if h.Attributes.Codec() != batch.None {
@@ -120,46 +122,47 @@ func (s *Server) checkRecords(h *batch.Header, b []byte, set *settings.Topic, no
 	return nil
 }
 
-// surveyRecords is checkRecords for what is too large to be unpacked here. Another replica's box
-// may have more memory, and compact it.
+// surveyRecords is checkRecords for a batch that is too large to decompress into memory on this
+// node. It must still be checked, because a replica on a node with more memory may compact it.
 func (s *Server) surveyRecords(h *batch.Header, b []byte, set *settings.Topic, now clock.Now) error {
 	own := h.OwnTimestamps()
 	sum, err := batch.Survey(&own, b)
 	allowed := timestampsOf(set, now.UnixMilli())
 	switch {
 	case errors.Is(err, batch.ErrTooLarge) && !set.Compact:
-		correct(h, b, set, now.UnixMilli()) // by our clock it does not go before its time
+		// use this node's time, so that retention does not delete the batch early
+		correct(h, b, set, now.UnixMilli())
 		return nil
 	case err != nil:
 		return err
 	case set.Compact && sum.NullKeys > 0:
 		return fmt.Errorf("%w: %d of %d records: %s", batch.ErrInvalid, sum.NullKeys, h.Count, keyless)
 	case !allowed.allow(sum.MinTimestamp, sum.MaxTimestamp) && s.goodClock(now):
-		return fmt.Errorf("%w: records from %s to %s: this topic takes %s", errTimestamp, date(sum.MinTimestamp), date(sum.MaxTimestamp), allowed)
+		return fmt.Errorf("%w: the records range from %s to %s, but this topic accepts %s", errTimestamp, date(sum.MinTimestamp), date(sum.MaxTimestamp), allowed)
 	}
 	correct(h, b, set, max(sum.MaxTimestamp, batch.NoTimestamp))
 	return nil
 }
 
-// correct writes the max timestamp into a header that says something else (LogValidator). With
-// LogAppendTime the replica does it, which knows when.
+// correct fixes a wrong max timestamp in the batch header (LogValidator). With LogAppendTime, the
+// replica sets the timestamp instead, when it appends the batch.
 func correct(h *batch.Header, b []byte, set *settings.Topic, timestamp int64) {
 	if set.TimestampType != settings.LogAppendTime && (h.MaxTimestamp != timestamp || h.Attributes.LogAppendTime()) {
 		batch.StampMaxTimestamp(b, timestamp)
 	}
 }
 
-// goodClock says whether timestamps may be refused by our clock.
+// goodClock reports whether the wall clock is trusted enough to reject timestamps.
 func (s *Server) goodClock(now clock.Now) bool {
 	return s.deps.GoodClock == nil || s.deps.GoodClock(now)
 }
 
-// produceCode is codeOf for refusals of a batch.
+// produceCode extends codeOf with the errors that are specific to Produce.
 func produceCode(s *Server, err error) int16 {
 	switch {
 	case errors.Is(err, partition.ErrOutOfOrderSequence) && s.deps.Serving != nil && !s.deps.Serving():
-		// The batches in front of it may have gone to a leader that this box has not heard of: the
-		// producer is to look for that, and not to believe that they are lost.
+		// The preceding batches may have gone to a new leader that this node does not know of. The
+		// producer should look for that leader rather than conclude that the batches are lost.
 		return kerr.NotLeaderForPartition.Code
 	case errors.Is(err, errCompression):
 		return kerr.UnsupportedCompressionType.Code
@@ -167,7 +170,8 @@ func produceCode(s *Server, err error) int16 {
 		return kerr.RecordListTooLarge.Code
 	case errors.Is(err, errTimestamp):
 		return kerr.InvalidTimestamp.Code
-	case errors.Is(err, batch.ErrInvalid): // before ErrMagic and ErrTruncated, which it may wrap
+	// must come before ErrMagic and ErrTruncated, which err may also wrap
+	case errors.Is(err, batch.ErrInvalid):
 		return kerr.InvalidRecord.Code
 	}
 	return s.codeOf(err)

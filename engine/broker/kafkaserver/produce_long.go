@@ -12,16 +12,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A Produce that is longer than this node has memory for is read past, and answered. Its batch is
-// MESSAGE_TOO_LARGE: Java's producer then splits it, and others tell their user. A closed
-// connection would have them send it again for minutes.
+// A Produce request that is too large for this node's memory is skipped rather than buffered, and
+// its oversized batch gets MESSAGE_TOO_LARGE. The Java producer then splits the batch, and other
+// clients report the error to the application. If the connection were closed instead, they would
+// retry for minutes.
 
-// longFrameMax is how long a Produce may be that is answered, in bytes: Kafka's default of
-// socket.request.max.bytes. A longer one ends its connection.
+// longFrameMax is the size in bytes of the largest Produce request that gets a response. It is
+// Kafka's default for socket.request.max.bytes. A larger request closes the connection.
 const longFrameMax = 100 << 20
 
-// refuseLong answers a Produce that is too long to be taken in. Nothing of it is kept but names and
-// numbers.
+// refuseLong responds to a Produce request that is too large to buffer. It keeps only the topic
+// names and partition numbers.
 func (c *conn) refuseLong(a *api, route wire.Header, length int) error {
 	if err := c.waitTurn(a, 0); err != nil {
 		return err
@@ -30,32 +31,32 @@ func (c *conn) refuseLong(a *api, route wire.Header, length int) error {
 	if _, err := c.reader.Discard(4); err != nil {
 		return err
 	}
-	p := passing{r: c.reader, left: length, flexible: a.schema.Flexible(route.Version)}
+	p := skipper{r: c.reader, left: length, flexible: a.schema.Flexible(route.Version)}
 	resp, acks := p.produce(route.Version, c.server.limits.FrameBytesMax)
 	if p.err != nil {
-		return fmt.Errorf("read past %s of %d bytes: %w", a.name, length, p.err)
+		return fmt.Errorf("skip %s request of %d bytes: %w", a.name, length, p.err)
 	}
-	tooLong := fmt.Errorf("%w: %s of %d bytes, allowed %d", wire.ErrFrame, a.name, length, c.server.limits.FrameBytesMax)
+	tooLong := fmt.Errorf("%w: %s request of %d bytes exceeds the limit of %d", wire.ErrFrame, a.name, length, c.server.limits.FrameBytesMax)
 	if acks == 0 || resp == nil {
 		return tooLong
 	}
-	c.server.say(c, "Kafka request refused", tooLong)
+	c.server.logRejected(c, "Kafka request refused", tooLong)
 	c.answerUnread(a, route, resp)
 	return nil
 }
 
-// passing reads a request past, field by field. The first error ends it.
-type passing struct {
+// skipper reads a request field by field, without buffering it. It stops at the first error.
+type skipper struct {
 	r        *bufio.Reader
-	left     int // bytes of the frame
+	left     int // unread bytes of the frame
 	flexible bool
 	err      error
 }
 
-// produce makes the answer to a request from its header on; nil where no single batch is to blame
-// for its length. A batch that takes half of what is allowed is too large; the others may be sent
-// again.
-func (p *passing) produce(version int16, allowed int) (resp *kmsg.ProduceResponse, acks int16) {
+// produce reads a Produce request, starting at its header, and builds the response. A batch larger
+// than half of allowed gets MESSAGE_TOO_LARGE, and the others get a retriable error. resp is nil if
+// no batch is that large.
+func (p *skipper) produce(version int16, allowed int) (resp *kmsg.ProduceResponse, acks int16) {
 	p.skip(wire.HeaderMin)
 	p.skip(max(int(int16(p.uint(2))), 0)) // the client id is never compact
 	p.tags()
@@ -64,7 +65,7 @@ func (p *passing) produce(version int16, allowed int) (resp *kmsg.ProduceRespons
 	p.skip(4)
 	resp = kmsg.NewPtrProduceResponse()
 	blamed := false
-	text := fmt.Sprintf("this node takes requests of up to %d bytes; more with a greater --memory", allowed)
+	text := fmt.Sprintf("the maximum request size on this node is %d bytes; raise --memory to increase it", allowed)
 	partitions := 0
 	for range max(p.length(4), 0) {
 		topic := kmsg.NewProduceResponseTopic()
@@ -105,17 +106,17 @@ func (p *passing) produce(version int16, allowed int) (resp *kmsg.ProduceRespons
 	return resp, acks
 }
 
-// longPartitionsMax is how many topics, and how many partitions, such a request may name.
+// longPartitionsMax is the maximum number of topics, and of partitions, in an oversized request.
 const longPartitionsMax = 1000
 
-func (p *passing) fail(what string) {
+func (p *skipper) fail(what string) {
 	if p.err == nil {
 		p.err = fmt.Errorf("%w: %s", wire.ErrBody, what)
 	}
 }
 
-// take counts n bytes of the frame.
-func (p *passing) take(n int) bool {
+// take accounts for n bytes of the frame, and reports whether they may be read.
+func (p *skipper) take(n int) bool {
 	if p.err == nil && (n < 0 || n > p.left) {
 		p.fail("a field is longer than the frame")
 	}
@@ -126,18 +127,18 @@ func (p *passing) take(n int) bool {
 	return true
 }
 
-func (p *passing) skip(n int) {
+func (p *skipper) skip(n int) {
 	if p.take(n) {
 		_, p.err = p.r.Discard(n)
 	}
 }
 
-// namesMax is the longest name of a topic that is kept, in bytes.
+// namesMax is the maximum length in bytes of a topic name in an oversized request.
 const namesMax = 1000
 
-func (p *passing) bytes(n int) []byte {
+func (p *skipper) bytes(n int) []byte {
 	if n > namesMax {
-		p.fail("a name is too long")
+		p.fail("a topic name is too long")
 	}
 	if !p.take(n) {
 		return nil
@@ -148,7 +149,7 @@ func (p *passing) bytes(n int) []byte {
 }
 
 // uint reads an integer of 2 or 4 bytes.
-func (p *passing) uint(size int) uint32 {
+func (p *skipper) uint(size int) uint32 {
 	b := p.bytes(size)
 	if len(b) < size {
 		return 0
@@ -159,9 +160,9 @@ func (p *passing) uint(size int) uint32 {
 	return binary.BigEndian.Uint32(b)
 }
 
-// length reads that of a string (2 bytes), of an array or of bytes (4); -1 is null. Flexible
-// versions write it as an unsigned varint, plus one.
-func (p *passing) length(size int) int {
+// length reads the length prefix of a string (size 2), or of an array or byte field (size 4). -1
+// means null. Flexible versions encode the length plus one as an unsigned varint.
+func (p *skipper) length(size int) int {
 	if p.flexible {
 		return int(p.uvarint()) - 1
 	}
@@ -171,7 +172,7 @@ func (p *passing) length(size int) int {
 	return int(int32(p.uint(4)))
 }
 
-func (p *passing) uvarint() (v uint32) {
+func (p *skipper) uvarint() (v uint32) {
 	for shift := 0; shift < 32; shift += 7 {
 		b := p.bytes(1)
 		if len(b) == 0 {
@@ -186,7 +187,7 @@ func (p *passing) uvarint() (v uint32) {
 	return 0
 }
 
-func (p *passing) tags() {
+func (p *skipper) tags() {
 	if !p.flexible {
 		return
 	}

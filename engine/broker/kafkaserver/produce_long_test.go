@@ -75,7 +75,7 @@ func FuzzTooLongProduce(f *testing.F) {
 		f.Add(kmsg.NewRequestFormatter(kmsg.FormatterClientID("c")).AppendRequest(nil, req, 1)[4:], flexible)
 	}
 	f.Fuzz(func(t *testing.T, b []byte, flexible bool) {
-		p := passing{r: bufio.NewReader(bytes.NewReader(b)), left: len(b), flexible: flexible}
+		p := skipper{r: bufio.NewReader(bytes.NewReader(b)), left: len(b), flexible: flexible}
 		resp, _ := p.produce(map[bool]int16{false: 3, true: 13}[flexible], 10)
 		if p.err == nil && p.left != 0 {
 			t.Errorf("%d bytes are left", p.left)

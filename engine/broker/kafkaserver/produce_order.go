@@ -9,28 +9,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// An idempotent producer has several batches under way on a connection. The first may be refused
-// because this node does not lead yet, and the next be looked at when it does. That one must not be
-// taken: a partition that knows nothing of a producer lets it begin anywhere, and then the first could
-// never come in. (Kafka's brokers let that happen.) So a connection remembers what was refused on it
-// before a replica saw it, and tells the replica of it.
+// An idempotent producer has several batches in flight on one connection. The first may be rejected
+// because this node is not the leader yet, while the second arrives just after it has become
+// leader. The second must be rejected too: a partition accepts any sequence number from an unknown
+// producer, so the retry of the first batch could never succeed. (Kafka's brokers have this
+// problem.) A connection therefore remembers the batches that were rejected before they reached a
+// replica, and passes them to the replica with later appends.
 
 const (
-	// refusedMax is how many partitions and producers a connection remembers.
+	// refusedMax is the maximum number of rejected batches that a connection remembers.
 	refusedMax = 1000
-	// refusedFor is how long: what was under way has been looked at by then. The producer may since have
-	// gone on at another node, whose records were deleted, and come back.
+	// refusedFor is how long a rejected batch is remembered. By then, all batches that were in
+	// flight with it have been handled. An older entry could be wrong: the producer may have
+	// continued on another leader, whose records were then deleted, and returned.
 	refusedFor = time.Minute
 )
 
-// sequenceOf is whose order a batch keeps.
+// sequenceOf identifies the sequence that a batch belongs to: one producer on one partition.
 type sequenceOf struct {
-	topic     string // or its id
+	topic     string // the topic's name or id
 	partition int32
 	producer  int64
 }
 
-// refusedFirst are the first batches that will come again. The reader's alone.
+// refusedFirst holds the first rejected batch of each sequence, which the producer will retry. Only
+// the reader goroutine uses it.
 type refusedFirst map[sequenceOf]refusedHeader
 
 type refusedHeader struct {
@@ -38,7 +41,8 @@ type refusedHeader struct {
 	at time.Duration
 }
 
-// note remembers a batch that is refused, unless it is behind one that is.
+// note remembers a batch that got a retriable error, unless an earlier batch of its sequence is
+// already remembered.
 func (f *refusedFirst) note(a *produceAppend) {
 	if e := kerr.TypedErrorForCode(a.out.ErrorCode); e == nil || !e.Retriable {
 		return
@@ -54,11 +58,11 @@ func (f *refusedFirst) note(a *produceAppend) {
 	if *f == nil || len(*f) >= refusedMax {
 		*f = refusedFirst{}
 	}
-	at.topic = strings.Clone(at.topic) // the request goes
+	at.topic = strings.Clone(at.topic) // the string points into the request's frame
 	(*f)[at] = refusedHeader{&h, now}
 }
 
-// before is the refused batch that an append is behind; nil as nearly always.
+// before returns the header of a rejected batch that must precede this append. It is usually nil.
 func (f refusedFirst) before(a *produceAppend) *batch.Header {
 	if len(f) == 0 {
 		return nil
@@ -75,7 +79,7 @@ func (f refusedFirst) before(a *produceAppend) *batch.Header {
 	case was.ProducerEpoch == h.ProducerEpoch && was.BaseSequence != h.BaseSequence && a.now()-was.at < refusedFor:
 		return was.Header
 	}
-	delete(f, at) // it has come again, the producer has begun anew, or its time is over
+	delete(f, at) // this is the retry, the producer has a new epoch, or the entry has expired
 	return nil
 }
 

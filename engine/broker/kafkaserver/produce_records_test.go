@@ -184,7 +184,7 @@ func TestAllRefusedRecordsAreNamed(t *testing.T) {
 			code    int16
 			reason  string
 		}{
-			{"compacted", keyless, 87, "without a key"},
+			{"compacted", keyless, 87, "has no key"},
 			{"recent", old, 32, "out of range"},
 		} {
 			b, err := x.builder.Build(nil)

@@ -9,14 +9,13 @@ import (
 	"cairn/engine/broker/settings"
 )
 
-// timestamps are the least and the greatest timestamp that a topic takes, in milliseconds since
-// 1970.
+// timestamps is the range of record timestamps that a topic accepts, in Unix milliseconds.
 type timestamps struct{ least, greatest int64 }
 
 var anyTimestamp = timestamps{math.MinInt64, math.MaxInt64}
 
-// timestampsOf compares with the leader's clock (KIP-937). A topic with LogAppendTime ignores what
-// producers say.
+// timestampsOf returns the accepted range relative to the leader's clock (KIP-937). A topic with
+// LogAppendTime accepts any timestamp, because it overwrites them.
 func timestampsOf(set *settings.Topic, nowMs int64) timestamps {
 	t := anyTimestamp
 	if set.TimestampType == settings.LogAppendTime {
@@ -31,49 +30,51 @@ func timestampsOf(set *settings.Topic, nowMs int64) timestamps {
 	return t
 }
 
-// limited is false for a negative limit, and for one that is longer than a time.Duration can tell.
+// limited reports whether d is a real limit. Negative and saturated durations mean unlimited.
 func limited(d time.Duration) bool { return d >= 0 && d < math.MaxInt64/2 }
 
-// allow reports whether all timestamps from least to greatest are taken. No timestamp, -1, always
-// is.
+// allow reports whether all timestamps from least to greatest are accepted. NoTimestamp (-1) is
+// always accepted.
 func (t timestamps) allow(least, greatest int64) bool {
 	return (least >= t.least || least == batch.NoTimestamp) && (greatest <= t.greatest || greatest == batch.NoTimestamp)
 }
 
-// refusedBatch is why a batch is refused, and because of which of its records (KIP-467): a client
-// sends the others again, or tells its user that nothing was wrong with them.
+// refusedBatch is the error for a rejected batch, with the records that caused it (KIP-467). The
+// client can resend the other records, or report to the application that they were valid.
 type refusedBatch struct {
 	err     error
 	records []refusedRecord
 }
 
-// refusedRecord is one of them, by its place in the batch.
+// refusedRecord identifies an invalid record by its index in the batch.
 type refusedRecord struct {
 	index int32
-	text  *string // nil where the text of the whole refusal will do
+	text  *string // nil if the batch's error message suffices
 }
 
 func (r *refusedBatch) Error() string { return r.err.Error() }
 func (r *refusedBatch) Unwrap() error { return r.err }
 
-// What a refusal names at most: records, and records with a text of their own.
+// Limits on the invalid records that one error lists, and on how many of them have their own
+// message.
 const (
 	refusedRecordsMax = 1 << 14
 	refusedTextsMax   = 100
 )
 
-const keyless = "record without a key: a topic with cleanup.policy=compact takes only records that have one"
+const keyless = "record has no key, but a topic with cleanup.policy=compact requires one"
 
-// refuse collects the records that a topic does not take: without a key where it is compacted, or
-// with a timestamp that is not allowed. The latter decide the code, as in Kafka
-// (LogValidator.processRecordErrors). Nil where there is none.
+// refuse returns an error that lists the records that the topic rejects: those without a key if it
+// is compacted, and those with a timestamp out of range. As in Kafka, a timestamp error determines
+// the error code (LogValidator.processRecordErrors). It returns nil if all records are valid.
 func refuse(h *batch.Header, records []byte, compact bool, allowed timestamps) error {
 	out := &refusedBatch{}
 	noKey := keyless
 	var first string
 	err := batch.ErrInvalid
 	index := int32(-1)
-	_ = batch.Walk(h, records, func(r *batch.Record) error { // they were walked before
+	// cannot fail: the records have already been parsed
+	_ = batch.Walk(h, records, func(r *batch.Record) error {
 		index++
 		ts := r.Timestamp(h)
 		text := &noKey
@@ -82,7 +83,7 @@ func refuse(h *batch.Header, records []byte, compact bool, allowed timestamps) e
 		case !allowed.allow(ts, ts):
 			err = errTimestamp
 			if len(out.records) < refusedTextsMax {
-				own := fmt.Sprintf("timestamp %d (%s) is out of range: this topic takes %s", ts, date(ts), allowed)
+				own := fmt.Sprintf("timestamp %d (%s) is out of range: this topic accepts %s", ts, date(ts), allowed)
 				text = &own
 			}
 		default:
@@ -109,12 +110,12 @@ func refuse(h *batch.Header, records []byte, compact bool, allowed timestamps) e
 func (t timestamps) String() string {
 	switch {
 	case t.least == math.MinInt64:
-		return "none after " + date(t.greatest)
+		return "timestamps up to " + date(t.greatest)
 	case t.greatest == math.MaxInt64:
-		return "none before " + date(t.least)
+		return "timestamps no earlier than " + date(t.least)
 	}
-	return "those from " + date(t.least) + " to " + date(t.greatest)
+	return "timestamps from " + date(t.least) + " to " + date(t.greatest)
 }
 
-// date shows a timestamp to people.
+// date formats a timestamp for error messages.
 func date(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04:05 UTC") }

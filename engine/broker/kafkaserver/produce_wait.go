@@ -7,37 +7,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A client that was told of a topic and its leader produces at once. Here two things may still be
-// missing:
+// A client produces as soon as it learns of a topic and its leader. This node may not be ready yet:
 //
-//   - This node has not applied yet what the client has seen on another one: catchUp.
-//   - It is to lead by the catalog, and opens the log or takes over: leader.
+//   - It has not applied the metadata that the client saw on another node (see catchUp).
+//   - The catalog names it as leader, but it is still opening the log or taking over (see leader).
 //
-// Both take milliseconds. A refusal would be retried by most clients, but with acks=0 the record
-// would be lost.
+// Both take milliseconds, so the request waits. Most clients would retry an error, but with acks=0
+// the records would be lost.
 //
-// The connection's own goroutine waits, so that the requests behind this one keep their order.
+// The wait blocks the connection's reader goroutine, so that later requests keep their order.
 
-// leaderWaitMax is how long one request may wait for all of that.
+// leaderWaitMax limits the total time that one Produce request spends in such waits.
 const leaderWaitMax = 5 * time.Second
 
-// wait waits for done, at most until the request's patience is over.
+// wait calls begin and waits for it to call done. It returns false if the request's leaderWaitMax
+// runs out first.
 func (p *produce) wait(begin func(ctx context.Context, done func())) bool {
-	if p.patience == nil {
-		p.patience, p.impatient = context.WithTimeout(p.r.context(), leaderWaitMax)
+	if p.waitCtx == nil {
+		p.waitCtx, p.cancelWait = context.WithTimeout(p.r.context(), leaderWaitMax)
 	}
 	done := make(chan struct{})
-	begin(p.patience, func() { close(done) })
+	begin(p.waitCtx, func() { close(done) })
 	select {
 	case <-done:
 		return true
-	case <-p.patience.Done():
+	case <-p.waitCtx.Done():
 		return false
 	}
 }
 
-// catchUp takes a catalog that shows all that any client may have seen, once for a request. It
-// reports whether that is a newer one.
+// catchUp replaces p.snap with a snapshot that includes all metadata that any client can have seen.
+// It does so at most once per request, and reports whether the snapshot changed.
 func (p *produce) catchUp() bool {
 	if p.recent || p.s.deps.Recent == nil {
 		return false
@@ -51,8 +51,8 @@ func (p *produce) catchUp() bool {
 	return p.snap != before
 }
 
-// leader finds the local replica that leads the append's partition, and waits for it where this
-// node is about to lead.
+// leader returns the local replica that leads the append's partition. It waits if this node is
+// about to become the leader.
 func (p *produce) leader(a *produceAppend) (Replica, int16) {
 	for waited := false; ; {
 		rep, _, code := p.s.findLeader(a.topic, a.out.Partition)

@@ -19,14 +19,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// What clients use is counted against their quotas (package quota), by each broker for itself, as in
-// Kafka. Whoever has used too much is told in the answer how long to wait. Clients wait then, and the
-// server reads no further request of that kind from their connections until it is over.
+// As in Kafka, each broker measures client usage against the quotas independently (package quota).
+// A client that exceeds a quota gets a throttle time in the response. Clients are expected to wait
+// that long, and the server reads no further requests of that kind from the connection in the
+// meantime.
 
-// quotas counts what clients use.
+// quotas measures client usage.
 type quotas struct {
 	meter  quota.Meter
-	waited [5]*observe.Counter // by kind: how often a client was made to wait
+	waited [5]*observe.Counter // how often clients were throttled, by quota kind
 }
 
 func (q *quotas) measure(m *observe.Metrics) {
@@ -35,18 +36,18 @@ func (q *quotas) measure(m *observe.Metrics) {
 	}
 }
 
-// allowance is what a connection's client may use, as it was last looked up.
+// allowance caches the quotas that apply to a connection's client.
 type allowance struct {
 	all    quota.Set
-	who    *access.Client // nil before the login
+	who    *access.Client // nil before authentication
 	client string
 	limits [4]quota.Limit
 }
 
-// limit is the client's quota of a kind.
+// limit returns the client's quota of kind k.
 func (c *conn) limit(k quota.Kind, clientID string) quota.Limit {
 	all := c.server.deps.Catalog.Current().Quotas
-	if all.Len() == 0 || c.isBox() || c.listener == localListener {
+	if all.Len() == 0 || c.isPeer() || c.listener == localListener {
 		return quota.Limit{}
 	}
 	a, who := c.login.use.Load(), c.login.who.Load()
@@ -65,17 +66,17 @@ func (c *conn) limit(k quota.Kind, clientID string) quota.Limit {
 }
 
 const (
-	// requestWaitMax is the longest wait for requests that took too much of the processor
+	// requestWaitMax is the maximum throttle time for the request (CPU time) quota
 	// (ClientRequestQuotaManager.maxThrottleTimeMs).
 	requestWaitMax = time.Second
-	// requestPause is how much longer than necessary such a client waits. It then has many requests
-	// served in one go. One at a time, each would wake an idle processor, which takes several times as
-	// long as the request itself.
+	// requestPause is added to the throttle time for the request quota, so that the client's next
+	// requests are served in a burst. Served one at a time, each request would wake an idle CPU,
+	// which costs several times as much as the request itself.
 	requestPause = 250 * time.Millisecond
 )
 
-// owes is how long the client has to wait before it uses more.
-func (c *conn) owes(k quota.Kind, clientID string) time.Duration {
+// throttleTime returns how long the client must wait because of its quota of kind k.
+func (c *conn) throttleTime(k quota.Kind, clientID string) time.Duration {
 	l := c.limit(k, clientID)
 	if l.Rate == 0 {
 		return 0
@@ -87,14 +88,14 @@ func (c *conn) owes(k quota.Kind, clientID string) time.Duration {
 	return wait
 }
 
-// pay waits until the client may go on with a request of that API.
-func (c *conn) pay(a *api) error {
-	wait := c.owes(quota.Request, c.clientID)
+// awaitThrottle blocks until the client's quotas allow another request of API a.
+func (c *conn) awaitThrottle(a *api) error {
+	wait := c.throttleTime(quota.Request, c.clientID)
 	switch a.key {
 	case 0:
-		wait = max(wait, c.owes(quota.Produce, c.clientID))
+		wait = max(wait, c.throttleTime(quota.Produce, c.clientID))
 	case 1:
-		wait = max(wait, c.owes(quota.Fetch, c.clientID))
+		wait = max(wait, c.throttleTime(quota.Fetch, c.clientID))
 	}
 	if wait == 0 {
 		return nil
@@ -109,13 +110,15 @@ func (c *conn) pay(a *api) error {
 	}
 }
 
-// errTooSoon ends a connection of an address that has had its quota of them.
-var errTooSoon = errors.New("more new connections have come from that address than its quota allows")
+// errConnectionRate closes a connection from an IP address that has exceeded its connection rate
+// quota.
+var errConnectionRate = errors.New("the client's IP address has exceeded its connection rate quota")
 
-// paced counts a new connection of an address, before anything costly is done for it. One too many is
-// held, and then closed, so that the address does not come back at once
+// limitConnectionRate wraps a handshake so that each new connection is first charged to its IP
+// address's quota, before any expensive work. A connection over the quota is delayed and then
+// closed, so that the client does not reconnect immediately
 // (ConnectionQuotas.recordIpConnectionMaybeThrottle).
-func paced(s *Server, next door.Handshake) door.Handshake {
+func limitConnectionRate(s *Server, next door.Handshake) door.Handshake {
 	return func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
 		if l := s.deps.Catalog.Current().Quotas.ForAddress(addrOf(c.RemoteAddr())); l.Rate != 0 {
 			now := s.deps.Clock.Now().Mono
@@ -125,7 +128,7 @@ func paced(s *Server, next door.Handshake) door.Handshake {
 				case <-time.After(min(wait, connectionWaitMax)):
 				case <-ctx.Done():
 				}
-				return nil, nil, errTooSoon
+				return nil, nil, errConnectionRate
 			}
 			s.quotas.meter.Charge(l, 1, now)
 		}
@@ -136,12 +139,13 @@ func paced(s *Server, next door.Handshake) door.Handshake {
 	}
 }
 
-// connectionWaitMax bounds how long a connection is held that came too soon: it has a place.
+// connectionWaitMax limits the delay of a connection over the quota, because it occupies a
+// connection slot.
 const connectionWaitMax = time.Second
 
-// uses writes down what the request's client has used, and has the answer tell it how long to wait.
-// It is called before the request is answered.
-func (r *request) uses(k quota.Kind, amount float64) {
+// recordUsage charges amount to the client's quota of kind k, and sets the response's throttle
+// time. It must be called before responding.
+func (r *request) recordUsage(k quota.Kind, amount float64) {
 	l := r.conn.limit(k, r.clientID)
 	if l.Rate == 0 {
 		return
@@ -153,26 +157,26 @@ func (r *request) uses(k quota.Kind, amount float64) {
 	}
 }
 
-// stint is some work for a client that has a quota of the processor's time. The zero stint is for
-// one that has none.
-type stint struct {
+// cpuTimer measures the CPU time spent for a client that has a request quota. It is zero for a
+// client without one.
+type cpuTimer struct {
 	limit         quota.Limit
 	began, thread time.Duration
 }
 
-// begin starts a stint for the client.
-func (c *conn) begin(clientID string) stint {
+// begin starts measuring CPU time for the client.
+func (c *conn) begin(clientID string) cpuTimer {
 	l := c.limit(quota.Request, clientID)
 	if l.Rate == 0 {
-		return stint{}
+		return cpuTimer{}
 	}
-	return stint{limit: l, began: c.server.deps.Clock.Now().Mono, thread: clock.Thread()}
+	return cpuTimer{limit: l, began: c.server.deps.Clock.Now().Mono, thread: clock.Thread()}
 }
 
-// took returns how long the processor has worked since the beginning, and what time it is now. On a
-// busy machine more time has passed than that. When the goroutine has moved to another thread, the
-// work is not known: the time that has passed counts then, up to unknown.
-func (s *stint) took(c clock.Clock, unknown time.Duration) (worked, now time.Duration) {
+// took returns the CPU time used since begin, and the current time. On a busy machine, the CPU time
+// is less than the elapsed time. If the goroutine has moved to another thread, the CPU time is not
+// known, and the elapsed time is used instead, capped at unknown.
+func (s *cpuTimer) took(c clock.Clock, unknown time.Duration) (worked, now time.Duration) {
 	worked = clock.Thread() - s.thread
 	now = c.Now().Mono
 	if passed := now - s.began; worked < 0 || worked > passed {
@@ -181,32 +185,33 @@ func (s *stint) took(c clock.Clock, unknown time.Duration) (worked, now time.Dur
 	return worked, now
 }
 
-// handled writes down what it took to handle a request.
-func (c *conn) handled(s stint) {
+// chargeHandler charges the CPU time of a request's handler to the client's request quota.
+func (c *conn) chargeHandler(s cpuTimer) {
 	if s.limit.Rate != 0 {
 		worked, now := s.took(c.server.deps.Clock, time.Hour)
 		c.charge(s.limit, worked, now)
 	}
 }
 
-// carried writes down what it took to send answers, and to read the requests. The latter cannot be
-// timed, because it waits for the client. Kafka counts both, too (KIP-124).
-func (c *conn) carried(s stint, bytes int64) {
+// chargeIO charges the CPU time for sending responses and reading their requests, as Kafka does
+// (KIP-124). Reading cannot be timed, because it includes waiting for the client, so it is
+// estimated from the send time.
+func (c *conn) chargeIO(s cpuTimer, bytes int64) {
 	if s.limit.Rate != 0 {
 		usual := sendUsual + time.Duration(bytes)*sendUsualByte
 		worked, now := s.took(c.server.deps.Clock, usual)
-		c.charge(s.limit, min(worked, 10*usual)*carriedTenths/10, now)
+		c.charge(s.limit, min(worked, 10*usual)*ioTenths/10, now)
 	}
 }
 
 const (
-	// What it takes a processor to send an answer, and for each of its bytes. When it takes ten times
-	// as long, the thread has done something else while the client was slow.
+	// The typical CPU time to send a response, and per byte sent. A measurement above ten times
+	// this estimate means that the thread did other work while it waited for a slow client.
 	sendUsual     = 100 * time.Microsecond
 	sendUsualByte = time.Nanosecond
-	// carriedTenths is how long it takes to read a request, to be woken for it and to send its answer,
-	// in tenths of the latter alone. By test/access, whose figure is what the whole process uses.
-	carriedTenths = 28
+	// ioTenths is the CPU time to wake up, read a request and send its response, in tenths of the
+	// send time alone. It is calibrated against the whole process's CPU usage in test/access.
+	ioTenths = 28
 )
 
 func (c *conn) charge(l quota.Limit, took, now time.Duration) {
@@ -215,32 +220,34 @@ func (c *conn) charge(l quota.Limit, took, now time.Duration) {
 	}
 }
 
-// throttleMillis is how long the answer tells the client to wait: for this request, or for the time
-// that the processor had to do with earlier ones.
+// throttleMillis returns the response's throttle time: the longer of this request's own throttle
+// time and that of the client's request quota.
 func (r *request) throttleMillis() int32 {
-	wait := max(r.throttle, r.conn.owes(quota.Request, r.clientID))
+	wait := max(r.throttle, r.conn.throttleTime(quota.Request, r.clientID))
 	return int32(min(max(wait.Milliseconds(), 0), math.MaxInt32))
 }
 
-// Clients from these versions on know what a quota for changes is, and try again by themselves; older
-// ones are served, and wait after that (KIP-599).
+// From these versions on, clients understand the controller mutation quota, so requests over the
+// quota are rejected and clients retry them. Older versions are served and then throttled
+// (KIP-599).
 const (
 	createTopicsStrict     = 6
 	deleteTopicsStrict     = 5
 	createPartitionsStrict = 3
 )
 
-// mutates writes down that partitions are created or deleted, or says why they are not.
-func (r *request) mutates(partitions int, strictFrom int16) *controller.Error {
-	wait := r.conn.owes(quota.Mutation, r.clientID)
+// chargeMutation charges created or deleted partitions to the client's mutation quota. It returns
+// an error if the request must be rejected.
+func (r *request) chargeMutation(partitions int, strictFrom int16) *controller.Error {
+	wait := r.conn.throttleTime(quota.Mutation, r.clientID)
 	if wait > 0 && r.version >= strictFrom {
 		r.conn.server.quotas.waited[quota.Mutation].Inc()
 		r.throttle = max(r.throttle, wait)
 		return &controller.Error{Kind: kerr.ThrottlingQuotaExceeded, Message: kerr.ThrottlingQuotaExceeded.Description}
 	}
 	was := r.throttle
-	if r.uses(quota.Mutation, float64(partitions)); r.version >= strictFrom {
-		r.throttle = was // it is told when it asks for more
+	if r.recordUsage(quota.Mutation, float64(partitions)); r.version >= strictFrom {
+		r.throttle = was // the client is throttled on its next mutation instead
 	}
 	return nil
 }
@@ -250,7 +257,7 @@ func (r *request) createTopics(ask controller.CreateTopics, done func([]controll
 	for _, t := range ask.Topics {
 		partitions += max(int(t.Partitions), len(t.Assignments), 1)
 	}
-	if err := r.mutates(partitions, createTopicsStrict); err != nil && !ask.ValidateOnly {
+	if err := r.chargeMutation(partitions, createTopicsStrict); err != nil && !ask.ValidateOnly {
 		var refused []controller.CreatedTopic
 		for _, t := range ask.Topics {
 			refused = append(refused, controller.CreatedTopic{Name: t.Name, Err: err})
@@ -268,7 +275,7 @@ func (r *request) deleteTopics(ask controller.DeleteTopics, done func([]controll
 			partitions += len(found.Partitions)
 		}
 	}
-	if err := r.mutates(partitions, deleteTopicsStrict); err != nil {
+	if err := r.chargeMutation(partitions, deleteTopicsStrict); err != nil {
 		var refused []controller.DeletedTopic
 		for _, t := range ask.Topics {
 			refused = append(refused, controller.DeletedTopic{Name: t.Name, ID: t.ID, Err: err})
@@ -286,7 +293,7 @@ func (r *request) createPartitions(ask controller.CreatePartitions, done func([]
 			partitions += max(int(t.Count)-len(found.Partitions), 0)
 		}
 	}
-	if err := r.mutates(partitions, createPartitionsStrict); err != nil && !ask.ValidateOnly {
+	if err := r.chargeMutation(partitions, createPartitionsStrict); err != nil && !ask.ValidateOnly {
 		done(slices.Repeat([]controller.TopicResult{{Err: err}}, len(ask.Topics)))
 		return
 	}

@@ -58,7 +58,7 @@ func TestQuotaOfConnections(t *testing.T) {
 			t.Errorf("connection %d: %v", i+1, err)
 		}
 	}
-	if text := log.String(); !strings.Contains(text, "than its quota allows") {
+	if text := log.String(); !strings.Contains(text, "exceeded its connection rate quota") {
 		t.Error(text)
 	}
 }
@@ -83,18 +83,18 @@ func TestWaitingIsNoWork(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	real := clock.System()
-	waits := stint{began: real.Now().Mono, thread: clock.Thread()}
+	waits := cpuTimer{began: real.Now().Mono, thread: clock.Thread()}
 	time.Sleep(50 * time.Millisecond)
 	if worked, now := waits.took(real, time.Hour); worked > 25*time.Millisecond || now-waits.began < 50*time.Millisecond {
 		t.Errorf("it has worked for %v of %v", worked, now-waits.began)
 	}
-	works := stint{began: real.Now().Mono, thread: clock.Thread()}
+	works := cpuTimer{began: real.Now().Mono, thread: clock.Thread()}
 	for clock.Thread() < works.thread+10*time.Millisecond {
 	}
 	if worked, _ := works.took(real, time.Hour); worked < 10*time.Millisecond {
 		t.Errorf("it has worked for %v, want 10 ms", worked)
 	}
-	elsewhere := stint{began: real.Now().Mono, thread: clock.Thread() + time.Hour}
+	elsewhere := cpuTimer{began: real.Now().Mono, thread: clock.Thread() + time.Hour}
 	time.Sleep(time.Millisecond)
 	if worked, _ := elsewhere.took(real, time.Microsecond); worked != time.Microsecond {
 		t.Errorf("after another thread it has worked for %v", worked)

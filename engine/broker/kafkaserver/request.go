@@ -11,20 +11,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// request is one request while it is being handled. A handler gets it on the connection's reading
-// goroutine, may keep it, and calls exactly one of respond, respondParts, respondNothing and
-// closeConn, now or later, from any goroutine. That call ends the handler's right to body and to
-// every byte slice in it: they point into a pooled frame.
+// request is an in-flight request. A handler receives it on the connection's reader goroutine and
+// may keep it. The handler must call exactly one of the respond methods or closeConn, immediately
+// or later, from any goroutine. After that call it must not use body or any byte slice in it,
+// because they point into a pooled frame.
 type request struct {
 	conn        *conn
 	api         *api
 	version     int16
 	correlation int32
-	// clientID is what the client calls itself; empty when it sent none or null.
+	// clientID is the client id from the request header. It is empty if that was null.
 	clientID string
-	// body is the decoded request, of the type that the table's constructor made. Byte slices in it
-	// are borrowed until the request is answered; what outlives the answer must be cloned. Strings
-	// are copies, except for APIs that are marked borrows in the table.
+	// body is the decoded request, of the type that the API table's constructor returns. Its byte
+	// slices are valid only until the request is responded to, and must be cloned to outlive that.
+	// Strings are copies, except for APIs marked borrows in the table.
 	body kmsg.Request
 	// arrived is when the frame had been read, on the server's monotonic clock.
 	arrived time.Duration
@@ -32,26 +32,28 @@ type request struct {
 
 	frame     *wire.Frame
 	frameCost int64
-	cost      int64         // bytes counted against the server's budget for the frame and what it decoded into
-	bulky     bool          // holds a place among the bulky requests
-	throttle  time.Duration // how long the client is to wait after the answer
+	cost      int64         // bytes charged to the server's budget for the frame and the decoded body
+	bulky     bool          // holds one of the slots for bulky requests
+	throttle  time.Duration // the throttle time for the response
 	answered  atomic.Bool
 	abandoned atomic.Bool
 
-	// The answer; protected by conn.mu.
-	inline  bool // the handler runs on the reading goroutine, which will send what is ready when it returns
+	// The response; protected by conn.mu.
+	// the handler is still running on the reader goroutine, which sends ready responses when it
+	// returns
+	inline  bool
 	ready   bool
-	taken   bool          // by the goroutine that sends
+	taken   bool          // claimed by the sending goroutine
 	message kmsg.Response // to be encoded when it is sent
 	encoded *[]byte       // pooled
 	parts   []sockio.Part
-	sent    func() // gives back what parts borrow
-	bytes   int64  // of the answer, counted against the budget
-	close   string // not empty: the connection is closed instead, for this reason
+	sent    func() // releases the resources that parts refer to
+	bytes   int64  // size of the response, charged to the budget
+	close   string // if set, the connection is closed for this reason instead of responding
 }
 
-// newRequest makes a request with a body to decode into, or takes one that has been answered, where
-// the API allows it.
+// newRequest returns a request with a body to decode into. It reuses a pooled request if the API
+// allows that.
 func (s *Server) newRequest(a *api) *request {
 	if a.reused {
 		if r, ok := a.pool.Get().(*request); ok {
@@ -61,10 +63,10 @@ func (s *Server) newRequest(a *api) *request {
 	return &request{api: a, body: a.new()}
 }
 
-// recycle keeps an answered request for the next one of its API. Nobody may hold it any more.
+// recycle returns a finished request to its API's pool. No references to r may remain.
 func (s *Server) recycle(r *request) {
 	if p, ok := r.body.(*kmsg.ProduceRequest); ok && r.api.reused && cap(p.Topics) <= produceKeepMax {
-		clear(p.Topics[:cap(p.Topics)]) // what points into the frame
+		clear(p.Topics[:cap(p.Topics)]) // drop the references into the frame
 		p.TransactionID = nil
 		a := r.api
 		*r = request{api: a, body: p}
@@ -72,8 +74,8 @@ func (s *Server) recycle(r *request) {
 	}
 }
 
-// respond answers with resp, which is encoded before the call returns and may be reused. Its
-// version is set here. A second answer is a bug: it is logged and dropped.
+// respond sends resp as the response, and sets its version. resp is encoded before the call
+// returns, so the caller may reuse it. A second response is a bug, and is logged and dropped.
 func (r *request) respond(resp kmsg.Response) {
 	if !r.answer() {
 		return
@@ -93,8 +95,9 @@ func (r *request) tellThrottle(resp kmsg.Response) {
 	}
 }
 
-// respondOwned is respond for owners' goroutines: resp is encoded later, on the connection's own
-// goroutine, and belongs to the connection. Nothing in it may point into the request.
+// respondOwned is respond for callbacks that run on another component's goroutine. It takes
+// ownership of resp, which is encoded later on one of the connection's goroutines. resp must not
+// point into the request.
 func (r *request) respondOwned(resp kmsg.Response) {
 	if !r.answer() {
 		return
@@ -105,8 +108,8 @@ func (r *request) respondOwned(resp kmsg.Response) {
 	r.conn.complete(r)
 }
 
-// respondParts answers with a whole frame of bytes and file ranges. sent is called once they have
-// left or never will.
+// respondParts sends a complete frame made of byte slices and file ranges. sent is called once they
+// have been sent or discarded.
 func (r *request) respondParts(parts []sockio.Part, sent func()) {
 	if !r.answer() {
 		sent()
@@ -116,16 +119,16 @@ func (r *request) respondParts(parts []sockio.Part, sent func()) {
 	r.conn.complete(r)
 }
 
-// respondNothing ends a request that has no answer on the wire, which is Produce with acks=0 alone.
+// respondNothing completes a request without a response. Only Produce with acks=0 uses it.
 func (r *request) respondNothing() {
 	if r.answer() {
 		r.conn.complete(r)
 	}
 }
 
-// closeConn ends the request by closing the connection, which is Kafka's answer to what it cannot
-// parse, to versions it does not serve, and to a failed Produce with acks=0. Answers to earlier
-// requests are still sent. The reason is logged once in a while (clientlog.go).
+// closeConn completes the request by closing the connection, as Kafka does for malformed requests,
+// unsupported versions, and a failed Produce with acks=0. Responses to earlier requests are still
+// sent. The reason is logged, with a rate limit (clientlog.go).
 func (r *request) closeConn(reason string) {
 	if r.answer() {
 		r.close = reason
@@ -133,8 +136,8 @@ func (r *request) closeConn(reason string) {
 	}
 }
 
-// abandon ends a request whose connection has closed while it was parked. Its frame is left to the
-// collector, since another goroutine may just be looking at it; that goroutine's answer is dropped.
+// abandon completes a parked request whose connection has closed. Its frame is not returned to the
+// pool, because another goroutine may still be reading it. That goroutine's response is dropped.
 func (r *request) abandon() {
 	if r.answered.CompareAndSwap(false, true) {
 		r.abandoned.Store(true)
@@ -148,12 +151,12 @@ func (r *request) answer() bool {
 		return true
 	}
 	if !r.abandoned.Load() {
-		r.conn.server.log.Error("request answered twice: this is a bug in cairn", "api", r.api.name, "version", r.version)
+		r.conn.server.log.Error("two responses to one request: this is a bug in cairn", "api", r.api.name, "version", r.version)
 	}
 	return false
 }
 
-// finish gives back what the answer holds, once it has left or never will.
+// finish releases the response's resources after it has been sent or discarded.
 func (r *request) finish(now time.Duration) {
 	s := r.conn.server
 	s.buffers.put(r.encoded)
@@ -165,17 +168,17 @@ func (r *request) finish(now time.Duration) {
 	r.timed(now)
 }
 
-// context is done when the connection closes. Parked work should be given up then: nobody reads the
-// answer.
+// context returns a context that is canceled when the connection closes. Parked work should stop
+// then, because the response cannot be delivered.
 func (r *request) context() context.Context { return r.conn.ctx }
 
-// onClose has f called, once, if the connection closes before the request is answered; from any
-// goroutine, and it must not block. Only requests that are not pipelined may use it. It reports
-// false when the connection is closed already.
+// onClose arranges for f to be called once if the connection closes before the request is responded
+// to. f may run on any goroutine and must not block. Pipelined requests must not use onClose. It
+// returns false if the connection is already closed.
 func (r *request) onClose(f func()) bool { return r.conn.setOnClose(f) }
 
-// onNext has f called, once, when another request has come behind this one, which waits; from the
-// reading goroutine, and it must not block. The same requests may use it as onClose.
+// onNext arranges for f to be called once if another request arrives while this one is parked. f
+// runs on the reader goroutine and must not block. Pipelined requests must not use onNext.
 func (r *request) onNext(f func()) { r.conn.setOnNext(f) }
 
 // clientHost is the client's address as Kafka shows it in DescribeGroups, with a leading slash.

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// send sends every answer whose turn has come. If the other goroutine is sending, it will see what
-// is ready.
+// send sends the ready responses at the head of the queue. If the connection's other goroutine is
+// already sending, send returns at once and that goroutine picks them up.
 func (c *conn) send() {
 	c.mu.Lock()
 	if c.sending || c.closed {
@@ -22,7 +22,7 @@ func (c *conn) send() {
 	c.mu.Unlock()
 	var failed error
 	for failed == nil {
-		batch := c.readyOnes()
+		batch := c.takeReady()
 		if len(batch) == 0 {
 			return
 		}
@@ -35,11 +35,11 @@ func (c *conn) send() {
 	c.shut(failed)
 }
 
-// readyOnes are the answers at the head of the queue, but not that of a request whose handler still
-// runs: the reader will send it, and until then the request may not be used again. With none, this
-// goroutine is no longer the one that sends: both are decided under the lock, so that no answer is
-// left behind.
-func (c *conn) readyOnes() []*request {
+// takeReady claims the requests with ready responses at the head of the queue. It stops at a
+// request whose handler is still running, which must not be recycled yet; the reader sends that
+// response later. If nothing is ready, it clears c.sending under the same lock, so that no response
+// is missed.
+func (c *conn) takeReady() []*request {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := 0
@@ -60,7 +60,7 @@ func (c *conn) readyOnes() []*request {
 	return c.batch
 }
 
-// sendBatch sends answers in one go.
+// sendBatch sends several responses with one call to the writer.
 func (c *conn) sendBatch(batch []*request) error {
 	var store [8]sockio.Part
 	parts := store[:0]
@@ -74,7 +74,7 @@ func (c *conn) sendBatch(batch []*request) error {
 		}
 		if r.message != nil {
 			r.encoded = c.server.buffers.get()
-			*r.encoded = appendAnswer((*r.encoded)[:0], r.correlation, r.message)
+			*r.encoded = appendResponse((*r.encoded)[:0], r.correlation, r.message)
 			r.message = nil
 			r.bytes = int64(len(*r.encoded))
 			c.server.budget.force(r.bytes)
@@ -89,19 +89,19 @@ func (c *conn) sendBatch(batch []*request) error {
 		if err != nil {
 			return err
 		}
-		c.carried(work, sent)
+		c.chargeIO(work, sent)
 	}
 	return refused
 }
 
-func appendAnswer(dst []byte, correlation int32, m kmsg.Response) []byte {
+func appendResponse(dst []byte, correlation int32, m kmsg.Response) []byte {
 	if p, ok := m.(*kmsg.ProduceResponse); ok {
 		return wire.AppendProduceResponse(dst, correlation, p)
 	}
 	return wire.AppendResponse(dst, correlation, m)
 }
 
-// finish takes answers that have left, or never will, out of the queue.
+// finish removes requests from the queue after their responses have been sent or discarded.
 func (c *conn) finish(batch []*request) {
 	now := c.server.deps.Clock.Now().Mono
 	for _, r := range batch {

@@ -19,30 +19,31 @@ import (
 	"cairn/platform/sockio"
 )
 
-// Config says where to listen and as whom.
+// Config configures a Server.
 type Config struct {
-	// BrokerID is this box's broker id.
+	// BrokerID is this node's broker id.
 	BrokerID int32
-	// Listeners, each with a name of its own.
+	// Listeners must have distinct names.
 	Listeners []ListenerConfig
-	// Limits bounds everything.
+	// Limits bounds the server's connections, requests and memory.
 	Limits limits.Kafka
-	// PeerHost is the host at which this node reaches another broker, for clients of one that is
-	// registered with none of its own, or with 0.0.0.0. Empty: not known. nil: there are no others.
+	// PeerHost returns the host at which this node reaches another broker, or "" if that is
+	// unknown. It is advertised to clients if that broker registered an empty host or 0.0.0.0. came
+	// is the local host that the client connected to. PeerHost is nil if there are no other nodes.
 	PeerHost func(broker int32, came string) string
-	// LoginAgain is after what time clients must log in again, where they log in; 0: never
-	// (connections.max.reauth.ms). LoginFailedDelay is how long one waits that has failed to
-	// (connection.failed.authentication.delay.ms).
+	// LoginAgain is the time after which SASL clients must re-authenticate; 0 means never
+	// (connections.max.reauth.ms). LoginFailedDelay is the delay of the response to a failed
+	// authentication (connection.failed.authentication.delay.ms).
 	LoginAgain, LoginFailedDelay time.Duration
-	// Authorizer says by which rules clients are judged (authorizer.class.name). nil: there is no
-	// authorizer, and whoever is served may do everything.
+	// Authorizer configures ACL enforcement (authorizer.class.name). If it is nil, every accepted
+	// client has full access.
 	Authorizer *acl.Config
-	// SlowRequests is the time from which on a request is logged as slow, without what the client
-	// asked it to wait; 0: none is.
+	// SlowRequests is the threshold for logging a request as slow. Waits that the client asked for
+	// do not count. 0 disables the log.
 	SlowRequests time.Duration
 }
 
-// Server is the Kafka protocol on a box's listeners.
+// Server serves the Kafka protocol on a node's listeners.
 type Server struct {
 	cfg    Config
 	limits limits.Kafka
@@ -53,24 +54,24 @@ type Server struct {
 	frames        wire.FramePool
 	buffers       bufferPool
 	budget        budget
-	bulky         chan struct{} // holds as many as bulky requests are in hand
+	bulky         chan struct{} // semaphore that limits concurrent bulky requests
 	sent          sockio.Counters
-	sessions      *fetchSessions // clients'
-	follows       *fetchSessions // other boxes'
+	sessions      *fetchSessions // fetch sessions of clients
+	follows       *fetchSessions // fetch sessions of followers
 	produces      sync.Pool      // *produce
 	fetches       sync.Pool      // *fetch
 	quotas        quotas
-	throttle      replica.Throttle   // of what followers that are not in sync are given
-	openers       chan *batch.Opener // as many as compressed batches may be opened at a time
+	throttle      replica.Throttle   // limits the data sent to out-of-sync followers
+	openers       chan *batch.Opener // pool of decompressors; its size limits concurrent decompression
 	unknownErrors errorLog
-	said          observe.Seldom
+	logLimit      observe.Seldom
 	slow          observe.Slow
-	authorizer    *authorizer // nil: there is none
+	authorizer    *authorizer // nil if ACLs are not enforced
 	caughtUp      catchUp
 
 	ctx       context.Context
 	cancel    context.CancelFunc
-	group     sync.WaitGroup // reading and responding goroutines
+	group     sync.WaitGroup // reader and responder goroutines
 	listeners []*listener
 
 	mu       sync.Mutex // protects the fields below; nothing is called while it is held
@@ -79,19 +80,19 @@ type Server struct {
 
 	accepted, endedBadly  *observe.Counter
 	loggedIn, notLoggedIn *observe.Counter
-	unheard               *observe.Counter // logins that were refused without a look at the password
+	loginsBlocked         *observe.Counter // authentications rejected without checking the password
 	open                  atomic.Int64
 }
 
-// apiMetrics are counted for every request.
+// apiMetrics holds the metrics that every request of an API updates.
 type apiMetrics struct {
 	count   *observe.Counter
 	seconds *observe.Histogram
-	stages  *[stages]*observe.Histogram // nil: not told
+	stages  *[stages]*observe.Histogram // nil unless the API is staged
 }
 
-// New makes a server that does not listen yet. It reports contradictions in the table of APIs and
-// in the configuration.
+// New returns a server that is not listening yet. It fails if the API table or the configuration is
+// inconsistent.
 func New(cfg Config, deps Deps) (*Server, error) {
 	s := &Server{
 		cfg: cfg, limits: cfg.Limits, deps: deps, log: deps.Observer.Log, table: newTable(),
@@ -103,10 +104,10 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		return nil, err
 	}
 	if cfg.Authorizer != nil && deps.ACLs == nil {
-		return nil, errors.New("kafka server: an authorizer, and nobody who keeps ACLs")
+		return nil, errors.New("kafka server: Config.Authorizer is set but Deps.ACLs is nil")
 	}
 	if len(cfg.Listeners) == 0 {
-		return nil, errors.New("kafka server: no listener")
+		return nil, errors.New("kafka server: no listener is configured")
 	}
 	for range openersMax {
 		s.openers <- new(batch.Opener)
@@ -121,7 +122,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	return s, nil
 }
 
-// openersMax is how many compressed batches are opened for checking at a time.
+// openersMax is the maximum number of batches that are decompressed for validation at a time.
 const openersMax = 2
 
 // measure registers the server's metrics.
@@ -142,7 +143,7 @@ func (s *Server) measure() {
 	s.endedBadly = m.Counter("cairn_kafka_connections_ended_total", "reason", "protocol")
 	s.loggedIn = m.Counter("cairn_kafka_logins_total", "result", "ok")
 	s.notLoggedIn = m.Counter("cairn_kafka_logins_total", "result", "refused")
-	s.unheard = m.Counter("cairn_kafka_logins_total", "result", "unheard")
+	s.loginsBlocked = m.Counter("cairn_kafka_logins_total", "result", "unheard")
 	if denied := m.Counter("cairn_kafka_denied_total"); s.cfg.Authorizer != nil {
 		s.authorizer = &authorizer{config: s.cfg.Authorizer, deps: &s.deps, denied: denied}
 	}
@@ -156,8 +157,9 @@ func (s *Server) measure() {
 	m.Gauge("cairn_kafka_fetch_sessions", func() float64 { return float64(s.follows.count()) }, "of", "boxes")
 }
 
-// Start opens all listeners, or none and returns why, naming the address. Clients wait there until
-// Begin, unless the catalog is always recent.
+// Start opens all listeners. If one fails, it closes the others and returns an error that names the
+// address. If Deps.Recent is set, accepted connections wait until Begin has been called and the
+// catalog has caught up.
 func (s *Server) Start() error {
 	for _, l := range s.listeners {
 		if err := l.door.Open(); err != nil {
@@ -169,9 +171,9 @@ func (s *Server) Start() error {
 		close(s.caughtUp)
 	}
 	if s.deps.Users != nil {
-		go s.endGone(s.deps.Users.Watch())
+		go s.closeDeletedUsers(s.deps.Users.Watch())
 		if s.authorizer != nil {
-			go s.authorizer.forgetRights(s, s.deps.Users.Watch())
+			go s.authorizer.invalidateClients(s, s.deps.Users.Watch())
 		}
 	}
 	for _, l := range s.listeners {
@@ -180,10 +182,11 @@ func (s *Server) Start() error {
 	return nil
 }
 
-// Begin serves clients as soon as the catalog is recent. It follows the tree by now.
+// Begin starts serving clients as soon as the catalog has caught up. The catalog must already be
+// following the replicated tree.
 func (s *Server) Begin() { go s.caughtUp.follow(s.ctx, s.deps.Recent) }
 
-// Stop closes the listeners, lets requests in hand be answered until ctx is done, and closes all
+// Stop closes the listeners, waits for in-flight requests until ctx is done, and closes all
 // connections.
 func (s *Server) Stop(ctx context.Context) {
 	s.mu.Lock()
@@ -215,43 +218,45 @@ func (s *Server) Stop(ctx context.Context) {
 	s.cancel()
 }
 
-// boxListener names what other boxes come in on. Nobody registers an address under it.
-var boxListener = &listener{config: ListenerConfig{Name: "BOX"}}
+// peerListener is the pseudo-listener for connections from other nodes. Brokers register no address
+// for it.
+var peerListener = &listener{config: ListenerConfig{Name: "BOX"}}
 
-// ServeBox serves a connection of another box, which whoever hands it over has authenticated: a
-// broker whose Fetch is a follower's. It returns when the connection has ended, at the latest with
-// the server.
+// ServeBox serves a connection from another node, which the caller has authenticated as the given
+// broker. Its Fetch requests are follower fetches. ServeBox returns when the connection closes, at
+// the latest when the server stops.
 func (s *Server) ServeBox(nc net.Conn, broker int32) {
-	c := newConn(s, boxListener, nc)
+	c := newConn(s, peerListener, nc)
 	c.broker = broker
 	s.serve(c)
 	if c.session != 0 {
-		s.follows.end(c.session) // nobody asks in it any more, and it watches what the box has followed
+		s.follows.end(c.session) // the session is unused now, but would keep watching its partitions
 	}
 }
 
-// serve serves a connection to its end.
+// serve serves a connection until it closes.
 func (s *Server) serve(c *conn) {
 	s.mu.Lock()
 	if s.stopping {
 		s.mu.Unlock()
 		c.cancel()
-		_ = c.net.Close() // nothing was said on it
+		_ = c.net.Close() // nothing has been sent on it
 		return
 	}
 	s.conns[c] = struct{}{}
 	s.open.Add(1)
-	s.group.Add(1) // while no stop waits for the group yet
+	s.group.Add(1) // under the lock, so that Stop is not waiting for the group yet
 	s.mu.Unlock()
 	defer s.group.Done()
 	s.group.Go(c.respond)
-	if who := c.login.who.Load(); who != nil && !s.deps.Users.Is(*who) { // deleted before endGone could find the connection
+	// the user was deleted before closeDeletedUsers could see this connection
+	if who := c.login.who.Load(); who != nil && !s.deps.Users.Is(*who) {
 		c.shut(errUserGone)
 	}
 	c.read()
 }
 
-// ended forgets a connection.
+// ended unregisters a closed connection and logs the reason.
 func (s *Server) ended(c *conn, reason error) {
 	s.mu.Lock()
 	delete(s.conns, c)
@@ -260,7 +265,7 @@ func (s *Server) ended(c *conn, reason error) {
 	if orderly(reason) && !errors.Is(reason, errStopping) {
 		s.endedBadly.Inc()
 	}
-	s.sayEnded(c, reason)
+	s.logClosed(c, reason)
 	s.log.Debug("Kafka connection closed", "client", c.net.RemoteAddr(), "reason", reason)
 }
 

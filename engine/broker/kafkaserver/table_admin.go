@@ -2,8 +2,8 @@ package kafkaserver
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// apisAdmin is the table of the admin family. The lowest versions are Kafka 4's (KIP-896), the
-// highest are the newest that Kafka serves clients.
+// apisAdmin lists the admin APIs. The minimum versions match Kafka 4 (KIP-896), and the maximum
+// versions are the newest that Kafka offers to clients.
 func apisAdmin() []api {
 	return []api{
 		{key: keySASLHandshake, name: "SaslHandshake", minAdvertised: 0, min: 0, max: 1,

@@ -2,8 +2,8 @@ package kafkaserver
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// apisData is the table of the data family. The lowest versions are Kafka 4's (KIP-896); the
-// highest are the newest that Kafka serves clients.
+// apisData lists the data APIs. The minimum versions match Kafka 4 (KIP-896), and the maximum
+// versions are the newest that Kafka offers to clients.
 func apisData() []api {
 	return []api{
 		{key: 0, name: "Produce", minAdvertised: 0, min: 3, max: 13, pipelined: true, borrows: true, records: true, reused: true, staged: true,

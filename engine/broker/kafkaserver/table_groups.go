@@ -2,8 +2,8 @@ package kafkaserver
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// apisGroups is the table of the group family. The lowest versions are Kafka 4's (KIP-896),
-// JoinGroup's 0 included: old librdkafka probes for it, and kafka-go knows no other than 1
+// apisGroups lists the group APIs. The minimum versions match Kafka 4 (KIP-896). JoinGroup starts
+// at version 0, because old librdkafka probes for version 0 and kafka-go uses only version 1
 // (KAFKA-19444).
 func apisGroups() []api {
 	return []api{

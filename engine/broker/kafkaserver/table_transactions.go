@@ -2,15 +2,15 @@ package kafkaserver
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// transactional is the server as the one for transactions.
+// transactional groups the server's transaction methods.
 type transactional struct{ *Server }
 
 func transacts(handle func(transactional, *request)) func(*Server, *request) {
 	return func(s *Server, r *request) { handle(transactional{s}, r) }
 }
 
-// apisTransactions is the table of the transaction family. AddPartitionsToTxn from version 4 on is
-// for brokers, and cairn's speak over the link.
+// apisTransactions lists the transaction APIs. AddPartitionsToTxn stops at version 3, because later
+// versions are for brokers, and cairn nodes use the link instead.
 func apisTransactions() []api {
 	return []api{
 		{key: 24, name: "AddPartitionsToTxn", minAdvertised: 0, min: 0, max: 3,

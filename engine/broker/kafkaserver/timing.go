@@ -6,37 +6,37 @@ import (
 	"cairn/platform/observe"
 )
 
-// stage is what a request spends its time on, in order. The names are those of Kafka's
-// RequestMetrics, without "TimeMs", where Kafka has one.
+// stage is a phase of request processing. The names follow Kafka's RequestMetrics, without
+// "TimeMs", where Kafka has an equivalent.
 type stage int
 
 const (
-	stageMemory        stage = iota // waits for memory before it is read
-	stageRequestQueue               // waits until the partition's owner takes it up, or for room for a large answer
-	stageLocal                      // is written here, and flushed; a Fetch: is looked for
-	stageRemote                     // waits for followers; a Fetch: for records
-	stageResponseQueue              // waits behind earlier answers
-	stageResponseSend               // is encoded, and taken by the client's socket
+	stageMemory        stage = iota // waiting for memory before the request is read
+	stageRequestQueue               // waiting for the partition's owner, or for memory for a large response
+	stageLocal                      // writing and flushing locally; for Fetch, reading
+	stageRemote                     // waiting for followers; for Fetch, for records
+	stageResponseQueue              // waiting for earlier responses to be sent
+	stageResponseSend               // encoding the response and writing it to the socket
 	stages
 )
 
 var stageNames = [stages]string{"memory", "request_queue", "local", "remote", "response_queue", "response_send"}
 
-// moments are when the stages of a request ended, on the monotonic clock (observe.Spent).
+// moments holds the monotonic times at which the stages of a request ended (observe.Spent).
 type moments struct {
-	waited                      time.Duration // for memory, before the request arrived
+	waited                      time.Duration // time spent waiting for memory before the request was read
 	taken, kept, ready, sending time.Duration
 }
 
-// of takes the moments of a Produce from its appends: a stage has ended when it has for all of
-// them.
+// of sets the moments of a Produce request from its appends. A stage ends when it has ended for all
+// appends.
 func (m *moments) of(appends []*produceAppend) {
 	for _, a := range appends {
 		m.taken, m.kept, m.ready = max(m.taken, a.Taken), max(m.kept, a.Kept), max(m.ready, a.Answered)
 	}
 }
 
-// spent tells how long each stage of a request took that is over now.
+// spent returns the duration of each stage of a request that finished at now.
 func (r *request) spent(now time.Duration) (all [stages]time.Duration) {
 	m := &r.moments
 	all[stageMemory] = m.waited
@@ -44,7 +44,7 @@ func (r *request) spent(now time.Duration) (all [stages]time.Duration) {
 	return all
 }
 
-// measureStages makes the histograms of the APIs whose stages are told.
+// measureStages registers an API's per-stage histograms.
 func (a *apiMetrics) measureStages(m *observe.Metrics, api string) {
 	a.stages = new([stages]*observe.Histogram)
 	for i := range a.stages {
@@ -52,7 +52,7 @@ func (a *apiMetrics) measureStages(m *observe.Metrics, api string) {
 	}
 }
 
-// timed counts how long a request took that is over now, and logs it if that was long.
+// timed records the latency of a finished request, and logs the request if it was slow.
 func (r *request) timed(now time.Duration) {
 	m := &r.api.metrics
 	m.seconds.Observe((now - r.arrived).Seconds())
@@ -69,7 +69,7 @@ func (r *request) timed(now time.Duration) {
 	}
 	took := spent[stageMemory] + now - r.arrived
 	if r.api.waits {
-		took -= spent[stageRemote] // as long as the client asked for
+		took -= spent[stageRemote] // the client asked for this wait
 	}
 	slow.Note(now, took, func() []any {
 		args := []any{"request", r.api.name, "client", r.conn.net.RemoteAddr(), "client_id", *shown(r.clientID)}

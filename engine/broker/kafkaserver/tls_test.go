@@ -126,7 +126,7 @@ func TestCertificateEndsWithTheUser(t *testing.T) {
 	defer func() { _ = c.Close() }()
 	_ = c.SetDeadline(time.Now().Add(10 * time.Second))
 	s := speaker{c, t}
-	if err := s.say(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); err != nil {
+	if err := s.logRejected(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.deps.Users.Delete(t.Context(), "anna"); err != nil {

@@ -5,8 +5,9 @@ import (
 	"cairn/platform/sockio"
 )
 
-// encode writes the answer. Neighbouring partitions of one topic come under one heading; a
-// session's order may have a topic twice, which clients accept as Kafka's do.
+// encode builds the Fetch response. Adjacent partitions of a topic share one topic entry. A
+// session's order can make a topic appear more than once, which clients accept because Kafka does
+// the same.
 func (f *fetch) encode() ([]sockio.Part, error) {
 	topics := 0
 	f.eachTopic(func([]fetchPart, int) { topics++ })
@@ -46,7 +47,8 @@ func (f *fetch) encode() ([]sockio.Part, error) {
 	return f.encoder.End(f.nodesNamed(named))
 }
 
-// eachTopic calls do for each run of partitions of one topic that has something to tell.
+// eachTopic calls do for each run of adjacent partitions of one topic, unless none of them is
+// included in the response. told is the number of included partitions.
 func (f *fetch) eachTopic(do func(run []fetchPart, told int)) {
 	for i := 0; i < len(f.parts); {
 		j, told := i, 0

@@ -11,20 +11,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// joining is a partition that this node leads and that is to be written to in a transaction.
-type joining struct {
+// txnJoin is a partition that this node leads and that a transaction is about to write to.
+type txnJoin struct {
 	leader    Replica
 	partition txn.Partition
-	header    batch.Header // of what is to be written
-	// The outcome: what the append has to show, or why it must not be.
+	header    batch.Header // of the batch to be written
+	// The result: the verification token that the append must present, or the error that prevents
+	// the append.
 	verified uint64
 	err      error
 }
 
-// join makes sure that partitions take part in a transaction, before anything is written there: its
-// coordinator is asked for those where it is not open yet. q says how, all but its partitions. done
-// is called once, from any goroutine.
-func (s transactional) join(ctx context.Context, q *txn.Add, all []*joining, done func()) {
+// join ensures that partitions are part of a transaction before any records are written to them. It
+// calls the transaction coordinator for those partitions on which the transaction is not open yet.
+// q is the request to send, without its partitions. done is called once, on any goroutine.
+func (s transactional) join(ctx context.Context, q *txn.Add, all []*txnJoin, done func()) {
 	now, bumps := s.deps.Clock.Now().Mono, q.Version >= txn.BumpsEpoch
 	g := &gather{left: 1, done: func() { s.joinAtCoordinator(ctx, q, all, done) }}
 	for _, j := range all {
@@ -39,8 +40,8 @@ func (s transactional) join(ctx context.Context, q *txn.Add, all []*joining, don
 	g.one()
 }
 
-func (s transactional) joinAtCoordinator(ctx context.Context, q *txn.Add, all []*joining, done func()) {
-	asked := map[txn.Partition]*joining{}
+func (s transactional) joinAtCoordinator(ctx context.Context, q *txn.Add, all []*txnJoin, done func()) {
+	asked := map[txn.Partition]*txnJoin{}
 	for _, j := range all {
 		if j.err == nil && j.verified != 0 {
 			asked[j.partition] = j
@@ -66,14 +67,15 @@ func (s transactional) joinAtCoordinator(ctx context.Context, q *txn.Add, all []
 	})
 }
 
-// joinTransaction has the partitions of a transactional request take part in its transaction. The
-// connection's goroutine waits for that, so that the requests behind this one keep their order.
+// joinTransaction ensures that the partitions of a transactional Produce request are part of its
+// transaction. It blocks the connection's reader goroutine, so that later requests keep their
+// order.
 func (p *produce) joinTransaction() {
 	q := &txn.Add{Verify: p.r.version < 12}
 	if !q.Verify {
 		q.Version = txn.BumpsEpoch
 	}
-	var all []*joining
+	var all []*txnJoin
 	var appends []*produceAppend
 	for _, a := range p.appends[:p.used] {
 		if a.out.ErrorCode != codeNone {
@@ -85,11 +87,12 @@ func (p *produce) joinTransaction() {
 			continue
 		case len(all) == 0:
 			q.Target, q.Producer, q.Epoch = txn.Target{ID: strings.Clone(*p.req.TransactionID)}, h.ProducerID, h.ProducerEpoch
-		case h.ProducerID != q.Producer || h.ProducerEpoch != q.Epoch: // one request has one producer
+		// all batches of a request must come from one producer
+		case h.ProducerID != q.Producer || h.ProducerEpoch != q.Epoch:
 			a.fail(kerr.InvalidProducerIDMapping.Code, nil)
 			continue
 		}
-		all = append(all, &joining{leader: a.leader, partition: txn.Partition{Topic: a.topic.Name, Partition: a.out.Partition}, header: h})
+		all = append(all, &txnJoin{leader: a.leader, partition: txn.Partition{Topic: a.topic.Name, Partition: a.out.Partition}, header: h})
 		appends = append(appends, a)
 	}
 	if len(all) == 0 {
@@ -97,7 +100,7 @@ func (p *produce) joinTransaction() {
 	}
 	inTime := p.wait(func(ctx context.Context, done func()) { transactional{p.s}.join(ctx, q, all, done) })
 	for i, a := range appends {
-		if !inTime { // the others may still be at it
+		if !inTime { // join may still be writing to all, so do not read it
 			a.fail(kerr.NotEnoughReplicas.Code, nil)
 			continue
 		}
@@ -107,9 +110,9 @@ func (p *produce) joinTransaction() {
 	}
 }
 
-// joinCode is what a producer is told when a partition takes no part in its transaction. What
-// passes by itself is NOT_ENOUGH_REPLICAS: producers of every version send the batch again, and
-// look for no other leader (AddPartitionsToTxnManager).
+// joinCode returns the error code for a partition that could not be added to the producer's
+// transaction. Transient errors become NOT_ENOUGH_REPLICAS, which producers of every version retry
+// on the same leader (AddPartitionsToTxnManager).
 func (p *produce) joinCode(err error) int16 {
 	switch code := p.s.codeOf(err); code {
 	case kerr.ProducerFenced.Code:
