@@ -7,45 +7,45 @@ import (
 	"cairn/engine/broker/group/assign"
 )
 
-// consumer is a member of a served group (ConsumerGroupMember).
+// consumer is a member of a consumer-protocol group (ConsumerGroupMember).
 type consumer struct {
 	id                   string
 	instance, rack       *string // instance is nil for a dynamic member
 	clientID, clientHost string
-	rebalance            time.Duration // how long it may take to give partitions up
-	topics               []string      // in order
-	pattern              string        // a regular expression for more; empty: none
-	assignor             string        // that it asks for; empty: none
-	classic              *classic      // of one that speaks the classic protocol; see migrate.go
+	rebalance            time.Duration // rebalance timeout: how long the member may take to revoke partitions
+	topics               []string      // the subscribed topics, sorted
+	pattern              string        // a regular expression for further topics, or empty
+	assignor             string        // the preferred server-side assignor, or empty
+	classic              *classic      // set if the member uses the classic protocol; see migrate.go
 
 	epoch, previous int32
 	state           progress
-	has             map[assign.Partition]int32 // with the epoch in which it got each
-	gives           map[assign.Partition]int32 // what it has to give up, and may still read
+	has             map[assign.Partition]int32 // assigned partitions, with the epoch in which each was assigned
+	gives           map[assign.Partition]int32 // partitions that the member must revoke and may still be consuming
 
-	deadline time.Duration // when its session ends
-	revokeBy time.Duration // when it must have given up; 0: nothing
-	joinBy   time.Duration // when it must have joined again, in the classic protocol; 0: it need not
+	deadline time.Duration // when the member's session expires
+	revokeBy time.Duration // deadline for revoking partitions; 0 if there are none
+	joinBy   time.Duration // deadline for a classic member to rejoin; 0 if it need not
 	bytes    int
 }
 
-// progress is how far a member has come towards its target (MemberState).
+// progress is the state of a member's reconciliation with its target assignment (MemberState).
 type progress int8
 
 const (
 	settled  progress = iota
-	revoking          // it has to give partitions up
-	waiting           // others have to
+	revoking          // the member must revoke partitions
+	waiting           // other members must first revoke partitions of its target
 )
 
-// leftForNow is the epoch of a static member that has left and may come back.
-const leftForNow = -2
+// staticLeaveEpoch is the epoch of a static member that has left temporarily.
+const staticLeaveEpoch = -2
 
-// partitionBytes is about what a member's partition takes: with it, among the owners, and in the
-// target.
+// partitionBytes estimates the memory per assigned partition, across the member, the owners map and
+// the target assignment.
 const partitionBytes = 128
 
-// size is about what the member takes in memory.
+// size estimates the member's memory use.
 func (m *consumer) size() int {
 	n := memberBytes + 2*len(m.id) + len(m.clientID) + len(m.clientHost) + len(m.pattern) + partitionBytes*(len(m.has)+len(m.gives))
 	for _, t := range m.topics {
@@ -57,9 +57,9 @@ func (m *consumer) size() int {
 	return n
 }
 
-// take gives the member what a heartbeat says. It reports whether that is new, and whether the
-// topics are.
-func (m *consumer) take(q *Beat) (changed, resubscribed bool) {
+// update applies a heartbeat to the member. It reports whether anything changed, and whether the
+// subscription changed.
+func (m *consumer) update(q *Beat) (changed, resubscribed bool) {
 	changed = m.epoch == 0 || m.classic != nil || m.clientID != q.ClientID || m.clientHost != q.ClientHost
 	m.clientID, m.clientHost, m.classic, m.joinBy = q.ClientID, q.ClientHost, nil, 0
 	if q.RackID != nil {
@@ -91,9 +91,10 @@ func (m *consumer) hasAll(partitions []assign.Partition) bool {
 	return !slices.ContainsFunc(partitions, func(p assign.Partition) bool { _, ok := m.has[p]; return !ok })
 }
 
-// move brings a member closer to its target (CurrentAssignmentBuilder). owned is what it says that
-// it has, if it says so. It gets a partition once nobody else has it.
-func (s serving) move(g *group, m *consumer, owned []assign.Partition, known bool) {
+// reconcile moves a member one step towards its target assignment (CurrentAssignmentBuilder). If
+// known is set, owned lists the partitions that the member reports owning. The member receives a
+// partition only after its previous owner has revoked it.
+func (s serving) reconcile(g *group, m *consumer, owned []assign.Partition, known bool) {
 	v := g.served
 	if m.state == settled && m.epoch == v.assigned {
 		return
@@ -127,7 +128,7 @@ func (s serving) move(g *group, m *consumer, owned []assign.Partition, known boo
 			m.revokeBy = s.now.Mono + m.rebalance
 			s.wakeAt(g, m.revokeBy)
 		}
-		s.hold(g, m, has, gives)
+		s.setPartitions(g, m, has, gives)
 		s.writeCurrent(g, m)
 		return
 	}
@@ -145,12 +146,12 @@ func (s serving) move(g *group, m *consumer, owned []assign.Partition, known boo
 		return
 	}
 	m.previous, m.epoch, m.revokeBy = m.epoch, v.assigned, 0
-	s.hold(g, m, has, nil)
+	s.setPartitions(g, m, has, nil)
 	s.writeCurrent(g, m)
 }
 
-// unsubscribe has a member that gives up partitions give up those too whose topics it reads no
-// more.
+// unsubscribe extends a member's pending revocation to the partitions of topics that it no longer
+// subscribes to.
 func (s serving) unsubscribe(g *group, m *consumer, reads map[assign.Topic]bool) {
 	has, gives := map[assign.Partition]int32{}, map[assign.Partition]int32{}
 	for p, epoch := range m.gives {
@@ -164,13 +165,14 @@ func (s serving) unsubscribe(g *group, m *consumer, reads map[assign.Topic]bool)
 		}
 	}
 	if len(has) < len(m.has) {
-		s.hold(g, m, has, gives)
+		s.setPartitions(g, m, has, gives)
 		s.writeCurrent(g, m)
 	}
 }
 
-// owed reports whether a member's partitions that it waits for are free by now.
-func (v *served) owed(m *consumer) bool {
+// targetReleased reports whether other members have released all partitions of m's target
+// assignment.
+func (v *served) targetReleased(m *consumer) bool {
 	return !slices.ContainsFunc(v.target[m.id], func(p assign.Partition) bool {
 		owner := v.owners[p]
 		return owner != "" && owner != m.id

@@ -7,11 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// describe handles DescribeGroups for one group. Members' metadata is shown of Stable groups only,
-// as Kafka does.
+// describe handles DescribeGroups for one group. As in Kafka, member metadata is returned only for
+// Stable groups.
 func (s *Groups) describe(q *Describe) {
 	g := s.groups[q.Group]
-	if g == nil || g.served != nil { // tools ask again by ConsumerGroupDescribe
+	if g == nil || g.served != nil { // tools describe consumer-protocol groups with ConsumerGroupDescribe
 		s.reply(q.Ticket, s.after(nil), Refuse(q, kerr.GroupIDNotFound))
 		return
 	}
@@ -29,8 +29,8 @@ func (s *Groups) describe(q *Describe) {
 	s.reply(q.Ticket, s.after(g), a)
 }
 
-// List adds the groups in one of the states, given as clients do in any case, to list; no states
-// means all of them. They come in the order of their names.
+// List appends the groups that are in one of the given states to list, sorted by name. States are
+// matched case-insensitively, and an empty filter matches all groups.
 func (s *Groups) List(list []Listed, states []string) []Listed {
 	start := len(list)
 	for _, g := range s.groups {

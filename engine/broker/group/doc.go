@@ -1,24 +1,26 @@
-// Package group holds the rules of Kafka's consumer groups:
+// Package group implements the state machine of Kafka's group coordinator:
 //
-//   - the classic group protocol (JoinGroup, SyncGroup, Heartbeat, LeaveGroup), with static members
-//     (KIP-345) and known member ids (KIP-394);
-//   - groups whose partitions the server assigns (KIP-848, served.go), and the way between both
-//     protocols (migrate.go);
+//   - the classic protocol (JoinGroup, SyncGroup, Heartbeat, LeaveGroup), with static members
+//     (KIP-345) and required member ids (KIP-394);
+//   - the consumer protocol, in which the coordinator computes the assignment (KIP-848). The code
+//     calls such groups "served" (served.go);
+//   - online migration between the two protocols (migrate.go);
 //   - committed offsets and their expiry;
-//   - the records in __consumer_offsets that store all that.
+//   - the records in __consumer_offsets that store this state (FORMAT.md).
 //
-// Names and answers are those of Kafka's ClassicGroup, ConsumerGroup, GroupMetadataManager and
+// Names and responses follow Kafka's ClassicGroup, ConsumerGroup, GroupMetadataManager and
 // OffsetMetadataManager.
 //
-// A Groups value holds all groups of one partition of __consumer_offsets. It is pure: Step takes a
-// request and a reading of the clock, changes the state at once, and returns the effects as data.
-// The owner appends the records in numbered batches. Each Reply names the batch after which it may
-// be sent, so that no client learns of something that a power cut could undo. Joins and syncs that
-// have to wait are data, not goroutines.
+// A Groups value holds all groups of one partition of __consumer_offsets. Step takes a request and
+// the current time, updates the state immediately, and returns the effects as data. The owner
+// (package coordinator) appends the resulting records to the log in numbered batches. Each Reply
+// names the batch that must be committed before it is sent, so that no client sees state that a
+// power cut could undo. Waiting joins and syncs are stored as data, not as blocked goroutines.
 //
-// If an append fails, the owner discards the Groups and replays the log: the log decides.
+// If an append fails, the owner discards the Groups and rebuilds it from the log.
 //
-// The package owns no goroutine. It must not do I/O, read a clock, draw random numbers or lock
-// anything. All bytes of requests and records may be hostile. It reads only the subscribed topics
-// of the members' metadata; whether an assignment is eager or cooperative is up to the clients.
+// The package is pure: it must not start goroutines, do I/O, read a clock, generate random numbers
+// or take locks. It treats all bytes of requests and records as untrusted. In a classic group it
+// parses only the subscribed topics from the members' metadata, so eager and cooperative
+// rebalancing are both up to the clients.
 package group

@@ -7,18 +7,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// group is one group of the classic protocol (ClassicGroup).
+// group is one group: its offsets, and its members under the classic protocol (ClassicGroup).
 //
-// Invariants: a leader is a member; awaitingJoin counts the members with a parked join; supported
-// counts, for each protocol name, the members that know it; members and member hold the same;
-// static holds the members that have an instance id; pendingSync are members; an Empty group has no
-// members.
+// Invariants:
+//
+//   - The leader is a member.
+//   - awaitingJoin is the number of members with a parked JoinGroup.
+//   - supported maps each protocol name to the number of members that support it.
+//   - member and members hold the same members.
+//   - static holds the members that have an instance id.
+//   - Every id in pendingSync is a member.
+//   - An Empty group has no members.
 type group struct {
 	id    string
 	state State
-	// since is when the state was entered, in milliseconds since 1970; -1 if that is not known.
+	// since is when the group entered its state, in Unix milliseconds, or -1 if that is unknown.
 	since int64
-	// protocolType is empty for a group that never had members: its offsets come from simple
+	// protocolType is empty for a group that never had members, whose offsets come from simple
 	// consumers.
 	protocolType string
 	protocol     *string
@@ -26,53 +31,54 @@ type group struct {
 	leader       string // a member id; empty for none
 
 	member       map[string]*member
-	members      []*member // in the order in which they came
+	members      []*member // in the order in which they joined
 	static       map[string]*member
 	awaitingJoin int
 	supported    map[string]int
-	// pendingJoin are member ids that were given out and not yet come back with (KIP-394), and when
-	// they lapse.
+	// pendingJoin holds the member ids that were issued but not yet used to join (KIP-394), with
+	// their expiry times.
 	pendingJoin map[string]time.Duration
-	// pendingSync are the members of this generation that have not sent SyncGroup.
+	// pendingSync holds the members of this generation that have not sent SyncGroup yet.
 	pendingSync map[string]struct{}
 
-	// topics are those that the members subscribe to; nil with topicsKnown false when their
-	// metadata says nothing.
+	// topics is the set of topics that the members subscribe to. It is nil, and topicsKnown is
+	// false, if that cannot be determined from their metadata.
 	topics      map[string]struct{}
 	topicsKnown bool
 
-	// joinAt ends the gathering of members, syncAt the wait for SyncGroups; 0 when neither is under
-	// way.
+	// joinAt and syncAt are the deadlines of the join phase and the sync phase. Each is 0 outside
+	// its phase.
 	joinAt, syncAt time.Duration
-	// joiners says that members came since the initial delay was last set; delay and remaining are
-	// that delay and what may be added to it. initial is set while the delay of an empty group
-	// runs.
+	// initial is set during the initial rebalance delay of an empty group. delay is the current
+	// delay, and remaining is how much longer it may be extended. joiners is set if members have
+	// joined since the delay was last extended.
 	joiners          bool
 	initial          bool
 	delay, remaining time.Duration
 
-	// served is set where the server assigns the partitions; then what is above belongs to nobody,
-	// but for state, protocolType and topics.
+	// served is set if the group uses the consumer protocol (KIP-848). The classic fields above are
+	// then unused, except for state, protocolType and topics.
 	served *served
 
 	offsets     map[string]map[int32]*offset
 	offsetCount int
-	txnOffsets  int // pending offsets of transactions
-	// lastCommit is in milliseconds since 1970. It includes commits that changed nothing.
+	txnOffsets  int // number of offsets pending in open transactions
+	// lastCommit is the time of the last commit, in Unix milliseconds. It includes commits that
+	// changed nothing.
 	lastCommit int64
 
-	// persisted says that the log has a record for the group, so that its removal needs a
+	// persisted is set if the log has a record for the group, so that its removal needs a
 	// tombstone.
 	persisted bool
 	written   uint64 // the batch that holds the newest record of the group
-	// bytes is about what the group takes in memory; offsetBytes is the part of its offsets.
+	// bytes estimates the group's memory use. offsetBytes is the share of its offsets.
 	bytes, offsetBytes int64
 
-	wake time.Duration // when the heap looks at the group
-	at   int           // index in the heap, -1 when not in it
+	wake time.Duration // the group's time in the timer heap
+	at   int           // index in the timer heap, or -1
 }
 
-// consumer reports whether the members speak Kafka's consumer protocol, whose metadata names
+// consumer reports whether the group's protocol type is "consumer", whose member metadata lists
 // topics.
 func (g *group) consumer() bool { return g.protocolType == "consumer" }
 
@@ -80,7 +86,8 @@ func (g *group) transition(now Time, to State) {
 	g.state, g.since = to, now.Wall
 }
 
-// addMember adds a member that has passed supports; the first one brings the group's protocol type.
+// addMember adds a member whose protocols have passed supports. The first member sets the group's
+// protocol type.
 func (s *Groups) addMember(g *group, m *member, protocolType string) {
 	if len(g.members) == 0 {
 		g.protocolType = protocolType
@@ -102,7 +109,8 @@ func (s *Groups) addMember(g *group, m *member, protocolType string) {
 	s.grow(g, m.bytes)
 }
 
-// removeMember takes a member out, parked requests aside: those must have been answered.
+// removeMember removes a member. The caller must already have responded to the member's parked
+// requests.
 func (s *Groups) removeMember(g *group, m *member) {
 	delete(g.member, m.id)
 	for i, o := range g.members {
@@ -128,7 +136,7 @@ func (s *Groups) removeMember(g *group, m *member) {
 	s.grow(g, -m.bytes)
 }
 
-// resize accounts for what has changed in a member.
+// resize updates the memory accounting after a member has changed.
 func (s *Groups) resize(g *group, m *member) {
 	n := m.size()
 	s.grow(g, n-m.bytes)
@@ -150,8 +158,8 @@ func (g *group) vote(m *member, n int) {
 	}
 }
 
-// supports reports whether a member with these protocols may be in the group: it has the group's
-// protocol type and knows one protocol that all members know.
+// supports reports whether a member with these protocols may join: it must have the group's
+// protocol type, and a protocol that all members support.
 func (g *group) supports(protocolType string, protocols []Protocol) bool {
 	if g.state == Empty {
 		return protocolType != "" && len(protocols) > 0
@@ -167,9 +175,9 @@ func (g *group) supports(protocolType string, protocols []Protocol) bool {
 	return false
 }
 
-// selectProtocol is the protocol that most members like best of those that all know. Among equals
-// the first voted for wins; in Kafka the order of a hash map decides. There is always one: supports
-// has seen to it.
+// selectProtocol returns the protocol that most members prefer, among those that all support.
+// supports guarantees that there is one. A tie goes to the protocol that reached the count first;
+// in Kafka, hash map order decides.
 func (g *group) selectProtocol() string {
 	votes := map[string]int{}
 	best, most := "", 0
@@ -186,7 +194,7 @@ func (g *group) selectProtocol() string {
 	return best
 }
 
-// validate checks who asks (ClassicGroup.validateMember).
+// validate checks a request's member id and instance id (ClassicGroup.validateMember).
 func (g *group) validate(memberID string, instance *string) *kerr.Error {
 	if instance != nil {
 		m := g.static[*instance]
@@ -205,7 +213,7 @@ func (g *group) validate(memberID string, instance *string) *kerr.Error {
 
 func (g *group) allJoined() bool { return len(g.members) == g.awaitingJoin && len(g.pendingJoin) == 0 }
 
-// rebalanceTimeout is that of the slowest member.
+// rebalanceTimeout returns the longest rebalance timeout of any member.
 func (g *group) rebalanceTimeout() time.Duration {
 	var t time.Duration
 	for _, m := range g.members {
@@ -214,8 +222,8 @@ func (g *group) rebalanceTimeout() time.Duration {
 	return t
 }
 
-// electJoined makes sure that the leader is a member whose join waits. It reports false if there is
-// none.
+// electJoined ensures that the leader is a member with a parked JoinGroup. It returns false if
+// there is no such member.
 func (g *group) electJoined() bool {
 	if m := g.member[g.leader]; m != nil && m.join != 0 {
 		return true
@@ -229,10 +237,11 @@ func (g *group) electJoined() bool {
 	return false
 }
 
-// nextGeneration fixes the members and their protocol, or makes a group without members Empty.
+// nextGeneration starts a new generation with the current members and selects their protocol. A
+// group without members becomes Empty.
 func (g *group) nextGeneration(now Time) {
 	if g.generation++; g.generation < 0 || g.generation == math.MaxInt32 {
-		g.generation = 1 // after two thousand million rebalances; a negative one means "from outside"
+		g.generation = 1 // wrap around, because a negative generation marks a commit from a non-member
 	}
 	g.pendingSync = nil
 	if len(g.members) == 0 {
@@ -247,7 +256,8 @@ func (g *group) nextGeneration(now Time) {
 	g.transition(now, CompletingRebalance)
 }
 
-// subscribe reads the topics out of the members' metadata (ClassicGroup.computeSubscribedTopics).
+// subscribe computes the subscribed topics from the members' metadata
+// (ClassicGroup.computeSubscribedTopics).
 func (g *group) subscribe() {
 	g.topics, g.topicsKnown = nil, false
 	if !g.consumer() {
@@ -269,8 +279,8 @@ func (g *group) subscribe() {
 	g.topics, g.topicsKnown = topics, true
 }
 
-// subscribed reports whether members read a topic, as far as is known: of a consumer group whose
-// metadata could not be read every topic might be one.
+// subscribed reports whether any member subscribes to the topic. A consumer group whose metadata
+// could not be parsed counts as subscribed to every topic.
 func (g *group) subscribed(topic string) bool {
 	if !g.topicsKnown {
 		return g.consumer()
@@ -279,7 +289,7 @@ func (g *group) subscribed(topic string) bool {
 	return ok
 }
 
-// joinMembers is what the leader sees.
+// joinMembers returns the member list for the leader's JoinGroup response.
 func (g *group) joinMembers() []JoinMember {
 	list := make([]JoinMember, len(g.members))
 	for i, m := range g.members {
@@ -288,7 +298,7 @@ func (g *group) joinMembers() []JoinMember {
 	return list
 }
 
-// protocolTypeOrNil is the protocol type as answers have it.
+// protocolTypeOrNil returns the protocol type for a response, or nil if it is empty.
 func (g *group) protocolTypeOrNil() *string {
 	if g.protocolType == "" {
 		return nil
@@ -297,7 +307,7 @@ func (g *group) protocolTypeOrNil() *string {
 	return &t
 }
 
-// nextDeadline is the earliest time at which something is due, 0 for none.
+// nextDeadline returns the group's earliest deadline, or 0 if it has none.
 func (g *group) nextDeadline() time.Duration {
 	var next time.Duration
 	earlier := func(t time.Duration) {

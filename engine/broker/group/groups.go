@@ -10,37 +10,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Groups are the groups of one partition of __consumer_offsets.
+// Groups holds the groups of one partition of __consumer_offsets.
 type Groups struct {
 	settings Settings
 	limits   limits.Group
-	now      Time // of the present step
+	now      Time // the time of the current step
 
 	groups map[string]*group
 	wakes  wakes
-	txns   map[int64]*txn // offsets of transactions under way, by producer id
+	txns   map[int64]*txn // offsets of open transactions, by producer id
 
 	replies []Reply
 	events  []Event
 	records []Record
-	// batch is the number of the batch that records are gathered for; committed is the last one
-	// that is known to be committed. removed is the batch that holds the newest removal of a group,
-	// which stands for all groups that are no more.
+	// batch is the number of the batch that is collecting records, and committed is the last batch
+	// known to be committed. removed is the batch with the most recent group removal; responses
+	// about a missing group wait for it.
 	batch, committed, removed uint64
-	// position stands for a record's offset in the log: it grows with each record, in the order of
-	// the log, so that of a plain and a transactional commit of one partition the newer can be
-	// told.
+	// position stands in for the log offset of the latest record. It increases in log order, and so
+	// decides whether a plain or a transactional commit of a partition is the newer.
 	position int64
-	// bytes is about what the groups take in memory; spare is by how much they may still grow.
+	// bytes estimates the memory use of all groups. spare is how much more they may use.
 	bytes, spare int64
 	refused      bool // see Memory.Refused
 	// offsets counts the committed offsets of all groups.
 	offsets int
-	// unknownSince is when a good clock first looked at offsets that were stamped by a bad one.
+	// unknownSince is when expiry first ran with a trusted clock. It replaces timestamps that were
+	// taken while the clock was not set.
 	unknownSince int64
 }
 
-// New makes the groups of an empty partition.
+// New returns the Groups of an empty partition.
 func New(settings Settings, l limits.Group) *Groups {
 	return &Groups{
 		settings: settings, limits: l, groups: map[string]*group{}, txns: map[int64]*txn{},
@@ -48,11 +48,12 @@ func New(settings Settings, l limits.Group) *Groups {
 	}
 }
 
-// Configure changes the settings, and says by how many bytes the groups may grow until the next
+// Configure replaces the settings, and sets how many more bytes the groups may use until the next
 // call.
 func (s *Groups) Configure(settings Settings, spare int64) { s.settings, s.spare = settings, spare }
 
-// Step handles one request at one moment. The answer comes in Replies, perhaps after other steps.
+// Step handles one request at the time now. TakeReplies returns the response, possibly only after
+// later steps.
 func (s *Groups) Step(now Time, q Request) {
 	s.now, s.refused = now, false
 	if err := s.check(q); err != nil {
@@ -85,8 +86,8 @@ func (s *Groups) Step(now Time, q Request) {
 	}
 }
 
-// check refuses group ids that no member may have or no record can hold. Only the requests that
-// work without a group take the empty id, as Kafka's coordinator does for the sake of old clients.
+// check rejects group ids that are empty or too long for a record. Like Kafka's coordinator, it
+// allows the empty id in requests that need no membership, for the sake of old clients.
 func (s *Groups) check(q Request) *kerr.Error {
 	id := q.GroupID()
 	if len(id) > nameBytesMax {
@@ -102,8 +103,8 @@ func (s *Groups) check(q Request) *kerr.Error {
 	return kerr.InvalidGroupID
 }
 
-// Tick does what has come due: sessions that ended, rebalances that have waited long enough. It
-// returns when the next thing comes due on the monotonic clock, 0 for never.
+// Tick handles expired sessions and rebalance timeouts. It returns the next deadline on the
+// monotonic clock, or 0 if there is none.
 func (s *Groups) Tick(now Time) time.Duration {
 	s.now = now
 	for len(s.wakes) > 0 && s.wakes[0].wake <= now.Mono {
@@ -117,8 +118,8 @@ func (s *Groups) Tick(now Time) time.Duration {
 	return s.wakes[0].wake
 }
 
-// Seal ends the batch that records are gathered for and returns its records and its number; without
-// records, ok is false and nothing ends.
+// Seal closes the current batch and returns its records and its number. If the batch has no
+// records, it stays open and ok is false.
 func (s *Groups) Seal() (records []Record, number uint64, ok bool) {
 	if len(s.records) == 0 {
 		return nil, 0, false
@@ -129,34 +130,34 @@ func (s *Groups) Seal() (records []Record, number uint64, ok bool) {
 	return records, number, true
 }
 
-// Committed says that the batches up to number are committed. The owner sends the replies that
-// waited for them.
+// Committed records that the batches up to number are committed. The owner then sends the replies
+// that were waiting for them.
 func (s *Groups) Committed(number uint64) { s.committed = number }
 
-// TakeReplies returns the answers since the last call, in order.
+// TakeReplies returns the replies produced since the last call, in order.
 func (s *Groups) TakeReplies() []Reply {
 	r := s.replies
 	s.replies = nil
 	return r
 }
 
-// TakeEvents returns what is worth a line in the log since the last call.
+// TakeEvents returns the events to log since the last call.
 func (s *Groups) TakeEvents() []Event {
 	e := s.events
 	s.events = nil
 	return e
 }
 
-// Bytes is about what the groups take in memory.
+// Bytes returns the estimated memory use of the groups.
 func (s *Groups) Bytes() int64 { return s.bytes }
 
-// Len is the number of groups; Offsets is the number of their committed offsets.
+// Len returns the number of groups.
 func (s *Groups) Len() int { return len(s.groups) }
 
-// Offsets is the number of committed offsets of all groups.
+// Offsets returns the number of committed offsets of all groups.
 func (s *Groups) Offsets() int { return s.offsets }
 
-// Count adds the groups by state to counts.
+// Count adds the number of groups in each state to counts.
 func (s *Groups) Count(counts *[int(Dead) + 1]int) {
 	for _, g := range s.groups {
 		counts[g.state]++
@@ -169,8 +170,8 @@ func (s *Groups) reply(to Ticket, after uint64, a Answer) {
 	}
 }
 
-// after is the batch that must be committed before anybody may be told of g's state; nil is a group
-// that is not there, perhaps because it was just removed.
+// after returns the batch that must be committed before a response may reveal g's state, or 0 if
+// there is none. g is nil for a missing group, whose removal may not be committed yet.
 func (s *Groups) after(g *group) uint64 {
 	w := s.removed
 	if g != nil {
@@ -182,14 +183,14 @@ func (s *Groups) after(g *group) uint64 {
 	return w
 }
 
-// write adds a record about g to the present batch.
+// write adds a record about g to the current batch.
 func (s *Groups) write(g *group, r Record) {
 	s.records = append(s.records, r)
 	g.written = s.batch
 	s.position++
 }
 
-// create makes a group, or says that there are too many.
+// create adds a new group. It fails if the limit on groups or on their memory is reached.
 func (s *Groups) create(id string) (*group, *kerr.Error) {
 	if len(s.groups) >= s.limits.GroupsMax {
 		return nil, kerr.GroupMaxSizeReached
@@ -210,7 +211,7 @@ func (s *Groups) add(id string) *group {
 	return g
 }
 
-// forget drops a group from memory; whoever calls has written the tombstones.
+// forget drops a group from memory. The caller has written its tombstones.
 func (s *Groups) forget(g *group) {
 	delete(s.groups, g.id)
 	s.offsets -= g.offsetCount
@@ -221,7 +222,8 @@ func (s *Groups) forget(g *group) {
 	}
 }
 
-// dropUnused forgets a group that was made for a member that never came back.
+// dropUnused forgets a group that has no members, offsets or log record, such as one created for a
+// client that never completed its join.
 func (s *Groups) dropUnused(g *group) {
 	if g.state == Empty && !g.persisted && len(g.members) == 0 && len(g.pendingJoin) == 0 && g.offsetCount == 0 &&
 		g.txnOffsets == 0 && s.groups[g.id] == g {
@@ -235,7 +237,7 @@ func (s *Groups) grow(g *group, n int) {
 	s.spare -= int64(n)
 }
 
-// wakes is a heap of the groups that wait for a time, the earliest first.
+// wakes is a min-heap of the groups that have a deadline.
 type wakes []*group
 
 func (w wakes) Len() int { return len(w) }
@@ -250,14 +252,14 @@ func (w wakes) Swap(i, j int) {
 	w[i].at, w[j].at = i, j
 }
 
-// Push and Pop are container/heap's.
+// Push implements heap.Interface.
 func (w *wakes) Push(x any) {
 	g := x.(*group)
 	g.at = len(*w)
 	*w = append(*w, g)
 }
 
-// Pop removes the last element.
+// Pop implements heap.Interface.
 func (w *wakes) Pop() any {
 	old := *w
 	g := old[len(old)-1]
@@ -267,8 +269,9 @@ func (w *wakes) Pop() any {
 	return g
 }
 
-// wakeAt makes sure that g is looked at by t. A deadline that moves to later leaves the old entry:
-// the group is then looked at once for nothing, which is cheaper than moving it at every heartbeat.
+// wakeAt ensures that Tick visits g no later than t. If a deadline moves later, the heap entry
+// stays as it is. That costs one spurious visit, which is cheaper than updating the heap on every
+// heartbeat.
 func (s *Groups) wakeAt(g *group, t time.Duration) {
 	switch {
 	case s.groups[g.id] != g:
@@ -281,7 +284,7 @@ func (s *Groups) wakeAt(g *group, t time.Duration) {
 	}
 }
 
-// schedule puts g where its next deadline belongs.
+// schedule repositions g in the heap according to its next deadline.
 func (s *Groups) schedule(g *group) {
 	if g.at >= 0 {
 		heap.Remove(&s.wakes, g.at)
@@ -294,18 +297,18 @@ func (s *Groups) schedule(g *group) {
 // EventKind says what happened to a group.
 type EventKind uint8
 
-// The kinds of events.
+// Event kinds.
 const (
 	Rebalancing   EventKind = iota // a rebalance began
-	Stabilized                     // a generation's members are fixed
-	Assigned                       // a generation has its assignment
-	Emptied                        // the last member went
-	MemberExpired                  // a member was silent for too long
+	Stabilized                     // the join phase of a generation has completed
+	Assigned                       // a generation has received its assignment
+	Emptied                        // the last member has left
+	MemberExpired                  // a member has timed out
 	Removed                        // the group was deleted or expired
 	OffsetsGone                    // offsets expired or their topic was deleted
 )
 
-// Event is something that an operator may want to know.
+// Event is a change in a group that is logged for the operator.
 type Event struct {
 	Kind       EventKind
 	Group      string

@@ -44,7 +44,7 @@ func (s *Groups) join(q *Join) {
 	}
 	switch {
 	case !s.accepts(g, q.MemberID):
-		s.turnAway(g, q)
+		s.rejectJoin(g, q)
 	case !g.supports(q.ProtocolType, q.Protocols):
 		refuse(q.MemberID, kerr.InconsistentGroupProtocol)
 	case q.MemberID == "":
@@ -54,7 +54,8 @@ func (s *Groups) join(q *Join) {
 	}
 }
 
-// checkJoin refuses what no record could hold, and members beyond what memory is laid out for.
+// checkJoin rejects a join with fields too long for a record, or whose member would exceed the
+// memory limits.
 func (s *Groups) checkJoin(q *Join) *kerr.Error {
 	if len(q.ProtocolType) > nameBytesMax || len(q.MemberID) > stringBytesMax || len(q.ClientID) > nameBytesMax ||
 		len(q.ClientHost) > nameBytesMax || q.InstanceID != nil && len(*q.InstanceID) > nameBytesMax ||
@@ -85,8 +86,9 @@ func (s *Groups) checkJoin(q *Join) *kerr.Error {
 	return nil
 }
 
-// accepts applies group.max.size. While members gather, those that have rejoined are counted, so
-// that the last ones to come are turned away; afterwards all members are (acceptJoiningMember).
+// accepts applies group.max.size. During the join phase it counts only the members that have
+// rejoined, so that the last to arrive are rejected. In other states it counts all members
+// (acceptJoiningMember).
 func (s *Groups) accepts(g *group, memberID string) bool {
 	m := g.member[memberID]
 	if m == nil && len(g.members)+len(g.pendingJoin) >= s.limits.MembersMax {
@@ -103,8 +105,9 @@ func (s *Groups) accepts(g *group, memberID string) bool {
 	return true
 }
 
-// turnAway refuses a member for which there is no room, one that was in the group before included.
-func (s *Groups) turnAway(g *group, q *Join) {
+// rejectJoin rejects a join because the group is full, and removes the member if it was in the
+// group.
+func (s *Groups) rejectJoin(g *group, q *Join) {
 	s.dropPending(g, q.MemberID)
 	if m := g.member[q.MemberID]; m != nil {
 		s.removeMember(g, m)
@@ -113,7 +116,7 @@ func (s *Groups) turnAway(g *group, q *Join) {
 	s.maybeCompleteJoin(g)
 }
 
-// joinNew handles a member without an id.
+// joinNew handles a join without a member id.
 func (s *Groups) joinNew(g *group, q *Join) {
 	if q.InstanceID != nil {
 		id := *q.InstanceID + "-" + q.Unique
@@ -129,8 +132,8 @@ func (s *Groups) joinNew(g *group, q *Join) {
 		s.admit(g, id, q)
 		return
 	}
-	// KIP-394: a client that never comes back, for instance because its request timed out, leaves
-	// no member behind.
+	// Make the client join again with its id (KIP-394). A client that never returns, for example
+	// because its request timed out, then leaves no member behind.
 	if g.pendingJoin == nil {
 		g.pendingJoin = map[string]time.Duration{}
 	}
@@ -141,7 +144,7 @@ func (s *Groups) joinNew(g *group, q *Join) {
 	s.reply(q.Ticket, 0, &JoinAnswer{Outcome: Outcome{kerr.MemberIDRequired}, MemberID: id, Generation: -1})
 }
 
-// joinKnown handles a member that brings an id.
+// joinKnown handles a join with a member id.
 func (s *Groups) joinKnown(g *group, q *Join) {
 	if _, pending := g.pendingJoin[q.MemberID]; pending && q.InstanceID == nil {
 		s.admit(g, q.MemberID, q)
@@ -154,17 +157,18 @@ func (s *Groups) joinKnown(g *group, q *Join) {
 	m := g.member[q.MemberID]
 	switch {
 	case g.state == PreparingRebalance:
-		s.rejoin(g, m, q, "member joins again")
+		s.rejoin(g, m, q, "member rejoined")
 	case g.state == CompletingRebalance && m.matches(q.Protocols):
-		// The answer to its first join got lost.
+		// The response to its previous join was lost.
 		s.answerJoin(g, m, q.Ticket, 0)
 	case g.state == CompletingRebalance:
-		s.rejoin(g, m, q, "metadata of a member changed")
+		s.rejoin(g, m, q, "member metadata changed")
 	case g.state == Stable && g.leader == m.id:
-		// The leader rebalances for what does not show in metadata, such as new partitions.
-		s.rejoin(g, m, q, "leader joins again")
+		// The leader rejoins to trigger a rebalance for changes that member metadata does not show,
+		// such as new partitions.
+		s.rejoin(g, m, q, "leader rejoined")
 	case g.state == Stable && !m.matches(q.Protocols):
-		s.rejoin(g, m, q, "metadata of a member changed")
+		s.rejoin(g, m, q, "member metadata changed")
 	case g.state == Stable:
 		s.answerJoin(g, m, q.Ticket, s.after(g))
 	default:
@@ -172,7 +176,7 @@ func (s *Groups) joinKnown(g *group, q *Join) {
 	}
 }
 
-// answerJoin tells a member about the present generation.
+// answerJoin responds to a member's join with the current generation.
 func (s *Groups) answerJoin(g *group, m *member, to Ticket, after uint64) {
 	a := &JoinAnswer{
 		Generation: g.generation, ProtocolType: g.protocolTypeOrNil(), Protocol: g.protocol, Leader: g.leader, MemberID: m.id,
@@ -195,14 +199,15 @@ func (s *Groups) admit(g *group, id string, q *Join) {
 	s.rebalanceOrComplete(g, "new member "+id+reason(q.Reason))
 }
 
-// rejoin parks the join of a member and rebalances (updateMemberThenRebalanceOrCompleteJoin).
+// rejoin parks an existing member's join and rebalances (updateMemberThenRebalanceOrCompleteJoin).
 func (s *Groups) rejoin(g *group, m *member, q *Join, why string) {
 	s.update(g, m, q)
 	s.rebalanceOrComplete(g, why+": "+m.id+reason(q.Reason))
 }
 
-// update gives a member what its join brings, and parks the join. A join that still waits is one
-// whose client gave up on it: it is answered, because its connection may be waiting.
+// update applies a join to an existing member and parks it. If an earlier join is still parked, the
+// client has given up on it. That join gets an error response, because it may be blocking its
+// connection.
 func (s *Groups) update(g *group, m *member, q *Join) {
 	if m.join != 0 {
 		s.reply(m.join, 0, &JoinAnswer{Outcome: Outcome{kerr.RebalanceInProgress}, MemberID: m.id, Generation: -1})
@@ -215,8 +220,8 @@ func (s *Groups) update(g *group, m *member, q *Join) {
 	s.resize(g, m)
 }
 
-// replaceStatic gives the place of a static member to a new incarnation of it, which has a new
-// member id, and fences the old one (KIP-345; updateStaticMemberThenRebalanceOrCompleteJoin).
+// replaceStatic replaces a static member with its new incarnation, which has a new member id, and
+// fences the old one (KIP-345; updateStaticMemberThenRebalanceOrCompleteJoin).
 func (s *Groups) replaceStatic(g *group, m *member, id string, q *Join) {
 	oldID, oldLeader := m.id, g.leader
 	if m.join != 0 {
@@ -244,18 +249,19 @@ func (s *Groups) replaceStatic(g *group, m *member, id string, q *Join) {
 	case g.state == Stable && g.protocol != nil && *g.protocol == g.selectProtocol():
 		s.keepGeneration(g, m, oldLeader, q.Version)
 	case g.state == Stable:
-		s.rebalanceOrComplete(g, "static member "+id+" changes the protocol"+reason(q.Reason))
+		s.rebalanceOrComplete(g, "static member "+id+" changed the group's protocol"+reason(q.Reason))
 	case g.state == CompletingRebalance:
-		// The leader may just be assigning to the old member id.
-		s.prepareRebalance(g, "static member "+id+" came back"+reason(q.Reason))
+		// The leader may be computing an assignment for the old member id.
+		s.prepareRebalance(g, "static member "+id+" rejoined"+reason(q.Reason))
 	default:
 		s.maybeCompleteJoin(g)
 	}
 }
 
-// keepGeneration lets a static member come back without a rebalance: the group is written with its
-// new member id, and the answer waits for that. A leader of an old client must not think that it
-// leads, because it would assign anew; from version 9 on it is told to skip that (KIP-814).
+// keepGeneration lets a static member rejoin without a rebalance. The group is written with the new
+// member id, and the response waits for that record. Before version 9, a rejoining leader is not
+// told that it is the leader, because it would compute a new assignment. From version 9 on, it is
+// told to skip the assignment (KIP-814).
 func (s *Groups) keepGeneration(g *group, m *member, oldLeader string, version int16) {
 	ticket := m.join
 	m.join = 0

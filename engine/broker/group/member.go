@@ -6,29 +6,29 @@ import (
 	"time"
 )
 
-// member is one member of a group (ClassicGroupMember).
+// member is a member of a classic group (ClassicGroupMember).
 type member struct {
 	id                   string
 	instance             *string // nil for a dynamic member
 	clientID, clientHost string
 	session, rebalance   time.Duration
-	protocols            []Protocol // without repeated names
+	protocols            []Protocol // without duplicate names
 	assignment           []byte
-	// isNew is set until the member's first rebalance is complete: it cannot send heartbeats yet,
-	// because it does not know its id, so waiting does not keep it alive beyond
+	// isNew is set until the member's first join phase completes. A new member cannot send
+	// heartbeats, because it does not know its id yet, so its parked join keeps it alive only for
 	// newMemberJoinTimeout.
 	isNew bool
-	// join and sync are the member's parked requests, 0 when none waits.
+	// join and sync are the member's parked requests, or 0.
 	join, sync Ticket
-	// deadline is when the member's session ends, 0 when it does not.
+	// deadline is when the member's session expires, or 0 if no timer is running.
 	deadline time.Duration
 	bytes    int
 }
 
-// waits reports whether the member has a parked request, which keeps its session.
+// waits reports whether the member has a parked request, which keeps its session alive.
 func (m *member) waits() bool { return m.join != 0 || m.sync != 0 }
 
-// metadata is the member's metadata for a protocol; nil if it does not know it.
+// metadata returns the member's metadata for a protocol, or nil if the member does not support it.
 func (m *member) metadata(protocol string) []byte {
 	for _, p := range m.protocols {
 		if p.Name == protocol {
@@ -41,14 +41,14 @@ func (m *member) metadata(protocol string) []byte {
 	return nil
 }
 
-// matches reports whether a join brings nothing new.
+// matches reports whether protocols equal the member's current protocols and metadata.
 func (m *member) matches(protocols []Protocol) bool {
 	return slices.EqualFunc(m.protocols, protocols, func(a, b Protocol) bool {
 		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 	})
 }
 
-// Rough sizes in memory, in bytes, that are added to the lengths of names and metadata.
+// Estimated fixed memory overheads in bytes. The lengths of names and metadata are added to them.
 const (
 	groupBytes    = 600
 	memberBytes   = 500
@@ -58,7 +58,7 @@ const (
 	pendingBytes  = 150
 )
 
-// size is about what the member takes in memory.
+// size estimates the member's memory use.
 func (m *member) size() int {
 	n := memberBytes + 2*len(m.id) + len(m.clientID) + len(m.clientHost) + len(m.assignment) + protocolsSize(m.protocols)
 	if m.instance != nil {
@@ -75,7 +75,7 @@ func protocolsSize(protocols []Protocol) int {
 	return n
 }
 
-// withoutRepeats drops protocols whose name came before: a vote counts once.
+// withoutRepeats drops protocols with duplicate names, so that a member votes for each only once.
 func withoutRepeats(protocols []Protocol) []Protocol {
 	seen := make(map[string]struct{}, len(protocols))
 	kept := make([]Protocol, 0, len(protocols))

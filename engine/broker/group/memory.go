@@ -7,14 +7,15 @@ import (
 )
 
 // Committed offsets are user data and are never evicted. When the node's memory for groups is used
-// up, new groups are refused, and existing ones draw on a reserve beyond it.
+// up, new groups are rejected, and existing groups may use a reserve above the limit.
 
-// claim says who asks for memory. Each claim may use a further quarter of limits.Group.BytesMax.
+// claim is the priority of an allocation. Each level may exceed the limit by another quarter of
+// limits.Group.BytesMax.
 type claim int64
 
 const (
 	newcomer    claim = iota // a new group, or a member of a group that has no offsets
-	growth                   // new offsets of a group, so that its first commit is stored whole
+	growth                   // new offsets of a group, so that its first commit is stored completely
 	established              // members and assignments of a group that has offsets
 	replacement              // longer metadata or a transactional commit for a stored offset
 )
@@ -22,10 +23,11 @@ const (
 // memoryFull explains GROUP_MAX_SIZE_REACHED in the one response that has an error message.
 const memoryFull = "The node's memory for consumer groups is full. Delete unused groups with `cairn group delete --idle 24h`."
 
-// Memory is the view of the groups that decides what may grow and what may go.
+// Memory provides the memory accounting and cleanup operations of a Groups.
 type Memory struct{ s *Groups }
 
-// admits reports whether the groups may grow by that many bytes, and notes a refusal if not.
+// admits reports whether the groups may grow by the given number of bytes, and records a refusal if
+// not.
 func (m Memory) admits(c claim, bytes int64) bool {
 	if bytes <= 0 || bytes <= m.s.spare+int64(c)*(m.s.limits.BytesMax/4) {
 		return true
@@ -42,8 +44,8 @@ func (m Memory) admitsMember(g *group, bytes int64) bool {
 	return m.admits(newcomer, bytes)
 }
 
-// admitsOffset is admits for a committed offset. old is the stored one, or nil. A commit that takes
-// no more memory than the offset that it replaces always succeeds.
+// admitsOffset is admits for a committed offset. old is the stored offset, or nil. A commit that
+// needs no more memory than the offset that it replaces always succeeds.
 func (m Memory) admitsOffset(old, o *offset, transactional bool) bool {
 	switch {
 	case old == nil:
@@ -68,20 +70,20 @@ func (m Memory) RemoveUnused(now Time) int {
 		}
 	}
 	for _, id := range inOrder(unused) {
-		s.remove(unused[id], "no members and no offsets, and memory is short")
+		s.remove(unused[id], "no members or offsets, and memory for groups is low")
 	}
 	return len(unused)
 }
 
-// MemoryOf returns the memory view of the groups.
+// MemoryOf returns the Memory of s.
 func MemoryOf(s *Groups) Memory { return Memory{s} }
 
 func (g *group) unused() bool {
 	return g.state == Empty && g.offsetCount == 0 && g.txnOffsets == 0 && len(g.pendingJoin) == 0
 }
 
-// idlePrefix starts a state filter of ListGroups that only cairn knows: "Idle:" and a number of
-// milliseconds. A server that does not know the filter lists no group for it.
+// idlePrefix starts a cairn-specific ListGroups state filter: "Idle:" followed by a number of
+// milliseconds. A broker that does not know the filter matches no group.
 const idlePrefix = "Idle:"
 
 // IdleFilter returns the state filter for the groups that have had neither a member nor a commit
@@ -90,7 +92,7 @@ func IdleFilter(least time.Duration) string {
 	return idlePrefix + strconv.FormatInt(least.Milliseconds(), 10)
 }
 
-// List is Groups.List at a given time, which an IdleFilter needs.
+// List is Groups.List with the current time, which an IdleFilter needs.
 func (m Memory) List(now Time, list []Listed, states []string) []Listed {
 	m.s.now = now
 	return m.s.List(list, states)
@@ -110,8 +112,8 @@ func (m Memory) matchesIdle(g *group, filters []string) bool {
 	return false
 }
 
-// idleMillis is the time since a group without members was last used. A timestamp from a clock that
-// was not set counts from when a good clock first saw it, as for expiry.
+// idleMillis returns the time since an empty group was last used. As for expiry, a timestamp that
+// was taken while the clock was not set is replaced by unknownSince.
 func (m Memory) idleMillis(g *group) int64 {
 	last := max(g.since, g.lastCommit)
 	for _, partitions := range g.offsets {

@@ -10,24 +10,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A group changes its protocol while its members read on. The first member that speaks the new one
-// makes it a served group, in which members of the classic protocol go on as before: they join, are
-// told of an assignment that the server has made, and nobody leads. When the last member that
-// speaks the new protocol has gone, the others go on as a classic group (KIP-848).
+// Online migration between the classic protocol and the consumer protocol (KIP-848). The first
+// member that uses the consumer protocol upgrades the group. Classic members keep using JoinGroup
+// and SyncGroup, but the coordinator computes their assignments and there is no group leader. When
+// the last consumer-protocol member leaves, the group is downgraded to a classic group.
 
-// classic is what a member of a served group has that speaks the classic protocol.
+// classic is the extra state of a member that uses the classic protocol in a consumer-protocol
+// group.
 type classic struct {
 	session   time.Duration
 	protocols []Protocol
 }
 
-// upgrade makes a served group of a classic one that has members (ConsumerGroup.fromClassicGroup).
-// What a custom assignor has said of them would be lost: such a group stays as it is.
+// upgrade converts a non-empty classic group to a consumer-protocol group
+// (ConsumerGroup.fromClassicGroup). It fails if the assignments contain user data from a custom
+// assignor, which would be lost.
 func (s serving) upgrade(g *group) *kerr.Error {
 	if !s.settings.Migrates.Up || !g.consumer() {
 		return kerr.GroupIDNotFound
 	}
-	topics, protocol := s.settings.topics(), g.selectProtocol() // before the first generation there is no other
+	// g.protocol is not set before the first generation
+	topics, protocol := s.settings.topics(), g.selectProtocol()
 	var members []*consumer
 	for _, old := range g.members {
 		m := &consumer{
@@ -40,7 +43,9 @@ func (s serving) upgrade(g *group) *kerr.Error {
 			return kerr.GroupIDNotFound
 		}
 		m.topics = inOrder(read)
-		if len(assigned) == 0 { // a rebalance under way has dropped it, but not what a cooperative member reads meanwhile
+		// a rebalance in progress has cleared the assignment, but a cooperative member still owns
+		// partitions
+		if len(assigned) == 0 {
 			assigned, _ = ownedIn(old.metadata(protocol))
 		}
 		for _, p := range assigned {
@@ -65,12 +70,13 @@ func (s serving) upgrade(g *group) *kerr.Error {
 	s.serve(g)
 	v := g.served
 	v.epoch, v.assigned, g.persisted = epoch, epoch, true
-	// They come first: a power cut that leaves no more must not make the group's epochs begin anew.
+	// Write the epochs first, so that they do not restart if a power cut loses the remaining
+	// records.
 	s.write(g, Record{Key: memberKey(epochRecord, g.id), Value: marshalEpoch(epoch, 0)})
 	s.write(g, Record{Key: memberKey(assignedRecord, g.id), Value: marshalAssigned(epoch, s.now.Wall)})
 	for _, m := range members {
-		s.enlist(g, m)
-		s.hold(g, m, m.has, nil)
+		s.addConsumer(g, m)
+		s.setPartitions(g, m, m.has, nil)
 		for p := range m.has {
 			v.target[m.id] = append(v.target[m.id], p)
 		}
@@ -84,8 +90,9 @@ func (s serving) upgrade(g *group) *kerr.Error {
 	return nil
 }
 
-// downgrade makes a classic group of a served one whose members all speak the classic protocol, and
-// rebalances it (ClassicGroup.fromConsumerGroup).
+// downgrade converts a consumer-protocol group to a classic group if all its members use the
+// classic protocol, and starts a rebalance (ClassicGroup.fromConsumerGroup). It reports whether it
+// did.
 func (s serving) downgrade(g *group) bool {
 	v := g.served
 	if len(v.members) == 0 || !s.settings.Migrates.Down || len(v.members) > s.settings.MembersMax || g.bytes-g.offsetBytes > s.limits.GroupBytesMax {
@@ -112,20 +119,22 @@ func (s serving) downgrade(g *group) bool {
 	g.protocol = &protocol
 	g.transition(s.now, Stable)
 	g.subscribe()
-	// In this assignment nobody has the partitions of who left. The log gives it a generation that
-	// no member has or gets from the rebalance that follows: after a restart, all join again.
+	// This assignment omits the partitions of the members that left. Write it with a generation
+	// that no member has or will get from the coming rebalance, so that all members rejoin after a
+	// restart.
 	g.generation = epoch + 1<<10
 	s.writeGroup(g)
 	g.generation = epoch
-	s.prepareRebalance(g, "the last member of the new protocol has left")
+	s.prepareRebalance(g, "the last consumer-protocol member left")
 	return true
 }
 
-// unserve takes everything of a served group out of memory and log, but its offsets.
+// unserve removes a group's consumer-protocol state from memory and from the log. Its offsets
+// remain.
 func (s serving) unserve(g *group) {
 	v := g.served
 	for _, id := range inOrder(v.members) {
-		s.strike(g, v.members[id])
+		s.removeConsumer(g, v.members[id])
 	}
 	s.forgetPatterns(g)
 	for _, kind := range []int16{assignedRecord, epochRecord} {
@@ -134,7 +143,7 @@ func (s serving) unserve(g *group) {
 	g.served, g.persisted, g.state = nil, false, Empty
 }
 
-// joinServed handles JoinGroup for a served group (classicGroupJoinToConsumerGroup).
+// joinServed handles JoinGroup for a consumer-protocol group (classicGroupJoinToConsumerGroup).
 func (s serving) joinServed(g *group, q *Join) {
 	v := g.served
 	refuse := func(err *kerr.Error) {
@@ -170,11 +179,11 @@ func (s serving) joinServed(g *group, q *Join) {
 			refuse(kerr.UnknownMemberID)
 			return
 		case old != nil && old.id != id:
-			m = s.succeed(g, old, id)
+			m = s.replaceConsumer(g, old, id)
 		}
 	}
 	if m == nil {
-		m = s.enlist(g, &consumer{id: id, instance: q.InstanceID})
+		m = s.addConsumer(g, &consumer{id: id, instance: q.InstanceID})
 	}
 	topics := inOrder(read)
 	resubscribed := !slices.Equal(topics, m.topics) || m.pattern != "" || v.target[id] == nil
@@ -182,8 +191,8 @@ func (s serving) joinServed(g *group, q *Join) {
 	m.classic, m.revokeBy = &classic{session: q.Session, protocols: q.Protocols}, 0
 	s.write(g, Record{Key: memberKey(consumerRecord, g.id, id), Value: m.marshal()})
 	s.forgetPatterns(g)
-	if s.downgrade(g) { // it was the last one that spoke the new protocol
-		s.rejoin(g, g.member[id], q, "the last member of the new protocol joins by the classic one")
+	if s.downgrade(g) { // this member was the last to use the consumer protocol
+		s.rejoin(g, g.member[id], q, "the last consumer-protocol member rejoined with the classic protocol")
 		return
 	}
 	s.advance(g, resubscribed)
@@ -193,14 +202,14 @@ func (s serving) joinServed(g *group, q *Join) {
 			has = append(has, assign.Partition{Topic: topic, Number: p.Number})
 		}
 	}
-	s.move(g, m, has, true)
+	s.reconcile(g, m, has, true)
 	m.deadline, m.joinBy = s.now.Mono+q.Session, s.now.Mono+max(q.Rebalance, q.Session)
 	s.wakeAt(g, min(m.deadline, m.joinBy))
 	kind := "consumer"
 	s.reply(q.Ticket, s.after(g), &JoinAnswer{Generation: m.epoch, ProtocolType: &kind, Protocol: &m.classic.protocols[0].Name, MemberID: id})
 }
 
-// shares reports whether a member knows a protocol that all others of the classic protocol know.
+// shares reports whether the joining member has a protocol that all other classic members support.
 func (v *served) shares(q *Join) bool {
 	return slices.ContainsFunc(q.Protocols, func(p Protocol) bool {
 		for _, m := range v.members {
@@ -212,7 +221,8 @@ func (v *served) shares(q *Join) bool {
 	})
 }
 
-// classicMember finds who asks by the classic protocol (validateConsumerGroupMember).
+// classicMember looks up and validates the sender of a classic-protocol request
+// (validateConsumerGroupMember).
 func (g *group) classicMember(id string, instance *string) (*consumer, *kerr.Error) {
 	m := g.served.members[id]
 	if instance != nil {
@@ -228,7 +238,7 @@ func (g *group) classicMember(id string, instance *string) (*consumer, *kerr.Err
 	return m, nil
 }
 
-// syncServed handles SyncGroup for a served group.
+// syncServed handles SyncGroup for a consumer-protocol group.
 func (s serving) syncServed(g *group, q *Sync) {
 	m, err := g.classicMember(q.MemberID, q.InstanceID)
 	switch {
@@ -251,8 +261,8 @@ func (s serving) syncServed(g *group, q *Sync) {
 	s.reply(q.Ticket, s.after(g), &SyncAnswer{ProtocolType: &kind, Protocol: &m.classic.protocols[0].Name, Assignment: s.assignmentOf(m.has)})
 }
 
-// heartbeatServed handles Heartbeat for a served group: a member joins again when there is
-// something to give up or to take.
+// heartbeatServed handles Heartbeat for a consumer-protocol group. It tells the member to rejoin if
+// it has partitions to revoke or to receive.
 func (s serving) heartbeatServed(g *group, q *Heartbeat) {
 	m, err := g.classicMember(q.MemberID, q.InstanceID)
 	if err == nil && q.Generation != m.epoch {
@@ -260,7 +270,7 @@ func (s serving) heartbeatServed(g *group, q *Heartbeat) {
 	}
 	if err == nil {
 		m.deadline = s.now.Mono + m.classic.session
-		if m.epoch < g.served.assigned || m.state == revoking || m.state == waiting && g.served.owed(m) {
+		if m.epoch < g.served.assigned || m.state == revoking || m.state == waiting && g.served.targetReleased(m) {
 			err = kerr.RebalanceInProgress
 			if m.joinBy == 0 {
 				m.joinBy = s.now.Mono + m.rebalance
@@ -272,8 +282,8 @@ func (s serving) heartbeatServed(g *group, q *Heartbeat) {
 	s.reply(q.Ticket, 0, &HeartbeatAnswer{Outcome{err}})
 }
 
-// leaveServed handles LeaveGroup for a served group, whose members of both protocols an operator
-// may remove.
+// leaveServed handles LeaveGroup for a consumer-protocol group. It accepts members of either
+// protocol, because operators use it to remove members.
 func (s serving) leaveServed(g *group, q *Leave) {
 	a := &LeaveAnswer{Members: make([]LeftMember, len(q.Members))}
 	var gone []*consumer
@@ -293,14 +303,14 @@ func (s serving) leaveServed(g *group, q *Leave) {
 		gone = append(gone, m)
 	}
 	if len(gone) > 0 {
-		s.dismiss(g, gone...)
+		s.removeAndReassign(g, gone...)
 	}
 	s.reply(q.Ticket, s.after(g), a)
 }
 
-// assignmentOf are a member's partitions, as clients of the classic protocol read it
-// (ConsumerProtocolAssignment): version int16 | array of (topic string | partitions array of int32)
-// | user data nullable bytes.
+// assignmentOf encodes a member's partitions for classic clients (ConsumerProtocolAssignment):
+//
+//	version int16 | array of (topic string | partitions array of int32) | user data nullable bytes
 func (s serving) assignmentOf(parts ...map[assign.Partition]int32) []byte {
 	byName := map[string][]int32{}
 	for _, part := range parts {
@@ -321,10 +331,11 @@ func (s serving) assignmentOf(parts ...map[assign.Partition]int32) []byte {
 	return append(b, 0xff, 0xff, 0xff, 0xff)
 }
 
-// parseAssignment reads that. It reports false for what a custom assignor has written.
+// parseAssignment decodes the format of assignmentOf. It returns false if b is malformed or has
+// user data from a custom assignor.
 func parseAssignment(b []byte) ([]NamedPartition, bool) {
 	if len(b) == 0 {
-		return nil, true // it has joined and never synced
+		return nil, true // the member has joined but not synced
 	}
 	r := reader{b: b}
 	if r.int16() < 0 {
@@ -334,9 +345,10 @@ func parseAssignment(b []byte) ([]NamedPartition, bool) {
 	return all, !r.bad && r.int32() <= 0 && !r.bad
 }
 
-// ownedIn reads the partitions that a member says it has, from version 1 of its metadata on:
-// version int16 | topics array of string | user data nullable bytes | owned partitions as in an
-// assignment.
+// ownedIn decodes the owned partitions in a member's subscription metadata. They are present from
+// version 1 on, in the same format as in an assignment:
+//
+//	version int16 | topics array of string | user data nullable bytes | owned partitions
 func ownedIn(metadata []byte) ([]NamedPartition, bool) {
 	r := reader{b: metadata}
 	version := r.int16()
@@ -351,7 +363,8 @@ func ownedIn(metadata []byte) ([]NamedPartition, bool) {
 	return all, !r.bad
 }
 
-// count is an array's length. Every element takes a byte at least.
+// count reads an array length. It fails if the length exceeds the remaining bytes, because every
+// element takes at least one.
 func (r *reader) count() int {
 	n := r.int32()
 	if r.bad || int(n) > len(r.b) {

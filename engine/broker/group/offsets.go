@@ -15,10 +15,10 @@ import (
 // offset is one committed offset (OffsetAndMetadata).
 type offset struct {
 	offset      int64
-	leaderEpoch int32 // -1 if the client did not say
+	leaderEpoch int32 // -1 if the client sent none
 	metadata    string
-	committed   int64 // milliseconds since 1970
-	expire      int64 // milliseconds since 1970; negative: by the broker's retention
+	committed   int64 // Unix milliseconds
+	expire      int64 // Unix milliseconds; negative if the broker's retention applies
 	position    int64 // see Groups.position
 }
 
@@ -49,7 +49,8 @@ func (s *Groups) commit(q *Commit) {
 	for _, t := range q.Topics {
 		for _, p := range t.Partitions {
 			if len(a.Partitions) >= s.limits.OffsetsMax {
-				a.Partitions = append(a.Partitions, kerr.PolicyViolation) // or one offset named again and again
+				// also bounds a request that repeats one partition
+				a.Partitions = append(a.Partitions, kerr.PolicyViolation)
 				continue
 			}
 			o := &offset{
@@ -66,9 +67,9 @@ func (s *Groups) commit(q *Commit) {
 	s.dropUnused(g)
 }
 
-// committer checks who commits (OffsetMetadataManager.validateOffsetCommit,
-// ClassicGroup.validateOffsetCommit). A commit from outside makes the group if need be: such a
-// group belongs to a simple consumer.
+// committer validates the sender of a commit and returns its group
+// (OffsetMetadataManager.validateOffsetCommit, ClassicGroup.validateOffsetCommit). A commit from a
+// simple consumer, which is not a member, creates the group if necessary.
 func (s *Groups) committer(q *Commit) (*group, *kerr.Error) {
 	g := s.groups[q.Group]
 	if g == nil {
@@ -127,7 +128,7 @@ func (s *Groups) commitOne(g *group, topic string, partition int32, o *offset, o
 	return nil
 }
 
-// txnCommitter is committer for offsets of a transaction, in which a rebalance does not matter
+// txnCommitter is committer for transactional commits, which are also accepted during a rebalance
 // (ClassicGroup.validateOffsetCommit, OffsetMetadataManager.validateTransactionalOffsetCommit).
 func (s *Groups) txnCommitter(q *Commit) (*group, *kerr.Error) {
 	g := s.groups[q.Group]
@@ -152,13 +153,13 @@ func (s *Groups) txnCommitter(q *Commit) (*group, *kerr.Error) {
 	return g, nil
 }
 
-// unchangedShare is the part of the retention after which an offset that is committed again and
-// again without change is written again. A consumer that commits every five seconds would otherwise
-// write to flash for ever while nothing happens; Kafka does. The only thing lost is that much of
-// the offset's age: an hour in seven days.
+// An unchanged offset is rewritten only once its record is older than the retention divided by
+// unchangedShare. Otherwise an idle consumer that commits every five seconds would keep writing to
+// flash, as it does in Kafka. The cost is that the stored commit time can be too old by that much:
+// one hour with a retention of seven days.
 const unchangedShare = 7 * 24
 
-// unchanged reports whether a commit says what the log says already.
+// unchanged reports whether a commit repeats a recently stored offset, and so need not be written.
 func (s *Groups) unchanged(g *group, topic string, partition int32, old, o *offset) bool {
 	if old == nil || old.offset != o.offset || old.leaderEpoch != o.leaderEpoch || old.metadata != o.metadata ||
 		old.expire >= 0 || o.expire >= 0 || g.txnOffsets > 0 {
@@ -189,7 +190,7 @@ func (s *Groups) put(g *group, topic string, partition int32, o *offset) {
 	s.growOffsets(g, o.size())
 }
 
-// drop forgets an offset and reports whether there was one.
+// drop removes an offset from memory and reports whether it existed.
 func (s *Groups) drop(g *group, topic string, partition int32) bool {
 	partitions := g.offsets[topic]
 	old := partitions[partition]
@@ -212,14 +213,14 @@ func (s *Groups) growOffsets(g *group, n int) {
 	s.grow(g, n)
 }
 
-// tombstone removes an offset from state and log.
+// tombstone removes an offset from memory and writes its tombstone.
 func (s *Groups) tombstone(g *group, topic string, partition int32) {
 	s.drop(g, topic, partition)
 	s.dropPendingTxn(g, topic, partition)
 	s.write(g, Record{Key: offsetKey(g.id, topic, partition)})
 }
 
-// fetchOffsets handles OffsetFetch. A group or offset that is not there is no error: its offset is
+// fetchOffsets handles OffsetFetch. A missing group or offset is not an error, and yields offset
 // -1.
 func (s *Groups) fetchOffsets(q *FetchOffsets) {
 	g := s.groups[q.Group]
@@ -301,10 +302,11 @@ func (s *Groups) deleteOffsets(q *DeleteOffsets) {
 	s.reply(q.Ticket, s.after(g), a)
 }
 
-// utf16Len is the length as Java counts it, exact above most.
+// utf16Len returns the length of v in UTF-16 code units, as Java counts it. If len(v) <= most, it
+// returns len(v) without counting.
 func utf16Len(v string, most int) int {
 	if len(v) <= most {
-		return len(v) // never less than the UTF-16 units
+		return len(v) // an upper bound on the number of code units
 	}
 	n := 0
 	for _, r := range v {

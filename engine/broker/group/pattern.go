@@ -8,17 +8,18 @@ import (
 	"time"
 )
 
-// pattern is a regular expression by which members read topics, in RE2's syntax, for whole names.
-// It is resolved when the first member brings it, and again when there are other topics. The
-// compiled expression is not kept: a few bytes of counted repeats compile to hundreds of kilobytes.
+// pattern holds the topics that match a subscription's regular expression. The expression has RE2
+// syntax and must match the whole name. It is resolved when a member first subscribes with it, and
+// again when the cluster's topics change. The compiled expression is not kept, because a few bytes
+// of counted repetitions can compile to hundreds of kilobytes.
 type pattern struct {
 	topics  map[string]struct{}
-	version int64 // of the cluster's topics
+	version int64 // the Topics.Version at which it was resolved
 	at      time.Duration
 	bytes   int
 }
 
-// setPattern stores what an expression stands for; nil forgets it.
+// setPattern stores the resolved topics of an expression. A nil p removes the expression.
 func (s serving) setPattern(g *group, text string, p *pattern) {
 	patterns := g.served.patterns
 	if old := patterns[text]; old != nil {
@@ -32,13 +33,15 @@ func (s serving) setPattern(g *group, text string, p *pattern) {
 	}
 }
 
-// patternTopicBytes is about what a topic of an expression takes: its name is the catalog's.
+// patternTopicBytes estimates the memory per matched topic. The name itself is shared with the
+// catalog.
 const patternTopicBytes = 48
 
-// patternPause is the least time between two looks at all topics for a group, as in Kafka.
+// patternPause is the minimum interval between two resolutions of an expression, as in Kafka.
 const patternPause = 10 * time.Second
 
-// reads are the topics that a member reads. They are not to be changed.
+// reads returns the topics that a member subscribes to, by name or by pattern. The caller must not
+// modify the result.
 func (v *served) reads(m *consumer) map[string]struct{} {
 	if p := v.patterns[m.pattern]; p != nil && len(m.topics) == 0 {
 		return p.topics
@@ -53,8 +56,8 @@ func (v *served) reads(m *consumer) map[string]struct{} {
 	return all
 }
 
-// match finds the topics of a member's pattern. sees tells which of them it may know of; nil: of
-// all.
+// match resolves a member's regular expression, unless the stored result is current. sees reports
+// whether the member may describe a topic; nil allows all topics.
 func (s serving) match(g *group, m *consumer, sees func(string) bool) {
 	v, topics := g.served, s.settings.topics()
 	if m.pattern == "" {
@@ -67,7 +70,9 @@ func (s serving) match(g *group, m *consumer, sees func(string) bool) {
 	if p == nil {
 		p = &pattern{}
 	}
-	expression, _ := compile(m.pattern) // it was looked at when it came; who else has written one into the log may know more
+	// validated on arrival; one that other software wrote to the log may fail, and then matches
+	// nothing
+	expression, _ := compile(m.pattern)
 	found := map[string]struct{}{}
 	for name := range topics.Names() {
 		if expression != nil && expression.MatchString(name) && (sees == nil || sees(name)) {
@@ -80,15 +85,15 @@ func (s serving) match(g *group, m *consumer, sees func(string) bool) {
 		return
 	}
 	s.setPattern(g, m.pattern, p)
-	v.version = 0 // the group's topics have changed
+	v.version = 0 // force advance to recompute the group's topics
 	s.write(g, Record{Key: memberKey(patternRecord, g.id, m.pattern), Value: marshalPattern(p, s.now.Wall)})
 }
 
-// patternWeightMax is how much an expression may unfold to. Every plain text fits.
+// patternWeightMax limits the expanded size of a regular expression. Any literal pattern fits.
 const patternWeightMax = 1 << 15
 
-// CompilePattern compiles a client's regular expression for whole names. It refuses one that would
-// take much memory.
+// CompilePattern compiles a client's regular expression so that it matches whole names. It rejects
+// an expression that would need too much memory.
 func CompilePattern(text string) (*regexp.Regexp, error) { return compile(text) }
 
 func compile(text string) (*regexp.Regexp, error) {
@@ -97,12 +102,13 @@ func compile(text string) (*regexp.Regexp, error) {
 		return nil, err
 	}
 	if n := weight(parsed); n > patternWeightMax {
-		return nil, fmt.Errorf("the expression unfolds to %d parts, and %d are allowed", n, patternWeightMax)
+		return nil, fmt.Errorf("the regular expression is too complex: it expands to %d elements, the maximum is %d", n, patternWeightMax)
 	}
 	return regexp.Compile("^(?:" + text + ")$")
 }
 
-// weight is about how many instructions an expression becomes: what is repeated counts each time.
+// weight estimates the number of instructions that an expression compiles to, with counted
+// repetitions expanded.
 func weight(e *syntax.Regexp) int {
 	n := max(len(e.Rune), 1)
 	for _, sub := range e.Sub {
@@ -114,7 +120,7 @@ func weight(e *syntax.Regexp) int {
 	return n
 }
 
-// forgetPatterns removes those that no member has.
+// forgetPatterns removes the regular expressions that no member uses any more.
 func (s serving) forgetPatterns(g *group) {
 	v := g.served
 	if len(v.patterns) == 0 {

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// rebalanceOrComplete starts a rebalance, or goes on with the one under way.
+// rebalanceOrComplete starts a rebalance, or tries to complete the join phase that is in progress.
 func (s *Groups) rebalanceOrComplete(g *group, why string) {
 	if g.state == PreparingRebalance {
 		s.maybeCompleteJoin(g)
@@ -15,9 +15,9 @@ func (s *Groups) rebalanceOrComplete(g *group, why string) {
 	s.prepareRebalance(g, why)
 }
 
-// prepareRebalance begins to gather members. An empty group waits a while for more of them to come
-// (group.initial.rebalance.delay.ms); any other waits until all have rejoined, or the slowest one's
-// rebalance timeout.
+// prepareRebalance starts the join phase. An empty group waits for more members to arrive
+// (group.initial.rebalance.delay.ms). Any other group waits until all members have rejoined or the
+// longest rebalance timeout has expired.
 func (s *Groups) prepareRebalance(g *group, why string) {
 	if g.state == CompletingRebalance {
 		s.dropAssignment(g, kerr.RebalanceInProgress)
@@ -45,16 +45,17 @@ func (s *Groups) joinBy(g *group, in time.Duration) {
 	s.wakeAt(g, g.joinAt)
 }
 
-// maybeCompleteJoin ends the gathering if nobody is waited for any more. The one of an empty group
-// ends by its delay alone: more may come.
+// maybeCompleteJoin ends the join phase if all members have joined. The initial rebalance of an
+// empty group always waits for its delay, because more members may arrive.
 func (s *Groups) maybeCompleteJoin(g *group) {
 	if g.state == PreparingRebalance && !g.initial && g.allJoined() {
 		s.completeJoin(g)
 	}
 }
 
-// extendInitialDelay waits on if members came during the last delay and the rebalance timeout
-// allows (tryCompleteInitialRebalanceElseSchedule).
+// extendInitialDelay extends the initial delay if members joined during the last delay and the
+// rebalance timeout allows it. Otherwise it ends the join phase
+// (tryCompleteInitialRebalanceElseSchedule).
 func (s *Groups) extendInitialDelay(g *group) {
 	if !g.joiners || g.remaining == 0 {
 		s.completeJoin(g)
@@ -67,8 +68,8 @@ func (s *Groups) extendInitialDelay(g *group) {
 	s.joinBy(g, g.delay)
 }
 
-// completeJoin fixes the members of the next generation and answers their joins. Dynamic members
-// that did not rejoin are out; static ones stay until their session ends.
+// completeJoin starts the next generation and responds to the parked joins. Dynamic members that
+// did not rejoin are removed. Static members stay until their sessions expire.
 func (s *Groups) completeJoin(g *group) {
 	g.joinAt, g.initial = 0, false
 	for i := 0; i < len(g.members); {
@@ -79,7 +80,8 @@ func (s *Groups) completeJoin(g *group) {
 		i++
 	}
 	if len(g.members) > 0 && !g.electJoined() {
-		s.joinBy(g, max(g.rebalanceTimeout(), time.Millisecond)) // static members only, all silent
+		// only static members are left, and none has rejoined
+		s.joinBy(g, max(g.rebalanceTimeout(), time.Millisecond))
 		return
 	}
 	g.nextGeneration(s.now)
@@ -104,7 +106,7 @@ func (s *Groups) completeJoin(g *group) {
 	s.wakeAt(g, g.syncAt)
 }
 
-// dropAssignment answers the syncs that wait with err.
+// dropAssignment clears the members' assignments, and fails their parked syncs with err.
 func (s *Groups) dropAssignment(g *group, err *kerr.Error) {
 	for _, m := range g.members {
 		m.assignment = nil
@@ -117,13 +119,13 @@ func (s *Groups) dropAssignment(g *group, err *kerr.Error) {
 	}
 }
 
-// keepAlive gives a member another session.
+// keepAlive restarts a member's session timer.
 func (s *Groups) keepAlive(g *group, m *member, session time.Duration) {
 	m.deadline = s.now.Mono + session
 	s.wakeAt(g, m.deadline)
 }
 
-// fire does what has come due in a group.
+// fire handles a group's expired deadlines.
 func (s *Groups) fire(g *group) {
 	if g.served != nil {
 		serving{s}.expireServed(g)
@@ -149,8 +151,8 @@ func (s *Groups) fire(g *group) {
 	s.dropUnused(g)
 }
 
-// expireSessions removes members that were silent. One whose request waits is alive, except a new
-// one.
+// expireSessions removes the members whose sessions have expired. A member with a parked request
+// counts as alive, unless it is new.
 func (s *Groups) expireSessions(g *group) {
 	var expired []*member
 	for _, m := range g.members {
@@ -164,17 +166,17 @@ func (s *Groups) expireSessions(g *group) {
 	}
 	for _, m := range expired {
 		if g.member[m.id] != m {
-			continue // a rebalance that the last one set off has removed it
+			continue // already removed by the rebalance that an earlier expiry triggered
 		}
 		s.event(MemberExpired, g, len(g.members)-1, "member %s", m.id)
-		s.expel(g, m)
-		s.afterLeaving(g, "session of "+m.id+" ended")
+		s.evict(g, m)
+		s.afterLeaving(g, "session of "+m.id+" expired")
 	}
 }
 
-// expel removes a member that did not ask for it now, and answers what it has parked: a client that
-// is still there then joins again.
-func (s *Groups) expel(g *group, m *member) {
+// evict removes a member and fails its parked requests with UNKNOWN_MEMBER_ID, so that a client
+// that is still alive joins again.
+func (s *Groups) evict(g *group, m *member) {
 	if m.join != 0 {
 		s.reply(m.join, 0, &JoinAnswer{Outcome: Outcome{kerr.UnknownMemberID}, Generation: -1})
 	}
@@ -196,7 +198,7 @@ func (s *Groups) afterLeaving(g *group, why string) {
 	}
 }
 
-// expireSync removes members that joined a generation and never asked for their assignment
+// expireSync removes the members that joined a generation but never sent SyncGroup
 // (expirePendingSync).
 func (s *Groups) expireSync(g *group) {
 	g.syncAt = 0
@@ -210,7 +212,7 @@ func (s *Groups) expireSync(g *group) {
 		}
 	}
 	for _, m := range gone {
-		s.expel(g, m)
+		s.evict(g, m)
 	}
-	s.prepareRebalance(g, "members did not ask for their assignment in time")
+	s.prepareRebalance(g, "members did not send SyncGroup in time")
 }

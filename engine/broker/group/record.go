@@ -12,10 +12,10 @@ import (
 // Record is one record of __consumer_offsets; a nil Value is a tombstone.
 type Record = batch.Pair
 
-// Layout of the records, big-endian, string = int16 length and bytes, bytes = int32 length and
-// bytes (Kafka's OffsetCommitKey/Value.json and GroupMetadataKey/Value.json). These versions are
-// what Kafka 4 writes; values of version 4, which nobody writes yet, have compact lengths and
-// tagged fields and are read too.
+// Record layouts (Kafka's OffsetCommitKey/Value.json and GroupMetadataKey/Value.json). Integers are
+// big-endian. A string has an int16 length prefix, and bytes have an int32 length prefix. cairn
+// writes the versions below, as Kafka 4 does. It also reads values of version 4, which have compact
+// lengths and tagged fields, although Kafka does not write them yet.
 //
 //	offset key    int16 1 | group string | topic string | partition int32
 //	offset value  int16 3 | offset int64 | leader epoch int32 | metadata string | commit time int64
@@ -26,8 +26,8 @@ type Record = batch.Pair
 //	member        id string | instance nullable string | client id string | client host string |
 //	              rebalance timeout ms int32 | session timeout ms int32 | subscription bytes | assignment bytes
 //
-// Keys of version 3 and above belong to served groups (servedrecord.go) and to newer kinds
-// (KIP-932).
+// Key versions 3 and above belong to consumer-protocol groups (servedrecord.go) and to newer group
+// types (KIP-932).
 const (
 	offsetKeyVersion         = 1
 	groupKeyVersion          = 2
@@ -37,14 +37,15 @@ const (
 	valueVersionMax          = 4
 )
 
-// stringBytesMax is the longest string that a record can hold, nameBytesMax the longest that a
-// client may choose: a member id is a name, a dash and a UUID.
+// stringBytesMax is the length of the longest string that a record can hold. nameBytesMax is the
+// limit for names that clients choose. It is lower because a member id consists of such a name, a
+// dash and a UUID.
 const (
 	stringBytesMax = 1<<15 - 1
 	nameBytesMax   = stringBytesMax - 64
 )
 
-// ErrRecord means a record that is not what its version says.
+// ErrRecord is returned for a record that does not match the layout of its version.
 var ErrRecord = errors.New("malformed group record")
 
 func appendString(b []byte, v string) []byte {
@@ -90,7 +91,7 @@ func groupKey(group string) []byte {
 	return appendString(b, group)
 }
 
-// writeGroup writes the group as it is, members, assignments and all.
+// writeGroup writes the group's current state, including its members and their assignments.
 func (s *Groups) writeGroup(g *group) {
 	b := binary.BigEndian.AppendUint16(make([]byte, 0, 64+len(g.members)*128), groupValueVersion)
 	b = appendString(b, g.protocolType)
@@ -117,8 +118,9 @@ func (s *Groups) writeGroup(g *group) {
 
 func milliseconds(d time.Duration) uint32 { return uint32(min(d/time.Millisecond, 1<<31-1)) }
 
-// key is a decoded record key. kind is 0 for offsets, 1 for groups, -1 for kinds that this version
-// does not know, and otherwise that of a served group; then topic is the member or the pattern.
+// key is a decoded record key. kind is 0 for an offset, 1 for a classic group, and -1 for a kind
+// that this release does not know. Any other kind is a record of a consumer-protocol group, and
+// topic then holds the member id or the regular expression.
 type key struct {
 	kind         int
 	group, topic string
@@ -188,7 +190,7 @@ type stored struct {
 	members          []*member
 }
 
-// memberBytesMin is the least that a member takes in a record.
+// memberBytesMin is the minimum encoded size of a member in a group record.
 const memberBytesMin = 16
 
 func parseGroup(b []byte) (*stored, error) {
@@ -208,7 +210,7 @@ func parseGroup(b []byte) (*stored, error) {
 	}
 	n := count()
 	if r.bad || n < 0 || int64(n)*memberBytesMin > int64(len(r.b)) {
-		return nil, fmt.Errorf("%w: group version %d of %d bytes with %d members", ErrRecord, version, len(b), n)
+		return nil, fmt.Errorf("%w: group version %d of %d bytes with member count %d", ErrRecord, version, len(b), n)
 	}
 	for range n {
 		m := &member{}

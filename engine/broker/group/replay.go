@@ -9,11 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Replay applies one record of the log, in the order of the log; the later record of a key wins,
-// and a nil value removes. producer is the producer id of a record in a transaction, -1 otherwise.
-// offset is the record's. key and value are borrowed. ErrRecord means that the record is skipped;
-// kinds of records that this version does not know are skipped silently. Nothing is refused for
-// want of room: the log wins.
+// Replay applies one record of the log. Records must be replayed in log order: the latest record of
+// a key wins, and a nil value deletes the key. offset is the record's offset, and producer is its
+// producer id if it is transactional, or else -1. key and value are borrowed until Replay returns.
+//
+// A malformed record is skipped with ErrRecord, and a record of an unknown kind is skipped
+// silently. Memory limits do not apply, because the log is authoritative.
 func (s *Groups) Replay(now Time, offset, producer int64, key, value []byte) error {
 	s.now = now
 	s.position = max(s.position, offset)
@@ -32,7 +33,7 @@ func (s *Groups) Replay(now Time, offset, producer int64, key, value []byte) err
 	return s.replayOffset(k, producer, value)
 }
 
-// EndTransaction applies the end of a transaction.
+// EndTransaction applies a producer's commit or abort marker.
 func (s *Groups) EndTransaction(producer int64, commit bool) { s.endTxn(producer, commit) }
 
 func (s *Groups) replayOffset(k key, producer int64, value []byte) error {
@@ -51,7 +52,7 @@ func (s *Groups) replayOffset(k key, producer int64, value []byte) error {
 	}
 	o.position = s.position
 	if g == nil {
-		g = s.add(k.group) // a simple consumer's
+		g = s.add(k.group) // a simple consumer's group has no group record
 		g.since = -1
 	}
 	if producer >= 0 {
@@ -62,7 +63,7 @@ func (s *Groups) replayOffset(k key, producer int64, value []byte) error {
 	return nil
 }
 
-// replayGroup puts a group in the state of its record; its offsets stay.
+// replayGroup restores a group's state from its record. Its offsets are not affected.
 func (s *Groups) replayGroup(id string, value []byte) error {
 	g := s.groups[id]
 	if value == nil {
@@ -79,7 +80,7 @@ func (s *Groups) replayGroup(id string, value []byte) error {
 		return err
 	}
 	if len(v.members) > 0 && (v.protocol == nil || v.protocolType == "") {
-		return fmt.Errorf("%w: group with %d members and no protocol", ErrRecord, len(v.members))
+		return fmt.Errorf("%w: group has members (%d) but no protocol", ErrRecord, len(v.members))
 	}
 	if g == nil {
 		g = s.add(id)
@@ -92,7 +93,7 @@ func (s *Groups) replayGroup(id string, value []byte) error {
 	g.protocolType, g.protocol, g.generation = v.protocolType, v.protocol, max(v.generation, 0)
 	for _, m := range v.members {
 		if g.member[m.id] != nil || m.instance != nil && g.static[*m.instance] != nil {
-			continue // only a damaged record names a member twice
+			continue // a duplicate member, which only a corrupt record can have
 		}
 		m.protocols[0].Name = *v.protocol
 		s.addMember(g, m, v.protocolType)
@@ -114,8 +115,8 @@ func (s *Groups) clearMembers(g *group) {
 	g.state, g.leader, g.pendingSync = Empty, "", nil
 }
 
-// Loaded ends the replay: members that the log knows get a session each, in which they can show
-// that they are alive (GroupMetadataManager.onLoaded).
+// Loaded ends the replay. Each restored member gets a fresh session timeout in which to show that
+// it is alive (GroupMetadataManager.onLoaded).
 func (s *Groups) Loaded(now Time) {
 	s.now = now
 	for _, id := range inOrder(s.groups) {
@@ -144,11 +145,14 @@ func (s *Groups) Loaded(now Time) {
 	}
 }
 
-// Expire removes what has outlived its retention: offsets of groups that have been Empty for that
-// long, of simple consumers that have not committed for that long, and, in Stable groups, of topics
-// that nobody subscribes to; then groups that have nothing left (KIP-211;
-// OffsetMetadataManager.cleanupExpiredOffsets). It must be called only while the wall clock is
-// known to be good.
+// Expire removes the offsets whose retention has passed, and then the groups that have nothing left
+// (KIP-211; OffsetMetadataManager.cleanupExpiredOffsets). The retention counts from:
+//
+//   - the time at which the group became Empty;
+//   - the last commit, for a simple consumer;
+//   - the last commit, for topics that no member of a Stable group subscribes to.
+//
+// Expire must be called only while the wall clock is trusted.
 func (s *Groups) Expire(now Time) {
 	s.now = now
 	if s.unknownSince == 0 {
@@ -161,13 +165,13 @@ func (s *Groups) Expire(now Time) {
 			s.event(OffsetsGone, g, n, "expired")
 		}
 		if g.unused() {
-			s.remove(g, "nothing left to keep")
+			s.remove(g, "no members or offsets left")
 		}
 	}
 }
 
-// wallMin is 2020 in milliseconds: a stamp from before that was made by a box whose clock was not
-// set. What it stands for is taken to have happened when a good clock first looked.
+// wallMin is the start of 2020 in Unix milliseconds. An earlier timestamp was taken on a node whose
+// clock was not set, and is treated as Groups.unknownSince.
 const wallMin = 1_577_836_800_000
 
 func (s *Groups) expireOffsets(g *group) (expired int) {
@@ -206,8 +210,8 @@ func (s *Groups) expireOffsets(g *group) (expired int) {
 	return expired
 }
 
-// TopicsDeleted removes the offsets of topics that are no more
-// (OffsetMetadataManager.onPartitionsDeleted), and reports whether there were any.
+// TopicsDeleted removes the offsets of deleted topics (OffsetMetadataManager.onPartitionsDeleted),
+// and reports whether there were any.
 func (s *Groups) TopicsDeleted(now Time, topics []string) (removed bool) {
 	s.now = now
 	for _, id := range inOrder(s.groups) {
@@ -258,7 +262,7 @@ func (s *Groups) tombstones(g *group, offsets map[string]map[int32]*offset) {
 	}
 }
 
-// inOrder are the keys of a map in order: what goes out must not depend on chance.
+// inOrder returns the sorted keys of m, so that output does not depend on map iteration order.
 func inOrder[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
 
 // remove writes the tombstone of a group without offsets and forgets it.

@@ -6,31 +6,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Reply is an answer to be sent. It may leave once the batch of that number, and all before it, are
-// committed; 0 means at once.
+// Reply is a response to be sent. It may be sent once batch number After and all earlier batches
+// are committed, or immediately if After is 0.
 type Reply struct {
 	To     Ticket
 	After  uint64
 	Answer Answer
 }
 
-// Answer is the answer to one kind of request: *JoinAnswer to *Join, and so on. Slices in it may be
-// shared with the state: they are read, never changed.
+// Answer is the response to a Request: *JoinAnswer for *Join, and so on. Its slices may be shared
+// with the group's state and must not be modified.
 type Answer interface {
-	// Failure is the error that the whole request ended with, or nil.
+	// Failure returns the top-level error, or nil.
 	Failure() *kerr.Error
 }
 
-// Outcome is the part that all answers have.
+// Outcome is embedded in every Answer.
 type Outcome struct {
-	// Err is the error that the whole request ended with, or nil.
+	// Err is the top-level error, or nil.
 	Err *kerr.Error
 }
 
-// Failure is the error that the whole request ended with, or nil.
+// Failure returns the top-level error, or nil.
 func (o Outcome) Failure() *kerr.Error { return o.Err }
 
-// JoinAnswer answers a Join.
+// JoinAnswer is the response to a Join.
 type JoinAnswer struct {
 	Outcome
 	Generation   int32
@@ -38,20 +38,22 @@ type JoinAnswer struct {
 	Protocol     *string
 	Leader       string
 	MemberID     string
-	// Members is what the leader assigns to; empty for all others.
+	// Members lists the members for the leader to assign partitions to. It is empty for all other
+	// members.
 	Members []JoinMember
-	// SkipAssignment tells a static leader that came back that the assignment stands (KIP-814).
+	// SkipAssignment tells a rejoining static leader that the current assignment remains valid
+	// (KIP-814).
 	SkipAssignment bool
 }
 
-// JoinMember is one member as its leader sees it.
+// JoinMember is an entry of the member list that the group leader receives.
 type JoinMember struct {
 	ID         string
 	InstanceID *string
 	Metadata   []byte
 }
 
-// SyncAnswer answers a Sync.
+// SyncAnswer is the response to a Sync.
 type SyncAnswer struct {
 	Outcome
 	ProtocolType *string
@@ -59,29 +61,29 @@ type SyncAnswer struct {
 	Assignment   []byte
 }
 
-// BeatAnswer answers a Beat.
+// BeatAnswer is the response to a Beat.
 type BeatAnswer struct {
 	Outcome
-	Message  string // says more about Err, if not empty
+	Message  string // optional details for Err
 	MemberID string
 	Epoch    int32
-	Interval time.Duration // to the next heartbeat
-	// Partitions are what the member is to have, where Assigned says that it is told so.
+	Interval time.Duration // the heartbeat interval
+	// Assigned is set if the response includes the member's assignment, which is in Partitions.
 	Assigned   bool
 	Partitions []Partition
 }
 
-// ServedAnswer answers a DescribeServed.
+// ServedAnswer is the response to a DescribeServed.
 type ServedAnswer struct {
 	Outcome
-	Classic              bool // there is such a group, and its members assign by themselves
+	Classic              bool // the group exists, but uses the classic protocol
 	State                string
 	Epoch, AssignedEpoch int32
 	Assignor             string
 	Members              []ServedMember
 }
 
-// ServedMember is one member of a described group.
+// ServedMember describes a member of a consumer-protocol group.
 type ServedMember struct {
 	ID                   string
 	InstanceID, RackID   *string
@@ -93,16 +95,16 @@ type ServedMember struct {
 	Classic              bool
 }
 
-// NamedPartition is a partition of a topic that is known by both.
+// NamedPartition is a partition with both its topic's id and name.
 type NamedPartition struct {
 	Partition
 	Name string
 }
 
-// HeartbeatAnswer answers a Heartbeat.
+// HeartbeatAnswer is the response to a Heartbeat.
 type HeartbeatAnswer struct{ Outcome }
 
-// LeaveAnswer answers a Leave; its members stand in the order of the request.
+// LeaveAnswer is the response to a Leave. Its members are in request order.
 type LeaveAnswer struct {
 	Outcome
 	Members []LeftMember
@@ -115,20 +117,20 @@ type LeftMember struct {
 	Err        *kerr.Error
 }
 
-// CommitAnswer answers a Commit: an error for all, or one for each partition in the order of the
-// request.
+// CommitAnswer is the response to a Commit. It has either a top-level error, or one result per
+// partition in request order.
 type CommitAnswer struct {
 	Outcome
 	Partitions []*kerr.Error
 }
 
-// FetchAnswer answers a FetchOffsets.
+// FetchAnswer is the response to a FetchOffsets.
 type FetchAnswer struct {
 	Outcome
 	Topics []FetchedTopic
 }
 
-// FetchedTopic are the offsets of one topic.
+// FetchedTopic holds the committed offsets of one topic.
 type FetchedTopic struct {
 	Topic      string
 	Partitions []FetchedOffset
@@ -143,18 +145,18 @@ type FetchedOffset struct {
 	Err         *kerr.Error
 }
 
-// DeleteOffsetsAnswer answers a DeleteOffsets: an error for all, or one for each partition in the
-// order of the request.
+// DeleteOffsetsAnswer is the response to a DeleteOffsets. It has either a top-level error, or one
+// result per partition in request order.
 type DeleteOffsetsAnswer struct {
 	Outcome
 	Partitions []*kerr.Error
 }
 
-// DeleteAnswer answers a Delete.
+// DeleteAnswer is the response to a Delete.
 type DeleteAnswer struct{ Outcome }
 
-// DescribeAnswer answers a Describe. A group that does not exist has the error GROUP_ID_NOT_FOUND
-// and the state Dead.
+// DescribeAnswer is the response to a Describe. A group that does not exist has the error
+// GROUP_ID_NOT_FOUND and the state Dead.
 type DescribeAnswer struct {
 	Outcome
 	State        State
@@ -163,7 +165,7 @@ type DescribeAnswer struct {
 	Members      []DescribedMember
 }
 
-// DescribedMember is one member of a described group.
+// DescribedMember describes a member of a classic group.
 type DescribedMember struct {
 	ID                   string
 	InstanceID           *string
@@ -171,15 +173,15 @@ type DescribedMember struct {
 	Metadata, Assignment []byte
 }
 
-// Listed is one group of a list.
+// Listed is one group in a ListGroups response.
 type Listed struct {
 	Group        string
 	ProtocolType string
 	State        string
-	Served       bool // its members get their partitions from the server
+	Served       bool // the group uses the consumer protocol (KIP-848)
 }
 
-// Refuse is the answer to q when it fails as a whole.
+// Refuse returns the response to q with the top-level error err.
 func Refuse(q Request, err *kerr.Error) Answer {
 	f := Outcome{err}
 	switch q := q.(type) {

@@ -10,30 +10,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// served is the part of a group whose members get their partitions from the server (KIP-848).
-// Members say in heartbeats what they read and what they still have, and are told what to give up
-// and what to take. Nobody else waits for them.
+// served is the state of a consumer-protocol group, whose assignment the coordinator computes
+// (KIP-848). Members report their subscriptions and owned partitions in heartbeats, and the
+// responses carry their new assignments. There is no group-wide synchronization barrier.
 //
-// The group's epoch rises with each change of members, subscriptions or topics. Then the assignor
-// makes a new target, and every member moves towards it at its own pace (consumer.move).
+// The group epoch increases whenever members, subscriptions or topics change. The assignor then
+// computes a new target assignment, and each member converges on it independently (reconcile).
 //
-// Invariants: owners has the partitions that some member has or still gives up, and whose they are;
-// static holds the members that have an instance id.
+// Invariants: owners maps every partition that a member owns or is revoking to that member. static
+// holds the members that have an instance id.
 type served struct {
-	epoch    int32 // of the group
-	assigned int32 // the epoch for which target was made
-	hash     int64 // of the topics that members read
-	version  int64 // of the cluster's topics, for which hash was taken
+	epoch    int32 // the group epoch
+	assigned int32 // the epoch for which target was computed
+	hash     int64 // of the subscribed topics
+	version  int64 // the Topics.Version at which hash was computed
 
 	members map[string]*consumer
 	static  map[string]*consumer
-	target  map[string][]assign.Partition // by member id, in order
+	target  map[string][]assign.Partition // sorted partitions, by member id
 	owners  map[assign.Partition]string
-	// patterns are the members' regular expressions, with the topics that they stand for.
+	// patterns maps the members' regular expressions to the topics that they match.
 	patterns map[string]*pattern
 }
 
-// serving are the Groups, with the steps of those groups whose members the server assigns.
+// serving groups the methods of Groups that handle consumer-protocol groups.
 type serving struct{ *Groups }
 
 func newServed() *served {
@@ -43,8 +43,8 @@ func newServed() *served {
 	}
 }
 
-// serve makes a group, or one that has no members, a served one. Ids that were given out and not
-// used yet need no place: whoever comes with one joins.
+// serve converts a new or empty group to the consumer protocol. It drops the pending member ids,
+// because such a group accepts any id with which a client joins.
 func (s serving) serve(g *group) {
 	for id := range g.pendingJoin {
 		s.dropPending(g, id)
@@ -62,7 +62,7 @@ func (s serving) beat(q *Beat) {
 	a := &BeatAnswer{MemberID: q.MemberID, Epoch: q.Epoch}
 	g, err := s.servedGroup(q)
 	if err == nil && q.Epoch < 0 {
-		err = s.depart(g, q)
+		err = s.leaveConsumer(g, q)
 	} else if err == nil {
 		err = s.serveMember(g, q, a)
 	}
@@ -80,8 +80,8 @@ func (s serving) beat(q *Beat) {
 	s.reply(q.Ticket, s.after(g), a)
 }
 
-// servedGroup finds the group of a heartbeat. A member that begins makes it, or turns a classic one
-// into it.
+// servedGroup returns the group of a heartbeat. For a joining member, it creates the group or
+// converts a classic group if necessary.
 func (s serving) servedGroup(q *Beat) (*group, *kerr.Error) {
 	if err := q.check(); err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ func (s serving) servedGroup(q *Beat) (*group, *kerr.Error) {
 	return g, s.upgrade(g)
 }
 
-// admitsMember decides whether a group with so many members can take one more.
+// admitsMember returns an error if a group with the given number of members cannot accept another.
 func (s serving) admitsMember(g *group, members int, q *Beat) *kerr.Error {
 	switch {
 	case members >= min(s.settings.ConsumersMax, s.limits.MembersMax):
@@ -134,7 +134,7 @@ func (s serving) serveMember(g *group, q *Beat, a *BeatAnswer) *kerr.Error {
 		return err
 	}
 	before := m.has
-	changed, resubscribed := m.take(q)
+	changed, resubscribed := m.update(q)
 	if changed {
 		s.write(g, Record{Key: memberKey(consumerRecord, g.id, m.id), Value: m.marshal()})
 	}
@@ -143,7 +143,7 @@ func (s serving) serveMember(g *group, q *Beat, a *BeatAnswer) *kerr.Error {
 	}
 	s.match(g, m, q.Sees)
 	s.advance(g, resubscribed || v.target[m.id] == nil)
-	s.move(g, m, q.Owned, q.OwnedKnown)
+	s.reconcile(g, m, q.Owned, q.OwnedKnown)
 	own := s.settings.consumers(g.id)
 	m.deadline = s.now.Mono + own.Session
 	s.wakeAt(g, m.deadline)
@@ -159,18 +159,19 @@ func samePartitions(a, b map[assign.Partition]int32) bool {
 	return maps.EqualFunc(a, b, func(int32, int32) bool { return true })
 }
 
-// servedMember finds the member of a heartbeat, or makes it. Who knows an epoch that is not its own
-// has to give everything up and to begin anew, unless the answer to its last heartbeat was lost.
+// servedMember returns the member that sent a heartbeat, and creates it if it is joining. A member
+// with a wrong epoch is fenced, and must revoke all partitions and rejoin. Its previous epoch is
+// still accepted, in case the response to its last heartbeat was lost.
 func (s serving) servedMember(g *group, q *Beat) (*consumer, *kerr.Error) {
 	v := g.served
 	m := v.members[q.MemberID]
 	if q.InstanceID != nil {
 		old := v.static[*q.InstanceID]
 		switch {
-		case q.Epoch == 0 && old != nil && old.classic == nil && old.epoch != leftForNow:
+		case q.Epoch == 0 && old != nil && old.classic == nil && old.epoch != staticLeaveEpoch:
 			return nil, kerr.UnreleasedInstanceID
 		case q.Epoch == 0 && old != nil:
-			return s.succeed(g, old, q.MemberID), nil
+			return s.replaceConsumer(g, old, q.MemberID), nil
 		case q.Epoch != 0 && old == nil:
 			return nil, kerr.UnknownMemberID
 		case q.Epoch != 0 && old.id != q.MemberID:
@@ -181,15 +182,15 @@ func (s serving) servedMember(g *group, q *Beat) (*consumer, *kerr.Error) {
 	case m == nil && q.Epoch != 0:
 		return nil, kerr.UnknownMemberID
 	case m == nil:
-		return s.enlist(g, &consumer{id: q.MemberID, instance: q.InstanceID}), nil
+		return s.addConsumer(g, &consumer{id: q.MemberID, instance: q.InstanceID}), nil
 	case q.Epoch > m.epoch, q.Epoch != 0 && q.Epoch < m.epoch && (q.Epoch != m.previous || !q.OwnedKnown || !m.hasAll(q.Owned)):
 		return nil, kerr.FencedMemberEpoch
 	}
 	return m, nil
 }
 
-// enlist adds a member.
-func (s serving) enlist(g *group, m *consumer) *consumer {
+// addConsumer adds a member to a consumer-protocol group.
+func (s serving) addConsumer(g *group, m *consumer) *consumer {
 	v := g.served
 	v.members[m.id] = m
 	if m.instance != nil {
@@ -201,27 +202,28 @@ func (s serving) enlist(g *group, m *consumer) *consumer {
 	return m
 }
 
-// succeed gives the place of a static member to the one that comes back under another id.
-func (s serving) succeed(g *group, old *consumer, id string) *consumer {
+// replaceConsumer replaces a static member with its new incarnation, which has a new member id and
+// inherits the assignment.
+func (s serving) replaceConsumer(g *group, old *consumer, id string) *consumer {
 	v := g.served
 	m := *old
 	m.id, m.epoch, m.previous, m.bytes = id, 0, 0, 0
 	target := v.target[old.id]
-	s.strike(g, old)
-	s.enlist(g, &m)
+	s.removeConsumer(g, old)
+	s.addConsumer(g, &m)
 	v.target[id] = target
-	s.hold(g, &m, m.has, m.gives)
+	s.setPartitions(g, &m, m.has, m.gives)
 	s.write(g, Record{Key: memberKey(targetRecord, g.id, id), Value: marshalTarget(target)})
 	return &m
 }
 
-// strike takes a member out of memory and log.
-func (s serving) strike(g *group, m *consumer) {
+// removeConsumer removes a member from memory and writes its tombstones.
+func (s serving) removeConsumer(g *group, m *consumer) {
 	v := g.served
 	for _, kind := range []int16{currentRecord, targetRecord, consumerRecord} {
 		s.write(g, Record{Key: memberKey(kind, g.id, m.id)})
 	}
-	s.hold(g, m, nil, nil)
+	s.setPartitions(g, m, nil, nil)
 	delete(v.members, m.id)
 	delete(v.target, m.id)
 	if m.instance != nil && v.static[*m.instance] == m {
@@ -230,8 +232,9 @@ func (s serving) strike(g *group, m *consumer) {
 	s.grow(g, -m.bytes)
 }
 
-// hold says which partitions a member has, and which it still gives up.
-func (s serving) hold(g *group, m *consumer, has, gives map[assign.Partition]int32) {
+// setPartitions sets a member's assigned partitions and those pending revocation, and updates the
+// owners map.
+func (s serving) setPartitions(g *group, m *consumer, has, gives map[assign.Partition]int32) {
 	owners := g.served.owners
 	for _, old := range []map[assign.Partition]int32{m.has, m.gives} {
 		for p := range old {
@@ -251,8 +254,9 @@ func (s serving) hold(g *group, m *consumer, has, gives map[assign.Partition]int
 	m.bytes = n
 }
 
-// depart takes a member out that leaves. A static one may come back soon, and keeps what it has.
-func (s serving) depart(g *group, q *Beat) *kerr.Error {
+// leaveConsumer handles a heartbeat with which a member leaves. A static member that leaves
+// temporarily keeps its partitions.
+func (s serving) leaveConsumer(g *group, q *Beat) *kerr.Error {
 	v := g.served
 	m := v.members[q.MemberID]
 	if q.InstanceID != nil {
@@ -265,28 +269,28 @@ func (s serving) depart(g *group, q *Beat) *kerr.Error {
 	switch {
 	case m == nil:
 		return kerr.UnknownMemberID
-	case q.Epoch == leftForNow:
+	case q.Epoch == staticLeaveEpoch:
 		has := make(map[assign.Partition]int32, len(m.has))
 		for p := range m.has {
 			has[p] = 0
 		}
-		m.previous, m.epoch, m.state, m.revokeBy = m.epoch, leftForNow, settled, 0
-		s.hold(g, m, has, nil)
+		m.previous, m.epoch, m.state, m.revokeBy = m.epoch, staticLeaveEpoch, settled, 0
+		s.setPartitions(g, m, has, nil)
 		s.writeCurrent(g, m)
 	default:
-		s.dismiss(g, m)
+		s.removeAndReassign(g, m)
 	}
 	return nil
 }
 
-// dismiss takes members out, and gives their partitions to the others.
-func (s serving) dismiss(g *group, gone ...*consumer) {
+// removeAndReassign removes members and reassigns their partitions to the others.
+func (s serving) removeAndReassign(g *group, gone ...*consumer) {
 	v := g.served
-	// This comes first: a power cut that leaves no more of what follows must not leave partitions
-	// to nobody.
+	// Bump the epoch first. If a power cut loses some of the following records, the new epoch still
+	// forces a new assignment, so no partition is left without an owner.
 	s.write(g, Record{Key: memberKey(epochRecord, g.id), Value: marshalEpoch(v.epoch+1, 0)})
 	for _, m := range gone {
-		s.strike(g, m)
+		s.removeConsumer(g, m)
 	}
 	s.forgetPatterns(g)
 	if len(v.members) == 0 {
@@ -299,8 +303,8 @@ func (s serving) dismiss(g *group, gone ...*consumer) {
 	s.advance(g, true)
 }
 
-// advance raises the group's epoch where something has changed, and makes the assignment that
-// belongs to it.
+// advance bumps the group epoch if changed is set or the subscribed topics have changed, and
+// computes the target assignment for the new epoch.
 func (s serving) advance(g *group, changed bool) {
 	v := g.served
 	topics := s.settings.topics()
@@ -320,11 +324,11 @@ func (s serving) advance(g *group, changed bool) {
 		}
 	}
 	if v.assigned < v.epoch {
-		s.assignAnew(g, topics)
+		s.computeTarget(g, topics)
 	}
 }
 
-// read are the topics that members read.
+// read returns the topics that any member subscribes to.
 func (g *group) read() map[string]struct{} {
 	all := map[string]struct{}{}
 	for _, m := range g.served.members {
@@ -338,8 +342,8 @@ func (g *group) read() map[string]struct{} {
 	return all
 }
 
-// assignAnew has the assignor make the target assignment of the present epoch.
-func (s serving) assignAnew(g *group, topics Topics) {
+// computeTarget runs the assignor to compute the target assignment for the current epoch.
+func (s serving) computeTarget(g *group, topics Topics) {
 	v := g.served
 	var members []assign.Member
 	var last *consumer
@@ -349,7 +353,8 @@ func (s serving) assignAnew(g *group, topics Topics) {
 		if m.instance != nil {
 			one.Instance = *m.instance
 		}
-		if last != nil && last.pattern == m.pattern && slices.Equal(last.topics, m.topics) { // most groups read the same
+		// usually all members have the same subscription
+		if last != nil && last.pattern == m.pattern && slices.Equal(last.topics, m.topics) {
 			one.Topics = members[len(members)-1].Topics
 		} else {
 			for topic := range v.reads(m) {
@@ -370,7 +375,7 @@ func (s serving) assignAnew(g *group, topics Topics) {
 	s.write(g, Record{Key: memberKey(assignedRecord, g.id), Value: marshalAssigned(v.assigned, s.now.Wall)})
 }
 
-// assignor is the one that most members ask for.
+// assignor returns the assignor that most members prefer.
 func (g *group) assignor() string {
 	votes := map[string]int{}
 	for _, m := range g.served.members {
@@ -385,7 +390,8 @@ func (g *group) assignor() string {
 	return best
 }
 
-// expireServed removes members that were silent for too long, or did not give up what they had to.
+// expireServed removes the members whose sessions have expired, or that did not revoke their
+// partitions or rejoin in time.
 func (s serving) expireServed(g *group) {
 	var gone []*consumer
 	for _, id := range inOrder(g.served.members) {
@@ -396,6 +402,6 @@ func (s serving) expireServed(g *group) {
 		}
 	}
 	if len(gone) > 0 {
-		s.dismiss(g, gone...)
+		s.removeAndReassign(g, gone...)
 	}
 }

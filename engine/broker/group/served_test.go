@@ -358,7 +358,7 @@ func TestStaticMemberReturns(t *testing.T) {
 			t.Fatal(a.Err)
 		}
 		had := b.ask(&DescribeServed{To("g")}).(*ServedAnswer)
-		if a := beat("x1", leftForNow); a.Err != nil || a.Epoch != leftForNow {
+		if a := beat("x1", staticLeaveEpoch); a.Err != nil || a.Epoch != staticLeaveEpoch {
 			t.Fatalf("%+v", a)
 		}
 		b.restart()

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// shownState is a group's state for clients. Those of a served group are of Kafka's
-// ConsumerGroupState.
+// shownState returns the group state that clients see. Consumer-protocol groups use the names of
+// Kafka's ConsumerGroupState.
 func (g *group) shownState() string {
 	v := g.served
 	switch {
@@ -20,7 +20,7 @@ func (g *group) shownState() string {
 		return "Assigning"
 	}
 	for _, m := range v.members {
-		if m.state != settled || m.epoch != v.assigned && m.epoch != leftForNow {
+		if m.state != settled || m.epoch != v.assigned && m.epoch != staticLeaveEpoch {
 			return "Reconciling"
 		}
 	}
@@ -47,7 +47,7 @@ func (s serving) describeServed(q *DescribeServed) {
 	s.reply(q.Ticket, s.after(g), a)
 }
 
-// named are partitions with the names of their topics, as far as those are there.
+// named adds topic names to partitions, and omits the partitions of deleted topics.
 func (s serving) named(all []assign.Partition) []NamedPartition {
 	var out []NamedPartition
 	for _, p := range all {

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// servedCommitter is committer for a served group (ConsumerGroup.validateOffsetCommit): the
-// member's epoch is looked at, and where that is older, those of its partitions (stale).
+// servedCommitter is committer for a consumer-protocol group (ConsumerGroup.validateOffsetCommit).
+// A commit with an older member epoch passes here, and stale then checks each of its partitions.
 func (s serving) servedCommitter(q *Commit) (*group, *kerr.Error) {
 	g := s.groups[q.Group]
 	m := g.served.members[q.MemberID]
@@ -26,7 +26,7 @@ func (s serving) servedCommitter(q *Commit) (*group, *kerr.Error) {
 	return g, nil
 }
 
-// staleEpoch is what a member is told whose epoch is not its own.
+// staleEpoch returns the error for a request with the wrong member epoch.
 func (m *consumer) staleEpoch(inTxn bool) *kerr.Error {
 	if m.classic != nil || inTxn {
 		return kerr.IllegalGeneration
@@ -34,8 +34,8 @@ func (m *consumer) staleEpoch(inTxn bool) *kerr.Error {
 	return kerr.StaleMemberEpoch
 }
 
-// stale refuses the offset of a partition that a member of an older epoch has no more, or has got
-// since.
+// stale rejects an offset that is committed with an older member epoch, if the member no longer
+// owns the partition or received it only after that epoch.
 func (s serving) stale(g *group, q *Commit, topic string, partition int32) *kerr.Error {
 	if g.served == nil {
 		return nil
@@ -56,7 +56,8 @@ func (s serving) stale(g *group, q *Commit, topic string, partition int32) *kerr
 	return nil
 }
 
-// mayFetch tells whether offsets are read by a member that is up to date, or by somebody else.
+// mayFetch validates the member id and epoch of an OffsetFetch. Requests from non-members always
+// pass.
 func (g *group) mayFetch(q *FetchOffsets) *kerr.Error {
 	if q.MemberID == nil || g == nil || g.served == nil {
 		return nil

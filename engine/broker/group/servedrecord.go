@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// Records of served groups. Their keys are int16 kind | group string | what it is about string;
-// their values begin with int16 0, and have compact lengths and tagged fields (Kafka's
-// ConsumerGroup*Value.json):
+// Records of consumer-protocol groups. A key is an int16 kind, the group id and, for some kinds,
+// the member id or regular expression. A value starts with the int16 version 0, and uses compact
+// lengths and tagged fields (Kafka's ConsumerGroup*Value.json):
 //
 //	epochRecord     epoch int32 | tag 0: hash of the topics int64
 //	consumerRecord  instance nullable string | rack nullable string | client id string | client host string | topics array of string |
@@ -21,12 +21,12 @@ import (
 //	                classic member: int8 1 | session timeout ms int32 | array of (name string | metadata bytes)
 //	assignedRecord  epoch int32 | tag 0: time int64
 //	targetRecord    array of (topic uuid | partitions array of int32)
-//	currentRecord   epoch int32 | previous epoch int32 | progress int8 | what it has | what it gives up
+//	currentRecord   epoch int32 | previous epoch int32 | progress int8 | assigned partitions | partitions pending revocation
 //	                each: array of (topic uuid | partitions array of int32 | tag 0: epochs nullable array of int32)
 //	patternRecord   topics array of string | version int64 | time int64
 const (
 	epochRecord      int16 = 3
-	topicsRecord     int16 = 4 // only tombstones since Kafka 4.1
+	topicsRecord     int16 = 4 // since Kafka 4.1, written only as a tombstone
 	consumerRecord   int16 = 5
 	assignedRecord   int16 = 6
 	targetRecord     int16 = 7
@@ -45,7 +45,7 @@ func memberKey(kind int16, names ...string) []byte {
 
 var noTags = []byte{0}
 
-// tagged is the end of a value with one tagged field, number 0.
+// tagged ends a value with a single tagged field, with tag 0.
 func tagged(b, field []byte) []byte {
 	b = append(b, 1, 0)
 	return append(kbin.AppendUvarint(b, uint32(len(field))), field...)
@@ -107,7 +107,7 @@ func marshalTarget(target []assign.Partition) []byte {
 	return append(b, noTags...)
 }
 
-// writeCurrent writes how far a member has come.
+// writeCurrent writes a member's current assignment and reconciliation state.
 func (s serving) writeCurrent(g *group, m *consumer) {
 	b := kbin.AppendInt32(kbin.AppendInt32([]byte{0, servedValueFirst}, m.epoch), m.previous)
 	b = kbin.AppendInt8(b, int8(m.state))
@@ -117,7 +117,8 @@ func (s serving) writeCurrent(g *group, m *consumer) {
 	s.write(g, Record{Key: memberKey(currentRecord, g.id, m.id), Value: append(b, noTags...)})
 }
 
-// appendPartitions writes partitions by topic, in order, and their epochs unless there are none.
+// appendPartitions encodes sorted partitions grouped by topic, with their assignment epochs unless
+// epochs is nil.
 func appendPartitions(b []byte, all []assign.Partition, epochs map[assign.Partition]int32) []byte {
 	byTopic := slices.Collect(assign.ByTopic(all))
 	b = kbin.AppendCompactArrayLen(b, len(byTopic))
@@ -137,29 +138,30 @@ func appendPartitions(b []byte, all []assign.Partition, epochs map[assign.Partit
 	return b
 }
 
-// servedReader reads such values. After the first part that does not fit it is bad.
+// servedReader decodes the record values of consumer-protocol groups. Its first error is sticky.
 type servedReader struct{ kbin.Reader }
 
-func (r *servedReader) spoil() { r.Span(-1) }
+func (r *servedReader) fail() { r.Span(-1) }
 
-// count is an array's length. Every element takes a byte at least.
+// count reads an array length. It fails if the length exceeds the remaining bytes, because every
+// element takes at least one.
 func (r *servedReader) count() int {
 	n := r.CompactArrayLen()
 	if int(n) > len(r.Src) {
-		r.spoil()
+		r.fail()
 		return 0
 	}
 	return int(max(n, 0))
 }
 
-// tags skips tagged fields, but for number 0.
+// tags reads the tagged fields. It passes tag 0 to first, if that is not nil, and skips the others.
 func (r *servedReader) tags(first func(*servedReader)) {
 	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
 		tag := r.Uvarint()
 		v := servedReader{kbin.Reader{Src: r.Span(int(r.Uvarint()))}}
 		if tag == 0 && first != nil {
 			if first(&v); !v.Ok() {
-				r.spoil()
+				r.fail()
 			}
 		}
 	}
@@ -227,18 +229,18 @@ func (r *servedReader) consumer(id string) *consumer {
 			}
 		}
 		if v.tags(nil); len(m.classic.protocols) == 0 {
-			v.spoil()
+			v.fail()
 		}
 	})
 	return m
 }
 
-// replayServed applies a record of a served group.
+// replayServed applies a record of a consumer-protocol group.
 func (s serving) replayServed(k key, value []byte) error {
 	g := s.groups[k.group]
 	if value == nil {
 		if g != nil && g.served != nil {
-			s.unreplay(g, k)
+			s.replayTombstone(g, k)
 		}
 		return nil
 	}
@@ -259,13 +261,13 @@ func (s serving) replayServed(k key, value []byte) error {
 				m.epoch, m.previous, m.state, m.bytes = old.epoch, old.previous, old.state, old.bytes
 				m.has, m.gives = old.has, old.gives
 			}
-			s.enlist(g, m)
-			s.hold(g, m, m.has, m.gives)
+			s.addConsumer(g, m)
+			s.setPartitions(g, m, m.has, m.gives)
 		}
 	case assignedRecord:
 		epoch, at := r.Int32(), int64(-1)
 		r.tags(func(v *servedReader) { at = v.Int64() })
-		// The last assignment of a group without members was made when they left.
+		// For an empty group, the time of the last assignment is when the last member left.
 		apply = func(v *served) { v.assigned, g.since = epoch, at }
 	case targetRecord:
 		target := slices.SortedFunc(maps.Keys(r.partitions()), assign.Partition.Compare)
@@ -277,11 +279,11 @@ func (s serving) replayServed(k key, value []byte) error {
 		r.tags(nil)
 		apply = func(v *served) {
 			m := v.members[k.topic]
-			if m == nil { // compaction has left only a later record of who it is
-				m = s.enlist(g, &consumer{id: k.topic})
+			if m == nil { // compaction removed the member's earlier consumerRecord; a newer one follows
+				m = s.addConsumer(g, &consumer{id: k.topic})
 			}
 			m.epoch, m.previous, m.state = epoch, previous, state
-			s.hold(g, m, has, gives)
+			s.setPartitions(g, m, has, gives)
 		}
 	case patternRecord:
 		p := &pattern{topics: map[string]struct{}{}}
@@ -308,8 +310,8 @@ func (s serving) replayServed(k key, value []byte) error {
 	return nil
 }
 
-// unreplay removes what a tombstone names.
-func (s serving) unreplay(g *group, k key) {
+// replayTombstone applies a tombstone of a consumer-protocol group.
+func (s serving) replayTombstone(g *group, k key) {
 	v := g.served
 	switch int16(k.kind) {
 	case epochRecord:
@@ -323,7 +325,7 @@ func (s serving) unreplay(g *group, k key) {
 		s.dropUnused(g)
 	case consumerRecord:
 		if m := v.members[k.topic]; m != nil {
-			s.hold(g, m, nil, nil)
+			s.setPartitions(g, m, nil, nil)
 			delete(v.members, m.id)
 			if m.instance != nil && v.static[*m.instance] == m {
 				delete(v.static, *m.instance)
@@ -337,7 +339,7 @@ func (s serving) unreplay(g *group, k key) {
 		delete(v.target, k.topic)
 	case currentRecord:
 		if m := v.members[k.topic]; m != nil {
-			s.hold(g, m, nil, nil)
+			s.setPartitions(g, m, nil, nil)
 		}
 	case patternRecord:
 		s.setPattern(g, k.topic, nil)

@@ -1,18 +1,18 @@
 package group
 
-// State is where a group is in the classic protocol (ClassicGroupState).
+// State is the state of a group in the classic protocol (ClassicGroupState).
 type State uint8
 
-// The states. A group goes Empty → PreparingRebalance → CompletingRebalance → Stable, back to
-// PreparingRebalance whenever its members change, and from there to Empty when none is left.
+// Group states. A group goes Empty → PreparingRebalance → CompletingRebalance → Stable. It returns
+// to PreparingRebalance whenever its members change, and goes from there to Empty if none is left.
 const (
 	Empty State = iota
-	// PreparingRebalance: members are being gathered; their JoinGroups wait.
+	// PreparingRebalance is the join phase: JoinGroup requests wait for the remaining members.
 	PreparingRebalance
-	// CompletingRebalance: the generation is fixed; SyncGroups wait for the leader's assignment.
+	// CompletingRebalance is the sync phase: SyncGroup requests wait for the leader's assignment.
 	CompletingRebalance
 	Stable
-	// Dead is the state that clients are shown of a group that does not exist.
+	// Dead is the state reported for a group that does not exist.
 	Dead
 )
 

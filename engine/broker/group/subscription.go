@@ -2,17 +2,18 @@ package group
 
 import "encoding/binary"
 
-// subscription adds the topics of a consumer's metadata to topics: version int16, then an array
-// (int32) of strings (int16). What later versions add comes behind and is not looked at
-// (ConsumerProtocol.deserializeConsumerProtocolSubscription at version 0). It reports false for
-// bytes that are not such metadata; then topics may hold some of it.
+// subscription adds the topics in a consumer's metadata to topics. The metadata starts with an
+// int16 version and an array of topic names. The fields that later versions append are ignored
+// (ConsumerProtocol.deserializeConsumerProtocolSubscription at version 0). It returns false if the
+// metadata is malformed, in which case some topics may already have been added.
 func subscription(metadata []byte, topics map[string]struct{}) bool {
 	r := reader{b: metadata}
 	if r.int16() < 0 {
 		return false
 	}
 	count := r.int32()
-	// A topic takes two bytes at least, so a count that lies is found before it costs anything.
+	// Each topic takes at least two bytes, so an impossible count is rejected before any work is
+	// done.
 	if r.bad || count < 0 || int64(count)*2 > int64(len(r.b)) {
 		return false
 	}
@@ -26,8 +27,8 @@ func subscription(metadata []byte, topics map[string]struct{}) bool {
 	return true
 }
 
-// reader takes Kafka's primitive types off a byte slice. After the first one that does not fit it
-// is bad and returns zeros.
+// reader decodes Kafka's primitive types from a byte slice. After the first error, bad is set and
+// all reads return zero values.
 type reader struct {
 	b   []byte
 	bad bool
@@ -107,7 +108,8 @@ func (r *reader) compactNullableString() *string {
 	return &v
 }
 
-// tags skips tagged fields: each has two bytes at least, so a count that lies ends the walk early.
+// tags skips tagged fields. Each takes at least two bytes, so an inflated count soon runs out of
+// input.
 func (r *reader) tags() {
 	for n := r.uvarint(); n > 0 && !r.bad; n-- {
 		r.uvarint()

@@ -2,8 +2,9 @@ package group
 
 import "github.com/twmb/franz-go/pkg/kerr"
 
-// sync handles SyncGroup (classicGroupSyncToClassicGroup). Followers wait for the leader. The
-// leader's assignment is written with the group; the answers of all wait until that is committed.
+// sync handles SyncGroup (classicGroupSyncToClassicGroup). The other members wait for the group
+// leader. The leader's assignment is written in the group record, and all responses wait until that
+// record is committed.
 func (s *Groups) sync(q *Sync) {
 	refuse := func(err *kerr.Error) { s.reply(q.Ticket, 0, &SyncAnswer{Outcome: Outcome{err}}) }
 	g := s.groups[q.Group]
@@ -36,18 +37,18 @@ func (s *Groups) sync(q *Sync) {
 		s.answerSync(g, m, q.Ticket)
 		return
 	}
-	if m.sync != 0 { // its client gave up on that one
+	if m.sync != 0 { // the client has given up on its earlier SyncGroup
 		s.reply(m.sync, 0, &SyncAnswer{Outcome: Outcome{kerr.RebalanceInProgress}})
 	}
 	m.sync = q.Ticket
 	assignments := q.Assignments
-	q.Assignments = nil // the owner keeps the request while it waits
+	q.Assignments = nil // free the memory: the owner keeps q while it is parked
 	if g.leader == m.id {
 		s.assign(g, assignments)
 	}
 }
 
-// assign takes the leader's assignment. Members that it leaves out get an empty one.
+// assign applies the leader's assignment. Members that it omits get an empty assignment.
 func (s *Groups) assign(g *group, assignments []Assignment) {
 	var bytes int64
 	for _, a := range assignments {
@@ -58,7 +59,7 @@ func (s *Groups) assign(g *group, assignments []Assignment) {
 		grows -= int64(len(m.assignment))
 	}
 	if g.bytes-g.offsetBytes+bytes > s.limits.GroupBytesMax || !MemoryOf(s).admitsMember(g, grows) {
-		// Kafka refuses a group record that is too large in the same way.
+		// Kafka returns the same error if a group record is too large.
 		s.dropAssignment(g, kerr.UnknownServerError)
 		s.prepareRebalance(g, "assignment too large")
 		return
@@ -87,11 +88,11 @@ func (s *Groups) answerSync(g *group, m *member, to Ticket) {
 	s.reply(to, s.after(g), &SyncAnswer{ProtocolType: g.protocolTypeOrNil(), Protocol: g.protocol, Assignment: m.assignment})
 }
 
-// differs reports whether both are given and are not the same.
+// differs reports whether a and b are both set and unequal.
 func differs(a, b *string) bool { return a != nil && b != nil && *a != *b }
 
-// heartbeat handles Heartbeat (classicGroupHeartbeatToClassicGroup). In a rebalance it tells the
-// member to join again, and keeps its session nevertheless.
+// heartbeat handles Heartbeat (classicGroupHeartbeatToClassicGroup). During the join phase it tells
+// the member to rejoin, but still renews its session.
 func (s *Groups) heartbeat(q *Heartbeat) {
 	g := s.groups[q.Group]
 	err := kerr.UnknownMemberID
@@ -116,8 +117,8 @@ func (s *Groups) heartbeat(q *Heartbeat) {
 	s.reply(q.Ticket, 0, &HeartbeatAnswer{Outcome{err}})
 }
 
-// leave handles LeaveGroup (classicGroupLeaveToClassicGroup): some members, or ids that were given
-// out and not used, go at once.
+// leave handles LeaveGroup (classicGroupLeaveToClassicGroup). It immediately removes the listed
+// members or pending member ids.
 func (s *Groups) leave(q *Leave) {
 	a := &LeaveAnswer{Members: make([]LeftMember, len(q.Members))}
 	g := s.groups[q.Group]
@@ -164,6 +165,6 @@ func (s *Groups) leaveOne(g *group, l Leaver) *kerr.Error {
 	} else if err := g.validate(id, l.InstanceID); err != nil {
 		return err
 	}
-	s.expel(g, g.member[id])
+	s.evict(g, g.member[id])
 	return nil
 }

@@ -4,14 +4,14 @@ import "time"
 
 // Time is one reading of the owner's clocks.
 type Time struct {
-	// Mono is what sessions and rebalances are timed by. It is never zero.
+	// Mono is the monotonic time, used for session and rebalance timeouts. It is never zero.
 	Mono time.Duration
-	// Wall is milliseconds since 1970: what commits are stamped with and offsets expire by. It may
-	// jump.
+	// Wall is the wall clock in Unix milliseconds, used for commit timestamps and offset expiry. It
+	// may jump.
 	Wall int64
 }
 
-// Settings are the group settings of a broker. They may change between two steps.
+// Settings holds a broker's group settings. They may change between steps.
 type Settings struct {
 	// SessionMin and SessionMax bound session timeouts (group.min.session.timeout.ms,
 	// group.max.session.timeout.ms).
@@ -21,23 +21,24 @@ type Settings struct {
 	InitialDelay time.Duration
 	// MembersMax is how many members a group may have (group.max.size).
 	MembersMax int
-	// MetadataMax is the longest text that may be committed with an offset, in UTF-16 units
+	// MetadataMax is the maximum length of an offset's metadata, in UTF-16 code units
 	// (offset.metadata.max.bytes).
 	MetadataMax int
-	// ConsumersMax is how many members a served group may have (group.consumer.max.size), and
-	// Migrates between which protocols a group may change while it has members
-	// (group.consumer.migration.policy).
+	// ConsumersMax is the maximum size of a consumer-protocol group (group.consumer.max.size).
+	// Migrates is the migration policy (group.consumer.migration.policy).
 	ConsumersMax int
 	Migrates     Migration
-	// Consumers are the settings of a served group; nil: Kafka's.
+	// Consumers returns the settings of a consumer-protocol group. If it is nil, Kafka's defaults
+	// apply.
 	Consumers func(group string) ConsumerSettings
-	// Topics are the cluster's; nil: there are none.
+	// Topics provides the cluster's topics. Nil means that there are none.
 	Topics Topics
-	// Retention is how long offsets outlive their group's last member (offsets.retention.minutes).
+	// Retention is how long offsets are kept after their group becomes empty
+	// (offsets.retention.minutes).
 	Retention time.Duration
 }
 
-// ConsumerSettings are those of one served group.
+// ConsumerSettings holds the settings of one consumer-protocol group.
 type ConsumerSettings struct {
 	Session   time.Duration // consumer.session.timeout.ms
 	Heartbeat time.Duration // consumer.heartbeat.interval.ms
@@ -50,10 +51,11 @@ func (s *Settings) consumers(group string) ConsumerSettings {
 	return s.Consumers(group)
 }
 
-// Migration says to which protocol a group may change while it has members.
+// Migration says whether a non-empty group may be upgraded to the consumer protocol, and downgraded
+// to the classic protocol.
 type Migration struct{ Up, Down bool }
 
-// DefaultSettings are Kafka's.
+// DefaultSettings returns Kafka's defaults.
 func DefaultSettings() Settings {
 	return Settings{
 		SessionMin: 6 * time.Second, SessionMax: 30 * time.Minute, InitialDelay: 3 * time.Second,
@@ -61,7 +63,7 @@ func DefaultSettings() Settings {
 	}
 }
 
-// newMemberJoinTimeout removes a new member that waits in JoinGroup and may be gone
-// (GroupCoordinatorConfig CLASSIC_GROUP_NEW_MEMBER_JOIN_TIMEOUT_MS). A client that is still there
-// asks again.
+// newMemberJoinTimeout is how long a new member may wait in JoinGroup before it is removed, in case
+// its client has gone (GroupCoordinatorConfig CLASSIC_GROUP_NEW_MEMBER_JOIN_TIMEOUT_MS). A live
+// client then joins again.
 const newMemberJoinTimeout = 5 * time.Minute

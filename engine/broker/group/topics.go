@@ -8,19 +8,19 @@ import (
 	"cairn/engine/broker/group/assign"
 )
 
-// Topics are those of the cluster at one moment.
+// Topics is a snapshot of the cluster's topics.
 type Topics interface {
-	// ID is a topic's; false: there is none of that name. Name is the reverse, and Partitions how
-	// many a topic has; empty and 0 for one that is no more.
+	// ID returns the id of the named topic, or false if there is none. Name and Partitions return a
+	// topic's name and partition count, or "" and 0 if it no longer exists.
 	ID(name string) (assign.Topic, bool)
 	Name(id assign.Topic) string
 	Partitions(id assign.Topic) int32
 	Names() iter.Seq[string]
-	// Version changes with them. It is above 0.
+	// Version changes whenever the topics change. It is positive.
 	Version() int64
 }
 
-// topics are the settings', or none.
+// topics returns s.Topics, or an empty set if that is nil.
 func (s *Settings) topics() Topics {
 	if s.Topics == nil {
 		return noTopics{}
@@ -36,7 +36,8 @@ func (noTopics) Partitions(assign.Topic) int32        { return 0 }
 func (noTopics) Names() iter.Seq[string]              { return func(func(string) bool) {} }
 func (noTopics) Version() int64                       { return 1 }
 
-// hashOf tells topics apart by what an assignment depends on. It is 0 for none.
+// hashOf hashes the ids and partition counts of the named topics, which is all that an assignment
+// depends on. It returns 0 if names is empty.
 func hashOf(topics Topics, names map[string]struct{}) int64 {
 	if len(names) == 0 {
 		return 0

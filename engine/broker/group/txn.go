@@ -1,12 +1,12 @@
 package group
 
-// txn are the offsets that a producer has committed in a transaction under way: they count once the
-// transaction commits. Kafka's broker learns of the end by a marker in the log.
+// txn holds the offsets that a producer has committed in an open transaction. They take effect when
+// the transaction's commit marker is written to the log.
 type txn struct {
 	groups map[string]map[string]map[int32]*offset // by group and topic
 }
 
-// pendTxn stores an offset of a transaction.
+// pendTxn stores a pending offset of an open transaction.
 func (s *Groups) pendTxn(g *group, producer int64, topic string, partition int32, o *offset) {
 	t := s.txns[producer]
 	if t == nil {
@@ -44,7 +44,8 @@ func (s *Groups) hasPendingTxn(g *group, topic string, partition int32) bool {
 	return false
 }
 
-// dropPendingTxn forgets what transactions have committed for a partition: a tombstone is newer.
+// dropPendingTxn discards a partition's pending transactional offsets, because a newer tombstone
+// supersedes them.
 func (s *Groups) dropPendingTxn(g *group, topic string, partition int32) {
 	if g.txnOffsets == 0 {
 		return
@@ -58,9 +59,10 @@ func (s *Groups) dropPendingTxn(g *group, topic string, partition int32) {
 	}
 }
 
-// endTxn applies the end of a producer's transaction
-// (OffsetMetadataManager.replayEndTransactionMarker). Of a plain and a transactional commit the one
-// that stands later in the log counts, not the one that took effect later.
+// endTxn commits or aborts a producer's pending offsets
+// (OffsetMetadataManager.replayEndTransactionMarker). Between a plain and a transactional commit of
+// one partition, the one whose record is later in the log wins, regardless of when the transaction
+// ended.
 func (s *Groups) endTxn(producer int64, commit bool) {
 	t := s.txns[producer]
 	if t == nil {

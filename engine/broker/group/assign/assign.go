@@ -1,5 +1,5 @@
-// Package assign divides partitions among the members of a consumer group, as Kafka's server-side
-// assignors do (KIP-848). It is pure.
+// Package assign distributes partitions among the members of a consumer group, as Kafka's
+// server-side assignors do (KIP-848). It is pure: it has no I/O, goroutines or clock.
 package assign
 
 import (
@@ -23,10 +23,10 @@ func (p Partition) Compare(o Partition) int {
 	return cmp.Or(bytes.Compare(p.Topic[:], o.Topic[:]), cmp.Compare(p.Number, o.Number))
 }
 
-// Of is the topic, for ByTopic.
+// Of returns the partition's topic, for ByTopic.
 func (p Partition) Of() Topic { return p.Topic }
 
-// ByTopic yields the runs of partitions of one topic each.
+// ByTopic yields each run of adjacent partitions that belong to the same topic.
 func ByTopic[P interface{ Of() Topic }](all []P) iter.Seq[[]P] {
 	return func(yield func([]P) bool) {
 		for first, i := 0, 1; i <= len(all); i++ {
@@ -40,21 +40,22 @@ func ByTopic[P interface{ Of() Topic }](all []P) iter.Seq[[]P] {
 	}
 }
 
-// Member is one that gets partitions.
+// Member is a group member to assign partitions to.
 type Member struct {
 	ID       string
-	Instance string // of a static member; empty for others
+	Instance string // the instance id of a static member; otherwise empty
 	Topics   []Topic
-	Had      []Partition // by the assignment before
+	Had      []Partition // its partitions in the previous assignment
 }
 
-// Assignor gives each member its partitions, in order. count is how many a topic has.
+// Assignor returns the sorted partitions of each member. count returns a topic's number of
+// partitions.
 type Assignor func(members []Member, count func(Topic) int32) [][]Partition
 
-// Names are the assignors by Kafka's names, the one first that a group gets that asks for none.
+// Names lists the assignors by Kafka's names. The first is the default.
 var Names = []string{"uniform", "range"}
 
-// ByName is the assignor of a name, or nil.
+// ByName returns the assignor with the given name, or nil.
 func ByName(name string) Assignor {
 	switch name {
 	case "uniform":
@@ -65,8 +66,9 @@ func ByName(name string) Assignor {
 	return nil
 }
 
-// Range gives each member a run of every topic's partitions, so that partitions of one number in
-// different topics come to one member (RangeAssignor). Static members come first.
+// Range gives each member a contiguous range of every topic's partitions, so that partitions with
+// the same number in different topics go to the same member (RangeAssignor). Static members are
+// ordered first.
 func Range(members []Member, count func(Topic) int32) [][]Partition {
 	order := inOrder(members, func(a, b *Member) int {
 		if (a.Instance == "") != (b.Instance == "") {

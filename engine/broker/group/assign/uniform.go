@@ -5,11 +5,12 @@ import (
 	"slices"
 )
 
-// roundsMax is how often the loads are evened out at most, where members read different topics.
+// roundsMax limits the balancing rounds for members with different subscriptions.
 const roundsMax = 16
 
-// Uniform gives every member as many partitions as the others, or one more, and moves as few as it
-// can (UniformAssignor). Where members read different topics, the loads are as even as that allows.
+// Uniform balances the members' partition counts to within one, and moves as few partitions as
+// possible (UniformAssignor). If subscriptions differ, the counts are as balanced as the
+// subscriptions allow.
 func Uniform(members []Member, count func(Topic) int32) [][]Partition {
 	u := &uniform{readers: map[Topic][]int{}, owner: map[Partition]int{}, loads: make([]int, len(members))}
 	order := inOrder(members, func(a, b *Member) int { return cmp.Compare(a.ID, b.ID) })
@@ -21,7 +22,8 @@ func Uniform(members []Member, count func(Topic) int32) [][]Partition {
 	all := topics(u.readers)
 	same := !slices.ContainsFunc(all, func(t Topic) bool { return len(u.readers[t]) != len(members) })
 	u.keep(members, order, same, count)
-	// Topics with few readers come first: the others can still make up for them.
+	// Assign the topics with the fewest subscribers first, so that the other topics can even out
+	// the load.
 	slices.SortStableFunc(all, func(a, b Topic) int { return len(u.readers[a]) - len(u.readers[b]) })
 	for _, t := range all {
 		for n := range count(t) {
@@ -50,7 +52,7 @@ func Uniform(members []Member, count func(Topic) int32) [][]Partition {
 }
 
 type uniform struct {
-	readers map[Topic][]int // by member id
+	readers map[Topic][]int // indexes of each topic's subscribers, sorted by member id
 	owner   map[Partition]int
 	loads   []int // how many partitions each member has
 }
@@ -60,8 +62,8 @@ func (u *uniform) give(p Partition, to int) {
 	u.loads[to]++
 }
 
-// keep leaves members what they had, up to their share where all read the same topics: what is
-// beyond would have to move anyway.
+// keep lets members keep their previous partitions. If all have the same subscription, each keeps
+// at most its fair share, because the excess would have to move anyway.
 func (u *uniform) keep(members []Member, order []int, same bool, count func(Topic) int32) {
 	total, counts := 0, make(map[Topic]int32, len(u.readers))
 	for t := range u.readers {
@@ -99,13 +101,13 @@ func (u *uniform) keep(members []Member, order []int, same bool, count func(Topi
 	}
 }
 
-// least is the reader of a topic with the fewest partitions.
+// least returns the topic's subscriber with the fewest partitions.
 func (u *uniform) least(t Topic) int {
 	return slices.MinFunc(u.readers[t], func(i, j int) int { return u.loads[i] - u.loads[j] })
 }
 
-// even moves partitions of a topic from readers with more to such with fewer, and reports whether
-// it did.
+// even moves partitions of a topic from more loaded to less loaded subscribers, and reports whether
+// it moved any.
 func (u *uniform) even(t Topic, count int32) (moved bool) {
 	to := u.least(t)
 	for n := range count {
