@@ -8,7 +8,8 @@ import (
 	"cairn/engine/internal/budget"
 )
 
-// admits is the admission function of a partition's transactional ids.
+// admits reports whether the memory use for transactional ids is below level, and counts a refusal
+// if not.
 func (t *transactions) admits(level budget.Level) bool {
 	account := t.kind.budget.TransactionalIDs
 	if t.holder.Set(t.Bytes()); account.Below(level) {
@@ -18,8 +19,8 @@ func (t *transactions) admits(level budget.Level) bool {
 	return false
 }
 
-// evict evicts idle transactional ids of all partitions if their account is nearly full.
-func (k *txnKind) evict(all iter.Seq[ledger[txn.Request, txn.Answer]]) {
+// evict evicts idle transactional ids from all partitions if their memory budget is nearly used up.
+func (k *txnKind) evict(all iter.Seq[shard[txn.Request, txn.Answer]]) {
 	account, now := k.budget.TransactionalIDs, txnTime(k.now)
 	if account.Excess() == 0 || !account.StartPass(now.Mono, k.budget.EvictionPause()) {
 		return
@@ -38,8 +39,9 @@ func (k *txnKind) evict(all iter.Seq[ledger[txn.Request, txn.Answer]]) {
 	account.Evicted(now.Mono, evicted)
 }
 
-// boundReplay keeps a partition that is being loaded within the account. It runs off the owner. The
-// retry window does not apply, because an evicted id is read back when it is needed.
+// boundReplay evicts ids while a partition is being loaded, to stay within the memory budget. It
+// runs on the loading goroutine. The retry window does not apply, because an evicted id is read
+// back when it is needed.
 func (t *transactions) boundReplay() {
 	if t.Bytes() < t.checkAt {
 		return
@@ -56,11 +58,11 @@ func (t *transactions) boundReplay() {
 	t.checkAt = t.Bytes() + max(t.Bytes()/8, account.Bytes(budget.Newcomers)/1024)
 }
 
-// spare is by how many bytes the groups of the node may grow before new ones are refused. It is
+// spare returns how many more bytes the node's groups may use before new groups are rejected. It is
 // negative while existing groups use the reserve.
 //
-// A load cannot refuse anything, and after a failover it may bring a multiple of the limit. The
-// reserve then starts at what was loaded, so that existing groups still have it.
+// Loading a partition cannot reject anything, and after a failover it may load several times the
+// limit. The reserve then starts at the loaded size, so that existing groups can still use it.
 func (k *groupKind) spare() int64 {
 	used := k.budget.Groups.Used()
 	if k.loading || used < k.reserveFrom {
@@ -69,8 +71,9 @@ func (k *groupKind) spare() int64 {
 	return max(k.reserveFrom, k.budget.Groups.Bytes(budget.Newcomers)) - used
 }
 
-// evict removes groups that have neither members nor offsets if the account is nearly full. They
-// hold no user data, and otherwise expire only while the wall clock is good.
+// evict removes groups that have neither members nor offsets if the memory budget for groups is
+// nearly used up. Such groups hold no user data, and otherwise expire only while the wall clock is
+// trusted.
 func (k *groupKind) evict(g *groups) {
 	account := k.budget.Groups
 	if account.Excess() > 0 && k.now.Mono >= g.evictAfter {

@@ -15,36 +15,38 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Config is what does not change while the box runs.
+// Config holds the settings that are fixed while the node runs.
 type Config struct {
 	Limits limits.Group
-	// ExpireInterval is how often expired offsets are looked for
-	// (offsets.retention.check.interval.ms). Default 10 minutes.
+	// ExpireInterval is the interval between checks for expired offsets
+	// (offsets.retention.check.interval.ms). The default is 10 minutes.
 	ExpireInterval time.Duration
 }
 
-// Deps is the outside of the room. The functions may be called from any goroutine.
+// Deps holds the group coordinator's dependencies. The functions may be called from any goroutine.
 type Deps struct {
 	Runtime  mailbox.Runtime
 	Observer *observe.Observer
-	// Settings are the broker's group settings as they are now.
+	// Settings returns the broker's current group settings.
 	Settings func() group.Settings
-	// PartitionFor is the partition of __consumer_offsets that a group belongs to, -1 while there
-	// is no such topic.
+	// PartitionFor returns a group's partition of __consumer_offsets, or -1 if that topic does not
+	// exist yet.
 	PartitionFor func(group string) int32
 	// Leads reports whether the catalog shows this node as the leader of a partition of
-	// __consumer_offsets in that epoch. It knows of an election before Resign is called. Committed
-	// offsets are not read from a partition for which it is false. Default: always true.
+	// __consumer_offsets in the given epoch. It reflects an election earlier than Resign does.
+	// While it is false, OffsetFetch is not served from that partition. By default it is always
+	// true.
 	Leads func(partition, epoch int32) bool
-	// GoodClock says whether the wall clock is known to be right; without it no offset expires.
+	// GoodClock reports whether the wall clock is trusted. While it is not, no offsets expire.
 	GoodClock func(clock.Now) bool
-	// Unique draws a random UUID for a new member's id.
+	// Unique generates a random UUID for a new member's id.
 	Unique func() string
-	// Budget counts the memory of the groups. Default: a budget of Limits.BytesMax for them alone.
+	// Budget accounts for the groups' memory. By default they have a separate budget of
+	// Limits.BytesMax.
 	Budget *budget.Budget
 }
 
-// Coordinator is the handle of the owner. Its methods may be called from any goroutine.
+// Coordinator is the group coordinator of a node. Its methods may be called from any goroutine.
 type Coordinator struct {
 	handle[group.Request, group.Answer]
 	deps Deps
@@ -58,7 +60,7 @@ var groupMetrics = metricNames{
 	"cairn_group_loads_total", "cairn_group_load_seconds", "cairn_group_requests_waiting",
 }
 
-// New makes a coordinator that leads nothing yet.
+// New returns a coordinator that leads no partitions yet.
 func New(cfg Config, deps Deps) *Coordinator {
 	if cfg.ExpireInterval <= 0 {
 		cfg.ExpireInterval = 10 * time.Minute
@@ -83,14 +85,18 @@ func New(cfg Config, deps Deps) *Coordinator {
 	return c
 }
 
-// Ask hands a request to its group. done is called exactly once with the answer, of the type that
-// belongs to q, on the owner's goroutine or, when the request is refused, on the caller's; it must
-// not block. q belongs to the coordinator from here on. Ask waits while the owner's queue is full
-// and is meant for connection goroutines.
+// Ask submits a request to its group, and takes ownership of q. It blocks while the mailbox is
+// full, and is meant for connection goroutines.
 //
-// Besides what the rules answer, a request may end with NOT_COORDINATOR (another box leads the
-// group's partition), COORDINATOR_LOAD_IN_PROGRESS, or COORDINATOR_NOT_AVAILABLE (the append
-// failed, too many wait, the box stops).
+// done is called exactly once, with the Answer type that matches q, and must not block. It runs on
+// the owner's goroutine, or on the caller's if the request cannot be queued.
+//
+// In addition to the errors of package group, a request may fail with:
+//
+//   - NOT_COORDINATOR if another node leads the group's partition;
+//   - COORDINATOR_LOAD_IN_PROGRESS while that partition is being loaded;
+//   - COORDINATOR_NOT_AVAILABLE if the append failed, too many requests are waiting, or the node is
+//     stopping.
 func (c *Coordinator) Ask(ctx context.Context, q group.Request, done func(group.Answer)) {
 	if j, ok := q.(*group.Join); ok && j.MemberID == "" {
 		j.Unique = c.deps.Unique()
@@ -101,9 +107,8 @@ func (c *Coordinator) Ask(ctx context.Context, q group.Request, done func(group.
 	c.ask(ctx, c.deps.PartitionFor(q.GroupID()), q, done)
 }
 
-// List calls done once with the groups of all partitions that this box leads, in one of the states,
-// or in any if there are none. While a partition is being loaded it fails with
-// COORDINATOR_LOAD_IN_PROGRESS.
+// List calls done once with the groups that this node coordinates, filtered by state unless states
+// is empty. It fails with COORDINATOR_LOAD_IN_PROGRESS while any partition is being loaded.
 func (c *Coordinator) List(ctx context.Context, states []string, done func([]group.Listed, *kerr.Error)) {
 	m := groupMessage{what: msgDo, do: func() { done(c.list(states)) }}
 	if err := c.owner.box.Put(ctx, m); err != nil {
@@ -111,14 +116,15 @@ func (c *Coordinator) List(ctx context.Context, states []string, done func([]gro
 	}
 }
 
-// TopicsDeleted removes the offsets of topics that are no more.
+// TopicsDeleted removes the committed offsets of deleted topics.
 func (c *Coordinator) TopicsDeleted(names []string) {
 	names = slices.Clone(names)
 	c.owner.box.Post(groupMessage{what: msgDo, do: func() { c.topicsDeleted(names) }})
 }
 
-// EndTransaction says that a partition of __consumer_offsets has a marker now. done is told once whether
-// the groups have taken note.
+// EndTransaction applies a commit or abort marker that was written to a partition of
+// __consumer_offsets. done is called once, with whether the marker was applied to the groups in
+// memory.
 func (c *Coordinator) EndTransaction(partition int32, producer int64, commit bool, done func(bool)) {
 	err := c.owner.box.Send(groupMessage{what: msgDo, do: func() { done(c.endTransaction(partition, producer, commit)) }})
 	if err != nil {
@@ -126,7 +132,7 @@ func (c *Coordinator) EndTransaction(partition int32, producer int64, commit boo
 	}
 }
 
-// Drain readies the coordinator for the end of the box: joins and syncs that wait for other
-// members, for minutes perhaps, are answered COORDINATOR_NOT_AVAILABLE, and so is everything that
-// comes from now on. Commits under way are still answered as they end. It does not wait.
+// Drain prepares the coordinator for shutdown, without blocking. Parked joins and syncs, which
+// could otherwise wait for minutes, get COORDINATOR_NOT_AVAILABLE, as do all new requests. Commits
+// that are in flight complete normally.
 func (c *Coordinator) Drain() { c.owner.box.Post(groupMessage{what: msgDrain}) }

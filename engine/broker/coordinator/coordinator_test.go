@@ -454,7 +454,7 @@ func FuzzLoad(f *testing.F) {
 			binary.BigEndian.PutUint32(whole[17:], batch.Checksum(whole))
 		}
 		b := newBench(t, 1)
-		l := &load[group.Request, group.Answer]{ledger: b.kind.open(0, 1, clock.Now{}), openMax: 1 << 20}
+		l := &load[group.Request, group.Answer]{shard: b.kind.open(0, 1, clock.Now{}), openMax: 1 << 20}
 		var opener batch.Opener
 		if next, err := l.replay(data, 0, &opener); err == nil && next < 0 {
 			t.Fatalf("goes on at offset %d", next)

@@ -1,20 +1,19 @@
-// Package coordinator owns the consumer groups whose partitions of __consumer_offsets this node
-// leads, and the transactions whose partitions of __transaction_state it leads. For each of the
-// two, one owner, a mailbox and a Step, drives the pure rules of package group or txn for all these
-// partitions.
+// Package coordinator runs a node's group coordinator and transaction coordinator. They serve the
+// partitions of __consumer_offsets and __transaction_state that the node leads. Each coordinator is
+// one event loop (the owner: a mailbox and a Step). It keeps one shard per partition, which is an
+// instance of the state machine in package group or txn.
 //
-// A request changes its group or transaction at once, and makes records for the log:
+// A request runs on its shard immediately, and produces records for the log:
 //
-//   - Records that arrive while an append is under way share the next one.
-//   - An answer is sent when its records are below the high watermark.
-//   - If an append fails, the coordinator forgets what it has in memory of that partition. It tells
-//     all waiting clients to try again, and replays the partition. The log decides whether the
-//     append counts.
+//   - Records that are produced while an append is in flight are batched into the next append.
+//   - A response is sent once the high watermark has passed its records.
+//   - If an append fails, the coordinator discards the shard, tells all waiting clients to retry,
+//     and reloads the partition. The append then counts only if it reached the log.
 //
-// When this node begins to lead a partition, the coordinator reads it from its start, in chunks and
-// off the owner. Until that is done, requests get COORDINATOR_LOAD_IN_PROGRESS.
+// When the node becomes the leader of a partition, the coordinator reads it from the start, in
+// chunks and on a separate goroutine. Until that is done, requests get COORDINATOR_LOAD_IN_PROGRESS.
 //
-// The mailbox's runtime drives the owner. The package knows neither sockets nor the catalog:
-// package broker tells it which partitions this node leads, which topics were deleted, and the
-// settings. Client ids, members' bytes and log records may be hostile; limits.Group bounds them.
+// The mailbox's runtime provides the owner's goroutine. The package depends on neither sockets nor
+// the catalog: package broker passes in leadership changes, topic deletions and settings. Client
+// ids, member metadata and log records are untrusted, and limits.Group bounds their size.
 package coordinator

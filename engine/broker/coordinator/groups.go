@@ -15,17 +15,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// groupKind is what the owner has to know of consumer groups.
+// groupKind is the kind for consumer groups. It holds the state that all their shards share.
 type groupKind struct {
 	cfg      Config
 	deps     Deps
 	budget   *budget.Budget
 	now      clock.Now
 	settings group.Settings
-	// loading is set during a step in which a partition is being loaded; see spare for both.
+	// loading is set during a step in which any partition is being loaded. See spare for its use
+	// with reserveFrom.
 	loading     bool
 	reserveFrom int64
-	// deletions are by partition. They outlast a load.
+	// deletions holds the pending topic deletions by partition. They survive a reload of the
+	// partition.
 	deletions map[int32]*deletions
 
 	expired, rebalances    *observe.Counter
@@ -44,14 +46,15 @@ func newGroupKind(cfg Config, deps Deps) *groupKind {
 	return k
 }
 
-// deletions are topics whose offsets are to go: while the partition is being loaded, and until the
-// batch that removes them is committed. Commits for a new topic of the same name come after.
+// deletions lists the deleted topics whose offsets must still be removed from a partition. A topic
+// stays listed while the partition is loading, and until the batch with its tombstones is
+// committed. Commits for a new topic of the same name come later in the log.
 type deletions struct {
 	topics []string
-	in     uint64 // that batch; 0: it is still being gathered
+	in     uint64 // the batch with the tombstones; 0 while it is not sealed
 }
 
-func (k *groupKind) open(partition, _ int32, now clock.Now) ledger[group.Request, group.Answer] {
+func (k *groupKind) open(partition, _ int32, now clock.Now) shard[group.Request, group.Answer] {
 	if k.deletions[partition] == nil {
 		k.deletions[partition] = &deletions{}
 	}
@@ -62,7 +65,7 @@ func (k *groupKind) open(partition, _ int32, now clock.Now) ledger[group.Request
 
 func (k *groupKind) forget(partition int32) { delete(k.deletions, partition) }
 
-// begin hands the settings, and what is left of the memory for groups, to every partition.
+// begin passes the current settings and the remaining memory budget to every active shard.
 func (k *groupKind) begin(now clock.Now, o *owner[group.Request, group.Answer]) {
 	k.now, k.settings = now, k.deps.Settings()
 	k.loading = slices.ContainsFunc(o.parts, func(p *part[group.Request, group.Answer]) bool { return p.load != nil })
@@ -71,7 +74,7 @@ func (k *groupKind) begin(now clock.Now, o *owner[group.Request, group.Answer]) 
 	}
 }
 
-func (k *groupKind) end(all iter.Seq[ledger[group.Request, group.Answer]]) {
+func (k *groupKind) end(all iter.Seq[shard[group.Request, group.Answer]]) {
 	var bytes, offsets, count int64
 	for l := range all {
 		g := l.(*groups)
@@ -84,9 +87,10 @@ func (k *groupKind) end(all iter.Seq[ledger[group.Request, group.Answer]]) {
 	k.groups.Store(count)
 }
 
-// refuse has two of Kafka's exceptions: a heartbeat while groups are being loaded succeeds, because
-// members must not take it for the loss of their group; and OffsetFetch says NOT_COORDINATOR where
-// clients before 3.9 do not know COORDINATOR_NOT_AVAILABLE.
+// refuse builds an error response, with two special cases as in Kafka. A heartbeat succeeds while
+// its group is being loaded, so that the member does not think it has lost the group. OffsetFetch
+// gets NOT_COORDINATOR instead of COORDINATOR_NOT_AVAILABLE, which clients before 3.9 do not
+// handle.
 func (k *groupKind) refuse(q group.Request, err *kerr.Error) group.Answer {
 	switch q.(type) {
 	case *group.Heartbeat:
@@ -101,13 +105,14 @@ func (k *groupKind) refuse(q group.Request, err *kerr.Error) group.Answer {
 	return group.Refuse(q, err)
 }
 
-// stale fences reads of committed offsets. Writes are fenced by their appends.
+// stale rejects OffsetFetch on a coordinator that has been replaced. Writes need no such check,
+// because their appends are fenced by the leader epoch.
 func (k *groupKind) stale(q group.Request, partition, epoch int32) bool {
 	_, reads := q.(*group.FetchOffsets)
 	return reads && !k.deps.Leads(partition, epoch)
 }
 
-func (k *groupKind) patient(q group.Request) bool {
+func (k *groupKind) waitsForMembers(q group.Request) bool {
 	switch q.(type) {
 	case *group.Join, *group.Sync:
 		return true
@@ -115,15 +120,15 @@ func (k *groupKind) patient(q group.Request) bool {
 	return false
 }
 
-// groupTime is now as the rules take it.
+// groupTime converts a clock reading for package group.
 func groupTime(now clock.Now) group.Time { return group.Time{Mono: now.Mono, Wall: now.UnixMilli()} }
 
-// groups are those of one partition, as a ledger.
+// groups is the shard for one partition of __consumer_offsets.
 type groups struct {
 	*group.Groups
 	kind  *groupKind
 	gone  *deletions
-	at    group.Time // of the load
+	at    group.Time // when the load began
 	sweep sweep
 
 	holder     *budget.Holder
@@ -196,11 +201,11 @@ func (g *groups) delete(names []string) {
 	case g.TopicsDeleted(groupTime(g.kind.now), names):
 		g.gone.in = 0
 	case g.gone.in == 0 && len(g.gone.topics) == len(names):
-		g.gone.topics = nil // nothing to remove, and nothing older on its way
+		g.gone.topics = nil // no offsets to remove, and no earlier deletion is pending
 	}
 }
 
-// settled logs and counts what happened to groups.
+// settled logs and counts the group events of this step.
 func (g *groups) settled() {
 	log := g.kind.deps.Observer.Log
 	for _, e := range g.TakeEvents() {
@@ -208,15 +213,15 @@ func (g *groups) settled() {
 		switch e.Kind {
 		case group.Rebalancing:
 			g.kind.rebalances.Inc()
-			text = "group rebalances"
+			text = "group is rebalancing"
 		case group.Stabilized:
-			text, level = "group generation is fixed", log.Debug
+			text, level = "group completed its join phase", log.Debug
 		case group.Assigned:
-			text = "group has its assignment"
+			text = "group received its assignment"
 		case group.Emptied:
 			text = "group is empty"
 		case group.MemberExpired:
-			text = "group member was silent for too long"
+			text = "group member timed out"
 		case group.Removed:
 			text = "group removed"
 		case group.OffsetsGone:
@@ -227,25 +232,25 @@ func (g *groups) settled() {
 	}
 }
 
-// list is the answer to Coordinator.List.
+// list implements Coordinator.List on the owner's goroutine.
 func (c *Coordinator) list(states []string) (all []group.Listed, err *kerr.Error) {
 	for _, p := range c.owner.parts {
 		if p.phase != active {
 			return nil, kerr.CoordinatorLoadInProgress
 		}
-		all = group.MemoryOf(p.ledger.(*groups).Groups).List(groupTime(c.kind.now), all, states)
+		all = group.MemoryOf(p.shard.(*groups).Groups).List(groupTime(c.kind.now), all, states)
 	}
 	return all, nil
 }
 
-// endTransaction has the offsets of a transaction count, or be forgotten. It reports false where the
-// groups are not there: the log tells them then, and whoever asks comes again.
+// endTransaction commits or discards a transaction's pending offsets. It returns false if the
+// partition is not loaded. The load then finds the marker in the log, and the caller retries.
 func (c *Coordinator) endTransaction(partition int32, producer int64, commit bool) bool {
 	p, _ := c.owner.find(partition)
 	if p == nil || p.phase != active {
 		return false
 	}
-	p.ledger.endTransaction(producer, commit)
+	p.shard.endTransaction(producer, commit)
 	return true
 }
 
@@ -254,7 +259,7 @@ func (c *Coordinator) topicsDeleted(names []string) {
 		gone := c.kind.deletions[p.id]
 		gone.topics = append(gone.topics, names...)
 		if p.phase == active {
-			p.ledger.(*groups).delete(names)
+			p.shard.(*groups).delete(names)
 		}
 	}
 }

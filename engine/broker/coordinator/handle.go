@@ -6,12 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// handle is what the coordinators have in common. Its methods may be called from any goroutine.
+// handle implements the methods that the group and transaction coordinators share. They may be
+// called from any goroutine.
 type handle[Q, A any] struct {
-	owner *owner[Q, A] // its fields are for its own goroutine
+	owner *owner[Q, A] // only the owner's goroutine may use its state
 }
 
-// ask hands a request to the ledger of a partition; -1: nobody has it.
+// ask submits a request to a partition's shard. partition is -1 if the internal topic does not
+// exist.
 func (h handle[Q, A]) ask(ctx context.Context, partition int32, q Q, done func(A)) {
 	if partition < 0 {
 		done(h.owner.kind.refuse(q, kerr.NotCoordinator))
@@ -22,19 +24,19 @@ func (h handle[Q, A]) ask(ctx context.Context, partition int32, q Q, done func(A
 	}
 }
 
-// Lead says that this node leads a partition of the coordinator's topic in epoch: it is loaded. Led
-// again, in another epoch, it is loaded again.
+// Lead tells the coordinator that this node leads a partition of its internal topic in the given
+// epoch. The coordinator then loads the partition, or reloads it if the epoch has changed.
 func (h handle[Q, A]) Lead(partition int32, log Log, epoch int32) {
 	h.owner.box.Post(message[Q, A]{what: msgLead, partition: partition, log: log, epoch: epoch})
 }
 
-// Resign says that this node leads a partition no more: who waits is told to look for the
-// coordinator again.
+// Resign tells the coordinator that this node no longer leads a partition. Waiting requests get
+// NOT_COORDINATOR.
 func (h handle[Q, A]) Resign(partition int32) {
 	h.owner.box.Post(message[Q, A]{what: msgResign, partition: partition})
 }
 
-// Close answers everybody who waits with COORDINATOR_NOT_AVAILABLE and ends the owner.
+// Close fails all waiting requests with COORDINATOR_NOT_AVAILABLE and stops the owner.
 func (h handle[Q, A]) Close() {
 	h.owner.box.Post(message[Q, A]{what: msgStop})
 	h.owner.box.Close()

@@ -11,27 +11,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// load is the reading of a partition, off the owner. It owns what it builds until the owner is sent
-// it.
+// load reads a partition into a shard, on a separate goroutine. It owns that shard until it reports
+// back to the owner.
 type load[Q, A any] struct {
-	partition int32
-	life      uint64
-	log       Log
-	epoch     int32
-	bytes     int // read at a time
-	openMax   int
-	began     time.Duration
-	stop      atomic.Bool // set by the owner when nobody wants the result
+	partition   int32
+	incarnation uint64
+	log         Log
+	epoch       int32
+	bytes       int // size of each read
+	openMax     int
+	began       time.Duration
+	stop        atomic.Bool // set by the owner to cancel the load
 
-	ledger  ledger[Q, A]
-	end     int64 // what was read up to
+	shard   shard[Q, A]
+	end     int64 // the log end offset at the start of the load
 	records int
-	skipped int   // records that made no sense
-	example error // why the first of them did not
+	skipped int   // number of malformed records
+	example error // the error of the first malformed record
 	err     error
 }
 
-// lead begins with a partition.
+// lead starts loading a partition that this node has become the leader of.
 func (o *owner[Q, A]) lead(partition int32, log Log, epoch int32) {
 	if o.draining {
 		return
@@ -43,7 +43,7 @@ func (o *owner[Q, A]) lead(partition int32, log Log, epoch int32) {
 		copy(o.parts[i+1:], o.parts[i:])
 		o.parts[i] = p
 	} else if p.epoch == epoch && p.log == log && p.phase != suspended {
-		return // said twice
+		return // duplicate notification
 	}
 	o.unload(p)
 	o.fail(p, kerr.NotCoordinator)
@@ -51,34 +51,34 @@ func (o *owner[Q, A]) lead(partition int32, log Log, epoch int32) {
 	o.begin(p)
 }
 
-// begin reads the partition from its start.
+// begin starts a load of the partition from its log start offset.
 func (o *owner[Q, A]) begin(p *part[Q, A]) {
-	o.lives++
-	p.life, p.phase = o.lives, loading
+	o.incarnations++
+	p.incarnation, p.phase = o.incarnations, loading
 	p.load = &load[Q, A]{
-		partition: p.id, life: p.life, log: p.log, epoch: p.epoch, bytes: o.limits.LoadBytes,
-		openMax: o.limits.OpenBatchBytesMax, began: o.now.Mono, ledger: o.kind.open(p.id, p.epoch, o.now),
+		partition: p.id, incarnation: p.incarnation, log: p.log, epoch: p.epoch, bytes: o.limits.LoadBytes,
+		openMax: o.limits.OpenBatchBytesMax, began: o.now.Mono, shard: o.kind.open(p.id, p.epoch, o.now),
 	}
 	l := p.load
 	o.loads.Inc()
 	o.runtime.Spawn("load "+o.name, l.run, func() { o.box.Post(message[Q, A]{what: msgLoaded, load: l}) })
 }
 
-// unload forgets what is in memory of a partition. Completions that are under way will find another
-// life.
+// unload discards a partition's in-memory state. It starts a new incarnation, so that the
+// completions of pending loads and appends are ignored.
 func (o *owner[Q, A]) unload(p *part[Q, A]) {
 	if p.load != nil {
 		p.load.stop.Store(true)
-		p.load.ledger.release()
+		p.load.shard.release()
 	}
-	if p.ledger != nil {
-		p.ledger.release()
+	if p.shard != nil {
+		p.shard.release()
 	}
-	o.lives++
-	p.life, p.load, p.ledger, p.inFlight = o.lives, nil, nil, 0
+	o.incarnations++
+	p.incarnation, p.load, p.shard, p.inFlight = o.incarnations, nil, nil, 0
 }
 
-// drop ends a partition here.
+// drop removes a partition from this coordinator, and fails its waiting requests with err.
 func (o *owner[Q, A]) drop(partition int32, err *kerr.Error) {
 	p, i := o.find(partition)
 	if p == nil {
@@ -90,10 +90,10 @@ func (o *owner[Q, A]) drop(partition int32, err *kerr.Error) {
 	o.kind.forget(partition)
 }
 
-// errStopped ends a load that nobody waits for.
+// errStopped is the result of a canceled load.
 var errStopped = errors.New("load stopped")
 
-// run reads and replays. It runs on a goroutine of its own.
+// run reads the log and replays it into the shard. It runs on its own goroutine.
 func (l *load[Q, A]) run() {
 	v, err := l.log.View(l.epoch)
 	if err != nil {
@@ -119,7 +119,7 @@ func (l *load[Q, A]) run() {
 		}
 		if next <= offset {
 			if len(buf) == 0 {
-				return // nothing but gaps up to the end
+				return // compaction has removed all remaining records
 			}
 			l.err = fmt.Errorf("load at offset %d: %w", offset, batch.ErrTruncated)
 			return
@@ -128,8 +128,8 @@ func (l *load[Q, A]) run() {
 	}
 }
 
-// replay takes whole batches off b and returns the offset after them. A batch that is damaged ends
-// the load: going on without it could bring back what it had replaced.
+// replay replays the complete batches in b and returns the next offset. A corrupt batch fails the
+// load, because skipping it could resurrect records that it had replaced.
 func (l *load[Q, A]) replay(b []byte, offset int64, opener *batch.Opener) (int64, error) {
 	s := batch.Scan(b)
 	for s.Next() {
@@ -151,7 +151,7 @@ func (l *load[Q, A]) replay(b []byte, offset int64, opener *batch.Opener) (int64
 func (l *load[Q, A]) replayBatch(h *batch.Header, whole []byte, opener *batch.Opener) error {
 	if h.Attributes.Control() {
 		if h.Count == 0 {
-			return nil // compaction has left it, for its producer's sake
+			return nil // an empty batch that compaction kept for its producer state
 		}
 		marker, err := batch.ReadMarker(h, whole)
 		if err != nil {
@@ -159,7 +159,7 @@ func (l *load[Q, A]) replayBatch(h *batch.Header, whole []byte, opener *batch.Op
 			return nil
 		}
 		if marker.Type == batch.Commit || marker.Type == batch.Abort {
-			l.ledger.endTransaction(h.ProducerID, marker.Type == batch.Commit)
+			l.shard.endTransaction(h.ProducerID, marker.Type == batch.Commit)
 		}
 		return nil
 	}
@@ -173,7 +173,7 @@ func (l *load[Q, A]) replayBatch(h *batch.Header, whole []byte, opener *batch.Op
 	}
 	return batch.Walk(h, records, func(r *batch.Record) error {
 		l.records++
-		if err := l.ledger.replay(h.BaseOffset+int64(r.OffsetDelta), producer, r); err != nil {
+		if err := l.shard.replay(h.BaseOffset+int64(r.OffsetDelta), producer, r); err != nil {
 			l.skip(err)
 		}
 		return nil
@@ -186,42 +186,42 @@ func (l *load[Q, A]) skip(err error) {
 	}
 }
 
-// loaded takes what was read.
+// loaded handles the completion of a load.
 func (o *owner[Q, A]) loaded(l *load[Q, A]) {
 	p, _ := o.find(l.partition)
-	if p == nil || p.life != l.life {
+	if p == nil || p.incarnation != l.incarnation {
 		return
 	}
 	if l.err != nil {
-		o.suspend(p, l.err, "cannot load a partition of a coordinator")
+		o.suspend(p, l.err, "coordinator cannot load a partition")
 		return
 	}
 	p.phase = catchUp
 }
 
-// catchUpPoll is how often the high watermark is looked at after a load. It is behind only for a
-// moment.
+// catchUpPoll is the interval at which the high watermark is polled after a load. The high
+// watermark lags only briefly.
 const catchUpPoll = 5 * time.Millisecond
 
-// tryActivate lets a partition answer once all that was read is committed: who fetches an offset
-// must not be told of one that another leader might not have.
+// tryActivate starts serving a loaded partition once everything that was read is committed. Before
+// that, OffsetFetch could return an offset that the next leader does not have.
 func (o *owner[Q, A]) tryActivate(p *part[Q, A]) (wake time.Duration) {
 	l := p.load
 	v, err := p.log.View(p.epoch)
 	if err != nil {
-		o.suspend(p, err, "cannot load a partition of a coordinator")
+		o.suspend(p, err, "coordinator cannot load a partition")
 		return p.retryAt
 	}
 	if v.Committed < l.end {
 		return o.now.Mono + catchUpPoll
 	}
-	p.ledger, p.load, p.phase, p.gone = l.ledger, nil, active, false
-	size := p.ledger.loaded(o.now)
+	p.shard, p.load, p.phase, p.gone = l.shard, nil, active, false
+	size := p.shard.loaded(o.now)
 	took := o.now.Mono - l.began
 	o.loadSeconds.Observe(took.Seconds())
-	o.observer.Log.Info("coordinator loaded", append([]any{"of", o.name, "partition", p.id, "epoch", p.epoch, "records", l.records, "took", took}, size...)...)
+	o.observer.Log.Info("coordinator loaded a partition", append([]any{"of", o.name, "partition", p.id, "epoch", p.epoch, "records", l.records, "took", took}, size...)...)
 	if l.skipped > 0 {
-		o.observer.Log.Warn("records of a coordinator's partition made no sense and were left out",
+		o.observer.Log.Warn("coordinator skipped malformed records while loading a partition",
 			"coordinator", o.name, "partition", p.id, "count", l.skipped, "first", l.example)
 	}
 	return o.settle(p)

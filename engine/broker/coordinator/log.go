@@ -2,36 +2,37 @@ package coordinator
 
 import "errors"
 
-// ErrNotLeader is what a Log's methods return, or wrap, when this box does not lead the partition
-// in the epoch asked for. Any other error means that the partition is there and something is wrong
-// with it.
+// ErrNotLeader is returned or wrapped by a Log's methods if this node does not lead the partition
+// in the requested epoch. Any other error means that the partition is on this node but has a
+// problem.
 var ErrNotLeader = errors.New("not the leader of the group partition")
 
-// View is where a partition stands.
+// View holds a partition's current offsets.
 type View struct {
-	// Start is the first offset, End the offset after the last record, Committed the high
-	// watermark.
+	// Start is the log start offset, End the log end offset, and Committed the high watermark.
 	Start, End, Committed int64
 }
 
-// Log is one partition of __consumer_offsets as its coordinator needs it. ReplicaLog makes one of a
-// replica; tests have one in memory. Its methods are called from the owner and from the goroutine
-// that loads.
+// Log is one partition of __consumer_offsets or __transaction_state. ReplicaLog implements it with
+// a replica, and tests implement it in memory. Both the owner and the loading goroutine call its
+// methods.
 type Log interface {
-	// View reports the partition's offsets while this box leads it in epoch.
+	// View returns the partition's offsets, provided that this node leads it in the given epoch.
 	View(epoch int32) (View, error)
-	// Read returns bytes from the batch that holds offset on: at least that whole batch, and up to
-	// about bytesMax; the last batch may be cut off. buf is used if it is large enough. It may
-	// block on the disk.
+	// Read returns log bytes, starting with the batch that contains offset. It returns at least
+	// that whole batch and otherwise up to about bytesMax, so the last batch may be truncated. It
+	// uses buf if that is large enough, and may block on the disk.
 	Read(offset int64, bytesMax int, buf []byte) ([]byte, error)
-	// Append hands over batches, which must stay untouched until done, to be appended in that order
-	// and in that leader epoch alone. It does not block. done is called exactly once, from any
-	// goroutine or within Append, when the high watermark has passed all of them, or when it is
-	// known that it will not; some may be in the log then. It only posts.
+	// Append appends batches in order, but only in the given leader epoch. It does not block. The
+	// batches must not be modified until done is called.
+	//
+	// done is called exactly once, from any goroutine or from within Append, and only posts a
+	// message. It gets nil once the high watermark has passed all batches. After an error, some of
+	// them may still be in the log.
 	Append(batches []Batch, epoch int32, done func(error))
 }
 
-// Batch is one for the log.
+// Batch is an encoded record batch to append.
 type Batch struct {
 	Bytes    []byte
 	Verified uint64 // see batch.Txn

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// what tells messages apart.
+// what is the type of a message.
 type what uint8
 
 const (
@@ -29,26 +29,25 @@ const (
 	msgStop
 )
 
-// message is everything that the owner is told. It is a value, so that sending one allocates
-// nothing.
+// message is any message to the owner. It is passed by value, so that sending it does not allocate.
 type message[Q, A any] struct {
-	what      what
-	partition int32
-	epoch     int32
-	request   Q
-	done      func(A)
-	do        func() // on the owner's goroutine
-	log       Log
-	load      *load[Q, A]
-	number    uint64
-	life      uint64
-	err       error
+	what        what
+	partition   int32
+	epoch       int32
+	request     Q
+	done        func(A)
+	do          func() // runs on the owner's goroutine
+	log         Log
+	load        *load[Q, A]
+	number      uint64
+	incarnation uint64
+	err         error
 }
 
-// owner is the Step behind a coordinator: it drives the ledgers of the partitions that this node
+// owner is a coordinator's event loop. Its Step drives the shards of all partitions that this node
 // leads.
 type owner[Q, A any] struct {
-	name     string // of what is kept, for the log and the metrics
+	name     string // "group" or "transaction", for the log and the metrics
 	limits   limits.Group
 	runtime  mailbox.Runtime
 	observer *observe.Observer
@@ -56,21 +55,21 @@ type owner[Q, A any] struct {
 	box      *mailbox.Mailbox[message[Q, A]]
 	now      clock.Now
 
-	parts    []*part[Q, A] // by partition
-	tickets  int           // requests that wait, of all parts
-	lives    uint64        // counts the times that a partition was begun with
-	draining bool
-	builder  *batch.Builder
+	parts        []*part[Q, A] // sorted by partition
+	tickets      int           // number of waiting requests in all partitions
+	incarnations uint64        // the last part.incarnation that was assigned
+	draining     bool
+	builder      *batch.Builder
 
 	appends, failed, records, loads *observe.Counter
 	loadSeconds                     *observe.Histogram
 	parked                          atomic.Int64
 }
 
-// metricNames are those of one owner's metrics.
+// metricNames holds the names of one owner's metrics.
 type metricNames struct{ appends, failed, records, loads, loadSeconds, parked string }
 
-// newOwner makes the owner and its mailbox.
+// newOwner creates an owner and its mailbox.
 func newOwner[Q, A any](name string, names metricNames, l limits.Group, runtime mailbox.Runtime, observer *observe.Observer, k kind[Q, A]) *owner[Q, A] {
 	o := &owner[Q, A]{name: name, limits: l, runtime: runtime, observer: observer, kind: k, builder: batch.NewBuilder(batch.NewOptions())}
 	m := observer.Metrics
@@ -84,16 +83,16 @@ func newOwner[Q, A any](name string, names metricNames, l limits.Group, runtime 
 	return o
 }
 
-// active yields the ledgers that answer.
-func (o *owner[Q, A]) active(yield func(ledger[Q, A]) bool) {
+// active yields the shards that are serving requests.
+func (o *owner[Q, A]) active(yield func(shard[Q, A]) bool) {
 	for _, p := range o.parts {
-		if p.phase == active && !yield(p.ledger) {
+		if p.phase == active && !yield(p.shard) {
 			return
 		}
 	}
 }
 
-// Step handles what has arrived, then looks after every partition.
+// Step handles the queued messages, and then runs the timers and appends of every partition.
 func (o *owner[Q, A]) Step(now clock.Now, messages []message[Q, A]) (wake time.Duration) {
 	o.now = now
 	o.kind.begin(now, o)
@@ -155,15 +154,15 @@ func (o *owner[Q, A]) request(m *message[Q, A]) {
 		p.last++
 		p.waiting[p.last] = waiter[Q, A]{m.request, m.done}
 		o.tickets++
-		p.ledger.ask(o.now, p.last, m.request)
+		p.shard.ask(o.now, p.last, m.request)
 		o.answer(p)
 	}
 }
 
-// answer takes the answers out of the ledger: those that rest on committed records leave, the others
-// are held.
+// answer collects the shard's new responses. It sends those that depend only on committed records,
+// and holds the others.
 func (o *owner[Q, A]) answer(p *part[Q, A]) {
-	for _, r := range p.ledger.answers() {
+	for _, r := range p.shard.answers() {
 		if r.after != 0 {
 			p.held = append(p.held, r)
 			continue
@@ -175,10 +174,10 @@ func (o *owner[Q, A]) answer(p *part[Q, A]) {
 func (o *owner[Q, A]) send(p *part[Q, A], r outgoing[A]) {
 	w, ok := p.waiting[r.to]
 	if !ok && o.draining {
-		return // it was not waited for
+		return // drain has already failed this request
 	}
 	if !ok {
-		o.observer.Log.Error("request answered twice: this is a bug in cairn", "coordinator", o.name, "partition", p.id)
+		o.observer.Log.Error("two responses to one request: this is a bug in cairn", "coordinator", o.name, "partition", p.id)
 		return
 	}
 	delete(p.waiting, r.to)
@@ -186,13 +185,13 @@ func (o *owner[Q, A]) send(p *part[Q, A], r outgoing[A]) {
 	w.done(r.answer)
 }
 
-// fail answers everybody who waits at a partition.
+// fail fails all waiting requests of a partition with err.
 func (o *owner[Q, A]) fail(p *part[Q, A], err *kerr.Error) {
 	o.refuse(p, err, func(ticket, Q) bool { return true })
 	p.held = nil
 }
 
-// refuse answers those who wait and are chosen, in the order in which they came.
+// refuse fails the waiting requests that choose selects, in arrival order.
 func (o *owner[Q, A]) refuse(p *part[Q, A], err *kerr.Error, choose func(ticket, Q) bool) {
 	for _, t := range slices.Sorted(maps.Keys(p.waiting)) {
 		w := p.waiting[t]
@@ -204,7 +203,8 @@ func (o *owner[Q, A]) refuse(p *part[Q, A], err *kerr.Error, choose func(ticket,
 	}
 }
 
-// drain answers those who wait for others. Answers that wait for the log alone stay.
+// drain fails the requests that are waiting for other group members. Responses that wait only for
+// an append are still sent.
 func (o *owner[Q, A]) drain() {
 	o.draining = true
 	for _, p := range o.parts {
@@ -212,6 +212,6 @@ func (o *owner[Q, A]) drain() {
 		for _, r := range p.held {
 			held[r.to] = true
 		}
-		o.refuse(p, kerr.CoordinatorNotAvailable, func(t ticket, q Q) bool { return !held[t] && o.kind.patient(q) })
+		o.refuse(p, kerr.CoordinatorNotAvailable, func(t ticket, q Q) bool { return !held[t] && o.kind.waitsForMembers(q) })
 	}
 }

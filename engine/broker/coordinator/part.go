@@ -10,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// phase is where a partition stands.
+// phase is the lifecycle state of a partition in the coordinator.
 type phase uint8
 
 const (
-	loading   phase = iota // being read
-	catchUp                // read; waits for the high watermark to pass what was read
-	active                 // answers
+	loading   phase = iota // the log is being read
+	catchUp                // loaded, and waiting for the high watermark to pass the loaded records
+	active                 // serving requests
 	suspended              // failed; to be loaded again at retryAt
 )
 
@@ -25,31 +25,30 @@ type part[Q, A any] struct {
 	id    int32
 	log   Log
 	epoch int32
-	// life is new each time that the partition is begun with; completions of an earlier one are
-	// stale.
-	life   uint64
-	phase  phase
-	load   *load[Q, A]
-	ledger ledger[Q, A] // nil unless active
+	// incarnation changes whenever the partition is loaded or unloaded. Completions from an earlier
+	// incarnation are ignored.
+	incarnation uint64
+	phase       phase
+	load        *load[Q, A]
+	shard       shard[Q, A] // nil unless active
 
 	last     ticket
 	waiting  map[ticket]waiter[Q, A]
-	held     []outgoing[A] // answers whose batch is not committed
-	inFlight uint64        // the batch under way, 0 for none
+	held     []outgoing[A] // responses whose batch is not committed yet
+	inFlight uint64        // number of the batch being appended, or 0
 
 	retryAt  time.Duration
 	failures int
-	gone     bool // the log said that this node does not lead it
+	gone     bool // the log returned ErrNotLeader
 }
 
-// waiter is a request that waits.
+// waiter is a request that is waiting for its response.
 type waiter[Q, A any] struct {
 	request Q
 	done    func(A)
 }
 
-// settle does what is due at a partition, appends what was gathered and says when it wants to be
-// looked at again.
+// settle runs a partition's timers, appends its new records, and returns its next deadline.
 func (o *owner[Q, A]) settle(p *part[Q, A]) (wake time.Duration) {
 	switch p.phase {
 	case catchUp:
@@ -63,27 +62,27 @@ func (o *owner[Q, A]) settle(p *part[Q, A]) (wake time.Duration) {
 	case loading:
 		return 0
 	}
-	wake = p.ledger.tick(o.now)
+	wake = p.shard.tick(o.now)
 	o.answer(p)
-	p.ledger.settled()
+	p.shard.settled()
 	o.append(p)
 	return wake
 }
 
-// append hands the gathered records over, unless an append is under way.
+// append appends the shard's new records to the log, unless an append is already in flight.
 func (o *owner[Q, A]) append(p *part[Q, A]) {
 	if p.inFlight != 0 {
 		return
 	}
-	records, number, ok := p.ledger.seal()
+	records, number, ok := p.shard.seal()
 	if !ok {
 		return
 	}
 	p.inFlight = number
 	b, err := o.build(records)
-	partition, life := p.id, p.life
+	partition, incarnation := p.id, p.incarnation
 	done := func(err error) {
-		o.box.Post(message[Q, A]{what: msgAppended, partition: partition, life: life, number: number, err: err})
+		o.box.Post(message[Q, A]{what: msgAppended, partition: partition, incarnation: incarnation, number: number, err: err})
 	}
 	if err != nil {
 		done(err)
@@ -94,7 +93,7 @@ func (o *owner[Q, A]) append(p *part[Q, A]) {
 	p.log.Append(b, p.epoch, done)
 }
 
-// build makes batches of records; the leader stamps their offsets and epoch.
+// build encodes records into batches. The leader replica assigns their offsets and leader epoch.
 func (o *owner[Q, A]) build(records []batch.Pair) (all []Batch, err error) {
 	now := o.now.UnixMilli()
 	var of batch.Txn
@@ -123,26 +122,27 @@ func (o *owner[Q, A]) build(records []batch.Pair) (all []Batch, err error) {
 	if err := end(); err != nil {
 		return nil, err
 	}
-	if o.builder.Size() > 4*o.limits.AppendBytesMax { // a burst's memory is given back
+	if o.builder.Size() > 4*o.limits.AppendBytesMax { // release the large buffer after a burst
 		o.builder = batch.NewBuilder(batch.NewOptions())
 	}
 	return all, nil
 }
 
-// appended ends an append: what rested on it leaves, or the partition is thrown away and replayed.
+// appended handles the completion of an append. On success it sends the responses that waited for
+// the append. On failure it discards the shard and schedules a reload.
 func (o *owner[Q, A]) appended(m *message[Q, A]) {
 	p, _ := o.find(m.partition)
-	if p == nil || p.life != m.life || p.inFlight != m.number {
+	if p == nil || p.incarnation != m.incarnation || p.inFlight != m.number {
 		return
 	}
 	p.inFlight = 0
 	if m.err != nil {
 		o.failed.Inc()
-		o.suspend(p, m.err, "append to a partition of a coordinator failed")
+		o.suspend(p, m.err, "coordinator cannot append to a partition")
 		return
 	}
 	p.failures = 0
-	p.ledger.committed(o.now, m.number)
+	p.shard.committed(o.now, m.number)
 	held := p.held
 	p.held = nil
 	for _, r := range held {
@@ -155,9 +155,9 @@ func (o *owner[Q, A]) appended(m *message[Q, A]) {
 	o.answer(p)
 }
 
-// suspend throws away what is in memory of a partition after a failure. If the box still leads it,
-// it is loaded again after a pause that grows with each failure in a row: a full disk must not be
-// answered with replays without end.
+// suspend discards a partition's in-memory state after a failure, and schedules a reload. The delay
+// doubles with each consecutive failure, so that a full disk does not cause a tight loop of
+// replays.
 func (o *owner[Q, A]) suspend(p *part[Q, A], cause error, what string) {
 	p.gone = errors.Is(cause, ErrNotLeader)
 	code := kerr.CoordinatorNotAvailable
@@ -174,7 +174,7 @@ func (o *owner[Q, A]) suspend(p *part[Q, A], cause error, what string) {
 	p.retryAt = o.now.Mono + min(retryMin<<min(p.failures-1, 10), retryMax)
 }
 
-// The pause before a failed partition is loaded again.
+// Bounds of the backoff before a failed partition is reloaded.
 const (
 	retryMin = 50 * time.Millisecond
 	retryMax = 10 * time.Second

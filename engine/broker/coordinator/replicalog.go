@@ -17,7 +17,7 @@ import (
 // appendTimeout is how long an append may wait for its replicas (offsets.commit.timeout.ms).
 const appendTimeout = 5 * time.Second
 
-// ReplicaLog is the Log of a replica on this box.
+// ReplicaLog returns the Log of a replica on this node.
 func ReplicaLog(r *replica.Replica) Log { return replicaLog{r} }
 
 type replicaLog struct{ r *replica.Replica }
@@ -28,7 +28,7 @@ func (l replicaLog) View(epoch int32) (View, error) {
 	case v.Err != nil:
 		return View{}, asLogError(v.Err)
 	case !v.Leader || v.LeaderEpoch != epoch:
-		return View{}, fmt.Errorf("%w: epoch %d, the partition is in %d", ErrNotLeader, epoch, v.LeaderEpoch)
+		return View{}, fmt.Errorf("%w in epoch %d; the current leader epoch is %d", ErrNotLeader, epoch, v.LeaderEpoch)
 	}
 	return View{Start: v.Start, End: v.End, Committed: v.HighWatermark}, nil
 }
@@ -74,7 +74,7 @@ func (l replicaLog) Append(batches []Batch, epoch int32, done func(error)) {
 	}
 }
 
-// asLogError makes ErrNotLeader of everything that says so.
+// asLogError wraps err in ErrNotLeader if it means that this replica no longer leads the partition.
 func asLogError(err error) error {
 	for _, gone := range []error{
 		partition.ErrNotLeader, partition.ErrFenced, partition.ErrUnknownEpoch, partition.ErrStaleEpoch,

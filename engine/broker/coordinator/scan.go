@@ -8,13 +8,13 @@ import (
 	"cairn/engine/broker/txn"
 )
 
-// scanner reads evicted transactional ids back from the log, off the owner. It runs one scan at a
-// time, and pauses after each for as long as it took, so that requests for unknown ids cannot keep
-// the disk busy.
+// scanner reads evicted transactional ids back from the log, on a separate goroutine. It runs one
+// scan at a time, and pauses after each for as long as the scan took, so that requests for unknown
+// ids cannot keep the disk busy.
 type scanner struct {
 	running bool
 	after   time.Duration // the end of the pause
-	last    int32         // the partition of the last scan; partitions take turns
+	last    int32         // the partition of the last scan; partitions are scanned round-robin
 }
 
 type (
@@ -22,18 +22,19 @@ type (
 	txnPart  = part[txn.Request, txn.Answer]
 )
 
-// scanLedger feeds a load's records to a scan. A load calls no other method of its ledger.
-type scanLedger struct {
-	ledger[txn.Request, txn.Answer]
+// scanShard passes the records of a load to a scan. A load calls only replay and endTransaction, so
+// the embedded shard is nil.
+type scanShard struct {
+	shard[txn.Request, txn.Answer]
 	scan *txn.Scan
 }
 
-func (l scanLedger) replay(offset, _ int64, r *batch.Record) error {
+func (l scanShard) replay(offset, _ int64, r *batch.Record) error {
 	l.scan.Replay(offset, r.Key, r.Value)
 	return nil
 }
 
-func (scanLedger) endTransaction(int64, bool) {}
+func (scanShard) endTransaction(int64, bool) {}
 
 // startScan starts the next scan that is due, if the scanner is free.
 func (k *txnKind) startScan(o *txnOwner) {
@@ -47,7 +48,7 @@ func (k *txnKind) startScan(o *txnOwner) {
 		if p.phase != active {
 			continue
 		}
-		if scan := p.ledger.(*transactions).BeginScan(); scan != nil {
+		if scan := p.shard.(*transactions).BeginScan(); scan != nil {
 			s.running, s.last = true, p.id
 			k.runScan(o, p, scan)
 			return
@@ -56,17 +57,17 @@ func (k *txnKind) startScan(o *txnOwner) {
 }
 
 func (k *txnKind) runScan(o *txnOwner, p *txnPart, scan *txn.Scan) {
-	t := p.ledger.(*transactions)
+	t := p.shard.(*transactions)
 	l := &load[txn.Request, txn.Answer]{
-		partition: p.id, life: p.life, log: p.log, epoch: p.epoch, bytes: o.limits.LoadBytes,
-		openMax: o.limits.OpenBatchBytesMax, began: k.now.Mono, ledger: scanLedger{scan: scan},
+		partition: p.id, incarnation: p.incarnation, log: p.log, epoch: p.epoch, bytes: o.limits.LoadBytes,
+		openMax: o.limits.OpenBatchBytesMax, began: k.now.Mono, shard: scanShard{scan: scan},
 	}
 	t.stopScan = func() { l.stop.Store(true) }
 	end := func() {
 		k.scanner.running, k.scanner.after = false, k.now.Mono+(k.now.Mono-l.began)
 		t.stopScan = nil
 		switch {
-		case p.life != l.life: // the partition was unloaded, and its requests were answered
+		case p.incarnation != l.incarnation: // the partition was unloaded, which has already failed its requests
 		case l.err != nil:
 			o.suspend(p, l.err, "cannot read evicted transactional ids")
 		default:

@@ -18,28 +18,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// TransactionsDeps is the outside of the coordinator of transactions. The functions may be called from
-// any goroutine.
+// TransactionsDeps holds the transaction coordinator's dependencies. The functions may be called
+// from any goroutine.
 type TransactionsDeps struct {
 	Runtime  mailbox.Runtime
 	Observer *observe.Observer
 	Settings func() txn.Settings
-	// PartitionFor is the partition of __transaction_state that an id belongs to, -1 while there is no
-	// such topic.
+	// PartitionFor returns a transactional id's partition of __transaction_state, or -1 if that
+	// topic does not exist yet.
 	PartitionFor func(id string) int32
-	// GoodClock says whether the wall clock is known to be right; without it no id expires.
+	// GoodClock reports whether the wall clock is trusted. While it is not, no ids expire.
 	GoodClock func(clock.Now) bool
-	// ProducerID draws a producer id that nobody else has. done is called once, from any goroutine.
+	// ProducerID allocates a cluster-wide unique producer id. done is called once, from any
+	// goroutine.
 	ProducerID func(done func(int64, error))
-	// Mark has partitions write the end of their transaction. done is called once, from any goroutine,
-	// with those that have it durably, or are no more. The others are asked again.
+	// Mark writes commit or abort markers to a transaction's partitions. done is called once, from
+	// any goroutine, with the partitions that have stored the marker durably or no longer exist.
+	// The coordinator retries the others.
 	Mark func(m txn.Markers, coordinatorEpoch int32, done func([]txn.Partition))
-	// Budget bounds the transactional ids in memory. Default: no bound.
+	// Budget limits the memory for transactional ids. By default there is no limit.
 	Budget *budget.Budget
 }
 
-// Transactions is the handle of the owner of the transactions whose partitions of __transaction_state
-// this node leads. Its methods may be called from any goroutine.
+// Transactions is the transaction coordinator of a node. It serves the partitions of
+// __transaction_state that the node leads. Its methods may be called from any goroutine.
 type Transactions struct {
 	handle[txn.Request, txn.Answer]
 	deps TransactionsDeps
@@ -53,7 +55,7 @@ var transactionMetrics = metricNames{
 	"cairn_transaction_loads_total", "cairn_transaction_load_seconds", "cairn_transaction_requests_waiting",
 }
 
-// NewTransactions makes a coordinator that leads nothing yet.
+// NewTransactions returns a coordinator that leads no partitions yet.
 func NewTransactions(l limits.Group, deps TransactionsDeps) *Transactions {
 	t := &Transactions{deps: deps}
 	if deps.Budget == nil {
@@ -62,11 +64,11 @@ func NewTransactions(l limits.Group, deps TransactionsDeps) *Transactions {
 	t.kind = &txnKind{t: t, budget: deps.Budget, restored: deps.Observer.Metrics.Counter("cairn_transactional_ids_restored_total")}
 	t.owner = newOwner("transaction", transactionMetrics, l, deps.Runtime, deps.Observer, t.kind)
 	deps.Observer.Metrics.Gauge("cairn_transactional_ids", func() float64 { return float64(t.kind.ids.Load()) })
-	deps.Observer.Metrics.Gauge("cairn_transactions_open", func() float64 { return float64(t.kind.underWay.Load()) })
+	deps.Observer.Metrics.Gauge("cairn_transactions_open", func() float64 { return float64(t.kind.inProgress.Load()) })
 	return t
 }
 
-// Ask hands a request to the transaction of its id, as Coordinator.Ask does for groups.
+// Ask submits a request for a transactional id. It behaves like Coordinator.Ask.
 func (t *Transactions) Ask(ctx context.Context, q txn.Request, done func(txn.Answer)) {
 	t.ask(ctx, t.deps.PartitionFor(q.TransactionalID()), q, done)
 }
@@ -90,7 +92,7 @@ func (t *Transactions) list(ctx context.Context, each func(*txn.Transactions, fu
 				done(nil, kerr.CoordinatorLoadInProgress)
 				return
 			}
-			each(p.ledger.(*transactions).Transactions, func(d *txn.Described) { all = append(all, d) })
+			each(p.shard.(*transactions).Transactions, func(d *txn.Described) { all = append(all, d) })
 		}
 		done(all, nil)
 	}})
@@ -100,37 +102,40 @@ func (t *Transactions) list(ctx context.Context, each func(*txn.Transactions, fu
 }
 
 const (
-	// freshMin is how many unused producer ids there are, so that nobody waits for one.
+	// freshMin is the number of producer ids that are allocated in advance, so that requests do not
+	// wait for one.
 	freshMin = 128
-	// drawPause is between two tries to draw one, and markPause between two to write a marker.
-	drawPause = time.Second
-	markPause = 100 * time.Millisecond
-	// expirePause is between two looks at ids that nobody uses
-	// (transaction.remove.expired.transaction.cleanup.interval.ms), unless they expire sooner.
+	// allocatePause is the delay before retrying a failed producer id allocation, and markPause the
+	// delay before retrying a marker.
+	allocatePause = time.Second
+	markPause     = 100 * time.Millisecond
+	// expirePause is the interval between checks for expired ids
+	// (transaction.remove.expired.transaction.cleanup.interval.ms). A shorter expiration time
+	// shortens it.
 	expirePause = time.Hour
 )
 
-// txnKind is what the owner has to know of transactions.
+// txnKind is the kind for transactions. It holds the state that all their shards share.
 type txnKind struct {
 	t        *Transactions
 	now      clock.Now
 	settings txn.Settings
 
-	fresh     []int64 // producer ids that nobody has
-	drawing   int     // that are on their way
-	drawAfter time.Duration
+	fresh         []int64 // allocated but unused producer ids
+	allocating    int     // number of allocations in flight
+	allocateAfter time.Duration
 
 	owner   *txnOwner
 	budget  *budget.Budget
 	scanner scanner
 
-	ids, underWay atomic.Int64
-	restored      *observe.Counter
+	ids, inProgress atomic.Int64
+	restored        *observe.Counter
 }
 
-func (k *txnKind) open(_, epoch int32, now clock.Now) ledger[txn.Request, txn.Answer] {
+func (k *txnKind) open(_, epoch int32, now clock.Now) shard[txn.Request, txn.Answer] {
 	t := &transactions{
-		Transactions: txn.New(k.settings, k.draw), kind: k, epoch: epoch, opened: txnTime(now), holder: k.budget.TransactionalIDs.NewHolder(),
+		Transactions: txn.New(k.settings, k.allocate), kind: k, epoch: epoch, opened: txnTime(now), holder: k.budget.TransactionalIDs.NewHolder(),
 	}
 	t.SetAdmission(t.admits)
 	t.BeginReplay(t.opened)
@@ -149,7 +154,7 @@ func (k *txnKind) begin(now clock.Now, o *owner[txn.Request, txn.Answer]) {
 	}
 }
 
-func (k *txnKind) end(all iter.Seq[ledger[txn.Request, txn.Answer]]) {
+func (k *txnKind) end(all iter.Seq[shard[txn.Request, txn.Answer]]) {
 	k.evict(all)
 	k.startScan(k.owner)
 	ids, open := 0, 0
@@ -158,17 +163,18 @@ func (k *txnKind) end(all iter.Seq[ledger[txn.Request, txn.Answer]]) {
 		open += l.(*transactions).Open()
 	}
 	k.ids.Store(int64(ids))
-	k.underWay.Store(int64(open))
+	k.inProgress.Store(int64(open))
 }
 
 func (k *txnKind) refuse(_ txn.Request, err *kerr.Error) txn.Answer { return txn.Refuse(err) }
 
-// stale is never true: whatever changes a transaction is fenced by its append.
+// stale always returns false, because every change to a transaction is an append, which the leader
+// epoch fences.
 func (k *txnKind) stale(txn.Request, int32, int32) bool { return false }
 
-func (k *txnKind) patient(txn.Request) bool { return false }
+func (k *txnKind) waitsForMembers(txn.Request) bool { return false }
 
-func (k *txnKind) draw() (int64, bool) {
+func (k *txnKind) allocate() (int64, bool) {
 	if len(k.fresh) == 0 {
 		return 0, false
 	}
@@ -178,28 +184,28 @@ func (k *txnKind) draw() (int64, bool) {
 	return id, true
 }
 
-// refill asks for producer ids.
+// refill tops up the pool of unused producer ids.
 func (k *txnKind) refill() {
-	for ; len(k.fresh)+k.drawing < freshMin && k.now.Mono >= k.drawAfter; k.drawing++ {
+	for ; len(k.fresh)+k.allocating < freshMin && k.now.Mono >= k.allocateAfter; k.allocating++ {
 		k.t.deps.ProducerID(func(id int64, err error) {
 			k.t.owner.box.Post(txnMessage{what: msgDo, do: func() {
-				if k.drawing--; err == nil {
+				if k.allocating--; err == nil {
 					k.fresh = append(k.fresh, id)
 				} else {
-					k.drawAfter = k.now.Mono + drawPause
+					k.allocateAfter = k.now.Mono + allocatePause
 				}
 			}})
 		})
 	}
 }
 
-// transactions are those of one partition, as a ledger.
+// transactions is the shard for one partition of __transaction_state.
 type transactions struct {
 	*txn.Transactions
-	kind  *txnKind
-	epoch int32
-	again []again
-	sweep sweep
+	kind    *txnKind
+	epoch   int32
+	retries []markerRetry
+	sweep   sweep
 
 	holder   *budget.Holder
 	opened   txn.Time // when the load began
@@ -207,8 +213,8 @@ type transactions struct {
 	stopScan func()   // nil unless a scan is in progress
 }
 
-// again are markers that some partitions have not taken yet.
-type again struct {
+// markerRetry holds markers to resend to the partitions that have not written them yet.
+type markerRetry struct {
 	markers txn.Markers
 	at      time.Duration
 }
@@ -220,7 +226,7 @@ func (t *transactions) replay(_, _ int64, r *batch.Record) error {
 	return t.Replay(r.Key, r.Value)
 }
 
-func (t *transactions) endTransaction(int64, bool) {} // nobody writes here in a transaction
+func (t *transactions) endTransaction(int64, bool) {} // __transaction_state has no transactional records
 
 func (t *transactions) release() {
 	t.holder.Release()
@@ -257,7 +263,7 @@ func (t *transactions) tick(now clock.Now) time.Duration {
 	if t.sweep.due(now.Mono, min(expirePause, max(t.kind.settings.Expiration, time.Second)), count) && t.kind.t.deps.GoodClock(now) {
 		t.Expire(txnTime(now))
 	}
-	t.again = slices.DeleteFunc(t.again, func(a again) bool {
+	t.retries = slices.DeleteFunc(t.retries, func(a markerRetry) bool {
 		due := now.Mono >= a.at
 		if due {
 			t.mark(a.markers)
@@ -283,19 +289,19 @@ func (t *transactions) settled() {
 	}
 }
 
-// mark sends markers, and takes note of who has them. A partition that this node has led again since,
-// or leads no more, has another ledger.
+// mark sends markers, records which partitions have written them, and schedules a retry for the
+// others. The result is ignored if this shard has been replaced or dropped in the meantime.
 func (t *transactions) mark(m txn.Markers) {
 	k := t.kind
 	k.t.deps.Mark(m, t.epoch, func(marked []txn.Partition) {
 		k.t.owner.box.Post(txnMessage{what: msgDo, do: func() {
-			if !slices.ContainsFunc(k.t.owner.parts, func(p *part[txn.Request, txn.Answer]) bool { return p.ledger == ledger[txn.Request, txn.Answer](t) }) {
+			if !slices.ContainsFunc(k.t.owner.parts, func(p *part[txn.Request, txn.Answer]) bool { return p.shard == shard[txn.Request, txn.Answer](t) }) {
 				return
 			}
 			t.Marked(txnTime(k.now), &m, marked)
 			m.Partitions = slices.DeleteFunc(slices.Clone(m.Partitions), func(p txn.Partition) bool { return slices.Contains(marked, p) })
 			if len(m.Partitions) > 0 {
-				t.again = append(t.again, again{m, k.now.Mono + markPause})
+				t.retries = append(t.retries, markerRetry{m, k.now.Mono + markPause})
 			}
 		}})
 	})

@@ -6,8 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// add takes partitions into a transaction, which begins with the first of them
-// (TransactionCoordinator.handleAddPartitionsToTransaction and handleVerifyPartitionsInTransaction).
+// add adds partitions to a transaction, or only verifies that they are in it. Adding the first
+// partition begins the transaction (TransactionCoordinator.handleAddPartitionsToTransaction and
+// handleVerifyPartitionsInTransaction).
 func (s *Transactions) add(t *transaction, q *Add) *kerr.Error {
 	switch {
 	case t == nil:

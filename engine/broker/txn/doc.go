@@ -1,28 +1,31 @@
-// Package txn holds the rules of Kafka's transaction coordinator, as Kafka 4.3.1 has them:
+// Package txn implements the state machine of Kafka's transaction coordinator, following Kafka
+// 4.3.1:
 //
-//   - InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn and EndTxn, in the protocols before and
-//     after KIP-890 (part 2): which one a client speaks is in each request;
-//   - fencing of older producers (KIP-360), exhausted epochs, timeouts, expiry of ids;
+//   - InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn and EndTxn, both before and after part 2
+//     of KIP-890. Each request says which protocol version its client uses;
+//   - producer fencing (KIP-360), epoch exhaustion, transaction timeouts and the expiry of ids;
 //   - the records in __transaction_state.
 //
-// A Transactions value holds all transactional ids of one partition of __transaction_state. It is
-// pure: Step takes a request and a reading of the clock, and returns effects as data. They are
-// answers, records for the log, and markers to be written to the partitions of a transaction.
+// A Transactions value holds all transactional ids of one partition of __transaction_state. Step
+// takes a request and the current time, and returns the effects as data: responses, records for the
+// log, and markers for the partitions of a transaction. The owner (package coordinator) carries them
+// out.
 //
-// # The course of a transaction
+// # State changes
 //
-//  1. A change is decided, and its record gathered (Seal). Until that is committed the id has the
-//     state before, and nearly everything that asks for it gets CONCURRENT_TRANSACTIONS.
-//  2. Committed: the change counts, and the client hears of it.
-//  3. After a PrepareCommit or PrepareAbort, the owner sends the Markers. A power cut does not stop
-//     that: whoever leads the partition next finds the same record, and sends them again.
-//  4. Marked: once all partitions have their marker, the transaction is complete.
+//  1. Step decides on a change and queues its record, which the owner takes with Seal and appends.
+//     Until the record is committed, the id keeps its old state, and most other requests for it are
+//     delayed or get CONCURRENT_TRANSACTIONS.
+//  2. The owner calls Committed. The change takes effect, and the client gets its response.
+//  3. After a PrepareCommit or PrepareAbort, the owner sends the Markers. If it crashes, the next
+//     leader of the partition finds the same record and sends them again.
+//  4. The owner calls Marked. Once all partitions have their marker, the transaction completes.
 //
-// Idle ids are evicted from memory when the node's budget is short, and read back from the log on
-// demand (evict.go, scan.go).
+// Idle ids are evicted from memory when the node's memory budget runs low, and are read back from
+// the log on demand (evict.go, scan.go).
 //
-// If an append fails, the owner discards the Transactions and replays the log: the log decides.
+// If an append fails, the owner discards the Transactions and rebuilds it from the log.
 //
-// The package owns no goroutine. It must not do I/O, read a clock, draw random numbers or lock
-// anything. All bytes of requests and records may be hostile.
+// The package is pure: it must not start goroutines, do I/O, read a clock, generate random numbers
+// or take locks. It treats all bytes of requests and records as untrusted.
 package txn

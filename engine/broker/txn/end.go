@@ -2,8 +2,8 @@ package txn
 
 import "github.com/twmb/franz-go/pkg/kerr"
 
-// end decides the outcome of a transaction. The client is answered as soon as that is committed, and
-// the markers follow.
+// end commits or aborts a transaction. The response is sent as soon as the decision is committed to
+// the log, and the markers are written afterwards.
 func (s *Transactions) end(t *transaction, q *End) *kerr.Error {
 	switch {
 	case t == nil:
@@ -19,22 +19,22 @@ func (s *Transactions) end(t *transaction, q *End) *kerr.Error {
 	case t.state == Ongoing:
 		s.outcome(t, q, t.metadata)
 		return nil
-	case t.state == completeAs(q.Commit): // its answer was lost
+	case t.state == completeAs(q.Commit): // a retry after a lost response
 		s.reply(q.Ticket, Answer{Producer: noProducer, Epoch: noEpoch})
 		return nil
 	}
 	return kerr.InvalidTxnState
 }
 
-// endAndBump is end in the protocol in which the epoch rises with each transaction. So an epoch that
-// is lower by one is a retry. A client does not know whether its first records have arrived: it may
-// abort a transaction that has not begun.
+// endAndBump is end for transaction version 2 (KIP-890), in which every transaction bumps the
+// epoch. A request whose epoch is one too low is therefore a retry. A client may abort a
+// transaction that has not begun, because it cannot know whether its first records arrived.
 func (s *Transactions) endAndBump(t *transaction, q *End) *kerr.Error {
 	overflowed := t.previous == q.Producer && q.Epoch == epochLast && t.epoch == 0 && t.producer != q.Producer
 	retry := overflowed || t.producer == q.Producer && t.epoch == q.Epoch+1
 	present := t.epoch == q.Epoch
 	switch {
-	case t.busy(): // first: the producer may use an id that is about to be its own
+	case t.busy(): // check this first: the pending change may assign the producer id that the request uses
 		return kerr.ConcurrentTransactions
 	case t.producer != q.Producer && !overflowed:
 		return kerr.InvalidProducerIDMapping
@@ -46,7 +46,7 @@ func (s *Transactions) endAndBump(t *transaction, q *End) *kerr.Error {
 	case retry && t.state == completeAs(q.Commit):
 		s.reply(q.Ticket, incarnation(t))
 		return nil
-	case retry && q.Commit: // its timeout has aborted the transaction meanwhile (KAFKA-20785)
+	case retry && q.Commit: // the transaction has since timed out and been aborted (KAFKA-20785)
 		return kerr.ProducerFenced
 	case retry:
 		return kerr.InvalidTxnState
@@ -57,20 +57,22 @@ func (s *Transactions) endAndBump(t *transaction, q *End) *kerr.Error {
 	if t.state != Ongoing {
 		next.partitions, next.started = nil, s.now.Wall
 	}
-	if err := s.succeed(t, &next); err != nil {
+	if err := s.rotateProducerID(t, &next); err != nil {
 		return err
 	}
 	next.last = t.epoch
-	next.epoch++ // present, and so at most epochLast
+	next.epoch++ // cannot overflow: a client's current epoch is at most epochLast
 	s.outcome(t, q, next)
 	return nil
 }
 
-// early answers a commit that comes before the transaction's first records. Java's producers send one
-// now and then: their sender looks whether records are left, and only then at what the program wants
-// (Sender.maybeSendAndPollTransactionalRequest of 4.3.1). Kafka's coordinator says INVALID_TXN_STATE,
-// which ends the producer. Told to come again, it sends its records first. Who comes again without any
-// gets Kafka's answer.
+// early handles a commit that arrives before the transaction's first records. Java producers
+// occasionally send one, because of a race between their checks for unsent records and for a
+// pending commit (Sender.maybeSendAndPollTransactionalRequest in 4.3.1).
+//
+// Kafka's coordinator responds with INVALID_TXN_STATE, which is fatal to the producer. cairn first
+// returns a retriable error, and the producer then sends its records before it retries. A second
+// commit without records gets Kafka's error.
 func (s *Transactions) early(t *transaction, q *End) *kerr.Error {
 	if t.early != nil && t.early.Producer == q.Producer && t.early.Epoch == q.Epoch {
 		return kerr.InvalidTxnState
@@ -87,7 +89,8 @@ func completeAs(commit bool) State {
 	return CompleteAbort
 }
 
-// outcome writes it. The client goes on with what the complete transaction has.
+// outcome writes the PrepareCommit or PrepareAbort record. With transaction version 2, the response
+// carries the producer id and epoch for the next transaction.
 func (s *Transactions) outcome(t *transaction, q *End, next metadata) {
 	next.state, next.version = PrepareAbort, q.Version
 	if q.Commit {
@@ -102,7 +105,8 @@ func (s *Transactions) outcome(t *transaction, q *End, next metadata) {
 	})
 }
 
-// completed is what follows once all markers are written (TransactionMetadata.prepareComplete).
+// completed returns the transaction's metadata after all its markers are written
+// (TransactionMetadata.prepareComplete).
 func (t *transaction) completed() metadata {
 	next := t.metadata
 	next.state, next.partitions = CompleteAbort, nil

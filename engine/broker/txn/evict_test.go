@@ -47,7 +47,7 @@ func (c *coordinator) complete(q Request) Answer {
 		c.settle()
 	}
 	c.mark()
-	c.now.Mono += patience
+	c.now.Mono += delayMax
 	c.Tick(c.now)
 	c.settle()
 	a, ok := c.said[ticket]

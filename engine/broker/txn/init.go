@@ -6,7 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// init gives a producer its id and the next epoch (TransactionCoordinator.handleInitProducerId).
+// init handles InitProducerId: it returns the transactional id's producer id with a bumped epoch
+// (TransactionCoordinator.handleInitProducerId).
 func (s *Transactions) init(t *transaction, q *Init) *kerr.Error {
 	if (q.Producer == noProducer) != (q.Epoch == noEpoch) {
 		return kerr.InvalidRequest
@@ -23,7 +24,8 @@ func (s *Transactions) init(t *transaction, q *Init) *kerr.Error {
 	case q.Producer != noProducer && !t.knows(q.Producer, q.Epoch):
 		return kerr.ProducerFenced
 	case t.state == Ongoing:
-		// The older producer's transaction ends first. The epoch is then higher by two.
+		// Abort the previous producer's transaction first. With the retry, the epoch increases by
+		// two.
 		if err := s.fence(t); err != nil {
 			return err
 		}
@@ -46,7 +48,7 @@ func (s *Transactions) init(t *transaction, q *Init) *kerr.Error {
 		next.epoch, next.last = t.epoch+1, noEpoch
 	case q.Epoch == t.epoch:
 		next.epoch, next.last = t.epoch+1, t.epoch
-	case q.Epoch == t.last: // its answer was lost
+	case q.Epoch == t.last: // a retry after a lost response
 		next.epoch, next.last = t.epoch, t.last
 	default:
 		return kerr.ProducerFenced
@@ -55,7 +57,7 @@ func (s *Transactions) init(t *transaction, q *Init) *kerr.Error {
 	return nil
 }
 
-// incarnation is the answer that a producer goes on with.
+// incarnation returns a response with the transaction's current producer id and epoch.
 func incarnation(t *transaction) Answer { return Answer{Producer: t.producer, Epoch: t.epoch} }
 
 func (s *Transactions) initNew(q *Init) *kerr.Error {
@@ -75,19 +77,20 @@ func (s *Transactions) initNew(q *Init) *kerr.Error {
 	return nil
 }
 
-// knows reports whether a producer that names itself may go on: it is the present one, or the one
-// before, which has not heard that its epoch was exhausted.
+// knows reports whether a producer id belongs to this transactional id. It must be the current id,
+// or the previous id of a producer that has not yet learned that its epoch was exhausted.
 func (t *transaction) knows(producer int64, epoch int16) bool {
 	return producer == t.producer || producer == t.previous && epoch >= epochLast
 }
 
-// fence aborts the transaction under way under a higher epoch, which no client is told of.
+// fence aborts the ongoing transaction with a bumped epoch that no client knows, which fences the
+// producer.
 func (s *Transactions) fence(t *transaction) *kerr.Error {
 	next := t.metadata
 	next.state, next.version, next.last = PrepareAbort, s.settings.Version, t.epoch
 	if next.version < BumpsEpoch {
 		next.last = noEpoch
-	} else if err := s.succeed(t, &next); err != nil {
+	} else if err := s.rotateProducerID(t, &next); err != nil {
 		return err
 	}
 	if next.epoch < 1<<15-1 {
@@ -97,8 +100,8 @@ func (s *Transactions) fence(t *transaction) *kerr.Error {
 	return nil
 }
 
-// succeed draws the producer id that follows where the epoch is exhausted.
-func (s *Transactions) succeed(t *transaction, next *metadata) (err *kerr.Error) {
+// rotateProducerID allocates the next producer id if the epoch is exhausted.
+func (s *Transactions) rotateProducerID(t *transaction, next *metadata) (err *kerr.Error) {
 	next.next = noProducer
 	if t.exhausted() {
 		next.next, err = s.fresh()

@@ -15,16 +15,17 @@ import (
 // Record is one record of __transaction_state; a nil Value is a tombstone.
 type Record = batch.Pair
 
-// Layout of the records, big-endian (Kafka's TransactionLogKey.json and TransactionLogValue.json):
+// Record layouts (Kafka's TransactionLogKey.json and TransactionLogValue.json). Integers are
+// big-endian.
 //
 //	key       int16 0 | transactional id string (int16 length)
 //	value 0   int16 0 | producer id int64 | epoch int16 | timeout ms int32 | state int8 | nullable array of topics |
 //	          last update int64 | start int64
 //	topic     name string | array of int32
-//	value 1   the same with compact lengths, and tagged fields behind each topic and at the end:
+//	value 1   like value 0, but with compact lengths, and tagged fields after each topic and at the end:
 //	          0 previous producer id int64 | 1 next producer id int64 | 2 client's transaction version int16
 //
-// Version 1 is written once the feature transaction.version is at 1 or more. The topics are null in
+// Version 1 is written once the feature transaction.version is at least 1. The topics are null in
 // state Empty.
 const (
 	keyVersion  = 0
@@ -34,7 +35,7 @@ const (
 	tagVersion  = 2
 )
 
-// ErrRecord means a record that is not what its version says.
+// ErrRecord is returned for a record that does not match the layout of its version.
 var ErrRecord = errors.New("malformed transaction record")
 
 func (s *Transactions) record(id string, m *metadata) Record {
@@ -82,7 +83,7 @@ func (m *metadata) marshal(flexible bool) []byte {
 }
 
 func (m *metadata) appendTopics(b []byte, flexible bool) []byte {
-	size := func(n int) { // of an array or a string
+	size := func(n int) { // appends the length of an array or a string
 		if flexible {
 			b = binary.AppendUvarint(b, uint64(n+1))
 		} else {
@@ -123,9 +124,9 @@ func (m *metadata) appendTopics(b []byte, flexible bool) []byte {
 	return b
 }
 
-// Replay applies one record of the log, in the order of the log. key and value are borrowed. ErrRecord
-// means that the record is skipped; kinds of records that this version does not know are skipped
-// silently.
+// Replay applies one record of the log. Records must be replayed in log order. key and value are
+// borrowed until Replay returns. A malformed record is skipped with ErrRecord, and a record of an
+// unknown version is skipped silently.
 func (s *Transactions) Replay(key, value []byte) error {
 	name, err := parseKey(key)
 	if name == nil {
@@ -144,8 +145,8 @@ func (s *Transactions) Replay(key, value []byte) error {
 	return nil
 }
 
-// parseKey returns the transactional id, as a part of key. It is nil for an error, and for a kind of
-// record that this version does not know.
+// parseKey returns the transactional id as a subslice of key. The id is nil if the key is malformed
+// or has an unknown version.
 func parseKey(key []byte) ([]byte, error) {
 	r := kbin.Reader{Src: key}
 	if version := r.Int16(); r.Ok() && version != keyVersion {
@@ -158,8 +159,8 @@ func parseKey(key []byte) ([]byte, error) {
 	return id, nil
 }
 
-// Loaded ends the replay. Transactions whose outcome is decided get their markers again, and those
-// under way their whole time.
+// Loaded ends the replay. It resends the markers of prepared transactions, and restarts the
+// timeouts of ongoing transactions.
 func (s *Transactions) Loaded(now Time) {
 	s.now = now
 	for _, id := range s.sorted() {
@@ -218,7 +219,7 @@ func topics(r *kbin.Reader, flexible bool) (all []Partition) {
 	}
 	count := func() int32 {
 		n := size()
-		if n < -1 { // which is null
+		if n < -1 { // -1 means null; anything lower is invalid
 			r.Span(-1)
 		}
 		return max(n, 0)
@@ -241,7 +242,7 @@ func topics(r *kbin.Reader, flexible bool) (all []Partition) {
 	return slices.Compact(all)
 }
 
-// tags reads tagged fields. One that is cut short makes all of the record bad.
+// tags passes each tagged field to take. A truncated field invalidates the whole record.
 func tags(r *kbin.Reader, take func(tag uint32, value *kbin.Reader)) {
 	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
 		tag := r.Uvarint()

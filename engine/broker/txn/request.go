@@ -6,48 +6,49 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Ticket names a request whose answer will come in a Reply. Zero means that nobody waits.
+// Ticket identifies a request, so that its Reply can be matched to it. Zero means that no reply is
+// wanted.
 type Ticket uint64
 
-// Request is something asked of the transactions: *Init, *Add, *End or *Describe.
+// Request is a request to the transaction coordinator: *Init, *Add, *End or *Describe.
 type Request interface {
-	// TransactionalID decides the coordinator.
+	// TransactionalID returns the transactional id, which determines the coordinator.
 	TransactionalID() string
 	target() *Target
 }
 
-// Target is the part that all requests have.
+// Target is embedded in every Request.
 type Target struct {
-	Ticket Ticket // the owner's
+	Ticket Ticket // assigned by the owner
 	ID     string // the transactional id
 }
 
-// TransactionalID is whose transaction is meant.
+// TransactionalID returns the request's transactional id.
 func (t *Target) TransactionalID() string { return t.ID }
 func (t *Target) target() *Target         { return t }
 
-// SetTicket names a request.
+// SetTicket assigns a ticket to a request.
 func SetTicket(q Request, t Ticket) { q.target().Ticket = t }
 
 // Init is InitProducerId (22) with a transactional id.
 type Init struct {
 	Target
 	Timeout time.Duration
-	// Producer and Epoch are -1 for a producer that begins, and its own for one that goes on after an
-	// error (KIP-360).
+	// Producer and Epoch are -1 for a new producer. A producer that recovers from an error sends
+	// its current values (KIP-360).
 	Producer int64
 	Epoch    int16
 }
 
-// Add is AddPartitionsToTxn (24) for one transaction, AddOffsetsToTxn (25), and what a partition's
-// leader asks when it is given records.
+// Add is AddPartitionsToTxn (24) for one transaction, or AddOffsetsToTxn (25). A partition's leader
+// also sends it when it receives transactional records.
 type Add struct {
 	Target
 	Producer   int64
 	Epoch      int16
 	Partitions []Partition
 	Version    Version
-	// Verify only asks whether the partitions belong to the transaction.
+	// Verify checks that the partitions are in the transaction, without adding them.
 	Verify bool
 }
 
@@ -63,43 +64,45 @@ type End struct {
 // Describe is DescribeTransactions (65) for one transaction.
 type Describe struct{ Target }
 
-// Reply is an answer to be sent at once.
+// Reply is a response that may be sent immediately.
 type Reply struct {
 	To     Ticket
 	Answer Answer
 }
 
-// Answer is the answer to any request.
+// Answer is the response to any Request.
 type Answer struct {
 	Err *kerr.Error
-	// Producer and Epoch are what the producer goes on with, after an Init and an End whose version
-	// bumps epochs.
+	// Producer and Epoch are the values for the producer to use next. They are set after an Init,
+	// and after an End with transaction version 2.
 	Producer int64
 	Epoch    int16
-	// Missing are the partitions that a Verify asked for and that are not in the transaction.
+	// Missing lists the partitions of a Verify request that are not in the transaction.
 	Missing []Partition
-	// Described answers a Describe.
+	// Described is the result of a Describe.
 	Described *Described
 }
 
-// Described is what tools are told of a transaction.
+// Described is the state of a transaction as DescribeTransactions and ListTransactions report it.
 type Described struct {
 	ID         string
 	Producer   int64
 	Epoch      int16
 	State      State
 	Timeout    time.Duration
-	Started    int64 // milliseconds; -1: it has not begun
+	Started    int64 // Unix milliseconds; -1 if no transaction has begun
 	Partitions []Partition
 }
 
 func refusal(err *kerr.Error) Answer { return Answer{Err: err, Producer: noProducer, Epoch: noEpoch} }
 
-// Refuse is the answer when the coordinator, not the transaction, refuses a request.
+// Refuse returns a response with the error err, for a request that is rejected before it reaches
+// Step.
 func Refuse(err *kerr.Error) Answer { return refusal(err) }
 
-// Markers are to be written to the partitions of a transaction whose outcome is committed. The owner
-// sends them until Marked has been told of all, or until it leads the partition no more.
+// Markers describes the commit or abort markers to write to a transaction's partitions, once the
+// decision is committed. The owner keeps sending them until it has reported all partitions to
+// Marked, or is no longer the coordinator.
 type Markers struct {
 	ID         string
 	Producer   int64

@@ -8,19 +8,19 @@ import (
 	"cairn/engine/internal/budget"
 )
 
-// cold is what is known about the ids that are in the log but not in memory.
+// cold tracks the evicted ids, which are in the log but not in memory.
 type cold struct {
 	any    bool
-	oldest int64 // no evicted id was updated before this, in milliseconds of the wall clock
-	// waiting are the requests that name a producer of an id that is not in memory, by id.
+	oldest int64 // lower bound on the last update of any evicted id, in Unix milliseconds
+	// waiting holds the requests that wait for a scan to restore their id, keyed by that id.
 	waiting map[string][]delayed
 	absent  string // the id that a scan has just failed to find
-	// expireBefore is not zero while evicted ids that were last updated before it are being expired.
-	// Records before the offset expireFrom have been dealt with.
+	// expireBefore is nonzero during an expiry pass, which deletes the evicted ids last updated
+	// before that time. The pass has already handled the records before the offset expireFrom.
 	expireBefore, expireFrom int64
 
 	scan  *Scan  // in progress, or nil
-	scans uint32 // counts them
+	scans uint32 // number of scans started
 }
 
 func (c *cold) add(updated int64) {
@@ -30,8 +30,9 @@ func (c *cold) add(updated int64) {
 	c.oldest = min(c.oldest, updated)
 }
 
-// awaitsScan parks a request for an id that is not in memory if the log may have the id. A new
-// producer does not wait: it gets a new producer id, which fences any earlier producer.
+// awaitsScan parks a request whose id is not in memory but may be in the log, and reports whether
+// it did. A new producer does not wait: it gets a new producer id, which fences any earlier
+// producer.
 func (s *Transactions) awaitsScan(q Request) bool {
 	c, id := &s.cold, q.TransactionalID()
 	if !c.any || id == c.absent {
@@ -52,8 +53,8 @@ func (s *Transactions) awaitsScan(q Request) bool {
 	return true
 }
 
-// expireEvicted asks for a scan once evicted ids are overdue by an eighth of their expiration time,
-// so that the log is read at most eight times in that period.
+// expireEvicted requests an expiry scan once evicted ids are overdue by an eighth of the expiration
+// time. The log is therefore read at most eight times per expiration period.
 func (s *Transactions) expireEvicted() {
 	c, expiration := &s.cold, s.settings.Expiration.Milliseconds()
 	if c.any && c.expireBefore == 0 && c.oldest <= s.now.Wall-expiration-expiration/8 {
@@ -61,27 +62,27 @@ func (s *Transactions) expireEvicted() {
 	}
 }
 
-// The bounds of what one scan collects for expiry. Further scans take the rest.
+// Limits on the expired ids that one scan collects. Later scans handle the rest.
 const (
 	expiredBytesMax = 1 << 20
-	expiredBytes    = 48 // of one entry, without the id
+	expiredBytes    = 48 // size of one entry, excluding the id
 )
 
 // Scan is one pass over the partition's log. It finds the last records of evicted ids whose
 // producers have returned, and evicted ids that have expired. It shares nothing with the
 // Transactions, so the owner may feed it on another goroutine.
 type Scan struct {
-	found map[string]*metadata // the ids that requests wait for; nil: not in the log
+	found map[string]*metadata // the ids that requests wait for; a nil value means not found in the log
 
 	expireBefore, expireFrom int64
 	expired                  map[string]struct{}
 	expiredBytes             int
-	resumeAt                 int64 // the offset of the first record that expired had no space for, or -1
+	resumeAt                 int64 // offset of the first record that did not fit into expired, or -1
 	oldest                   int64 // the oldest update that has not expired
 }
 
-// BeginScan returns the scan that is due, or nil if there is none or one is in progress. The owner
-// shows it the log from its start to its present end with Replay, and then passes it to EndScan. If
+// BeginScan returns a new scan, or nil if none is needed or one is in progress. The owner passes
+// every record from the log's start to its current end to Scan.Replay, and then calls EndScan. If
 // the log cannot be read, the owner discards the Transactions.
 func (s *Transactions) BeginScan() *Scan {
 	c := &s.cold
@@ -99,8 +100,8 @@ func (s *Transactions) BeginScan() *Scan {
 	return c.scan
 }
 
-// Replay takes one record, in the order of the log. key and value are borrowed. It skips the
-// records that Transactions.Replay skips.
+// Replay processes one record, in log order. key and value are borrowed. It skips the same records
+// as Transactions.Replay.
 func (c *Scan) Replay(offset int64, key, value []byte) {
 	id, err := parseKey(key)
 	_, wanted := c.found[string(id)]
@@ -124,7 +125,7 @@ func (c *Scan) Replay(offset int64, key, value []byte) {
 	}
 }
 
-// collect keeps the ids whose last record so far has expired.
+// collect maintains the set of ids whose latest record so far has expired.
 func (c *Scan) collect(offset int64, id []byte, last *metadata) {
 	idle := last != nil && !last.state.open()
 	expired := idle && last.updated <= c.expireBefore
@@ -145,8 +146,8 @@ func (c *Scan) collect(offset int64, id []byte, last *metadata) {
 }
 
 // EndScan restores the ids that a scan has found, handles the requests that waited for them, and
-// writes tombstones for the expired ones. An id that is in memory by now is newer than the scan's
-// result. EndScan returns the number of restored ids.
+// writes tombstones for the expired ids. If an id has entered memory in the meantime, that state
+// takes precedence over the scan's. EndScan returns the number of restored ids.
 func (s *Transactions) EndScan(now Time, scan *Scan) (restored int) {
 	s.now = now
 	c := &s.cold
@@ -170,14 +171,16 @@ func (s *Transactions) EndScan(now Time, scan *Scan) (restored int) {
 	return restored
 }
 
-// restore brings an id back from its last record, if it has one, and handles its requests.
+// restore loads an id from its last record, if it has one, and handles the requests that waited for
+// it.
 func (s *Transactions) restore(id string, last *metadata) (restored bool) {
 	c := &s.cold
 	waiting := c.waiting[id]
 	if delete(c.waiting, id); len(c.waiting) == 0 {
 		c.waiting = nil
 	}
-	// Only idle ids are evicted. An open one that is not in memory has expired since it was read.
+	// Only idle ids are evicted. If the record shows an open transaction but the id is not in
+	// memory, the id has expired since the scan read that record.
 	if restored = s.ids[id] == nil && last != nil && !last.state.open(); restored {
 		if err := s.admit(budget.Known); err != nil {
 			for _, d := range waiting {
@@ -189,7 +192,7 @@ func (s *Transactions) restore(id string, last *metadata) (restored bool) {
 	}
 	c.absent = id
 	for _, d := range waiting {
-		s.handle(d.Request, s.now.Mono+patience)
+		s.handle(d.Request, s.now.Mono+delayMax)
 	}
 	c.absent = ""
 	return restored

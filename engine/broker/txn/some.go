@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Some are things that a person should know of: how many there are, and a few of their names.
+// Some summarizes a list for the operator: its length, and its first few names.
 type Some struct {
 	Count int      `json:",omitempty"`
 	Names []string `json:",omitempty"`
@@ -13,10 +13,10 @@ type Some struct {
 
 const someMax = 3
 
-// SomeOf names the first few.
+// SomeOf summarizes a list of names.
 func SomeOf(names []string) Some { return Some{len(names), names[:min(len(names), someMax)]} }
 
-// Add adds others.
+// Add merges another summary into s.
 func (s *Some) Add(others Some) {
 	s.Count += others.Count
 	names := append(s.Names[:len(s.Names):len(s.Names)], others.Names...)

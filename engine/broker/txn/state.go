@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// State is where a transactional id stands. The numbers are those of the log (TransactionState).
+// State is the state of a transactional id. The values are those stored in the log
+// (TransactionState).
 type State int8
 
-// The states. Dead is never written: the id has a tombstone.
+// Transaction states. Dead is never written; the id gets a tombstone instead.
 const (
 	Empty State = iota
 	Ongoing
@@ -22,34 +23,36 @@ const (
 
 var stateNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence"}
 
-// String is the state's name for Kafka's tools.
+// String returns Kafka's name for the state.
 func (s State) String() string { return stateNames[s] }
 
-// IsState reports whether Kafka has a state of that name. The last one is never seen.
+// IsState reports whether name is one of Kafka's transaction states. That includes
+// PrepareEpochFence, which cairn never uses.
 func IsState(name string) bool { return slices.Contains(stateNames[:], name) }
 
-// preparing means that the outcome is decided, and partitions wait for their markers.
+// preparing reports whether the outcome is decided but the markers are not all written.
 func (s State) preparing() bool { return s == PrepareCommit || s == PrepareAbort }
 
-// open means that a transaction is under way.
+// open reports whether a transaction is in progress.
 func (s State) open() bool { return s == Ongoing || s.preparing() }
 
 const (
 	noProducer = int64(-1)
 	noEpoch    = int16(-1)
 	noTime     = int64(-1)
-	// epochLast is the last epoch that a client may have: one more is for fencing it
-	// (TransactionMetadata.isEpochExhausted).
+	// epochLast is the highest epoch that a client may have. The one above it is reserved for
+	// fencing that client (TransactionMetadata.isEpochExhausted).
 	epochLast = int16(1<<15 - 2)
 )
 
-// Version is the level of the feature transaction.version that a client speaks.
+// Version is a version of the transaction protocol, that is, a level of the feature
+// transaction.version.
 type Version int8
 
-// BumpsEpoch is the version from which on the epoch rises with each transaction (KIP-890).
+// BumpsEpoch is the first version in which every transaction bumps the producer epoch (KIP-890).
 const BumpsEpoch Version = 2
 
-// Partition is one that takes part in a transaction.
+// Partition identifies a partition in a transaction.
 type Partition struct {
 	Topic     string
 	Partition int32
@@ -59,24 +62,25 @@ func comparePartitions(a, b Partition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// metadata is what a record says of a transactional id. A value is not changed once it is decided,
-// its slices included.
+// metadata is the state of a transactional id that its log record stores. Once a value has been
+// passed to decide, neither it nor its slices may be modified.
 type metadata struct {
 	producer int64
 	epoch    int16
-	// last is the epoch before, by which a retry is known; it is not in the log, as in Kafka.
+	// last is the previous epoch, which identifies retries. As in Kafka, it is not stored in the
+	// log.
 	last int16
-	// previous is the producer id before, and next the one that follows when the transaction is
-	// complete: the epoch is exhausted.
+	// previous is the previous producer id. If the epoch is exhausted, next is the producer id that
+	// takes over when the transaction completes.
 	previous, next   int64
 	timeout          time.Duration
 	state            State
-	partitions       []Partition // sorted, each once
-	started, updated int64       // wall clock, milliseconds; noTime: never
-	version          Version     // that the client spoke
+	partitions       []Partition // sorted, without duplicates
+	started, updated int64       // Unix milliseconds, or noTime
+	version          Version     // the protocol version that the client used
 }
 
-// with returns both sets of partitions together.
+// with returns the sorted union of two sets of partitions.
 func with(old, more []Partition) []Partition {
 	all := append(slices.Clone(old), more...)
 	slices.SortFunc(all, comparePartitions)
@@ -92,35 +96,36 @@ func (m *metadata) has(all []Partition) bool {
 
 func (m *metadata) exhausted() bool { return m.epoch >= epochLast }
 
-// transaction is one transactional id.
+// transaction is the in-memory state of one transactional id.
 type transaction struct {
 	id string
 	metadata
-	// pending is the change that is decided and not committed, or nil.
+	// pending is the state change whose record is not committed yet, or nil.
 	pending *change
-	// left are the partitions whose marker is not written yet; only while the state is preparing.
+	// left lists the partitions that still need their marker. It is used only in the Prepare
+	// states.
 	left []Partition
-	// delayed are requests that wait for a change, in their order.
+	// delayed holds the requests that wait for a pending change to finish, in arrival order.
 	delayed []delayed
-	// since is when the transaction began here, by the monotonic clock: since it was loaded, at most.
+	// since is the monotonic time at which the transaction began, or at which this node loaded it.
 	since time.Duration
-	// early is the last commit that was told to come once more, behind the transaction's records.
+	// early is the last commit that arrived before its transaction's records and was told to retry.
 	early *End
 
-	used      time.Duration // the last request or change, by the monotonic clock
+	used      time.Duration // monotonic time of the last request or change
 	bytes     int32         // counted in Transactions.bytes
 	changedIn uint32        // cold.scans at the last change
-	reused    bool          // it has had more than one transaction
+	reused    bool          // the id has had more than one transaction
 }
 
-// busy means that a change is on its way, which everybody else waits for. The one to complete begins
-// as soon as the outcome is committed.
+// busy reports whether a state change is in progress, so that other requests must wait. That
+// includes the time between the commit of a Prepare state and the transaction's completion.
 func (t *transaction) busy() bool { return t.pending != nil || t.state.preparing() }
 
-// change is a record that is not committed yet, and what follows from it.
+// change is a state change whose record is not committed yet, with the response to send once it is.
 type change struct {
 	metadata
-	after  uint64 // the batch that holds it
-	to     Ticket // who asked; 0: nobody
+	after  uint64 // the batch that holds the record
+	to     Ticket // the request to respond to, or 0
 	answer func(*transaction) Answer
 }

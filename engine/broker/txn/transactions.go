@@ -10,56 +10,56 @@ import (
 
 // Time is one reading of the owner's clocks.
 type Time struct {
-	// Mono is what transactions time out by. It is never zero.
+	// Mono is the monotonic time, used for transaction timeouts. It is never zero.
 	Mono time.Duration
-	// Wall is milliseconds since 1970, and goes into records. It may jump.
+	// Wall is the wall clock in Unix milliseconds, which is stored in records. It may jump.
 	Wall int64
 }
 
-// Settings are the transaction settings of a broker. They may change between two steps.
+// Settings holds a broker's transaction settings. They may change between steps.
 type Settings struct {
 	TimeoutMax time.Duration // transaction.max.timeout.ms
 	Expiration time.Duration // transactional.id.expiration.ms
-	// Version is the finalized level of transaction.version: by it go the aborts that the coordinator
-	// begins itself.
+	// Version is the finalized level of transaction.version. It applies to the aborts that the
+	// coordinator initiates.
 	Version Version
-	// IDsMax is how many transactional ids there may be, and PartitionsMax how many partitions one
-	// transaction may have.
+	// IDsMax is the maximum number of transactional ids, and PartitionsMax the maximum number of
+	// partitions in one transaction.
 	IDsMax, PartitionsMax int
 }
 
-// Transactions are the transactional ids of one partition of __transaction_state.
+// Transactions holds the transactional ids of one partition of __transaction_state.
 type Transactions struct {
 	settings Settings
-	draw     func() (int64, bool)
+	allocate func() (int64, bool)
 	now      Time
 
 	admits func(budget.Level) bool // may be nil
 
 	ids   map[string]*transaction
-	bytes int64 // of ids
+	bytes int64 // estimated memory use of ids
 	cold  cold
-	// lively are those that have a transaction under way, or requests that wait.
-	lively map[*transaction]struct{}
-	open   int // that have a transaction under way
-	// waiting are the transactions with a change that is not committed, in the order of the log.
+	// active holds the ids that have a transaction in progress or delayed requests.
+	active map[*transaction]struct{}
+	open   int // number of transactions in progress
+	// waiting holds the transactions with an uncommitted change, in log order.
 	waiting []*transaction
 
 	replies []Reply
 	markers []Markers
 	records []Record
-	batch   uint64 // for which records are gathered
+	batch   uint64 // number of the batch that is collecting records
 }
 
-// New makes the transactions of an empty partition. draw gives a producer id that nobody else has, or
-// false while there is none: who needs one then gets COORDINATOR_LOAD_IN_PROGRESS, as from Kafka's
-// brokers while they wait for a block of ids.
-func New(s Settings, draw func() (int64, bool)) *Transactions {
-	return &Transactions{settings: s, draw: draw, ids: map[string]*transaction{}, lively: map[*transaction]struct{}{}, batch: 1}
+// New returns the Transactions of an empty partition. allocate returns an unused producer id, or
+// false if none is available yet. A request that needs an id then gets
+// COORDINATOR_LOAD_IN_PROGRESS, as it does while a Kafka broker waits for a block of ids.
+func New(s Settings, allocate func() (int64, bool)) *Transactions {
+	return &Transactions{settings: s, allocate: allocate, ids: map[string]*transaction{}, active: map[*transaction]struct{}{}, batch: 1}
 }
 
 func (s *Transactions) fresh() (int64, *kerr.Error) {
-	if id, ok := s.draw(); ok {
+	if id, ok := s.allocate(); ok {
 		return id, nil
 	}
 	return noProducer, kerr.CoordinatorLoadInProgress
@@ -68,19 +68,20 @@ func (s *Transactions) fresh() (int64, *kerr.Error) {
 // Configure changes the settings.
 func (s *Transactions) Configure(settings Settings) { s.settings = settings }
 
-// Step handles one request at one moment. The answer comes in TakeReplies, perhaps after other steps.
+// Step handles one request at the time now. TakeReplies returns the response, possibly only after
+// later steps.
 func (s *Transactions) Step(now Time, q Request) {
 	s.now = now
-	s.handle(q, now.Mono+patience)
+	s.handle(q, now.Mono+delayMax)
 }
 
-// patience is how long a request waits for another change of its transaction before it gets
-// CONCURRENT_TRANSACTIONS. Kafka's coordinator says so at once; clients then pause for 20 to 100
-// ms, most often at the beginning of the next transaction, while the markers of the last are
-// written.
-const patience = time.Second
+// delayMax is how long a request waits for a concurrent change of its transaction before it gets
+// CONCURRENT_TRANSACTIONS. Kafka's coordinator returns that error immediately, and clients then
+// back off for 20 to 100 ms. This mostly happens at the start of a transaction, while the markers
+// of the previous one are being written.
+const delayMax = time.Second
 
-// delayed is a request that waits, until the transaction is free or time is up.
+// delayed is a request that waits until its transaction is no longer busy, or until its deadline.
 type delayed struct {
 	Request
 	until time.Duration
@@ -112,7 +113,7 @@ func (s *Transactions) handle(q Request, until time.Duration) {
 	}
 	if err == kerr.ConcurrentTransactions && s.now.Mono < until {
 		t.delayed = append(t.delayed, delayed{q, until})
-		s.lively[t] = struct{}{}
+		s.active[t] = struct{}{}
 		return
 	}
 	if err != nil {
@@ -120,8 +121,8 @@ func (s *Transactions) handle(q Request, until time.Duration) {
 	}
 }
 
-// resume handles what has waited for a transaction that is free now. Whoever finds it busy again
-// goes on waiting.
+// resume retries the delayed requests of a transaction that is no longer busy. A request that finds
+// it busy again keeps waiting.
 func (s *Transactions) resume(t *transaction) {
 	list := t.delayed
 	t.delayed = nil
@@ -142,14 +143,14 @@ func (t *transaction) describe() *Described {
 	return &Described{t.id, t.producer, t.epoch, t.state, t.timeout, t.started, t.partitions}
 }
 
-// All calls f for every transactional id in memory, in no order.
+// All calls f for every transactional id in memory, in no particular order.
 func (s *Transactions) All(f func(*Described)) {
 	for _, t := range s.ids {
 		f(t.describe())
 	}
 }
 
-// Len is the number of transactional ids in memory.
+// Len returns the number of transactional ids in memory.
 func (s *Transactions) Len() int { return len(s.ids) }
 
 func (s *Transactions) reply(to Ticket, a Answer) {
@@ -158,18 +159,20 @@ func (s *Transactions) reply(to Ticket, a Answer) {
 	}
 }
 
-// decide writes a change, which counts once it is committed. answer is then given to whoever asked.
+// decide writes the record for a state change. Once that record is committed, the change takes
+// effect, and the result of answer is sent to the request with ticket to.
 func (s *Transactions) decide(t *transaction, to Ticket, m metadata, answer func(*transaction) Answer) {
 	m.updated = s.now.Wall
-	m.previous = t.producer // also where it stays the same (TransactionMetadata.prepareTransitionTo)
+	// even if the producer id does not change (TransactionMetadata.prepareTransitionTo)
+	m.previous = t.producer
 	t.pending = &change{metadata: m, after: s.batch, to: to, answer: answer}
 	s.resize(t)
 	s.waiting = append(s.waiting, t)
 	s.records = append(s.records, s.record(t.id, &t.pending.metadata))
 }
 
-// Seal ends the batch that records are gathered for and returns its records and its number; without
-// records, ok is false and nothing ends.
+// Seal closes the current batch and returns its records and its number. If the batch has no
+// records, it stays open and ok is false.
 func (s *Transactions) Seal() (records []Record, number uint64, ok bool) {
 	if len(s.records) == 0 {
 		return nil, 0, false
@@ -180,7 +183,7 @@ func (s *Transactions) Seal() (records []Record, number uint64, ok bool) {
 	return records, number, true
 }
 
-// Committed says that the batches up to number are committed: what they hold counts now.
+// Committed applies the changes in the batches up to number, which are now committed.
 func (s *Transactions) Committed(now Time, number uint64) {
 	s.now = now
 	for len(s.waiting) > 0 && s.waiting[0].pending.after <= number {
@@ -215,31 +218,32 @@ func (s *Transactions) take(t *transaction) {
 	}
 }
 
-// count keeps count of who has a transaction under way; was says whether t had one.
+// count updates the number of transactions in progress. was says whether t had one before its
+// change.
 func (s *Transactions) count(t *transaction, was bool) {
 	switch is := t.state.open(); {
 	case is && !was:
 		s.open++
-		s.lively[t] = struct{}{}
+		s.active[t] = struct{}{}
 	case was && !is:
 		s.open--
-		delete(s.lively, t)
+		delete(s.active, t)
 	}
 }
 
-// TakeReplies returns the answers since the last call, in order.
+// TakeReplies returns the replies produced since the last call, in order.
 func (s *Transactions) TakeReplies() []Reply {
 	r := s.replies
 	s.replies = nil
 	return r
 }
 
-// TakeMarkers returns the markers that are to be sent since the last call.
+// TakeMarkers returns the markers queued for sending since the last call.
 func (s *Transactions) TakeMarkers() []Markers {
 	m := s.markers
 	s.markers = nil
 	return m
 }
 
-// Open is how many transactions are under way.
+// Open returns the number of transactions in progress.
 func (s *Transactions) Open() int { return s.open }

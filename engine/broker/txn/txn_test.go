@@ -59,7 +59,7 @@ func (c *coordinator) ask(q Request) Answer {
 	c.Step(c.now, q)
 	c.settle()
 	if _, ok := c.said[ticket]; !ok && !c.held {
-		c.now.Mono += patience
+		c.now.Mono += delayMax
 		c.Tick(c.now)
 		c.settle()
 	}
@@ -228,7 +228,7 @@ func TestWhoComesTooEarlyWaits(t *testing.T) {
 	k.Step(k.now, add)
 	k.Step(k.now, again)
 	k.settle()
-	if wake := k.Tick(k.now); len(k.said) != 3 || wake != k.now.Mono+patience {
+	if wake := k.Tick(k.now); len(k.said) != 3 || wake != k.now.Mono+delayMax {
 		t.Fatalf("before the markers: %+v, looks again at %v", k.said, wake)
 	}
 	k.mark()
@@ -239,7 +239,7 @@ func TestWhoComesTooEarlyWaits(t *testing.T) {
 	if a := k.said[78]; a.Err != nil || a.Epoch != next.Epoch+2 {
 		t.Errorf("the next producer: %+v after %+v", a, next)
 	}
-	if len(k.lively) != 0 || k.Open() != 0 {
+	if len(k.active) != 0 || k.Open() != 0 {
 		t.Errorf("%d are under way", k.Open())
 	}
 }

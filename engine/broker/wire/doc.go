@@ -1,19 +1,19 @@
-// Package wire reads and writes the frames of the Kafka protocol: request headers, the check of a
-// request body before it is decoded, response framing, and Fetch responses whose records are ranges
-// of files.
+// Package wire implements the framing of the Kafka protocol: request headers, validation of request
+// bodies before they are decoded, response frames, and Fetch responses whose records are file
+// ranges.
 //
-// It exists because kmsg, which decodes the messages, trusts them. A request of seven bytes that
-// claims 2^32 tags costs kmsg a minute of CPU. A request of 10 MiB that claims as many topics costs
-// it 640 MiB.
+// The validation is needed because kmsg, which decodes the messages, trusts its input. A seven-byte
+// request that claims 2^32 tagged fields costs kmsg a minute of CPU time. A 10 MiB request that
+// claims ten million topics makes it allocate 640 MiB.
 //
-// Prescan therefore walks a body by a schema first. It makes one pass, allocates nothing, and
-// refuses what no honest client could have written. What it accepts can be decoded in time
-// proportional to its size, into at most DecodedFactor times the size plus DecodedSlack of memory.
+// Prescan therefore first checks each body against a schema. It makes one pass, allocates nothing,
+// and rejects anything that a correct client could not have sent. A body that it accepts decodes in
+// linear time, into at most DecodedFactor times its size plus DecodedSlack bytes.
 //
 // The schema is generated from kmsg's own decoders (go generate; schemagen.go). A test compares
-// both on random requests of every API and version.
+// Prescan with kmsg on random requests of every API and version.
 //
-// The package is pure, except that it reads frames from an io.Reader that it is given. It has no
-// goroutine and no clock, and no locks except those in sync.Pool. It must not know sockets, topics
-// or handlers.
+// The package does no I/O except for reading frames from an io.Reader that it is given. It has no
+// goroutines, no clock, and no locks beyond those in sync.Pool. It must not depend on sockets,
+// topics or handlers.
 package wire

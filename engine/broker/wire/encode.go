@@ -2,15 +2,15 @@ package wire
 
 import "encoding/binary"
 
-// encoder appends fields in the form that a version asks for: compact lengths and tags from
-// flexibleFrom on.
+// encoder appends fields in the encoding of a message version. From version flexibleFrom on, it
+// uses compact lengths and tagged fields.
 type encoder struct {
 	buf          []byte
 	version      int16
 	flexibleFrom int16
 }
 
-// nodes writes the one tag that both kinds of response end with.
+// nodes writes the NodeEndpoints tagged field that ends Fetch and Produce responses.
 func (e *encoder) nodes(key byte, nodes []FetchNode) {
 	body := encoder{version: e.version, flexibleFrom: e.flexibleFrom}
 	body.count(len(nodes))

@@ -13,32 +13,34 @@ type FetchPartition struct {
 	HighWatermark int64
 	LastStable    int64 // v4+
 	LogStart      int64 // v5+
-	// Aborted are the aborted transactions in the records, v4+; nil is null, for read_uncommitted.
+	// Aborted lists the aborted transactions that overlap the records, v4+. Nil is encoded as null,
+	// for read_uncommitted.
 	Aborted []FetchAborted
 	// PreferredReplica is the replica that the consumer should read from, -1 for none, v11+
 	// (KIP-392).
 	PreferredReplica int32
-	// Records are bytes, or a range of a file. The zero Part is an empty set of records.
+	// Records is a byte slice or a file range. The zero Part is an empty record set.
 	Records sockio.Part
 
-	// Tags of v12+; they stand behind the records.
-	Diverging     *FetchEpochEnd // where the fetcher's log parted from this one (KIP-595)
-	CurrentLeader *FetchLeader   // who leads instead (KIP-951)
-	SnapshotID    *FetchEpochEnd // the snapshot to fetch instead; Kafka's metadata topic alone uses it
-	// Purges is cairn's own tag, for its followers: see FetchPurgesTag.
+	// Tagged fields, v12+. They follow the records.
+	Diverging     *FetchEpochEnd // where the fetcher's log diverges from this log (KIP-595)
+	CurrentLeader *FetchLeader   // the current leader, if it is another node (KIP-951)
+	SnapshotID    *FetchEpochEnd // the snapshot to fetch instead; used only by Kafka's metadata topic
+	// Purges is a cairn-specific tagged field for followers: see FetchPurgesTag.
 	Purges *FetchPurges
 }
 
-// FetchPurgesTag is the tagged field of a partition in which a leader sends FetchPurges to a
-// follower: | end int64 | generation int64 |. It is far above Kafka's tags. Followers of older builds
-// skip it, and clients never get it. A follower that reads it sets the same tag, empty, in its request.
+// FetchPurgesTag is the tag of the per-partition field in which a leader sends FetchPurges to a
+// follower: | end int64 | generation int64 |. The number is far above Kafka's tags. Followers of
+// older releases skip the field, and clients never receive it. A follower declares support by
+// sending the same tag, with an empty value, in its request.
 const FetchPurgesTag = 10_000
 
 // FetchPurges says which tombstones and markers compaction has removed from a leader's log.
 type FetchPurges struct{ End, Generation int64 }
 
-// ParseFetchPurges reads the value of the tag; ok is false if it is too short. A longer value is a
-// later build's.
+// ParseFetchPurges decodes the value of the tagged field. ok is false if it is too short. Extra
+// bytes, which a later release may add, are ignored.
 func ParseFetchPurges(b []byte) (p FetchPurges, ok bool) {
 	if len(b) < 8+8 {
 		return p, false
@@ -58,7 +60,7 @@ type FetchEpochEnd struct {
 // FetchLeader is a leader and its epoch.
 type FetchLeader struct{ ID, Epoch int32 }
 
-// FetchNode says where a leader is, v16+ (KIP-951).
+// FetchNode is the address of a leader, v16+ (KIP-951).
 type FetchNode struct {
 	ID   int32
 	Host string
@@ -66,25 +68,28 @@ type FetchNode struct {
 	Rack *string
 }
 
-// FetchEncoder writes Fetch responses of versions 4 to 18 as a list of parts: what is computed as
-// bytes, records as they are. kmsg's encoder would copy the records. The order of calls is Begin,
-// for each topic Topic, as many Partition as were promised and EndTopic, at last End. The encoder
-// may be used again once the parts have been sent.
+// FetchEncoder encodes Fetch responses of versions 4 to 18 as a list of parts that refers to the
+// records, which kmsg's encoder would copy. The encoder may be reused once the parts have been
+// sent. Call its methods in this order:
+//
+//  1. Begin.
+//  2. For each topic: Topic, then Partition for each of its partitions, then EndTopic.
+//  3. End.
 type FetchEncoder struct {
-	Throttle int32 // milliseconds that the client is to wait; of the next answer
+	Throttle int32 // the throttle time of the next response, in milliseconds
 	encoder
 	cuts    []fetchCut
 	parts   []sockio.Part
 	records int64
 }
 
-// fetchCut is where records stand between the encoded bytes.
+// fetchCut is a position in the encoded bytes at which records are inserted.
 type fetchCut struct {
 	at      int
 	records sockio.Part
 }
 
-// Begin starts a response that will have topics topics.
+// Begin starts a response with the given number of topics.
 func (e *FetchEncoder) Begin(version int16, correlation int32, errorCode int16, session int32, topics int) {
 	clear(e.cuts)
 	clear(e.parts)
@@ -99,8 +104,8 @@ func (e *FetchEncoder) Begin(version int16, correlation int32, errorCode int16, 
 	e.count(topics)
 }
 
-// Topic starts a topic of partitions partitions. The name is written up to version 12, the id
-// after.
+// Topic starts a topic with the given number of partitions. It writes the name up to version 12,
+// and the id after that.
 func (e *FetchEncoder) Topic(name string, id [16]byte, partitions int) {
 	switch {
 	case e.version >= 13:
@@ -190,9 +195,9 @@ func (e *FetchEncoder) partitionTags(p *FetchPartition) {
 // EndTopic ends a topic.
 func (e *FetchEncoder) EndTopic() { e.noTags() }
 
-// End ends the response and returns the whole frame. nodes are written from version 16 on. The
-// parts, and the records in them, are borrowed until they have been sent. It fails if the response
-// is longer than a frame can be.
+// End finishes the response and returns the whole frame. nodes is written from version 16 on. The
+// parts refer to the encoder's buffer and to the records, so both must stay unchanged until the
+// parts have been sent. End fails if the response exceeds the maximum frame length.
 func (e *FetchEncoder) End(nodes []FetchNode) ([]sockio.Part, error) {
 	switch {
 	case !e.flexible():

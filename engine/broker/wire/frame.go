@@ -8,66 +8,67 @@ import (
 	"sync"
 )
 
-// Errors of taking requests apart. All of them end the connection: what follows on it cannot be
-// trusted.
+// Request parsing errors. Each of them closes the connection, because the bytes that follow cannot
+// be trusted.
 var (
-	// ErrFrame means a length that no frame may have.
+	// ErrFrame means that a frame's length is out of range.
 	ErrFrame = errors.New("invalid frame length")
-	// ErrForeign, which is an ErrFrame, means the beginning of another protocol.
-	ErrForeign = fmt.Errorf("%w: not Kafka's protocol", ErrFrame)
+	// ErrForeign means that the client uses another protocol, such as HTTP. It wraps ErrFrame.
+	ErrForeign = fmt.Errorf("%w: the client is not using the Kafka protocol", ErrFrame)
 	// ErrHeader means a request header that cannot be parsed.
 	ErrHeader = errors.New("invalid request header")
-	// ErrBody means a request body that is not what its API and version say, or that would cost
-	// more than its size.
+	// ErrBody means that a request body does not match its API and version, or would decode into
+	// too much memory for its size.
 	ErrBody = errors.New("invalid request body")
 )
 
-// HeaderMin is the least length of a frame: API key, version, correlation id.
+// HeaderMin is the minimum length of a frame: API key, version and correlation id.
 const HeaderMin = 8
 
-// FrameLength reads the length in front of a frame and checks it against the maximum that holds
-// now: before login a smaller one does. Nothing has been allocated yet.
+// FrameLength decodes a frame's length prefix and checks it against bytesMax, which is lower for
+// unauthenticated clients. Call it before allocating the frame.
 func FrameLength(b [4]byte, bytesMax int) (int, error) {
 	n := int32(binary.BigEndian.Uint32(b[:]))
 	if n < HeaderMin || int64(n) > int64(bytesMax) {
 		if other := otherProtocol(b); other != "" {
 			return 0, fmt.Errorf("%w but %s", ErrForeign, other)
 		}
-		return 0, fmt.Errorf("%w: %d bytes, allowed %d to %d", ErrFrame, n, HeaderMin, bytesMax)
+		return 0, fmt.Errorf("%w: %d bytes, expected %d to %d", ErrFrame, n, HeaderMin, bytesMax)
 	}
 	return int(n), nil
 }
 
-// otherProtocol names what begins with these bytes, if it often comes to the wrong port.
+// otherProtocol recognizes the first bytes of protocols that are often sent to the Kafka port by
+// mistake. It returns "" for anything else.
 func otherProtocol(b [4]byte) string {
 	switch string(b[:]) {
 	case "GET ", "HEAD", "POST", "PUT ":
 		return "HTTP"
 	}
-	if b[0] == 22 && b[1] == 3 { // a handshake record (RFC 8446, 5.1)
-		return "TLS, which this listener does not speak"
+	if b[0] == 22 && b[1] == 3 { // a TLS handshake record (RFC 8446, 5.1)
+		return "TLS, which is not enabled on this listener"
 	}
 	return ""
 }
 
-// Frame is the pooled memory of one request, after the length.
+// Frame is a pooled buffer that holds one request, without its length prefix.
 type Frame struct {
 	// B is the frame: request header and body.
 	B     []byte
 	class int8 // index of the pool, -1 for memory that is not pooled
 }
 
-// frameClasses are the sizes in bytes of pooled frames. What is larger is allocated for the
-// occasion and collected: a pool of 100 MiB buffers would keep a box's memory for one client.
+// frameClasses are the sizes in bytes of pooled frames. Larger frames are allocated on demand and
+// garbage collected, because a pool of 100 MiB buffers would tie up a node's memory for one client.
 var frameClasses = [...]int{1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1<<20 + 64<<10}
 
-// FramePool keeps frames of a few sizes. The zero value is ready.
+// FramePool pools frames in a few size classes. The zero value is ready to use.
 type FramePool struct {
 	pools [len(frameClasses)]sync.Pool
 }
 
-// FrameCost is the number of bytes that Get(n) takes from the heap, which the caller counts against
-// its budget.
+// FrameCost returns the number of bytes that Get(n) occupies on the heap, which the caller charges
+// to its budget.
 func FrameCost(n int) int {
 	if c := frameClass(n); c >= 0 {
 		return frameClasses[c]
@@ -97,7 +98,7 @@ func (p *FramePool) Get(n int) *Frame {
 	return &Frame{B: make([]byte, n, frameClasses[c]), class: int8(c)}
 }
 
-// Put gives a frame back. Nobody may look at its bytes any more.
+// Put returns a frame to the pool. Its bytes must not be used afterwards.
 func (p *FramePool) Put(f *Frame) {
 	if f == nil || f.class < 0 {
 		return

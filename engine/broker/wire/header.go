@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Keys of the APIs that the framing itself treats apart.
+// Keys of the APIs that need special handling in the framing layer.
 const (
 	KeyProduce            = 0
 	KeyFetch              = 1
@@ -22,8 +22,8 @@ type Header struct {
 	ClientID []byte
 }
 
-// ParseRoute reads what stands in front of every header version: key, version and correlation id. b
-// has at least HeaderMin bytes.
+// ParseRoute decodes the fields that every header version starts with: API key, version and
+// correlation id. b must have at least HeaderMin bytes.
 func ParseRoute(b []byte) Header {
 	return Header{
 		Key:         int16(binary.BigEndian.Uint16(b)),
@@ -32,10 +32,10 @@ func ParseRoute(b []byte) Header {
 	}
 }
 
-// ParseHeader reads the header of a request whose key and version are served and returns the body
-// behind it. Header version 1 ends with the client id, a string that may be null and that stays
-// non-compact in version 2, which adds tags; they are skipped. flexible says that the body, and
-// therefore the header, has tags (KIP-482).
+// ParseHeader decodes the header of a request with a supported API and version, and returns the
+// body. Header version 1 ends with the client id, a nullable string that is never compact. Header
+// version 2 adds tagged fields, which are skipped. flexible says whether the request's version is
+// flexible, and so has header version 2 (KIP-482).
 func ParseHeader(b []byte, flexible bool) (Header, []byte, error) {
 	if len(b) < HeaderMin {
 		return Header{}, nil, fmt.Errorf("%w: %d bytes", ErrHeader, len(b))
@@ -48,7 +48,7 @@ func ParseHeader(b []byte, flexible bool) (Header, []byte, error) {
 	n := int16(binary.BigEndian.Uint16(b))
 	b = b[2:]
 	if n < -1 || int(n) > len(b) {
-		return h, nil, fmt.Errorf("%w: key %d version %d: client id of %d bytes in %d", ErrHeader, h.Key, h.Version, n, len(b))
+		return h, nil, fmt.Errorf("%w: key %d version %d: client id length %d is invalid with %d bytes remaining", ErrHeader, h.Key, h.Version, n, len(b))
 	}
 	if n >= 0 {
 		h.ClientID, b = b[:n:n], b[n:]

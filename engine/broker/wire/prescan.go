@@ -6,36 +6,36 @@ import (
 )
 
 const (
-	// DecodedFactor and DecodedSlack bound what a request may decode into: at most factor times the
-	// size of its body, plus slack, in bytes. The slack lets through honest small requests of many
-	// tiny elements.
+	// DecodedFactor and DecodedSlack limit the memory that a request may decode into, to
+	// DecodedFactor times the size of its body plus DecodedSlack bytes. The slack allows for
+	// legitimate small requests with many tiny elements.
 	DecodedFactor = 4
 	DecodedSlack  = 256 << 10
-	// unknownTagsMax bounds the tags in one request that this server does not know. They must be
-	// skipped, not refused (KIP-482), but kmsg keeps them in maps of hundreds of bytes, and no
-	// client sends more than one or two.
+	// unknownTagsMax limits the unknown tagged fields in one request. Unknown tags must be skipped
+	// rather than rejected (KIP-482), but kmsg stores them in maps of hundreds of bytes each, and
+	// real clients send at most one or two.
 	unknownTagsMax = 32
 )
 
-// Prescan checks a request body against its API's layout without allocating anything: every length
-// and count lies within the body, counts are no more than the rest of the body can hold, tags
-// ascend. It returns how many bytes decoding will allocate, or ErrBody. borrowed says that strings
-// are decoded without being copied.
+// Prescan validates a request body against its API's schema, without allocating. Every length must
+// fit in the body, every count must fit in the remaining bytes, and tags must be in ascending
+// order. It returns the number of bytes that decoding will allocate, or an error that wraps
+// ErrBody. borrowed says that strings will be decoded without copying.
 //
-// What it accepts, kmsg's ReadFrom decodes without error. Bytes behind the body are allowed, as
-// Kafka allows them.
+// kmsg's ReadFrom decodes every body that Prescan accepts. Trailing bytes are allowed, as in Kafka.
 func Prescan(s *Schema, version int16, body []byte, borrowed bool) (decoded int64, err error) {
 	sc := scanner{b: body, version: version, flexible: s.Flexible(version), copies: !borrowed}
 	sc.limit = DecodedFactor*int64(len(body)) + DecodedSlack
 	sc.record(&s.body)
 	if sc.bad != "" {
-		return 0, fmt.Errorf("%w: key %d version %d, %d bytes: %s, %d bytes before its end",
+		return 0, fmt.Errorf("%w: key %d version %d, %d bytes: %s, with %d bytes remaining",
 			ErrBody, s.Key, version, len(body), sc.bad, len(sc.b))
 	}
 	return sc.decoded, nil
 }
 
-// scanner walks a body. After the first fault bad says what it is and everything returns at once.
+// scanner walks a request body. After the first error, bad describes it and all methods return
+// immediately.
 type scanner struct {
 	b        []byte
 	version  int16
@@ -55,18 +55,18 @@ func (s *scanner) fail(what string) {
 
 func (s *scanner) skip(n int) {
 	if n < 0 || n > len(s.b) {
-		s.fail("length beyond the end")
+		s.fail("length exceeds the remaining bytes")
 		return
 	}
 	s.b = s.b[n:]
 }
 
-// spend counts n elements of size bytes each. n is at most the length of the body, so nothing
-// overflows.
+// spend accounts for n decoded elements of size bytes each. n is at most the length of the body, so
+// the product cannot overflow.
 func (s *scanner) spend(n, size int) {
 	s.decoded += int64(n) * int64(size)
 	if s.decoded > s.limit {
-		s.fail("would decode into more memory than its size allows")
+		s.fail("decoding would need too much memory for a request of this size")
 	}
 }
 
@@ -75,7 +75,7 @@ func (s *scanner) uvarint() uint32 {
 	var v uint64
 	for i := 0; i < 5; i++ {
 		if i >= len(s.b) {
-			s.fail("varint cut off")
+			s.fail("truncated varint")
 			return 0
 		}
 		c := s.b[i]
@@ -93,14 +93,14 @@ func (s *scanner) uvarint() uint32 {
 	return 0
 }
 
-// length reads a length or count: -1 for null.
+// length reads a length or count. -1 means null.
 func (s *scanner) length(wide bool) int {
 	if s.flexible {
 		return int(int64(s.uvarint()) - 1)
 	}
 	if wide {
 		if len(s.b) < 4 {
-			s.fail("length cut off")
+			s.fail("truncated length")
 			return 0
 		}
 		n := int32(binary.BigEndian.Uint32(s.b))
@@ -108,7 +108,7 @@ func (s *scanner) length(wide bool) int {
 		return int(n)
 	}
 	if len(s.b) < 2 {
-		s.fail("length cut off")
+		s.fail("truncated length")
 		return 0
 	}
 	n := int16(binary.BigEndian.Uint16(s.b))
@@ -154,7 +154,7 @@ func (s *scanner) field(f *field) {
 		s.record(f.record)
 	case kindNullableRecord:
 		if len(s.b) == 0 {
-			s.fail("cut off")
+			s.fail("truncated nullable struct")
 			return
 		}
 		present := int8(s.b[0])
@@ -177,18 +177,18 @@ func (s *scanner) array(f *field) {
 	e := f.element
 	if e.kind == kindFixed {
 		if n > len(s.b)/int(e.size) {
-			s.fail("count beyond the end")
+			s.fail("array length exceeds the remaining bytes")
 			return
 		}
 		s.spend(n, int(f.size))
 		s.b = s.b[n*int(e.size):]
 		return
 	}
-	// Every other element takes at least a byte, so that the loop runs at most as often as the body
-	// has bytes. kmsg allocates the elements before it reads the first, which is why they are paid
-	// for here.
+	// Every other kind of element takes at least one byte, which bounds the loop by the size of the
+	// body. kmsg allocates all elements before it reads the first, so they are all accounted for
+	// here.
 	if n > len(s.b) {
-		s.fail("count beyond the end")
+		s.fail("array length exceeds the remaining bytes")
 		return
 	}
 	s.spend(n, int(f.size))
@@ -200,11 +200,11 @@ func (s *scanner) array(f *field) {
 	}
 }
 
-// tags walks the tags behind a record. Known ones must hold what they should.
+// tags walks the tagged fields that end a record, and validates the values of known tags.
 func (s *scanner) tags(known []tag) {
 	count := s.uvarint()
 	if int64(count)*2 > int64(len(s.b)) {
-		s.fail("tag count beyond the end")
+		s.fail("tag count exceeds the remaining bytes")
 		return
 	}
 	previous := int64(-1)
@@ -219,7 +219,7 @@ func (s *scanner) tags(known []tag) {
 		}
 		previous = int64(key)
 		if int64(size) > int64(len(s.b)) {
-			s.fail("tag beyond the end")
+			s.fail("tagged field exceeds the remaining bytes")
 			return
 		}
 		inside, rest := s.b[:size], s.b[size:]

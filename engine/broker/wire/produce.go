@@ -6,9 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AppendProduceResponse appends a whole Produce response frame of versions 3 to 13 to dst: what
-// AppendResponse appends, without the reflection and the allocations for each partition that kmsg
-// spends on finding out whether tags are set.
+// AppendProduceResponse appends a complete Produce response frame, versions 3 to 13, to dst. Its
+// output equals AppendResponse's, but it avoids the reflection and per-partition allocations with
+// which kmsg checks whether tagged fields are set.
 func AppendProduceResponse(dst []byte, correlation int32, resp *kmsg.ProduceResponse) []byte {
 	start := len(dst)
 	e := encoder{version: resp.Version, flexibleFrom: 9}

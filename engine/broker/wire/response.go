@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AppendResponse appends a whole response frame to dst: length, correlation id, the tags of
-// response header v1 where the body is flexible, body. ApiVersions always has response header v0,
-// because its client does not know yet what the server understands (KIP-511).
+// AppendResponse appends a complete response frame to dst: the length, the header and the body.
+// Flexible versions use response header v1, which has tagged fields. ApiVersions always uses header
+// v0, because the client does not know the server's versions yet (KIP-511).
 func AppendResponse(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	start := len(dst)
 	dst = appendResponseHeader(dst, correlation, resp.IsFlexible() && resp.Key() != KeyApiVersions)
@@ -19,7 +19,7 @@ func AppendResponse(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	return dst
 }
 
-// appendResponseHeader appends a length of zero, to be filled in, and the header.
+// appendResponseHeader appends a placeholder for the frame length, and the response header.
 func appendResponseHeader(dst []byte, correlation int32, tags bool) []byte {
 	dst = append(dst, 0, 0, 0, 0)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(correlation))
@@ -29,7 +29,7 @@ func appendResponseHeader(dst []byte, correlation int32, tags bool) []byte {
 	return dst
 }
 
-// ResponseLengthMax is the longest response that the length in front of it can tell.
+// ResponseLengthMax is the largest response length that a frame's length prefix can represent.
 const ResponseLengthMax = math.MaxInt32
 
 func checkResponseLength(n int64) error {

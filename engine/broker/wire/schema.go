@@ -5,7 +5,7 @@ package wire
 // Schema is the layout of one API's requests at every version.
 type Schema struct {
 	Key int16
-	// MaxVersion is the newest version that the schema, and kmsg, knows.
+	// MaxVersion is the newest version that the schema and kmsg support.
 	MaxVersion int16
 	// FirstFlexible is the first version with compact lengths and tags (KIP-482); 127 for none.
 	FirstFlexible int16
@@ -13,7 +13,7 @@ type Schema struct {
 	body record
 }
 
-// Flexible reports whether requests of that version have tags, in the header too.
+// Flexible reports whether requests of that version have tagged fields, in both header and body.
 func (s *Schema) Flexible(version int16) bool { return version >= s.FirstFlexible }
 
 // SchemaOf returns the layout of an API's requests, nil for a key that no client sends.
@@ -42,7 +42,7 @@ type record struct {
 	tags   []tag
 }
 
-// tag is a tag that kmsg decodes; it skips the others.
+// tag is a tagged field that kmsg decodes. kmsg skips all other tags.
 type tag struct {
 	key   uint32
 	field field
@@ -54,9 +54,9 @@ type field struct {
 	min, max int8
 	// nullableFrom is the first version in which a string may be null.
 	nullableFrom int8
-	// size is, for kindFixed, the bytes on the wire; for kindArray, the bytes of one decoded
-	// element; for kindNullableRecord and for strings held by pointer, the bytes that are allocated
-	// for it.
+	// size depends on the kind. For kindFixed it is the encoded size. For kindArray it is the size
+	// of one decoded element. For kindNullableRecord and for strings that kmsg holds by pointer, it
+	// is the size of the allocation.
 	size    uint16
 	element *field  // kindArray
 	record  *record // kindRecord, kindNullableRecord

@@ -27,7 +27,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// served are the keys that clients use: brokers and controllers among themselves use the others.
+// served lists the API keys that clients use. The other keys are only for traffic between brokers
+// and controllers.
 var served = []int16{
 	0, 1, 2, 3, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37,
 	38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 51, 55, 57, 60, 61, 64, 65, 66, 68, 69, 71, 72, 74, 75, 76, 77, 78, 79,
@@ -79,7 +80,7 @@ func main() {
 	fmt.Fprintf(&g.out, "}\n")
 	src, err := format.Source(g.out.Bytes())
 	if err == nil {
-		src, err = format.Source(src) // once more: one pass does not settle lines that it has just broken
+		src, err = format.Source(src) // a second pass, to format the lines that the first pass split
 	}
 	if err != nil {
 		os.Stdout.Write(g.out.Bytes())
@@ -180,11 +181,11 @@ func (g *generator) source(n ast.Node) string {
 	return b.String()
 }
 
-// tags writes the tags that a record knows.
+// tags writes a record's known tagged fields.
 func (g *generator) tags(s *ast.IfStmt, t reflect.Type) {
 	loop, ok := s.Body.List[0].(*ast.ForStmt)
 	if !ok {
-		return // internalReadTags: none is known
+		return // internalReadTags: the record has no known tags
 	}
 	for _, c := range loop.Body.List[0].(*ast.SwitchStmt).Body.List {
 		c := c.(*ast.CaseClause)
@@ -192,7 +193,7 @@ func (g *generator) tags(s *ast.IfStmt, t reflect.Type) {
 			continue
 		}
 		fmt.Fprintf(&g.out, "{key: %d, field: ", number(c.List[0]))
-		body := c.Body[1:] // after the reader of the tag's span
+		body := c.Body[1:] // skip the statement that creates the tag's reader
 		body = body[:len(body)-1]
 		hold := g.out
 		g.out = bytes.Buffer{}
@@ -214,8 +215,8 @@ func (g *generator) field(stmts []ast.Stmt, t reflect.Type, low, high int) {
 	fmt.Fprintf(&g.out, "},\n")
 }
 
-// value writes kind and details of what stmts decode. elem is empty for fields, or "array" for an
-// array's elements.
+// value writes the kind and details of the value that stmts decode. elem is empty for a field, and
+// "array" for an array element.
 func (g *generator) value(stmts []ast.Stmt, t reflect.Type, elem string) {
 	if i, ok := stmts[0].(*ast.IfStmt); ok { // a record that may be null: present := b.Int8()
 		if !strings.Contains(g.source(i.Cond), "present != -1") {
@@ -274,7 +275,7 @@ func (g *generator) text(stmts []ast.Stmt) {
 		}
 	}
 	if kind == "kindBytes" {
-		nullable = 0 // kmsg takes null for empty: bytes are not copied, so that is as safe
+		nullable = 0 // kmsg decodes null as empty, which is safe because bytes are not copied
 	}
 	fmt.Fprintf(&g.out, "kind: %s, nullableFrom: %d", kind, nullable)
 	if strings.Contains(g.source(stmts[0]), "*string") {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// mark has the partitions of a transaction told of its outcome.
+// mark queues the commit or abort markers for a transaction's partitions.
 func (s *Transactions) mark(t *transaction) {
 	t.left = t.partitions
 	if len(t.left) == 0 {
@@ -18,8 +18,8 @@ func (s *Transactions) mark(t *transaction) {
 	s.markers = append(s.markers, Markers{t.id, t.producer, t.epoch, t.state == PrepareCommit, t.version, t.left})
 }
 
-// Marked says that partitions of a transaction have their marker, or are no more. An answer to markers
-// of an earlier transaction is passed over.
+// Marked records that the given partitions have written the marker m, or no longer exist. It
+// ignores markers of an earlier transaction.
 func (s *Transactions) Marked(now Time, m *Markers, partitions []Partition) {
 	s.now = now
 	t := s.ids[m.ID]
@@ -34,16 +34,16 @@ func (s *Transactions) Marked(now Time, m *Markers, partitions []Partition) {
 
 func (s *Transactions) complete(t *transaction) { s.decide(t, 0, t.completed(), nil) }
 
-// Tick aborts what has taken longer than its timeout, and answers who has waited long enough. It
-// returns when the next one comes due on the monotonic clock, 0 for never.
+// Tick aborts the transactions that have timed out, and fails the delayed requests whose wait has
+// expired. It returns the next deadline on the monotonic clock, or 0 if there is none.
 func (s *Transactions) Tick(now Time) (wake time.Duration) {
 	s.now = now
 	var due []*transaction
-	for t := range s.lively {
+	for t := range s.active {
 		switch at := t.due(); {
 		case at == 0:
 			if !t.state.open() {
-				delete(s.lively, t)
+				delete(s.active, t)
 			}
 		case at <= now.Mono:
 			due = append(due, t)
@@ -58,7 +58,7 @@ func (s *Transactions) Tick(now Time) (wake time.Duration) {
 			t.delayed = t.delayed[1:]
 		}
 		if t.timesOut() && t.since+t.timeout <= now.Mono {
-			_ = s.fence(t) // it fails while there is no producer id, and is tried again
+			_ = s.fence(t) // fails only if no producer id is available; a later Tick retries
 		}
 		if at := t.due(); at > now.Mono && (wake == 0 || at < wake) {
 			wake = at
@@ -69,7 +69,7 @@ func (s *Transactions) Tick(now Time) (wake time.Duration) {
 
 func (t *transaction) timesOut() bool { return t.state == Ongoing && t.pending == nil }
 
-// due is when the transaction has to be looked at; 0: when something comes for it.
+// due returns the transaction's next deadline, or 0 if it has none.
 func (t *transaction) due() (at time.Duration) {
 	if t.timesOut() {
 		at = t.since + t.timeout
@@ -80,8 +80,8 @@ func (t *transaction) due() (at time.Duration) {
 	return at
 }
 
-// Expire forgets ids that nobody has used for long. It is called while the wall clock is known to be
-// right.
+// Expire deletes the ids that have been unused for Settings.Expiration. It must be called only
+// while the wall clock is trusted.
 func (s *Transactions) Expire(now Time) {
 	s.now = now
 	s.expireEvicted()
