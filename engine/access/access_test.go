@@ -77,7 +77,7 @@ func TestNamesAndPasswords(t *testing.T) {
 // What is taken for a password is what clients that normalise it send.
 func TestPasswordsStayAsTheyAre(t *testing.T) {
 	for r := rune(0); r < 0x300; r++ {
-		if !plainly(r) {
+		if !isSASLprepSafe(r) {
 			continue
 		}
 		text := "x" + string(r) + "x"
@@ -118,7 +118,7 @@ func TestNonceThatIsSaidTwice(t *testing.T) {
 }
 
 // proofOf is the client's proof, as RFC 5802 computes it.
-func proofOf(t *testing.T, password, said, salt string) string {
+func proofOf(t *testing.T, password, fields, salt string) string {
 	t.Helper()
 	s, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(salt, "s="))
 	if err != nil {
@@ -130,7 +130,7 @@ func proofOf(t *testing.T, password, said, salt string) string {
 	}
 	clientKey := mac(sha256.New, salted, "Client Key")
 	stored := sha256.Sum256(clientKey)
-	for i, b := range mac(sha256.New, stored[:], said) {
+	for i, b := range mac(sha256.New, stored[:], fields) {
 		clientKey[i] ^= b
 	}
 	return base64.StdEncoding.EncodeToString(clientKey)
@@ -189,7 +189,7 @@ func TestWhoLogsIn(t *testing.T) {
 			if (err == nil && who != nil && who.Name == c.name && u.Is(*who)) != c.ok || (who == nil) == c.ok {
 				t.Errorf("%s as %s with %q: %v %v", m, c.name, c.password, who, err)
 			}
-			if err != nil && (!IsRefusal(err) || strings.Contains(err.Error(), "no such user") != (c.name == "bert") || strings.Contains(err.Error(), "bert") || strings.Contains(err.Error(), "horse")) {
+			if err != nil && (!IsRefusal(err) || strings.Contains(err.Error(), "unknown user") != (c.name == "bert") || strings.Contains(err.Error(), "bert") || strings.Contains(err.Error(), "horse")) {
 				t.Errorf("%s: the log would say %v", m, err)
 			}
 		}
@@ -325,17 +325,17 @@ func TestGuessesAreNotComputed(t *testing.T) {
 	}
 	wrong := func() {
 		t.Helper()
-		for i := range wrongMax + 1 {
-			if err := guess("wrong horse"); errors.Is(err, errGuessed) != (i == wrongMax) {
+		for i := range failuresMax + 1 {
+			if err := guess("wrong horse"); errors.Is(err, errRateLimited) != (i == failuresMax) {
 				t.Errorf("guess %d: %v", i, err)
 			}
 		}
 	}
 	wrong()
-	if err := guess("correct horse"); !errors.Is(err, errGuessed) {
+	if err := guess("correct horse"); !errors.Is(err, errRateLimited) {
 		t.Errorf("a guesser is heard: %v", err)
 	}
-	u.guard.wrong = nil
+	u.limiter.failures = nil
 	if err := guess("correct horse"); err != nil {
 		t.Fatal(err)
 	}
@@ -350,20 +350,20 @@ func TestAccessTokens(t *testing.T) {
 	u, ends := New(new(Memory)), time.Unix(1_800_000_000, 0)
 	check := func(token string) (string, time.Time, error) {
 		if token != "good" {
-			return "", time.Time{}, errors.New("its time is over")
+			return "", time.Time{}, errors.New("token is expired")
 		}
 		return "anna", ends, nil
 	}
 	for message, want := range map[string]string{
 		"n,,\x01auth=Bearer good\x01\x01":                  "anna",
 		"n,a=anna,\x01auth=bearer good\x01trace=1\x01\x01": "anna",
-		"n,a=bert,\x01auth=Bearer good\x01\x01":            "wants to act for somebody else",
+		"n,a=bert,\x01auth=Bearer good\x01\x01":            "impersonation is not supported",
 		"n,,\x01auth=Bearer bad\x01\x01":                   "told",
-		"n,,\x01\x01":                                      "does not speak",
-		"n,,\x01auth=Basic good\x01\x01":                   "does not speak",
-		"y,,\x01auth=Bearer good\x01\x01":                  "does not speak",
-		"n,,\x01auth=Bearer good\x01":                      "does not speak",
-		"":                                                 "does not speak",
+		"n,,\x01\x01":                                      "malformed OAUTHBEARER message",
+		"n,,\x01auth=Basic good\x01\x01":                   "malformed OAUTHBEARER message",
+		"y,,\x01auth=Bearer good\x01\x01":                  "malformed OAUTHBEARER message",
+		"n,,\x01auth=Bearer good\x01":                      "malformed OAUTHBEARER message",
+		"":                                                 "malformed OAUTHBEARER message",
 	} {
 		l := u.BeginToken(check)
 		answer, who, err := l.Step([]byte(message))
@@ -374,7 +374,7 @@ func TestAccessTokens(t *testing.T) {
 			}
 		case want == "told":
 			_, again, aerr := l.Step([]byte{1})
-			if string(answer) != invalidToken || err != nil || who != nil || again != nil || !IsRefusal(aerr) || !strings.Contains(aerr.Error(), "time is over") {
+			if string(answer) != invalidToken || err != nil || who != nil || again != nil || !IsRefusal(aerr) || !strings.Contains(aerr.Error(), "is expired") {
 				t.Errorf("%q: %s %v, then %v", message, answer, err, aerr)
 			}
 		case !IsRefusal(err) || !strings.Contains(err.Error(), want):
@@ -414,7 +414,7 @@ func TestLoginsAreCheckedOneByOne(t *testing.T) {
 	check := func(string) (string, time.Time, error) {
 		if !at.TryLock() {
 			t.Error("two tokens are checked at once")
-			return "", time.Time{}, errNobody
+			return "", time.Time{}, errUnknownUser
 		}
 		defer at.Unlock()
 		for range 10 {

@@ -15,31 +15,31 @@ import (
 	"strings"
 )
 
-// The mechanisms, by their names in SASL.
+// SASL mechanism names.
 const (
 	ScramSHA256 = "SCRAM-SHA-256"
 	ScramSHA512 = "SCRAM-SHA-512"
 	Plain       = "PLAIN"
 )
 
-// Mechanisms are all that clients may log in with.
+// Mechanisms lists the password-based SASL mechanisms that Users.Begin accepts.
 var Mechanisms = []string{ScramSHA256, ScramSHA512, Plain}
 
-// Stored are the mechanisms for which a user has a credential. PLAIN is checked against one of
-// them.
+// Stored lists the mechanisms for which a user's credentials are stored. PLAIN has no credential of
+// its own: its password is checked against a SCRAM credential.
 var Stored = []string{ScramSHA256, ScramSHA512}
 
-// How often a password is hashed, as Kafka allows it (ScramMechanism, ScramControlManager).
+// The range of SCRAM iteration counts that Kafka allows (ScramMechanism, ScramControlManager).
 const (
 	IterationsMin = 4096
 	IterationsMax = 16384
 )
 
-// keysMax bounds salts and keys that clients send, in bytes.
+// keysMax is the maximum size in bytes of a salt or key that a client sends.
 const keysMax = 1024
 
-// Credential is what is known of a password (RFC 5802, 3). It does not let anybody log in, but
-// allows to guess passwords without asking a node.
+// Credential is the SCRAM credential that is stored in place of a password (RFC 5802, section 3).
+// It is not enough to log in, but it allows offline password guessing.
 type Credential struct {
 	Salt, StoredKey, ServerKey []byte
 	Iterations                 int
@@ -52,7 +52,7 @@ func hashOf(mechanism string) func() hash.Hash {
 	return sha256.New
 }
 
-// FromPassword makes a credential with a salt of its own.
+// FromPassword derives a credential from a password, with a new random salt.
 func FromPassword(mechanism, password string) (Credential, error) {
 	var random [17]byte
 	_, _ = rand.Read(random[:]) // never fails
@@ -64,9 +64,9 @@ func FromPassword(mechanism, password string) (Credential, error) {
 	return FromSalted(mechanism, salted, s, IterationsMin)
 }
 
-// salt has the form of the salts that Kafka's tools make (ScramFormatter.secureRandomBytes): a
-// number of 130 bits as text. The salt of a user is told to whoever asks, and must not tell who
-// made the user, or whether there is one.
+// salt formats random bytes like the salts of Kafka's tools (ScramFormatter.secureRandomBytes): a
+// 130-bit number as text. SCRAM sends the salt to unauthenticated clients, so its format must not
+// reveal which tool created the user, or whether the user exists.
 func salt(random []byte) []byte {
 	n := new(big.Int).SetBytes(random)
 	return []byte(n.Rsh(n, uint(len(random)*8-130)).Text(36))
@@ -77,8 +77,8 @@ func saltedPassword(mechanism, password string, salt []byte, iterations int) ([]
 	return pbkdf2.Key(h, password, salt, iterations, h().Size())
 }
 
-// FromSalted makes a credential of a password that somebody else has salted and hashed, as Kafka's
-// tools do.
+// FromSalted derives a credential from a password that the client has already salted and hashed, as
+// Kafka's tools do.
 func FromSalted(mechanism string, salted, salt []byte, iterations int) (Credential, error) {
 	h := hashOf(mechanism)
 	switch {
@@ -87,7 +87,7 @@ func FromSalted(mechanism string, salted, salt []byte, iterations int) (Credenti
 	case iterations > IterationsMax:
 		return Credential{}, fmt.Errorf("too many iterations: %d, want %d to %d", iterations, IterationsMin, IterationsMax)
 	case len(salted) != h().Size():
-		return Credential{}, fmt.Errorf("the salted password has %d bytes, and %s makes %d", len(salted), mechanism, h().Size())
+		return Credential{}, fmt.Errorf("the salted password has %d bytes, but %s requires %d", len(salted), mechanism, h().Size())
 	case len(salt) == 0 || len(salt) > keysMax:
 		return Credential{}, fmt.Errorf("the salt has %d bytes, want 1 to %d", len(salt), keysMax)
 	}
@@ -102,7 +102,8 @@ func mac(h func() hash.Hash, key []byte, message string) []byte {
 	return m.Sum(nil)
 }
 
-// matches tells whether a credential was made of a password. It takes its time.
+// matches reports whether the credential was derived from password. It runs PBKDF2, which is slow
+// by design.
 func (c Credential) matches(mechanism, password string) bool {
 	salted, err := saltedPassword(mechanism, password, c.Salt, c.Iterations)
 	if err != nil {
@@ -112,13 +113,13 @@ func (c Credential) matches(mechanism, password string) bool {
 	return err == nil && hmac.Equal(got.StoredKey, c.StoredKey)
 }
 
-// text is the credential as Kafka writes it (ScramCredentialUtils.credentialToString).
+// text encodes the credential in Kafka's format (ScramCredentialUtils.credentialToString).
 func (c Credential) text() string {
 	b := base64.StdEncoding.EncodeToString
 	return fmt.Sprintf("salt=%s,stored_key=%s,server_key=%s,iterations=%d", b(c.Salt), b(c.StoredKey), b(c.ServerKey), c.Iterations)
 }
 
-var errCredential = errors.New("credential is not understood")
+var errCredential = errors.New("malformed SCRAM credential")
 
 func parseCredential(text string) (c Credential, err error) {
 	for _, field := range strings.Split(text, ",") {
@@ -135,7 +136,7 @@ func parseCredential(text string) (c Credential, err error) {
 			c.Iterations, ferr = strconv.Atoi(value)
 		}
 		if ferr != nil {
-			return Credential{}, errCredential // without the value: it is a secret
+			return Credential{}, errCredential // omit the value: it is a secret
 		}
 	}
 	if len(c.Salt) == 0 || len(c.StoredKey) == 0 || len(c.ServerKey) == 0 || c.Iterations < IterationsMin {

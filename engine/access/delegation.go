@@ -14,21 +14,22 @@ import (
 	"time"
 )
 
-// Delegation is a token by which a program acts as its owner for a while, without the owner's password
-// (KIP-48). It is told once; what the tree keeps lets nobody log in without the cluster's key.
+// Delegation is a delegation token (KIP-48): it lets a program act as the token's owner for a
+// limited time, without the owner's password. The token's secret is not stored. The replicated tree
+// holds only a seed, which is useless without the cluster's key (DelegationRules.Key).
 type Delegation struct {
 	ID        string    `json:"-"`
-	Seed      string    `json:"seed"`           // from which the key makes the secret
-	Owner     string    `json:"owner"`          // names of principals such as User:anna
-	User      int64     `json:"user,omitempty"` // which user of that name: Client.created; 0: none, see Vouched
+	Seed      string    `json:"seed"`           // the secret is the HMAC of Seed
+	Owner     string    `json:"owner"`          // a principal, such as User:anna
+	User      int64     `json:"user,omitempty"` // the owner's Client.created; 0 if external (see Vouched)
 	Requester string    `json:"requester"`
 	Renewers  []string  `json:"renewers,omitempty"`
 	Issued    time.Time `json:"issued"`
-	Last      time.Time `json:"last"` // no renewal goes beyond
+	Last      time.Time `json:"last"` // maximum expiry time; renewals cannot exceed it
 	Expires   time.Time `json:"expires"`
 }
 
-// Of is the token with an owner.
+// Of returns a copy of the token with the given owner.
 func (d Delegation) Of(owner Client) Delegation {
 	d.Owner, d.User = userKind+owner.Name, owner.created
 	return d
@@ -38,50 +39,52 @@ func (d Delegation) owner() Client {
 	return Client{Name: strings.TrimPrefix(d.Owner, userKind), created: d.User, foreign: d.User == 0}
 }
 
-// userKind begins the principal of every user.
+// userKind is the prefix of every user principal.
 const userKind = "User:"
 
-// MayRenew tells whether somebody may renew the token, or end it.
+// MayRenew reports whether a client may renew or expire the token.
 func (d Delegation) MayRenew(who Client) bool {
 	return d.owner() == who || d.Owner != userKind+who.Name && d.Concerns(userKind+who.Name)
 }
 
-// Concerns tells whether a principal is named as the owner, or as one who may renew the token.
+// Concerns reports whether principal is the token's owner or one of its renewers.
 func (d Delegation) Concerns(principal string) bool {
 	return d.Owner == principal || slices.Contains(d.Renewers, principal)
 }
 
-func (d Delegation) over(now time.Time) bool { return d.Last.Before(now) || d.Expires.Before(now) }
+func (d Delegation) expired(now time.Time) bool { return d.Last.Before(now) || d.Expires.Before(now) }
 
-// DelegationRules are what the settings say (delegation.token.*).
+// DelegationRules holds the delegation.token.* settings.
 type DelegationRules struct {
-	Key  string        // the same on every node; empty: there are no tokens
-	Last time.Duration // how long a token may be renewed
-	Each time.Duration // how long it lasts without
+	Key  string        // HMAC key, the same on every node; empty disables tokens
+	Last time.Duration // maximum lifetime of a token, including renewals
+	Each time.Duration // time until a token expires unless it is renewed
 }
 
-// Errors of Delegations, which Kafka has numbers for.
+// Errors returned by Delegations. The Kafka server maps each to a Kafka error code.
 var (
-	ErrNoToken    = errors.New("there is no such token")
-	ErrNotRenewer = errors.New("the token is somebody else's")
-	ErrTokenOver  = errors.New("the token's time is over")
-	ErrManyTokens = errors.New("there are too many tokens already, or too many may renew this one")
+	ErrNoToken    = errors.New("delegation token not found")
+	ErrNotRenewer = errors.New("the client is neither the owner nor a renewer of the delegation token")
+	ErrTokenOver  = errors.New("delegation token has expired")
+	ErrManyTokens = errors.New("too many delegation tokens exist, or this token has too many renewers")
 )
 
-// Whoever logs in may make tokens, which each node keeps in memory.
+// Limits on delegation tokens. Any authenticated client may create tokens, and every node keeps all
+// of them in memory.
 const (
-	delegationsMax     = 10_000 // in a cluster
-	delegationsEachMax = 1000   // that one client has made
+	delegationsMax     = 10_000 // per cluster
+	delegationsEachMax = 1000   // per requester
 	delegationBytesMax = 4 << 10
 )
 
-// Delegations are the tokens of the cluster. Its methods may be called from any goroutine.
+// Delegations stores the cluster's delegation tokens. It is safe for concurrent use.
 type Delegations struct {
 	tree  Tree
 	rules DelegationRules
 }
 
-// NewDelegations gives the tokens in a tree; nil: the rules want none.
+// NewDelegations returns a token store backed by tree. It returns nil if rules has no key, which
+// means that delegation tokens are disabled.
 func NewDelegations(tree Tree, rules DelegationRules) *Delegations {
 	if rules.Key == "" {
 		return nil
@@ -89,14 +92,14 @@ func NewDelegations(tree Tree, rules DelegationRules) *Delegations {
 	return &Delegations{tree, rules}
 }
 
-// Secret is the token itself, as its owner's program is told it.
+// Secret returns the token's HMAC, which a client presents as its password.
 func (d *Delegations) Secret(t Delegation) []byte {
 	m := hmac.New(sha512.New, []byte(d.rules.Key))
 	m.Write([]byte(t.Seed))
 	return m.Sum(nil)
 }
 
-// idOf is the name of a token, which follows from the secret and tells nothing of it.
+// idOf derives a token's id from its secret. The id reveals nothing about the secret.
 func idOf(secret []byte) string {
 	sum := sha512.Sum512(secret)
 	return base64.RawURLEncoding.EncodeToString(sum[:16])
@@ -114,10 +117,10 @@ func (d *Delegations) get(id string) (t Delegation, e Entry, ok bool) {
 	return t, e, true
 }
 
-// All are the tokens whose time is not over, by their ids.
+// All returns the unexpired tokens, sorted by id.
 func (d *Delegations) All(now time.Time) (list []Delegation) {
 	for _, id := range d.tree.Keys() {
-		if t, _, ok := d.get(id); ok && !t.over(now) {
+		if t, _, ok := d.get(id); ok && !t.expired(now) {
 			list = append(list, t)
 		}
 	}
@@ -136,13 +139,14 @@ func (d *Delegations) put(ctx context.Context, t Delegation, was *Entry) error {
 	return d.tree.Put(ctx, t.ID, data, was)
 }
 
-// Create makes a token. Those whose time is over make room.
+// Create creates a token whose maximum lifetime is last. If the number of tokens is near a limit,
+// it first deletes the expired tokens.
 func (d *Delegations) Create(ctx context.Context, t Delegation, last time.Duration, now time.Time) (Delegation, error) {
-	if ids := d.tree.Keys(); len(ids) >= delegationsEachMax { // else nobody has so many
+	if ids := d.tree.Keys(); len(ids) >= delegationsEachMax { // with fewer, no limit can be reached
 		all, own := 0, 0
 		for _, id := range ids {
 			other, e, ok := d.get(id)
-			if ok && other.over(now) && d.tree.Put(ctx, id, nil, &e) == nil {
+			if ok && other.expired(now) && d.tree.Put(ctx, id, nil, &e) == nil {
 				continue
 			}
 			if all++; other.Requester == t.Requester {
@@ -162,21 +166,22 @@ func (d *Delegations) Create(ctx context.Context, t Delegation, last time.Durati
 	return t, d.put(ctx, t, nil)
 }
 
-// sweep deletes a token whose time is over.
+// sweep deletes a token if it has expired, and reports whether it did.
 func (d *Delegations) sweep(ctx context.Context, id string, now time.Time) bool {
 	t, e, ok := d.get(id)
-	return ok && t.over(now) && d.tree.Put(ctx, id, nil, &e) == nil
+	return ok && t.expired(now) && d.tree.Put(ctx, id, nil, &e) == nil
 }
 
-// Sweep deletes the tokens whose time is over.
+// Sweep deletes all expired tokens.
 func (d *Delegations) Sweep(ctx context.Context, now time.Time) {
 	for _, id := range d.tree.Keys() {
 		d.sweep(ctx, id, now)
 	}
 }
 
-// Renew has a token last longer, or end: at once where ends is below 0. Whoever asks shows
-// the token.
+// Renew sets the expiry time of the token with the given secret to now plus period, and returns the
+// new expiry time. It serves RenewDelegationToken and, if ends is true, ExpireDelegationToken. If
+// ends is true and period is negative, the token is deleted immediately.
 func (d *Delegations) Renew(ctx context.Context, secret []byte, who Client, period time.Duration, ends bool, now time.Time) (time.Time, error) {
 	for {
 		t, was, found := d.get(idOf(secret))
@@ -184,14 +189,14 @@ func (d *Delegations) Renew(ctx context.Context, secret []byte, who Client, peri
 		switch {
 		case !found:
 			return now, ErrNoToken
-		case !ends && t.over(now):
+		case !ends && t.expired(now):
 			return now, ErrTokenOver
 		case !t.MayRenew(who):
 			return now, ErrNotRenewer
 		case ends && period < 0:
 			t.Expires = now
 			err = d.tree.Put(ctx, t.ID, nil, &was)
-		case t.over(now):
+		case t.expired(now):
 			return now, ErrTokenOver
 		default:
 			if !ends && (period <= 0 || period > d.rules.Each) {
@@ -208,10 +213,10 @@ func (d *Delegations) Renew(ctx context.Context, secret []byte, who Client, peri
 	}
 }
 
-// credential is what a login with a token is checked against.
+// credential returns the SCRAM credential against which a login with the token is checked.
 func (d *Delegations) credential(id, mechanism string, now time.Time) (c Credential, t Delegation, ok bool) {
 	t, _, ok = d.get(id)
-	if !ok || t.over(now) {
+	if !ok || t.expired(now) {
 		return c, t, false
 	}
 	c, err := FromPassword(mechanism, base64.StdEncoding.EncodeToString(d.Secret(t)))

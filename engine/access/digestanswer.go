@@ -8,21 +8,21 @@ import (
 	"strings"
 )
 
-// DigestAnswer is the side of a ZooKeeper client in a login by DIGEST-MD5 (RFC 2831, 2.1).
+// DigestAnswer is the client side of a DIGEST-MD5 login to ZooKeeper (RFC 2831, section 2.1).
 type DigestAnswer struct {
 	proof func(method string) string
 }
 
-// AnswerDigestMD5 answers the challenge of a server.
+// AnswerDigestMD5 computes the client's response to a server's challenge.
 func AnswerDigestMD5(challenge []byte, name, password string) (*DigestAnswer, []byte, error) {
-	said, err := parseDirectives(string(challenge))
-	if err != nil || said["nonce"] == "" {
-		return nil, nil, errors.New("the server does not speak DIGEST-MD5")
+	fields, err := parseDirectives(string(challenge))
+	if err != nil || fields["nonce"] == "" {
+		return nil, nil, errors.New("the server sent a malformed DIGEST-MD5 challenge")
 	}
-	if said["realm"] != digestRealm {
-		return nil, nil, fmt.Errorf("the server is for %q, and not for ZooKeeper", said["realm"])
+	if fields["realm"] != digestRealm {
+		return nil, nil, fmt.Errorf("the server's DIGEST-MD5 realm is %q, which is not ZooKeeper's realm", fields["realm"])
 	}
-	nonce, own := said["nonce"], rand.Text()
+	nonce, own := fields["nonce"], rand.Text()
 	session := hashed(string(digestSecret(name, password)) + ":" + nonce + ":" + own)
 	a := &DigestAnswer{func(method string) string {
 		return hashed(session + ":" + nonce + ":00000001:" + own + ":auth:" + hashed(method+":"+digestURI))
@@ -32,7 +32,7 @@ func AnswerDigestMD5(challenge []byte, name, password string) (*DigestAnswer, []
 		escape(name), digestRealm, escape(nonce), own, digestURI, a.proof("AUTHENTICATE")), nil
 }
 
-// Check tells whether the server, by its last message, knows the password too.
+// Check reports whether the server's final message proves that the server knows the password.
 func (a *DigestAnswer) Check(last []byte) bool {
 	return subtle.ConstantTimeCompare(last, []byte("rspauth="+a.proof(""))) == 1
 }

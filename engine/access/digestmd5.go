@@ -13,33 +13,33 @@ import (
 	"time"
 )
 
-// DigestMD5 is the mechanism that ZooKeeper's clients log in with (RFC 2831). What is kept for it
-// serves anybody as well as the password does, and passwords are quickly guessed from it: only users
-// who are to log in there have it.
+// DigestMD5 is the SASL mechanism that ZooKeeper clients use (RFC 2831). Its stored hash is enough
+// to log in, and passwords are cheap to guess from it. The hash is therefore stored only for users
+// who are explicitly enabled for ZooKeeper.
 const DigestMD5 = "DIGEST-MD5"
 
-// What ZooKeeper's servers call themselves (ZooKeeperSaslServer).
+// The realm and digest URI that ZooKeeper servers use (ZooKeeperSaslServer).
 const (
 	digestRealm = "zk-sasl-md5"
 	digestURI   = "zookeeper/" + digestRealm
 )
 
-// WithZooKeeper is the user with a login for ZooKeeper's clients.
+// WithZooKeeper returns a copy of the user with a DIGEST-MD5 credential for ZooKeeper clients.
 func (u User) WithZooKeeper(password string) User {
 	return u.with(DigestMD5, hex.EncodeToString(digestSecret(u.Name, password)))
 }
 
-// ZooKeeper tells whether the user can log in as a client of ZooKeeper.
+// ZooKeeper reports whether the user has a DIGEST-MD5 credential for ZooKeeper clients.
 func (u User) ZooKeeper() bool { return u.config[DigestMD5] != "" }
 
-// digestSecret is the hash that both sides know.
+// digestSecret returns the hash of name, realm and password that client and server share.
 func digestSecret(name, password string) []byte {
 	sum := md5.Sum([]byte(latin(name) + ":" + digestRealm + ":" + latin(password)))
 	return sum[:]
 }
 
-// latin writes a text in ISO 8859-1 if it can be, as the RFC wants it hashed (2.1.2.1), and in UTF-8
-// otherwise.
+// latin encodes text in ISO 8859-1 if possible and in UTF-8 otherwise, as RFC 2831, section
+// 2.1.2.1, requires for hashing.
 func latin(text string) string {
 	b := make([]byte, 0, len(text))
 	for _, r := range text {
@@ -51,31 +51,33 @@ func latin(text string) string {
 	return string(b)
 }
 
-// DigestLogin is one attempt to log in by DIGEST-MD5. It belongs to one goroutine.
+// DigestLogin is the server side of one DIGEST-MD5 login. It is not safe for concurrent use.
 type DigestLogin struct {
 	users     *Users
 	passwords map[string]string
 	from      netip.Addr
 	now       time.Duration
-	nonce     string // of the server; empty before the first message
+	nonce     string // the server's nonce; empty before the first message
 	over      bool
 }
 
-// BeginDigestMD5 begins a login of a client at an address, at a time on a clock that only runs
-// forward. Passwords are those of others than the cluster's users, by name; they count first.
+// BeginDigestMD5 starts a login for a client at the address from; now is monotonic time. passwords
+// maps the names of externally configured users to their passwords. These users take precedence
+// over the cluster's own users.
 func (u *Users) BeginDigestMD5(from netip.Addr, now time.Duration, passwords map[string]string) *DigestLogin {
 	return &DigestLogin{users: u, passwords: passwords, from: from, now: now}
 }
 
-var errOutOfTurn = refuse("a message of DIGEST-MD5 out of turn")
+var errUnexpectedMessage = refuse("unexpected DIGEST-MD5 message at this step of the login")
 
-// Step is Login.Step. One who is no user of the cluster is a client for whom the operator vouches.
+// Step works like Login.Step. A user from the passwords map is returned as an external client (see
+// Vouched).
 func (l *DigestLogin) Step(message []byte) (answer []byte, who *Client, err error) {
 	switch {
 	case l.over, l.nonce == "" && len(message) > 0:
-		return nil, nil, errOutOfTurn
+		return nil, nil, errUnexpectedMessage
 	case len(message) > MessageMax:
-		return nil, nil, refuse("a message of %d bytes", len(message))
+		return nil, nil, refuse("SASL message of %d bytes is too large", len(message))
 	case l.nonce == "":
 		random := make([]byte, 24)
 		_, _ = rand.Read(random) // never fails
@@ -83,53 +85,54 @@ func (l *DigestLogin) Step(message []byte) (answer []byte, who *Client, err erro
 		return []byte(`realm="` + digestRealm + `",nonce="` + l.nonce + `",charset=utf-8,algorithm=md5-sess`), nil, nil
 	}
 	l.over = true
-	said, err := parseDirectives(string(message))
+	fields, err := parseDirectives(string(message))
 	if err != nil {
 		return nil, nil, &Refusal{err}
 	}
-	name := said["username"]
-	if !l.users.guard.admits(name, l.from, l.now) {
-		return nil, nil, errGuessed
+	name := fields["username"]
+	if !l.users.limiter.admits(name, l.from, l.now) {
+		return nil, nil, errRateLimited
 	}
-	answer, who, err = l.judge(name, said)
-	l.users.guard.tell(name, l.from, err == nil, l.now)
+	answer, who, err = l.verify(name, fields)
+	l.users.limiter.record(name, l.from, err == nil, l.now)
 	return answer, who, err
 }
 
-func (l *DigestLogin) judge(name string, said map[string]string) ([]byte, *Client, error) {
-	qop := said["qop"]
+func (l *DigestLogin) verify(name string, fields map[string]string) ([]byte, *Client, error) {
+	qop := fields["qop"]
 	if qop == "" {
 		qop = "auth"
 	}
 	switch {
-	case said["nonce"] != l.nonce || said["nc"] != "00000001" || said["cnonce"] == "":
-		return nil, nil, refuse("the client answers another question than this one")
-	case said["realm"] != digestRealm || !strings.EqualFold(said["digest-uri"], digestURI):
-		return nil, nil, refuse("the client wants to log in to something else than ZooKeeper")
+	case fields["nonce"] != l.nonce || fields["nc"] != "00000001" || fields["cnonce"] == "":
+		return nil, nil, refuse("DIGEST-MD5 response has a wrong nonce or nonce count, or no cnonce")
+	case fields["realm"] != digestRealm || !strings.EqualFold(fields["digest-uri"], digestURI):
+		return nil, nil, refuse("DIGEST-MD5 response has a realm or digest-uri other than ZooKeeper's")
 	case qop != "auth":
-		return nil, nil, refuse("the client wants its requests signed or encrypted by SASL: use TLS")
-	case said["authzid"] != "" && said["authzid"] != name:
-		return nil, nil, errActing
+		return nil, nil, refuse("SASL signing and encryption (qop other than auth) are not supported: use TLS")
+	case fields["authzid"] != "" && fields["authzid"] != name:
+		return nil, nil, errImpersonation
 	}
 	secret, who := l.secret(name)
-	session := string(secret) + ":" + l.nonce + ":" + said["cnonce"]
-	if said["authzid"] != "" {
-		session += ":" + said["authzid"]
+	session := string(secret) + ":" + l.nonce + ":" + fields["cnonce"]
+	if fields["authzid"] != "" {
+		session += ":" + fields["authzid"]
 	}
 	proof := func(method string) string {
-		return hashed(hashed(session) + ":" + l.nonce + ":00000001:" + said["cnonce"] + ":auth:" + hashed(method+":"+said["digest-uri"]))
+		return hashed(hashed(session) + ":" + l.nonce + ":00000001:" + fields["cnonce"] + ":auth:" + hashed(method+":"+fields["digest-uri"]))
 	}
-	ok := subtle.ConstantTimeCompare([]byte(proof("AUTHENTICATE")), []byte(said["response"])) == 1
+	ok := subtle.ConstantTimeCompare([]byte(proof("AUTHENTICATE")), []byte(fields["response"])) == 1
 	switch {
 	case who == nil:
-		return nil, nil, errNobody
+		return nil, nil, errUnknownUser
 	case !ok:
 		return nil, nil, refuse("wrong password for user %q", name)
 	}
 	return []byte("rspauth=" + proof("")), who, nil
 }
 
-// secret is the hash of who may log in under a name, or one that fits nobody.
+// secret returns the password hash and the identity of the named user. For an unknown user it
+// returns a decoy hash that matches no password, and a nil client.
 func (l *DigestLogin) secret(name string) ([]byte, *Client) {
 	if password, ok := l.passwords[name]; ok {
 		who := Vouched(name)
@@ -148,9 +151,10 @@ func hashed(text string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-var errDirectives = errors.New("the client does not speak DIGEST-MD5")
+var errDirectives = errors.New("malformed DIGEST-MD5 message")
 
-// parseDirectives reads name=value and name="value" with commas between them (RFC 2831, 7.1).
+// parseDirectives parses a comma-separated list of name=value and name="value" pairs (RFC 2831,
+// section 7.1).
 func parseDirectives(text string) (map[string]string, error) {
 	all := map[string]string{}
 	for text = strings.TrimLeft(text, " \t\r\n,"); text != ""; text = strings.TrimLeft(text, " \t\r\n,") {
@@ -182,6 +186,6 @@ func parseDirectives(text string) (map[string]string, error) {
 	return all, nil
 }
 
-// IsUser tells whether the client is one of the cluster's users, and not one for whom somebody else
-// vouches.
+// IsUser reports whether the client is one of the cluster's own users, as opposed to an external
+// client (see Vouched).
 func (c Client) IsUser() bool { return !c.foreign }

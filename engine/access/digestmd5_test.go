@@ -9,14 +9,14 @@ import (
 
 // The example of RFC 2831, 4, whose server is another one.
 func TestDigestOfTheRFC(t *testing.T) {
-	said, err := parseDirectives(`charset=utf-8,username="chris",realm="elwood.innosoft.com",nonce="OA6MG9tEQGm2hh",nc=00000001,` +
+	fields, err := parseDirectives(`charset=utf-8,username="chris",realm="elwood.innosoft.com",nonce="OA6MG9tEQGm2hh",nc=00000001,` +
 		`cnonce="OA6MHXh6VqTrRk",digest-uri="imap/elwood.innosoft.com",response=d388dad90d4bbd760a152321f2143af7,qop=auth`)
-	if err != nil || said["username"] != "chris" || said["response"] != "d388dad90d4bbd760a152321f2143af7" || len(said) != 9 {
-		t.Fatalf("%v %v", said, err)
+	if err != nil || fields["username"] != "chris" || fields["response"] != "d388dad90d4bbd760a152321f2143af7" || len(fields) != 9 {
+		t.Fatalf("%v %v", fields, err)
 	}
 	for _, bad := range []string{"x", `a="b`, `a=b,a=c`, `a="\`, `a=b,"`} {
-		if said, err := parseDirectives(bad); err == nil {
-			t.Errorf("%q is %v", bad, said)
+		if fields, err := parseDirectives(bad); err == nil {
+			t.Errorf("%q is %v", bad, fields)
 		}
 	}
 }
@@ -66,19 +66,19 @@ func TestWhoLogsInToZooKeeper(t *testing.T) {
 		if err != nil && (!IsRefusal(err) || strings.Contains(err.Error(), c.password) && c.password != "" || strings.Contains(err.Error(), "nobody")) {
 			t.Errorf("the log would say %v", err)
 		}
-		if _, _, err := l.Step(nil); !errors.Is(err, errOutOfTurn) {
+		if _, _, err := l.Step(nil); !errors.Is(err, errUnexpectedMessage) {
 			t.Errorf("one more message: %v", err)
 		}
 	}
-	for range wrongMax {
+	for range failuresMax {
 		l := u.BeginDigestMD5(from, 0, nil)
 		question, _, _ := l.Step(nil)
 		_, _, _ = l.Step([]byte(answerTo(string(question), "anna", "guess", "")))
 	}
 	l := u.BeginDigestMD5(from, 0, others)
 	question, _, _ := l.Step(nil)
-	if _, _, err := l.Step([]byte(answerTo(string(question), "eve", "guess", ""))); !errors.Is(err, errGuessed) {
-		t.Errorf("after %d wrong passwords: %v", wrongMax, err)
+	if _, _, err := l.Step([]byte(answerTo(string(question), "eve", "guess", ""))); !errors.Is(err, errRateLimited) {
+		t.Errorf("after %d wrong passwords: %v", failuresMax, err)
 	}
 	if l := u.BeginDigestMD5(from, 0, others); true {
 		if _, _, err := l.Step([]byte("username=x")); !IsRefusal(err) {

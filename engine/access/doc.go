@@ -1,19 +1,21 @@
-// Package access knows who a client is: the users, what they log in with, and the exchange of
-// messages by which a client proves that it is one of them (SASL).
+// Package access authenticates clients. It manages users and their credentials, and implements the
+// SASL mechanisms.
 //
-// It exists so that Kafka's clients, and later ZooKeeper's, log in as the same users. It keeps no
-// state of its own: users live in the replicated tree, and every question looks there, so that a
-// deleted user or a changed password counts at once on each node that has applied the change.
+// Kafka clients, ZooKeeper clients and HTTP clients all log in as the same users. Users are stored
+// in the replicated tree and every lookup reads the tree, so a deleted user or a changed password
+// takes effect on a node as soon as that node has applied the change. Only the login rate limiter
+// and a cache of verified passwords are local to a node.
 //
-// The package has no goroutine. It must not import a wing, and must not log: nothing that a client
-// sends before it has logged in may reach a log but by way of a Refusal, which holds no secret.
+// The package starts no goroutine. It must not import the broker or the ensemble, and must not log.
+// Data from an unauthenticated client may reach the log only in a Refusal, which holds no secret.
 //
-//   - credential.go: what is stored instead of a password, as Kafka computes and writes it
-//   - user.go: a user, and which names and passwords are taken
-//   - users.go: the users in the tree
-//   - login.go: one login: SCRAM (RFC 5802, RFC 7677) and PLAIN (RFC 4616)
-//   - digestmd5.go: the login of ZooKeeper's clients (RFC 2831)
-//   - oauth.go: logins by access tokens (RFC 7628); package bearer checks them
-//   - delegation.go: tokens by which a program acts for its owner
-//   - guard.go: whose attempts to log in are heard
+//   - credential.go: SCRAM credentials, computed and encoded as Kafka does
+//   - user.go: a user, and the rules for names and passwords
+//   - users.go: the user store in the replicated tree
+//   - login.go, scram.go: SCRAM (RFC 5802, RFC 7677) and PLAIN (RFC 4616)
+//   - digestmd5.go, digestanswer.go: DIGEST-MD5 for ZooKeeper (RFC 2831), server and client side
+//   - oauth.go: OAUTHBEARER (RFC 7628); package bearer validates the tokens
+//   - passwords.go: HTTP Basic authentication (RFC 7617)
+//   - delegation.go: delegation tokens (KIP-48)
+//   - loginlimiter.go: the rate limit on failed logins
 package access

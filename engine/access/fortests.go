@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// Memory is a Tree for tests.
+// Memory is an in-memory Tree for tests.
 type Memory struct {
 	mu      sync.Mutex // protects the fields below
 	entries map[string]Entry

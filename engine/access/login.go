@@ -9,51 +9,53 @@ import (
 	"time"
 )
 
-// MessageMax is the longest message of a login, in bytes.
-const MessageMax = 20 << 10 // an access token may be long
+// MessageMax is the maximum size of a SASL message, in bytes.
+const MessageMax = 20 << 10 // access tokens can be long
 
-// Refusal is why somebody could not log in, for the log: it holds neither a password nor what was
-// given for a name of nobody, which may be a password in the wrong place. Clients are told nothing
-// of it.
+// Refusal is the reason for a failed login. It is meant for the log and is never sent to the
+// client. It contains no password and no unknown user name, because an unknown name may be a
+// password typed into the wrong field.
 type Refusal struct{ Reason error }
 
-// Error says why.
+// Error returns the reason for the refusal.
 func (r *Refusal) Error() string { return r.Reason.Error() }
 
 func refuse(format string, args ...any) error { return &Refusal{fmt.Errorf(format, args...)} }
 
-// Login is one attempt to log in. It belongs to one goroutine.
+// Login is the server side of one SASL login. It is not safe for concurrent use.
 type Login struct {
 	Mechanism string
-	// Ends is when a login ends that is complete; zero: never.
+	// Ends is the time at which a completed login expires. Zero means never.
 	Ends time.Time
-	// ByToken: the client logs in with a delegation token. Now is the time for its end; whoever
-	// serves such tokens sets it before the first step.
+	// ByToken reports that the client logs in with a delegation token. Now is the wall-clock time
+	// against which the token's expiry is checked. A server that accepts delegation tokens sets Now
+	// before the first Step.
 	ByToken bool
 	Now     time.Time
 
 	users *Users
 	from  netip.Addr
 	now   time.Duration
-	asked string    // the name that the client has given; it may be nobody's
+	asked string    // the user name that the client sent; the user may not exist
 	scram *exchange // nil before the first message, and with PLAIN
-	known bool      // the name is a user's
+	known bool      // the user exists
 	who   Client
 
-	check   TokenCheck // of OAuthBearer, and
-	refused error      // why its token does not count
+	check   TokenCheck // validates the token of an OAUTHBEARER login
+	refused error      // why the OAUTHBEARER token was rejected
 }
 
-// Begin begins a login of a client at an address, at a time on a clock that only runs forward. The
-// mechanism is one of Mechanisms.
+// Begin starts a login for a client at the address from; now is monotonic time. mechanism must be
+// one of Mechanisms.
 func (u *Users) Begin(mechanism string, from netip.Addr, now time.Duration) (*Login, error) {
 	if !slices.Contains(Mechanisms, mechanism) {
-		return nil, refuse("mechanism %q is not served", mechanism)
+		return nil, refuse("SASL mechanism %q is not supported", mechanism)
 	}
 	return &Login{Mechanism: mechanism, users: u, from: from, now: now}, nil
 }
 
-// credential is the user's, or one that nobody's password fits.
+// credential returns the credential of the named user or delegation token. If there is none, it
+// returns a decoy that matches no password.
 func (l *Login) credential(mechanism, name string) Credential {
 	if l.scram != nil && l.scram.token {
 		if l.users.Tokens != nil {
@@ -77,25 +79,25 @@ func (l *Login) credential(mechanism, name string) Credential {
 	return l.users.decoyFor(mechanism, name)
 }
 
-// Step takes a message of the client and gives the answer. The login is complete when it returns
-// who the client is, and over when it returns an error, a *Refusal.
+// Step processes one message from the client and returns the response. The login has succeeded when
+// who is not nil. It has failed when err is not nil; err is then a *Refusal.
 func (l *Login) Step(message []byte) (answer []byte, who *Client, err error) {
 	answer, who, err = l.step(message)
-	if l.asked != "" && (who != nil || err != nil) && !errors.Is(err, errGuessed) {
-		l.users.guard.tell(l.asked, l.from, err == nil, l.now)
+	if l.asked != "" && (who != nil || err != nil) && !errors.Is(err, errRateLimited) {
+		l.users.limiter.record(l.asked, l.from, err == nil, l.now)
 	}
 	return answer, who, err
 }
 
-// heard tells whether anything is computed for somebody.
-func (l *Login) heard(name string) bool {
+// admit records the user name and reports whether the rate limiter allows the attempt.
+func (l *Login) admit(name string) bool {
 	l.asked = name
-	return l.users.guard.admits(name, l.from, l.now)
+	return l.users.limiter.admits(name, l.from, l.now)
 }
 
 func (l *Login) step(message []byte) (answer []byte, who *Client, err error) {
 	if len(message) > MessageMax {
-		return nil, nil, refuse("a message of %d bytes", len(message))
+		return nil, nil, refuse("SASL message of %d bytes is too large", len(message))
 	}
 	switch {
 	case l.Mechanism == OAuthBearer:
@@ -109,10 +111,10 @@ func (l *Login) step(message []byte) (answer []byte, who *Client, err error) {
 			return nil, nil, refuse("%s: %w", l.Mechanism, err)
 		}
 		if as != "" && as != name {
-			return nil, nil, errActing
+			return nil, nil, errImpersonation
 		}
-		if !l.heard(name) {
-			return nil, nil, errGuessed
+		if !l.admit(name) {
+			return nil, nil, errRateLimited
 		}
 		return []byte(l.scram.challenge(nonce, l.credential(l.Mechanism, name))), nil, nil
 	}
@@ -121,7 +123,7 @@ func (l *Login) step(message []byte) (answer []byte, who *Client, err error) {
 	case err != nil:
 		return nil, nil, refuse("%s: %w", l.Mechanism, err)
 	case !l.known:
-		return nil, nil, errNobody
+		return nil, nil, errUnknownUser
 	case !ok:
 		l.Ends = time.Time{}
 		return nil, nil, refuse("wrong password for user %q", l.who.Name)
@@ -130,26 +132,26 @@ func (l *Login) step(message []byte) (answer []byte, who *Client, err error) {
 }
 
 var (
-	errNobody = refuse("no such user, or none with that mechanism")
-	errActing = refuse("a client wants to act for somebody else")
-	// errGuessed: nothing was computed.
-	errGuessed = refuse("too many wrong passwords have come from that address lately")
+	errUnknownUser   = refuse("unknown user, or the user has no credential for this mechanism")
+	errImpersonation = refuse("the authorization id differs from the user name: impersonation is not supported")
+	// errRateLimited means that the attempt was rejected without checking the password.
+	errRateLimited = refuse("too many recent failed logins from this address; try again later")
 )
 
-// plain checks a name and a password (RFC 4616). Both cost the same whether or not there is such a
-// user.
+// plain checks a PLAIN message (RFC 4616). The check takes the same time whether or not the user
+// exists.
 func (l *Login) plain(message string) ([]byte, *Client, error) {
 	f := strings.Split(message, "\x00")
 	if len(f) != 3 {
-		return nil, nil, refuse("the client does not speak PLAIN")
+		return nil, nil, refuse("malformed PLAIN message")
 	}
 	as, name, password := f[0], f[1], f[2]
 	if as != "" && as != name {
-		return nil, nil, errActing
+		return nil, nil, errImpersonation
 	}
 	l.asked = name
-	if !l.users.guard.admitsPassword(name, password, l.from, l.now) {
-		return nil, nil, errGuessed
+	if !l.users.limiter.admitsPassword(name, password, l.from, l.now) {
+		return nil, nil, errRateLimited
 	}
 	mechanism := ScramSHA256
 	if user, ok := l.users.Find(name); ok && !slices.Contains(user.Mechanisms(), mechanism) {
@@ -161,15 +163,15 @@ func (l *Login) plain(message string) ([]byte, *Client, error) {
 	l.users.hashing.Unlock()
 	switch {
 	case !l.known:
-		return nil, nil, errNobody
+		return nil, nil, errUnknownUser
 	case !matches:
 		return nil, nil, refuse("wrong password for user %q", name)
 	}
-	l.users.guard.wasRight(name, password, l.from, l.now)
+	l.users.limiter.recordPassword(name, password, l.from, l.now)
 	return []byte{}, &l.who, nil
 }
 
-// IsRefusal tells whether an error is about who the client is.
+// IsRefusal reports whether err is an authentication failure, that is, a *Refusal.
 func IsRefusal(err error) bool {
 	r := (*Refusal)(nil)
 	return errors.As(err, &r)

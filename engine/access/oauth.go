@@ -5,20 +5,21 @@ import (
 	"time"
 )
 
-// OAuthBearer is the mechanism by which clients log in with access tokens (RFC 7628).
+// OAuthBearer is the SASL mechanism for OAuth 2.0 access tokens (RFC 7628).
 const OAuthBearer = "OAUTHBEARER"
 
-// TokenCheck says whose an access token is, and when it ends. Its error holds nothing of the token.
+// TokenCheck validates an access token and returns its user name and expiry time. Its error must
+// not contain any part of the token.
 type TokenCheck func(token string) (name string, ends time.Time, err error)
 
-// BeginToken begins a login by an access token. Whoever vouches for the token vouches for its user, who
-// need not be known here.
+// BeginToken starts an OAUTHBEARER login. The token's issuer is trusted to identify the user, so
+// the user need not exist in the cluster.
 func (u *Users) BeginToken(check TokenCheck) *Login {
 	return &Login{Mechanism: OAuthBearer, users: u, check: check}
 }
 
-// invalidToken is what a client is told whose token does not count. It then says one byte more, and
-// learns that it is not let in (RFC 7628, 3.2.3).
+// invalidToken is the response to a rejected token. The client acknowledges it with a one-byte
+// message, and only then does the login fail (RFC 7628, section 3.2.3).
 const invalidToken = `{"status":"invalid_token"}`
 
 // token checks the client's first message: n,[a=name],^Aauth=Bearer token^A[key=value^A…]^A.
@@ -29,14 +30,14 @@ func (l *Login) token(message string) (answer []byte, who *Client, err error) {
 	f := strings.Split(message, "\x01")
 	header := strings.Split(f[0], ",")
 	if len(f) < 4 || len(header) != 3 || header[0] != "n" || f[len(f)-1] != "" || f[len(f)-2] != "" {
-		return nil, nil, refuse("the client does not speak %s", OAuthBearer)
+		return nil, nil, refuse("malformed %s message", OAuthBearer)
 	}
 	token := ""
 	for _, pair := range f[1 : len(f)-2] {
 		if value, ok := strings.CutPrefix(pair, "auth="); ok {
 			scheme, rest, _ := strings.Cut(value, " ")
 			if !strings.EqualFold(scheme, "bearer") {
-				return nil, nil, refuse("the client does not speak %s", OAuthBearer)
+				return nil, nil, refuse("malformed %s message", OAuthBearer)
 			}
 			token = strings.TrimSpace(rest)
 		}
@@ -50,7 +51,7 @@ func (l *Login) token(message string) (answer []byte, who *Client, err error) {
 		l.refused = refuse("access token: %w", err)
 		return []byte(invalidToken), nil, nil
 	case as != "" && as != name:
-		return nil, nil, errActing
+		return nil, nil, errImpersonation
 	}
 	l.who, l.Ends = Vouched(name), ends
 	return []byte{}, &l.who, nil

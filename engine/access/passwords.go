@@ -9,46 +9,46 @@ import (
 	"time"
 )
 
-// Passwords checks users who send their password with each request, as HTTP's Basic scheme has it
-// (RFC 7617). To hash a password takes milliseconds by design, so that one that was right is
-// remembered for a while, by a keyed hash. Its methods may be called from any goroutine.
+// Passwords authenticates clients that send their password with every request, as in HTTP Basic
+// authentication (RFC 7617). Hashing a password takes milliseconds by design, so a verified
+// password is cached for a while under a keyed hash. Passwords is safe for concurrent use.
 type Passwords struct {
 	users *Users
 	now   func() time.Duration
-	key   [32]byte // of this process alone
+	key   [32]byte // HMAC key for the cache; random per process
 
-	mu    sync.Mutex // protects known; a leaf
+	mu    sync.Mutex // protects known; no other lock is taken while it is held
 	known map[[32]byte]knownPassword
 }
 
 type knownPassword struct {
 	who     Client
-	version int32 // of the user's entry: each change of the user ends it
+	version int32 // version of the user's znode; any change invalidates the cache entry
 	until   time.Duration
 }
 
 const (
-	knownTime = 10 * time.Minute // since the last request
+	knownTime = 10 * time.Minute // a cache entry expires this long after its last use
 	knownMax  = 256
 )
 
-// ErrGuessed is a Refusal of Check: too many wrong passwords have come from the address.
-var ErrGuessed = errGuessed
+// ErrGuessed is the Refusal that Check returns after too many failed logins from an address.
+var ErrGuessed = errRateLimited
 
-// NewPasswords checks the passwords of users. now is the clock of all logins.
+// NewPasswords returns a password checker for users. now must be the monotonic clock that all other
+// logins use.
 func NewPasswords(users *Users, now func() time.Duration) *Passwords {
 	p := &Passwords{users: users, now: now, known: map[[32]byte]knownPassword{}}
 	_, _ = rand.Read(p.key[:]) // never fails
 	return p
 }
 
-// Check tells who a client is that has sent a name and a password from an address. The error is a
-// *Refusal.
+// Check authenticates a name and password sent from an address. Any error is a *Refusal.
 func (p *Passwords) Check(from netip.Addr, name, password string) (Client, error) {
-	mark := [32]byte(mac(sha256.New, p.key[:], fmt.Sprintf("%d %s%s", len(name), name, password)))
+	fingerprint := [32]byte(mac(sha256.New, p.key[:], fmt.Sprintf("%d %s%s", len(name), name, password)))
 	_, entry, _ := p.users.find(name)
 	now := p.now()
-	if who, ok := p.remembered(mark, entry, now); ok {
+	if who, ok := p.remembered(fingerprint, entry, now); ok {
 		return who, nil
 	}
 	login, err := p.users.Begin(Plain, from, now)
@@ -59,29 +59,30 @@ func (p *Passwords) Check(from netip.Addr, name, password string) (Client, error
 	if err != nil {
 		return Client{}, err
 	}
-	p.remember(mark, knownPassword{who: *who, version: entry.Version, until: now + knownTime})
+	p.remember(fingerprint, knownPassword{who: *who, version: entry.Version, until: now + knownTime})
 	return *who, nil
 }
 
-func (p *Passwords) remembered(mark [32]byte, is Entry, now time.Duration) (Client, bool) {
+func (p *Passwords) remembered(fingerprint [32]byte, is Entry, now time.Duration) (Client, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	k, ok := p.known[mark]
+	k, ok := p.known[fingerprint]
 	if !ok || now > k.until || k.who.created != is.Created || k.version != is.Version {
-		delete(p.known, mark)
+		delete(p.known, fingerprint)
 		return Client{}, false
 	}
 	k.until = now + knownTime
-	p.known[mark] = k
+	p.known[fingerprint] = k
 	return k.who, true
 }
 
-// remember forgets the one that was not used for longest where there are too many.
-func (p *Passwords) remember(mark [32]byte, k knownPassword) {
+// remember caches a verified password. If the cache is full, it evicts the least recently used
+// entry.
+func (p *Passwords) remember(fingerprint [32]byte, k knownPassword) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.known) >= knownMax {
-		first, until := mark, k.until+1
+		first, until := fingerprint, k.until+1
 		for m, other := range p.known {
 			if other.until < until {
 				first, until = m, other.until
@@ -89,11 +90,11 @@ func (p *Passwords) remember(mark [32]byte, k knownPassword) {
 		}
 		delete(p.known, first)
 	}
-	p.known[mark] = k
+	p.known[fingerprint] = k
 }
 
-// Needed tells whether there are users, so that clients have to say who they are.
+// Needed reports whether clients must authenticate, which is the case once any user exists.
 func (p *Passwords) Needed() bool { return p.users.Any() }
 
-// RoleOf is the role of a client that Check has given.
+// RoleOf returns the role of a client that Check has authenticated.
 func (p *Passwords) RoleOf(c Client) Role { return p.users.RoleOf(c) }

@@ -67,7 +67,7 @@ func TestPasswordsAreRememberedUntilTheUserChanges(t *testing.T) {
 	if err := check("battery staple"); !IsRefusal(err) || p.Needed() {
 		t.Errorf("a deleted user: %v", err)
 	}
-	for range wrongMax {
+	for range failuresMax {
 		_, _ = p.Check(from, "bert", "battery staple") // as above
 	}
 	if _, err := p.Check(from, "bert", "battery staple"); !errors.Is(err, ErrGuessed) {

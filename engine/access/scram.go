@@ -10,27 +10,28 @@ import (
 	"strings"
 )
 
-// exchange is the server's side of one login by SCRAM (RFC 5802, 3, 5 and 7), without channel
-// binding: the client has two messages.
+// exchange is the server side of one SCRAM login (RFC 5802, sections 3, 5 and 7), without channel
+// binding. The client sends two messages.
 //
-// No library does it (github.com/xdg-go/scram is right by the RFC), because of librdkafka before
-// confluentinc/librdkafka#4895 of November 2024: its last message says the client's nonce twice.
-// Kafka takes that, since it looks only at the end of the nonce (ScramSaslServer.java).
+// A library such as github.com/xdg-go/scram follows the RFC strictly and would reject older
+// librdkafka clients. Before confluentinc/librdkafka#4895 (November 2024), librdkafka repeated the
+// client nonce in its final message. Kafka accepts that, because it compares only the end of the
+// nonce (ScramSaslServer.java), and so does this code.
 type exchange struct {
-	header     string // of the client's first message: flag and authorisation
-	clientBare string // that message without it
-	first      string // what the server answered
-	nonce      string // the client's and then the server's
-	token      bool   // the name is that of a delegation token (ScramExtensions.TOKEN_AUTH_CONFIG)
+	header     string // GS2 header of the client's first message: flag and authorization id
+	clientBare string // the client's first message without the header
+	first      string // the server's first message
+	nonce      string // client nonce followed by server nonce
+	token      bool   // the name is a delegation token id (ScramExtensions.TOKEN_AUTH_CONFIG)
 	credential Credential
 }
 
-var errScram = errors.New("not a message of SCRAM")
+var errScram = errors.New("malformed SCRAM message")
 
-// unescape reads a name as SCRAM writes it (RFC 5802, 5.1).
+// unescape decodes a SCRAM user name (RFC 5802, section 5.1).
 var unescape = strings.NewReplacer("=2C", ",", "=3D", "=")
 
-// parseFirst reads the client's first message: flag,[a=authorisation],n=name,r=nonce[,extensions].
+// parseFirst parses the client's first message: flag,[a=authzid],n=name,r=nonce[,extensions].
 func (x *exchange) parseFirst(message string) (name, as, nonce string, err error) {
 	flag, rest, _ := strings.Cut(message, ",")
 	as, bare, _ := strings.Cut(rest, ",")
@@ -49,15 +50,15 @@ func (x *exchange) parseFirst(message string) (name, as, nonce string, err error
 	return unescape.Replace(name), unescape.Replace(as), nonce, nil
 }
 
-// challenge is the answer to the first message.
+// challenge returns the server's response to the client's first message.
 func (x *exchange) challenge(clientNonce string, c Credential) string {
 	x.nonce, x.credential = clientNonce+rand.Text(), c
 	x.first = "r=" + x.nonce + ",s=" + base64.StdEncoding.EncodeToString(c.Salt) + ",i=" + strconv.Itoa(c.Iterations)
 	return x.first
 }
 
-// prove checks the client's last message, c=header,r=nonce[,extensions],p=proof, and answers with
-// the server's own proof. It is false where the client does not know the password.
+// prove verifies the client's final message, c=header,r=nonce[,extensions],p=proof, and returns the
+// server's signature. ok is false if the proof does not match the password.
 func (x *exchange) prove(mechanism, message string) (answer string, ok bool, err error) {
 	at := strings.LastIndex(message, ",p=")
 	if at < 0 {
@@ -69,18 +70,18 @@ func (x *exchange) prove(mechanism, message string) (answer string, ok bool, err
 		!strings.HasPrefix(f[1], "r=") || !strings.HasSuffix(f[1], x.nonce) {
 		return "", false, errScram
 	}
-	h, said := hashOf(mechanism), x.clientBare+","+x.first+","+message[:at]
-	signature := mac(h, x.credential.StoredKey, said)
+	h, authMessage := hashOf(mechanism), x.clientBare+","+x.first+","+message[:at]
+	signature := mac(h, x.credential.StoredKey, authMessage)
 	if len(proof) != len(signature) {
 		return "", false, errScram
 	}
 	for i := range proof {
-		proof[i] ^= signature[i] // now it is the client's key, if the client has one
+		proof[i] ^= signature[i] // yields ClientKey if the proof is valid
 	}
 	stored := h()
 	stored.Write(proof)
 	if !hmac.Equal(stored.Sum(nil), x.credential.StoredKey) {
 		return "", false, nil
 	}
-	return "v=" + base64.StdEncoding.EncodeToString(mac(h, x.credential.ServerKey, said)), true, nil
+	return "v=" + base64.StdEncoding.EncodeToString(mac(h, x.credential.ServerKey, authMessage)), true, nil
 }

@@ -12,18 +12,18 @@ import (
 	"unicode/utf8"
 )
 
-// Lengths of what people choose: names in bytes, passwords in characters.
+// Length limits: bytes for user names, characters for passwords.
 const (
 	nameMax     = 200
 	passwordMin = 8
 	passwordMax = 256
 )
 
-// User is somebody who may log in.
+// User is an account that can log in.
 type User struct {
 	Name string
-	// config is what the znode says, as Kafka wrote users into ZooKeeper: a credential by the name
-	// of its mechanism. What a later build adds stays in it.
+	// config is the content of the user's znode, in the format that Kafka used in ZooKeeper: it
+	// maps mechanism names to credentials. Keys added by later releases are preserved.
 	config map[string]string
 }
 
@@ -35,14 +35,14 @@ type userFile struct {
 func parseUser(name string, data []byte) (User, error) {
 	var f userFile
 	if err := json.Unmarshal(data, &f); err != nil || f.Version != 1 {
-		return User{}, fmt.Errorf("user %q: not understood, or a later build's", name)
+		return User{}, fmt.Errorf("user %q: the stored record is malformed or was written by a newer release", name)
 	}
 	return User{Name: name, config: f.Config}, nil
 }
 
 func (u User) marshal() ([]byte, error) { return json.Marshal(userFile{Version: 1, Config: u.config}) }
 
-// Credential is the user's for a mechanism.
+// Credential returns the user's credential for a mechanism.
 func (u User) Credential(mechanism string) (Credential, bool) {
 	text, ok := u.config[mechanism]
 	if !ok {
@@ -52,7 +52,7 @@ func (u User) Credential(mechanism string) (Credential, bool) {
 	return c, err == nil
 }
 
-// With is the user with another credential.
+// With returns a copy of the user with the credential for mechanism set to c.
 func (u User) With(mechanism string, c Credential) User { return u.with(mechanism, c.text()) }
 
 func (u User) with(name, value string) User {
@@ -64,42 +64,43 @@ func (u User) with(name, value string) User {
 	return u
 }
 
-// Without is the user without a credential. One who has none left does not exist.
+// Without returns a copy of the user without the credential for mechanism. A user with no SCRAM
+// credential left no longer exists.
 func (u User) Without(mechanism string) User {
 	u.config = maps.Clone(u.config)
 	delete(u.config, mechanism)
 	return u
 }
 
-// Exists tells whether the user has a password. Certificates and a login for ZooKeeper are something
-// beside it: Kafka's tools delete a user by what they know of, which is the credentials of SCRAM.
+// Exists reports whether the user has a SCRAM credential. Certificates and DIGEST-MD5 credentials
+// do not count, because Kafka's tools delete a user by deleting the SCRAM credentials only.
 func (u User) Exists() bool { return len(u.Mechanisms()) > 0 }
 
-// Role is what a user may do wherever ACLs do not count.
+// Role determines what a user may do where ACLs do not apply.
 type Role string
 
-// The roles. A user without one may do what ACLs allow.
+// The roles. A user without a role may do only what ACLs allow.
 const (
 	NoRole Role = ""
-	Viewer Role = "viewer" // may read metrics and how the cluster stands
+	Viewer Role = "viewer" // may read metrics and cluster status
 	Admin  Role = "admin"  // may do everything
 )
 
-// roleKey is the role among what the znode says. Kafka has no such thing.
+// roleKey is the key of the role in User.config. Kafka has no such key.
 const roleKey = "role"
 
-// ParseRole reads a role as people write it.
+// ParseRole parses a role name, ignoring case and surrounding spaces.
 func ParseRole(text string) (Role, error) {
 	if r := Role(strings.ToLower(strings.TrimSpace(text))); r == NoRole || r == Viewer || r == Admin {
 		return r, nil
 	}
-	return NoRole, fmt.Errorf("role %q: want viewer or admin", text)
+	return NoRole, fmt.Errorf("invalid role %q: want viewer or admin", text)
 }
 
-// Role is the user's.
+// Role returns the user's role.
 func (u User) Role() Role { return Role(u.config[roleKey]) }
 
-// WithRole is the user with another role.
+// WithRole returns a copy of the user with role r.
 func (u User) WithRole(r Role) User {
 	if r == NoRole {
 		return u.Without(roleKey)
@@ -107,13 +108,13 @@ func (u User) WithRole(r Role) User {
 	return u.with(roleKey, string(r))
 }
 
-// Mechanisms are those for which the user has a credential, sorted.
+// Mechanisms returns the SCRAM mechanisms for which the user has a credential, sorted.
 func (u User) Mechanisms() []string {
 	return slices.DeleteFunc(slices.Clone(Stored), func(m string) bool { _, ok := u.Credential(m); return !ok })
 }
 
-// WithPassword is the user with another password: with a credential for every mechanism, and
-// nothing that was made of an older one.
+// WithPassword returns a copy of the user with a new password. The copy has a new credential for
+// every mechanism and keeps nothing that was derived from the old password.
 func (u User) WithPassword(password string) (User, error) {
 	if err := CheckPassword(password); err != nil {
 		return u, err
@@ -136,56 +137,57 @@ func (u User) WithPassword(password string) (User, error) {
 	return u, nil
 }
 
-// certificateKey is the id of the user's certificates among what the znode says.
+// certificateKey is the key of the certificate id in User.config.
 const certificateKey = "certificate"
 
-// Certificate is the id that certificates of the user carry; empty: there are none. Certificates do
-// not end by time: they end with the user, or when this is another one.
+// Certificate returns the id that the user's client certificates carry, or "" if none were issued.
+// The certificates do not expire. They are revoked by deleting the user or by changing this id.
 func (u User) Certificate() string { return u.config[certificateKey] }
 
-// WithCertificate is the user with another id for certificates.
+// WithCertificate returns a copy of the user with a new certificate id.
 func (u User) WithCertificate(id string) User { return u.with(certificateKey, id) }
 
-// CheckName refuses names that nobody can have. The error is for people.
+// CheckName validates a user name. The error is suitable for showing to the user.
 func CheckName(name string) error {
 	switch {
 	case name == "":
-		return errors.New("a user needs a name")
+		return errors.New("the user name is empty")
 	case len(name) > nameMax:
-		return fmt.Errorf("the name has %d bytes, and may have %d", len(name), nameMax)
+		return fmt.Errorf("the user name has %d bytes; the maximum is %d", len(name), nameMax)
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl):
-		return fmt.Errorf("the name %q has characters that cannot be written", name)
+		return fmt.Errorf("the user name %q contains control characters or invalid UTF-8", name)
 	case strings.TrimSpace(name) != name:
-		return fmt.Errorf("the name %q begins or ends with a space", name)
+		return fmt.Errorf("the user name %q begins or ends with a space", name)
 	case name == "." || name == "..":
-		return fmt.Errorf("nobody can be named %q", name)
+		return fmt.Errorf("%q is not allowed as a user name", name)
 	}
 	return nil
 }
 
-// CheckPassword refuses passwords that are too easy to guess, or that clients would write in
-// different ways: some normalise them before they hash (SASLprep, RFC 4013), Java's and librdkafka
-// do not. The error does not hold the password.
+// CheckPassword validates a new password. It rejects passwords that are too short or too long, and
+// passwords that different clients would hash differently: some clients normalize a password first
+// (SASLprep, RFC 4013), while the Java client and librdkafka do not. The error never contains the
+// password.
 func CheckPassword(password string) error {
 	switch n := utf8.RuneCountInString(password); {
 	case password == "":
 		return errors.New("the password is empty")
 	case n < passwordMin:
-		return fmt.Errorf("the password has %d characters, and needs %d", n, passwordMin)
+		return fmt.Errorf("the password has too few characters: %d, want at least %d", n, passwordMin)
 	case n > passwordMax:
-		return fmt.Errorf("the password has %d characters, and may have %d", n, passwordMax)
+		return fmt.Errorf("the password has %d characters; the maximum is %d", n, passwordMax)
 	}
-	if strings.ContainsFunc(password, func(r rune) bool { return !plainly(r) }) {
-		return errors.New("the password has characters that clients send in different ways: use letters of western Europe, digits, spaces and punctuation")
+	if strings.ContainsFunc(password, func(r rune) bool { return !isSASLprepSafe(r) }) {
+		return errors.New("the password has characters that clients encode in different ways: use only Western European letters, digits, spaces and ASCII punctuation")
 	}
 	return nil
 }
 
-// plainly tells whether a character stays as it is under SASLprep: printable ASCII, and the letters
-// of Latin-1. There are more; to know them takes half a megabyte of tables.
-func plainly(r rune) bool { return ' ' <= r && r <= '~' || '\u00c0' <= r && r <= '\u00ff' }
+// isSASLprepSafe reports whether r is printable ASCII or a Latin-1 letter, which SASLprep leaves
+// unchanged. Other characters are safe too, but recognizing them needs half a megabyte of tables.
+func isSASLprepSafe(r rune) bool { return ' ' <= r && r <= '~' || '\u00c0' <= r && r <= '\u00ff' }
 
-// key is the name of a user's znode: the name, escaped as Kafka does it (Sanitizer).
+// key returns the name of a user's znode: the user name, escaped as Kafka's Sanitizer does.
 func key(name string) string { return strings.ReplaceAll(url.QueryEscape(name), "+", "%20") }
 
 func nameOf(key string) (string, bool) {

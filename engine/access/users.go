@@ -12,47 +12,50 @@ import (
 	"sync"
 )
 
-// Entry is what the tree holds under a key.
+// Entry is the value that a Tree stores under a key.
 type Entry struct {
 	Data []byte
-	// Version changes with the data, and Created is another one for each entry that is made.
+	// Version changes whenever Data changes. Created is unique to each creation of an entry.
 	Version int32
 	Created int64
 }
 
-// Tree is where users are kept: a room of the replicated tree that no client can read. The key of
-// the room itself is the empty one. Its methods may be called from any goroutine.
+// Tree stores users or delegation tokens in a subtree of the replicated tree that clients cannot
+// read. The empty key addresses the root of the subtree. A Tree must be safe for concurrent use.
 type Tree interface {
 	Get(key string) (Entry, bool)
 	Keys() []string
-	// Any tells whether there are keys. It is asked for each request of strangers.
+	// Any reports whether the tree has any keys. It must be cheap: it is called for every
+	// unauthenticated request.
 	Any() bool
-	// Put writes an entry, or removes it where data is nil, if it still is the one that was read;
-	// nil: there was none. ErrAgain: it has changed meanwhile, or nobody knows whether this was
-	// written.
+	// Put is a compare-and-set. It writes data, or deletes the entry if data is nil, provided that
+	// the current entry is still was. A nil was means that the entry must not exist. Put returns
+	// ErrAgain if the entry has changed or if the outcome of the write is unknown.
 	Put(ctx context.Context, key string, data []byte, was *Entry) error
 }
 
 // Errors of Alter and Put.
 var (
-	ErrAgain   = errors.New("the user was changed meanwhile")
-	ErrExists  = errors.New("there is a user of that name already")
-	ErrUnknown = errors.New("there is no user of that name")
+	ErrAgain   = errors.New("the user was modified concurrently; try again")
+	ErrExists  = errors.New("a user with that name already exists")
+	ErrUnknown = errors.New("no user with that name exists")
 	// ErrTooManyUsers means that creating a user would exceed Users.Max.
 	ErrTooManyUsers = errors.New("too many users")
 )
 
-// Client is a user who has logged in. One who was deleted and made anew is somebody else.
+// Client is an authenticated identity. A user who is deleted and then recreated with the same name
+// is a different Client.
 type Client struct {
 	Name    string
 	created int64
-	foreign bool // see Vouched
+	foreign bool // authenticated externally; see Vouched
 }
 
-// Vouched is a client for whom an authority of the operator's own vouches. It needs to be no user.
+// Vouched returns an external client: one authenticated by the operator's own CA, token issuer or
+// password list. It need not be a user of the cluster.
 func Vouched(name string) Client { return Client{Name: name, foreign: true} }
 
-// Called is the user of a name, or somebody who has shown elsewhere to have it.
+// Called returns the Client of the named user, or an external client if there is no such user.
 func (u *Users) Called(name string) Client {
 	if _, e, ok := u.find(name); ok {
 		return Client{Name: name, created: e.Created}
@@ -60,20 +63,20 @@ func (u *Users) Called(name string) Client {
 	return Vouched(name)
 }
 
-// Shows gives the user whose certificate a client has shown, by the name and the id in it.
+// Shows authenticates a client certificate, given the user name and certificate id that it carries.
 func (u *Users) Shows(name, id string) (*Client, error) {
 	user, e, ok := u.find(name)
 	switch {
 	case !ok:
-		return nil, errNobody
+		return nil, errUnknownUser
 	case id == "" || user.Certificate() != id:
-		return nil, refuse("user %q has other certificates now", name)
+		return nil, refuse("the certificate of user %q has been revoked", name)
 	}
 	return &Client{Name: name, created: e.Created}, nil
 }
 
-// NewCertificates gives the id for certificates of a user. The first one is drawn, and so is another
-// one where certificates that were given out are to count no more.
+// NewCertificates returns the id to put into a user's new certificate. It generates an id if the
+// user has none yet, or if others is true. A new id revokes all certificates issued earlier.
 func (u *Users) NewCertificates(ctx context.Context, name string, others bool) (id string, err error) {
 	err = u.Alter(ctx, name, func(now User) (User, error) {
 		if !now.Exists() {
@@ -87,32 +90,34 @@ func (u *Users) NewCertificates(ctx context.Context, name string, others bool) (
 	return id, err
 }
 
-// Users are those of the cluster. Its methods may be called from any goroutine.
+// Users stores the cluster's users. It is safe for concurrent use.
 type Users struct {
-	// Tokens are those that clients may log in with by SCRAM; nil: there are none. It is set before
-	// the first login.
+	// Tokens holds the delegation tokens that clients may use with SCRAM; nil disables them. Set it
+	// before the first login.
 	Tokens *Delegations
-	// Max is how many users may be created; 0 means any number. It is set before the first change.
+	// Max is the maximum number of users; 0 means unlimited. Set it before the first change.
 	Max int
 
 	tree  Tree
 	decoy [32]byte // see decoyKey
 
-	guard   guard
-	hashing sync.Mutex // held while a password is hashed, or a token checked: a flood of logins takes one processor at most
+	limiter loginLimiter
+	// held while hashing a password or checking a token, so that a flood of logins uses at most one
+	// CPU
+	hashing sync.Mutex
 
-	mu       sync.Mutex // protects watchers; nothing is called while it is held
+	mu       sync.Mutex // protects watchers; no other lock is taken while it is held
 	watchers []chan struct{}
 }
 
-// New gives the users in a tree.
+// New returns a user store backed by tree.
 func New(tree Tree) *Users {
 	u := &Users{tree: tree}
 	_, _ = rand.Read(u.decoy[:]) // never fails
 	return u
 }
 
-// Find gives a user as the tree has it now.
+// Find returns the current state of the named user.
 func (u *Users) Find(name string) (User, bool) {
 	got, _, ok := u.find(name)
 	return got, ok
@@ -130,7 +135,7 @@ func (u *Users) find(name string) (User, Entry, bool) {
 	return got, e, err == nil
 }
 
-// All are the users, by name.
+// All returns all users, sorted by name.
 func (u *Users) All() []User {
 	var list []User
 	for _, k := range u.tree.Keys() {
@@ -144,7 +149,8 @@ func (u *Users) All() []User {
 	return list
 }
 
-// Is tells whether a client that has logged in is still a user.
+// Is reports whether an authenticated client's user still exists. It is always true for external
+// clients.
 func (u *Users) Is(c Client) bool {
 	if c.foreign {
 		return true
@@ -153,7 +159,8 @@ func (u *Users) Is(c Client) bool {
 	return ok && e.Created == c.created
 }
 
-// RoleOf is the role of a client that has logged in; of one who is gone, none.
+// RoleOf returns the role of an authenticated client, or NoRole if the client is external or its
+// user has been deleted.
 func (u *Users) RoleOf(c Client) Role {
 	user, e, ok := u.find(c.Name)
 	if !ok || c.foreign || e.Created != c.created {
@@ -162,14 +169,14 @@ func (u *Users) RoleOf(c Client) Role {
 	return user.Role()
 }
 
-// Any tells whether there are users.
+// Any reports whether any user exists.
 func (u *Users) Any() bool { return u.tree.Any() }
 
 // Count is the number of users.
 func (u *Users) Count() int { return len(u.tree.Keys()) }
 
-// Alter changes a user, or makes or deletes one: change is given the user as it is, who may not
-// exist, and may be called more than once. It returns when this node shows the change.
+// Alter creates, updates or deletes a user. change receives the current user, which may not exist
+// yet, and may be called more than once. Alter returns once the change is visible on this node.
 func (u *Users) Alter(ctx context.Context, name string, change func(User) (User, error)) error {
 	if err := CheckName(name); err != nil {
 		return err
@@ -203,14 +210,16 @@ func (u *Users) Alter(ctx context.Context, name string, change func(User) (User,
 		if err = u.tree.Put(ctx, key(name), data, was); !errors.Is(err, ErrAgain) || ctx.Err() != nil {
 			return err
 		}
-		// A credential has a salt of its own: what looks like this change is this change.
+		// The write may have succeeded after all. Each credential has a unique salt, so equal data
+		// means that this write was applied.
 		if e, ok := u.tree.Get(key(name)); ok == (data != nil) && bytes.Equal(e.Data, data) {
 			return nil
 		}
 	}
 }
 
-// Create makes a user with a password, who may log in to ZooKeeper with it too if that is wanted.
+// Create creates a user with a password and a role. If zookeeper is true, the user can also log in
+// to ZooKeeper with that password.
 func (u *Users) Create(ctx context.Context, name, password string, role Role, zookeeper bool) error {
 	return u.Alter(ctx, name, func(now User) (User, error) {
 		if now.Exists() {
@@ -223,7 +232,7 @@ func (u *Users) Create(ctx context.Context, name, password string, role Role, zo
 	})
 }
 
-// SetPassword gives a user another password.
+// SetPassword changes a user's password.
 func (u *Users) SetPassword(ctx context.Context, name, password string) error {
 	return u.Alter(ctx, name, func(now User) (User, error) {
 		if !now.Exists() {
@@ -233,7 +242,7 @@ func (u *Users) SetPassword(ctx context.Context, name, password string) error {
 	})
 }
 
-// Delete deletes a user. Its connections end.
+// Delete deletes a user. The servers then close that user's connections.
 func (u *Users) Delete(ctx context.Context, name string) error {
 	return u.Alter(ctx, name, func(now User) (User, error) {
 		if !now.Exists() {
@@ -243,7 +252,7 @@ func (u *Users) Delete(ctx context.Context, name string) error {
 	})
 }
 
-// keepDecoy writes decoyKey's key, once for the cluster.
+// keepDecoy stores the decoy key (see decoyKey) in the tree, unless the cluster already has one.
 func (u *Users) keepDecoy(ctx context.Context) error {
 	e, ok := u.tree.Get("")
 	if ok && len(e.Data) > 0 {
@@ -256,11 +265,11 @@ func (u *Users) keepDecoy(ctx context.Context) error {
 	if err := u.tree.Put(ctx, "", u.decoy[:], was); !errors.Is(err, ErrAgain) {
 		return err
 	}
-	return nil // another node was quicker, or the next change tries again
+	return nil // another node wrote it first, or the next change retries
 }
 
-// decoyKey makes the salts of users that do not exist: the same ones each time and on every node,
-// so that a client cannot tell them from others.
+// decoyKey returns the key from which salts for nonexistent users are derived. These salts are the
+// same on every attempt and on every node, so a client cannot tell whether a user exists.
 func (u *Users) decoyKey() []byte {
 	if e, ok := u.tree.Get(""); ok && len(e.Data) > 0 {
 		return e.Data
@@ -268,7 +277,7 @@ func (u *Users) decoyKey() []byte {
 	return u.decoy[:]
 }
 
-// decoyFor is a credential that no password fits.
+// decoyFor returns a credential that matches no password.
 func (u *Users) decoyFor(mechanism, name string) Credential {
 	k := u.decoyKey()
 	random := mac(sha256.New, k, "salt "+mechanism+" "+name)
@@ -278,7 +287,7 @@ func (u *Users) decoyFor(mechanism, name string) Credential {
 	}
 }
 
-// Watch gives a channel that gets something after each change of a user; it holds one at most.
+// Watch returns a channel that is signaled after any user changes. Pending signals are coalesced.
 func (u *Users) Watch() <-chan struct{} {
 	ch := make(chan struct{}, 1)
 	u.mu.Lock()
@@ -287,7 +296,8 @@ func (u *Users) Watch() <-chan struct{} {
 	return ch
 }
 
-// Changed is called by whoever follows the tree. It does not block and does not look into the tree.
+// Changed signals all watchers. The code that observes the tree calls it after a change. It does
+// not block and does not read the tree.
 func (u *Users) Changed() {
 	u.mu.Lock()
 	defer u.mu.Unlock()

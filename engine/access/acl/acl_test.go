@@ -86,12 +86,12 @@ func TestWhoMay(t *testing.T) {
 // naive are the rules in the plainest form: every ACL is looked at.
 func naive(acls map[Binding]bool, c *Client, o Operation, t ResourceType, name string) bool {
 	applies := Filter{Type: t, Pattern: Match, Name: &name, Operation: AnyOperation, Permission: AnyPermission}
-	about, allowed := false, false
+	patternsFor, allowed := false, false
 	for b := range acls {
 		if !applies.Matches(b) {
 			continue
 		}
-		about = true
+		patternsFor = true
 		if b.Principal != c.Principal && b.Principal != "User:*" || b.Host != c.Host && b.Host != "*" {
 			continue
 		}
@@ -100,7 +100,7 @@ func naive(acls map[Binding]bool, c *Client, o Operation, t ResourceType, name s
 		}
 		allowed = allowed || b.Permission == Allow && allowing(o)&(1<<b.Operation) != 0
 	}
-	return allowed || !about && c.allowIfNone
+	return allowed || !patternsFor && c.allowIfNone
 }
 
 // Names that begin alike, and those that a search in order could confuse.

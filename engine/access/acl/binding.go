@@ -9,20 +9,20 @@ import (
 	"unicode/utf8"
 )
 
-// The kinds of things in an ACL, with Kafka's numbers. Of each, 0 is what nobody knows, and 1 (any)
-// is for filters.
+// The enumerations of an ACL, with Kafka's numeric codes. In each, 0 is UNKNOWN and 1 is ANY, which
+// is valid only in filters.
 type (
-	// ResourceType is what an ACL is about.
+	// ResourceType is the type of resource that an ACL applies to.
 	ResourceType int8
-	// PatternType says which names an ACL means.
+	// PatternType determines how an ACL's name is matched against resource names.
 	PatternType int8
-	// Operation is what a client wants to do.
+	// Operation is an action that a client performs on a resource.
 	Operation int8
-	// Permission is what becomes of that.
+	// Permission determines whether an ACL allows or denies its operation.
 	Permission int8
 )
 
-// The types of resources.
+// The resource types.
 const (
 	AnyType ResourceType = iota + 1
 	Topic
@@ -33,7 +33,8 @@ const (
 	UserResource
 )
 
-// The types of patterns. Match is for filters: all that apply to a name.
+// The pattern types. Match is valid only in filters: it selects every pattern that applies to a
+// resource name.
 const (
 	AnyPattern PatternType = iota + 1
 	Match
@@ -67,7 +68,7 @@ const (
 	Allow
 )
 
-// The words of Kafka's enums, by number.
+// The names of Kafka's enum constants, indexed by code.
 var (
 	typeWords       = []string{"UNKNOWN", "ANY", "TOPIC", "GROUP", "CLUSTER", "TRANSACTIONAL_ID", "DELEGATION_TOKEN", "USER"}
 	patternWords    = []string{"UNKNOWN", "ANY", "MATCH", "LITERAL", "PREFIXED"}
@@ -89,19 +90,20 @@ func word[K ~int8](words []string, k K) string {
 
 func known[K ~int8](words []string, k K) bool { return 0 < k && int(k) < len(words) }
 
-// concrete is what an ACL may have: neither unknown nor any.
+// concrete reports whether k is valid in an ACL, that is, neither UNKNOWN nor ANY.
 func concrete[K ~int8](words []string, k K) bool { return k > 1 && known(words, k) }
 
 const (
-	// Wildcard stands for every name, every host and every user.
+	// Wildcard matches any resource name, host or user.
 	Wildcard = "*"
-	// ClusterName is the only name that there is of a cluster.
+	// ClusterName is the only valid name of the cluster resource.
 	ClusterName = "kafka-cluster"
-	// UserPrefix begins the principal of every user.
+	// UserPrefix is the prefix of every user principal.
 	UserPrefix = "User:"
-	// Anonymous is the principal of a client that has not logged in.
+	// Anonymous is the principal of an unauthenticated client.
 	Anonymous = UserPrefix + "ANONYMOUS"
-	// textMax bounds the texts of an ACL, in bytes: they are the name of a znode.
+	// textMax is the maximum combined size in bytes of an ACL's resource name, principal and host.
+	// They are limited because they form the name of a znode.
 	textMax = 1000
 )
 
@@ -116,8 +118,9 @@ type Binding struct {
 	Permission Permission
 }
 
-// Fault says why an ACL cannot be one, in Kafka's order and words (AclApis.handleCreateAcls,
-// AclControlManager.validateNewAcl); empty where it can. The last two are cairn's own.
+// Fault returns the reason why the ACL is invalid, or "" if it is valid. The checks and messages
+// follow Kafka (AclApis.handleCreateAcls, AclControlManager.validateNewAcl), except for the last
+// two, which are cairn's own.
 func (b Binding) Fault() string {
 	switch {
 	case b.Type == Cluster && b.Name != ClusterName:
@@ -137,24 +140,24 @@ func (b Binding) Fault() string {
 	case !utf8.ValidString(b.Name + b.Principal + b.Host):
 		return "The names in an ACL must be UTF-8."
 	case len(b.Name)+len(b.Principal)+len(b.Host) > textMax:
-		return fmt.Sprintf("Resource, principal and host of an ACL may have %d bytes together.", textMax)
+		return fmt.Sprintf("The resource name, principal and host of an ACL must not exceed %d bytes in total.", textMax)
 	}
 	return ""
 }
 
-// Key is the whole ACL as one text without a slash, such as
-// TOPIC,LITERAL,orders,User:anna,%2A,READ,ALLOW. It is the name of the znode that keeps it.
+// Key encodes the ACL as a string without slashes, such as
+// TOPIC,LITERAL,orders,User:anna,%2A,READ,ALLOW. It is the name of the ACL's znode.
 func (b Binding) Key() string {
 	return strings.Join([]string{
 		b.Type.String(), b.Pattern.String(), url.PathEscape(b.Name), url.PathEscape(b.Principal), url.PathEscape(b.Host), b.Operation.String(), b.Permission.String(),
 	}, ",")
 }
 
-// ParseKey reads a Key.
+// ParseKey parses the result of Binding.Key.
 func ParseKey(key string) (Binding, error) {
 	f := strings.Split(key, ",")
 	if len(f) != 7 {
-		return Binding{}, fmt.Errorf("%q is no ACL", key)
+		return Binding{}, fmt.Errorf("invalid ACL %q: want 7 comma-separated fields", key)
 	}
 	b := Binding{
 		Type: ResourceType(slices.Index(typeWords, f[0])), Pattern: PatternType(slices.Index(patternWords, f[1])),
@@ -165,18 +168,18 @@ func ParseKey(key string) (Binding, error) {
 	b.Principal, errs[1] = url.PathUnescape(f[3])
 	b.Host, errs[2] = url.PathUnescape(f[4])
 	if err := errors.Join(errs[:]...); err != nil {
-		return Binding{}, fmt.Errorf("%q is no ACL: %w", key, err)
+		return Binding{}, fmt.Errorf("invalid ACL %q: %w", key, err)
 	}
 	if fault := b.Fault(); fault != "" {
-		return Binding{}, fmt.Errorf("%q is no ACL: %s", key, fault)
+		return Binding{}, fmt.Errorf("invalid ACL %q: %s", key, fault)
 	}
-	if b.Key() != key { // another way to write it would be another znode of the same ACL
-		return Binding{}, fmt.Errorf("%q is no ACL: it is written as %q", key, b.Key())
+	if b.Key() != key { // a second encoding would allow two znodes for one ACL
+		return Binding{}, fmt.Errorf("invalid ACL %q: the canonical encoding is %q", key, b.Key())
 	}
 	return b, nil
 }
 
-// Filter names ACLs. A nil text lets every one through.
+// Filter selects ACLs. A nil Name, Principal or Host matches any value.
 type Filter struct {
 	Type       ResourceType
 	Pattern    PatternType
@@ -187,8 +190,8 @@ type Filter struct {
 	Permission Permission
 }
 
-// Fault says why a filter is refused: something in it is known to nobody
-// (AclControlManager.validateFilter). Empty where it is not.
+// Fault returns Kafka's error message if the filter has an unknown enum value
+// (AclControlManager.validateFilter), or "" if the filter is valid.
 func (f Filter) Fault() string {
 	switch {
 	case !known(typeWords, f.Type) || !known(patternWords, f.Pattern):
@@ -199,7 +202,8 @@ func (f Filter) Fault() string {
 	return ""
 }
 
-// Matches tells whether a filter names an ACL (ResourcePatternFilter, AccessControlEntryFilter).
+// Matches reports whether the filter selects an ACL (ResourcePatternFilter,
+// AccessControlEntryFilter).
 func (f Filter) Matches(b Binding) bool {
 	return f.matchesPattern(b.Type, b.Pattern, b.Name) && f.matchesClient(b.Principal, b.Host) &&
 		(f.Operation == AnyOperation || f.Operation == b.Operation) &&

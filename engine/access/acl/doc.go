@@ -1,9 +1,8 @@
-// Package acl has the rules of Kafka's ACLs: what one is, which of them a filter names, and what
-// they let a client do. They are those of Kafka's StandardAuthorizer. A test runs both side by side
-// (test/conformance/kafka/acls).
+// Package acl implements Kafka's ACL rules: validation, filter matching and authorization. The
+// rules are those of Kafka's StandardAuthorizer, and test/conformance/kafka/acls compares the two.
 //
-// It exists so that the rules stand in one place, apart from where ACLs are kept and who asks. The
-// catalog of the broker keeps a Set for each state of the cluster.
+// The package keeps the rules separate from ACL storage and from request handling. The broker's
+// catalog holds a Set in each of its snapshots.
 //
-// The package is pure, and has no goroutine.
+// The package is pure and starts no goroutine.
 package acl

@@ -8,38 +8,39 @@ import (
 	"cairn/engine/ordered"
 )
 
-// Set is a number of ACLs. It is never changed: each change gives another one, which shares with
-// the old one what is the same. The zero Set is empty.
+// Set is an immutable set of ACLs. Each change returns a new Set that shares its unchanged parts
+// with the old one. The zero Set is empty.
 //
-// What one client may do to one pattern is two sets of bits, found by the client's key. So a
-// question costs a few look-ups, whether a topic has one ACL or ten thousand.
+// For each pattern, the rights of a principal and host are two bit sets, looked up by key. An
+// authorization therefore costs a few lookups, whether a topic has one ACL or ten thousand.
 type Set struct {
-	types [UserResource + 1]ordered.Map[pattern] // by the names of resources
+	types [UserResource + 1]ordered.Map[pattern] // keyed by resource name
 	len   int
 }
 
-// pattern is a name, with what clients may do, by their keys: to the resource of that name, and to
-// all whose names begin so.
+// pattern holds the LITERAL and the PREFIXED ACLs of one resource name, each keyed by principal and
+// host (see keyOf).
 type pattern struct{ literal, prefixed ordered.Map[rights] }
 
-// rights are operations, by bits.
+// rights holds the allowed and the denied operations as bit sets.
 type rights struct{ allowed, denied uint32 }
 
-// keyOf is how a principal on a host stands in a pattern.
+// keyOf returns the key of a principal and host within a pattern.
 func keyOf(principal, host string) string {
 	b := make([]byte, 0, 2+len(host)+len(principal))
 	return string(append(append(binary.AppendUvarint(b, uint64(len(host))), host...), principal...))
 }
 
 func ofKey(key string) (principal, host string) {
-	n, head := binary.Uvarint([]byte(key[:min(len(key), 2)])) // a length of at most textMax
+	// 2 bytes suffice: the length is at most textMax
+	n, head := binary.Uvarint([]byte(key[:min(len(key), 2)]))
 	return key[head+int(n):], key[head : head+int(n)]
 }
 
 // Len is the number of ACLs.
 func (s *Set) Len() int { return s.len }
 
-// Has tells whether there is such an ACL.
+// Has reports whether the set contains the ACL.
 func (s *Set) Has(b Binding) bool {
 	p, _ := s.types[b.Type].Get(b.Name)
 	r, _ := p.of(b.Pattern).Get(keyOf(b.Principal, b.Host))
@@ -60,10 +61,10 @@ func (r *rights) of(p Permission) *uint32 {
 	return &r.allowed
 }
 
-// With gives the set with an ACL, which must pass Check.
+// With returns the set with an ACL added. The ACL must be valid (see Binding.Fault).
 func (s Set) With(b Binding) Set { return s.change(b, true) }
 
-// Without gives the set without an ACL.
+// Without returns the set with an ACL removed.
 func (s Set) Without(b Binding) Set { return s.change(b, false) }
 
 func (s Set) change(b Binding, there bool) Set {
@@ -90,8 +91,7 @@ func (s Set) change(b Binding, there bool) Set {
 	return s
 }
 
-// Matching yields the ACLs that a filter names: one pattern after another, those of a type in the
-// order of their names.
+// Matching yields the ACLs that a filter selects, ordered by resource type and then by name.
 func (s *Set) Matching(f Filter) iter.Seq[Binding] {
 	return func(yield func(Binding) bool) {
 		from, one := "", f.Name != nil && f.Pattern != Match
@@ -113,7 +113,8 @@ func (s *Set) Matching(f Filter) iter.Seq[Binding] {
 	}
 }
 
-// each yields the ACLs of one pattern, which b names. It returns false when no more are wanted.
+// each yields the ACLs that match f within the pattern that b identifies. It returns false if yield
+// stops the iteration.
 func (p *pattern) each(b Binding, f Filter, yield func(Binding) bool) bool {
 	for key, r := range p.of(b.Pattern).All("") {
 		if b.Principal, b.Host = ofKey(key); !f.matchesClient(b.Principal, b.Host) {

@@ -17,31 +17,32 @@ import (
 	"time"
 )
 
-// Certificates hold at any time that a clock may show: machines without a battery wake up in 1970,
-// and nobody is there to renew anything. The end is the one that RFC 5280 has for this (4.1.2.5).
-// What ends is the user, not the certificate.
+// The validity period of certificates covers any time that a clock may show: a machine without a
+// clock battery boots in 1970, and no operator is on site to renew certificates. The end date is
+// RFC 5280's value for "no expiration" (section 4.1.2.5). A client certificate is revoked through
+// its user instead.
 var (
 	always  = time.Unix(0, 0)
 	forever = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 )
 
-// Authority signs certificates for one cluster. Its methods may be called from any goroutine.
+// Authority is a cluster's certificate authority (CA). It is safe for concurrent use.
 type Authority struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
 }
 
-// New makes an authority with a fresh key. The name is for people who look at a certificate.
+// New creates a CA with a new key. name becomes the common name of the CA certificate.
 func New(name string) (*Authority, error) {
 	key, err := newKey()
 	if err != nil {
 		return nil, err
 	}
-	form := &x509.Certificate{
+	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
-	der, err := create(form, form, key.Public(), key)
+	der, err := create(template, template, key.Public(), key)
 	if err != nil {
 		return nil, err
 	}
@@ -49,16 +50,17 @@ func New(name string) (*Authority, error) {
 	return &Authority{certificate, key}, err
 }
 
-// P-256 is what every TLS library of the last ten years takes, and quick on small machines.
+// newKey generates a P-256 key. Every TLS library of the last ten years supports that curve, and it
+// is fast on small machines.
 func newKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 
-func create(form, issuer *x509.Certificate, key crypto.PublicKey, signer crypto.Signer) ([]byte, error) {
-	form.NotBefore, form.NotAfter = always, forever
+func create(template, issuer *x509.Certificate, key crypto.PublicKey, signer crypto.Signer) ([]byte, error) {
+	template.NotBefore, template.NotAfter = always, forever
 	var err error
-	if form.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)); err != nil {
+	if template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)); err != nil {
 		return nil, err
 	}
-	return x509.CreateCertificate(rand.Reader, form, issuer, key, signer)
+	return x509.CreateCertificate(rand.Reader, template, issuer, key, signer)
 }
 
 const (
@@ -66,7 +68,7 @@ const (
 	blockKey         = "PRIVATE KEY"
 )
 
-// Parse reads what Text has written.
+// Parse parses the output of Text.
 func Parse(text []byte) (*Authority, error) {
 	a := new(Authority)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
@@ -74,24 +76,25 @@ func Parse(text []byte) (*Authority, error) {
 		case blockCertificate:
 			certificate, err := x509.ParseCertificate(block.Bytes)
 			if err != nil {
-				return nil, fmt.Errorf("certificate of the cluster's authority: %w", err)
+				return nil, fmt.Errorf("parse the certificate of the cluster CA: %w", err)
 			}
 			a.certificate = certificate
 		case blockKey:
 			key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 			if err != nil {
-				return nil, errors.New("key of the cluster's authority is not understood") // without the cause: it may quote the key
+				return nil, errors.New("the private key of the cluster CA is malformed") // omit the cause: it may quote the key
 			}
 			a.key, _ = key.(*ecdsa.PrivateKey)
 		}
 	}
 	if a.certificate == nil || !a.certificate.IsCA || a.key == nil || !a.key.PublicKey.Equal(a.certificate.PublicKey) {
-		return nil, errors.New("the cluster's authority is not whole")
+		return nil, errors.New("the cluster CA is incomplete: it needs a CA certificate and the matching private key")
 	}
 	return a, nil
 }
 
-// Text is the authority with its key, as PEM. Who has it can pass for any node and any user.
+// Text returns the CA's private key and certificate as PEM. The result is secret: it allows
+// impersonating any node or user.
 func (a *Authority) Text() ([]byte, error) {
 	key, err := keyText(a.key)
 	return append(key, a.Certificate()...), err
@@ -106,28 +109,29 @@ func certificateText(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: blockCertificate, Bytes: der})
 }
 
-// Certificate is what clients trust, as PEM.
+// Certificate returns the CA certificate as PEM, for clients to trust.
 func (a *Authority) Certificate() []byte { return certificateText(a.certificate.Raw) }
 
-// mark begins the URI that ties a certificate to a user as the cluster knows it: a certificate of one
-// who was deleted does not belong to the next user of that name.
-const mark = "urn:cairn:user:"
+// userURIPrefix starts the URI SAN that holds the user's certificate id. The id ensures that the
+// certificate of a deleted user is not valid for a new user of the same name.
+const userURIPrefix = "urn:cairn:user:"
 
-// User makes a key and a certificate for a user, as PEM. The id is access.User's.
+// User generates a private key and a client certificate for a user, as PEM. id is the user's
+// certificate id (access.User.Certificate).
 func (a *Authority) User(name, id string) ([]byte, error) {
 	key, err := newKey()
 	if err != nil {
 		return nil, err
 	}
-	uri, err := url.Parse(mark + id)
+	uri, err := url.Parse(userURIPrefix + id)
 	if err != nil {
 		return nil, err
 	}
-	form := &x509.Certificate{
+	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, URIs: []*url.URL{uri},
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
-	der, err := create(form, a.certificate, key.Public(), a.key)
+	der, err := create(template, a.certificate, key.Public(), a.key)
 	if err != nil {
 		return nil, err
 	}
@@ -135,13 +139,14 @@ func (a *Authority) User(name, id string) ([]byte, error) {
 	return append(text, certificateText(der)...), err
 }
 
-// Signed tells whether this authority has signed a certificate for a user, and for whom.
+// Signed reports whether c is a user certificate signed by this CA. If so, it returns the user's
+// name and certificate id.
 func (a *Authority) Signed(c *x509.Certificate) (name, id string, ok bool) {
 	if !bytes.Equal(c.RawIssuer, a.certificate.RawSubject) || c.CheckSignatureFrom(a.certificate) != nil {
 		return "", "", false
 	}
 	for _, u := range c.URIs {
-		if id, ok = strings.CutPrefix(u.String(), mark); ok {
+		if id, ok = strings.CutPrefix(u.String(), userURIPrefix); ok {
 			return c.Subject.CommonName, id, true
 		}
 	}

@@ -1,15 +1,16 @@
-// Package authority makes and reads the certificates of clients and of the nodes that they talk to.
+// Package authority issues and verifies the TLS certificates used between clients and nodes.
 //
-// A cluster has an authority of its own, whose key every node knows. Nodes prove by it to clients
-// that they belong to the cluster, and users may log in by a certificate instead of a password.
-// Certificates of other authorities are read here too: who somebody is by them follows from Kafka's
-// rules, or is the subject as Java writes it.
+// Each cluster has its own CA, whose private key every node holds. Server certificates from that CA
+// prove to clients that a node belongs to the cluster, and client certificates let users log in
+// without a password. Client certificates from the operator's own CAs are accepted too. Their
+// principal is the subject in Java's format, optionally transformed by Kafka's mapping rules.
 //
-// The package keeps nothing and has no goroutine. It is given the names of the node.
+// The package stores nothing and starts no goroutine. The caller supplies the node's host names and
+// addresses.
 //
-//   - authority.go: the cluster's authority, and what it signs
-//   - server.go: the certificate that a node shows, by the names that a client may know it under
-//   - policy.go: how a listener speaks TLS, and whom it takes a client for
-//   - subject.go: a subject as Java writes it
+//   - authority.go: the cluster CA and user certificates
+//   - server.go: server certificates for all names of a node
+//   - policy.go: a listener's TLS settings and client certificate authentication
+//   - subject.go: certificate subjects in Java's format
 //   - mapping.go: ssl.principal.mapping.rules
 package authority

@@ -6,25 +6,25 @@ import (
 	"strings"
 )
 
-// Mapping says who a client is by the subject of its certificate (ssl.principal.mapping.rules).
+// Mapping maps a certificate's subject to a principal name (ssl.principal.mapping.rules).
 type Mapping struct{ rules []mappingRule }
 
 type mappingRule struct {
-	pattern     *regexp.Regexp // nil: DEFAULT, the subject itself
+	pattern     *regexp.Regexp // nil for DEFAULT, which yields the subject unchanged
 	replacement string
-	letters     string // L, U or none: what becomes of its letters
+	letters     string // case conversion: L (lower), U (upper) or empty
 }
 
-// one rule, and what ends it (SslPrincipalMapper.RULE_SPLITTER).
+// mappingSyntax matches one rule and its separator (SslPrincipalMapper.RULE_SPLITTER).
 var mappingSyntax = regexp.MustCompile(`^\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?))?\s*(?:,\s*|$)`)
 
-// ParseMapping reads rules as Kafka takes them: RULE:pattern/replacement/[LU] and DEFAULT, with
-// commas between. Patterns are Go's, which know no look-around and no back-references.
+// ParseMapping parses Kafka's comma-separated rules, each RULE:pattern/replacement/[LU] or DEFAULT.
+// Patterns use Go's regexp syntax, which has no lookaround and no backreferences.
 func ParseMapping(text string) (m Mapping, err error) {
 	for rest := strings.TrimSpace(text); rest != ""; {
 		f := mappingSyntax.FindStringSubmatch(rest)
 		if f == nil {
-			return m, fmt.Errorf("rule %q: want DEFAULT, or RULE:pattern/replacement/ with L or U behind it or nothing", rest)
+			return m, fmt.Errorf("invalid rule %q: want DEFAULT or RULE:pattern/replacement/, optionally followed by L or U", rest)
 		}
 		rest = rest[len(f[0]):]
 		switch {
@@ -44,7 +44,8 @@ func ParseMapping(text string) (m Mapping, err error) {
 	return m, nil
 }
 
-// Name is who a subject is. False: no rule is about it, and the client is refused.
+// Name returns the principal name for a subject. It returns false if no rule matches, in which case
+// the client must be rejected.
 func (m Mapping) Name(subject string) (string, bool) {
 	for _, r := range m.rules {
 		if r.pattern == nil {
@@ -66,9 +67,9 @@ func (m Mapping) Name(subject string) (string, bool) {
 	return "", false
 }
 
-// expand puts groups into a replacement as Java's Matcher does: $12 is group 12, or group 1 and a 2
-// where there are fewer; a group that is not there stays as text, and a backslash takes the meaning
-// of what follows.
+// expand substitutes groups into a replacement as Java's Matcher does. $12 means group 12, or group
+// 1 followed by "2" if there are fewer than 12 groups. A reference to a missing group stays as
+// literal text, and a backslash escapes the next character.
 func expand(replacement string, groups []string) string {
 	var b strings.Builder
 	for i := 0; i < len(replacement); i++ {

@@ -10,38 +10,40 @@ import (
 	"cairn/engine/access"
 )
 
-// Policy is how a listener speaks TLS, and whom it takes a client for. Its functions are called for
-// each connection, so that what they give may change.
+// Policy configures a listener's TLS and its client certificate authentication (mTLS). Its
+// functions are called for every connection, so their results may change over time.
 type Policy struct {
-	// Own gives the node's certificate.
+	// Own returns the node's certificate.
 	Own func(*tls.ClientHelloInfo) (*tls.Certificate, error)
-	// Users are those whose certificates Authority has signed. It is nil while there is none.
+	// Authority returns the cluster CA, or nil while there is none. A certificate signed by that CA
+	// authenticates one of Users.
 	Authority func() *Authority
 	Users     *access.Users
-	// Trusted are authorities of the operator's own; nil, or one that gives nil: there are none. By their certificates a
-	// client is whom Mapping says.
+	// Trusted returns the operator's own CAs. If the function or its result is nil, there are none.
+	// Mapping derives the principal from a certificate signed by one of these CAs.
 	Trusted func() *x509.CertPool
 	Mapping Mapping
-	// Clients says whether they must show a certificate: tls.NoClientCert, tls.RequestClientCert or
-	// tls.RequireAnyClientCert.
+	// Clients determines whether clients must present a certificate: tls.NoClientCert,
+	// tls.RequestClientCert or tls.RequireAnyClientCert.
 	Clients tls.ClientAuthType
-	// GoodClock tells whether the dates of certificates can be judged. Without a good clock they are
-	// not looked at: the node would shut out everybody.
+	// GoodClock reports whether the wall clock is reliable. If it is not, certificate validity
+	// periods are not checked against it, because a wrong clock would lock out every client.
 	GoodClock func() bool
 	Now       func() time.Time
-	// Versions and Suites are what the operator allows; 0 and nil: what Go thinks safe.
+	// The TLS versions and cipher suites that the operator allows. 0 and nil select Go's defaults.
 	VersionMin, VersionMax uint16
 	Suites                 []uint16
 }
 
-// Config is the server's end of all connections: they may resume each other.
+// Config returns the server's TLS configuration. Use one Config for all connections of a listener,
+// so that clients can resume sessions.
 func (p *Policy) Config() *tls.Config {
 	c := &tls.Config{
 		MinVersion: max(p.VersionMin, tls.VersionTLS12), MaxVersion: p.VersionMax, CipherSuites: p.Suites,
-		GetCertificate: p.Own, ClientAuth: p.Clients, DynamicRecordSizingDisabled: true, // small records are for web pages
+		GetCertificate: p.Own, ClientAuth: p.Clients, DynamicRecordSizingDisabled: true, // small records only help web pages load
 	}
 	if p.Clients != tls.NoClientCert {
-		// It is called for sessions that are resumed, too: the user may be gone meanwhile.
+		// VerifyConnection also runs for resumed sessions, whose user may have been deleted since.
 		c.VerifyConnection = func(s tls.ConnectionState) error {
 			_, err := p.Client(s)
 			return err
@@ -50,9 +52,9 @@ func (p *Policy) Config() *tls.Config {
 	return c
 }
 
-var errVouched = errors.New("no authority that counts here has signed the client's certificate")
+var errUntrusted = errors.New("the client certificate is not signed by a trusted CA")
 
-// Client is who has shown a certificate; nil: the client has shown none.
+// Client authenticates the client's certificate. It returns nil, nil if the client presented none.
 func (p *Policy) Client(s tls.ConnectionState) (*access.Client, error) {
 	if len(s.PeerCertificates) == 0 {
 		return nil, nil
@@ -64,27 +66,27 @@ func (p *Policy) Client(s tls.ConnectionState) (*access.Client, error) {
 		}
 	}
 	if p.Trusted == nil || p.Trusted() == nil {
-		return nil, errVouched
+		return nil, errUntrusted
 	}
-	if err := p.vouched(leaf, s.PeerCertificates[1:]); err != nil {
-		return nil, fmt.Errorf("%w: %w", errVouched, err)
+	if err := p.verifyExternal(leaf, s.PeerCertificates[1:]); err != nil {
+		return nil, fmt.Errorf("%w: %w", errUntrusted, err)
 	}
 	subject := Subject(leaf)
 	name, ok := p.Mapping.Name(subject)
 	if !ok || name == "" {
-		return nil, fmt.Errorf("no rule of ssl.principal.mapping.rules is about %q", subject)
+		return nil, fmt.Errorf("no rule in ssl.principal.mapping.rules matches the certificate subject %q", subject)
 	}
 	who := access.Vouched(name)
 	return &who, nil
 }
 
-// vouched checks a certificate by those of the operator's authorities.
-func (p *Policy) vouched(leaf *x509.Certificate, others []*x509.Certificate) error {
-	between, times := x509.NewCertPool(), []time.Time{p.Now()}
+// verifyExternal verifies a certificate chain against the operator's own CAs.
+func (p *Policy) verifyExternal(leaf *x509.Certificate, others []*x509.Certificate) error {
+	intermediates, times := x509.NewCertPool(), []time.Time{p.Now()}
 	for _, c := range others {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
-	if !p.GoodClock() { // any time will do at which all of them hold
+	if !p.GoodClock() { // accept any time at which the whole chain is valid
 		times = []time.Time{leaf.NotBefore, leaf.NotAfter}
 		for _, c := range others {
 			times = append(times, c.NotBefore)
@@ -93,7 +95,7 @@ func (p *Policy) vouched(leaf *x509.Certificate, others []*x509.Certificate) err
 	var err error
 	for _, at := range times {
 		if _, err = leaf.Verify(x509.VerifyOptions{
-			Roots: p.Trusted(), Intermediates: between, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+			Roots: p.Trusted(), Intermediates: intermediates, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 		}); err == nil {
 			return nil
 		}

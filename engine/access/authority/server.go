@@ -12,32 +12,32 @@ import (
 	"sync"
 )
 
-// Server makes the certificates that one node shows to clients. Its methods may be called from any
-// goroutine.
+// Server issues the certificates that one node presents to clients. It is safe for concurrent use.
 type Server struct {
 	authority *Authority
 	key       *ecdsa.PrivateKey
 	names     func() []string
 
-	mu   sync.Mutex // protects made; nothing is called while it is held
+	mu   sync.Mutex // protects made; no other lock is taken while it is held
 	made map[string]*tls.Certificate
 }
 
-// Server gives a node a key of its own. Names are its addresses and host names at the time of the
-// call, the most usual first.
+// Server generates a private key for a node and returns its certificate issuer. names returns the
+// node's current addresses and host names, the most commonly used first.
 func (a *Authority) Server(names func() []string) (*Server, error) {
 	key, err := newKey()
 	return &Server{authority: a, key: key, names: names}, err
 }
 
 const (
-	namesMax = 64 // names in a certificate: more make every handshake long
-	madeMax  = 64 // certificates that are kept
+	namesMax = 64 // names per certificate; more would enlarge every handshake
+	madeMax  = 64 // cached certificates
 )
 
-// Certificate is the one for a client. It names all addresses that the node has now, the one that
-// the client came in on, and the name that it has asked for: somebody has told the client that this
-// is a name of the node, and the certificate says no more than that the node belongs to the cluster.
+// Certificate returns the server certificate for a handshake. It lists the node's current
+// addresses, the local address of the connection, and the name that the client requested by SNI.
+// Including any requested name is safe, because the certificate asserts only that the node belongs
+// to the cluster.
 func (s *Server) Certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	var names []string
 	if hello.ServerName != "" && len(hello.ServerName) <= 253 {
@@ -75,19 +75,19 @@ func (s *Server) Certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, erro
 	return c, nil
 }
 
-// make signs a certificate. Addresses stand in it as addresses and as names: older librdkafka
-// compares text.
+// make signs a certificate for names. IP addresses appear both as IP SANs and as DNS SANs, because
+// older versions of librdkafka compare them as text.
 func (s *Server) make(names []string) (*tls.Certificate, error) {
-	form := &x509.Certificate{
+	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "cairn"}, DNSNames: names,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	for _, name := range names {
 		if a, err := netip.ParseAddr(name); err == nil {
-			form.IPAddresses = append(form.IPAddresses, a.AsSlice())
+			template.IPAddresses = append(template.IPAddresses, a.AsSlice())
 		}
 	}
-	der, err := create(form, s.authority.certificate, s.key.Public(), s.authority.key)
+	der, err := create(template, s.authority.certificate, s.key.Public(), s.authority.key)
 	if err != nil {
 		return nil, err
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// Subject is whom a certificate is for, as Java writes it (X500Principal.getName): Kafka's ACLs and
-// ZooKeeper's name clients by this text. It is RFC 2253 with that RFC's few keywords. Other
-// attributes, such as emailAddress, are a number and the value's bytes.
+// Subject formats a certificate's subject as Java's X500Principal.getName does, because Kafka and
+// ZooKeeper ACLs identify clients by that string. The format is RFC 2253, with only that RFC's
+// keywords. Other attributes, such as emailAddress, appear as an OID and a hex-encoded value.
 func Subject(c *x509.Certificate) string {
 	var names []attributesSET
 	if rest, err := asn1.Unmarshal(c.RawSubject, &names); err != nil || len(rest) > 0 {
@@ -37,16 +37,16 @@ type attribute struct {
 	Value asn1.RawValue
 }
 
-// attributesSET has a name by which package asn1 reads a SET.
+// attributesSET is a list of attributes. The SET suffix makes encoding/asn1 parse it as a SET.
 type attributesSET []attribute
 
-// keywords are those of RFC 2253, 2.3.
+// keywords maps OIDs to the attribute keywords of RFC 2253, section 2.3.
 var keywords = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.10": "O", "2.5.4.11": "OU", "2.5.4.6": "C", "2.5.4.9": "STREET",
 	"0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID",
 }
 
-// texts are the types of values that are written as text.
+// texts lists the ASN.1 tags whose values are formatted as strings.
 var texts = []int{
 	asn1.TagUTF8String, asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, asn1.TagGeneralString, asn1.TagBMPString, 28, // UniversalString
 }

@@ -30,7 +30,7 @@ func TestTokenOfTheRFC(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := keys.Check(rfc, Rules{}, time.Unix(1300819000, 0)); err == nil || !strings.Contains(err.Error(), "does not say when it was made") {
+	if _, _, err := keys.Check(rfc, Rules{}, time.Unix(1300819000, 0)); err == nil || !strings.Contains(err.Error(), "has no iat claim") {
 		t.Errorf("%v: its signature is right, and it has no iat", err)
 	}
 	if _, _, err := keys.Check(rfc[:len(rfc)-3]+"AAA", Rules{}, time.Unix(1300819000, 0)); !errors.Is(err, ErrKey) {
@@ -153,14 +153,14 @@ func TestClaims(t *testing.T) {
 		return map[string]any{"sub": "anna", "iat": now.Unix(), "exp": now.Unix() + 60, "iss": "https://login.example", "aud": []string{"x", "lab"}, "mail": "a@b.example"}
 	}
 	for name, change := range map[string]func(map[string]any){
-		"":                    func(map[string]any) {},
-		"its time is over":    func(c map[string]any) { c["exp"] = now.Unix() - 31 },
-		"or it names none":    func(c map[string]any) { delete(c, "exp") },
-		"of a later time":     func(c map[string]any) { c["iat"] = now.Unix() + 31 },
-		"has not come":        func(c map[string]any) { c["nbf"] = now.Unix() + 31 },
-		"another issuer":      func(c map[string]any) { c["iss"] = "https://login.example/" },
-		"another audience":    func(c map[string]any) { c["aud"] = "x" },
-		"names nobody in sub": func(c map[string]any) { c["sub"] = 7 },
+		"":                              func(map[string]any) {},
+		"token is expired":              func(c map[string]any) { c["exp"] = now.Unix() - 31 },
+		"has no exp claim":              func(c map[string]any) { delete(c, "exp") },
+		"issued in the future":          func(c map[string]any) { c["iat"] = now.Unix() + 31 },
+		"not valid yet":                 func(c map[string]any) { c["nbf"] = now.Unix() + 31 },
+		"unexpected issuer":             func(c map[string]any) { c["iss"] = "https://login.example/" },
+		"unexpected audience":           func(c map[string]any) { c["aud"] = "x" },
+		"no user name in its sub claim": func(c map[string]any) { c["sub"] = 7 },
 	} {
 		claims := good()
 		change(claims)

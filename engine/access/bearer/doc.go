@@ -1,12 +1,12 @@
-// Package bearer checks the access tokens (JWT) that OAuth clients log in with.
+// Package bearer validates the access tokens (JWTs) with which OAuth clients log in.
 //
-// No library does it, because the binary has no room for one: what is needed of JOSE is small, and
-// all cryptography is Go's. Tokens are signed texts in three parts (RFC 7515) with claims in JSON
-// (RFC 7519). Only signatures by a key of the issuer's set count (RFC 7517); those with a shared
-// secret, and tokens without a signature, are refused, whatever a token says of itself.
+// It uses no JOSE library, to keep the binary small: little of JOSE is needed, and all cryptography
+// comes from Go's standard library. A token is a JWS in compact serialization (RFC 7515) with JSON
+// claims (RFC 7519). It must be signed by a key in the issuer's key set (RFC 7517). Unsigned tokens
+// and tokens signed with a shared secret are always rejected.
 //
-// It is pure: whoever asks gives the time and the keys.
+// The package is pure: the caller supplies the current time and the keys.
 //
-//   - keys.go: a set of public keys (JWKS)
-//   - token.go: a token, and what must hold of it
+//   - keys.go: the issuer's public keys (JWKS)
+//   - token.go: validation of the signature and the claims
 package bearer

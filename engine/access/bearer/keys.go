@@ -13,24 +13,24 @@ import (
 	"math/big"
 )
 
-// Bounds of what an issuer may have published, and of what is taken.
+// Limits on the key set that an issuer publishes.
 const (
-	KeysBytesMax = 1 << 20 // of a set
+	KeysBytesMax = 1 << 20 // size of a JWKS document
 	keysMax      = 256
-	rsaBitsMin   = 2048 // as RFC 7518, 3.3 has it
-	rsaBitsMax   = 8192 // greater ones take long to check
+	rsaBitsMin   = 2048 // required by RFC 7518, section 3.3
+	rsaBitsMax   = 8192 // larger keys are slow to verify
 )
 
-// Keys are those with which an issuer signs.
+// Keys holds the public keys that verify an issuer's tokens.
 type Keys struct{ list []key }
 
 type key struct {
-	id, algorithm string // empty: not said
+	id, algorithm string // empty if the JWK does not specify it
 	public        crypto.PublicKey
 }
 
-// ParseKeys reads a set (JWKS). Keys that are for something else, or of a kind that is not known, are
-// left out.
+// ParseKeys parses a JSON Web Key Set (JWKS). It skips keys that are not for signatures and keys of
+// unknown types.
 func ParseKeys(text []byte) (k Keys, err error) {
 	var set struct {
 		Keys []struct {
@@ -44,10 +44,10 @@ func ParseKeys(text []byte) (k Keys, err error) {
 		} `json:"keys"`
 	}
 	if len(text) > KeysBytesMax {
-		return k, fmt.Errorf("the set of keys has %d bytes, and may have %d", len(text), KeysBytesMax)
+		return k, fmt.Errorf("the JWKS has %d bytes; the maximum is %d", len(text), KeysBytesMax)
 	}
 	if err := json.Unmarshal(text, &set); err != nil {
-		return k, fmt.Errorf("the set of keys is no JSON: %w", err)
+		return k, fmt.Errorf("the JWKS is not valid JSON: %w", err)
 	}
 	for _, j := range set.Keys {
 		if j.Use != "" && j.Use != "sig" || len(k.list) == keysMax {
@@ -73,7 +73,7 @@ func ParseKeys(text []byte) (k Keys, err error) {
 		}
 	}
 	if len(k.list) == 0 {
-		return k, errors.New("the set has no key for signatures")
+		return k, errors.New("the JWKS contains no supported signing key")
 	}
 	return k, nil
 }
@@ -88,7 +88,7 @@ func rsaKey(modulus, exponent string) (crypto.PublicKey, error) {
 	}
 	k := &rsa.PublicKey{N: new(big.Int).SetBytes(n), E: int(new(big.Int).SetBytes(e).Int64())}
 	if bits := k.N.BitLen(); bits < rsaBitsMin || bits > rsaBitsMax || k.E < 3 || len(e) > 4 {
-		return nil, fmt.Errorf("an RSA key of %d bits, want %d to %d", bits, rsaBitsMin, rsaBitsMax)
+		return nil, fmt.Errorf("the RSA key has %d bits (want %d to %d) or an invalid exponent", bits, rsaBitsMin, rsaBitsMax)
 	}
 	return k, nil
 }
@@ -105,7 +105,7 @@ func curveKey(name, x, y string) (crypto.PublicKey, error) {
 		return nil, err
 	}
 	if len(xs) != size || len(ys) != size {
-		return nil, fmt.Errorf("%s with coordinates of %d and %d bytes", name, len(xs), len(ys))
+		return nil, fmt.Errorf("the %s key has coordinates of the wrong size (%d and %d bytes)", name, len(xs), len(ys))
 	}
 	return ecdsa.ParseUncompressedPublicKey(curve, append(append([]byte{4}, xs...), ys...))
 }

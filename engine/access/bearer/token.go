@@ -16,34 +16,37 @@ import (
 	"time"
 )
 
-// Rules are what must hold of a token, besides its signature.
+// Rules are the requirements on a token's claims.
 type Rules struct {
-	Audiences []string      // one of them; nil: any
-	Issuer    string        // empty: any
-	Skew      time.Duration // how far the issuer's clock may be off
-	Subject   string        // the claim with the user's name; empty: sub
+	Audiences []string      // aud must contain one of these; nil accepts any
+	Issuer    string        // required iss; empty accepts any
+	Skew      time.Duration // tolerated clock skew between issuer and node
+	Subject   string        // the claim that holds the user name; empty means sub
 }
 
-// TokenBytesMax bounds a token.
+// TokenBytesMax is the maximum size of a token.
 const TokenBytesMax = 16 << 10
 
-// Errors of Check. A token that may be right by another key is ErrKey: the issuer may have a new one.
+// Errors of Check. After ErrKey, reloading the key set may help: the issuer may have rotated its
+// keys.
 var (
-	ErrKey = errors.New("the issuer has no such key")
-	errNot = errors.New("it is no signed token")
+	ErrKey       = errors.New("no key in the issuer's JWKS verifies the token's signature")
+	errMalformed = errors.New("token is not a well-formed signed JWT")
 )
 
-// algorithms by their names in tokens (RFC 7518, 3.1; RFC 8037).
+// algorithms maps the supported alg header values to their hashes (RFC 7518, section 3.1; RFC
+// 8037).
 var algorithms = map[string]crypto.Hash{
 	"RS256": crypto.SHA256, "RS384": crypto.SHA384, "RS512": crypto.SHA512, "PS256": crypto.SHA256, "PS384": crypto.SHA384, "PS512": crypto.SHA512,
 	"ES256": crypto.SHA256, "ES384": crypto.SHA384, "ES512": crypto.SHA512, "EdDSA": 0,
 }
 
-// Check checks a token, and says whose it is and until when it counts. No error holds any of the token.
+// Check validates a token and returns its user name and expiry time. Errors never contain any part
+// of the token.
 func (k Keys) Check(token string, r Rules, now time.Time) (name string, ends time.Time, err error) {
 	f := strings.Split(token, ".")
 	if len(token) > TokenBytesMax || len(f) != 3 {
-		return "", ends, errNot
+		return "", ends, errMalformed
 	}
 	var head struct {
 		Alg  string          `json:"alg"`
@@ -52,16 +55,16 @@ func (k Keys) Check(token string, r Rules, now time.Time) (name string, ends tim
 	}
 	text, err := decode(f[0])
 	if err != nil || json.Unmarshal(text, &head) != nil || head.Crit != nil {
-		return "", ends, errNot
+		return "", ends, errMalformed
 	}
 	hash, known := algorithms[head.Alg]
 	if !known {
-		return "", ends, errors.New("it is signed by an algorithm that does not count")
+		return "", ends, errors.New("token is signed with an unsupported algorithm")
 	}
 	signature, serr := decode(f[2])
 	body, berr := decode(f[1])
 	if serr != nil || berr != nil {
-		return "", ends, errNot
+		return "", ends, errMalformed
 	}
 	signed := []byte(token[:len(f[0])+1+len(f[1])])
 	if !slices.ContainsFunc(k.list, func(c key) bool {
@@ -69,7 +72,7 @@ func (k Keys) Check(token string, r Rules, now time.Time) (name string, ends tim
 	}) {
 		return "", ends, ErrKey
 	}
-	return r.judge(body, now)
+	return r.checkClaims(body, now)
 }
 
 func verify(public crypto.PublicKey, algorithm string, hash crypto.Hash, signed, signature []byte) bool {
@@ -98,11 +101,11 @@ func verify(public crypto.PublicKey, algorithm string, hash crypto.Hash, signed,
 	return false
 }
 
-// judge looks at the claims as Kafka does (ValidatorAccessTokenValidator).
-func (r Rules) judge(body []byte, now time.Time) (name string, ends time.Time, err error) {
+// checkClaims validates the claims as Kafka does (ValidatorAccessTokenValidator).
+func (r Rules) checkClaims(body []byte, now time.Time) (name string, ends time.Time, err error) {
 	var claims map[string]any
 	if json.Unmarshal(body, &claims) != nil {
-		return "", ends, errNot
+		return "", ends, errMalformed
 	}
 	at := func(claim string) (time.Time, bool) {
 		seconds, ok := claims[claim].(float64)
@@ -110,31 +113,31 @@ func (r Rules) judge(body []byte, now time.Time) (name string, ends time.Time, e
 	}
 	ends, has := at("exp")
 	if !has || now.After(ends.Add(r.Skew)) {
-		return "", ends, errors.New("its time is over, or it names none")
+		return "", ends, errors.New("token is expired or has no exp claim")
 	}
 	if made, has := at("iat"); !has || now.Add(r.Skew).Before(made) {
-		return "", ends, errors.New("it is of a later time, or does not say when it was made")
+		return "", ends, errors.New("token was issued in the future or has no iat claim")
 	}
 	if from, has := at("nbf"); has && now.Add(r.Skew).Before(from) {
-		return "", ends, errors.New("its time has not come yet")
+		return "", ends, errors.New("token is not valid yet (nbf claim)")
 	}
 	if issuer, _ := claims["iss"].(string); r.Issuer != "" && issuer != r.Issuer {
-		return "", ends, errors.New("another issuer has made it")
+		return "", ends, errors.New("token has an unexpected issuer (iss claim)")
 	}
 	if r.Audiences != nil && !slices.ContainsFunc(texts(claims["aud"]), func(a string) bool { return slices.Contains(r.Audiences, a) }) {
-		return "", ends, errors.New("it is for another audience")
+		return "", ends, errors.New("token has an unexpected audience (aud claim)")
 	}
 	subject := r.Subject
 	if subject == "" {
 		subject = "sub"
 	}
 	if name, _ = claims[subject].(string); strings.TrimSpace(name) == "" {
-		return "", ends, fmt.Errorf("it names nobody in %s", subject)
+		return "", ends, fmt.Errorf("token has no user name in its %s claim", subject)
 	}
 	return strings.TrimSpace(name), ends.Add(r.Skew), nil
 }
 
-// texts are a claim that is a text, or a list of them.
+// texts returns the values of a claim that is a string or an array of strings.
 func texts(claim any) (list []string) {
 	switch c := claim.(type) {
 	case string:

@@ -1,13 +1,14 @@
-// Package quota has the rules by which one client cannot starve the others: who gets how much of
-// what, and how long somebody waits who has taken more.
+// Package quota implements Kafka's client quotas, which keep one client from starving the others.
+// It determines which quota applies to a client and how long to throttle a client that exceeds it.
 //
-// Entities and their precedence are Kafka's (ClientQuotaManager). How much somebody has used is a
-// debt that is paid at the rate of the quota, not a sum over windows: whoever asks for ten times the
-// quota gets the quota, and nothing more than half a second's worth at once.
+// Entities and their precedence are Kafka's (ClientQuotaManager). Unlike Kafka, which sums usage
+// over time windows, the package tracks usage in a leaky bucket that drains at the quota's rate. A
+// client that offers ten times its quota gets exactly the quota, plus a burst of at most half a
+// second's worth.
 //
-// It is pure: whoever asks says what time it is.
+// The package is pure: the caller supplies the current time.
 //
-//   - entity.go: users, clients and addresses, and what they may use
-//   - set.go: all quotas, and which one counts for a client
-//   - meter.go: what was used
+//   - entity.go: quota types and entities (users, client ids, IP addresses)
+//   - set.go: the set of all quotas, and their precedence
+//   - meter.go: usage tracking and throttle times
 package quota

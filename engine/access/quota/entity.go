@@ -9,45 +9,46 @@ import (
 	"strings"
 )
 
-// Kind is what is limited.
+// Kind is a type of quota.
 type Kind uint8
 
-// The kinds.
+// The quota types.
 const (
-	Produce     Kind = iota // bytes a second that clients send
-	Fetch                   // bytes a second that clients read
-	Request                 // percent of one processor
-	Mutation                // partitions that are created and deleted a second
-	Connections             // new connections a second
+	Produce     Kind = iota // bytes per second that clients send
+	Fetch                   // bytes per second that clients fetch
+	Request                 // request time, in percent of one CPU
+	Mutation                // partitions created or deleted per second
+	Connections             // new connections per second
 	kinds
 )
 
-// Names are the kinds by Kafka's names.
+// Names holds Kafka's configuration key for each Kind.
 var Names = [kinds]string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate"}
 
-// KindOf finds a kind by its name.
+// KindOf returns the Kind for a configuration key.
 func KindOf(name string) (Kind, bool) {
 	i := slices.Index(Names[:], name)
 	return Kind(max(i, 0)), i >= 0
 }
 
-// Part is one part of an entity.
+// Part is one component of an Entity: its user, client id or IP address. Is reports whether the
+// entity has that component.
 type Part struct {
 	Is      bool
-	Default bool // everybody who has none by name
+	Default bool // Kafka's <default>: applies to names without a quota of their own
 	Name    string
 }
 
-// Named is the part of somebody.
+// Named returns the Part for a specific name.
 func Named(name string) Part { return Part{Is: true, Name: name} }
 
-// Default is the part of everybody else.
+// Default is Kafka's <default> entity, which applies to names without a quota of their own.
 var Default = Part{Is: true, Default: true}
 
-// Entity is who has a quota: a user, a client id or both, or an address.
+// Entity is what a quota is attached to: a user, a client id, both, or an IP address.
 type Entity struct{ User, Client, IP Part }
 
-// Part is a part by the type's name in Kafka's protocol; nil: there is no such type.
+// Part returns the component for one of Kafka's entity type names, or nil if the type is unknown.
 func (e *Entity) Part(kind string) *Part {
 	switch kind {
 	case "user":
@@ -60,30 +61,30 @@ func (e *Entity) Part(kind string) *Part {
 	return nil
 }
 
-// nameMax bounds a name, in bytes.
+// nameMax is the maximum size of an entity name, in bytes.
 const nameMax = 1024
 
-// Check refuses entities that nobody can be. The error is for people.
+// Check validates the entity. The error is suitable for showing to the user.
 func (e Entity) Check() error {
 	for kind, p := range map[string]Part{"user": e.User, "client-id": e.Client, "ip": e.IP} {
 		if p.Is && !p.Default && (p.Name == "" || len(p.Name) > nameMax) {
-			return fmt.Errorf("the name of a %s has %d bytes, want 1 to %d", kind, len(p.Name), nameMax)
+			return fmt.Errorf("the %s name has %d bytes, want 1 to %d", kind, len(p.Name), nameMax)
 		}
 	}
 	switch {
 	case !e.User.Is && !e.Client.Is && !e.IP.Is:
-		return fmt.Errorf("there is neither a user, a client-id nor an ip")
+		return fmt.Errorf("a quota entity needs a user, a client-id or an ip")
 	case e.IP.Is && (e.User.Is || e.Client.Is):
-		return fmt.Errorf("an ip has quotas of its own, without a user or a client-id")
+		return fmt.Errorf("an ip quota cannot be combined with a user or a client-id")
 	case e.IP.Is && !e.IP.Default:
 		if _, err := netip.ParseAddr(e.IP.Name); err != nil {
-			return fmt.Errorf("%q is no address", e.IP.Name)
+			return fmt.Errorf("%q is not a valid IP address", e.IP.Name)
 		}
 	}
 	return nil
 }
 
-// Key is the entity as a name for a znode, and its place among others.
+// Key encodes the entity as a string, which serves as its znode name and as its sort key.
 func (e Entity) Key() string {
 	var b strings.Builder
 	for _, p := range []Part{e.User, e.Client, e.IP} {
@@ -98,7 +99,7 @@ func (e Entity) Key() string {
 	return strings.TrimSuffix(b.String(), "&")
 }
 
-// ParseKey reads what Key has written.
+// ParseKey parses the result of Entity.Key.
 func ParseKey(key string) (e Entity, ok bool) {
 	f := strings.Split(key, "&")
 	if len(f) != 3 {
@@ -120,11 +121,11 @@ func ParseKey(key string) (e Entity, ok bool) {
 	return e, e.Check() == nil
 }
 
-// Rates are an entity's quotas; those that it has none of are not in the map.
+// Rates holds an entity's quotas. A Kind without a quota is absent from the map.
 type Rates map[Kind]float64
 
-// CheckRate refuses what Kafka refuses, in its words: quotas for others than they are for, and
-// nothing at all.
+// CheckRate validates a quota with Kafka's checks and messages. The Kind must suit the entity type,
+// the rate must be positive, and byte and connection rates must be whole numbers.
 func (e Entity) CheckRate(k Kind, rate float64) error {
 	switch {
 	case (k == Connections) != e.IP.Is:

@@ -5,34 +5,33 @@ import (
 	"time"
 )
 
-// Burst is how much may be used at once before anybody waits, as a time at the quota's rate.
+// Burst is the usage allowed before throttling starts, expressed as time at the quota's rate.
 const Burst = 500 * time.Millisecond
 
-// Meter knows what clients have used. The zero value is ready; its methods may be called from any
-// goroutine.
+// Meter tracks usage against quotas. The zero value is ready to use, and it is safe for concurrent
+// use.
 type Meter struct {
-	mu    sync.Mutex // protects the rest; a leaf
+	mu    sync.Mutex // protects the fields below; no other lock is taken while it is held
 	debts map[string]debt
-	due   int // with so many, those that are paid are looked for
+	due   int // size of debts that triggers the next cleanup
 }
 
-// debt is what is still to be paid for, at a time.
+// debt is a leaky bucket: amount is the usage that had not yet drained at time at.
 type debt struct {
 	amount float64
-	rate   float64 // at which it was last paid, so that it can be forgotten
+	rate   float64 // the last drain rate, which forget needs to find empty buckets
 	at     time.Duration
 }
 
 const (
-	// debtsMin is how many are remembered before those that are paid are looked for.
+	// debtsMin is the number of entries below which no cleanup runs.
 	debtsMin = 1024
-	// debtsMax is how many are remembered at all. A client may call itself something else with each
-	// request.
+	// debtsMax is the maximum number of entries. It is needed because a client can send a different
+	// client id with every request.
 	debtsMax = 32 << 10
 )
 
-// Charge writes down what was used, and says how long the client is to wait. The time is of a clock
-// that only runs forward.
+// Charge records usage and returns the client's throttle time. now is monotonic time.
 func (m *Meter) Charge(l Limit, amount float64, now time.Duration) time.Duration {
 	if l.Rate <= 0 {
 		return 0
@@ -46,13 +45,13 @@ func (m *Meter) Charge(l Limit, amount float64, now time.Duration) time.Duration
 	}
 	if len(m.debts) >= max(m.due, debtsMin) {
 		m.forget(now)
-		m.due = 2 * len(m.debts) // so that a look costs each client little
+		m.due = 2 * len(m.debts) // amortizes the cost of the cleanup
 	}
 	m.debts[l.Key] = d
 	return d.wait()
 }
 
-// Wait is how long a client is to wait before it uses anything more.
+// Wait returns the client's remaining throttle time, without recording any usage.
 func (m *Meter) Wait(l Limit, now time.Duration) time.Duration {
 	if l.Rate <= 0 {
 		return 0
@@ -62,7 +61,8 @@ func (m *Meter) Wait(l Limit, now time.Duration) time.Duration {
 	return m.debts[l.Key].paid(l.Rate, now).wait()
 }
 
-// paid is what is left at a time. What nobody uses is saved, up to the burst.
+// paid returns the debt that remains at time now. It never drops below zero, so an idle client
+// saves up at most one Burst.
 func (d debt) paid(rate float64, now time.Duration) debt {
 	left := d.amount - rate*(now-d.at).Seconds()
 	if d.rate == 0 {
@@ -71,7 +71,7 @@ func (d debt) paid(rate float64, now time.Duration) debt {
 	return debt{amount: max(left, 0), rate: rate, at: now}
 }
 
-// wait is the time until the debt is as small as may be at once.
+// wait returns the time until the debt has drained to the allowed burst, at most one hour.
 func (d debt) wait() time.Duration {
 	over := d.amount - d.rate*Burst.Seconds()
 	if over <= 0 {
@@ -80,7 +80,8 @@ func (d debt) wait() time.Duration {
 	return time.Duration(min(over/d.rate, 3600) * float64(time.Second))
 }
 
-// forget takes out those that owe nothing, and any others where there are too many. mu is held.
+// forget removes the entries without debt, and then arbitrary entries if too many remain. The
+// caller holds mu.
 func (m *Meter) forget(now time.Duration) {
 	for key, d := range m.debts {
 		if d.paid(d.rate, now).amount == 0 {

@@ -8,10 +8,10 @@ import (
 	"cairn/engine/ordered"
 )
 
-// Set are all quotas of a cluster. It is never changed. The zero Set has none.
+// Set is an immutable set of all quotas of a cluster. The zero Set is empty.
 type Set struct{ rates ordered.Map[Rates] }
 
-// With gives the set with other quotas for an entity; it has none left where rates is empty.
+// With returns the set with an entity's quotas replaced by rates. Empty rates remove the entity.
 func (s Set) With(e Entity, rates Rates) Set {
 	if len(rates) == 0 {
 		return Set{s.rates.Without(e.Key())}
@@ -22,10 +22,10 @@ func (s Set) With(e Entity, rates Rates) Set {
 // Len is the number of entities with a quota.
 func (s Set) Len() int { return s.rates.Len() }
 
-// Same tells whether nothing has changed between two sets.
+// Same reports whether s and o are the same version of the set.
 func (s Set) Same(o Set) bool { return s.rates.Same(o.rates) }
 
-// Of are the quotas of one entity by itself.
+// Of returns the quotas set on exactly this entity, without falling back to defaults.
 func (s Set) Of(e Entity) Rates {
 	rates, _ := s.rates.Get(e.Key())
 	return rates
@@ -42,18 +42,19 @@ func (s Set) All() iter.Seq2[Entity, Rates] {
 	}
 }
 
-// Limit is the quota that counts for a client. Clients whose limits have the same key share it.
+// Limit is the quota that applies to a client. Clients whose limits have the same Key share one
+// quota.
 type Limit struct {
-	Rate float64 // 0: there is none
+	Rate float64 // 0 means unlimited
 	Key  string
 }
 
-// keyMax bounds a key, in bytes: clients call themselves what they like.
+// keyMax is the maximum size of Limit.Key, in bytes. Clients choose their client ids freely.
 const keyMax = 256
 
-// For finds the quota of a client that has logged in as a user, and calls itself by a client id. The
-// first entity with such a quota counts (ClientQuotaManager.DefaultQuotaCallback); what it says of
-// everybody is for each of them.
+// For returns the quota for a user and client id. The first entity in Kafka's order of precedence
+// that has a quota of this kind applies (ClientQuotaManager.DefaultQuotaCallback). A default quota
+// applies to each user or client id separately.
 func (s Set) For(k Kind, user, client string) Limit {
 	if s.Len() == 0 {
 		return Limit{}
@@ -79,7 +80,7 @@ func (s Set) For(k Kind, user, client string) Limit {
 	return Limit{}
 }
 
-// short is a key, or what stands for a long one.
+// short returns key, or its hash if key is longer than keyMax.
 func short(key string) string {
 	if len(key) <= keyMax {
 		return key
@@ -88,7 +89,7 @@ func short(key string) string {
 	return string(sum[:])
 }
 
-// ForAddress finds how many connections a second an address may open.
+// ForAddress returns the connection creation rate limit for an IP address.
 func (s Set) ForAddress(from netip.Addr) Limit {
 	if s.Len() == 0 {
 		return Limit{}

@@ -10,26 +10,27 @@ import (
 	"cairn/engine/ordered"
 )
 
-// Config is what the settings say of ACLs.
+// Config holds the authorizer's settings.
 type Config struct {
 	// SuperUsers are principals that may do everything, such as User:anna (super.users).
 	SuperUsers []string
-	// AllowIfNone has everybody do what they like with resources that no ACL is about
+	// AllowIfNone allows any operation on a resource that has no ACLs
 	// (allow.everyone.if.no.acl.found).
 	AllowIfNone bool
 }
 
-// Client is somebody who wants to do something. It is made once and asked about often.
+// Client is the principal and host to authorize. It precomputes its lookup keys, so create it once
+// and reuse it.
 type Client struct {
 	Principal, Host string
-	// Super may do everything.
+	// Super marks a super user, who may do everything.
 	Super bool
 
 	allowIfNone bool
-	keys        [4]string // of the ACLs that are about this client
+	keys        [4]string // principal and host, each exact or wildcard; see keyOf
 }
 
-// Client describes a client by its principal and its address.
+// Client returns the Client for a principal that connects from addr.
 func (c *Config) Client(principal string, addr netip.Addr) Client {
 	host := HostOf(addr)
 	return Client{
@@ -40,8 +41,8 @@ func (c *Config) Client(principal string, addr netip.Addr) Client {
 	}
 }
 
-// HostOf writes an address as Java does (InetAddress.getHostAddress), since the hosts of ACLs are
-// compared as texts: IPv6 has all its zeros, as in 0:0:0:0:0:0:0:1.
+// HostOf formats an address as Java's InetAddress.getHostAddress does, because ACL hosts are
+// compared as strings. IPv6 addresses are not abbreviated: ::1 is 0:0:0:0:0:0:0:1.
 func HostOf(addr netip.Addr) string {
 	if addr = addr.Unmap(); !addr.Is6() {
 		return addr.String()
@@ -59,7 +60,7 @@ func HostOf(addr netip.Addr) string {
 	return string(b)
 }
 
-// Verdict is whether a client may do something, and why.
+// Verdict is an authorization decision together with its reason.
 type Verdict uint8
 
 // The verdicts.
@@ -71,21 +72,21 @@ const (
 	AllowedAsSuper
 )
 
-// Allowed tells whether the client may.
+// Allowed reports whether the operation is allowed.
 func (v Verdict) Allowed() bool { return v >= AllowedByDefault }
 
 func (v Verdict) String() string {
-	return [...]string{"no ACL allows it", "an ACL denies it", "there is no ACL about it", "an ACL allows it", "a super user"}[v]
+	return [...]string{"no ACL allows it", "an ACL denies it", "the resource has no ACLs", "an ACL allows it", "the client is a super user"}[v]
 }
 
-// Judge decides whether a client may do something to the resource of that name
-// (StandardAuthorizerData.findAclRule): an ACL that denies it counts before all that allow it.
+// Judge authorizes an operation on the named resource (StandardAuthorizerData.findAclRule). A DENY
+// ACL takes precedence over all ALLOW ACLs.
 func (s *Set) Judge(c *Client, o Operation, t ResourceType, name string) Verdict {
 	if c.Super {
 		return AllowedAsSuper
 	}
 	found, allowed := false, false
-	for clients := range s.about(t, name) {
+	for clients := range s.patternsFor(t, name) {
 		if clients.Len() == 0 {
 			continue
 		}
@@ -105,7 +106,8 @@ func (s *Set) Judge(c *Client, o Operation, t ResourceType, name string) Verdict
 	return DeniedByDefault
 }
 
-// Operations are those of all, by bits, that a client may do to the resource of that name.
+// Operations filters the bit set all down to the operations that the client may perform on the
+// named resource.
 func (s *Set) Operations(c *Client, all int32, t ResourceType, name string) int32 {
 	for o := All; o <= TwoPhaseCommit; o++ {
 		if all&(1<<o) != 0 && !s.Judge(c, o, t, name).Allowed() {
@@ -115,8 +117,8 @@ func (s *Set) Operations(c *Client, all int32, t ResourceType, name string) int3
 	return all
 }
 
-// allowing are the operations whose permission is that for o too (IMPLIES_DESCRIBE,
-// IMPLIES_DESCRIBE_CONFIGS). What is denied is denied alone.
+// allowing returns the bit set of operations whose ALLOW ACLs also allow o (IMPLIES_DESCRIBE,
+// IMPLIES_DESCRIBE_CONFIGS). DENY ACLs have no such implications.
 func allowing(o Operation) uint32 {
 	switch o {
 	case Describe:
@@ -127,7 +129,8 @@ func allowing(o Operation) uint32 {
 	return 1<<All | 1<<o
 }
 
-// rightsOf gathers what ACLs of one pattern say of the client, its host, and everybody.
+// rightsOf combines the ACLs of one pattern that apply to the client, including those with a
+// wildcard principal or host.
 func (c *Client) rightsOf(clients ordered.Map[rights]) (sum rights) {
 	for _, key := range c.keys {
 		if r, ok := clients.Get(key); ok {
@@ -138,9 +141,9 @@ func (c *Client) rightsOf(clients ordered.Map[rights]) (sum rights) {
 	return sum
 }
 
-// about yields the patterns that apply to a name: that for all names, the name itself, and what it
-// begins with.
-func (s *Set) about(t ResourceType, name string) iter.Seq[ordered.Map[rights]] {
+// patternsFor yields the patterns that apply to a resource name: the wildcard, the literal name,
+// and every prefix of the name.
+func (s *Set) patternsFor(t ResourceType, name string) iter.Seq[ordered.Map[rights]] {
 	return func(yield func(ordered.Map[rights]) bool) {
 		if p, ok := s.types[t].Get(Wildcard); ok && !yield(p.literal) {
 			return
@@ -148,7 +151,7 @@ func (s *Set) about(t ResourceType, name string) iter.Seq[ordered.Map[rights]] {
 		if p, ok := s.types[t].Get(name); ok && !yield(p.literal) {
 			return
 		}
-		for p := range s.beginnings(t, name) {
+		for p := range s.prefixesOf(t, name) {
 			if !yield(p) {
 				return
 			}
@@ -156,10 +159,12 @@ func (s *Set) about(t ResourceType, name string) iter.Seq[ordered.Map[rights]] {
 	}
 }
 
-// beginnings yields the prefixed patterns that a name begins with, the longest first. Names that
-// are not above the name, and begin as it does, lie next to each other. So the greatest of them is
-// either a beginning itself, or shares one with the name that all further ones lie in.
-func (s *Set) beginnings(t ResourceType, name string) iter.Seq[ordered.Map[rights]] {
+// prefixesOf yields the prefixed patterns that match name, longest first.
+//
+// It repeatedly finds the greatest pattern name that is <= name. Either that pattern is a prefix of
+// name, or every remaining match is a prefix of the part that the two have in common. In both cases
+// the search continues with a shorter name.
+func (s *Set) prefixesOf(t ResourceType, name string) iter.Seq[ordered.Map[rights]] {
 	return func(yield func(ordered.Map[rights]) bool) {
 		for {
 			found, p, ok := s.types[t].AtMost(name)
@@ -181,11 +186,10 @@ func (s *Set) beginnings(t ResourceType, name string) iter.Seq[ordered.Map[right
 	}
 }
 
-// JudgeAny tells whether a client may do something to at least one resource of a type
-// (Authorizer.authorizeByResourceType). It looks through all ACLs of the type where the answer is
-// no.
+// JudgeAny reports whether the client may perform an operation on at least one resource of a type
+// (Authorizer.authorizeByResourceType). If it may not, the call scans all ACLs of that type.
 func (s *Set) JudgeAny(c *Client, o Operation, t ResourceType) bool {
-	if s.Judge(c, o, t, "hardcode").Allowed() { // Kafka's own way to find super users
+	if s.Judge(c, o, t, "hardcode").Allowed() { // Kafka detects super users the same way
 		return true
 	}
 	mask := uint32(1<<o | 1<<All)
@@ -202,9 +206,9 @@ func (s *Set) JudgeAny(c *Client, o Operation, t ResourceType) bool {
 	return false
 }
 
-// deniedFrom tells whether something that a name begins with is denied.
+// deniedFrom reports whether a prefixed DENY ACL covers name.
 func (s *Set) deniedFrom(c *Client, mask uint32, t ResourceType, name string) bool {
-	for p := range s.beginnings(t, name) {
+	for p := range s.prefixesOf(t, name) {
 		if c.rightsOf(p).denied&mask != 0 {
 			return true
 		}
