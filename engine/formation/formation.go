@@ -1,6 +1,7 @@
-// Package formation says which nodes are one cluster, and where they are: from the addresses of
-// --join, from the server lines of a zoo.cfg, and as the ensemble's configuration changes. It is
-// pure.
+// Package formation determines which nodes form a cluster and what their addresses are. Its inputs
+// are the --join addresses, the server lines of a zoo.cfg, cluster.json and changes to the
+// ensemble's configuration. It also holds the protocol by which machines with a shared join secret
+// bootstrap a cluster (bootstrap.go). The package is pure.
 package formation
 
 import (
@@ -12,28 +13,27 @@ import (
 	"cairn/engine/ensemble/zkserver/zoocfg"
 )
 
-// Ensemble says which boxes are one ensemble. A box without it is alone.
+// Ensemble describes the nodes of an ensemble. A node without an Ensemble runs standalone.
 type Ensemble struct {
-	// Box is this box's number among them; Voters and Learners are those that a fresh ensemble
-	// begins with.
+	// Box is this node's id. Voters and Learners are the initial members of a new ensemble.
 	Box              uint64
 	Voters, Learners []uint64
-	// Listen is the address for the other boxes, Peers are theirs.
+	// Listen is this node's inter-node listen address. Peers holds the other nodes' addresses.
 	Listen string
 	Peers  map[uint64][]string
-	// Cluster is a name that all of them agree on.
+	// Cluster is a name that all nodes of the ensemble share.
 	Cluster string
-	// Servers are the lines of the configuration that a fresh ensemble begins with.
+	// Servers is the initial configuration (the server lines) of a new ensemble.
 	Servers quorum.Config
-	// Admit takes servers in that ask (ensemble.Config.Admit).
+	// Admit adds servers automatically when they ask to join (ensemble.Config.Admit).
 	Admit bool
-	// Static says that the addresses in Peers stand, whatever the ensemble's configuration says:
-	// nobody changes that one.
+	// Static makes the addresses in Peers override those in the ensemble's configuration. It is set
+	// when reconfig is disabled.
 	Static bool
 }
 
-// FromFile is what the server.N lines of a zoo.cfg say, or nil when the server is to stand alone.
-// The election port is not used: raft elects over the same connections.
+// FromFile returns the ensemble that the server.N lines of a zoo.cfg describe, or nil for a
+// standalone server. The election port is unused, because raft elections use the peer connections.
 func FromFile(f *zoocfg.Config) *Ensemble {
 	if f.Standalone() {
 		return nil
@@ -58,12 +58,12 @@ func FromFile(f *zoocfg.Config) *Ensemble {
 	return e
 }
 
-// joined is the name of every cluster whose nodes are not from a zoo.cfg.
+// joined is the cluster name of every cluster that is not configured by a zoo.cfg.
 const joined = "join"
 
-// Joined is the ensemble of the nodes at addresses host:port, of which this one, which listens on
-// listen, is number box from 1 on. The first of them found it where nobody has: as many vote as are
-// the odd number 1, 3 or 5.
+// Joined returns the ensemble of the nodes at the given host:port addresses. Node ids are positions
+// in addresses, starting at 1. box is this node's id, and listen its listen address. The first 1, 3
+// or 5 nodes are voters, and they bootstrap the ensemble if it does not exist yet.
 func Joined(addresses []string, box int, listen string) (*Ensemble, error) {
 	e := &Ensemble{Box: uint64(box), Listen: listen, Peers: map[uint64][]string{}, Cluster: joined, Admit: true}
 	voters := votersOf(len(addresses))
@@ -73,7 +73,7 @@ func Joined(addresses []string, box int, listen string) (*Ensemble, error) {
 			return nil, err
 		}
 		if slices.ContainsFunc(e.Servers.Servers, func(o quorum.Server) bool { return o.PeerAddress() == s.PeerAddress() }) {
-			return nil, fmt.Errorf("%s stands there twice", address)
+			return nil, fmt.Errorf("address %s is listed twice", address)
 		}
 		e.Servers.Servers = append(e.Servers.Servers, s)
 		id := uint64(s.ID)
@@ -89,7 +89,7 @@ func Joined(addresses []string, box int, listen string) (*Ensemble, error) {
 	return e, nil
 }
 
-// votersOf is how many of so many nodes vote where nobody has said so.
+// votersOf returns the default number of voters for a cluster of the given size.
 func votersOf(nodes int) int {
 	switch {
 	case nodes >= 5:
@@ -100,13 +100,14 @@ func votersOf(nodes int) int {
 	return 1
 }
 
-// electionShift makes the second port of a server's line, where ZooKeeper elects and nobody listens
-// here.
+// electionShift is the distance between the peer port and the election port in a generated server
+// line. ZooKeeper's syntax requires an election port, but cairn does not listen on it.
 const electionShift = 10000
 
-// Addresses are where the servers of a configuration are. What this box's own file says of a server
-// stands until somebody changes the configuration, and for good where nobody may: an address such
-// as 0.0.0.0 in one server's own line helps no other.
+// Addresses returns the addresses of the other servers in configuration c. This node's local
+// configuration takes precedence until c has been changed by a reconfig, and always if Static is
+// set. The reason is that c may hold an address that is useless to peers, such as the 0.0.0.0 that
+// a server has in its own line.
 func (e *Ensemble) Addresses(c quorum.Config, changed bool) map[uint64][]string {
 	peers := map[uint64][]string{}
 	for _, s := range c.Servers {
@@ -120,15 +121,16 @@ func (e *Ensemble) Addresses(c quorum.Config, changed bool) map[uint64][]string 
 			peers[id] = []string{at}
 		case e.Static || !changed:
 			peers[id] = own
-		default: // a server that was away does not know yet that it is to move
+		default: // keep the old address: a server that was offline has not moved yet
 			peers[id] = append([]string{at}, own...)
 		}
 	}
 	return peers
 }
 
-// Moved is where a server listens whose line has changed; own is its own file's word, which stands
-// while the line does.
+// Moved returns the listen address of a server after the address in its server line has changed
+// from was to is. own is its locally configured listen address, which applies as long as the line
+// is unchanged.
 func Moved(own, was, is string) string {
 	if was == is || is == "" {
 		return own
@@ -144,9 +146,9 @@ func Moved(own, was, is string) string {
 		host = ""
 	case own == "":
 	case at == "" || net.ParseIP(at).IsUnspecified() || host == before:
-		host = at // another port, and nothing else
+		host = at // only the port changes
 	case net.ParseIP(at) != nil && net.ParseIP(host) == nil:
-		host = at // a name stands for the machine. To itself it may be loopback, as in Debian's /etc/hosts
+		host = at // keep the IP: the machine's own name may resolve to loopback, as in Debian's /etc/hosts
 	}
 	return net.JoinHostPort(host, port)
 }

@@ -10,19 +10,19 @@ import (
 )
 
 const (
-	deadMax    = 16  // sets that are remembered as dead, for others who may have missed it
-	machinesAt = 254 // as many machines as a cluster has at most
-	roundMax   = 1 << 50
-	idBytes    = 16
+	deadMax     = 16  // dead sets remembered, for machines that missed their end
+	machinesMax = 254 // maximum number of machines in a cluster
+	roundMax    = 1 << 50
+	idBytes     = 16
 )
 
-// Machine is one of a set: its public key as text, and where others reach it, host:port.
+// Machine is a member of a Set: its public key as text, and its host:port address.
 type Machine struct {
 	Key     string `json:"key"`
 	Address string `json:"address"`
 }
 
-// Set is the machines that are to found a cluster, in the order of their numbers.
+// Set is a proposal for the initial machines of a cluster, in the order of their node ids.
 type Set struct {
 	ID       string    `json:"id"`
 	Round    uint64    `json:"round"`
@@ -31,10 +31,10 @@ type Set struct {
 
 func (s *Set) voters() []Machine { return s.Machines[:votersOf(len(s.Machines))] }
 
-// majority tells whether so many voters are one.
+// majority reports whether n voters are a majority.
 func (s *Set) majority(n int) bool { return n >= quorum.Majority(len(s.voters())) }
 
-// blocked tells whether the voters without n of them are no majority.
+// blocked reports whether n refusals leave too few voters for a majority.
 func (s *Set) blocked(n int) bool { return !s.majority(len(s.voters()) - n) }
 
 func (s *Set) has(key string) bool {
@@ -43,28 +43,29 @@ func (s *Set) has(key string) bool {
 
 func (s *Set) is(other *Set) bool { return s != nil && other != nil && s.ID == other.ID }
 
-// beats tells which of two sets that have a machine in common is given up: the other one.
+// beats reports whether s wins over other when the two sets share a machine.
 func (s *Set) beats(other *Set) bool {
 	return cmp.Or(cmp.Compare(s.Round, other.Round), cmp.Compare(s.ID, other.ID)) > 0
 }
 
-// check returns an error for what no machine says.
+// check validates a set received from another machine.
 func (s *Set) check() error {
 	id, err := hex.DecodeString(s.ID)
-	if err != nil || len(id) != idBytes || s.Round == 0 || s.Round > roundMax || len(s.Machines) == 0 || len(s.Machines) > machinesAt {
-		return fmt.Errorf("a set of %d machines in round %d, with the id %.40q", len(s.Machines), s.Round, s.ID)
+	if err != nil || len(id) != idBytes || s.Round == 0 || s.Round > roundMax || len(s.Machines) == 0 || len(s.Machines) > machinesMax {
+		return fmt.Errorf("invalid bootstrap proposal: %d machines, round %d, id %.40q", len(s.Machines), s.Round, s.ID)
 	}
 	seen := map[string]bool{}
 	for _, m := range s.Machines {
 		if _, err := server(1, m.Address, false); err != nil || m.Key == "" || seen[m.Key] {
-			return fmt.Errorf("a set with the machine %.80q at %.80q", m.Key, m.Address)
+			return fmt.Errorf("invalid or duplicate machine in bootstrap proposal: key %.80q, address %.80q", m.Key, m.Address)
 		}
 		seen[m.Key] = true
 	}
 	return nil
 }
 
-// Place is that of a machine in the cluster that the set has founded.
+// Place returns the membership record of the machine with the given key in the cluster that the set
+// bootstraps.
 func (s *Set) Place(key string) (Place, error) {
 	p := Place{Keys: map[uint64]string{}, Founding: true}
 	var c quorum.Config
@@ -83,20 +84,21 @@ func (s *Set) Place(key string) (Place, error) {
 	return p, nil
 }
 
-// Kept is what a machine keeps on disk. It is written before anything that follows from it is said.
+// Kept is a machine's persisted bootstrap state. It must be durable before any status that depends
+// on it is sent.
 type Kept struct {
 	Promised *Set `json:"promised,omitempty"`
-	// Begun and Refused are about that set. They exclude each other, and neither is taken back
-	// while the set may live.
+	// Begun (committed) and Refused refer to the promised set. They are mutually exclusive, and
+	// neither is cleared until the set is dead.
 	Begun   bool `json:"begun,omitempty"`
 	Refused bool `json:"refused,omitempty"`
-	// Floor is the highest round of a set that is over for this machine: it promises none up to
-	// there.
+	// Floor is the highest round that this machine has finished. It promises only sets of higher
+	// rounds.
 	Floor uint64   `json:"floor,omitempty"`
 	Dead  []string `json:"dead,omitempty"`
 }
 
-// refuses tells whether whoever keeps this will never begin a set.
+// refuses reports whether the machine with this state will never commit to s.
 func (k *Kept) refuses(s *Set) bool {
 	if k.Promised.is(s) {
 		return k.Refused
@@ -106,28 +108,29 @@ func (k *Kept) refuses(s *Set) bool {
 
 func (k *Kept) begun(s *Set) bool { return k.Begun && k.Promised.is(s) }
 
-// Standing is what a machine tells another one.
+// Standing is the bootstrap status that a machine sends to other machines.
 type Standing struct {
 	Kept
 	Key    string `json:"key"`
-	Port   int    `json:"port"`             // where it listens for the others
-	Expect int    `json:"expect,omitempty"` // as it was told; 0: it founds nothing
-	Member bool   `json:"member,omitempty"` // it belongs to a cluster
-	Serves bool   `json:"serves,omitempty"` // which has a leader
-	// At is where others reach it, as far as it was told; empty: where they see it.
+	Port   int    `json:"port"`             // the sender's inter-node port
+	Expect int    `json:"expect,omitempty"` // expected cluster size; 0 if the sender only joins
+	Member bool   `json:"member,omitempty"` // the sender is in a cluster
+	Serves bool   `json:"serves,omitempty"` // that cluster has a leader
+	// At is the sender's configured address. If it is empty, receivers use the address that they
+	// see.
 	At string `json:"at,omitempty"`
-	// You is where the one who is told has come from.
+	// You is the receiver's address as the sender sees it.
 	You string `json:"you,omitempty"`
-	// Others are addresses of machines that it has heard lately.
+	// Others lists the addresses of machines that the sender has recently been in contact with.
 	Others []string `json:"others,omitempty"`
 }
 
 func (s *Standing) free() bool { return s.Promised == nil && !s.Member && s.Expect > 0 }
 
-// Check returns an error for a standing that no machine has.
+// Check validates a status received from another machine.
 func (s *Standing) Check() error {
-	if s.Key == "" || s.Floor > roundMax || len(s.Dead) > deadMax || len(s.Others) > machinesAt || s.Begun && s.Refused || s.Promised == nil && (s.Begun || s.Refused) {
-		return fmt.Errorf("machine %.80q says something that no machine says", s.Key)
+	if s.Key == "" || s.Floor > roundMax || len(s.Dead) > deadMax || len(s.Others) > machinesMax || s.Begun && s.Refused || s.Promised == nil && (s.Begun || s.Refused) {
+		return fmt.Errorf("machine %.80q sent an invalid bootstrap status", s.Key)
 	}
 	if s.At != "" {
 		if _, err := server(1, s.At, false); err != nil {

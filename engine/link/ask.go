@@ -8,58 +8,59 @@ import (
 	"time"
 )
 
-// QuestionBytesMax bounds a question and its answer: anybody who reaches the door may ask.
+// QuestionBytesMax is the maximum size of a request or response of Ask and Join. It is small
+// because nodes that are not peers may send requests too.
 const QuestionBytesMax = 64 << 10
 
-// askTimeout is how long a question and its answer may take.
+// askTimeout limits one request and its response.
 const askTimeout = 5 * time.Second
 
-var errNoAnswer = errors.New("no answer")
+var errNoResponse = errors.New("the node sent an empty response")
 
-// Ask puts a question to another box and returns its answer. It blocks for seconds at most: the
-// caller gives it a goroutine.
-func (l *Link) Ask(p Protocol, to uint64, question []byte) ([]byte, error) {
-	c, err := l.dialPatiently(laneID{to, p, kindAsk})
+// Ask sends a request to another node and returns the response. It can block for several seconds,
+// so call it on a separate goroutine.
+func (l *Link) Ask(p Protocol, to uint64, request []byte) ([]byte, error) {
+	c, err := l.dialDedicated(laneID{to, p, kindAsk})
 	if err != nil {
-		return nil, fmt.Errorf("ask node %d: %w", to, err)
+		return nil, fmt.Errorf("send request to node %d: %w", to, err)
 	}
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(askTimeout))
-	b, err := exchange(c, question)
+	b, err := exchange(c, request)
 	if err != nil {
-		return nil, fmt.Errorf("ask node %d at %s: %w", to, c.RemoteAddr(), err)
+		return nil, fmt.Errorf("send request to node %d at %s: %w", to, c.RemoteAddr(), err)
 	}
 	return b, nil
 }
 
-// exchange says a question on a connection, and returns what is answered.
-func exchange(c net.Conn, question []byte) ([]byte, error) {
-	if err := writeMessage(c, question); err != nil {
+// exchange writes a request to c and reads the response.
+func exchange(c net.Conn, request []byte) ([]byte, error) {
+	if err := writeMessage(c, request); err != nil {
 		return nil, err
 	}
 	b, err := readMessage(c, QuestionBytesMax)
 	if err == nil && b == nil {
-		err = errNoAnswer
+		err = errNoResponse
 	}
 	return b, err
 }
 
-// writeMessage writes what readMessage reads.
+// writeMessage writes b with a 4-byte length prefix.
 func writeMessage(c net.Conn, b []byte) error {
 	_, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...))
 	return err
 }
 
-// serveQuestion answers one question.
-func (l *Link) serveQuestion(c net.Conn, h hello) {
+// serveRequest handles one request sent by Ask.
+func (l *Link) serveRequest(c net.Conn, h hello) {
 	_ = c.SetDeadline(time.Now().Add(askTimeout))
-	question, err := readMessage(c, QuestionBytesMax)
+	request, err := readMessage(c, QuestionBytesMax)
 	if err != nil {
 		return
 	}
-	answer := l.handlers[h.protocol].Ask(h.from, question)
+	answer := l.handlers[h.protocol].Ask(h.from, request)
 	if len(answer) > QuestionBytesMax {
 		answer = nil
 	}
-	_ = writeMessage(c, answer) // who asked has gone if it fails
+	_ = writeMessage(c, answer) // an error means that the requester has disconnected
 }

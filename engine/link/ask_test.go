@@ -18,7 +18,7 @@ func TestAStrangerMayAsk(t *testing.T) {
 	if err != nil || string(answer) != "node 3 asked who I am" {
 		t.Fatalf("%q, %v", answer, err)
 	}
-	if _, err := stranger.Ask(Raft, 2, []byte("silence")); !errors.Is(err, errNoAnswer) {
+	if _, err := stranger.Ask(Raft, 2, []byte("silence")); !errors.Is(err, errNoResponse) {
 		t.Fatalf("a node that does not answer: %v", err)
 	}
 	if _, err := stranger.Ask(Raft, 9, nil); !errors.Is(err, ErrClosed) {

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// A handshake costs both ends some milliseconds of a small processor, before anybody has proven
-// anything. So strangers may begin few: these are for all of them, and for each address. A block of
-// IPv6 addresses that one customer is given counts as one (RFC 6177), but on one link each machine
-// for itself.
+// Rate limits on TLS handshakes from unknown addresses. A handshake costs several milliseconds on a
+// small CPU before the other end is authenticated, so there is a total limit and a limit per
+// address. An IPv6 /64, the block that one subscriber receives (RFC 6177), counts as one address.
+// Link-local addresses count individually.
 const (
 	attemptsPerSecond, attemptsAtOnce         = 5, 32
 	attemptsPerSecondEach, attemptsAtOnceEach = 1, 8
@@ -16,16 +16,16 @@ const (
 	subscriberBits                            = 64
 )
 
-// attempts counts the handshakes of strangers. The zero value is ready.
+// attempts rate-limits handshakes from unknown addresses. The zero value is ready to use.
 type attempts struct {
 	all  bucket
 	each map[netip.Prefix]bucket
-	// seen are addresses from which somebody has come who has a key that counts: they are not
-	// counted.
+	// seen holds the addresses from which a handshake has succeeded. They are exempt from the
+	// limits.
 	seen map[netip.Addr]struct{}
 }
 
-// bucket is refilled as time passes. The zero value is full.
+// bucket is a token bucket. The zero value is full.
 type bucket struct {
 	used float64
 	at   time.Duration
@@ -41,21 +41,21 @@ func (b *bucket) take(now time.Duration, perSecond, atOnce float64) bool {
 	return true
 }
 
-func whose(from netip.Addr) netip.Prefix {
+func sourceOf(from netip.Addr) netip.Prefix {
 	bits := from.BitLen()
 	if from.Is6() && !from.Is4In6() && !from.IsLinkLocalUnicast() {
 		bits = subscriberBits
 	}
-	p, _ := from.Prefix(bits) // the bits fit the address
+	p, _ := from.Prefix(bits) // cannot fail: bits never exceeds the address length
 	return p
 }
 
-// take tells whether an address may begin a handshake now.
+// take reports whether an address may start a handshake now, and counts the attempt.
 func (a *attempts) take(from netip.Addr, now time.Duration) bool {
 	if _, known := a.seen[from.Unmap()]; known {
 		return true
 	}
-	p := whose(from.Unmap())
+	p := sourceOf(from.Unmap())
 	if a.each == nil || len(a.each) >= attemptsRemembered {
 		a.each = map[netip.Prefix]bucket{}
 	}
@@ -65,8 +65,8 @@ func (a *attempts) take(from netip.Addr, now time.Duration) bool {
 	return ok
 }
 
-// met notes that somebody whose key counts has come from an address.
-func (a *attempts) met(from netip.Addr) {
+// exempt records that a handshake from an address has succeeded.
+func (a *attempts) exempt(from netip.Addr) {
 	if a.seen == nil || len(a.seen) >= attemptsRemembered {
 		a.seen = map[netip.Addr]struct{}{}
 	}

@@ -19,7 +19,7 @@ func TestStrangersBeginFewHandshakes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var a attempts
 			node := netip.MustParseAddr("::ffff:10.0.0.2")
-			a.met(node.Unmap())
+			a.exempt(node.Unmap())
 			begun := 0
 			const seconds, perSecond = 60, 200
 			for i := range seconds * perSecond {

@@ -9,61 +9,68 @@ import (
 	"time"
 )
 
-// Times of connections.
+// Connection timeouts and limits.
 const (
-	// One connect does not wait for the kernel to try again, which it does after a second: another
-	// attempt is quicker. The first attempts are short, as a link that comes and goes may be there
-	// for a tenth of a second; the later ones suit a box or a link that is slow, and the last a box
-	// whose processor needs seconds for TLS. Short attempts would cost such a box that work each
-	// time, so a connection that is not answered in time has the next attempt wait longer at once.
-	hastyAttempts  = 8
-	hastyConnect   = 125 * time.Millisecond
-	hastyDial      = 2 * hastyConnect // with the hello and its answer
+	// The dial timeouts. The kernel retransmits a SYN only after a second, so it is faster to time
+	// out and dial again. The timeouts grow in three steps:
+	//
+	//  1. The first attempts are short, because a flapping network may be up for only 100 ms.
+	//  2. Later attempts suit a slow node or network.
+	//  3. The last step suits a CPU that needs seconds for a TLS handshake.
+	//
+	// Short attempts would make a slow node repeat the handshake every time. So an attempt that
+	// connects and then times out moves to the next step immediately.
+	fastAttempts   = 8
+	fastConnect    = 125 * time.Millisecond
+	fastDial       = 2 * fastConnect // includes the hello and its response
 	connectTimeout = 600 * time.Millisecond
 	dialTimeout    = 1500 * time.Millisecond
 
-	helloTimeout   = 5 * time.Second
-	idleMax        = 5 * time.Second // nothing came in, not even a probe
-	redialMin      = 20 * time.Millisecond
-	redialMax      = 250 * time.Millisecond
-	moveMax        = 5 * time.Second // between two attempts to reach a box at its new address, while the old one works
-	streamStallMax = 10 * time.Second
-	incomingMax    = 256 // connections of peers that came in
-	strangersMax   = 128 // connections that have not said whose they are, and questions
+	helloTimeout = 5 * time.Second
+	idleMax      = 5 * time.Second // closes a connection on which nothing arrives, not even a probe
+	redialMin    = 20 * time.Millisecond
+	redialMax    = 250 * time.Millisecond
+	// maximum backoff when dialing a node's new address while the old address still works
+	moveMax         = 5 * time.Second
+	streamStallMax  = 10 * time.Second
+	incomingMax     = 256 // incoming connections from peers
+	unidentifiedMax = 128 // incoming connections before their hello, and raft requests, which any node may send
 )
 
-// probeInterval is the time between two probes of a lane. The urgent one is probed so often that a
-// cut which nobody is told of is found in the time of an election, whichever way it cuts.
+// probeInterval is the time between two probes on a lane. The urgent lane is probed often enough to
+// detect a silent network partition, in either direction, within an election timeout.
 var probeInterval = [kinds]time.Duration{kindBulk: 500 * time.Millisecond, kindUrgent: urgentProbe}
 
 const urgentProbe = 125 * time.Millisecond
 
-// adoptPause is how long a spare connection waits for a last answer on the one it is to replace:
-// another box that was stopped for a moment greets the one and answers the other at the same time.
+// adoptPause is how long a ready spare connection waits for a late probe response on the connection
+// that it would replace. A peer that was only paused briefly accepts the spare and responds on the
+// old connection at the same moment.
 const adoptPause = 20 * time.Millisecond
 
-// patience grows with the attempts of a row.
-type patience int
+// timeoutStep selects the dial timeouts. It grows with consecutive failed attempts.
+type timeoutStep int
 
-// after is the patience after so many attempts that failed, slow of them after they had connected.
-func after(failed, slow int) patience { return patience(max(failed/hastyAttempts, slow)) }
+// stepAfter returns the step to use after failed attempts, of which slow connected and then timed
+// out.
+func stepAfter(failed, slow int) timeoutStep { return timeoutStep(max(failed/fastAttempts, slow)) }
 
-// times are how long an attempt may take to connect, and in all.
-func (p patience) times() (connectMax, dialMax time.Duration) {
+// times returns the timeouts for the TCP connect and for the whole attempt.
+func (p timeoutStep) times() (connectMax, dialMax time.Duration) {
 	switch p {
 	case 0:
-		return hastyConnect, hastyDial
+		return fastConnect, fastDial
 	case 1:
 		return connectTimeout, dialTimeout
 	}
 	return connectTimeout, helloTimeout
 }
 
-// errSlow: the other box was connected, and has not answered in time.
-var errSlow = errors.New("no answer in time")
+// errSlow means that the TCP connection was established, but the handshake timed out.
+var errSlow = errors.New("connected, but the handshake timed out")
 
-// dial opens a connection and introduces this box.
-func (l *Link) dial(ctx context.Context, id laneID, address string, p patience) (net.Conn, error) {
+// dial opens a connection and sends this node's hello.
+func (l *Link) dial(ctx context.Context, id laneID, address string, p timeoutStep) (net.Conn, error) {
 	connectMax, dialMax := p.times()
 	ctx, cancel := context.WithTimeout(ctx, dialMax)
 	defer cancel()
@@ -73,7 +80,7 @@ func (l *Link) dial(ctx context.Context, id laneID, address string, p patience) 
 	secure := l.onlyKeys()
 	c, err := l.greet(ctx, connecting, address, h, secure)
 	switch {
-	case errors.Is(err, verdictVersion): // of a build from before ensembles had ids
+	case errors.Is(err, verdictVersion): // the peer runs a release from before ensembles had ids
 		h.unnamed = true
 		c, err = l.greet(ctx, connecting, address, h, secure)
 	case secure && (err == nil || errors.Is(err, verdictDouble)):
@@ -82,16 +89,19 @@ func (l *Link) dial(ctx context.Context, id laneID, address string, p patience) 
 			l.doubledBy[id.to] = time.Now()
 		}
 		l.mu.Unlock()
-	case errors.Is(err, verdictKey) && !secure && l.machine != nil: // it has heard first that only keys count
+	// the peer already requires TLS; this node does not know yet
+	case errors.Is(err, verdictKey) && !secure && l.machine != nil:
 		c, err = l.greet(ctx, connecting, address, h, true)
 	}
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) { // a connect has less time
+	// not the TCP connect, which has a shorter timeout
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = errSlow
 	}
 	return c, err
 }
 
-// greet connects and says a hello. connecting bounds the first part alone.
+// greet connects, sends the hello and reads the verdict. The context connecting limits only the TCP
+// connect.
 func (l *Link) greet(ctx, connecting context.Context, address string, h hello, secure bool) (net.Conn, error) {
 	c, err := l.connect(ctx, connecting, h.to, address, secure)
 	if err != nil {
@@ -103,8 +113,8 @@ func (l *Link) greet(ctx, connecting context.Context, address string, h hello, s
 	if _, err = c.Write(h.append(nil)); err == nil {
 		_, err = io.ReadFull(c, answer[:])
 	}
-	if secure { // only now has the other box looked at this one's key
-		err = l.shun(h.to, err)
+	if secure { // in TLS 1.3, a rejected client key shows only at the first read
+		err = l.noteRejection(h.to, err)
 	}
 	if err == nil && verdict(answer[0]) != verdictOK {
 		err = verdict(answer[0])
@@ -116,17 +126,18 @@ func (l *Link) greet(ctx, connecting context.Context, address string, h hello, s
 	return c, nil
 }
 
-// dialPatiently is dial for what is opened once and is in no haste. It tries every address.
-func (l *Link) dialPatiently(id laneID) (net.Conn, error) {
+// dialDedicated dials the connection for a request, stream or pipe. It tries each of the node's
+// addresses once, with the medium timeouts.
+func (l *Link) dialDedicated(id laneID) (net.Conn, error) {
 	l.mu.Lock()
-	addresses, closed := l.places(id.to, l.peers[id.to]), l.closed
+	addresses, closed := l.candidates(id.to, l.peers[id.to]), l.closed
 	l.mu.Unlock()
 	if len(addresses) == 0 || closed {
 		return nil, ErrClosed
 	}
 	var failed error
 	for _, address := range addresses {
-		c, err := l.dial(l.ctx, id, address, after(hastyAttempts, 0))
+		c, err := l.dial(l.ctx, id, address, stepAfter(fastAttempts, 0))
 		if err == nil {
 			return c, nil
 		}
@@ -135,15 +146,15 @@ func (l *Link) dialPatiently(id laneID) (net.Conn, error) {
 	return nil, failed
 }
 
-// reach dials until the lane is connected, and tells of what is lost between the attempts. It
-// returns nil when the lane is closed.
+// reach dials until the lane is connected, and reports dropped messages between attempts. It
+// returns nil if the lane is closed.
 func (w *lane) reach() net.Conn {
 	wait, slow, said := redialMin, 0, map[string]bool{}
 	for failed := 0; w.ctx.Err() == nil; failed++ {
 		began := time.Now()
-		addresses := w.places()
+		addresses := w.candidates()
 		turn := failed % len(addresses)
-		c, err := w.l.dial(w.ctx, w.id, addresses[turn], after(failed, slow))
+		c, err := w.l.dial(w.ctx, w.id, addresses[turn], stepAfter(failed, slow))
 		if err == nil {
 			w.probes = probes{pace: time.Since(began)}
 			if turn > 0 {
@@ -154,23 +165,22 @@ func (w *lane) reach() net.Conn {
 		if errors.Is(err, errSlow) {
 			slow++
 		}
-		// One lane speaks for all of a box: they fail for the same reason.
+		// Only one lane per peer logs, because all lanes fail for the same reason.
 		speaks := w.id.protocol == Raft && w.id.kind == kindUrgent
 		if what := addresses[turn] + reason(err); speaks && !said[what] && w.ctx.Err() == nil && !errors.Is(err, verdictUnnamed) {
 			said[what] = true
-			w.l.deps.Observer.Log.Info("no connection to another node", "box", w.id.to, "address", addresses[turn], "error", err)
+			w.l.deps.Observer.Log.Info("cannot connect to another node", "box", w.id.to, "address", addresses[turn], "error", err)
 		}
 		if turn < len(addresses)-1 {
-			continue // another address may be the right one
+			continue // try the next address without a backoff
 		}
-		w.pause(wait - time.Since(began)) // one that took its time need not be waited for
+		w.pause(wait - time.Since(began)) // the attempt's duration counts toward the backoff
 		wait = min(2*wait, redialMax)
 	}
 	return nil
 }
 
-// reason is an error's text without the port that this machine has used, which is another one at
-// each attempt.
+// reason returns an error's text without the local port, which differs for every attempt.
 func reason(err error) string {
 	if at := (*net.OpError)(nil); errors.As(err, &at) {
 		err = at.Err
@@ -184,7 +194,7 @@ func (w *lane) pause(wait time.Duration) {
 	defer timer.Stop()
 	for {
 		_, lost := w.take()
-		w.tellLost(lost)
+		w.reportLost(lost)
 		select {
 		case <-timer.C:
 			return
@@ -195,14 +205,15 @@ func (w *lane) pause(wait time.Duration) {
 	}
 }
 
-// spare is a connection that is dialled while the lane's own is not answered, or leads to where the
-// box was. The zero spare is none.
+// spare is a replacement connection. A lane dials it when its probes go unanswered or when the
+// peer's address has changed. The zero value means that no spare is being dialed.
 type spare struct {
-	connected chan net.Conn // nil when there is none
+	connected chan net.Conn // nil while no spare is being dialed
 	cancel    context.CancelFunc
 }
 
-// start dials where the box is to be, again after a pause that grows up to pauseMax.
+// start dials the peer's current address in the background, retrying with a backoff of up to
+// pauseMax.
 func (s *spare) start(w *lane, pauseMax time.Duration) {
 	ctx, cancel := context.WithCancel(w.ctx)
 	connected := make(chan net.Conn)
@@ -214,7 +225,7 @@ func (s *spare) start(w *lane, pauseMax time.Duration) {
 		pause, slow := redialMin, 0
 		for failed := 0; ctx.Err() == nil; failed++ {
 			again := time.After(pause)
-			c, err := w.l.dial(ctx, w.id, w.places()[0], after(failed, slow))
+			c, err := w.l.dial(ctx, w.id, w.candidates()[0], stepAfter(failed, slow))
 			if errors.Is(err, errSlow) {
 				slow++
 			}
@@ -229,7 +240,7 @@ func (s *spare) start(w *lane, pauseMax time.Duration) {
 			select {
 			case connected <- c:
 			case <-ctx.Done():
-				_ = c.Close() // nothing was said on it: to the other box it was none of the lane
+				_ = c.Close() // no message was sent, so the peer never took it for the lane
 			}
 			return
 		}
@@ -243,30 +254,30 @@ func (s *spare) stop() {
 	s.connected, s.cancel = nil, nil
 }
 
-// doubt has the other lanes to a box look whether they are answered.
-func (l *Link) doubt(of *lane) {
+// suspect makes the other lanes of the same peer and protocol probe their connections now.
+func (l *Link) suspect(of *lane) {
 	for _, w := range l.lanesOf(of.id.to, of.id.protocol) {
 		if w != of {
 			select {
-			case w.doubted <- struct{}{}:
+			case w.suspected <- struct{}{}:
 			default:
 			}
 		}
 	}
 }
 
-// abandon ends the connections of the other lanes that have not looked since they were doubted:
-// they wait in a write for room that does not come.
+// abandon resets the sibling lanes that have not reacted to suspect. Those lanes are blocked in a
+// write on a full socket buffer.
 func (l *Link) abandon(of *lane) {
 	for _, w := range l.lanesOf(of.id.to, of.id.protocol) {
-		if w != of && len(w.doubted) > 0 {
+		if w != of && len(w.suspected) > 0 {
 			w.abort()
 		}
 	}
 }
 
-// abort ends all of a protocol's connections to a box that one of them has found silent: the others
-// would wait for TCP to try again, which it does ever more rarely.
+// abort resets all of a protocol's lanes to a peer after one of them has timed out. The other lanes
+// would otherwise wait for TCP retransmissions, which back off exponentially.
 func (l *Link) abort(to uint64, p Protocol) {
 	for _, w := range l.lanesOf(to, p) {
 		w.abort()

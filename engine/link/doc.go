@@ -1,31 +1,33 @@
-// Package link carries bytes between the nodes of a cluster. It knows nodes by number and address.
-// It knows the packages that use it by a protocol number; each registers a Handler for its
-// protocol. What the bytes mean is theirs alone.
+// Package link is the transport between the nodes of a cluster. It identifies nodes by id and
+// address. Each package that uses it registers a Handler under a protocol number, and the link
+// treats that package's payloads as opaque bytes.
 //
-// There are four ways to talk to another node:
+// There are four ways to communicate with another node:
 //
-//   - Send queues a message on a lane. Each protocol has two lanes to each peer: one for urgent
-//     messages, so that they never queue behind others, and one for the rest.
-//   - Stream sends something large on a connection of its own.
-//   - Ask puts a question and waits for the answer.
-//   - Open gives the caller a connection (a pipe) for a protocol of its own.
+//   - Send queues a one-way message on a lane. Each protocol has two lanes to each peer: an urgent
+//     lane, whose messages never wait behind bulk traffic, and a bulk lane.
+//   - Stream sends a large payload on a dedicated connection.
+//   - Ask sends one request and waits for the response.
+//   - Open returns a dedicated connection (a pipe) on which the caller speaks its own protocol.
 //
-// A lane is a connection that this node dials, with a bounded queue. It carries messages one way
-// and in order. A message is lost if the queue is full, or if the connection breaks or is not up.
-// The link then calls Handler.Lost.
+// A lane is an outgoing connection with a bounded queue. It delivers messages in order. A message
+// is dropped if the queue is full or the connection is down, and may be lost if the connection
+// breaks. The link then calls Handler.Lost.
 //
-// Lanes are probed. The urgent lane is probed so often that a silent cut, in one direction or both,
-// is found within the time of an election, or later where answers have been slow. TCP alone would
-// take much longer. The link then resets the connection: if the other node can still hear this one,
-// it learns of the cut at once.
+// Lanes send heartbeats, called probes. The urgent lane is probed often enough to detect a network
+// partition, one-way or two-way, within an election timeout; TCP alone would take much longer.
+// Detection takes longer if recent round trips were slow. The link then resets the connection, so
+// the peer learns of a one-way partition immediately if the reset reaches it.
 //
-// The package owns the goroutines of its connections:
+// Connections use plaintext TCP until SetKeys requires keys. From then on they use mutual TLS, and
+// each node authenticates with its own key (secure.go).
 //
-//   - one for each lane, which dials and writes;
-//   - one for each lane, which reads the answers to probes;
-//   - one that dials a spare connection while a lane gets no answer;
-//   - one for each incoming connection.
+// The package owns these goroutines:
 //
-// The link must not retry, reorder or store messages, and must not know what a raft message is.
-// Connections are plain TCP; Deps.Listen and Deps.Dial are the place to add TLS.
+//   - one per lane that dials and writes;
+//   - one per lane that reads probe responses;
+//   - one that dials a spare connection while a lane's probes are unanswered;
+//   - one per incoming connection.
+//
+// The link must not retry, reorder or store messages, and must know nothing about raft messages.
 package link

@@ -68,7 +68,7 @@ func TestABoxWithoutAnEnsembleAsksFirst(t *testing.T) {
 	knock := func(h hello) verdict {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return l.judged(&incoming{}, h, nil)
+		return l.checkHello(&incoming{}, h, nil)
 	}
 	named, unnamed := urgentHello(7), urgentHello(8)
 	named.ensemble = "one"
@@ -154,7 +154,7 @@ func TestSilentStrangersKeepNobodyOut(t *testing.T) {
 	eventually(t, "the strangers are there", func() bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		return len(a.incoming) >= strangersMax
+		return len(a.incoming) >= unidentifiedMax
 	})
 	b := begin(t, testConfig(2), &room{})
 	b.peers = Peers{1: {a.Door().Address().String()}}
@@ -164,7 +164,7 @@ func TestSilentStrangersKeepNobodyOut(t *testing.T) {
 		b.Send(Raft, 1, []byte("x"), true)
 		return roomA.see(func(r *room) bool { return len(r.got) > 0 })
 	})
-	came := func() (turns uint64) {
+	lastHost := func() (turns uint64) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		silent := 0
@@ -174,13 +174,13 @@ func TestSilentStrangersKeepNobodyOut(t *testing.T) {
 			}
 			turns = max(turns, in.guest.Turn)
 		}
-		if silent > 2*strangersMax { // those that had to go are ending
+		if silent > 2*unidentifiedMax { // those that had to go are ending
 			t.Errorf("%d connections of strangers", silent)
 		}
 		return turns
 	}
-	before := came()
-	eventually(t, "many more strangers come", func() bool { return came() > before+4*strangersMax || t.Failed() })
+	before := lastHost()
+	eventually(t, "many more strangers come", func() bool { return lastHost() > before+4*unidentifiedMax || t.Failed() })
 	if roomA.see(func(r *room) bool { return r.gone > 0 }) {
 		t.Error("a member had to go for them")
 	}

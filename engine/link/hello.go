@@ -6,30 +6,42 @@ import (
 	"io"
 )
 
-// A connection begins with a hello, which is answered with one byte:
+// The wire format. Integers are big-endian. A connection starts with a hello, and the receiver
+// responds with a one-byte verdict.
 //
-//	"CAIRNLNK" 8 · version (4) 1 · protocol 1 · kind 1 · from 8 · to 8 · process 8 · length of the cluster's
-//	name 1 · name · length of the ensemble's id 1 · id
+//	bytes  field
+//	8      "CAIRNLNK"
+//	1      version (4)
+//	1      protocol
+//	1      kind
+//	8      id of the sending node
+//	8      id of the receiving node
+//	8      random id of the sending process
+//	1 + n  length and name of the cluster
+//	1 + n  length and id of the ensemble (absent in version 3)
 //
-// Version 3 ends with the cluster's name. A box that knows only that one refuses the other, and is
-// greeted anew.
+// A node that knows only version 3 rejects version 4, and the sender then retries with version 3.
 //
-// Then the messages, each a length of 4 bytes and as many bytes; a length of 0 is a probe, answered
-// with one byte. A stream is a head (length 4, bytes), a size of 8 bytes, as many bytes, and one
-// byte of answer: 0 when all of it was taken. A question is a message, and so is its answer, which
-// ends the connection. What follows on a pipe is its rooms'. Integers are big-endian.
+// What follows the hello depends on the kind:
+//
+//   - Lane: messages, each a 4-byte length and the payload. A length of 0 is a probe, which the
+//     receiver acknowledges with one byte.
+//   - Stream: a header in the format of a message, an 8-byte size and the payload. The receiver
+//     responds with one byte, which is 0 if it accepted the whole stream.
+//   - Request: one message in each direction, after which the connection is closed.
+//   - Pipe: any bytes that the protocol's handlers exchange.
 
 const (
 	helloMagic    = "CAIRNLNK"
 	helloVersion  = 4
-	helloUnnamed  = 3 // the version that knows no ensembles' ids
+	helloUnnamed  = 3 // the older version, which has no ensemble id
 	helloBytes    = 8 + 1 + 1 + 1 + 8 + 8 + 8 + 1
 	clusterMax    = 255
 	answerProbe   = 0xA5
-	answerRefused = 1 // the stream's handler did not take it
+	answerRefused = 1 // the handler rejected the stream
 )
 
-// kind is what a connection carries.
+// kind is the type of a connection.
 type kind uint8
 
 const (
@@ -41,15 +53,15 @@ const (
 	kinds
 )
 
-// hello is how a connection introduces itself.
+// hello is the first message on a connection. It identifies the sender.
 type hello struct {
 	protocol Protocol
 	kind     kind
 	from, to uint64
-	process  uint64 // a number that the box's process has drawn
+	process  uint64 // random id that the sender's process generated at startup
 	cluster  string
-	ensemble string // the id of the one that the box belongs to; empty where it knows none
-	unnamed  bool   // it speaks helloUnnamed
+	ensemble string // id of the sender's ensemble; empty if not known yet
+	unnamed  bool   // the hello uses version helloUnnamed
 }
 
 func (h hello) append(b []byte) []byte {
@@ -68,29 +80,29 @@ func (h hello) append(b []byte) []byte {
 	return append(append(b, byte(len(h.ensemble))), h.ensemble...)
 }
 
-var errStranger = errors.New("it does not speak cairn's protocol between nodes")
+var errWrongProtocol = errors.New("the other end does not speak cairn's inter-node protocol")
 
-// readHello reads a hello and nothing behind it.
+// readHello reads exactly one hello from r.
 func readHello(r io.Reader) (hello, error) {
 	var b [helloBytes]byte
-	const version = len(helloMagic) // where it stands
+	const version = len(helloMagic) // offset of the version byte
 	if _, err := io.ReadFull(r, b[:version]); err != nil {
 		return hello{}, err
 	}
-	if string(b[:version]) != helloMagic { // said at once, though a stranger may say less than a hello
-		return hello{}, errStranger
+	if string(b[:version]) != helloMagic { // check early: another protocol may send less than a full hello
+		return hello{}, errWrongProtocol
 	}
 	if _, err := io.ReadFull(r, b[version:version+1]); err != nil {
 		return hello{}, err
 	}
-	if b[version] != helloVersion && b[version] != helloUnnamed { // what follows may be anything
+	if b[version] != helloVersion && b[version] != helloUnnamed { // the layout of the rest is unknown
 		return hello{}, verdictVersion
 	}
 	if _, err := io.ReadFull(r, b[version+1:]); err != nil {
 		return hello{}, err
 	}
 	if kind(b[10]) >= kinds {
-		return hello{}, errStranger
+		return hello{}, errWrongProtocol
 	}
 	h := hello{protocol: Protocol(b[9]), kind: kind(b[10]), unnamed: b[version] == helloUnnamed,
 		from: binary.BigEndian.Uint64(b[11:]), to: binary.BigEndian.Uint64(b[19:]), process: binary.BigEndian.Uint64(b[27:])}
@@ -110,41 +122,41 @@ func readText(r io.Reader, length byte) (string, error) {
 	return string(b), err
 }
 
-// verdict is the answer to a hello.
+// verdict is the response to a hello.
 type verdict uint8
 
 const (
 	verdictOK verdict = iota
 	verdictVersion
-	verdictBox
+	verdictWrongNode
 	verdictCluster
 	verdictProtocol
 	verdictUnknown
-	verdictEnsemble // each has an id, and they differ
-	verdictUnnamed  // one of the two does not know its ensemble yet
-	verdictKey      // it has not proven who it is
-	verdictDouble   // another process speaks for the same box
+	verdictEnsemble // the two nodes have different ensemble ids
+	verdictUnnamed  // one of the two nodes does not know its ensemble id yet
+	verdictKey      // the sender did not authenticate with its listed key
+	verdictDouble   // another live process uses the same node id and key
 )
 
-// Error implements error for those who dialled.
+// Error describes the verdict from the point of view of the dialing node.
 func (v verdict) Error() string {
 	switch v {
 	case verdictVersion:
-		return "the other node speaks another version of the protocol between nodes"
-	case verdictBox:
-		return "another node answers at this address: two nodes have each other's address, or one has another's number"
+		return "the other node uses an incompatible version of the inter-node protocol"
+	case verdictWrongNode:
+		return "a different node responds at this address: two nodes have swapped addresses, or share a node id"
 	case verdictCluster:
 		return "the other node belongs to another cluster"
 	case verdictProtocol:
-		return "the other node does not take this protocol"
+		return "the other node does not support this protocol"
 	case verdictEnsemble:
-		return "the other node belongs to another ensemble: its disk, or this one's, is from elsewhere"
+		return "the other node belongs to another ensemble: one of the two data directories comes from a different cluster"
 	case verdictUnnamed:
 		return "one of the two nodes does not know its ensemble yet"
 	case verdictDouble:
-		return "another machine has the same key and is there: the disk of one is a copy of the other's"
+		return "another machine with the same key is already connected: one machine's disk is a copy of the other's"
 	case verdictKey:
-		return "the cluster's nodes know each other by their keys, and the key of this one is not on their list"
+		return "the cluster authenticates its nodes by key, and the connecting node's key is not on its list"
 	}
-	return "the other node does not know this one: it is not among its servers"
+	return "the connecting node is not in the other node's list of servers"
 }

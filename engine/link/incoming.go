@@ -14,31 +14,31 @@ import (
 	"cairn/platform/identity"
 )
 
-// incoming is a connection that another box has opened.
+// incoming is a connection that another node has opened.
 type incoming struct {
-	conn  net.Conn // is closed
-	talk  net.Conn // is read and written: conn itself, or TLS on it
+	conn  net.Conn // the raw connection; used for closing
+	talk  net.Conn // used for reads and writes: conn, or TLS on top of conn
 	guest *door.Guest
-	done  chan struct{} // closed when its reader has ended
-	// key is that which the box has proven to have, nil without TLS.
+	done  chan struct{} // closed when the connection's reader has returned
+	// key is the key with which the node authenticated; nil without TLS.
 	key   *identity.Public
-	joins bool // it has proven that it knows the secret, and may ask one question
-	// Protected by Link.mu: whether a peer's hello was taken, whose, and the ensemble that it named.
+	joins bool // authenticated by the join secret; may send one request
+	// Set when a peer's hello is accepted. Protected by Link.mu.
 	greeted  bool
 	from     uint64
-	by       uint64 // the number that the process of from has drawn
+	by       uint64 // the process id from the hello
 	ensemble string
-	// heard is when something came in last, since the link began.
-	heard atomic.Int64
+	// lastRead is the time of the last message or probe, as a duration since Link.began.
+	lastRead atomic.Int64
 
-	// Protected by Link.mu, and empty until something is said on it: until then it is none of a
-	// lane's.
-	id       laneID // its to is the box that it comes from
-	process  uint64 // of that box
-	replaced bool   // the same process has opened another, and lives
+	// Protected by Link.mu. These fields stay empty until the first message or probe arrives; only
+	// then does the connection belong to a lane.
+	id       laneID // id.to is the sending node
+	process  uint64 // the sending node's process id
+	replaced bool   // the same process has opened a newer connection, so it is alive
 }
 
-// take serves what came in at the door to its end.
+// take serves an accepted connection until it ends.
 func (l *Link) take(g *door.Guest) {
 	in := &incoming{conn: g.Conn, talk: g.Conn, guest: g, done: make(chan struct{})}
 	l.mu.Lock()
@@ -61,7 +61,7 @@ func (l *Link) forget(in *incoming) {
 	close(in.done)
 }
 
-// serve reads one connection to its end.
+// serve performs the handshake and then dispatches on the connection's kind.
 func (l *Link) serve(in *incoming) {
 	_ = in.conn.SetDeadline(time.Now().Add(helloTimeout))
 	said, err := l.listen(in)
@@ -75,10 +75,10 @@ func (l *Link) serve(in *incoming) {
 	}
 	c := in.talk
 	h, err := readHello(said)
-	v := l.judge(in, h, err)
+	v := l.admit(in, h, err)
 	if _, werr := c.Write([]byte{byte(v)}); err != nil || werr != nil || v != verdictOK {
-		if v != verdictOK && v != verdictUnnamed && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) && l.worthSaying(h.from, v) {
-			l.deps.Observer.Log.Warn("connection of another node refused", "from", c.RemoteAddr(), "box", h.from, "to", h.to, "reason", errors.Join(err, v))
+		if v != verdictOK && v != verdictUnnamed && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) && l.shouldLog(h.from, v) {
+			l.deps.Observer.Log.Warn("rejected a connection on the inter-node port", "from", c.RemoteAddr(), "box", h.from, "to", h.to, "reason", errors.Join(err, v))
 		}
 		return
 	}
@@ -88,7 +88,7 @@ func (l *Link) serve(in *incoming) {
 		l.serveStream(c, h)
 		return
 	case kindAsk:
-		l.serveQuestion(c, h)
+		l.serveRequest(c, h)
 		return
 	case kindPipe:
 		l.servePipe(in, h)
@@ -97,27 +97,27 @@ func (l *Link) serve(in *incoming) {
 	handler := l.handlers[h.protocol]
 	err = l.serveMessages(in, h, handler)
 	if !errors.Is(err, io.EOF) && l.ctx.Err() == nil {
-		l.deps.Observer.Log.Debug("connection of another node ended", "box", h.from, "error", err)
+		l.deps.Observer.Log.Debug("connection from another node closed", "box", h.from, "error", err)
 	}
 	if h.kind == kindUrgent && l.ends(in) {
 		handler.Gone(h.from)
 	}
 }
 
-// refuse says why a connection ended before its hello. Whoever only looks whether the port is open
-// says nothing, and is not worth a word.
+// refuse logs why a connection ended before its hello. It ignores connections that close without
+// sending anything, such as port checks.
 func (l *Link) refuse(in *incoming, err error) {
 	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || l.ctx.Err() != nil {
 		return
 	}
-	if l.worthSaying(0, verdictKey) {
-		l.deps.Observer.Log.Warn("connection of another node refused", "from", in.conn.RemoteAddr(), "reason", err)
+	if l.shouldLog(0, verdictKey) {
+		l.deps.Observer.Log.Warn("rejected a connection on the inter-node port", "from", in.conn.RemoteAddr(), "reason", err)
 	}
 }
 
 const (
-	refusalPause = 10 * time.Minute // between two words about the same box that is refused for the same reason
-	refusalsMax  = 256              // of which are remembered
+	refusalPause = 10 * time.Minute // minimum interval between logs for the same node and reason
+	refusalsMax  = 256              // entries in Link.refusals
 )
 
 type refusal struct {
@@ -125,8 +125,8 @@ type refusal struct {
 	why  verdict
 }
 
-// worthSaying says whether a refusal is to be logged: a box that is refused tries again and again.
-func (l *Link) worthSaying(from uint64, why verdict) bool {
+// shouldLog rate-limits the logging of rejections, because a rejected node keeps retrying.
+func (l *Link) shouldLog(from uint64, why verdict) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
@@ -140,55 +140,56 @@ func (l *Link) worthSaying(from uint64, why verdict) bool {
 	return true
 }
 
-// ends says whether a connection's end is the end of its lane: something was said on it, and it was
-// not replaced.
+// ends reports whether the end of a connection means that its lane is down: the connection carried
+// a message or probe, and the same process has not replaced it.
 func (l *Link) ends(in *incoming) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return in.id.to != 0 && !in.replaced
 }
 
-// judge says whether this box is whom the other one wants, and gives the connection a peer's place
-// if it is.
-func (l *Link) judge(in *incoming, h hello, err error) verdict {
+// admit validates a hello. If the hello is from a peer and valid, admit moves the connection from
+// the limit for unauthenticated connections to the limit for peers.
+func (l *Link) admit(in *incoming, h hello, err error) verdict {
 	var v verdict
 	if errors.As(err, &v) {
 		return v
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if v = l.judged(in, h, err); v == verdictOK && !h.anybodys() {
+	if v = l.checkHello(in, h, err); v == verdictOK && !h.isPublic() {
 		if !in.guest.Known() {
 			return verdictUnknown
 		}
 		in.greeted, in.from, in.by, in.ensemble = true, h.from, h.process, h.ensemble
 		if in.key != nil && !in.guest.From.IsLoopback() {
-			l.came[h.from], _, _ = net.SplitHostPort(in.conn.RemoteAddr().String()) // with the zone of a link-local one
+			l.lastHost[h.from], _, _ = net.SplitHostPort(in.conn.RemoteAddr().String()) // keeps the zone of a link-local address
 		}
 	}
 	return v
 }
 
-// anybodys tells whether a connection is for what anybody may ask, of another ensemble too: the
-// ensemble's room says who belongs where. A broker's questions create topics and delete them.
-func (h hello) anybodys() bool { return h.kind == kindAsk && h.protocol == Raft }
+// isPublic reports whether nodes that are not peers, even those of another ensemble, may open this
+// connection. That holds only for raft requests, where the ensemble checks membership itself.
+// Broker requests are restricted to peers because they can create and delete topics.
+func (h hello) isPublic() bool { return h.kind == kindAsk && h.protocol == Raft }
 
-// judged is judge under mu.
-func (l *Link) judged(in *incoming, h hello, err error) verdict {
+// checkHello returns the verdict on a hello. The caller holds mu.
+func (l *Link) checkHello(in *incoming, h hello, err error) verdict {
 	switch {
 	case err != nil:
 		return verdictVersion
 	case h.to != l.cfg.Box || h.from == l.cfg.Box:
-		return verdictBox
+		return verdictWrongNode
 	case h.cluster != l.cfg.Cluster:
 		return verdictCluster
-	case !l.proven(in, h.from):
+	case !l.authenticated(in, h.from):
 		return verdictKey
-	case in.key != nil && l.lives(h.from, h.process):
+	case in.key != nil && l.hasDuplicate(h.from, h.process):
 		return verdictDouble
 	case h.protocol >= protocols || l.handlers[h.protocol] == nil:
 		return verdictProtocol
-	case h.anybodys():
+	case h.isPublic():
 		return verdictOK
 	case len(l.peers[h.from]) == 0:
 		return verdictUnknown
@@ -200,34 +201,35 @@ func (l *Link) judged(in *incoming, h hello, err error) verdict {
 	return verdictEnsemble
 }
 
-// liveMax is how long ago another process must have been heard that lives. It probes far more
-// often. One that has ended is not in the way: its connections end with it, or are silent.
+// liveMax is how recently a process must have sent data to count as alive. A live process probes
+// much more often. A dead process does not block its successor for long, because its connections
+// close or fall silent.
 const liveMax = 4 * urgentProbe
 
-// lives tells whether another process than the one that comes speaks for a box now: then one of two
-// machines has a copy of the other's disk. mu is held.
-func (l *Link) lives(box, process uint64) bool {
+// hasDuplicate reports whether a different live process is connected under the same node id. If so,
+// one of the two machines has a copy of the other's disk. The caller holds mu.
+func (l *Link) hasDuplicate(box, process uint64) bool {
 	for _, other := range l.incoming {
-		heard := time.Duration(other.heard.Load())
-		if other.greeted && other.from == box && other.by != process && other.id.kind == kindUrgent && heard != 0 && time.Since(l.began)-heard < liveMax {
+		lastRead := time.Duration(other.lastRead.Load())
+		if other.greeted && other.from == box && other.by != process && other.id.kind == kindUrgent && lastRead != 0 && time.Since(l.began)-lastRead < liveMax {
 			return true
 		}
 	}
 	return false
 }
 
-// supersede ends an older connection of the same lane and waits for its reader: what a process sent
-// before it died, or gave a connection up, must not be taken after what comes on the next. It
-// returns false when the connection is the older one itself, or the box is no peer any more.
+// supersede closes older connections of the same lane and waits for their readers. This keeps
+// messages in order across a reconnect or a restart of the peer. It returns false if in is itself
+// an older connection, or if the node is no longer a peer.
 func (l *Link) supersede(in *incoming, h hello) bool {
 	var older []*incoming
 	l.mu.Lock()
 	id := laneID{h.from, h.protocol, h.kind}
-	if len(l.peers[h.from]) == 0 || l.spoken[id] > in.guest.Turn {
+	if len(l.peers[h.from]) == 0 || l.newestTurn[id] > in.guest.Turn {
 		l.mu.Unlock()
 		return false
 	}
-	l.spoken[id] = in.guest.Turn
+	l.newestTurn[id] = in.guest.Turn
 	in.id, in.process = id, h.process
 	for _, other := range l.incoming {
 		if other.guest.Turn < in.guest.Turn && other.id == in.id {
@@ -243,7 +245,7 @@ func (l *Link) supersede(in *incoming, h hello) bool {
 	return true
 }
 
-var errSuperseded = errors.New("a newer connection has taken its place, or the node is no peer any more")
+var errSuperseded = errors.New("replaced by a newer connection, or the node is no longer a peer")
 
 func (l *Link) serveMessages(in *incoming, h hello, handler Handler) error {
 	c := in.talk
@@ -257,7 +259,7 @@ func (l *Link) serveMessages(in *incoming, h hello, handler Handler) error {
 		if first && !l.supersede(in, h) {
 			return errSuperseded
 		}
-		in.heard.Store(int64(time.Since(l.began)))
+		in.lastRead.Store(int64(time.Since(l.began)))
 		if b == nil {
 			_ = c.SetWriteDeadline(time.Now().Add(idleMax))
 			if _, err := c.Write([]byte{answerProbe}); err != nil {
@@ -269,8 +271,8 @@ func (l *Link) serveMessages(in *incoming, h hello, handler Handler) error {
 	}
 }
 
-// readMessage reads a message, or nil for a probe. Its memory grows as the bytes come, not as the
-// length claims.
+// readMessage reads a message, or returns nil for a probe. It allocates as the bytes arrive, so a
+// false length cannot force a large allocation.
 func readMessage(r io.Reader, bytesMax int) ([]byte, error) {
 	var length [4]byte
 	if _, err := io.ReadFull(r, length[:]); err != nil {
@@ -281,7 +283,7 @@ func readMessage(r io.Reader, bytesMax int) ([]byte, error) {
 		return nil, nil
 	}
 	if uint64(n) > uint64(bytesMax) {
-		return nil, fmt.Errorf("a message of %d bytes, at most %d", n, bytesMax)
+		return nil, fmt.Errorf("message of %d bytes exceeds the limit of %d", n, bytesMax)
 	}
 	const step = 256 << 10
 	b := make([]byte, 0, min(int(n), step))

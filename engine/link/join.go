@@ -10,16 +10,17 @@ import (
 	"cairn/platform/identity"
 )
 
-// Joining answers machines that do not belong to the cluster yet. They have proven that they know its
-// secret, and nothing else.
+// Joining handles requests from machines that are not in the cluster yet. Such a machine is
+// authenticated only by the join secret.
 type Joining interface {
-	// Secret is the cluster's, if anybody may join now.
+	// Secret returns the cluster's join secret, or false if no machine may join at present.
 	Secret() (identity.Secret, bool)
-	// Join answers a question of a machine at an address. It may block for seconds; nil is no answer.
-	Join(from net.Addr, question []byte) []byte
+	// Join handles a request from the machine at an address. It may block for seconds. A nil result
+	// means that there is no response.
+	Join(from net.Addr, request []byte) []byte
 }
 
-// HandleJoining registers who answers those that want to join. It is called before Start.
+// HandleJoining registers the handler for join requests. Call it before Start.
 func (l *Link) HandleJoining(j Joining) { l.joining = j }
 
 func (l *Link) secret() (s identity.Secret, ok bool) {
@@ -29,23 +30,24 @@ func (l *Link) secret() (s identity.Secret, ok bool) {
 	return l.joining.Secret()
 }
 
-// serveJoining answers one question.
+// serveJoining handles one join request.
 func (l *Link) serveJoining(in *incoming) {
 	_ = in.talk.SetDeadline(time.Now().Add(joinTimeout))
-	question, err := readMessage(in.talk, QuestionBytesMax)
-	if err != nil || question == nil {
+	request, err := readMessage(in.talk, QuestionBytesMax)
+	if err != nil || request == nil {
 		return
 	}
-	answer := l.joining.Join(in.conn.RemoteAddr(), question)
-	_ = writeMessage(in.talk, answer) // who asked has gone if it fails
+	answer := l.joining.Join(in.conn.RemoteAddr(), request)
+	_ = writeMessage(in.talk, answer) // an error means that the requester has disconnected
 }
 
-// joinTimeout is how long a question and its answer may take: the cluster writes down who joins.
+// joinTimeout limits one join request and its response. It allows time for the cluster to commit
+// the new member.
 const joinTimeout = 15 * time.Second
 
-// Join puts a question to a node of a cluster to which this machine does not belong yet. Both prove
-// that they know the secret, the other one first.
-func Join(ctx context.Context, dial func(ctx context.Context, network, address string) (net.Conn, error), address string, s identity.Secret, question []byte) ([]byte, error) {
+// Join sends a request to a node of a cluster that this machine is not in yet. Both ends prove that
+// they know the join secret, the remote node first.
+func Join(ctx context.Context, dial func(ctx context.Context, network, address string) (net.Conn, error), address string, s identity.Secret, request []byte) ([]byte, error) {
 	cfg, err := identity.Join(s)
 	if err != nil {
 		return nil, err
@@ -54,21 +56,21 @@ func Join(ctx context.Context, dial func(ctx context.Context, network, address s
 	defer cancel()
 	c, err := dial(ctx, "tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("ask %s to join: %w; `cairn cluster invite` says on a node of the cluster where to ask", address, err)
+		return nil, fmt.Errorf("join via %s: %w; run `cairn cluster invite` on a node of the cluster to see the address to use", address, err)
 	}
 	defer c.Close()
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
 	defer stop()
 	t := tls.Client(c, cfg)
 	if err := t.HandshakeContext(ctx); err != nil {
-		if cause := refusedThere(err); cause != nil {
-			err = fmt.Errorf("it lets nobody in now: run `cairn cluster invite` there, or try again later: %w", cause)
+		if cause := remoteAlert(err); cause != nil {
+			err = fmt.Errorf("the node is not accepting new machines: run `cairn cluster invite` on it, or try again later: %w", cause)
 		}
-		return nil, fmt.Errorf("ask %s to join: %w", address, err)
+		return nil, fmt.Errorf("join via %s: %w", address, err)
 	}
-	answer, err := exchange(t, question)
+	answer, err := exchange(t, request)
 	if err != nil {
-		return nil, fmt.Errorf("ask %s to join: %w", address, err)
+		return nil, fmt.Errorf("join via %s: %w", address, err)
 	}
 	return answer, nil
 }

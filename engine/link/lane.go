@@ -11,31 +11,31 @@ import (
 	"cairn/platform/door"
 )
 
-// lane is the way of one kind of messages to one peer: a bounded queue, and a goroutine that dials
-// and writes.
+// lane sends one protocol's urgent or bulk messages to one peer. It has a bounded queue and a
+// goroutine that dials and writes.
 type lane struct {
 	l      *Link
 	id     laneID
-	ctx    context.Context // ends with the lane or the link
+	ctx    context.Context // canceled when the lane or the link closes
 	cancel context.CancelFunc
-	probes probes        // of the goroutine that writes
-	moved  chan struct{} // of one; said when the connection leads to where the box is to be no more
+	probes probes        // owned by the writing goroutine
+	moved  chan struct{} // capacity 1; signaled when the lane should switch connections
 
-	mu     sync.Mutex // protects what follows; nothing is called while it is held
-	at     []string   // the box's addresses; what it refers to does not change
+	mu     sync.Mutex // protects the fields below; acquired after Link.mu
+	at     []string   // the peer's addresses; the slice is replaced, never modified
 	queue  [][]byte
 	bytes  int
-	up     bool // connected: what is put is queued
-	lost   bool // something was lost and the handler has not been told
+	up     bool // connected; put queues messages only while up
+	lost   bool // a message was lost and Handler.Lost has not been called yet
 	conn   net.Conn
 	closed bool
-	wake   chan struct{} // of one; said when there is something to do
+	wake   chan struct{} // capacity 1; signaled when the writer has work
 
-	doubted chan struct{} // of one; said when another lane to the same box is not answered
+	suspected chan struct{} // capacity 1; signaled when a sibling lane's probes are unanswered
 }
 
 func newLane(l *Link, id laneID, at []string) *lane {
-	w := &lane{l: l, id: id, at: at, moved: make(chan struct{}, 1), wake: make(chan struct{}, 1), doubted: make(chan struct{}, 1)}
+	w := &lane{l: l, id: id, at: at, moved: make(chan struct{}, 1), wake: make(chan struct{}, 1), suspected: make(chan struct{}, 1)}
 	w.ctx, w.cancel = context.WithCancel(l.ctx)
 	return w
 }
@@ -46,31 +46,31 @@ func (w *lane) isUp() bool {
 	return w.up
 }
 
-// places are where the box may be.
-func (w *lane) places() []string {
+// candidates returns the addresses at which to dial the peer.
+func (w *lane) candidates() []string {
 	w.l.mu.Lock()
 	defer w.l.mu.Unlock()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.l.places(w.id.to, w.at)
+	return w.l.candidates(w.id.to, w.at)
 }
 
-// places are where a box may be that has these addresses. One that has proven its key is looked for
-// where it has come from, too: it may have moved. mu is held.
-func (l *Link) places(box uint64, at []string) []string {
-	host := l.came[box]
+// candidates returns the addresses at which to dial a node: its configured addresses at, plus the
+// host from which it last connected with a valid key, in case it has moved. The caller holds mu.
+func (l *Link) candidates(box uint64, at []string) []string {
+	host := l.lastHost[box]
 	if host == "" || len(at) == 0 {
 		return at
 	}
 	_, port, err := net.SplitHostPort(at[0])
-	if came := net.JoinHostPort(host, port); err == nil && !slices.Contains(at, came) {
-		return append(slices.Clip(at), came)
+	if lastHost := net.JoinHostPort(host, port); err == nil && !slices.Contains(at, lastHost) {
+		return append(slices.Clip(at), lastHost)
 	}
 	return at
 }
 
-// move has the lane look for its box at the first of its addresses. Until it is there, the
-// connection stays.
+// move makes the lane dial the first of the peer's addresses. The current connection stays in use
+// until that succeeds.
 func (w *lane) move() {
 	select {
 	case w.moved <- struct{}{}:
@@ -78,7 +78,7 @@ func (w *lane) move() {
 	}
 }
 
-// readdress gives the lane other addresses.
+// readdress replaces the peer's addresses.
 func (w *lane) readdress(at []string) {
 	w.mu.Lock()
 	same := w.at[0] == at[0]
@@ -89,11 +89,10 @@ func (w *lane) readdress(at []string) {
 	}
 }
 
-// put queues a message, or notes its loss.
+// put queues a message, or records that it was dropped.
 func (w *lane) put(b []byte) {
 	w.mu.Lock()
-	// A lane that is not connected keeps nothing: what is old when the peer comes back helps
-	// nobody.
+	// A disconnected lane drops messages, because they would be stale by the time the peer is back.
 	if !w.up || len(w.queue) >= w.l.cfg.QueueMax || w.bytes+len(b) > w.l.cfg.QueueBytesMax || len(b) > w.l.cfg.MessageBytesMax {
 		w.lost = true
 	} else {
@@ -104,7 +103,7 @@ func (w *lane) put(b []byte) {
 	w.wakeUp()
 }
 
-// take empties the queue, and says whether something was lost since it was asked last.
+// take empties the queue, and reports whether a message was lost since the last call.
 func (w *lane) take() (queue [][]byte, lost bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -128,19 +127,19 @@ func (w *lane) run() {
 	}
 }
 
-// tellLost tells the handler when something was lost.
-func (w *lane) tellLost(lost bool) {
+// reportLost calls Handler.Lost if lost is true.
+func (w *lane) reportLost(lost bool) {
 	if lost {
 		w.l.handlers[w.id.protocol].Lost(w.id.to, w.id.kind == kindUrgent)
 	}
 }
 
-// connected takes a connection into use. The key of its box may have been taken off the list since
-// it was dialled.
+// connected makes c the lane's connection. It closes c and returns false if the lane was closed or
+// the peer's key was revoked during the dial.
 func (w *lane) connected(c net.Conn) bool {
 	w.l.mu.Lock()
 	defer w.l.mu.Unlock()
-	u, secure := c.(under)
+	u, secure := c.(tlsConn)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed || secure && !w.l.keys.holds(w.id.to, u.key) {
@@ -157,16 +156,18 @@ func (w *lane) disconnected() {
 	w.lost = w.lost || len(w.queue) > 0
 	w.mu.Unlock()
 	_, lost := w.take()
-	w.tellLost(lost)
+	w.reportLost(lost)
 }
 
-// write sends what is queued until the connection fails, and returns the one that takes its place,
-// if there is one already. A probe goes out while there is nothing to say, and must be answered. A
-// connection whose probes are not answered may be one that TCP has given up on but for a try now
-// and then, as it does behind a link that fails for a moment and again: another is dialled beside
-// it, and takes its place when the other box greets it and still answers nothing on this one. The
-// old one is closed when the next has been answered, or has failed too, and not before: the other
-// box would take its end for this box's.
+// write sends queued messages and periodic probes on c until c fails or is replaced. It returns the
+// replacement connection, if one is ready.
+//
+// After short repeated network outages, TCP may have backed off so far that c is useless although
+// the network works again. So when probes go unanswered, write dials a spare connection. The spare
+// replaces c if the peer accepts it and still does not respond on c.
+//
+// old is the connection that c replaced. It is closed only once c has had a response or has failed.
+// If it were closed earlier, the peer would conclude that this node had died.
 func (w *lane) write(c, old net.Conn) (next net.Conn) {
 	answers := make(chan struct{}, 1)
 	failed := make(chan struct{})
@@ -176,7 +177,7 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 		defer close(failed)
 		readAnswers(c, answers)
 	}()
-	said := false // what was written when the connection ends may not have come
+	said := false // messages were written, and may be lost when the connection ends
 	defer func() {
 		if said {
 			w.markLost()
@@ -191,15 +192,16 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 	defer ticker.Stop()
 	var spare spare
 	defer spare.stop()
-	moving := false    // the spare leads to where the box is to be
-	var ready net.Conn // the spare, greeted
+	moving := false    // the spare is for a move, not for unanswered probes
+	var ready net.Conn // the spare, once the peer has accepted it
 	defer func() {
 		if ready != next {
 			closeOne(ready)
 		}
 	}()
 	var adopt <-chan time.Time
-	buffers := net.Buffers{make([]byte, 4)} // a first probe: only what says something is taken for the lane's connection
+	// initial probe: the peer assigns a connection to the lane at its first message
+	buffers := net.Buffers{make([]byte, 4)}
 	for {
 		if len(buffers) > 0 {
 			_ = c.SetWriteDeadline(time.Now().Add(idleMax))
@@ -239,7 +241,7 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 			}
 			ticker.Reset(interval)
 			continue
-		case <-w.doubted:
+		case <-w.suspected:
 			if w.probes.unanswered == 0 {
 				w.probes.sent()
 			}
@@ -247,21 +249,21 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 			buffers = append(buffers, make([]byte, 4))
 		case <-ticker.C:
 			if w.probes.unanswered >= silentProbes+w.probes.more(interval) {
-				w.l.deps.Observer.Log.Info("a node is silent", "box", w.id.to, "address", w.places()[0])
+				w.l.deps.Observer.Log.Info("another node stopped responding to heartbeats", "box", w.id.to, "address", w.candidates()[0])
 				w.l.abort(w.id.to, w.id.protocol)
 				return nil
 			}
-			if w.probes.sent(); w.probes.unanswered == doubtfulProbes {
+			if w.probes.sent(); w.probes.unanswered == suspectProbes {
 				if !moving {
 					spare.start(w, redialMin)
 				}
-				w.l.doubt(w)
+				w.l.suspect(w)
 			}
 			buffers = append(buffers, make([]byte, 4))
 		case <-w.wake:
 		}
 		queue, lost := w.take()
-		w.tellLost(lost)
+		w.reportLost(lost)
 		for _, b := range queue {
 			buffers = append(buffers, binary.BigEndian.AppendUint32(nil, uint32(len(b))), b)
 			said = true
@@ -289,7 +291,7 @@ func (w *lane) wakeUp() {
 	}
 }
 
-// readAnswers reads the answers to probes until the connection ends.
+// readAnswers reads probe responses until the connection ends.
 func readAnswers(c net.Conn, answers chan<- struct{}) {
 	var b [16]byte
 	for {
@@ -306,8 +308,8 @@ func readAnswers(c net.Conn, answers chan<- struct{}) {
 	}
 }
 
-// abort ends the lane's connection with a reset: whoever still hears this box then knows that it is
-// not heard.
+// abort closes the lane's connection with a TCP reset. In a one-way partition, this tells the peer
+// that its packets are not arriving.
 func (w *lane) abort() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -316,7 +318,7 @@ func (w *lane) abort() {
 	}
 }
 
-// close ends the lane.
+// close stops the lane and closes its connection.
 func (w *lane) close() {
 	w.cancel()
 	w.mu.Lock()

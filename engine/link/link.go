@@ -16,100 +16,102 @@ import (
 	"cairn/platform/observe"
 )
 
-// Protocol names the room that a connection is for.
+// Protocol identifies the package whose traffic a connection carries.
 type Protocol uint8
 
 // The protocols.
 const (
-	// Raft is the ensemble's, Broker the broker's.
+	// Raft is the ensemble's protocol, and Broker is the Kafka broker's.
 	Raft Protocol = iota
 	Broker
 	protocols
 )
 
-// Handler is the room that takes what other boxes send.
+// Handler receives one protocol's traffic from other nodes.
 type Handler interface {
-	// Message takes one message; the bytes are the handler's. It must not block for long: what
-	// comes behind it waits.
+	// Message handles one message and takes ownership of b. It must not block for long, because
+	// later messages on the lane wait for it.
 	Message(from uint64, b []byte)
-	// Stream takes something large: size bytes are to be read from r. It may block.
+	// Stream handles a large payload by reading size bytes from r. It may block.
 	Stream(from uint64, head []byte, size int64, r io.Reader) error
-	// Pipe takes a connection that another box has opened for itself. It returns when it is done
-	// with it.
+	// Pipe serves a connection that another node has opened with Link.Open. The connection is
+	// closed when Pipe returns.
 	Pipe(from uint64, c net.Conn)
-	// Lost says that something sent to the box was lost, or may have been: something urgent, or
-	// something of the rest.
+	// Lost reports that messages to a node were or may have been lost, on the urgent lane or on the
+	// bulk lane.
 	Lost(to uint64, urgent bool)
-	// Ask answers a question. One to Raft may come from a box that is no peer: it may want to
-	// become one. It may block for a moment; nil is no answer.
-	Ask(from uint64, question []byte) []byte
-	// Gone says that the box's connection for urgent messages ended, as it does at once when its
-	// process dies.
+	// Ask handles a request and returns the response, or nil for none. It may block briefly. A Raft
+	// request may come from a node that is not a peer, such as one that wants to join.
+	Ask(from uint64, request []byte) []byte
+	// Gone reports that a node's urgent connection has closed, which happens immediately when that
+	// node's process dies.
 	Gone(box uint64)
 }
 
-// Config is who this box is and where the others are.
+// Config identifies this node and its peers.
 type Config struct {
-	// Box is this box's number, and Cluster a name that all boxes of a cluster agree on, of at most
-	// 255 bytes; a box of another cluster is refused. SetEnsemble tells clusters of one name apart.
+	// Box is this node's id. Cluster is a name of at most 255 bytes that all nodes of the cluster
+	// share; nodes with a different name are rejected. SetEnsemble distinguishes clusters that have
+	// the same name.
 	Box     uint64
 	Cluster string
-	// Listen is the address for other boxes.
+	// Listen is the address on which to accept connections from other nodes.
 	Listen string
-	// Peers are the other boxes.
+	// Peers holds the addresses of the other nodes.
 	Peers Peers
-	// Key is the machine's own, by which SetKeys makes it known to the others; nil: it talks without.
+	// Key is this machine's private key, whose public half the other nodes learn through SetKeys.
+	// If Key is nil, the link uses only plaintext.
 	Key *identity.Key
-	// MessageBytesMax bounds one message and the head of a stream, StreamBytesMax a whole stream,
-	// QueueBytesMax and QueueMax what may wait on a lane.
+	// MessageBytesMax limits a message or a stream's header, and StreamBytesMax a stream's payload.
+	// QueueBytesMax and QueueMax limit the bytes and the messages queued on one lane.
 	MessageBytesMax         int
 	StreamBytesMax          int64
 	QueueBytesMax, QueueMax int
 }
 
-// Peers are the addresses of boxes, host:port. The first is where a box is; the others are where it
-// may still be.
+// Peers maps node ids to host:port addresses. The first is the node's current address, and the rest
+// are fallbacks at which it may still be listening.
 type Peers map[uint64][]string
 
-// Deps is the outside.
+// Deps holds the link's external dependencies.
 type Deps struct {
 	Listen   func(network, address string) (net.Listener, error)
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	Observer *observe.Observer
 }
 
-// ErrClosed is returned when the link was closed, or has no such peer.
-var ErrClosed = errors.New("no link to the node")
+// ErrClosed is returned if the link is closed or the node is not a peer.
+var ErrClosed = errors.New("the node is not a peer, or the link is closed")
 
-// Link is this box's end. Its methods may be called from any goroutine.
+// Link is this node's end of the inter-node transport. It is safe for concurrent use.
 type Link struct {
-	way      *door.Door
+	listener *door.Door
 	cfg      Config
 	deps     Deps
 	handlers [protocols]Handler
-	joining  Joining // nil where nobody can join
+	joining  Joining // nil if this node handles no join requests
 	began    time.Time
 	machine  *identity.Machine // nil without a key
-	process  uint64            // a random number: the other boxes know by it that this one was started anew
+	process  uint64            // random; lets peers detect that this node has restarted
 	ctx      context.Context
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
 
-	mu        sync.Mutex // protects what follows; nothing is called while it is held
-	peers     Peers
-	lanes     map[laneID]*lane
-	incoming  map[net.Conn]*incoming
-	came      map[uint64]string     // from which host a box has come last that has proven its key
-	spoken    map[laneID]uint64     // the turn of the last incoming connection on which something was said, by its lane
-	refusals  map[refusal]time.Time // when each was said last
-	keys      Keys
-	attempts  attempts
-	others    map[place]time.Time  // when another machine has answered than the box
-	shunnedBy map[uint64]bool      // boxes that have refused this one's key
-	doubledBy map[uint64]time.Time // when a box said last that another machine speaks to it by this one's key
-	ensemble  string               // the id of the one that this box belongs to
-	started   bool
-	closed    bool
+	mu         sync.Mutex // protects the fields below; acquired before lane.mu
+	peers      Peers
+	lanes      map[laneID]*lane
+	incoming   map[net.Conn]*incoming
+	lastHost   map[uint64]string     // the host from which each node last connected with a valid key
+	newestTurn map[laneID]uint64     // per lane, the accept order of the newest incoming connection in use
+	refusals   map[refusal]time.Time // when each rejection was last logged
+	keys       Keys
+	attempts   attempts
+	wrongNode  map[target]time.Time // when the wrong machine last responded at an address
+	rejectedBy map[uint64]bool      // nodes that have rejected this node's key
+	doubledBy  map[uint64]time.Time // when each node last reported another machine with this node's key
+	ensemble   string               // id of this node's ensemble
+	started    bool
+	closed     bool
 }
 
 type laneID struct {
@@ -118,20 +120,20 @@ type laneID struct {
 	kind     kind
 }
 
-// New makes a link. Handlers are registered next, then it is started.
+// New creates a link. Register the handlers, and then call Start.
 func New(cfg Config, deps Deps) (*Link, error) {
 	switch {
 	case cfg.Box == 0 || len(cfg.Cluster) > clusterMax:
-		return nil, fmt.Errorf("link of node %d in a cluster with a name of %d bytes", cfg.Box, len(cfg.Cluster))
+		return nil, fmt.Errorf("invalid link config: node id %d must not be 0, and the cluster name (%d bytes) must not exceed 255 bytes", cfg.Box, len(cfg.Cluster))
 	case cfg.MessageBytesMax <= 0 || cfg.StreamBytesMax <= 0 || cfg.QueueMax <= 0 || cfg.QueueBytesMax < cfg.MessageBytesMax:
-		return nil, fmt.Errorf("link with messages of %d bytes, streams of %d, queues of %d messages or %d bytes",
+		return nil, fmt.Errorf("invalid link limits (message %d bytes, stream %d bytes, queue %d messages and %d bytes): all must be positive, and a message must fit in the queue",
 			cfg.MessageBytesMax, cfg.StreamBytesMax, cfg.QueueMax, cfg.QueueBytesMax)
 	}
 	if deps.Observer == nil {
 		deps.Observer = observe.Discard()
 	}
 	l := &Link{cfg: cfg, deps: deps, peers: maps.Clone(cfg.Peers), lanes: map[laneID]*lane{}, incoming: map[net.Conn]*incoming{},
-		came: map[uint64]string{}, spoken: map[laneID]uint64{}, shunnedBy: map[uint64]bool{}, doubledBy: map[uint64]time.Time{}, refusals: map[refusal]time.Time{}}
+		lastHost: map[uint64]string{}, newestTurn: map[laneID]uint64{}, rejectedBy: map[uint64]bool{}, doubledBy: map[uint64]time.Time{}, refusals: map[refusal]time.Time{}}
 	if cfg.Key != nil {
 		var err error
 		if l.machine, err = identity.NewMachine(*cfg.Key, l.belongs); err != nil {
@@ -140,32 +142,33 @@ func New(cfg Config, deps Deps) (*Link, error) {
 	}
 	l.process, l.began = rand.Uint64(), time.Now()
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.way = door.New(door.Config{
-		What: "connection of another node", Address: cfg.Listen, Listen: deps.Listen, Log: deps.Observer.Log,
-		// Whoever has not said yet whose it is takes no place from the peers. A box says its hello
-		// at once.
-		Places: &door.Places{Max: incomingMax, StrangersMax: strangersMax},
+	l.listener = door.New(door.Config{
+		What: "peer connection", Address: cfg.Listen, Listen: deps.Listen, Log: deps.Observer.Log,
+		// Unidentified connections have a separate limit, so they cannot crowd out peers. A real
+		// node sends its hello immediately.
+		Places: &door.Places{Max: incomingMax, StrangersMax: unidentifiedMax},
 	}, l.take)
 	return l, nil
 }
 
-// Door is where other boxes come in. Whoever made the link opens and moves it; the link starts and
-// closes it.
-func (l *Link) Door() *door.Door { return l.way }
+// Door returns the listener for other nodes. The link's creator opens it and changes its address.
+// The link starts and closes it.
+func (l *Link) Door() *door.Door { return l.listener }
 
-// Handle registers the room of a protocol. It is called before Start.
+// Handle registers the handler for a protocol. Call it before Start.
 func (l *Link) Handle(p Protocol, h Handler) { l.handlers[p] = h }
 
-// Start accepts what comes in and dials the peers.
+// Start begins accepting connections and dialing the peers.
 func (l *Link) Start() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.started = true
-	l.way.Start()
+	l.listener.Start()
 	l.lanesToAll()
 }
 
-// lane is the lane of that id, begun if there is none. mu is held.
+// lane returns the lane with the given id, and starts it if necessary. It returns nil if the link
+// is closed or the node is not a peer. The caller holds mu.
 func (l *Link) lane(id laneID) *lane {
 	w := l.lanes[id]
 	if w == nil && !l.closed && len(l.peers[id.to]) > 0 && id.to != l.cfg.Box {
@@ -180,8 +183,8 @@ func (l *Link) lane(id laneID) *lane {
 	return w
 }
 
-// Send hands a message over. It never blocks; the bytes belong to the link from then on. What
-// cannot be sent is reported to the protocol's handler as lost, from another goroutine.
+// Send queues a message and takes ownership of b. It never blocks. If the message cannot be sent,
+// Handler.Lost is called from another goroutine.
 func (l *Link) Send(p Protocol, to uint64, b []byte, urgent bool) {
 	k := kindBulk
 	if urgent {
@@ -195,8 +198,8 @@ func (l *Link) Send(p Protocol, to uint64, b []byte, urgent bool) {
 	}
 }
 
-// Stream sends something large on a connection of its own, and returns when the other box has taken
-// all of it, or an error. It blocks: the caller gives it a goroutine.
+// Stream sends a large payload on a dedicated connection. It blocks until the other node has
+// accepted the whole payload or an error occurs, so call it on a separate goroutine.
 func (l *Link) Stream(p Protocol, to uint64, head []byte, size int64, r io.Reader) error {
 	if err := l.stream(p, to, head, size, r); err != nil {
 		return fmt.Errorf("stream %d bytes to node %d: %w", size, to, err)
@@ -204,7 +207,7 @@ func (l *Link) Stream(p Protocol, to uint64, head []byte, size int64, r io.Reade
 	return nil
 }
 
-// Close ends all connections and returns when no handler is called any more.
+// Close closes all connections and waits until all handler calls have returned.
 func (l *Link) Close() error {
 	l.mu.Lock()
 	if l.closed {
@@ -219,11 +222,11 @@ func (l *Link) Close() error {
 	l.lanes = nil
 	l.mu.Unlock()
 	l.cancel()
-	err := l.way.Close()
+	err := l.listener.Close()
 	for _, w := range lanes {
 		w.close()
 	}
 	l.running.Wait()
-	l.way.Wait()
+	l.listener.Wait()
 	return err
 }

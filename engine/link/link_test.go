@@ -48,11 +48,11 @@ func (r *room) Pipe(from uint64, c net.Conn) {
 	}
 }
 
-func (r *room) Ask(from uint64, question []byte) []byte {
-	if string(question) == "silence" {
+func (r *room) Ask(from uint64, request []byte) []byte {
+	if string(request) == "silence" {
 		return nil
 	}
-	return fmt.Appendf(nil, "node %d asked %s", from, question)
+	return fmt.Appendf(nil, "node %d asked %s", from, request)
 }
 
 func (r *room) Lost(uint64, bool) { r.count(&r.lost) }
@@ -269,8 +269,8 @@ func TestStrangersAreRefused(t *testing.T) {
 		change func(h *hello)
 		want   verdict
 	}{
-		"itself":           {func(h *hello) { h.from = 1 }, verdictBox},
-		"another node":     {func(h *hello) { h.to = 3 }, verdictBox},
+		"itself":           {func(h *hello) { h.from = 1 }, verdictWrongNode},
+		"another node":     {func(h *hello) { h.to = 3 }, verdictWrongNode},
 		"another cluster":  {func(h *hello) { h.cluster = "other" }, verdictCluster},
 		"another protocol": {func(h *hello) { h.protocol = 77 }, verdictProtocol},
 		"an unknown node":  {func(h *hello) { h.from = 12 }, verdictUnknown},

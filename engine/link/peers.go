@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// SetPeers says who the other boxes are from now on, and where. Connections to and from those that
-// are no peers any more end. One to a box whose address changed stays until the box answers at the
-// new one: it may not have moved yet.
+// SetPeers replaces the set of peers and their addresses. Connections to and from removed nodes are
+// closed. If a node's address has changed, its connection stays open until the node responds at the
+// new address, because it may not have moved yet.
 func (l *Link) SetPeers(peers Peers) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -29,16 +29,16 @@ func (l *Link) SetPeers(peers Peers) {
 			_ = c.Close()
 		}
 	}
-	maps.DeleteFunc(l.spoken, func(id laneID, _ uint64) bool { return len(peers[id.to]) == 0 })
+	maps.DeleteFunc(l.newestTurn, func(id laneID, _ uint64) bool { return len(peers[id.to]) == 0 })
 	l.peers = maps.Clone(peers)
 	if l.started {
 		l.lanesToAll()
 	}
 }
 
-// SetEnsemble says which ensemble this box belongs to. Boxes are connected when both name the same
-// one, or neither names one. A connection from before stays, until both have said different ones.
-// Raft's questions are answered always.
+// SetEnsemble sets the id of this node's ensemble. Two nodes connect only if their ids are equal or
+// both empty. An existing connection stays open unless both ids are known and differ. Raft requests
+// are served regardless of the id.
 func (l *Link) SetEnsemble(id string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,10 +51,11 @@ func (l *Link) SetEnsemble(id string) {
 			_ = c.Close()
 		}
 	}
-	l.redial(func(w *lane) bool { return !w.isUp() }) // those that were refused need not wait for their next turn
+	// rejected lanes retry now instead of after their backoff
+	l.redial(func(w *lane) bool { return !w.isUp() })
 }
 
-// redial begins some lanes anew. mu is held.
+// redial restarts the lanes that which selects. The caller holds mu.
 func (l *Link) redial(which func(*lane) bool) {
 	for at, w := range l.lanes {
 		if which(w) {
@@ -73,7 +74,7 @@ func (l *Link) ensembleNow() string {
 	return l.ensemble
 }
 
-// lanesToAll begins the lanes to every peer. mu is held.
+// lanesToAll starts any missing lanes to all peers. The caller holds mu.
 func (l *Link) lanesToAll() {
 	for to := range l.peers {
 		for p, h := range l.handlers {

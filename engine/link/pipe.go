@@ -5,19 +5,19 @@ import (
 	"net"
 )
 
-// Open opens a connection of its own to a room of another box, on which the two rooms speak what
-// they like. It blocks for a second or two at most: the caller gives it a goroutine. The connection
-// is the caller's, who closes it; the link watches over neither its silence nor its end.
+// Open opens a dedicated connection to the handler of protocol p on another node. It can block for
+// a second or two, so call it on a separate goroutine. The caller owns the connection and must
+// close it. The link does not probe it and does not report its end.
 func (l *Link) Open(p Protocol, to uint64) (net.Conn, error) {
-	c, err := l.dialPatiently(laneID{to, p, kindPipe})
+	c, err := l.dialDedicated(laneID{to, p, kindPipe})
 	if err != nil {
 		return nil, fmt.Errorf("open a connection to node %d: %w", to, err)
 	}
 	return c, nil
 }
 
-// servePipe hands a connection to its room until that is done with it. It is closed with the link,
-// or when the box is no peer any more.
+// servePipe passes a connection to its handler and waits for the handler to return. The connection
+// is closed early if the link closes or the node stops being a peer.
 func (l *Link) servePipe(in *incoming, h hello) {
 	l.mu.Lock()
 	peer := len(l.peers[h.from]) > 0

@@ -2,23 +2,25 @@ package link
 
 import "time"
 
-// Probes without an answer: so many cast doubt on a connection, and so many end it. They are
-// counted, and not the time: a process that was stopped itself has missed nothing.
+// A connection is suspect after suspectProbes unanswered probes, and is reset after silentProbes.
+// The link counts probes rather than time, so that a pause of this process does not look like a
+// failure of the peer.
 const (
-	doubtfulProbes = 2
-	silentProbes   = 4
+	suspectProbes = 2
+	silentProbes  = 4
 )
 
-// probes are those that a lane has sent, over all connections since it was reached last.
+// probes tracks a lane's probes. It carries over to a spare connection, and is reset when the lane
+// reconnects.
 type probes struct {
 	unanswered int
-	asked      time.Time // the first of these
+	asked      time.Time // when the oldest unanswered probe was sent
 	pace       time.Duration
 }
 
-// pacesMax is how many times longer than the last ones an answer may take before the connection is
-// ended: to greet each other anew costs processors that are slow already so much that the next answer
-// is late, too, and they would do nothing else.
+// pacesMax is the extra time that a probe response may take, as a multiple of the recent round-trip
+// time (probes.pace). Without it, an overloaded CPU would reconnect forever: each handshake would
+// delay the next response enough to cause another reset.
 const pacesMax = 4
 
 func (p *probes) sent() {
@@ -34,7 +36,7 @@ func (p *probes) answered() {
 	p.unanswered = 0
 }
 
-// more is how many more probes than silentProbes may be without an answer.
+// more returns how many unanswered probes are tolerated in addition to silentProbes.
 func (p *probes) more(interval time.Duration) int {
 	return int(max(min(pacesMax*p.pace, idleMax-silentProbes*interval), 0) / interval)
 }

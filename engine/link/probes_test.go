@@ -10,9 +10,9 @@ import (
 // once it is quick again.
 func TestProbesWaitForWhoIsSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // no real time passes there
-		answer := func(p *probes, after time.Duration) {
+		answer := func(p *probes, stepAfter time.Duration) {
 			p.sent()
-			time.Sleep(after)
+			time.Sleep(stepAfter)
 			p.answered()
 		}
 		p := probes{pace: time.Second} // of the greeting

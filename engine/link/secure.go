@@ -16,27 +16,29 @@ import (
 	"cairn/platform/sockio"
 )
 
-// Keys say by which key each box proves that it is itself.
+// Keys lists the public key with which each node authenticates.
 type Keys struct {
 	Of map[uint64]identity.Public
-	// Only has the boxes talk under TLS, each by its key, and ends all talk in the clear. Until then a
-	// box that has no key, or an older build, belongs as before.
+	// Only requires mutual TLS between nodes and ends plaintext connections. Until it is set, nodes
+	// without a key and nodes of older releases can still connect.
 	Only bool
 }
 
-// holds tells whether a key is that box's. A box that has been away since before there were keys
-// takes any, and learns them then.
+// holds reports whether key is the listed key of a node. If no keys are known yet, any key is
+// accepted, so that a node that was offline when the cluster introduced keys can reconnect and
+// learn them.
 func (k Keys) holds(box uint64, key identity.Public) bool {
 	listed, ok := k.Of[box]
 	return ok && listed == key || len(k.Of) == 0 && !k.Only
 }
 
-// clearMax is how long connections in the clear may last once only keys count. Each is given up when
-// another one under TLS has taken its place, so that nobody takes its end for the end of a box.
-const clearMax = 30 * time.Second
+// plaintextMax is how long plaintext connections may remain once TLS is required. Each is normally
+// closed after a TLS connection has replaced it, so that the peer does not mistake the close for
+// this node's death.
+const plaintextMax = 30 * time.Second
 
-// SetKeys says which keys count from now on. A connection whose box has another one now, or none,
-// ends.
+// SetKeys replaces the list of trusted keys. It closes the connections of nodes whose key has
+// changed or was removed.
 func (l *Link) SetKeys(k Keys) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -44,16 +46,16 @@ func (l *Link) SetKeys(k Keys) {
 		return
 	}
 	if k.Only && !l.keys.Only && l.started {
-		time.AfterFunc(clearMax, l.endClear)
+		time.AfterFunc(plaintextMax, l.closePlaintext)
 	}
-	l.keys, l.others = k, nil
+	l.keys, l.wrongNode = k, nil
 	for c, in := range l.incoming {
 		if in.greeted && in.key != nil && !k.holds(in.from, *in.key) {
 			_ = c.Close()
 		}
 	}
 	l.redial(func(w *lane) bool {
-		secure, holds := w.under(k)
+		secure, holds := w.tlsState(k)
 		if k.Only && !secure {
 			w.move()
 		}
@@ -61,8 +63,8 @@ func (l *Link) SetKeys(k Keys) {
 	})
 }
 
-// endClear ends what still talks in the clear though only keys count.
-func (l *Link) endClear() {
+// closePlaintext closes the plaintext connections that remain after TLS became required.
+func (l *Link) closePlaintext() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed || !l.keys.Only {
@@ -74,32 +76,34 @@ func (l *Link) endClear() {
 		}
 	}
 	l.redial(func(w *lane) bool {
-		secure, _ := w.under(l.keys)
+		secure, _ := w.tlsState(l.keys)
 		return !secure && w.isUp()
 	})
 }
 
-// proven tells whether a box that came in may speak for the one that it says it is. mu is held.
-func (l *Link) proven(in *incoming, from uint64) bool {
+// authenticated reports whether an incoming connection may act as the node from. The caller holds
+// mu.
+func (l *Link) authenticated(in *incoming, from uint64) bool {
 	if in.key == nil {
 		return !l.keys.Only
 	}
 	return l.keys.holds(from, *in.key)
 }
 
-// under tells whether the lane's connection is under TLS, and whether its key is still that of the box.
-func (w *lane) under(k Keys) (secure, holds bool) {
+// tlsState reports whether the lane's connection uses TLS, and whether the peer's key is still
+// listed in k.
+func (w *lane) tlsState(k Keys) (secure, holds bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	u, secure := w.conn.(under)
+	u, secure := w.conn.(tlsConn)
 	return secure, secure && k.holds(w.id.to, u.key)
 }
 
-// belongs tells whether a key is some box's.
+// belongs reports whether p is the key of any node.
 func (l *Link) belongs(p identity.Public) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, key := range l.keys.Of { // of those that join, too, who are no peers yet
+	for _, key := range l.keys.Of { // includes joining nodes, which are not peers yet
 		if key == p {
 			return true
 		}
@@ -113,19 +117,19 @@ func (l *Link) onlyKeys() bool {
 	return l.keys.Only && l.machine != nil
 }
 
-// under is a connection under TLS. Its end is not said there: that would wait behind what the other
-// box does not take. Lengths tell whether anything is missing.
-type under struct {
+// tlsConn is an outgoing TLS connection. Its Close skips the close_notify alert, which would block
+// if the peer is not reading. Length prefixes already reveal truncation.
+type tlsConn struct {
 	*tls.Conn
-	key identity.Public // of the other box
+	key identity.Public // the peer's key
 }
 
-func (u under) Close() error { return u.NetConn().Close() }
+func (u tlsConn) Close() error { return u.NetConn().Close() }
 
-// writeAll writes buffers. TLS would make a record and a packet of each, so that small ones go
-// together.
+// writeAll writes buffers to c. With TLS it coalesces small buffers, each of which would otherwise
+// become its own record and packet.
 func writeAll(c net.Conn, buffers net.Buffers) error {
-	if _, secure := c.(under); !secure {
+	if _, secure := c.(tlsConn); !secure {
 		_, err := buffers.WriteTo(c)
 		return err
 	}
@@ -145,43 +149,44 @@ func total(buffers net.Buffers) (n int) {
 	return n
 }
 
-// place is an address at which a box was looked for.
-type place struct {
+// target is a node and an address at which it was dialed.
+type target struct {
 	box     uint64
 	address string
 }
 
 const (
-	// othersPause is how long a box is not looked for where another machine has answered. Each
-	// attempt is a handshake that this one is allowed there, and may need for the box that it is.
-	othersPause = 5 * time.Second
-	othersMax   = 1024 // places that are remembered
+	// wrongNodePause is how long to avoid an address at which the wrong machine responded. Each
+	// attempt uses up that machine's handshake rate limit, which this node may need in order to
+	// connect to that machine under its real id.
+	wrongNodePause = 5 * time.Second
+	wrongNodeMax   = 1024 // entries in Link.wrongNode
 )
 
-// connect opens a connection to a box, and has it prove its key where it is to be under TLS.
+// connect opens a connection to a node. If secure is true, it uses TLS and verifies the node's key.
 func (l *Link) connect(ctx, connecting context.Context, to uint64, address string, secure bool) (net.Conn, error) {
-	at := place{to, address}
-	if secure && l.isOthers(at) {
+	at := target{to, address}
+	if secure && l.isWrongNode(at) {
 		return nil, identity.ErrOther
 	}
 	c, err := l.secured(ctx, connecting, to, address, secure)
 	if errors.Is(err, identity.ErrOther) {
 		l.mu.Lock()
-		if l.others == nil || len(l.others) >= othersMax {
-			l.others = map[place]time.Time{}
+		if l.wrongNode == nil || len(l.wrongNode) >= wrongNodeMax {
+			l.wrongNode = map[target]time.Time{}
 		}
-		l.others[at] = time.Now()
+		l.wrongNode[at] = time.Now()
 		l.mu.Unlock()
 	}
 	return c, err
 }
 
-// isOthers tells whether another machine than the box has answered at a place lately.
-func (l *Link) isOthers(at place) bool {
+// isWrongNode reports whether the wrong machine has recently responded at a target.
+func (l *Link) isWrongNode(at target) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	answered, ok := l.others[at]
-	return ok && time.Since(answered) < othersPause
+	answered, ok := l.wrongNode[at]
+	return ok && time.Since(answered) < wrongNodePause
 }
 
 func (l *Link) secured(ctx, connecting context.Context, to uint64, address string, secure bool) (net.Conn, error) {
@@ -196,45 +201,46 @@ func (l *Link) secured(ctx, connecting context.Context, to uint64, address strin
 	}))
 	if err = t.HandshakeContext(ctx); err == nil {
 		key, err := identity.Shown(t)
-		return under{t, key}, err
+		return tlsConn{t, key}, err
 	}
 	_ = c.Close()
-	return nil, fmt.Errorf("TLS: %w", l.shun(to, err))
+	return nil, fmt.Errorf("TLS: %w", l.noteRejection(to, err))
 }
 
-// shun notes whether a box has refused this machine's key, and says so.
-func (l *Link) shun(to uint64, err error) error {
-	cause := refusedThere(err)
+// noteRejection records whether err means that a node has rejected this machine's key. If so, it
+// adds an explanation to the error.
+func (l *Link) noteRejection(to uint64, err error) error {
+	cause := remoteAlert(err)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if cause != nil {
-		l.shunnedBy[to] = true
-		return fmt.Errorf("the other node does not take this machine's key: it was removed or evicted, or asks too often: %w", cause)
+		l.rejectedBy[to] = true
+		return fmt.Errorf("the other node rejected this machine's key: this node was removed or evicted, or has reconnected too often: %w", cause)
 	}
 	if err == nil {
-		delete(l.shunnedBy, to)
+		delete(l.rejectedBy, to)
 	}
 	return err
 }
 
-// Shunned tells whether every other box refuses this machine's key.
+// Shunned reports whether all peers reject this machine's key.
 func (l *Link) Shunned() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for to := range l.peers {
-		if !l.shunnedBy[to] {
+		if !l.rejectedBy[to] {
 			return false
 		}
 	}
 	return len(l.peers) > 0
 }
 
-// doubledMax is for how long a box's word counts that another machine is there: this one dials more
-// often.
+// doubledMax is how long a peer's report of a duplicate key stays valid. This node redials more
+// often than that, so a lasting duplicate keeps the report fresh.
 const doubledMax = 2 * time.Second
 
-// Doubled tells whether another machine has this one's key, and is there in its place: some other
-// box says so, and none takes this one.
+// Doubled reports whether a clone of this machine is connected in its place: some peer has reported
+// another machine with the same key, and no peer accepts this machine.
 func (l *Link) Doubled() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -248,17 +254,18 @@ func (l *Link) Doubled() bool {
 	return doubled
 }
 
-// refusedThere is what the other end of a TLS connection has found wrong, nil where that is not why
-// it failed. It is no more than a code.
-func refusedThere(err error) error {
+// remoteAlert returns the TLS alert that the other end sent, or nil if err has another cause. An
+// alert carries only a code.
+func remoteAlert(err error) error {
 	if at := (*net.OpError)(nil); errors.As(err, &at) && at.Op == "remote error" {
 		return at.Err
 	}
 	return nil
 }
 
-// listen reads the first byte of a connection and, where it begins TLS, has the other box prove its
-// key. It returns what the hello is to be read from, which begins with a letter.
+// listen reads the first byte of a connection to tell TLS from a plaintext hello, which starts with
+// a letter. For TLS it performs the handshake, which authenticates the other end. It returns the
+// reader for the hello.
 func (l *Link) listen(in *incoming) (io.Reader, error) {
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(in.conn, first); err != nil {
@@ -279,7 +286,7 @@ func (l *Link) listen(in *incoming) (io.Reader, error) {
 	}
 	in.talk = t
 	l.mu.Lock()
-	l.attempts.met(in.guest.From)
+	l.attempts.exempt(in.guest.From)
 	l.mu.Unlock()
 	if identity.Joins(t) {
 		in.joins = true
@@ -290,7 +297,7 @@ func (l *Link) listen(in *incoming) (io.Reader, error) {
 	return t, err
 }
 
-var errTooMany = errors.New("too many handshakes from there, or in all")
+var errTooMany = errors.New("too many TLS handshakes, from this address or in total")
 
 func (l *Link) mayBegin(from netip.Addr) bool {
 	l.mu.Lock()

@@ -34,12 +34,12 @@ type wire struct {
 	said bytes.Buffer
 }
 
-type heard struct {
+type lastRead struct {
 	net.Conn
 	w *wire
 }
 
-func (h heard) Write(b []byte) (int, error) {
+func (h lastRead) Write(b []byte) (int, error) {
 	h.w.mu.Lock()
 	h.w.said.Write(b)
 	h.w.mu.Unlock()
@@ -57,7 +57,7 @@ func (w *wire) dial(ctx context.Context, network, address string) (net.Conn, err
 	if err != nil {
 		return nil, err
 	}
-	return heard{c, w}, nil
+	return lastRead{c, w}, nil
 }
 
 // keyed are two boxes that can have keys; of the second it may be nil, as with an older build.
@@ -93,15 +93,15 @@ func (k *keyed) talk(t *testing.T) string {
 	t.Helper()
 	k.sent++
 	said := fmt.Sprintf("word %d", k.sent)
-	for _, way := range []struct {
+	for _, listener := range []struct {
 		from *Link
 		to   uint64
 		r    *room
 	}{{k.a, 2, k.roomB}, {k.b, 1, k.roomA}} {
 		eventually(t, said+" is heard", func() bool {
-			way.from.Send(Raft, way.to, []byte(said), true)
-			return way.r.see(func(r *room) bool {
-				return len(r.got) > 0 && r.got[len(r.got)-1] == fmt.Sprintf("%d:%s", way.from.cfg.Box, said)
+			listener.from.Send(Raft, listener.to, []byte(said), true)
+			return listener.r.see(func(r *room) bool {
+				return len(r.got) > 0 && r.got[len(r.got)-1] == fmt.Sprintf("%d:%s", listener.from.cfg.Box, said)
 			})
 		})
 	}
@@ -163,7 +163,7 @@ func TestABoxWithoutAKey(t *testing.T) {
 	k.a.SetKeys(Keys{Of: k.keys})
 	k.talk(t)
 	k.a.SetKeys(Keys{Of: k.keys, Only: true})
-	k.a.endClear()
+	k.a.closePlaintext()
 	down(t, k.a, 2)
 	down(t, k.b, 1)
 	if _, err := k.b.Ask(Raft, 1, []byte("anything")); err == nil {
@@ -177,7 +177,7 @@ func TestABoxThatWasAwayWhileKeysCame(t *testing.T) {
 	k := newKeyed(t, newKey(t), newKey(t))
 	k.talk(t)
 	k.a.SetKeys(Keys{Of: k.keys, Only: true})
-	k.a.endClear()
+	k.a.closePlaintext()
 	eventually(t, "nothing can be read on the wire", func() bool { return !k.wire.has(k.talk(t)) })
 }
 
@@ -229,8 +229,8 @@ type porter struct {
 
 func (g *porter) Secret() (identity.Secret, bool) { return g.secret, g.open.Load() }
 
-func (g *porter) Join(_ net.Addr, question []byte) []byte {
-	return append([]byte("you may "), question...)
+func (g *porter) Join(_ net.Addr, request []byte) []byte {
+	return append([]byte("you may "), request...)
 }
 
 // A machine that knows the secret may ask to join, and do nothing else.
@@ -316,7 +316,7 @@ func TestAKeyThatGoesWhileItIsDialled(t *testing.T) {
 		a, b := net.Pipe()
 		defer b.Close()
 		w := newLane(l, laneID{2, Raft, kindUrgent}, []string{"127.0.0.1:1"})
-		if got := w.connected(under{tls.Client(a, &tls.Config{}), key}); got != want { //nolint:gosec // nothing is said on it
+		if got := w.connected(tlsConn{tls.Client(a, &tls.Config{}), key}); got != want { //nolint:gosec // nothing is said on it
 			t.Errorf("a connection with the key on the list: %v, taken: %v", want, got)
 		}
 		w.close()
@@ -374,9 +374,9 @@ type counted struct {
 	asked chan string
 }
 
-func (g *counted) Join(from net.Addr, question []byte) []byte {
-	g.asked <- string(question)
-	return g.porter.Join(from, question)
+func (g *counted) Join(from net.Addr, request []byte) []byte {
+	g.asked <- string(request)
+	return g.porter.Join(from, request)
 }
 
 // changing is a connection on which somebody changes the last thing that is said.
@@ -426,7 +426,7 @@ func TestAStreamToABoxThatHasMoved(t *testing.T) {
 	}
 	k.a.SetPeers(Peers{2: {net.JoinHostPort("127.0.0.9", port)}}) // nobody is there
 	k.a.mu.Lock()
-	k.a.came[2] = "127.0.0.1"
+	k.a.lastHost[2] = "127.0.0.1"
 	k.a.mu.Unlock()
 	if err := k.a.Stream(Raft, 2, []byte("head"), 4, strings.NewReader("body")); err != nil {
 		t.Fatal(err)

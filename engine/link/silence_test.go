@@ -220,7 +220,7 @@ func TestABoxThatOnlyGreetsIsSilent(t *testing.T) {
 	for {
 		select {
 		case line := <-said:
-			if strings.Contains(line, "a node is silent") {
+			if strings.Contains(line, "stopped responding to heartbeats") {
 				return
 			}
 		case <-time.After(10 * time.Second):

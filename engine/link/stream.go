@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// stalling ends a connection on which nothing moves.
+// stalling is a connection whose reads and writes each time out after streamStallMax.
 type stalling struct{ net.Conn }
 
 func (s stalling) Read(b []byte) (int, error) {
@@ -22,11 +22,11 @@ func (s stalling) Write(b []byte) (int, error) {
 	return s.Conn.Write(b)
 }
 
-// takenMax is how long the other box may take to make use of a stream after its last byte.
+// takenMax is how long the receiver may take to process a stream after its last byte.
 const takenMax = 2 * time.Minute
 
 func (l *Link) stream(p Protocol, to uint64, head []byte, size int64, r io.Reader) error {
-	c, err := l.dialPatiently(laneID{to, p, kindStream})
+	c, err := l.dialDedicated(laneID{to, p, kindStream})
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (l *Link) stream(p Protocol, to uint64, head []byte, size int64, r io.Reade
 		return err
 	}
 	if n < size {
-		return fmt.Errorf("it ends after %d bytes: %w", n, io.ErrUnexpectedEOF)
+		return fmt.Errorf("the source ended after %d bytes: %w", n, io.ErrUnexpectedEOF)
 	}
 	_ = c.SetReadDeadline(time.Now().Add(takenMax))
 	var answer [1]byte
@@ -49,16 +49,16 @@ func (l *Link) stream(p Protocol, to uint64, head []byte, size int64, r io.Reade
 		return err
 	}
 	if answer[0] != 0 {
-		return errors.New("the other node did not take it; its log says why")
+		return errors.New("the other node rejected the stream; see its log for the reason")
 	}
 	return nil
 }
 
-// serveStream hands a stream to its handler.
+// serveStream passes a stream to its handler and sends the one-byte response.
 func (l *Link) serveStream(c net.Conn, h hello) {
 	answer := byte(0)
 	if err := l.takeStream(stalling{c}, h); err != nil {
-		l.deps.Observer.Log.Warn("stream of another node not taken", "box", h.from, "error", err)
+		l.deps.Observer.Log.Warn("rejected a stream from another node", "box", h.from, "error", err)
 		answer = answerRefused
 	}
 	_, _ = stalling{c}.Write([]byte{answer})
@@ -75,7 +75,7 @@ func (l *Link) takeStream(c net.Conn, h hello) error {
 	}
 	size := binary.BigEndian.Uint64(b[:])
 	if size > uint64(l.cfg.StreamBytesMax) {
-		return fmt.Errorf("a stream of %d bytes, at most %d", size, l.cfg.StreamBytesMax)
+		return fmt.Errorf("stream of %d bytes exceeds the limit of %d", size, l.cfg.StreamBytesMax)
 	}
 	return l.handlers[h.protocol].Stream(h.from, head, int64(size), io.LimitReader(c, int64(size)))
 }

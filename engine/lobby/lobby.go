@@ -1,10 +1,10 @@
-// Package lobby is where a machine waits that belongs to no cluster yet. It asks other machines
-// with the same secret how they stand, tells them how it stands itself, and drives the rules of
-// package formation, until the machine can join a cluster or has founded one with them.
+// Package lobby runs the bootstrap phase of a machine that is not in a cluster yet. It exchanges
+// status with other machines that have the same join secret and drives the protocol of package
+// formation, until the machine has joined an existing cluster or bootstrapped a new one.
 //
-// The mailbox's owner holds the state. What a machine has promised is on disk before any other
-// machine hears of it. The package must not know how machines are found and reached: both are
-// given.
+// A mailbox goroutine owns the state. A machine's promises are durable on disk before any other
+// machine learns of them. The package must not know how machines are discovered or dialed: the
+// caller supplies both.
 package lobby
 
 import (
@@ -30,103 +30,106 @@ import (
 )
 
 const (
-	// File is what a machine has promised, in its data directory. It stays when the machine belongs
-	// to a cluster: others may still wait to hear of it.
+	// File holds a machine's persisted bootstrap state, in its data directory. It is kept after the
+	// machine has joined a cluster, because other machines may still need that state.
 	File         = "formation.json"
 	fileBytesMax = 1 << 20
 
-	beat       = time.Second     // between two questions to the same machine
-	elsewhere  = 10 * beat       // the same where nobody new is
-	findPause  = 4 * time.Second // between the first two searches; it doubles up to findMax
-	findMax    = 10 * time.Second
-	addressMax = 254         // addresses that are asked
-	forgetMax  = time.Minute // an address where nobody has answered for so long is given up, unless it was given
-	inboxMax   = 1024
+	pollInterval     = time.Second       // interval between two requests to the same machine
+	slowPollInterval = 10 * pollInterval // interval for this machine's own or duplicate addresses
+	findPause        = 4 * time.Second   // initial interval between searches; doubles up to findMax
+	findMax          = 10 * time.Second
+	addressMax       = 254         // maximum number of addresses polled
+	forgetMax        = time.Minute // a discovered address is dropped after this long without a response
+	inboxMax         = 1024
 )
 
-// Config says who waits.
+// Config describes the waiting machine.
 type Config struct {
 	Dir string
-	// Expect is how many machines found a cluster; 0: this one waits for a cluster that exists.
+	// Expect is the number of machines that bootstrap a cluster. With 0, this machine only waits
+	// for an existing cluster.
 	Expect int
-	// Own is this machine. It is reached at that address for sure only if Told is set.
+	// Own describes this machine. Its address is authoritative only if Told is set.
 	Own  formation.Machine
 	Told bool
-	// Port is where it listens for others.
+	// Port is this machine's inter-node port.
 	Port int
-	// Known are addresses where other machines may be.
+	// Known lists configured addresses of other machines.
 	Known []string
 }
 
-// Deps is the outside.
+// Deps holds the lobby's external dependencies.
 type Deps struct {
 	Runtime mailbox.Runtime
 	FS      vfs.FS
 	Random  io.Reader
 	Log     *slog.Logger
-	// Ask puts a question to the machine at an address. done is called once, from any goroutine.
-	Ask func(address string, question []byte, done func(answer []byte, err error))
-	// Find looks once for machines; found may be called until the next look. nil: nobody looks.
+	// Ask sends a request to the machine at an address. done is called once, from any goroutine.
+	Ask func(address string, request []byte, done func(answer []byte, err error))
+	// Find starts one search for machines, and may call found until the next search. If Find is
+	// nil, there is no discovery.
 	Find func(found func(address string))
-	// Own says where others reach this machine, as long as nobody else has; nil: Config says it.
+	// Own detects this machine's address, for use until another machine reports it. If Own is nil,
+	// Config.Own is used.
 	Own func() string
-	// Done is called once, by the lobby's owner, when the machine has an outcome, or an error that
-	// ends the waiting. It must not block.
+	// Done is called once, on the lobby's goroutine, with the outcome or a fatal error. It must not
+	// block.
 	Done func(formation.Outcome, error)
 }
 
-// Lobby is one machine's waiting.
+// Lobby is the bootstrap phase of one machine.
 type Lobby struct {
 	box *mailbox.Mailbox[message]
 }
 
-// message is what the owner takes: a question, an answer, an address that was found, or a wish to
-// know what is waited for.
+// message is an input to the owner: a request, a response, a discovered address, or a call of Waits
+// or Again.
 type message struct {
-	said    *formation.Standing
+	status  *formation.Standing
 	address string
-	asked   bool // address was asked, and said is its answer; nil where it gave none
+	asked   bool // status is the response from address; nil if there was none
 	reply   func([]byte)
 	waits   func(string)
-	again   bool // the cluster that was there does not let this machine in: go on
+	again   bool // joining the discovered cluster failed; resume waiting
 }
 
 type owner struct {
-	cfg      Config
-	deps     Deps
-	l        *Lobby
-	rules    *formation.Founding
-	kept     []byte // as it is on disk
-	places   map[string]*place
-	first    map[string]answered // by key
-	nextFind time.Duration
-	pause    time.Duration // between the last two searches
-	done     bool
-	told     string
+	cfg        Config
+	deps       Deps
+	l          *Lobby
+	rules      *formation.Founding
+	kept       []byte // the current content of File
+	candidates map[string]*candidate
+	first      map[string]answered // by machine key
+	nextFind   time.Duration
+	pause      time.Duration // current interval between searches
+	done       bool
+	told       string
 }
 
-// answered is where and when a machine was heard last.
+// answered records where and when a machine last responded.
 type answered struct {
 	address string
 	at      time.Duration
 }
 
-// place is an address where a machine may be.
-type place struct {
+// candidate is the polling state of an address at which a machine may be listening.
+type candidate struct {
 	given    bool
 	asking   bool
 	next     time.Duration
-	answered time.Duration // or when it was found
+	answered time.Duration // time of the last response, or of discovery
 }
 
 // Protected describes File for its verification and repair.
 var Protected = smallfile.File{
 	Name: File, BytesMax: fileBytesMax,
 	Validate: func(b []byte) error { return json.Unmarshal(b, new(formation.Kept)) },
-	Remedy:   "delete the file once the cluster has been founded; before that, give the machine an empty data directory",
+	Remedy:   "if the cluster has already been bootstrapped, delete the file; otherwise give the machine an empty data directory",
 }
 
-// Read is what a machine has promised.
+// Read returns a machine's persisted bootstrap state, or the zero state if there is none.
 func Read(fs vfs.FS, dir string) (formation.Kept, error) {
 	var k formation.Kept
 	b, err := Protected.Read(fs, dir)
@@ -137,56 +140,56 @@ func Read(fs vfs.FS, dir string) (formation.Kept, error) {
 		err = json.Unmarshal(b, &k)
 	}
 	if err != nil {
-		err = fmt.Errorf("read %s, which says what this machine has promised others: %w", path.Join(dir, File), err)
+		err = fmt.Errorf("read the bootstrap state in %s: %w", path.Join(dir, File), err)
 	}
 	return k, err
 }
 
-// Open begins to wait.
+// Open starts the bootstrap phase.
 func Open(cfg Config, deps Deps) (*Lobby, error) {
 	kept, err := Read(deps.FS, cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
-	o := &owner{cfg: cfg, deps: deps, l: &Lobby{}, places: map[string]*place{}, first: map[string]answered{}}
+	o := &owner{cfg: cfg, deps: deps, l: &Lobby{}, candidates: map[string]*candidate{}, first: map[string]answered{}}
 	now := deps.Runtime.Clock().Now()
 	o.rules = formation.NewFounding(cfg.Expect, cfg.Own, cfg.Told, cfg.Port, kept, now.Mono)
 	if o.kept, err = json.Marshal(o.rules.Kept()); err != nil {
 		return nil, err
 	}
 	for _, address := range cfg.Known {
-		o.places[address] = &place{given: true}
+		o.candidates[address] = &candidate{given: true}
 	}
 	o.l.box = mailbox.New(deps.Runtime, "lobby", inboxMax, o)
 	o.l.box.Wake()
 	return o.l, nil
 }
 
-// Answer answers another machine, which has come from a host. reply is called once, from any
-// goroutine, unless the lobby closes first; nil is no answer.
-func (l *Lobby) Answer(host string, question []byte, reply func([]byte)) {
+// Answer handles a status request from the machine at host. reply is called once, from any
+// goroutine, unless the lobby closes first. A nil reply means that there is no response.
+func (l *Lobby) Answer(host string, request []byte, reply func([]byte)) {
 	var s formation.Standing
-	if err := json.Unmarshal(question, &s); err != nil {
+	if err := json.Unmarshal(request, &s); err != nil {
 		reply(nil)
 		return
 	}
 	at := cmp.Or(s.At, net.JoinHostPort(host, strconv.Itoa(s.Port)))
-	if l.box.Send(message{said: &s, address: at, reply: reply}) != nil {
+	if l.box.Send(message{status: &s, address: at, reply: reply}) != nil {
 		reply(nil)
 	}
 }
 
-// Waits calls done with what the machine waits for, for people.
+// Waits calls done with a description of what the machine is waiting for.
 func (l *Lobby) Waits(done func(string)) {
 	if l.box.Send(message{waits: done}) != nil {
 		done("")
 	}
 }
 
-// Again has the machine go on waiting after an outcome that came to nothing.
+// Again resumes waiting after an attempt to join has failed.
 func (l *Lobby) Again() { l.box.Post(message{again: true}) }
 
-// Close ends the waiting.
+// Close stops the lobby.
 func (l *Lobby) Close() { l.box.Close() }
 
 // Step implements mailbox.Owner.
@@ -201,7 +204,7 @@ func (o *owner) Step(now clock.Now, batch []message) (wake time.Duration) {
 		o.end(formation.Outcome{}, err)
 		return 0
 	}
-	for _, m := range batch { // only now is on disk what they are told
+	for _, m := range batch { // reply only now that the state is durable
 		if m.reply != nil {
 			m.reply(o.standing(now.Mono, m.address))
 		}
@@ -209,9 +212,9 @@ func (o *owner) Step(now clock.Now, batch []message) (wake time.Duration) {
 	o.ask(now.Mono)
 	if waits := o.rules.Waits(now.Mono); waits != o.told && !o.done {
 		o.told = waits
-		o.deps.Log.Info("this machine waits for a cluster", "for", waits)
+		o.deps.Log.Info("waiting to form or join a cluster", "for", waits)
 	}
-	return now.Mono + beat/4
+	return now.Mono + pollInterval/4
 }
 
 func (o *owner) take(now time.Duration, m message) {
@@ -222,52 +225,54 @@ func (o *owner) take(now time.Duration, m message) {
 	case m.again:
 		o.done = false
 		return
-	case m.said == nil && !m.asked:
-		o.meet(now, m.address)
+	case m.status == nil && !m.asked:
+		o.addCandidate(now, m.address)
 		return
 	}
-	if m.said == nil {
-		p := o.placed(m.address)
-		p.next, p.asking = now+beat, false
+	if m.status == nil {
+		p := o.candidateAt(m.address)
+		p.next, p.asking = now+pollInterval, false
 		return
 	}
-	o.meet(now, m.address)
-	pause := beat
-	first, known := o.first[m.said.Key]
-	if m.said.Key == o.cfg.Own.Key || known && first.address != m.address && now-first.at < 2*beat {
-		pause = elsewhere // it is this machine, or answers at another address too
+	o.addCandidate(now, m.address)
+	pause := pollInterval
+	first, known := o.first[m.status.Key]
+	if m.status.Key == o.cfg.Own.Key || known && first.address != m.address && now-first.at < 2*pollInterval {
+		pause = slowPollInterval // this machine itself, or a machine's second address
 	} else {
-		o.first[m.said.Key] = answered{m.address, now}
+		o.first[m.status.Key] = answered{m.address, now}
 	}
-	o.placed(m.address).heard(now, pause, m.asked)
-	o.rules.Hear(now, m.address, *m.said)
-	for _, address := range m.said.Others {
-		o.meet(now, address)
+	o.candidateAt(m.address).recordContact(now, pause, m.asked)
+	o.rules.Hear(now, m.address, *m.status)
+	for _, address := range m.status.Others {
+		o.addCandidate(now, address)
 	}
 }
 
-// placed is what is known of an address; what is not is given up already.
-func (o *owner) placed(address string) *place {
-	if p := o.places[address]; p != nil {
+// candidateAt returns the state of an address, or a throwaway value if the address has been
+// dropped.
+func (o *owner) candidateAt(address string) *candidate {
+	if p := o.candidates[address]; p != nil {
 		return p
 	}
-	return &place{}
+	return &candidate{}
 }
 
-// heard notes that a machine has answered or asked: what each says of itself counts the same.
-func (p *place) heard(now, pause time.Duration, asked bool) {
+// recordContact records a status from the address. A status in a request counts the same as a
+// status in a response.
+func (p *candidate) recordContact(now, pause time.Duration, asked bool) {
 	p.next, p.asking = now+pause, p.asking && !asked
 	p.answered = now
 }
 
-// meet notes an address where a machine may be.
-func (o *owner) meet(now time.Duration, address string) {
-	if o.places[address] == nil && len(o.places) < addressMax {
-		o.places[address] = &place{answered: now}
+// addCandidate adds an address to poll.
+func (o *owner) addCandidate(now time.Duration, address string) {
+	if o.candidates[address] == nil && len(o.candidates) < addressMax {
+		o.candidates[address] = &candidate{answered: now}
 	}
 }
 
-// decide applies the rules, and writes down what was promised.
+// decide steps the protocol and persists any change of state.
 func (o *owner) decide(now time.Duration) error {
 	var out formation.Outcome
 	if !o.done {
@@ -300,7 +305,7 @@ func (o *owner) end(out formation.Outcome, err error) {
 	}
 }
 
-// standing is what to tell a machine at an address.
+// standing returns the encoded status to send to the machine at address to.
 func (o *owner) standing(now time.Duration, to string) []byte {
 	s := o.rules.Standing(now)
 	s.You = to
@@ -311,17 +316,17 @@ func (o *owner) standing(now time.Duration, to string) []byte {
 	return b
 }
 
-// ask asks everybody whose turn it is, and looks for more.
+// ask polls every address that is due, and starts a search for more machines if one is due.
 func (o *owner) ask(now time.Duration) {
 	if o.deps.Find != nil && now >= o.nextFind {
 		o.pause = min(max(2*o.pause, findPause), findMax)
 		o.nextFind = now + o.pause
 		o.deps.Find(func(address string) { _ = o.l.box.Send(message{address: address}) })
 	}
-	for _, address := range slices.Sorted(maps.Keys(o.places)) {
-		p := o.places[address]
+	for _, address := range slices.Sorted(maps.Keys(o.candidates)) {
+		p := o.candidates[address]
 		if !p.given && now-p.answered > forgetMax {
-			delete(o.places, address)
+			delete(o.candidates, address)
 			continue
 		}
 		if p.asking || now < p.next {
@@ -332,7 +337,7 @@ func (o *owner) ask(now time.Duration) {
 			m := message{address: address, asked: true}
 			var s formation.Standing
 			if err == nil && json.Unmarshal(b, &s) == nil {
-				m.said = &s
+				m.status = &s
 			}
 			o.l.box.Post(m)
 		})

@@ -14,22 +14,22 @@ import (
 	"cairn/platform/observe"
 )
 
-// question is what machines with the same secret say to each other: that, or an application to
-// join.
-type question struct {
+// request is a message between machines that share the join secret. It carries either a bootstrap
+// status or, in fields that are not decoded here, a request to join.
+type request struct {
 	Standing json.RawMessage `json:"standing,omitempty"`
 }
 
-// Asked is the standing that a question tells; nil where the question is another one.
+// Asked returns the bootstrap status in a request, or nil if it is another kind of request.
 func Asked(b []byte) json.RawMessage {
-	var q question
+	var q request
 	if json.Unmarshal(b, &q) != nil {
 		return nil
 	}
 	return q.Standing
 }
 
-// Waiting says how a machine waits at its port for others.
+// Waiting holds the configuration for Wait.
 type Waiting struct {
 	Config
 	Secret identity.Secret
@@ -37,22 +37,23 @@ type Waiting struct {
 	Listen string
 }
 
-// Outside is what it needs for that.
+// Outside holds the dependencies of Wait.
 type Outside struct {
-	Deps     // without Ask and Done
+	Deps     // Wait sets Ask and Done itself
 	Listen   func(network, address string) (net.Listener, error)
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	Observer *observe.Observer
-	// Enter asks the machine at an address to let this one into its cluster.
+	// Enter asks the node at an address to admit this machine to its cluster.
 	Enter func(ctx context.Context, address string) error
-	// Waits is given a function that says what the machine waits for.
+	// Waits receives a function that describes what the machine is currently waiting for.
 	Waits func(func() string)
 }
 
-// enterPause is the time between two tries to get into a cluster that is there.
+// enterPause is the delay between two attempts to join an existing cluster.
 const enterPause = time.Second
 
-// Wait returns the set with which this machine founds a cluster, or nil when it has entered one.
+// Wait listens on the inter-node port and runs the bootstrap phase. It returns the set with which
+// this machine has bootstrapped a cluster, or nil if the machine has joined an existing one.
 func Wait(ctx context.Context, w Waiting, out Outside) (*formation.Set, error) {
 	type outcome struct {
 		formation.Outcome
@@ -62,7 +63,7 @@ func Wait(ctx context.Context, w Waiting, out Outside) (*formation.Set, error) {
 	out.Done = func(o formation.Outcome, err error) { outcomes <- outcome{o, err} }
 	out.Ask = func(address string, b []byte, done func([]byte, error)) {
 		go func() {
-			b, err := json.Marshal(question{b})
+			b, err := json.Marshal(request{b})
 			if err == nil {
 				b, err = link.Join(ctx, out.Dial, address, w.Secret, b)
 			}
@@ -81,8 +82,8 @@ func Wait(ctx context.Context, w Waiting, out Outside) (*formation.Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = port.Close() }() // the node listens there next, and says what is wrong
-	port.HandleJoining(visitors{l, w.Secret})
+	defer func() { _ = port.Close() }() // the node listens on this port next, and reports any problem
+	port.HandleJoining(statusHandler{l, w.Secret})
 	port.SetKeys(link.Keys{Only: true})
 	if err := port.Door().Open(); err != nil {
 		return nil, err
@@ -109,7 +110,7 @@ func Wait(ctx context.Context, w Waiting, out Outside) (*formation.Set, error) {
 	}
 }
 
-// enter asks at one address after the other.
+// enter tries to join through each address in turn.
 func enter(ctx context.Context, addresses []string, out Outside) error {
 	var errs []error
 	for _, address := range addresses {
@@ -120,7 +121,7 @@ func enter(ctx context.Context, addresses []string, out Outside) error {
 		errs = append(errs, err)
 	}
 	err := errors.Join(errs...)
-	out.Log.Info("the cluster that is there does not let this machine in yet", "error", err)
+	out.Log.Info("found a cluster, but cannot join it yet; will retry", "error", err)
 	select {
 	case <-time.After(enterPause):
 	case <-ctx.Done():
@@ -128,17 +129,17 @@ func enter(ctx context.Context, addresses []string, out Outside) error {
 	return err
 }
 
-// visitors answers machines with the same secret.
-type visitors struct {
+// statusHandler serves status requests from machines that share the join secret.
+type statusHandler struct {
 	l      *Lobby
 	secret identity.Secret
 }
 
 // Secret implements link.Joining.
-func (v visitors) Secret() (identity.Secret, bool) { return v.secret, true }
+func (v statusHandler) Secret() (identity.Secret, bool) { return v.secret, true }
 
 // Join implements link.Joining.
-func (v visitors) Join(from net.Addr, b []byte) []byte {
+func (v statusHandler) Join(from net.Addr, b []byte) []byte {
 	standing := Asked(b)
 	host, _, err := net.SplitHostPort(from.String())
 	if standing == nil || err != nil {
@@ -149,12 +150,12 @@ func (v visitors) Join(from net.Addr, b []byte) []byte {
 	select {
 	case b := <-answer:
 		return b
-	case <-time.After(answerMax): // it closes
+	case <-time.After(answerMax): // the lobby is closing
 		return nil
 	}
 }
 
-// answerMax is how long a machine may take to say how it stands.
+// answerMax is how long to wait for the lobby to produce this machine's status.
 const answerMax = 5 * time.Second
 
-var refusal = fmt.Appendf(nil, `{"error": %q}`, "this machine belongs to no cluster yet: ask one that does")
+var refusal = fmt.Appendf(nil, `{"error": %q}`, "this machine is not in a cluster yet: send the request to a machine that is")

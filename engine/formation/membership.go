@@ -12,39 +12,40 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// Place is what a machine knows of the cluster that it belongs to by a key: who it is there, and whom
-// to look for. It is kept in the data directory, and counts where neither --join nor a zoo.cfg says
-// who the nodes are. The tree knows all of it better once the node has one.
+// Place is a node's membership record, stored as cluster.json in the data directory: its node id,
+// and the addresses and keys of its peers. It is used if neither --join nor a zoo.cfg lists the
+// nodes. Once the node has loaded the replicated tree, the tree takes precedence.
 type Place struct {
 	Node uint64 `json:"node"`
-	// Servers are the lines of the configuration, this node's own among them.
+	// Servers holds the server lines of the configuration, including this node's.
 	Servers string `json:"servers"`
-	// Listen is where the node listens for the others; empty: everywhere, at the port of its line.
+	// Listen is the inter-node listen address. Empty means all interfaces, on the port in this
+	// node's server line.
 	Listen string `json:"listen,omitempty"`
-	// Keys are the machines' public keys.
+	// Keys holds the public keys of the machines, by node id.
 	Keys map[uint64]string `json:"keys,omitempty"`
-	// Copy says that another machine has this one's key and was there first: this one speaks to
-	// nobody until it has joined anew.
+	// Copy marks this machine as a clone: another machine with the same key connected first. This
+	// machine contacts no peer until it has rejoined.
 	Copy bool `json:"copy,omitempty"`
-	// Founding says that the tree may not have the cluster's secret and keys yet.
+	// Founding means that the replicated tree may not hold the cluster's join secret and keys yet.
 	Founding bool `json:"founding,omitempty"`
-	// Anew has the next start remove what the directory holds: the machine was alone, and nobody had
-	// used it.
+	// Anew makes the next start delete the data in the directory. It is set when an unused
+	// standalone node joins a cluster.
 	Anew bool `json:"anew,omitempty"`
 }
 
-// First is the place of the machine that others are invited to, at host:port.
+// First returns the membership record of a cluster's first node, which has the given host:port.
 func First(address string) (Place, error) {
 	s, err := server(1, address, false)
 	return Place{Node: 1, Servers: quorum.Config{Servers: []quorum.Server{s}}.Lines()}, err
 }
 
-// server is the line of a node at host:port.
+// server returns the server line for a node at host:port.
 func server(id uint64, address string, observer bool) (quorum.Server, error) {
 	host, text, err := net.SplitHostPort(address)
 	port, perr := strconv.ParseUint(text, 10, 16)
 	if err = errors.Join(err, perr); err != nil || host == "" || port == 0 {
-		return quorum.Server{}, fmt.Errorf("%q is not the host:port of a node: %w", address, err)
+		return quorum.Server{}, fmt.Errorf("invalid node address %q, want host:port: %w", address, err)
 	}
 	election := int(port) + electionShift
 	if election > math.MaxUint16 {
@@ -53,7 +54,8 @@ func server(id uint64, address string, observer bool) (quorum.Server, error) {
 	return quorum.Server{ID: int64(id), Host: host, PeerPort: int(port), ElectionPort: election, Observer: observer}, nil
 }
 
-// Next is the place of a machine at host:port that joins a cluster, as number node.
+// Next returns the membership record of a machine at host:port that joins the cluster with
+// configuration c under the id node.
 func Next(c quorum.Config, node uint64, address string, keys map[uint64]string) (Place, error) {
 	s, err := server(node, address, true)
 	if err != nil {
@@ -63,18 +65,18 @@ func Next(c quorum.Config, node uint64, address string, keys map[uint64]string) 
 	return Place{Node: node, Servers: c.Lines(), Keys: keys, Anew: true}, err
 }
 
-// ParsePlace reads what Marshal has written.
+// ParsePlace parses the output of Marshal.
 func ParsePlace(b []byte) (p Place, err error) {
 	if err = json.Unmarshal(b, &p); err == nil && p.Node == 0 {
-		err = errors.New("it names no node")
+		err = errors.New("the node id is missing")
 	}
 	return p, err
 }
 
-// Marshal is the place as its file has it.
+// Marshal encodes the record as the content of cluster.json.
 func (p Place) Marshal() ([]byte, error) { return json.MarshalIndent(p, "", "  ") }
 
-// Ensemble is the ensemble of the nodes that the place names.
+// Ensemble returns the ensemble that the record describes.
 func (p Place) Ensemble() (*Ensemble, error) {
 	c, err := quorum.ParseConfig(p.Servers)
 	if err != nil {
@@ -95,7 +97,7 @@ func (p Place) Ensemble() (*Ensemble, error) {
 		}
 	}
 	if _, ok := c.Server(int64(p.Node)); !ok {
-		return nil, fmt.Errorf("node %d is not among its servers", p.Node)
+		return nil, fmt.Errorf("node %d is missing from the server list", p.Node)
 	}
 	return e, nil
 }

@@ -1,0 +1,341 @@
+package formation
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The bootstrap protocol. Machines that share a join secret bootstrap a cluster on their own once
+// the expected number of machines is present. The protocol never creates two clusters, even if
+// machines crash, are partitioned or never return, or if messages are lost.
+//
+// Each machine sends its status (Standing) to the others, and first persists the part that it must
+// remember (Kept). A machine is free if it has not promised any set.
+//
+//  1. When enough free machines are present, the one with the lowest key proposes a set of machines
+//     and promises that set. The other machines in the set learn of it and promise it too.
+//  2. A machine commits to the set (Kept.Begun) when it learns that all machines have promised it,
+//     or that one has committed.
+//  3. Once a majority of the set's voters has committed, the cluster exists and its nodes start.
+//  4. A machine that times out refuses the set permanently. When so many voters have refused that
+//     the rest is not a majority, the set is dead. All its machines are then free again, including
+//     those that had committed.
+//
+// A machine never both commits to and refuses a set, so a dead set never has a committed majority.
+// A machine promises another set only after its first set is dead. Any two sets have a machine in
+// common, so at most one set is alive. That overlap is the reason why expect must count all
+// machines that are present at the start.
+//
+// A machine also implicitly refuses every set whose round is not above a round that it has finished
+// (Kept.Floor). This keeps the persisted state bounded.
+
+// Timing of the bootstrap protocol.
+const (
+	// gatherTime is how long enough machines must be present before one proposes a set. The delay
+	// lets more machines appear.
+	gatherTime = 5 * time.Second
+	// beginMax is how long a machine waits for the rest of a promised set before refusing the set.
+	beginMax = 60 * time.Second
+	// freshMax is how long a machine counts as present after its last message.
+	freshMax = 5 * time.Second
+)
+
+// Founding is one machine's state in the bootstrap protocol. It is pure: the caller passes in
+// monotonic time.
+type Founding struct {
+	expect int
+	own    Machine
+	at     string // configured address; empty means the address that other machines see
+	port   int
+	kept   Kept
+	seen   map[string]peerStatus // by machine key
+	since  time.Duration         // when the set was promised, or when Founding was created
+	enough time.Duration         // since when enough free machines have been present
+	there  bool                  // enough free machines are present
+}
+
+// peerStatus is the latest status received from another machine.
+type peerStatus struct {
+	Standing
+	at      time.Duration
+	address string
+	there   time.Duration // when the machine last responded from address
+}
+
+// NewFounding resumes the protocol from the persisted state kept. With expect 0, the machine never
+// bootstraps a cluster and only waits for one to join. own describes this machine. Its address is
+// authoritative only if told is true; otherwise the address that other machines see replaces it.
+func NewFounding(expect int, own Machine, told bool, port int, kept Kept, now time.Duration) *Founding {
+	f := &Founding{expect: expect, own: own, port: port, kept: kept, seen: map[string]peerStatus{}, since: now}
+	if told {
+		f.at = own.Address
+	}
+	return f
+}
+
+// Reached calls address to detect this machine's own address if it has no valid one yet. Normally
+// other machines report the address. But a machine that bootstraps alone has no peers, and its
+// network may come up after it starts.
+func (f *Founding) Reached(address func() string) {
+	if _, err := server(1, f.own.Address, false); err != nil {
+		f.own.Address = address()
+	}
+}
+
+// Kept returns the state that must be durable before Standing is sent to any machine.
+func (f *Founding) Kept() Kept {
+	k := f.kept
+	k.Dead = slices.Clone(k.Dead)
+	return k
+}
+
+// Standing returns the status to send to other machines.
+func (f *Founding) Standing(now time.Duration) Standing {
+	s := Standing{Kept: f.Kept(), Key: f.own.Key, Port: f.port, Expect: f.expect, At: f.at}
+	for _, h := range f.fresh(now) {
+		if len(s.Others) < machinesMax {
+			s.Others = append(s.Others, h.address)
+		}
+	}
+	return s
+}
+
+// Hear records the status of another machine. address is where that machine was dialed, or where
+// its request came from.
+func (f *Founding) Hear(now time.Duration, address string, s Standing) {
+	if s.Key == f.own.Key || s.Check() != nil || len(f.seen) >= machinesMax && f.seen[s.Key].Key == "" {
+		return
+	}
+	address = cmp.Or(s.At, address)
+	h := peerStatus{s, now, address, now}
+	if old := f.seen[s.Key]; old.Key != "" && old.address != address && now-old.there <= freshMax {
+		h.address, h.there = old.address, old.there // it has several addresses; keep using the same one
+	}
+	f.seen[s.Key] = h
+	if _, err := server(1, s.You, false); err == nil && f.at == "" {
+		f.own.Address = s.You
+	}
+	for _, id := range s.Dead {
+		f.markDead(id)
+	}
+	// another machine has refused an unrelated set; refuse it too, so that it dies sooner
+	if s.Refused && !s.Promised.is(f.kept.Promised) {
+		f.kept.Floor = max(f.kept.Floor, s.Promised.Round)
+	}
+}
+
+// fresh returns the machines that are present, sorted by key.
+func (f *Founding) fresh(now time.Duration) []peerStatus {
+	var all []peerStatus
+	for _, h := range f.seen {
+		if now-h.at <= freshMax {
+			all = append(all, h)
+		}
+	}
+	slices.SortFunc(all, func(a, b peerStatus) int { return cmp.Compare(a.Key, b.Key) })
+	return all
+}
+
+// Outcome is the result of the bootstrap protocol. No field is set while it is still running.
+type Outcome struct {
+	Founded *Set     // this machine has bootstrapped a cluster with this set
+	Join    []string // a cluster already exists: ask to join at one of these addresses
+}
+
+// Step advances the protocol from the statuses received so far. id is the id to use if this machine
+// proposes a set.
+func (f *Founding) Step(now time.Duration, id string) Outcome {
+	if s := f.kept.Promised; s != nil {
+		f.evaluate(now, s)
+	}
+	if s := f.kept.Promised; s != nil && f.kept.Begun {
+		if s.majority(f.count(s, func(k *Kept) bool { return k.begun(s) })) {
+			return Outcome{Founded: s}
+		}
+		return Outcome{} // a committed machine joins no other cluster until the set is dead
+	}
+	if at := f.clusters(now); len(at) > 0 {
+		f.kept.Refused = f.kept.Promised != nil
+		return Outcome{Join: at}
+	}
+	if f.kept.Promised != nil {
+		return Outcome{}
+	}
+	if s := f.offered(now); s != nil {
+		f.promise(now, s)
+	} else if s := f.proposal(now, id); s != nil {
+		f.promise(now, s)
+	}
+	return Outcome{}
+}
+
+// evaluate decides whether this machine commits to its promised set, refuses it, or is released
+// because the set is dead.
+func (f *Founding) evaluate(now time.Duration, s *Set) {
+	k := &f.kept
+	refused := func(k *Kept) bool { return k.refuses(s) }
+	if slices.Contains(k.Dead, s.ID) || s.blocked(f.count(s, refused)) {
+		f.markDead(s.ID)
+		k.Promised, k.Begun, k.Refused, k.Floor = nil, false, false, max(k.Floor, s.Round)
+		f.there = false
+		return
+	}
+	if k.Begun || k.Refused {
+		return
+	}
+	promised, begun, refuses := 0, false, false
+	for _, m := range s.Machines {
+		h := f.of(m.Key)
+		if h == nil {
+			continue
+		}
+		if h.Promised.is(s) && !h.Refused {
+			promised++
+		}
+		begun = begun || h.begun(s)
+		holds := h.Promised != nil && !h.Promised.is(s) && !h.Refused && h.Promised.beats(s)
+		refuses = refuses || holds || h.refuses(s)
+	}
+	switch {
+	case begun || promised == len(s.Machines):
+		k.Begun = true
+	case refuses || now-f.since >= beginMax:
+		k.Refused = true
+		f.evaluate(now, s)
+	}
+}
+
+// of returns the last known persisted state of a machine, or nil if it is unknown.
+func (f *Founding) of(key string) *Kept {
+	if key == f.own.Key {
+		return &f.kept
+	}
+	if h, ok := f.seen[key]; ok {
+		return &h.Kept
+	}
+	return nil
+}
+
+// count returns the number of a set's voters whose last known state satisfies is.
+func (f *Founding) count(s *Set, is func(*Kept) bool) (n int) {
+	for _, m := range s.voters() {
+		if k := f.of(m.Key); k != nil && is(k) {
+			n++
+		}
+	}
+	return n
+}
+
+// markDead records that a set can never form a cluster.
+func (f *Founding) markDead(id string) {
+	if slices.Contains(f.kept.Dead, id) || len(id) != 2*idBytes {
+		return
+	}
+	dead := append(slices.Clone(f.kept.Dead), id)
+	f.kept.Dead = dead[max(len(dead)-deadMax, 0):]
+}
+
+// clusters returns the addresses of machines that are in a cluster that this machine can join. It
+// skips members of this machine's own set that have no leader yet, because they are waiting for
+// this machine to start with them.
+func (f *Founding) clusters(now time.Duration) (at []string) {
+	for _, h := range f.fresh(now) {
+		if h.Member && (h.Serves || !h.Promised.is(f.kept.Promised)) {
+			at = append(at, h.address)
+		}
+	}
+	return at
+}
+
+// offered returns the best set that includes this machine and that another machine has promised.
+func (f *Founding) offered(now time.Duration) (best *Set) {
+	for _, h := range f.fresh(now) {
+		s := h.Promised
+		if s == nil || h.Refused || h.Member || !s.has(f.own.Key) || f.expect == 0 || f.kept.refuses(s) || slices.Contains(f.kept.Dead, s.ID) {
+			continue
+		}
+		if best == nil || s.beats(best) {
+			best = s
+		}
+	}
+	return best
+}
+
+func (f *Founding) promise(now time.Duration, s *Set) {
+	f.kept.Promised, f.since = s, now
+}
+
+// proposal returns a new set of the machines that are present, or nil if this machine should not
+// propose one now.
+func (f *Founding) proposal(now time.Duration, id string) *Set {
+	var free []peerStatus
+	round := f.kept.Floor
+	for _, h := range f.seen {
+		round = max(round, h.Floor)
+		if h.Promised != nil {
+			round = max(round, h.Promised.Round)
+		}
+	}
+	for _, h := range f.fresh(now) {
+		if h.free() && h.Expect == f.expect {
+			free = append(free, h)
+		}
+	}
+	is := f.expect > 0 && len(free)+1 >= f.expect
+	if is && !f.there {
+		f.enough = now
+	}
+	f.there = is
+	if !is || now-f.enough < gatherTime || len(free)+1 >= 2*f.expect || len(free) > 0 && free[0].Key < f.own.Key {
+		return nil
+	}
+	if _, err := server(1, f.own.Address, false); err != nil {
+		return nil // the network is not up yet
+	}
+	s := &Set{ID: id, Round: round + 1, Machines: []Machine{f.own}}
+	for _, h := range free[:f.expect-1] {
+		s.Machines = append(s.Machines, Machine{h.Key, h.address})
+	}
+	return s
+}
+
+// Waits describes what this machine is waiting for. The text is meant to follow "waiting for".
+func (f *Founding) Waits(now time.Duration) string {
+	here, promised := map[string]string{}, f.kept.Promised
+	var free, other []string
+	for _, h := range f.fresh(now) {
+		here[h.Key] = h.address
+		switch {
+		case h.free() && h.Expect == f.expect:
+			free = append(free, h.address)
+		case h.free():
+			other = append(other, fmt.Sprintf("%s expects %d", h.address, h.Expect))
+		}
+	}
+	switch n := len(free) + 1; {
+	case promised != nil:
+		var silent []string
+		for _, m := range promised.Machines {
+			if _, ok := here[m.Key]; !ok && m.Key != f.own.Key {
+				silent = append(silent, m.Address)
+			}
+		}
+		if len(silent) > 0 {
+			return fmt.Sprintf("%s (unreachable); %d of %d machines are present", strings.Join(silent, " and "), len(promised.Machines)-len(silent), len(promised.Machines))
+		}
+		return fmt.Sprintf("all %d machines to agree; all are reachable", len(promised.Machines))
+	case f.expect == 0:
+		return "a cluster with the same join secret"
+	case len(other) > 0:
+		return fmt.Sprintf("all machines to expect the same cluster size as this one (%d): %s", f.expect, strings.Join(other, ", "))
+	case n >= 2*f.expect && n > 1:
+		return fmt.Sprintf("the expected cluster size to be corrected: %d machines are present, at least twice the expected %d, so they could form two clusters", n, f.expect)
+	case n < f.expect:
+		return fmt.Sprintf("%d more of %d machines; found this machine and %s", f.expect-n, f.expect, cmp.Or(strings.Join(free, ", "), "no other"))
+	default:
+		return fmt.Sprintf("further machines to appear: found %d, expected %d", n, f.expect)
+	}
+}
