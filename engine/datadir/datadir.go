@@ -1,7 +1,7 @@
-// Package datadir keeps the identity of a node. It makes the data directory, and writes box.toml
-// into it once. It refuses a directory that a newer cairn has written.
+// Package datadir stores a node's identity. It creates the data directory and writes box.toml into
+// it once. It rejects a directory that a newer release has written.
 //
-// It starts no goroutine, and must not know what else is in the directory.
+// It starts no goroutine, and must not know about the other files in the directory.
 package datadir
 
 import (
@@ -25,24 +25,25 @@ const Format = 1
 // ErrNewer means that the data was written by a newer cairn.
 var ErrNewer = errors.New("the data was written by a newer version of cairn")
 
-// Identity is the content of box.toml: who a node is. The file is written once, under another name,
-// and then renamed. Every start reads it.
+// Identity is the content of box.toml, which identifies a node. The file is written once,
+// atomically, and is read at every start.
 type Identity struct {
 	format int
-	// Number is the node's number in its cluster. It is also its broker id and its ZooKeeper server
-	// id. 0 means that no node has run in the directory yet.
+	// Number is the node id, which is also the broker id and the ZooKeeper server id. 0 means that
+	// no node has run in the directory yet.
 	Number int32
-	// Cluster is the id that the node proposes for a cluster that has none yet.
+	// Cluster is the cluster id that this node proposes if the cluster has none yet.
 	Cluster string
-	// Strict means that the node honours each setting or refuses to start.
+	// Strict means that the node refuses to start with a setting that it does not support.
 	//
-	// An older cairn accepted some settings and ignored them. On the data directories that it made,
-	// Strict is false: the node starts and names those settings. So an update never keeps a machine
-	// from starting.
+	// Older releases accepted some settings and ignored them. Strict is false in the data
+	// directories that they created: the node starts and lists the ignored settings, so that an
+	// upgrade never prevents a node from starting.
 	Strict bool
 }
 
-// File is the identity's name in the data directory, and fileBytesMax its greatest length.
+// File is the name of the identity file in the data directory, and fileBytesMax is its maximum
+// size.
 const (
 	File         = "box.toml"
 	fileBytesMax = 4096
@@ -57,11 +58,11 @@ var Protected = smallfile.File{
 		}
 		return nil
 	},
-	Remedy: "replace it with the two lines `format = 1` and `id = N`, where N is this node's number (1 for a single node)",
+	Remedy: "replace it with the two lines `format = 1` and `id = N`, where N is this node's id (1 for a single node)",
 }
 
 // Read reads the identity from a data directory, or from its redundant copy if the file is corrupt.
-// It returns an empty one if no node has run there yet.
+// It returns the zero Identity if no node has run there yet.
 func Read(fs vfs.FS, dir string) (Identity, error) {
 	name := path.Join(dir, File)
 	b, err := Protected.Read(fs, dir)
@@ -78,7 +79,7 @@ func Read(fs vfs.FS, dir string) (Identity, error) {
 	return id, nil
 }
 
-// ReadOrMake reads the identity. If there is none yet, it makes one with this number.
+// ReadOrMake reads the identity, or creates one with the given node id if there is none yet.
 func ReadOrMake(fs vfs.FS, dir string, number int32) (Identity, error) {
 	id, err := Read(fs, dir)
 	if err != nil || id.Number != 0 {
@@ -115,9 +116,9 @@ func parse(text string) (Identity, error) {
 	}
 	switch {
 	case id.format > Format:
-		return Identity{}, fmt.Errorf("%w: format %d, this binary knows up to %d; start the newer cairn again, or another data directory", ErrNewer, id.format, Format)
+		return Identity{}, fmt.Errorf("%w: it has format %d, and this binary supports up to %d; run the newer version again, or use another data directory", ErrNewer, id.format, Format)
 	case id.format == 0 || id.Number == 0:
-		return Identity{}, errors.New("format or id is missing: not a box.toml, or a damaged one")
+		return Identity{}, errors.New("format or id is missing: the file is corrupt or is not a box.toml")
 	}
 	return id, nil
 }
@@ -129,8 +130,8 @@ func makeIdentity(fs vfs.FS, dir string, number int32) (Identity, error) {
 	return id, Protected.Write(fs, dir, []byte(text))
 }
 
-// Make makes a directory and its missing parents, and flushes all their names to stable storage.
-// Otherwise a power cut could take a directory away with the flushed files in it.
+// Make creates a directory and any missing parents, and fsyncs their directory entries. Otherwise a
+// power failure could lose the directory along with the flushed files in it.
 func Make(fs vfs.FS, name string) error {
 	var parents []string
 	for at := path.Clean(name); ; at = path.Dir(at) {
@@ -154,8 +155,8 @@ func Make(fs vfs.FS, name string) error {
 	return nil
 }
 
-// newClusterID draws a random id in Kafka's form: 16 bytes in URL-safe base64. It never begins with
-// a dash, because tools would take that for an option.
+// newClusterID generates a random id in Kafka's format: 16 bytes in URL-safe base64. It never
+// starts with a dash, which command-line tools would parse as an option.
 func newClusterID() string {
 	for {
 		var b [16]byte

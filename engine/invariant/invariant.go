@@ -1,8 +1,8 @@
-// Package invariant checks conditions that only a bug can break. In tests (-tags invariants) a
-// broken invariant panics at once. In production it is an error that stops the partition or the
-// node, so that nothing goes on with bad data.
+// Package invariant checks conditions that only a bug can violate. In tests (-tags invariants) a
+// violation panics. In production it is an error that stops the partition or the node, so that
+// cairn never continues with corrupt state.
 //
-// It has no state and no goroutine.
+// It has no state and starts no goroutine.
 package invariant
 
 import (
@@ -10,7 +10,7 @@ import (
 	"fmt"
 )
 
-// ErrViolated marks every error of this package; errors.Is finds it.
+// ErrViolated is wrapped by every error that this package returns.
 var ErrViolated = errors.New("invariant violated: this is a bug in cairn")
 
 // Check returns nil if ok is true. Otherwise it returns an error that wraps ErrViolated; with -tags

@@ -2,36 +2,35 @@ package limits
 
 import "fmt"
 
-// Group are the maxima of the consumer groups and of their coordinator.
+// Group holds the limits of consumer groups and of the group coordinator.
 type Group struct {
-	// GroupsMax is how many groups one partition of __consumer_offsets may hold; joins and commits
-	// of one more are refused.
+	// GroupsMax is the maximum number of groups per partition of __consumer_offsets. Joins and
+	// offset commits that would create another group are rejected.
 	GroupsMax int
-	// MembersMax is how many members one group may have, ids that were given out and not yet used
-	// included.
+	// MembersMax is the maximum number of members per group, including pending members that have
+	// received an id but not yet joined with it.
 	MembersMax int
-	// ProtocolsMax is how many assignors one member may name.
+	// ProtocolsMax is the maximum number of assignors that one member may list.
 	ProtocolsMax int
-	// OffsetsMax is how many offsets one group may have committed.
+	// OffsetsMax is the maximum number of committed offsets per group.
 	OffsetsMax int
-	// GroupBytesMax bounds the members of one group with their metadata and assignments, in bytes:
-	// they are one record.
+	// GroupBytesMax is the maximum size of one group's members, including their metadata and
+	// assignments. They are stored as a single record.
 	GroupBytesMax int64
-	// BytesMax bounds what all groups of a box may grow to in memory, in bytes. What the log holds
-	// is loaded in any case.
+	// BytesMax is the maximum memory for all groups on a node. It limits growth only: groups that
+	// are already in the log are always loaded.
 	BytesMax int64
-	// ParkedMax is how many requests may wait for an answer of the coordinator: joins, syncs,
-	// commits under way.
+	// ParkedMax is the maximum number of requests waiting at the coordinator: joins, syncs and
+	// offset commits in progress.
 	ParkedMax int
-	// MailboxMax is how many messages may wait before the coordinator's owner.
+	// MailboxMax is the capacity of the coordinator's mailbox, in messages.
 	MailboxMax int
-	// AppendBytesMax is the size in bytes at which the records of one append are split into
+	// AppendBytesMax is the batch size at which the records of one append are split into several
 	// batches.
 	AppendBytesMax int
-	// LoadBytes is how much of the log is read at a time while groups are loaded, in bytes.
+	// LoadBytes is the size of each log read while groups are being loaded.
 	LoadBytes int
-	// OpenBatchBytesMax bounds what one compressed batch of __consumer_offsets may unpack to, in
-	// bytes.
+	// OpenBatchBytesMax is the maximum decompressed size of one batch of __consumer_offsets.
 	OpenBatchBytesMax int
 }
 
@@ -55,15 +54,15 @@ func deriveGroup(memory uint64) Group {
 func (g Group) check(memory uint64) error {
 	switch {
 	case g.GroupsMax < 1 || g.MembersMax < 1 || g.ProtocolsMax < 1 || g.OffsetsMax < 1:
-		return fmt.Errorf("%d groups, %d members, %d protocols, %d offsets must be positive", g.GroupsMax, g.MembersMax, g.ProtocolsMax, g.OffsetsMax)
+		return fmt.Errorf("the limits on groups (%d), members (%d), protocols (%d) and offsets (%d) must be positive", g.GroupsMax, g.MembersMax, g.ProtocolsMax, g.OffsetsMax)
 	case g.BytesMax < g.GroupBytesMax || uint64(g.BytesMax) > memory/2:
-		return fmt.Errorf("%d bytes of groups, %d of one group, may fill the memory", g.BytesMax, g.GroupBytesMax)
+		return fmt.Errorf("the limit for all groups (%d bytes) must be between the limit for one group (%d bytes) and half the memory", g.BytesMax, g.GroupBytesMax)
 	case g.GroupBytesMax < 1<<20:
-		return fmt.Errorf("%d bytes of members are too few for a group", g.GroupBytesMax)
+		return fmt.Errorf("the limit for one group (%d bytes) must be at least 1 MiB", g.GroupBytesMax)
 	case g.ParkedMax < 1 || g.MailboxMax < 1:
-		return fmt.Errorf("%d parked requests, %d messages must be positive", g.ParkedMax, g.MailboxMax)
+		return fmt.Errorf("the coordinator's limits on waiting requests (%d) and mailbox messages (%d) must be positive", g.ParkedMax, g.MailboxMax)
 	case g.AppendBytesMax < 16<<10 || g.LoadBytes < 16<<10 || uint64(g.OpenBatchBytesMax) > memory/2:
-		return fmt.Errorf("appends of %d bytes, reads of %d, batches of %d", g.AppendBytesMax, g.LoadBytes, g.OpenBatchBytesMax)
+		return fmt.Errorf("the coordinator's append size (%d bytes) and read size (%d bytes) must be at least 16 KiB, and its decompressed batch size (%d bytes) at most half the memory", g.AppendBytesMax, g.LoadBytes, g.OpenBatchBytesMax)
 	}
 	return nil
 }

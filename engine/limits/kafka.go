@@ -5,60 +5,62 @@ import (
 	"time"
 )
 
-// Kafka are the maxima of the Kafka listeners.
+// Kafka holds the limits of the Kafka listeners.
 type Kafka struct {
-	// FrameBytesMax is the longest request in bytes (socket.request.max.bytes). A longer one ends
-	// its connection before anything is allocated for it.
+	// FrameBytesMax is the maximum request size (socket.request.max.bytes). A larger request closes
+	// the connection before any memory is allocated for it.
 	FrameBytesMax int
-	// ControlFrameBytesMax is the same for everything but Produce, whose bytes are records: the
-	// answer to another request, and what it takes to make it, may be many times the request.
+	// ControlFrameBytesMax is the maximum size of any request other than Produce. It is lower than
+	// FrameBytesMax because handling such a request can take many times the request's size in
+	// memory.
 	ControlFrameBytesMax int
-	// ProducePartitionsMax is how many partitions one Produce may name.
+	// ProducePartitionsMax is the maximum number of partitions in one Produce request.
 	ProducePartitionsMax int
-	// FrameBytesBeforeLoginMax is the same for a connection that has yet to log in
-	// (sasl.server.max.receive.size).
+	// FrameBytesBeforeLoginMax is the maximum request size on a connection that has not
+	// authenticated yet (sasl.server.max.receive.size).
 	FrameBytesBeforeLoginMax int
-	// ConnectionsMax is how many connections all listeners hold; the next one is closed at once
-	// (max.connections).
+	// ConnectionsMax is the maximum number of connections across all listeners (max.connections).
+	// Further connections are closed immediately.
 	ConnectionsMax int
-	// ConnectionsPerAddressMax is the same for one client address (max.connections.per.ip).
+	// ConnectionsPerAddressMax is the maximum number of connections from one client address
+	// (max.connections.per.ip).
 	ConnectionsPerAddressMax int
-	// RequestBytesMax bounds requests in hand and answers not yet sent, over all connections, in
-	// bytes: the frames, what they decode into, and encoded answers. While it is used up no
-	// connection is read (queued.max.request.bytes).
+	// RequestBytesMax limits the memory for in-flight requests across all connections: raw frames,
+	// decoded requests and unsent responses. While it is exhausted, no connection is read
+	// (queued.max.request.bytes).
 	RequestBytesMax int64
-	// RequestBytesPerConnectionMax bounds the frames of pipelined requests of one connection, in
-	// bytes. One request is always let in.
+	// RequestBytesPerConnectionMax limits the total size of one connection's pipelined requests. A
+	// single request is always admitted.
 	RequestBytesPerConnectionMax int64
-	// PipelineMax is how many Produce requests of one connection are in hand at a time. Clients
-	// send five.
+	// PipelineMax is the maximum number of in-flight Produce requests per connection. Clients
+	// normally send up to five.
 	PipelineMax int
-	// BulkyMax is how many requests whose answers may be as large as the box's state are handled at
-	// a time.
+	// BulkyMax is the maximum number of concurrent requests whose responses can be as large as the
+	// node's entire state.
 	BulkyMax int
-	// FetchSessionsMax is how many incremental fetch sessions of clients are kept
-	// (max.incremental.fetch.session.cache.slots). A client that gets none fetches without one.
+	// FetchSessionsMax is the maximum number of incremental fetch sessions for clients
+	// (max.incremental.fetch.session.cache.slots). Further clients fetch without a session.
 	FetchSessionsMax int
-	// FetchSessionPartitionsMax bounds the partitions of all these sessions together.
+	// FetchSessionPartitionsMax limits the total partitions in all client fetch sessions.
 	FetchSessionPartitionsMax int
-	// FollowSessionsMax is how many fetch sessions of other boxes are kept, beside those of
-	// clients: each box has two, and may have two more for a moment when its connections were lost.
-	// A box that gets none copies nothing.
+	// FollowSessionsMax is the maximum number of fetch sessions for followers, which are counted
+	// separately from clients. Each node uses two, and briefly two more after it reconnects. A node
+	// that gets no session cannot replicate.
 	FollowSessionsMax int
-	// FollowSessionPartitionsMax bounds the partitions of all these sessions together.
+	// FollowSessionPartitionsMax limits the total partitions in all follower fetch sessions.
 	FollowSessionPartitionsMax int
-	// FetchPartitionsMax is how many partitions of one client's Fetch may wait for records; those
-	// beyond it are looked at only when the request is answered.
+	// FetchPartitionsMax is the maximum number of partitions on which one client Fetch waits for
+	// new records. Further partitions are read only when the response is built.
 	FetchPartitionsMax int
-	// OpenBatchBytesMax bounds what a compressed batch may unpack to where a topic asks for its
-	// records to be checked, in bytes.
+	// OpenBatchBytesMax is the maximum decompressed size of a produced batch, for topics whose
+	// records must be validated.
 	OpenBatchBytesMax int
-	// FrameTimeout is how long the bytes of one frame may take to arrive, plus a second for each
-	// FrameRateMin bytes.
+	// FrameTimeout is the time allowed for receiving one request. One second is added for every
+	// FrameRateMin bytes of the request.
 	FrameTimeout time.Duration
-	// FrameRateMin is the slowest sender that is put up with, in bytes a second.
+	// FrameRateMin is the slowest tolerated upload rate, in bytes per second.
 	FrameRateMin int
-	// StallTimeout is how long a client may take no byte of an answer before it is disconnected.
+	// StallTimeout is how long a client may stop reading a response before it is disconnected.
 	StallTimeout time.Duration
 }
 
@@ -90,26 +92,26 @@ func deriveKafka(memory uint64) Kafka {
 func (k Kafka) check(memory uint64) error {
 	switch {
 	case k.RequestBytesMax < 1 || uint64(k.RequestBytesMax) > memory/2:
-		return fmt.Errorf("%d bytes of Kafka requests may fill the memory", k.RequestBytesMax)
+		return fmt.Errorf("the memory for Kafka requests (%d bytes) must be positive and at most half the memory", k.RequestBytesMax)
 	case int64(k.FrameBytesMax)*5 > k.RequestBytesMax+4<<20:
-		return fmt.Errorf("one Kafka request of %d bytes, decoded, is more than the %d for all", k.FrameBytesMax, k.RequestBytesMax)
+		return fmt.Errorf("one Kafka request of %d bytes needs more memory to decode than the %d bytes allowed for all requests", k.FrameBytesMax, k.RequestBytesMax)
 	case k.FrameBytesMax < 64<<10:
-		return fmt.Errorf("Kafka requests of at most %d bytes are too short for clients", k.FrameBytesMax)
+		return fmt.Errorf("the Kafka request size limit (%d bytes) must be at least 64 KiB", k.FrameBytesMax)
 	case k.ControlFrameBytesMax < 64<<10 || k.ControlFrameBytesMax > k.FrameBytesMax || int64(k.ControlFrameBytesMax)*20 > k.RequestBytesMax:
-		return fmt.Errorf("Kafka requests of %d bytes without records, %d with, %d for all", k.ControlFrameBytesMax, k.FrameBytesMax, k.RequestBytesMax)
+		return fmt.Errorf("the size limit for requests other than Produce (%d bytes) must be at least 64 KiB, at most the request size limit (%d bytes), and at most 1/20 of the memory for requests (%d bytes)", k.ControlFrameBytesMax, k.FrameBytesMax, k.RequestBytesMax)
 	case k.RequestBytesPerConnectionMax < 1 || k.RequestBytesPerConnectionMax > k.RequestBytesMax:
-		return fmt.Errorf("%d bytes of requests of one connection, %d of all", k.RequestBytesPerConnectionMax, k.RequestBytesMax)
+		return fmt.Errorf("the request memory per connection (%d bytes) must be between 1 and the total request memory (%d bytes)", k.RequestBytesPerConnectionMax, k.RequestBytesMax)
 	case k.ConnectionsMax < 1 || k.ConnectionsPerAddressMax < 1 || k.ConnectionsPerAddressMax > k.ConnectionsMax:
-		return fmt.Errorf("%d Kafka connections, %d from one address", k.ConnectionsMax, k.ConnectionsPerAddressMax)
+		return fmt.Errorf("the Kafka connection limit (%d) must be at least the limit per address (%d), and both must be positive", k.ConnectionsMax, k.ConnectionsPerAddressMax)
 	case uint64(k.ConnectionsMax)*(12<<10) > memory/2:
-		return fmt.Errorf("%d Kafka connections may fill the memory", k.ConnectionsMax)
+		return fmt.Errorf("%d Kafka connections could use more than half the memory", k.ConnectionsMax)
 	case k.PipelineMax < 1 || k.BulkyMax < 1 || k.FetchSessionsMax < 0 || k.FetchPartitionsMax < 1 || k.ProducePartitionsMax < 1:
-		return fmt.Errorf("pipeline %d, bulky requests %d, fetch sessions %d, fetched partitions %d",
+		return fmt.Errorf("the limits on pipelined requests (%d), bulky requests (%d), fetch sessions (%d, may be 0) and partitions per Fetch (%d) or Produce must be positive",
 			k.PipelineMax, k.BulkyMax, k.FetchSessionsMax, k.FetchPartitionsMax)
 	case k.FollowSessionsMax < 1 || k.FollowSessionPartitionsMax < 1:
-		return fmt.Errorf("%d fetch sessions of other nodes, %d partitions in them must be positive", k.FollowSessionsMax, k.FollowSessionPartitionsMax)
+		return fmt.Errorf("the limits on follower fetch sessions (%d) and their partitions (%d) must be positive", k.FollowSessionsMax, k.FollowSessionPartitionsMax)
 	case k.FrameTimeout <= 0 || k.FrameRateMin < 1 || k.StallTimeout <= 0:
-		return fmt.Errorf("Kafka timeouts %v, %d bytes/s, %v must be positive", k.FrameTimeout, k.FrameRateMin, k.StallTimeout)
+		return fmt.Errorf("the Kafka request timeout (%v), minimum upload rate (%d bytes/s) and stall timeout (%v) must be positive", k.FrameTimeout, k.FrameRateMin, k.StallTimeout)
 	}
 	return nil
 }

@@ -2,13 +2,14 @@ package limits
 
 import "fmt"
 
-// Limits are the maxima of one box.
+// Limits holds all limits of one node.
 type Limits struct {
-	// Memory is the bytes that the process may use in all; the rest is derived from it.
+	// Memory is the total number of bytes that the process may use. The other limits are derived
+	// from it.
 	Memory uint64
-	// GarbageBytesMax is about how much garbage may gather between two collections, in bytes, where
-	// that is more than a fifth of what is alive. A larger bound costs memory, a smaller one
-	// processor time.
+	// GarbageBytesMax is roughly how much garbage may accumulate between two garbage collections. A
+	// fifth of the live heap applies instead if that is larger. A higher value costs memory, and a
+	// lower value costs CPU time.
 	GarbageBytesMax uint64
 
 	Kafka     Kafka
@@ -19,11 +20,11 @@ type Limits struct {
 	ClientState ClientState
 }
 
-// MemoryMin is the least memory that a box is laid out for. A box with less is given this and may
-// be killed by its kernel; the start says so.
+// MemoryMin is the smallest memory size for which limits are derived. A node with less memory still
+// gets these limits and risks being killed by the kernel. It warns about that at startup.
 const MemoryMin = 64 << 20
 
-// Derive lays out the maxima for a process that may use memory bytes.
+// Derive computes the limits for a process that may use memory bytes.
 func Derive(memory uint64) Limits {
 	memory = max(memory, MemoryMin)
 	return Limits{
@@ -39,11 +40,11 @@ func Derive(memory uint64) Limits {
 	}
 }
 
-// Check reports the first relation between the maxima that does not hold. A change of one limit
-// that breaks another is found here and not by a crash.
+// Check returns an error for the first inconsistency between the limits. It catches a change to one
+// limit that would break another, before that causes a crash.
 func (l Limits) Check() error {
 	if l.GarbageBytesMax < 4<<20 || l.GarbageBytesMax > l.Memory/4 {
-		return fmt.Errorf("limits for %d MiB of memory: %d bytes of garbage", l.Memory>>20, l.GarbageBytesMax)
+		return fmt.Errorf("limits for %d MiB of memory: the garbage limit (%d bytes) must be between 4 MiB and a quarter of the memory", l.Memory>>20, l.GarbageBytesMax)
 	}
 	for _, check := range []func(uint64) error{l.Kafka.check, l.ZooKeeper.check, l.Storage.check, l.Group.check, l.ClientState.check} {
 		if err := check(l.Memory); err != nil {
@@ -51,14 +52,15 @@ func (l Limits) Check() error {
 		}
 	}
 	if l.Kafka.FollowSessionPartitionsMax < followersMin*l.Storage.PartitionsMax {
-		return fmt.Errorf("limits for %d MiB of memory: other nodes follow at most %d partitions here, of %d that this one may lead",
+		return fmt.Errorf("limits for %d MiB of memory: follower fetch sessions hold %d partitions, too few to replicate the %d partitions that this node may lead",
 			l.Memory>>20, l.Kafka.FollowSessionPartitionsMax, l.Storage.PartitionsMax)
 	}
 	return nil
 }
 
-// followersMin is how many others must be able to follow all partitions that a box may lead.
+// followersMin is the number of followers that must be able to replicate every partition that a
+// node may lead.
 const followersMin = 4
 
-// clamp is v, but at least low and at most high.
+// clamp limits v to the range from low to high.
 func clamp[T int | int64 | uint64](v, low, high T) T { return min(max(v, low), high) }

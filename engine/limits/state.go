@@ -2,14 +2,15 @@ package limits
 
 import "fmt"
 
-// ClientState are the shares of a node's budget for state that Kafka clients leave behind. The
-// third share, that of consumer groups, is Group.BytesMax.
+// ClientState holds the memory budgets for state that Kafka clients create on a node. The budget
+// for consumer groups is Group.BytesMax.
 type ClientState struct {
 	// ProducerBytesMax bounds the producer state of all partitions on the node, in bytes.
 	ProducerBytesMax int64
 	// TransactionalIDBytesMax bounds the transactional ids that the node keeps in memory, in bytes.
 	TransactionalIDBytesMax int64
-	// UsersMax is how many users may be created. They are znodes, and must leave space for others.
+	// UsersMax is the maximum number of users. Users are stored as znodes, and must not fill the
+	// tree.
 	UsersMax int
 }
 
@@ -21,13 +22,13 @@ func deriveClientState(memory uint64) ClientState {
 	}
 }
 
-// producerSnapshotBytesMax is the size of a snapshot that holds all producer state of a node. The
-// state may reach twice its share on a follower, and takes no more bytes on disk than in memory.
+// producerSnapshotBytesMax returns the size of a snapshot that holds all producer state of a node.
+// On a follower that state may reach twice its budget. It is no larger on disk than in memory.
 func (c ClientState) producerSnapshotBytesMax() int { return int(c.ProducerBytesMax / 4 * 9) }
 
 func (c ClientState) check(memory uint64) error {
 	if c.ProducerBytesMax < 1 || c.TransactionalIDBytesMax < 1 || uint64(c.ProducerBytesMax+c.TransactionalIDBytesMax) > memory/4 {
-		return fmt.Errorf("%d bytes of producer state and %d of transactional ids must be positive, and together at most a quarter of the memory",
+		return fmt.Errorf("the budgets for producer state (%d bytes) and transactional ids (%d bytes) must be positive, and together at most a quarter of the memory",
 			c.ProducerBytesMax, c.TransactionalIDBytesMax)
 	}
 	return nil

@@ -2,41 +2,41 @@ package limits
 
 import "fmt"
 
-// Storage are the maxima of the partition logs.
+// Storage holds the limits of the partition logs.
 type Storage struct {
-	// OpenFilesMax is how many segment and index files may be open at a time; the least recently
-	// used are closed.
+	// OpenFilesMax is the maximum number of open segment and index files. The least recently used
+	// files are closed first.
 	OpenFilesMax int
-	// DirtyBytesMax is how much log a log directory may hold beyond its recovery points: what a
-	// start after a crash reads again, in bytes. A checkpoint is asked for at this size.
+	// DirtyBytesMax is the amount of data past the recovery points at which a log directory
+	// requests a checkpoint. It bounds how much must be reread after a crash.
 	DirtyBytesMax int64
-	// ReserveBytes of the device are kept free of appends, so that checkpoints can be written and
-	// segments deleted when the logs are full. On small devices it is at most 1/64 of the device.
+	// ReserveBytes is the space on a device that appends may not use, so that checkpoints and
+	// segment deletion still work on a full disk. It is capped at 1/64 of the device.
 	ReserveBytes int64
-	// OpenBatchBytesMax bounds what one compressed batch may unpack to where it must be opened, in
-	// bytes.
+	// OpenBatchBytesMax is the maximum decompressed size of a batch whose records must be read.
 	OpenBatchBytesMax int
-	// SegmentsMax is how many segments one partition may have; the log refuses appends beyond it.
+	// SegmentsMax is the maximum number of segments per partition. Beyond it, appends are rejected.
 	SegmentsMax int
-	// AbortedMax is how many aborted transactions a fetch lists for one partition. A fetch that
-	// would list more returns fewer bytes.
+	// AbortedMax is the maximum number of aborted transactions that a fetch response lists per
+	// partition. A fetch that would list more returns fewer records instead.
 	AbortedMax int
-	// ProducerStateBytesMax bounds one stored producer-state blob, in bytes.
+	// ProducerStateBytesMax is the maximum size of one producer state snapshot.
 	ProducerStateBytesMax int
-	// PartitionsMax is how many partitions this box holds, and how many the cluster may have while
-	// one box could have to.
+	// PartitionsMax is the maximum number of partitions on this node. It also limits the whole
+	// cluster as long as one node might have to hold every partition.
 	PartitionsMax int
 	// ProducersMax is the number of producer ids above which a partition evicts idle ones even if
 	// the node's budget (ClientState) is not used up. It keeps the partition's snapshots small.
 	ProducersMax int
-	// ShardQueueMax is how many messages may wait at one shard of partitions.
+	// ShardQueueMax is the capacity of each partition shard's mailbox, in messages.
 	ShardQueueMax int
-	// StageBytesMax is how many bytes of neighbouring appends are gathered into one write.
+	// StageBytesMax is the maximum size of consecutive appends that are combined into one write.
 	StageBytesMax int
-	// CompactMapBytesMax bounds the map of keys of one compaction, of which each log directory runs
-	// one at a time, in bytes; 24 make a key. A smaller map compacts the same log in more passes.
+	// CompactMapBytesMax is the maximum size of a compaction's key map, at 24 bytes per key. Each
+	// log directory runs one compaction at a time. A smaller map needs more passes for the same
+	// log.
 	CompactMapBytesMax int64
-	// WaitersMax is how many long polls may wait at one partition.
+	// WaitersMax is the maximum number of long-polling fetches that wait on one partition.
 	WaitersMax int
 }
 
@@ -61,21 +61,21 @@ func deriveStorage(memory uint64) Storage {
 func (s Storage) check(memory uint64) error {
 	switch {
 	case s.OpenFilesMax < 16:
-		return fmt.Errorf("%d open segment files are too few", s.OpenFilesMax)
+		return fmt.Errorf("the limit on open segment files (%d) must be at least 16", s.OpenFilesMax)
 	case s.DirtyBytesMax < 1<<20:
-		return fmt.Errorf("a recovery point every %d bytes wears the device out", s.DirtyBytesMax)
+		return fmt.Errorf("the checkpoint interval (%d bytes) must be at least 1 MiB, to limit flash wear", s.DirtyBytesMax)
 	case s.ReserveBytes < 0:
-		return fmt.Errorf("reserve of %d bytes", s.ReserveBytes)
+		return fmt.Errorf("the disk reserve (%d bytes) must not be negative", s.ReserveBytes)
 	case uint64(s.OpenBatchBytesMax) > memory/2:
-		return fmt.Errorf("one opened batch of %d bytes may fill the memory", s.OpenBatchBytesMax)
+		return fmt.Errorf("the decompressed batch size limit (%d bytes) exceeds half the memory", s.OpenBatchBytesMax)
 	case uint64(s.ProducerStateBytesMax) > memory/2:
-		return fmt.Errorf("one producer-state snapshot of %d bytes may fill the memory", s.ProducerStateBytesMax)
+		return fmt.Errorf("the producer state snapshot limit (%d bytes) exceeds half the memory", s.ProducerStateBytesMax)
 	case s.PartitionsMax < 1 || s.ProducersMax < 5 || s.ShardQueueMax < 64 || s.WaitersMax < 1:
-		return fmt.Errorf("%d partitions, %d producers, %d queued messages, %d waiters are too few", s.PartitionsMax, s.ProducersMax, s.ShardQueueMax, s.WaitersMax)
+		return fmt.Errorf("a limit is too low: partitions %d (minimum 1), producers %d (minimum 5), shard queue %d (minimum 64), waiting fetches %d (minimum 1)", s.PartitionsMax, s.ProducersMax, s.ShardQueueMax, s.WaitersMax)
 	case s.CompactMapBytesMax < 64<<10 || uint64(s.CompactMapBytesMax) > memory/4:
-		return fmt.Errorf("%d bytes for the keys of a compaction are too few, or may fill the memory", s.CompactMapBytesMax)
+		return fmt.Errorf("the compaction key map (%d bytes) must be between 64 KiB and a quarter of the memory", s.CompactMapBytesMax)
 	case s.SegmentsMax < 2 || s.AbortedMax < 1:
-		return fmt.Errorf("%d segments, %d aborted transactions are too few", s.SegmentsMax, s.AbortedMax)
+		return fmt.Errorf("a limit is too low: segments %d (minimum 2), aborted transactions %d (minimum 1)", s.SegmentsMax, s.AbortedMax)
 	}
 	return nil
 }

@@ -2,80 +2,80 @@ package limits
 
 import "fmt"
 
-// ZooKeeper are the maxima of the ensemble and of the servers that speak ZooKeeper's protocol.
+// ZooKeeper holds the limits of the ensemble and of the ZooKeeper listeners.
 type ZooKeeper struct {
-	// FrameBytesMax is the longest request frame that a connection may send, jute.maxbuffer. A
-	// longer one closes the connection without an answer, as ZooKeeper does. Default 0xfffff,
-	// ZooKeeper's own.
+	// FrameBytesMax is the maximum request size (jute.maxbuffer). As in ZooKeeper, the default is
+	// 0xfffff, and a larger request closes the connection without a response.
 	FrameBytesMax int
-	// ConnectionsMax is how many connections all ZooKeeper listeners hold together; one more is
-	// accepted and closed.
+	// ConnectionsMax is the maximum number of connections across all ZooKeeper listeners. Further
+	// connections are accepted and closed immediately.
 	ConnectionsMax int
-	// ConnectionsPerAddressMax is ZooKeeper's maxClientCnxns: connections from one client address;
-	// 0 means no limit.
+	// ConnectionsPerAddressMax is the maximum number of connections from one client address
+	// (maxClientCnxns). 0 means unlimited.
 	ConnectionsPerAddressMax int
-	// OutboxBytesMax is how many bytes of replies and events may wait on one connection. A client
-	// that does not read them is disconnected; it reconnects and re-arms its watches.
+	// OutboxBytesMax limits the unsent responses and watch events of one connection. A client that
+	// falls further behind is disconnected; it then reconnects and sets its watches again.
 	OutboxBytesMax int
-	// OutboxesBytesMax is how many bytes may wait on all connections together; beyond it those that
-	// hold most of them unread are disconnected.
+	// OutboxesBytesMax limits the unsent bytes across all connections. Beyond it, the connections
+	// with the most unsent bytes are closed.
 	OutboxesBytesMax int64
-	// LargeFramesBytesMax is how many bytes of requests above 64 KiB may be in the course of being
-	// received; beyond it the next such connection is not read until others are through.
+	// LargeFramesBytesMax limits the total size of requests over 64 KiB that are being received.
+	// Beyond it, a connection with another large request is not read until earlier ones finish.
 	LargeFramesBytesMax int64
-	// PipelineMax is how many requests of one connection may be under way; beyond it the connection
-	// is not read.
+	// PipelineMax is the maximum number of in-flight requests per connection. At the limit, the
+	// connection is not read.
 	PipelineMax int
-	// AuthIDsMax is how many identities one connection may collect by addAuth.
+	// AuthIDsMax is the maximum number of identities that one connection may add with addAuth.
 	AuthIDsMax int
-	// MultiOpsMax is how many operations one multi may hold.
+	// MultiOpsMax is the maximum number of operations in one multi.
 	MultiOpsMax int
 
-	// SessionsMax is how many sessions the ensemble keeps; creating one more is refused.
+	// SessionsMax is the maximum number of sessions in the ensemble. Further sessions are rejected.
 	SessionsMax int
-	// WatchesMax is how many (watcher, path) registrations this box keeps for all its connections.
+	// WatchesMax is the maximum number of watches (watcher and path pairs) on this node.
 	WatchesMax int
-	// WatchesPerConnectionMax is how many of them one connection may hold.
+	// WatchesPerConnectionMax is the maximum number of watches per connection.
 	WatchesPerConnectionMax int
-	// SubscribersMax is how many rooms of this process may follow the tree.
+	// SubscribersMax is the maximum number of in-process subscribers to tree changes.
 	SubscribersMax int
 
-	// TreeBytesMax is the budget of the tree as znode accounts it: the leader refuses growth beyond
-	// it. A backup that is being restored counts against it by itself, so that the tree takes up to
-	// twice as much until it has taken its place.
+	// TreeBytesMax is the maximum size of the tree, as package znode accounts for it. The leader
+	// rejects writes that would exceed it. A backup that is being restored is counted separately,
+	// so memory use can reach twice this limit until the backup replaces the tree.
 	TreeBytesMax int64
-	// ProposalBytesMax is the longest encoded entry that is proposed: a frame and what the leader
-	// adds to it.
+	// ProposalBytesMax is the maximum size of an encoded raft proposal: a request plus the fields
+	// that the leader adds.
 	ProposalBytesMax int
-	// ProposalsMax is how many proposals of this box may be in flight; one more is refused with
-	// ErrFull.
+	// ProposalsMax is the maximum number of in-flight proposals from this node. Further proposals
+	// fail with ErrFull.
 	ProposalsMax int
-	// ProposalsBytesMax is how many encoded bytes of proposals may be in flight.
+	// ProposalsBytesMax limits the total encoded size of in-flight proposals.
 	ProposalsBytesMax int64
-	// ReadIndexesMax is how many read-index requests may wait.
+	// ReadIndexesMax is the maximum number of pending read-index requests.
 	ReadIndexesMax int
-	// MailboxMax is how many messages may wait before the ensemble's owner.
+	// MailboxMax is the capacity of the ensemble's mailbox, in messages.
 	MailboxMax int
 
-	// LogSegmentBytes is the size at which the raft log starts another file; the last one is also
-	// held in memory.
+	// LogSegmentBytes is the size at which the raft log rolls to a new segment. The newest segment
+	// is also kept in memory.
 	LogSegmentBytes int
-	// SnapshotEntries and SnapshotLogBytes say after how many entries, or bytes of log, the tree is
-	// written out and the log before the previous snapshot is dropped.
+	// SnapshotEntries and SnapshotLogBytes are the number of raft entries and log bytes after which
+	// the tree is snapshotted. The log before the previous snapshot is then deleted.
 	SnapshotEntries  uint64
 	SnapshotLogBytes int64
-	// BallastBytes of the device are held for the raft log, for when all else is full: deletes and
-	// elections go on. A small device gives a 32nd part of it.
+	// BallastBytes is disk space reserved for the raft log, so that deletes and elections still
+	// work on a full disk. It is capped at 1/32 of the device.
 	BallastBytes int64
-	// CatchUpEntries is how many applied entries stay in memory for followers that lag.
+	// CatchUpEntries is the number of applied entries kept in memory for lagging followers.
 	CatchUpEntries uint64
-	// RaftMessageBytesMax is the most bytes of entries in one message between boxes.
+	// RaftMessageBytesMax is the maximum size of the entries in one raft message.
 	RaftMessageBytesMax uint64
-	// RaftInflightMax is how many such messages to one box may be unanswered.
+	// RaftInflightMax is the maximum number of unacknowledged append messages to one node.
 	RaftInflightMax int
 }
 
-// proposalOverhead is what origin, time, identities and framing may add to a client's frame.
+// proposalOverhead is the most that origin, timestamp, identities and framing add to a client's
+// request.
 const proposalOverhead = 64 << 10
 
 func deriveZooKeeper(memory uint64) ZooKeeper {
@@ -117,28 +117,28 @@ func deriveZooKeeper(memory uint64) ZooKeeper {
 func (z ZooKeeper) check(memory uint64) error {
 	switch {
 	case z.ProposalBytesMax < z.FrameBytesMax:
-		return fmt.Errorf("a proposal of %d bytes cannot hold a frame of %d", z.ProposalBytesMax, z.FrameBytesMax)
+		return fmt.Errorf("the proposal size limit (%d bytes) is below the request size limit (%d bytes)", z.ProposalBytesMax, z.FrameBytesMax)
 	case z.ProposalsBytesMax < int64(z.ProposalBytesMax):
-		return fmt.Errorf("%d bytes in flight cannot hold one proposal of %d", z.ProposalsBytesMax, z.ProposalBytesMax)
+		return fmt.Errorf("the limit for all in-flight proposals (%d bytes) is below the limit for one proposal (%d bytes)", z.ProposalsBytesMax, z.ProposalBytesMax)
 	case z.OutboxBytesMax < z.FrameBytesMax:
-		return fmt.Errorf("an outbox of %d bytes cannot hold an answer of %d", z.OutboxBytesMax, z.FrameBytesMax)
+		return fmt.Errorf("the send buffer limit per connection (%d bytes) is below the size of one response (%d bytes)", z.OutboxBytesMax, z.FrameBytesMax)
 	case z.OutboxesBytesMax < int64(z.OutboxBytesMax):
-		return fmt.Errorf("all outboxes of %d bytes together cannot hold one of %d", z.OutboxesBytesMax, z.OutboxBytesMax)
+		return fmt.Errorf("the limit for all send buffers (%d bytes) is below the limit for one connection (%d bytes)", z.OutboxesBytesMax, z.OutboxBytesMax)
 	case z.TreeBytesMax <= 0 || uint64(z.TreeBytesMax) > memory:
-		return fmt.Errorf("a tree budget of %d bytes does not fit", z.TreeBytesMax)
+		return fmt.Errorf("the tree size limit (%d bytes) must be positive and fit in memory", z.TreeBytesMax)
 	case z.MailboxMax < z.ProposalsMax:
-		return fmt.Errorf("a mailbox of %d messages is less than %d proposals", z.MailboxMax, z.ProposalsMax)
+		return fmt.Errorf("the ensemble's mailbox capacity (%d) is below the limit on in-flight proposals (%d)", z.MailboxMax, z.ProposalsMax)
 	case z.WatchesMax < z.WatchesPerConnectionMax:
-		return fmt.Errorf("%d watches in all are less than %d of one connection", z.WatchesMax, z.WatchesPerConnectionMax)
+		return fmt.Errorf("the total watch limit (%d) is below the limit per connection (%d)", z.WatchesMax, z.WatchesPerConnectionMax)
 	case z.LogSegmentBytes <= 0 || z.SnapshotEntries == 0 || z.SnapshotLogBytes <= 0:
-		return fmt.Errorf("log segments of %d bytes, snapshots after %d entries or %d bytes", z.LogSegmentBytes, z.SnapshotEntries, z.SnapshotLogBytes)
+		return fmt.Errorf("the raft log segment size (%d bytes) and the snapshot thresholds (%d entries, %d bytes) must be positive", z.LogSegmentBytes, z.SnapshotEntries, z.SnapshotLogBytes)
 	case z.BallastBytes < 0 || z.BallastBytes > 0 && z.BallastBytes < 2*int64(z.LogSegmentBytes):
-		return fmt.Errorf("a ballast of %d bytes does not hold two log segments of %d", z.BallastBytes, z.LogSegmentBytes)
+		return fmt.Errorf("the disk reserve for the raft log (%d bytes) must be 0 or hold two segments of %d bytes", z.BallastBytes, z.LogSegmentBytes)
 	case z.SessionsMax <= 0 || z.ConnectionsMax <= 0 || z.PipelineMax <= 0 || z.MultiOpsMax <= 0 || z.AuthIDsMax <= 0:
-		return fmt.Errorf("a maximum of sessions (%d), connections (%d), pipeline (%d), operations (%d) or identities (%d) is zero",
+		return fmt.Errorf("the limits on sessions (%d), connections (%d), pipelined requests (%d), multi operations (%d) and identities (%d) must be positive",
 			z.SessionsMax, z.ConnectionsMax, z.PipelineMax, z.MultiOpsMax, z.AuthIDsMax)
 	case z.ReadIndexesMax <= 0 || z.SubscribersMax <= 0 || z.RaftInflightMax <= 0 || z.RaftMessageBytesMax == 0:
-		return fmt.Errorf("a maximum of read indexes (%d), subscribers (%d) or raft messages (%d of %d bytes) is zero",
+		return fmt.Errorf("the limits on read-index requests (%d), subscribers (%d), in-flight raft messages (%d) and raft message size (%d bytes) must be positive",
 			z.ReadIndexesMax, z.SubscribersMax, z.RaftInflightMax, z.RaftMessageBytesMax)
 	}
 	return nil

@@ -1,8 +1,8 @@
-// Package ordered has a map from strings to values that is kept in the order of its keys and is
-// never changed: each change gives another version, which shares with the old one all that is the
-// same. Snapshots of the cluster are made of such maps, so that a change costs what it changes.
+// Package ordered provides an immutable sorted map with string keys. Each change returns a new
+// version that shares its unchanged parts with the old one. Snapshots of the cluster's metadata are
+// built from such maps, so an update does not copy the whole snapshot.
 //
-// It is pure, and has no goroutine.
+// The package is pure and starts no goroutine.
 package ordered
 
 import (
@@ -10,9 +10,9 @@ import (
 	"iter"
 )
 
-// Map is one version; the zero Map is empty. It is a treap whose priorities are hashes of the keys,
-// so that its shape depends on its keys alone. Put and Without copy only the path to the key. A
-// sorted slice would cost 10,000 copied pointers a change, a plain map would lose the order.
+// Map is one version of a map. The zero Map is empty. It is a treap whose priorities are hashes of
+// the keys, so its shape depends only on its keys. Put and Without copy only the path to the key. A
+// sorted slice of 10,000 entries would copy all of them on every change, and a Go map has no order.
 type Map[V any] struct {
 	root *node[V]
 	len  int
@@ -25,16 +25,16 @@ type node[V any] struct {
 	left, right *node[V]
 }
 
-// prioritySeed need not be the same on every box: no order or content depends on it.
+// prioritySeed may differ between nodes, because neither order nor content depends on it.
 var prioritySeed = maphash.MakeSeed()
 
 // Len is the number of entries.
 func (m Map[V]) Len() int { return m.len }
 
-// Same reports whether two maps are the same version, or versions without a change between them.
+// Same reports whether two maps are the same version. It does not compare their entries.
 func (m Map[V]) Same(o Map[V]) bool { return m.root == o.root }
 
-// Get finds a value.
+// Get returns the value for key.
 func (m Map[V]) Get(key string) (v V, ok bool) {
 	for n := m.root; n != nil; {
 		switch {
@@ -49,7 +49,7 @@ func (m Map[V]) Get(key string) (v V, ok bool) {
 	return v, false
 }
 
-// AtMost finds the entry with the greatest key that is not above key.
+// AtMost returns the entry with the greatest key that is less than or equal to key.
 func (m Map[V]) AtMost(key string) (k string, v V, ok bool) {
 	for n := m.root; n != nil; {
 		if key < n.key {
@@ -65,7 +65,7 @@ func (m Map[V]) AtMost(key string) (k string, v V, ok bool) {
 	return k, v, ok
 }
 
-// Put gives the map with an entry, which replaces one of the same key.
+// Put returns a map in which key is set to value.
 func (m Map[V]) Put(key string, value V) Map[V] {
 	if _, ok := m.Get(key); !ok {
 		m.len++
@@ -76,7 +76,7 @@ func (m Map[V]) Put(key string, value V) Map[V] {
 	return m
 }
 
-// Without gives the map without an entry.
+// Without returns a map in which key is removed.
 func (m Map[V]) Without(key string) Map[V] {
 	less, found, more := split(m.root, key)
 	if found == nil {
@@ -85,7 +85,7 @@ func (m Map[V]) Without(key string) Map[V] {
 	return Map[V]{root: merge(less, more), len: m.len - 1}
 }
 
-// All yields the entries from the first key that is not below from, in order.
+// All yields the entries whose keys are greater than or equal to from, in key order.
 func (m Map[V]) All(from string) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) { walk(m.root, from, yield) }
 }
@@ -100,7 +100,8 @@ func walk[V any](n *node[V], from string, yield func(string, V) bool) bool {
 	return walk(n.left, from, yield) && yield(n.key, n.value) && walk(n.right, from, yield)
 }
 
-// split cuts n at key into what is below, the node of the key itself (or nil), and what is above.
+// split divides the tree n into the keys less than key, the node of key itself (or nil), and the
+// keys greater than key.
 func split[V any](n *node[V], key string) (less, found, more *node[V]) {
 	switch {
 	case n == nil:
@@ -108,7 +109,7 @@ func split[V any](n *node[V], key string) (less, found, more *node[V]) {
 	case key < n.key:
 		l, f, r := split(n.left, key)
 		if l == nil && f == nil {
-			return nil, nil, n // nothing was cut off: keep sharing this subtree
+			return nil, nil, n // the subtree is unchanged, so keep sharing it
 		}
 		c := *n
 		c.left = r
@@ -141,8 +142,9 @@ func merge[V any](a, b *node[V]) *node[V] {
 	return &c
 }
 
-// Diff calls f for every key whose entry was put anew, or is in one of the two alone, in the order
-// of the keys. It costs the number of changed entries times the depth.
+// Diff calls f, in key order, for every key that was added, removed or set between a and b. It may
+// also call f for unchanged keys on the paths to those keys. The cost is the number of changes
+// times the depth of the tree.
 func Diff[V any](a, b Map[V], f func(key string, before, after *V)) { diff(a.root, b.root, f) }
 
 func diff[V any](a, b *node[V], f func(key string, before, after *V)) {

@@ -1,13 +1,13 @@
-// Package rollout decides which node of a cluster is updated next. It is for machines whose only
-// program is cairn, and which take whole new versions.
+// Package rollout decides which node to update next in a rolling upgrade. It is for appliances:
+// machines whose only program is cairn, and which are updated by installing a whole new version.
 //
-// One node is updated at a time. The cluster keeps its quorum, and partitions keep their minimum of
-// in-sync replicas. The rollout stops at the first node that does not come back with the new
-// version, so a bad version reaches one node.
+// One node is updated at a time, in a way that keeps the ensemble's quorum and each partition's
+// minimum of in-sync replicas. The rollout stops at the first node that fails to come back with the
+// new version, so a bad version reaches only one node.
 //
-// The rules are pure. Whoever follows them tells a node to take the update. That node then restarts
-// when it is its turn, as in any planned restart (node/turn.go). So restarts that somebody asks for
-// in the meantime keep their distance too.
+// The package is pure. The caller tells the chosen node to install the update. That node takes the
+// cluster's restart lock before it restarts, as in any planned restart, so an update never overlaps
+// a restart that an operator has requested.
 package rollout
 
 import (
@@ -17,80 +17,82 @@ import (
 	"time"
 )
 
-// BackMax is how long an update of one node may take: three starts that fail, or one trial that
-// ends with a return to the old version.
+// BackMax is how long the update of one node may take. It allows for three failed boots, or for one
+// trial period that ends in a rollback.
 const BackMax = 25 * time.Minute
 
-// Node is a node as the cluster sees it now.
+// Node is the current state of one node.
 type Node struct {
 	Number  int32
-	Version string // that runs
-	Kept    bool   // that version has proved itself
-	Alive   bool   // it serves, and is not behind
-	Votes   bool   // in elections of the ensemble
-	Leads   bool   // the ensemble
-	Needed  string // the partition that would have too few replicas in sync without it
-	Failure string // why it did not keep the version that is rolled out
+	Version string // the running version
+	Kept    bool   // the running version has passed its trial period
+	Alive   bool   // the node is serving and has caught up
+	Votes   bool   // the node is a voter
+	Leads   bool   // the node is the ensemble's leader
+	Needed  string // a partition that would have too few in-sync replicas without the node
+	Failure string // why the node rolled back from the target version
 }
 
-// Rollout is one that is under way.
+// Rollout is the state of a rolling upgrade in progress.
 type Rollout struct {
 	Version  string
-	Updating bool          // a node was told to take the version, and has not finished
-	Node     int32         // that one
-	Since    time.Duration // since it was told
+	Updating bool          // a node was told to install Version and has not finished
+	Node     int32         // the node being updated
+	Since    time.Duration // time since that node was told to install
 }
 
-// Action is what to do next.
+// Action is what the caller should do next.
 type Action int
 
 // The actions.
 const (
-	Wait   Action = iota // and ask again in a few seconds
-	Update               // tell the node to take the version
-	Stop                 // the rollout failed, or needs a person
+	Wait   Action = iota // call Next again in a few seconds
+	Update               // tell the node to install the version
+	Stop                 // the rollout has failed or needs an operator
 	Done                 // all nodes run the version
 )
 
-// Step is an action, for Update with its node, and otherwise with its reason.
+// Step is the result of Next. Node is the node to update for Update, and Why is the reason for Wait
+// and Stop.
 type Step struct {
 	Action Action
 	Node   int32
 	Why    string
 }
 
-// Next decides.
+// Next returns the next step of the rollout, given the current state of all nodes.
 func (r Rollout) Next(nodes []Node) Step {
 	for _, n := range nodes {
 		if n.Failure != "" {
-			return Step{Stop, n.Number, fmt.Sprintf("node %d went back to version %s: %s", n.Number, n.Version, n.Failure)}
+			return Step{Stop, n.Number, fmt.Sprintf("node %d rolled back to version %s: %s", n.Number, n.Version, n.Failure)}
 		}
 	}
 	if r.Updating {
 		i := slices.IndexFunc(nodes, func(n Node) bool { return n.Number == r.Node })
 		if i < 0 || !r.has(nodes[i]) {
 			if r.Since > BackMax {
-				return Step{Stop, r.Node, fmt.Sprintf("node %d has not come back with version %s in %v", r.Node, r.Version, BackMax)}
+				return Step{Stop, r.Node, fmt.Sprintf("node %d did not come back with version %s within %v", r.Node, r.Version, BackMax)}
 			}
-			return Step{Wait, r.Node, fmt.Sprintf("node %d takes version %s", r.Node, r.Version)}
+			return Step{Wait, r.Node, fmt.Sprintf("node %d is installing version %s", r.Node, r.Version)}
 		}
 	}
 	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Alive && n.Version == r.Version && !n.Kept }); i >= 0 {
-		return Step{Wait, nodes[i].Number, fmt.Sprintf("node %d has not proved version %s yet", nodes[i].Number, r.Version)}
+		return Step{Wait, nodes[i].Number, fmt.Sprintf("node %d is still in its trial period for version %s", nodes[i].Number, r.Version)}
 	}
 	order := slices.Clone(nodes)
-	slices.SortFunc(order, func(a, b Node) int { // who votes later, who leads last: fewest elections
+	// observers, then voters, then the leader, to minimize elections
+	slices.SortFunc(order, func(a, b Node) int {
 		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Number, b.Number))
 	})
-	waits, away := "", ""
+	waits, offline := "", ""
 	for _, n := range order {
 		switch {
 		case r.has(n):
 		case !n.Alive:
-			away = cmp.Or(away, fmt.Sprintf("node %d does not serve: start or remove it, then update again", n.Number))
+			offline = cmp.Or(offline, fmt.Sprintf("node %d is offline: start or remove it, then run the update again", n.Number))
 		default:
 			why := needed(n, nodes)
-			if why == "" && waits == "" { // in this order, also if a later one could go now
+			if why == "" && waits == "" { // keep the order, even if a later node could be updated now
 				return Step{Update, n.Number, ""}
 			}
 			waits = cmp.Or(waits, why)
@@ -99,13 +101,13 @@ func (r Rollout) Next(nodes []Node) Step {
 	switch {
 	case waits != "":
 		return Step{Wait, 0, waits}
-	case away != "":
-		return Step{Stop, 0, away}
+	case offline != "":
+		return Step{Stop, 0, offline}
 	}
 	return Step{Action: Done}
 }
 
-// has reports whether a node is through.
+// has reports whether a node has completed the update.
 func (r Rollout) has(n Node) bool { return n.Alive && n.Kept && n.Version == r.Version }
 
 func rank(n Node) int {
@@ -118,8 +120,8 @@ func rank(n Node) int {
 	return 0
 }
 
-// needed says why the cluster cannot do without a node now, or "". What no order of restarts can
-// avoid does not count: two voters have no majority without each other.
+// needed returns the reason why a node cannot be restarted now, or "" if it can. It ignores an
+// outage that no order of restarts could avoid: an ensemble of two voters always loses its quorum.
 func needed(n Node, nodes []Node) string {
 	voters, others := 0, 0
 	for _, m := range nodes {
@@ -131,10 +133,10 @@ func needed(n Node, nodes []Node) string {
 		}
 	}
 	if n.Votes && others < min(voters/2+1, voters-1) {
-		return fmt.Sprintf("without node %d, %d of %d voting nodes are there, which is no majority", n.Number, others, voters)
+		return fmt.Sprintf("restarting node %d would leave %d of %d voters online, which is not a majority", n.Number, others, voters)
 	}
 	if n.Needed != "" {
-		return fmt.Sprintf("without node %d, partition %s has too few replicas in sync", n.Number, n.Needed)
+		return fmt.Sprintf("restarting node %d would leave partition %s with too few in-sync replicas", n.Number, n.Needed)
 	}
 	return ""
 }

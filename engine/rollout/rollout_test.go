@@ -25,12 +25,12 @@ func TestReasons(t *testing.T) {
 		why    string
 	}{
 		"a follower first":  {Rollout{}, func([]Node) {}, Update, ""},
-		"one is gone":       {Rollout{}, func(n []Node) { n[2].Alive = false }, Wait, "no majority"},
+		"one is gone":       {Rollout{}, func(n []Node) { n[2].Alive = false }, Wait, "not a majority"},
 		"one went back":     {Rollout{Updating: true, Node: 2}, func(n []Node) { n[1].Failure = "no network" }, Stop, "no network"},
-		"one is on its way": {Rollout{Updating: true, Node: 2}, func(n []Node) { n[1].Alive = false }, Wait, "takes"},
+		"one is on its way": {Rollout{Updating: true, Node: 2}, func(n []Node) { n[1].Alive = false }, Wait, "is installing"},
 		"one stays away":    {Rollout{Updating: true, Node: 2, Since: BackMax + 1}, func(n []Node) { n[1].Alive = false }, Stop, "not come back"},
 		"a copy is behind":  {Rollout{}, func(n []Node) { n[1].Needed = "t-0" }, Wait, "t-0"},
-		"a trial by hand":   {Rollout{}, func(n []Node) { n[2].Version, n[2].Kept = "2", false }, Wait, "not proved"},
+		"a trial by hand":   {Rollout{}, func(n []Node) { n[2].Version, n[2].Kept = "2", false }, Wait, "still in its trial period"},
 	} {
 		nodes := three()
 		c.change(nodes)

@@ -1,7 +1,8 @@
-// Package strain judges what a machine runs short of: room on its disks, memory, cold air, life of its
-// flash, voltage. Each has two levels, and the texts say what cairn does and what a person can do.
+// Package strain classifies resource pressure on a machine: disk space, disk latency, memory,
+// temperature, flash wear and supply voltage. A resource under pressure is at one of two levels.
+// Each finding has a text that says how cairn reacts and what an operator can do.
 //
-// It is pure: it is given what was measured and the time.
+// The package is pure: the caller supplies the measurements and the time.
 package strain
 
 import (
@@ -9,48 +10,50 @@ import (
 	"time"
 )
 
-// Machine is what was measured. What is not known stays at its zero value.
+// Machine holds the measurements of a machine. Unknown values are zero.
 type Machine struct {
 	Disks []Disk
-	// Available is the memory that programs can still get, of the machine's Total, in bytes.
+	// Total is the machine's memory, and Available the part that programs can still allocate, in
+	// bytes.
 	Total, Available uint64
-	// Own is the memory of this process that no file can replace, of the Limit that a control group
-	// sets, in bytes.
+	// Own is the memory of this process that is not backed by files, and Limit is its cgroup memory
+	// limit, in bytes.
 	Own, Limit uint64
 	Heat       []Heat
 	Flash      []Flash
-	// UnderVoltage: the board gets too little voltage now.
+	// UnderVoltage reports that the board's supply voltage is currently too low.
 	UnderVoltage bool
 }
 
-// Disk is a device with data of the node, and a path on it.
+// Disk describes a device that holds data of the node. Path is a path on that device.
 type Disk struct {
 	Path        string
 	Total, Free uint64        // bytes
-	Flush       time.Duration // how long a flush takes there, of late
+	Flush       time.Duration // recent mean fsync latency
 }
 
-// Heat is a temperature in degrees Celsius, and from where on the machine slows down.
+// Heat is a sensor's temperature and the threshold (Slower) at which thermal throttling starts,
+// both in degrees Celsius.
 type Heat struct {
 	Sensor          string
 	Celsius, Slower float64
 }
 
-// Flash is a disk with data of the node that wears out.
+// Flash describes the wear of a flash device that holds data of the node.
 type Flash struct {
-	Name, Kind string // as mmcblk0 and eMMC
-	// UsedPercent is how much of its life is used, and Spare what it says of its reserve: normal,
-	// warning or urgent. Few disks tell.
+	Name, Kind string // for example, mmcblk0 and eMMC
+	// UsedPercent is the share of the device's rated life that is used up. Spare is the state of
+	// its spare blocks: normal, warning or urgent. Few devices report these values.
 	UsedPercent int
 	Spare       string
-	// Left is how long it lasts if as much is written as of late.
+	// Left is the estimated remaining life at the recent write rate.
 	Left time.Duration
 }
 
-// Need is something that a machine can run short of.
+// Need is a resource that can come under pressure.
 type Need string
 
-// The needs, as the metric cairn_machine_strain names them.
+// The resources. Their values are the labels of the metric cairn_machine_strain.
 const (
 	Space       Need = "disk"
 	Speed       Need = "disk_speed"
@@ -60,40 +63,41 @@ const (
 	Voltage     Need = "voltage"
 )
 
-// Needs are all of them, in the order in which people are told.
+// Needs lists all resources, in the order in which findings are reported.
 var Needs = []Need{Space, Memory, Temperature, Endurance, Voltage, Speed}
 
-// Level is how short a machine is of something.
+// Level is the severity of the pressure on a resource.
 type Level int
 
-// The levels, as the metric gives them.
+// The levels. Their numbers are the values of the metric cairn_machine_strain.
 const (
 	Enough  Level = iota
-	Low           // cairn does with less
-	Failing       // somebody must do something, or will lose something
+	Low           // cairn reduces its use of the resource
+	Failing       // an operator must act to prevent an outage or data loss
 )
 
-// Finding is what was found of a need. Text is empty while there is enough.
+// Finding is the state of one resource. Text is empty at level Enough.
 type Finding struct {
 	Level Level
 	Text  string
 }
 
-// The limits of the levels Low and Failing. Records that are the oldest go before their time where a
-// disk is FullPercentLow full.
+// Thresholds for the levels Low and Failing. From FullPercentLow on, the oldest records may be
+// deleted before their retention time ends.
 const (
 	FullPercentLow, FullPercentFailing = 80, 95
 	availablePercentLow                = 10
 	availablePercentFailing            = 4
-	heatMargin                         = 5 // degrees below where the machine slows down
+	heatMargin                         = 5 // degrees below the throttling threshold
 	wearPercentLow, wearPercentFailing = 80, 100
 	flashLeftLow                       = 365 * 24 * time.Hour
-	// flushLow is the mean time of a flush. etcd asks for disks where 99 of 100 take less.
+	// flushLow is the threshold for mean fsync latency. etcd recommends disks whose 99th percentile
+	// is below this value.
 	flushLow = 10 * time.Millisecond
 )
 
-// Judge finds how short a machine is of each need; one that is missing is met. What a text says that
-// cairn does, it does from Low on.
+// Judge returns a finding for each resource. A resource that is missing from the map is under no
+// pressure. The mitigations that the texts describe apply from level Low on.
 func (m *Machine) Judge() map[Need]Finding {
 	found := map[Need]Finding{Memory: m.memory()}
 	worst := func(n Need, f Finding) {
@@ -106,13 +110,13 @@ func (m *Machine) Judge() map[Need]Finding {
 		worst(Speed, d.speed())
 	}
 	for _, h := range m.Heat {
-		worst(Temperature, h.judge())
+		worst(Temperature, h.finding())
 	}
 	for _, f := range m.Flash {
-		worst(Endurance, f.judge())
+		worst(Endurance, f.finding())
 	}
 	if m.UnderVoltage {
-		worst(Voltage, Finding{Failing, "the board gets too little voltage, and may write wrong bytes or stop: use a stronger power supply and a short cable"})
+		worst(Voltage, Finding{Failing, "undervoltage: the board may corrupt data or shut down; use a stronger power supply and a short cable"})
 	}
 	return found
 }
@@ -123,9 +127,9 @@ func (d Disk) space() Finding {
 	}
 	switch used := 100 - int(d.Free*100/d.Total); {
 	case used >= FullPercentFailing:
-		return Finding{Failing, fmt.Sprintf("the disk of %s is %d %% full: %d MiB are left, and no record is taken when it is full; delete topics or other files", d.Path, used, d.Free>>20)}
+		return Finding{Failing, fmt.Sprintf("the disk of %s is %d %% full (%d MiB free), and writes fail once it is full: delete topics or other files", d.Path, used, d.Free>>20)}
 	case used >= FullPercentLow:
-		return Finding{Low, fmt.Sprintf("the disk of %s is %d %% full: oldest records may go before their time", d.Path, used)}
+		return Finding{Low, fmt.Sprintf("the disk of %s is %d %% full: the oldest records may be deleted before their retention time ends", d.Path, used)}
 	}
 	return Finding{}
 }
@@ -134,36 +138,36 @@ func (d Disk) speed() Finding {
 	if d.Flush < flushLow {
 		return Finding{}
 	}
-	return Finding{Low, fmt.Sprintf("slow disk: a flush of %s takes %d ms, and every acknowledged record and znode waits for one; "+
-		"look for other programs that write there, or use a better disk", d.Path, d.Flush.Milliseconds())}
+	return Finding{Low, fmt.Sprintf("slow disk: an fsync on %s takes %d ms, which delays every acknowledged record and znode write; "+
+		"check for other programs that write to this disk, or use a faster one", d.Path, d.Flush.Milliseconds())}
 }
 
-// memory judges the machine's memory, or what a control group leaves of it where that is less.
+// memory classifies the machine's memory or the cgroup's, whichever has the smaller share free.
 func (m *Machine) memory() Finding {
 	percent := func(left, of uint64) int { return int(left * 100 / max(of, 1)) }
-	left, of, whose := m.Available, m.Total, "of this machine"
+	left, of, whose := m.Available, m.Total, "on this machine"
 	if spare := m.Limit - min(m.Own, m.Limit); m.Limit > 0 && m.Limit < m.Total && percent(spare, m.Limit) < percent(left, of) {
 		left, of, whose = spare, m.Limit, "that this process may use"
 	}
 	if of == 0 || m.Available == 0 {
 		return Finding{}
 	}
-	text := fmt.Sprintf("memory is short: %d of the %d MiB %s are left; cairn collects its garbage more often, and gives back what it does not use",
+	text := fmt.Sprintf("low memory: %d of the %d MiB %s are free; cairn collects garbage more often and releases unused memory",
 		left>>20, of>>20, whose)
 	switch p := percent(left, of); {
 	case p < availablePercentFailing:
-		return Finding{Failing, text + ": end other programs, or the kernel will end one"}
+		return Finding{Failing, text + "; stop other programs, or the kernel's OOM killer will stop one"}
 	case p < availablePercentLow:
 		return Finding{Low, text}
 	}
 	return Finding{}
 }
 
-func (h Heat) judge() Finding {
+func (h Heat) finding() Finding {
 	if h.Slower == 0 || h.Celsius < h.Slower-heatMargin {
 		return Finding{}
 	}
-	f := Finding{Low, fmt.Sprintf("%s is at %.0f °C, and the machine slows down from %.0f on; cairn compacts logs at a quarter of the speed: give it air",
+	f := Finding{Low, fmt.Sprintf("%s is at %.0f °C, and thermal throttling starts at %.0f °C; cairn compacts logs at a quarter of the normal rate: improve the cooling",
 		h.Sensor, h.Celsius, h.Slower)}
 	if h.Celsius >= h.Slower {
 		f.Level = Failing
@@ -171,19 +175,19 @@ func (h Heat) judge() Finding {
 	return f
 }
 
-func (f Flash) judge() Finding {
-	const does = "; cairn writes down the positions of its logs once a minute instead of every 5 s"
-	used := fmt.Sprintf("%d %% of the life of %s (%s) is used", f.UsedPercent, f.Name, f.Kind)
+func (f Flash) finding() Finding {
+	const does = "; to reduce wear, cairn writes log checkpoints once a minute instead of every 5 s"
+	used := fmt.Sprintf("%d %% of the rated life of %s (%s) is used", f.UsedPercent, f.Name, f.Kind)
 	if f.UsedPercent < wearPercentLow {
-		used = fmt.Sprintf("most of the reserve of %s (%s) is used", f.Name, f.Kind)
+		used = fmt.Sprintf("%s (%s) has used most of its spare blocks", f.Name, f.Kind)
 	}
 	switch {
 	case f.UsedPercent >= wearPercentFailing || f.Spare == "urgent":
-		return Finding{Failing, used + ", and it may fail at any time: replace it" + does}
+		return Finding{Failing, used + ", and the device may fail at any time: replace it" + does}
 	case f.UsedPercent >= wearPercentLow || f.Spare == "warning":
-		return Finding{Low, used + ": have another one ready" + does}
+		return Finding{Low, used + ": keep a replacement ready" + does}
 	case f.Left > 0 && f.Left < flashLeftLow:
-		return Finding{Low, fmt.Sprintf("%s (%s) may last %d days if as much is written as of late: let producers send larger batches, or use a better disk%s",
+		return Finding{Low, fmt.Sprintf("%s (%s) will wear out within a year at the current write rate (days left: %d): make producers send larger batches, or use a disk with higher endurance%s",
 			f.Name, f.Kind, int(f.Left.Hours()/24), does)}
 	}
 	return Finding{}

@@ -27,38 +27,38 @@ func TestJudge(t *testing.T) {
 		"nothing known":             {Machine{}, Memory, Enough, ""},
 		"no size of the disk":       {Machine{Disks: []Disk{{Path: "/data"}}}, Space, Enough, ""},
 		"disk 79 % full":            {disk(21*gib, 0), Space, Enough, ""},
-		"disk 80 % full":            {disk(20*gib, 0), Space, Low, "the disk of /data is 80 % full: oldest records may go before their time"},
+		"disk 80 % full":            {disk(20*gib, 0), Space, Low, "the disk of /data is 80 % full: the oldest records may be deleted before their retention time ends"},
 		"disk 94 % full":            {disk(6*gib, 0), Space, Low, "94 % full"},
-		"disk 95 % full":            {disk(5*gib, 0), Space, Failing, "95 % full: 5120 MiB are left, and no record is taken when it is full; delete topics or other files"},
-		"disk quite full":           {disk(0, 0), Space, Failing, "100 % full: 0 MiB are left"},
+		"disk 95 % full":            {disk(5*gib, 0), Space, Failing, "95 % full (5120 MiB free), and writes fail once it is full: delete topics or other files"},
+		"disk quite full":           {disk(0, 0), Space, Failing, "100 % full (0 MiB free)"},
 		"the worst disk counts":     {Machine{Disks: []Disk{{"/a", 100, 20, 0}, {"/b", 100, 1, 0}, {"/c", 100, 20, 0}}}, Space, Failing, "the disk of /b"},
 		"flushes of 9 ms":           {disk(99*gib, 9*time.Millisecond), Speed, Enough, ""},
-		"flushes of 10 ms":          {disk(99*gib, 10*time.Millisecond), Speed, Low, "slow disk: a flush of /data takes 10 ms"},
+		"flushes of 10 ms":          {disk(99*gib, 10*time.Millisecond), Speed, Low, "slow disk: an fsync on /data takes 10 ms"},
 		"memory 10 % left":          {Machine{Total: 1000 << 20, Available: 100 << 20}, Memory, Enough, ""},
-		"memory 9 % left":           {Machine{Total: 1000 << 20, Available: 99 << 20}, Memory, Low, "99 of the 1000 MiB of this machine are left; cairn collects"},
+		"memory 9 % left":           {Machine{Total: 1000 << 20, Available: 99 << 20}, Memory, Low, "99 of the 1000 MiB on this machine are free; cairn collects"},
 		"memory 4 % left":           {Machine{Total: 1000 << 20, Available: 40 << 20}, Memory, Low, "40 of the 1000 MiB"},
-		"memory 3 % left":           {Machine{Total: 1000 << 20, Available: 39 << 20}, Memory, Failing, "end other programs, or the kernel will end one"},
+		"memory 3 % left":           {Machine{Total: 1000 << 20, Available: 39 << 20}, Memory, Failing, "stop other programs, or the kernel's OOM killer will stop one"},
 		"memory of an old kernel":   {Machine{Total: 1000 << 20}, Memory, Enough, ""},
 		"limit with room":           {Machine{Total: 1000 << 20, Available: 500 << 20, Limit: 64 << 20, Own: 32 << 20}, Memory, Enough, ""},
-		"limit nearly reached":      {Machine{Total: 1000 << 20, Available: 500 << 20, Limit: 64 << 20, Own: 60 << 20}, Memory, Low, "4 of the 64 MiB that this process may use are left"},
+		"limit nearly reached":      {Machine{Total: 1000 << 20, Available: 500 << 20, Limit: 64 << 20, Own: 60 << 20}, Memory, Low, "4 of the 64 MiB that this process may use are free"},
 		"limit passed":              {Machine{Total: 1000 << 20, Available: 500 << 20, Limit: 64 << 20, Own: 65 << 20}, Memory, Failing, "0 of the 64 MiB that this process may use"},
 		"limit above the machine's": {Machine{Total: 1000 << 20, Available: 500 << 20, Limit: 2000 << 20, Own: 2000 << 20}, Memory, Enough, ""},
 		"machine shorter than limit": {
-			Machine{Total: 1000 << 20, Available: 50 << 20, Limit: 64 << 20, Own: 32 << 20}, Memory, Low, "50 of the 1000 MiB of this machine",
+			Machine{Total: 1000 << 20, Available: 50 << 20, Limit: 64 << 20, Own: 32 << 20}, Memory, Low, "50 of the 1000 MiB on this machine",
 		},
 		"no limit known for heat": {heat(200, 0), Temperature, Enough, ""},
 		"74.9 of 80 °C":           {heat(74.9, 80), Temperature, Enough, ""},
-		"75 of 80 °C":             {heat(75, 80), Temperature, Low, "cpu is at 75 °C, and the machine slows down from 80 on; cairn compacts logs at a quarter of the speed"},
-		"79.9 of 80 °C":           {heat(79.9, 80), Temperature, Low, "give it air"},
-		"80 of 80 °C":             {heat(80, 80), Temperature, Failing, "give it air"},
+		"75 of 80 °C":             {heat(75, 80), Temperature, Low, "cpu is at 75 °C, and thermal throttling starts at 80 °C; cairn compacts logs at a quarter of the normal rate"},
+		"79.9 of 80 °C":           {heat(79.9, 80), Temperature, Low, "improve the cooling"},
+		"80 of 80 °C":             {heat(80, 80), Temperature, Failing, "improve the cooling"},
 		"new flash":               {flash(0, "normal", 10*flashLeftLow), Endurance, Enough, ""},
 		"flash 79 % used":         {flash(79, "", 0), Endurance, Enough, ""},
-		"flash 80 % used":         {flash(80, "normal", 0), Endurance, Low, "80 % of the life of mmcblk0 (eMMC) is used: have another one ready; cairn writes down the positions"},
-		"flash 100 % used":        {flash(100, "normal", 0), Endurance, Failing, "100 % of the life of mmcblk0 (eMMC) is used, and it may fail at any time: replace it"},
-		"little reserve":          {flash(10, "warning", 0), Endurance, Low, "most of the reserve of mmcblk0 (eMMC) is used: have another one ready"},
-		"no reserve":              {flash(10, "urgent", 0), Endurance, Failing, "most of the reserve of mmcblk0 (eMMC) is used, and it may fail"},
+		"flash 80 % used":         {flash(80, "normal", 0), Endurance, Low, "80 % of the rated life of mmcblk0 (eMMC) is used: keep a replacement ready; to reduce wear, cairn writes log checkpoints"},
+		"flash 100 % used":        {flash(100, "normal", 0), Endurance, Failing, "100 % of the rated life of mmcblk0 (eMMC) is used, and the device may fail at any time: replace it"},
+		"little reserve":          {flash(10, "warning", 0), Endurance, Low, "mmcblk0 (eMMC) has used most of its spare blocks: keep a replacement ready"},
+		"no reserve":              {flash(10, "urgent", 0), Endurance, Failing, "mmcblk0 (eMMC) has used most of its spare blocks, and the device may fail"},
 		"flash for a year":        {flash(10, "", flashLeftLow), Endurance, Enough, ""},
-		"flash for less":          {flash(10, "", flashLeftLow-day), Endurance, Low, "may last 364 days if as much is written as of late"},
+		"flash for less":          {flash(10, "", flashLeftLow-day), Endurance, Low, "at the current write rate (days left: 364)"},
 		"low voltage":             {Machine{UnderVoltage: true}, Voltage, Failing, "use a stronger power supply"},
 	} {
 		found := c.machine.Judge()
@@ -137,8 +137,8 @@ func TestWrites(t *testing.T) {
 	for hour := range 48 {
 		w.Count(26*time.Hour+time.Duration(hour)*time.Hour, written+12*gb+uint64(hour)*gb)
 	}
-	if w.PerDay() != 24*gb || len(w.marks) != marksMax {
-		t.Errorf("%v a day, %d marks", w.PerDay(), len(w.marks))
+	if w.PerDay() != 24*gb || len(w.samples) != samplesMax {
+		t.Errorf("%v a day, %d marks", w.PerDay(), len(w.samples))
 	}
 	// A card that was plugged in anew counts from 0.
 	w.Count(100*time.Hour, gb)
@@ -150,7 +150,7 @@ func TestWrites(t *testing.T) {
 // Whoever writes next to nothing has a disk for ever, and no number overflows.
 func TestTheLongestLifeIsANumber(t *testing.T) {
 	w := &Writes{}
-	for hour := range marksMax {
+	for hour := range samplesMax {
 		w.Count(time.Duration(hour)*time.Hour, uint64(hour))
 	}
 	if left := w.Left(1<<62, 0); left < 100*365*day {

@@ -1,8 +1,8 @@
-// Package carry moves trees in and out of the ensemble: backups as files, and the data of Apache
-// ZooKeeper made into backups and backups into it. A backup (the format is znode's) is the one
-// thing that a tree is restored from; all else is turned into it first, so that what an import does
-// to a running ensemble is what a restore does.
+// Package carry imports and exports znode trees. It reads and writes backup files, and converts
+// between backups and Apache ZooKeeper's data files. A tree is only ever restored from a backup,
+// whose format package znode defines. Any other input is converted to a backup first, so an import
+// affects a running ensemble exactly as a restore does.
 //
-// Nothing here touches a running tree: the ensemble takes backups and restores them
-// (Ensemble.Backup, Ensemble.Restore). The package has no goroutine. Files are given as a vfs.FS.
+// The package never touches a live tree; Ensemble.Backup and Ensemble.Restore do that. It starts no
+// goroutine and accesses files through a vfs.FS.
 package carry

@@ -14,7 +14,7 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Reader reads a file from its begin.
+// Reader returns a reader for the whole file.
 func Reader(f vfs.File) (io.Reader, error) {
 	size, err := f.Size()
 	if err != nil {
@@ -23,7 +23,7 @@ func Reader(f vfs.File) (io.Reader, error) {
 	return io.NewSectionReader(f, 0, size), nil
 }
 
-// Write writes a backup as a stream.
+// Write writes a backup to w.
 func Write(w io.Writer, b *znode.Backup) error {
 	cut, err := b.Cut()
 	if err != nil {
@@ -33,20 +33,20 @@ func Write(w io.Writer, b *znode.Backup) error {
 	return cut.CopyTo(w, 64<<10)
 }
 
-// ErrUnknown is wrapped by Read's error for a stream that is neither a backup nor a snapshot of
-// ZooKeeper.
-var ErrUnknown = errors.New("neither a backup of cairn nor a snapshot of ZooKeeper")
+// ErrUnknown is wrapped by Read's error if the input is neither a backup nor a ZooKeeper snapshot.
+var ErrUnknown = errors.New("the file is neither a cairn backup nor a ZooKeeper snapshot")
 
-// Read reads a backup, or a snapshot of ZooKeeper, by what it begins with; the latter also packed
-// with gzip. The bound is on memory, in bytes, and 0 is none. A backup that is damaged, cut short
-// or no tree wraps znode.ErrSnapshot or zkdata.ErrDamaged, one beyond the bound znode.ErrTooLarge
-// or zkdata.ErrTooLarge.
+// Read reads a backup or a ZooKeeper snapshot, which may be gzip-compressed. It detects the format
+// from the first bytes. bytesMax limits the memory used; 0 means unlimited.
+//
+// The error wraps znode.ErrSnapshot or zkdata.ErrDamaged if the input is corrupt, truncated or not
+// a valid tree. It wraps znode.ErrTooLarge or zkdata.ErrTooLarge if the input exceeds bytesMax.
 func Read(r io.Reader, bytesMax int64) (*znode.Backup, Report, error) {
 	b := bufio.NewReader(r)
 	magic, _ := b.Peek(len(znode.BackupMagic))
 	switch {
 	case string(magic) == znode.BackupMagic:
-		backup, err := znode.ReadBackup(newTrunk(b), bytesMax)
+		backup, err := znode.ReadBackup(newBodyReader(b), bytesMax)
 		if err != nil {
 			return nil, Report{}, err
 		}
@@ -56,19 +56,19 @@ func Read(r io.Reader, bytesMax int64) (*znode.Backup, Report, error) {
 		}
 		report := Report{Zxid: backup.Zxid(), Nodes: backup.Nodes(), Ephemerals: backup.Ephemerals(), Own: own}
 		if len(own) > 0 {
-			report.Notes = append(report.Notes, "the ACLs, quotas and users that are in the file are restored only while a node runs: start it, and restore the file once more")
+			report.Notes = append(report.Notes, "the ACLs, quotas and users in this file can only be restored into a running node: start the node, then restore the file again")
 		}
 		return backup, report, nil
 	case bytes.HasPrefix(magic, []byte(zkdata.SnapshotMagic)):
 		return readSnapshot(b, bytesMax)
 	case bytes.HasPrefix(magic, []byte{0x1f, 0x8b}):
-		unpacked, err := gzip.NewReader(b)
+		decompressed, err := gzip.NewReader(b)
 		if err != nil {
 			return nil, Report{}, fmt.Errorf("%w: %w", zkdata.ErrDamaged, err)
 		}
-		return readSnapshot(unpacked, bytesMax)
+		return readSnapshot(decompressed, bytesMax)
 	}
-	return nil, Report{}, fmt.Errorf("%w: it begins with %q", ErrUnknown, magic)
+	return nil, Report{}, fmt.Errorf("%w: it starts with %q", ErrUnknown, magic)
 }
 
 func readSnapshot(r io.Reader, bytesMax int64) (*znode.Backup, Report, error) {
@@ -79,8 +79,8 @@ func readSnapshot(r io.Reader, bytesMax int64) (*znode.Backup, Report, error) {
 	return fromTree(t, Report{})
 }
 
-// Frames gives the payloads of a backup's frames, for Ensemble.Restore, from a stream that Read has
-// found whole.
+// Frames returns an iterator over the payloads of a backup's frames, for Ensemble.Restore. The
+// backup must already have been validated by Read.
 func Frames(r io.Reader) func() ([]byte, error) {
 	b := bufio.NewReaderSize(r, 256<<10)
 	began, ended := false, false
@@ -102,11 +102,11 @@ func Frames(r io.Reader) func() ([]byte, error) {
 		}
 		length := binary.LittleEndian.Uint32(head[:])
 		if length > znode.FrameMax {
-			return nil, fmt.Errorf("read a backup: a frame of %d bytes: %w", length, znode.ErrSnapshot)
+			return nil, fmt.Errorf("read a backup: frame of %d bytes: %w", length, znode.ErrSnapshot)
 		}
 		var payload bytes.Buffer
 		if _, err := io.CopyN(&payload, b, int64(length)); err != nil {
-			return nil, fmt.Errorf("read a backup: a frame of %d bytes: %w", length, err)
+			return nil, fmt.Errorf("read a backup: frame of %d bytes: %w", length, err)
 		}
 		ended = length > 0 && payload.Bytes()[0] == endRecord
 		return payload.Bytes(), nil

@@ -13,15 +13,15 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// Own is a znode below /cairn that is in a backup all the same: it is not the nodes' but the
-// users', who have made it in another way than with ZooKeeper. Kafka's ACLs are such, and those who
-// may log in.
+// Own is a znode under /cairn that is included in a backup although the rest of /cairn is not. It
+// holds configuration that operators created through other APIs, such as Kafka ACLs, quotas and
+// users.
 type Own struct {
 	Path string `json:"path"`
 	Data []byte `json:"data,omitempty"`
 }
 
-// Behind a backup comes nothing, or one more part with these, as FORMAT.md says.
+// The optional trailer that follows a backup and holds its Own znodes (see FORMAT.md).
 const (
 	ownMagic    = "cairnow1"
 	ownBytesMax = 64 << 20
@@ -29,8 +29,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// WriteOwn writes them behind a backup; nothing where there are none, so that older releases can
-// read the file.
+// WriteOwn writes the trailer after a backup. If own is empty it writes nothing, so that older
+// releases can read the file.
 func WriteOwn(w io.Writer, own []Own) error {
 	if len(own) == 0 {
 		return nil
@@ -40,7 +40,7 @@ func WriteOwn(w io.Writer, own []Own) error {
 		return fmt.Errorf("write a backup: %w", err)
 	}
 	if len(payload) > ownBytesMax {
-		return fmt.Errorf("write a backup: %d znodes of cairn's own take %d bytes, and may take %d", len(own), len(payload), ownBytesMax)
+		return fmt.Errorf("write a backup: the ACLs, quotas and users (%d znodes) take %d bytes; the maximum is %d", len(own), len(payload), ownBytesMax)
 	}
 	b := binary.LittleEndian.AppendUint32([]byte(ownMagic), uint32(len(payload)))
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(payload, castagnoli))
@@ -48,10 +48,10 @@ func WriteOwn(w io.Writer, own []Own) error {
 	return err
 }
 
-// readOwn reads them from where the backup has ended.
+// readOwn reads the optional trailer that follows a backup.
 func readOwn(r io.Reader) ([]Own, error) {
 	damaged := func(err error) ([]Own, error) {
-		return nil, fmt.Errorf("%w: what comes behind the znodes: %w", znode.ErrSnapshot, err)
+		return nil, fmt.Errorf("%w: invalid trailer after the znodes: %w", znode.ErrSnapshot, err)
 	}
 	var head [len(ownMagic) + 8]byte
 	if _, err := io.ReadFull(r, head[:]); err == io.EOF {
@@ -61,17 +61,17 @@ func readOwn(r io.Reader) ([]Own, error) {
 	}
 	length := binary.LittleEndian.Uint32(head[len(ownMagic):])
 	if string(head[:len(ownMagic)]) != ownMagic || length > ownBytesMax {
-		return damaged(fmt.Errorf("it begins with %q", head))
+		return damaged(fmt.Errorf("unexpected header %q", head))
 	}
 	var payload bytes.Buffer
 	if _, err := io.CopyN(&payload, r, int64(length)); err != nil {
 		return damaged(err)
 	}
 	if crc32.Checksum(payload.Bytes(), castagnoli) != binary.LittleEndian.Uint32(head[len(ownMagic)+4:]) {
-		return damaged(errors.New("wrong checksum"))
+		return damaged(errors.New("checksum mismatch"))
 	}
 	if n, err := r.Read(head[:1]); n != 0 || err != io.EOF {
-		return damaged(errors.New("more bytes"))
+		return damaged(errors.New("unexpected data at the end of the file"))
 	}
 	var own []Own
 	if err := json.Unmarshal(payload.Bytes(), &own); err != nil {
@@ -80,21 +80,23 @@ func readOwn(r io.Reader) ([]Own, error) {
 	return own, nil
 }
 
-// endRecord begins the payload of the last frame of a backup (znode/backup.go).
+// endRecord is the first payload byte of a backup's last frame (znode/backup.go).
 const endRecord = 7
 
-// trunk reads a backup to its end and leaves what comes behind it. What is no whole frame is passed
-// on as it is, for whoever reads it to refuse.
-type trunk struct {
+// bodyReader reads a backup up to the end of its last frame, and leaves the trailer unread. It
+// passes an incomplete frame through unchanged, for the parser to reject.
+type bodyReader struct {
 	r    *bufio.Reader
-	left int64 // bytes of the frame, its head included
+	left int64 // unread bytes of the current frame, including its header
 	last bool
 }
 
-func newTrunk(r *bufio.Reader) *trunk { return &trunk{r: r, left: int64(len(znode.BackupMagic))} }
+func newBodyReader(r *bufio.Reader) *bodyReader {
+	return &bodyReader{r: r, left: int64(len(znode.BackupMagic))}
+}
 
 // Read implements io.Reader.
-func (t *trunk) Read(p []byte) (int, error) {
+func (t *bodyReader) Read(p []byte) (int, error) {
 	if t.left == 0 {
 		if t.last {
 			return 0, io.EOF

@@ -16,38 +16,38 @@ import (
 	"cairn/platform/vfs"
 )
 
-// ErrNothing: there is no ZooKeeper data where it was looked for.
+// ErrNothing means that a directory contains no ZooKeeper data.
 var ErrNothing = errors.New("no ZooKeeper data")
 
-// Report says what was read and what was left out.
+// Report describes what was read and what was skipped.
 type Report struct {
-	// Snapshot is the file that was taken; empty for a stream. Logs were replayed onto it,
-	// Transactions of them.
+	// Snapshot is the name of the snapshot file that was used; it is empty for a stream. Logs and
+	// Transactions count the log files and transactions replayed onto it.
 	Snapshot     string
 	Logs         int
 	Transactions int
-	// Zxid of the last transaction.
+	// Zxid is the zxid of the last transaction.
 	Zxid  int64
 	Nodes int
-	// Ephemerals belong to sessions that live no more.
+	// Ephemerals counts the ephemeral znodes, which are skipped because their sessions are gone.
 	Ephemerals int64
-	// Sessions that the snapshot knew.
+	// Sessions counts the sessions in the snapshot.
 	Sessions int
-	// Reserved are nodes at and below /cairn, which is the boxes' own.
+	// Reserved counts the znodes skipped because they are at or under /cairn, which cairn reserves.
 	Reserved int
-	// Own are znodes below /cairn that users have made, and that go with the backup.
+	// Own holds the znodes from the backup's trailer.
 	Own []Own
-	// Notes are what a user should know besides, in sentences.
+	// Notes holds further remarks for the user.
 	Notes []string
 }
 
-// snapshotsTried is how many snapshots are looked at before it is given up, newest first.
+// snapshotsTried is the maximum number of snapshots to try, newest first.
 const snapshotsTried = 100
 
-// FromZooKeeper reads the data directory of a ZooKeeper that does not run: dir is its dataDir (or
-// the version-2 in it), logs its dataLogDir, or empty where that is the same. The newest snapshot
-// that is whole is taken and all logs are replayed onto it. Ephemerals, sessions, /zookeeper/config
-// and /cairn are left out.
+// FromZooKeeper reads the data of a stopped ZooKeeper server. dir is its dataDir, or the version-2
+// directory in it. logs is its dataLogDir, or empty if that is the same directory. The newest
+// intact snapshot is loaded, and the transaction logs are replayed onto it. Ephemeral znodes,
+// sessions, /zookeeper/config and /cairn are skipped.
 func FromZooKeeper(fs vfs.FS, dir, logs string, bytesMax int64) (*znode.Backup, Report, error) {
 	dir = versioned(fs, dir)
 	if logs == "" {
@@ -65,17 +65,17 @@ func FromZooKeeper(fs vfs.FS, dir, logs string, bytesMax int64) (*znode.Backup, 
 	}
 	switch {
 	case len(snapshots) == 0 && len(files) == 0:
-		return nil, Report{}, fmt.Errorf("%w in %s: give the dataDir of zoo.cfg, and the dataLogDir if it has one", ErrNothing, dir)
+		return nil, Report{}, fmt.Errorf("%w in %s: specify the dataDir from zoo.cfg, and the dataLogDir if one is set", ErrNothing, dir)
 	case len(snapshots) == 0:
-		return nil, Report{}, fmt.Errorf("%w in %s: there are logs and no snapshot, without which ZooKeeper itself does not start either; start it "+
-			"once with -Dzookeeper.snapshot.trust.empty=true so that it writes one", ErrNothing, dir)
+		return nil, Report{}, fmt.Errorf("%w in %s: found transaction logs but no snapshot, so ZooKeeper would not start either; start ZooKeeper "+
+			"once with -Dzookeeper.snapshot.trust.empty=true to write a snapshot", ErrNothing, dir)
 	}
 	var report Report
 	slices.Reverse(snapshots)
 	for _, s := range snapshots[:min(len(snapshots), snapshotsTried)] {
 		tree, err := openSnapshot(fs, dir, s, bytesMax)
-		if errors.Is(err, zkdata.ErrDamaged) || errors.Is(err, errPacked) {
-			report.Notes = append(report.Notes, fmt.Sprintf("%s was not taken: %v", s.name, err))
+		if errors.Is(err, zkdata.ErrDamaged) || errors.Is(err, errSnappy) {
+			report.Notes = append(report.Notes, fmt.Sprintf("skipped %s: %v", s.name, err))
 			continue
 		}
 		if err != nil {
@@ -87,10 +87,11 @@ func FromZooKeeper(fs vfs.FS, dir, logs string, bytesMax int64) (*znode.Backup, 
 		}
 		return fromTree(tree, report)
 	}
-	return nil, report, fmt.Errorf("no whole snapshot in %s: %s: %w", dir, strings.Join(report.Notes, "; "), zkdata.ErrDamaged)
+	return nil, report, fmt.Errorf("no intact snapshot in %s: %s: %w", dir, strings.Join(report.Notes, "; "), zkdata.ErrDamaged)
 }
 
-// versioned is the directory with the files: ZooKeeper makes version-2 in what it is given.
+// versioned returns the version-2 subdirectory in which ZooKeeper keeps its files, or dir itself if
+// it has no such subdirectory.
 func versioned(fs vfs.FS, dir string) string {
 	if in := path.Join(dir, "version-2"); path.Base(dir) != "version-2" {
 		if info, err := fs.Stat(in); err == nil && info.IsDir {
@@ -100,15 +101,15 @@ func versioned(fs vfs.FS, dir string) string {
 	return dir
 }
 
-// file is one whose name tells a zxid.
+// file is a snapshot or log file, with the zxid from its name.
 type file struct {
 	name string
 	zxid int64
 	size int64
 }
 
-// numbered lists the files prefix.<zxid in hex>, by their zxid; a second suffix says how a snapshot
-// is packed.
+// numbered lists the files named prefix.<zxid in hex>, sorted by zxid. A compressed snapshot has a
+// further suffix that names its compression.
 func numbered(fs vfs.FS, dir, prefix string) ([]file, error) {
 	infos, err := fs.List(dir)
 	if err != nil {
@@ -128,11 +129,11 @@ func numbered(fs vfs.FS, dir, prefix string) ([]file, error) {
 	return files, nil
 }
 
-var errPacked = errors.New("it is packed with snappy, which is not read here: start ZooKeeper once without -Dzookeeper.snapshot.compression.method=snappy, so that it writes a plain one")
+var errSnappy = errors.New("snappy-compressed snapshots are not supported: start ZooKeeper once without -Dzookeeper.snapshot.compression.method=snappy to write an uncompressed snapshot")
 
 func openSnapshot(fs vfs.FS, dir string, s file, bytesMax int64) (*zkdata.Tree, error) {
 	if strings.HasSuffix(s.name, ".snappy") {
-		return nil, errPacked
+		return nil, errSnappy
 	}
 	f, err := fs.Open(path.Join(dir, s.name), vfs.ReadOnly)
 	if err != nil {
@@ -148,7 +149,7 @@ func openSnapshot(fs vfs.FS, dir string, s file, bytesMax int64) (*zkdata.Tree, 
 			return nil, fmt.Errorf("%s: %w: %w", s.name, zkdata.ErrDamaged, err)
 		}
 	}
-	t, err := zkdata.ReadSnapshot(&unpacking{r}, bytesMax)
+	t, err := zkdata.ReadSnapshot(&gzipErrorReader{r}, bytesMax)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.name, err)
 	}
@@ -156,10 +157,10 @@ func openSnapshot(fs vfs.FS, dir string, s file, bytesMax int64) (*zkdata.Tree, 
 	return t, nil
 }
 
-// unpacking turns what gzip finds wrong into damage.
-type unpacking struct{ r io.Reader }
+// gzipErrorReader wraps gzip's header and checksum errors in zkdata.ErrDamaged.
+type gzipErrorReader struct{ r io.Reader }
 
-func (u *unpacking) Read(p []byte) (int, error) {
+func (u *gzipErrorReader) Read(p []byte) (int, error) {
 	n, err := u.r.Read(p)
 	if errors.Is(err, gzip.ErrChecksum) || errors.Is(err, gzip.ErrHeader) {
 		err = fmt.Errorf("%w: %w", zkdata.ErrDamaged, err)
@@ -167,7 +168,8 @@ func (u *unpacking) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// replay applies the logs: all that begin at from or later, and the last one before.
+// replay applies every log that starts at or after the zxid from, and the last log that starts
+// before it.
 func replay(fs vfs.FS, dir string, files []file, from int64, t *zkdata.Tree, report *Report) error {
 	first := 0
 	for i, f := range files {
@@ -179,13 +181,13 @@ func replay(fs vfs.FS, dir string, files []file, from int64, t *zkdata.Tree, rep
 		last := first+i == len(files)-1
 		end, err := replayFile(fs, dir, l, from, t)
 		if err != nil {
-			return fmt.Errorf("%s: %w; a ZooKeeper does not start from it either: its own TxnLogToolkit can cut the log there", l.name, err)
+			return fmt.Errorf("%s: %w; ZooKeeper would not start from this log either: truncate it there with ZooKeeper's TxnLogToolkit", l.name, err)
 		}
 		if end.Torn && end.Last == 0 && !last {
-			return fmt.Errorf("%s: %w: it has no whole head, and there are logs behind it", l.name, zkdata.ErrDamaged)
+			return fmt.Errorf("%s: %w: the header is incomplete, although later logs exist", l.name, zkdata.ErrDamaged)
 		}
 		if end.Torn {
-			report.Notes = append(report.Notes, l.name+" ends in the midst of a transaction, as a log does whose writer died; what came before it was taken")
+			report.Notes = append(report.Notes, l.name+" ends with an incomplete transaction, which is normal after a crash; the transactions before it were imported")
 		}
 		report.Logs++
 		report.Transactions += end.Replayed
@@ -206,14 +208,14 @@ func replayFile(fs vfs.FS, dir string, l file, from int64, t *zkdata.Tree) (zkda
 	return t.Replay(r, from)
 }
 
-// configPath says who the members of the other ensemble are, and nothing of this one.
+// configPath holds the membership of the source ensemble, which does not apply to this cluster.
 const configPath = "/zookeeper/config"
 
-// fromTree makes a backup of what a ZooKeeper had.
+// fromTree converts a ZooKeeper tree to a backup.
 func fromTree(t *zkdata.Tree, report Report) (*znode.Backup, Report, error) {
 	report.Zxid, report.Sessions = t.Zxid, t.Sessions
 	if t.Zxid < 0 || t.Zxid >= znode.BackupZxidMax {
-		return nil, report, fmt.Errorf("%w: its last zxid is %#x, and no ensemble counts so far", zkdata.ErrDamaged, uint64(t.Zxid))
+		return nil, report, fmt.Errorf("%w: the last zxid %#x is out of range", zkdata.ErrDamaged, uint64(t.Zxid))
 	}
 	b := znode.NewBackup(t.Zxid, 0)
 	for _, name := range t.Paths() {
@@ -249,11 +251,11 @@ func fromTree(t *zkdata.Tree, report Report) (*znode.Backup, Report, error) {
 	return b, report, nil
 }
 
-// SnapshotName is the name that a ZooKeeper looks for.
+// SnapshotName returns the file name that ZooKeeper expects for a snapshot at zxid.
 func SnapshotName(zxid int64) string { return "snapshot." + strconv.FormatInt(zxid, 16) }
 
-// WriteZooKeeper writes a backup as a snapshot that a ZooKeeper 3.8 or 3.9 starts from.
-// /zookeeper/config is as at birth: that ZooKeeper puts its own members there.
+// WriteZooKeeper writes a backup as a snapshot from which ZooKeeper 3.8 or 3.9 can start.
+// /zookeeper/config is written in its initial, empty state, for ZooKeeper to fill in.
 func WriteZooKeeper(w io.Writer, b *znode.Backup) error {
 	return zkdata.WriteSnapshot(w, b.Zxid(), func(visit func(string, *zkdata.Node) bool) {
 		b.Walk(func(n znode.Node) bool {

@@ -1,14 +1,14 @@
-// Package zkdata reads and writes the files of Apache ZooKeeper 3.8 and 3.9: snapshots (FileSnap)
-// and transaction logs (FileTxnLog), and replays the one onto the other as a ZooKeeper does that
-// starts (FileTxnSnapLog, DataTree.processTxn). It exists so that trees can move between a
-// ZooKeeper and this ensemble.
+// Package zkdata reads the snapshots (FileSnap) and transaction logs (FileTxnLog) of Apache
+// ZooKeeper 3.8 and 3.9, and writes snapshots. It replays logs onto a snapshot as ZooKeeper does at
+// startup (FileTxnSnapLog, DataTree.processTxn). This lets trees be migrated between ZooKeeper and
+// cairn.
 //
-// A snapshot of ZooKeeper is fuzzy: it was written while the tree went on, so that it may hold the
-// effects of transactions behind the zxid of its name. All transactions from there on are replayed,
-// and those that were in the snapshot already fail or repeat what is there; the rules of that are
-// ZooKeeper's, to the letter, because versions and zxids must come out the same.
+// A ZooKeeper snapshot is fuzzy: the tree kept changing while it was written, so it may contain the
+// effects of transactions later than the zxid in its file name. All transactions after that zxid
+// are replayed, and those already in the snapshot either fail or have no new effect. The package
+// follows ZooKeeper's replay rules exactly, because versions and zxids must come out the same.
 //
-// The package is pure: it reads streams that it is given, and bounds the memory that hostile ones
-// take. It has no goroutine, opens no file, and knows nothing of this ensemble's own tree (package
-// carry joins the two).
+// The package is pure. It reads the streams that it is given, and limits the memory that malicious
+// input can consume. It starts no goroutine, opens no file and knows nothing about cairn's own
+// tree; package carry converts between the two.
 package zkdata

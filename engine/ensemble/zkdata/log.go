@@ -11,26 +11,28 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// A transaction log is (FileTxnLog):
+// The format of a transaction log (FileTxnLog):
 //
 //	"ZKLG", version int, dbid long
 //	{Adler32 of the transaction as long, transaction as buffer, 'B'}
-//	zeros, which were preallocated
+//	preallocated zeros
 //
-// A transaction is a header (session long, cxid int, zxid long, time long, type int), a record by
-// its type, and since 3.6 a digest of the tree, which is not looked at. A length of 0, a last byte
-// that is not 'B', and the end of the file at any place end the log, as they do in ZooKeeper: so
-// ends a log whose writer died. A checksum that does not match is damage, and a ZooKeeper does not
-// start with it.
+// A transaction consists of a header (session long, cxid int, zxid long, time long, type int), a
+// record that depends on the type, and since 3.6 a digest of the tree, which this package ignores.
+//
+// As in ZooKeeper, the log ends at a length of 0, at a terminator other than 'B', or at the end of
+// the file, even within a transaction. A crash of the writer leaves such an end. A checksum
+// mismatch is corruption, and ZooKeeper refuses to start with it too.
 
 const logMagic = "ZKLG"
 
-// LogEnd says how a log ended.
+// LogEnd describes the result of replaying one log.
 type LogEnd struct {
-	// Replayed transactions, and the zxid of the last one in the file; 0 when there was none.
+	// Replayed is the number of transactions applied. Last is the zxid of the file's last
+	// transaction, or 0 if it has none.
 	Replayed int
 	Last     int64
-	// Torn: the file ends in the midst of a transaction, or of its own head.
+	// Torn reports that the file ends within a transaction or within the file header.
 	Torn bool
 }
 
@@ -49,22 +51,22 @@ type createTxn struct {
 	ttl            int64
 }
 
-// Replay applies the transactions of a log from the zxid from on. The error is ErrDamaged,
-// ErrTooLarge or the reader's own; the tree is of no use after one.
+// Replay applies a log's transactions, starting at the zxid from. An error wraps ErrDamaged,
+// ErrTooLarge or the reader's error, and leaves the tree unusable.
 func (t *Tree) Replay(r io.Reader, from int64) (LogEnd, error) {
 	s := newSource(r, t.left)
 	var end LogEnd
 	magic := string(s.fixed(4))
 	s.int32()
 	s.int64()
-	if errors.Is(s.err, ErrDamaged) { // it is cut short
+	if errors.Is(s.err, ErrDamaged) { // the file is truncated
 		return LogEnd{Torn: true}, nil
 	}
 	if s.err != nil {
 		return end, fmt.Errorf("transaction log: %w", s.err)
 	}
 	if magic != logMagic {
-		return end, fmt.Errorf("transaction log: %w: it begins with %q", ErrDamaged, magic)
+		return end, fmt.Errorf("transaction log: %w: unexpected magic %q", ErrDamaged, magic)
 	}
 	for {
 		at := s.at
@@ -86,7 +88,7 @@ func (t *Tree) Replay(r io.Reader, from int64) (LogEnd, error) {
 	}
 }
 
-// other is the source's error unless that is the end of the file.
+// other returns the source's error, or nil at the end of the log.
 func (s *source) other() error {
 	if s.err == nil || errors.Is(s.err, errEnd) {
 		return nil
@@ -94,26 +96,26 @@ func (s *source) other() error {
 	return fmt.Errorf("transaction log: %w", s.err)
 }
 
-var errEnd = errors.New("the end of the log")
+var errEnd = errors.New("end of log")
 
-// transaction reads one, or tells that there are no more.
+// transaction reads the next transaction. It returns false at the end of the log or on an error.
 func (s *source) transaction(end *LogEnd) ([]byte, bool) {
 	if _, err := s.r.Peek(1); err == io.EOF {
 		return nil, false
 	}
 	sum := s.int64()
 	length := s.int32()
-	if errors.Is(s.err, ErrDamaged) { // it is cut short
+	if errors.Is(s.err, ErrDamaged) { // the file is truncated
 		end.Torn, s.err = true, errEnd
 	}
 	if s.err != nil {
 		return nil, false
 	}
 	if length == 0 {
-		return nil, false // what was preallocated
+		return nil, false // the preallocated zeros
 	}
 	if length < 0 || length > bufferBytesMax {
-		s.fail("a transaction of %d bytes", length)
+		s.fail("invalid transaction length %d", length)
 		return nil, false
 	}
 	s.buf.Reset()
@@ -130,14 +132,14 @@ func (s *source) transaction(end *LogEnd) ([]byte, bool) {
 	}
 	b = b[:length]
 	if got := adler32.Checksum(b); uint64(sum) != uint64(got) {
-		s.fail("the checksum of a transaction is %08x, written %08x,", got, uint64(sum))
+		s.fail("transaction checksum mismatch (computed %08x, stored %08x)", got, uint64(sum))
 		return nil, false
 	}
 	return b, true
 }
 
-// apply decodes and applies one transaction. Older ones than from are decoded no further than their
-// header.
+// apply decodes and applies one transaction. If its zxid is less than from, only the header is
+// decoded.
 func (t *Tree) apply(b []byte, from int64) (header, error) {
 	r := jute.NewReader(b)
 	h := header{session: r.Int64()}
@@ -153,7 +155,7 @@ func (t *Tree) apply(b []byte, from int64) (header, error) {
 	return h, nil
 }
 
-// process is DataTree.processTxn, and what FileTxnSnapLog does beside it.
+// process mirrors DataTree.processTxn and the related steps in FileTxnSnapLog.
 func (t *Tree) process(r *jute.Reader, h *header) {
 	switch h.kind {
 	case jute.OpCreateSession:
@@ -168,12 +170,13 @@ func (t *Tree) process(r *jute.Reader, h *header) {
 		jute.OpDeleteContainer, jute.OpSetData, jute.OpSetACL:
 		t.single(r, h)
 	default:
-		r.Fail("a transaction of type %d", h.kind)
+		r.Fail("unknown transaction type %d", h.kind)
 	}
 }
 
-// closed reads what a closed session owned. A ZooKeeper before 3.6, or one that was told so, names
-// nothing; what stands there instead is at most a digest, which is no list of paths.
+// closed reads the ephemeral paths listed in a closeSession transaction. ZooKeeper omits the list
+// before 3.6, or if configured to. The record may then hold a digest instead, which does not parse
+// as a list of paths.
 func closed(r *jute.Reader) []string {
 	list := jute.NewReader(r.Rest())
 	named := list.Strings()
@@ -183,7 +186,7 @@ func closed(r *jute.Reader) []string {
 	return named
 }
 
-// single applies one change.
+// single applies one operation.
 func (t *Tree) single(r *jute.Reader, h *header) {
 	switch h.kind {
 	case jute.OpCreate, jute.OpCreate2, jute.OpCreateTTL, jute.OpCreateContainer:
@@ -211,14 +214,14 @@ func (t *Tree) single(r *jute.Reader, h *header) {
 	case jute.OpCheck:
 		_, _ = r.String(), r.Int32()
 	default:
-		r.Fail("an operation of type %d", h.kind)
+		r.Fail("unknown operation type %d", h.kind)
 	}
 }
 
-// validPath fails the reader for a path that no node can have.
+// validPath reports whether path is valid, and sets the reader's error if it is not.
 func validPath(r *jute.Reader, path string) bool {
 	if !wholePath(path) {
-		r.Fail("the path %.64q", path)
+		r.Fail("invalid path %.64q", path)
 		return false
 	}
 	return true
@@ -241,14 +244,14 @@ func readCreate(r *jute.Reader, kind jute.OpCode) createTxn {
 	default:
 		c.ephemeral = r.Bool()
 		c.parentCversion = -1
-		if r.Remaining() >= 4 { // ZooKeeper 3.3 wrote none
+		if r.Remaining() >= 4 { // ZooKeeper 3.3 did not write this field
 			c.parentCversion = r.Int32()
 		}
 	}
 	return c
 }
 
-// The owners that mark a container and a TTL (EphemeralType).
+// The ephemeralOwner values that mark container and TTL znodes (EphemeralType).
 const (
 	ownerContainer = math.MinInt64
 	ownerTTL       = -1 << 56
@@ -264,9 +267,9 @@ func (t *Tree) applyCreate(c *createTxn, h *header) {
 	case c.ephemeral:
 		owner = h.session
 	}
-	// A plain create that finds its node counts for the parent all the same: the node may have been
-	// of a session that is closed and was made again before the parent was written (processTxn says
-	// more).
+	// A plain create of an existing znode still updates the parent's cversion. The znode may have
+	// been deleted with its session and recreated while the fuzzy snapshot was being written. See
+	// the comment in DataTree.processTxn.
 	if exists := t.create(c, owner, h); exists && h.kind == jute.OpCreate {
 		if parent := t.nodes[parentOf(c.path)]; parent != nil {
 			t.moveParent(parent, c.parentCversion, h.zxid)
@@ -274,7 +277,7 @@ func (t *Tree) applyCreate(c *createTxn, h *header) {
 	}
 }
 
-// multi applies the operations of a multi, none of them if one is an error.
+// multi applies the operations of a multi, or none of them if any is an error.
 func (t *Tree) multi(r *jute.Reader, h *header) {
 	n := r.Count(8)
 	type op struct {
@@ -296,7 +299,7 @@ func (t *Tree) multi(r *jute.Reader, h *header) {
 		sub.kind = o.kind
 		t.single(record, &sub)
 		if err := record.Err(); err != nil {
-			r.Fail("an operation of a multi: %v", err)
+			r.Fail("invalid operation in a multi: %v", err)
 			return
 		}
 	}

@@ -11,19 +11,20 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// A snapshot is (SerializeUtils.serializeSnapshot, DataTree.serialize, all numbers big endian):
+// The format of a snapshot (SerializeUtils.serializeSnapshot, DataTree.serialize). Numbers are
+// big-endian.
 //
 //	"ZKSN", version int, dbid long
-//	sessions  count int, {id long, timeout int}
-//	ACLs      count int, {number long, list}
-//	nodes     {path ustring, data buffer, ACLs long, StatPersisted}, parents before children, the root's path is "";
-//	          the path "/" ends them
-//	seal      Adler32 of all that was before as long, ustring "/"
-//	3.6 on    zxid long, version int, digest long; seal
-//	3.9 on    last zxid long; seal
+//	sessions   count int, {id long, timeout int}
+//	ACLs       count int, {number long, list}
+//	znodes     {path ustring, data buffer, ACL number long, StatPersisted}, parents first;
+//	           the root's path is "", and the path "/" ends the list
+//	seal       Adler32 of all preceding bytes as long, ustring "/"
+//	since 3.6  zxid long, version int, digest long; seal
+//	since 3.9  last zxid long; seal
 //
-// The number -1 of ACLs is the open list. A seal is over everything before it, so that the last one
-// vouches for all.
+// ACL number -1 is the open ACL (world:anyone). Each seal covers everything before it, so checking
+// the last seal verifies the whole file.
 
 const (
 	snapshotMagic   = "ZKSN"
@@ -34,12 +35,13 @@ const (
 	tailBytesMax    = 256
 )
 
-// SnapshotMagic is what a snapshot begins with.
+// SnapshotMagic is the first four bytes of a snapshot.
 const SnapshotMagic = snapshotMagic
 
-// ReadSnapshot reads a snapshot, to the end of r. The zxid is that which is written at its end by
-// 3.9, or else the highest that a node has; a file's name knows better. What does not fit bytesMax
-// of memory, roughly, is ErrTooLarge; 0 is no bound.
+// ReadSnapshot reads a snapshot up to the end of r. The tree's Zxid is the one that ZooKeeper 3.9
+// writes at the end, or else the highest zxid of any znode. Prefer the zxid in the file's name if
+// there is one. A tree that needs more than roughly bytesMax of memory fails with ErrTooLarge; 0
+// means unlimited.
 func ReadSnapshot(r io.Reader, bytesMax int64) (*Tree, error) {
 	if bytesMax == 0 {
 		bytesMax = math.MaxInt64
@@ -47,9 +49,9 @@ func ReadSnapshot(r io.Reader, bytesMax int64) (*Tree, error) {
 	s := newSource(r, bytesMax)
 	t := &Tree{nodes: make(map[string]*Node), owned: make(map[int64]map[string]struct{})}
 	if magic := s.fixed(4); s.err == nil && string(magic) != snapshotMagic {
-		s.fail("it begins with %q", magic)
+		s.fail("unexpected magic %q", magic)
 	}
-	s.int32() // ZooKeeper looks neither at the version nor at the database's id
+	s.int32() // skip the version and the dbid, as ZooKeeper does
 	s.int64()
 	for n := s.int32(); n > 0 && s.err == nil; n-- {
 		s.int64()
@@ -94,21 +96,21 @@ func (t *Tree) readNodes(s *source, lists map[int64][]jute.ACL) {
 		switch {
 		case s.err != nil:
 		case !known:
-			s.fail("%q has ACLs that are not there", path)
+			s.fail("znode %q refers to an unknown ACL", path)
 		case t.nodes[path] != nil:
-			s.fail("%q comes twice", path)
+			s.fail("duplicate znode %q", path)
 		case path != "/" && (!wholePath(path) || t.nodes[parentOf(path)] == nil):
-			s.fail("%q has no parent", path)
+			s.fail("znode %q has no parent", path)
 		}
 		t.put(path, n)
 		t.Zxid = max(t.Zxid, n.Czxid, n.Mzxid, n.Pzxid)
 	}
 	if s.err == nil && t.nodes["/"] == nil {
-		s.fail("it has no root")
+		s.fail("missing root znode")
 	}
 }
 
-// readEnd reads the seals and what lies between them.
+// readEnd reads the rest of the file after the znodes, and verifies the last seal.
 func (t *Tree) readEnd(s *source) {
 	if s.err != nil {
 		return
@@ -120,12 +122,12 @@ func (t *Tree) readEnd(s *source) {
 	}
 	body := len(tail) - sealBytes
 	if body < 0 || len(tail) > tailBytesMax || string(tail[body+8:]) != "\x00\x00\x00\x01/" {
-		s.fail("no seal at the end: it is cut short, or more was written behind it")
+		s.fail("missing final checksum (the file is truncated or has trailing data)")
 		return
 	}
 	_, _ = s.sum.Write(tail[:body]) // never fails
 	if written := binary.BigEndian.Uint64(tail[body:]); written != uint64(s.sum.Sum32()) {
-		s.fail("the checksum is %08x, written %08x", s.sum.Sum32(), written)
+		s.fail("checksum mismatch (computed %08x, stored %08x)", s.sum.Sum32(), written)
 		return
 	}
 	if zxid := lastZxid(tail); zxid > 0 {
@@ -133,7 +135,8 @@ func (t *Tree) readEnd(s *source) {
 	}
 }
 
-// lastZxid is what 3.9 writes last, or 0.
+// lastZxid returns the zxid that ZooKeeper 3.9 writes at the end of a snapshot, or 0 if there is
+// none.
 func lastZxid(tail []byte) int64 {
 	switch len(tail) {
 	case sealBytes + 8 + sealBytes:
@@ -144,14 +147,15 @@ func lastZxid(tail []byte) int64 {
 	return 0
 }
 
-// WriteSnapshot writes a snapshot that a ZooKeeper 3.8 or 3.9 starts from when it lies in its
-// directory under the name snapshot.<zxid in hex>. nodes calls visit for every node, parents first,
-// the root (path "/") before all, and stops where that returns false; it is called twice. No
-// session is written.
+// WriteSnapshot writes a snapshot without sessions. ZooKeeper 3.8 or 3.9 can start from it if it is
+// placed in the data directory as snapshot.<zxid in hex>.
+//
+// nodes is called twice. It must call visit for every znode, parents first and starting with the
+// root (path "/"), and must stop when visit returns false.
 func WriteSnapshot(w io.Writer, zxid int64, nodes func(visit func(path string, n *Node) bool)) error {
-	d := &drain{w: w, sum: newSource(nil, 0).sum}
+	d := &checksumWriter{w: w, sum: newSource(nil, 0).sum}
 	d.b = append(d.b, snapshotMagic...)
-	d.b = jute.AppendInt64(jute.AppendInt32(d.b, snapshotVersion), -1) // FileTxnSnapLog gives its files this id
+	d.b = jute.AppendInt64(jute.AppendInt32(d.b, snapshotVersion), -1) // the dbid that FileTxnSnapLog writes
 	d.b = jute.AppendInt32(d.b, 0)
 	numbers, lists := numberACLs(nodes)
 	d.b = jute.AppendInt32(d.b, int32(len(lists)))
@@ -162,7 +166,7 @@ func WriteSnapshot(w io.Writer, zxid int64, nodes func(visit func(path string, n
 	first := true
 	nodes(func(path string, n *Node) bool {
 		if first != (path == "/") {
-			d.err = errors.New("the root comes first and once")
+			d.err = errors.New("the root znode must come first, and only once")
 		}
 		first = false
 		d.b = jute.AppendString(d.b, strings.TrimSuffix(path, "/"))
@@ -180,7 +184,8 @@ func WriteSnapshot(w io.Writer, zxid int64, nodes func(visit func(path string, n
 	})
 	d.b = jute.AppendString(d.b, "/")
 	d.seal()
-	d.b = jute.AppendInt64(jute.AppendInt32(jute.AppendInt64(d.b, 0), 2), 0) // no digest: ZooKeeper compares none then
+	// an empty digest, which ZooKeeper does not verify
+	d.b = jute.AppendInt64(jute.AppendInt32(jute.AppendInt64(d.b, 0), 2), 0)
 	d.seal()
 	d.b = jute.AppendInt64(d.b, zxid)
 	d.seal()
@@ -190,10 +195,10 @@ func WriteSnapshot(w io.Writer, zxid int64, nodes func(visit func(path string, n
 	return nil
 }
 
-// aclKey tells lists apart.
+// aclKey returns a map key for an ACL list.
 func aclKey(list []jute.ACL) string { return string(jute.AppendACLs(nil, list)) }
 
-// numberACLs gives each list that is not the open one a number.
+// numberACLs assigns a number to each distinct ACL list other than the open ACL.
 func numberACLs(nodes func(visit func(path string, n *Node) bool)) (map[string]int64, [][]jute.ACL) {
 	numbers := map[string]int64{aclKey(jute.OpenACL()): openACLs}
 	var lists [][]jute.ACL
@@ -208,16 +213,16 @@ func numberACLs(nodes func(visit func(path string, n *Node) bool)) (map[string]i
 	return numbers, lists
 }
 
-// drain writes what is gathered in b, with its checksum.
-type drain struct {
+// checksumWriter writes the bytes buffered in b and keeps a running checksum of them.
+type checksumWriter struct {
 	w   io.Writer
 	b   []byte
 	sum rollingSum
 	err error
 }
 
-// flush writes when at least so many bytes are gathered.
-func (d *drain) flush(least int) {
+// flush writes the buffer if it holds at least the given number of bytes.
+func (d *checksumWriter) flush(least int) {
 	if len(d.b) < least || d.err != nil {
 		return
 	}
@@ -226,8 +231,8 @@ func (d *drain) flush(least int) {
 	d.b = d.b[:0]
 }
 
-// seal is SnapStream.sealStream.
-func (d *drain) seal() {
+// seal writes the checksum, as SnapStream.sealStream does.
+func (d *checksumWriter) seal() {
 	d.flush(0)
 	d.b = jute.AppendString(jute.AppendInt64(d.b, int64(d.sum.Sum32())), "/")
 	d.flush(0)

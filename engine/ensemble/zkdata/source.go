@@ -12,28 +12,28 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// ErrDamaged is wrapped by every error that says that a file is not what a ZooKeeper wrote.
-var ErrDamaged = errors.New("damaged ZooKeeper data")
+// ErrDamaged is wrapped by every error about a corrupt or malformed file.
+var ErrDamaged = errors.New("corrupt ZooKeeper data")
 
-// ErrTooLarge is wrapped by the error for a file that takes more memory than the caller allows.
+// ErrTooLarge is wrapped by the error for a file that needs more memory than the caller allows.
 var ErrTooLarge = errors.New("ZooKeeper data too large")
 
-// bufferBytesMax is the longest string or buffer that is read: far more than any jute.maxbuffer
-// that people set.
+// bufferBytesMax is the maximum length of a string or buffer. It is far above any jute.maxbuffer
+// used in practice.
 const bufferBytesMax = 256 << 20
 
-// source reads jute from a stream, with its checksum. Its error is sticky. No length is believed
-// before the bytes that it speaks of are there.
+// source decodes jute from a stream and keeps a running checksum. Its error is sticky. It allocates
+// as bytes arrive, so a false length cannot force a large allocation.
 type source struct {
 	r    *bufio.Reader
 	at   int64
 	sum  rollingSum
-	left int64 // bytes that may still be kept
+	left int64 // remaining memory budget, in bytes
 	err  error
 	buf  bytes.Buffer
 }
 
-// rollingSum is Adler32, as java.util.zip.Adler32 has it.
+// rollingSum is a running Adler-32 checksum, the same as java.util.zip.Adler32.
 type rollingSum interface {
 	io.Writer
 	Sum32() uint32
@@ -49,17 +49,17 @@ func (s *source) fail(format string, args ...any) {
 	}
 }
 
-// spend takes from what may be kept.
+// spend charges n bytes to the memory budget.
 func (s *source) spend(n int64) {
 	if s.left -= n; s.left < 0 && s.err == nil {
-		s.err = fmt.Errorf("%w: more than is allowed at byte %d", ErrTooLarge, s.at)
+		s.err = fmt.Errorf("%w: memory limit exceeded at byte %d", ErrTooLarge, s.at)
 	}
 }
 
-// fixed reads n bytes, at most 16, borrowed until the next call.
+// fixed reads n bytes, at most 16. The result is valid until the next call.
 func (s *source) fixed(n int) []byte {
-	var room [16]byte
-	b := room[:n]
+	var scratch [16]byte
+	b := scratch[:n]
 	if s.err != nil {
 		return b
 	}
@@ -76,7 +76,7 @@ func (s *source) fixed(n int) []byte {
 
 func (s *source) cut(err error) {
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
-		s.fail("it is cut short")
+		s.fail("unexpected end of file")
 	} else if s.err == nil {
 		s.err = fmt.Errorf("read byte %d: %w", s.at, err)
 	}
@@ -85,14 +85,14 @@ func (s *source) cut(err error) {
 func (s *source) int32() int32 { return int32(binary.BigEndian.Uint32(s.fixed(4))) }
 func (s *source) int64() int64 { return int64(binary.BigEndian.Uint64(s.fixed(8))) }
 
-// buffer reads a buffer into a copy; nil is null.
+// buffer reads a buffer into a new slice. It returns nil for a null buffer.
 func (s *source) buffer() []byte {
 	n := s.int32()
 	if s.err != nil || n == -1 {
 		return nil
 	}
 	if n < 0 || n > bufferBytesMax {
-		s.fail("a length of %d", n)
+		s.fail("invalid length %d", n)
 		return nil
 	}
 	s.spend(int64(n))
@@ -112,18 +112,18 @@ func (s *source) buffer() []byte {
 	}
 	_, _ = s.sum.Write(b) // never fails
 	if s.buf.Cap() > 1<<20 {
-		s.buf = bytes.Buffer{} // a rare long one is not kept
+		s.buf = bytes.Buffer{} // do not retain a large buffer
 	}
 	return b
 }
 
 func (s *source) string() string { return string(s.buffer()) }
 
-// acls reads a list, element by element.
+// acls reads an ACL list one element at a time.
 func (s *source) acls() []jute.ACL {
 	n := s.int32()
 	if n < 0 {
-		s.fail("a list of %d ACLs", n)
+		s.fail("invalid ACL count %d", n)
 	}
 	var acls []jute.ACL
 	for ; n > 0 && s.err == nil; n-- {
@@ -133,7 +133,7 @@ func (s *source) acls() []jute.ACL {
 	return acls
 }
 
-// What the memory of an element is, besides its bytes.
+// The estimated memory overhead of a znode and of an ACL entry, excluding their contents.
 const (
 	nodeBytes = 256
 	aclBytes  = 64

@@ -9,29 +9,29 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// Node is one node as a ZooKeeper stores it. Data and ACL are not changed once they are there.
+// Node is a znode as ZooKeeper stores it. The contents of Data and ACL are never modified in place.
 type Node struct {
-	Data []byte // nil is null
+	Data []byte // nil means null
 	ACL  []jute.ACL
-	// Owner is ephemeralOwner: 0, a session, or what marks a container or a TTL.
+	// Owner is the ephemeralOwner: 0, a session id, or the marker of a container or TTL znode.
 	Owner                       int64
 	Czxid, Mzxid, Pzxid         int64
 	Ctime, Mtime                int64
 	Version, Cversion, Aversion int32
 }
 
-// Tree is a ZooKeeper's tree while its files are read. The root's path is "/".
+// Tree is a ZooKeeper tree that is being loaded from files. The root's path is "/".
 type Tree struct {
 	nodes map[string]*Node
-	owned map[int64]map[string]struct{} // by a session
-	left  int64                         // bytes that may still be kept
-	// Zxid of the last transaction that was read.
+	owned map[int64]map[string]struct{} // paths by owning session
+	left  int64                         // remaining memory budget, in bytes
+	// Zxid is the zxid of the last transaction read.
 	Zxid int64
-	// Sessions that were open in the snapshot.
+	// Sessions is the number of open sessions in the snapshot.
 	Sessions int
 }
 
-// Paths gives the paths of all nodes whose ancestors are there, parents before their children.
+// Paths returns the paths of all znodes whose ancestors exist, parents before children.
 func (t *Tree) Paths() []string {
 	paths := slices.Sorted(maps.Keys(t.nodes))
 	whole := make(map[string]bool, len(paths))
@@ -41,13 +41,13 @@ func (t *Tree) Paths() []string {
 	})
 }
 
-// Node at a path, or nil.
+// Node returns the znode at path, or nil.
 func (t *Tree) Node(path string) *Node { return t.nodes[path] }
 
-// parentOf is the path of the parent; that of the root's children is the root's.
+// parentOf returns the path of the parent znode.
 func parentOf(path string) string { return path[:max(strings.LastIndexByte(path, '/'), 1)] }
 
-// put adds a node that is not there.
+// put adds a new znode.
 func (t *Tree) put(path string, n *Node) {
 	t.nodes[path] = n
 	if n.Owner != 0 {
@@ -60,8 +60,8 @@ func (t *Tree) put(path string, n *Node) {
 	}
 }
 
-// create is DataTree.createNode, for a tree that may know already what comes. A transaction that
-// failed in ZooKeeper's eyes (no parent; the node is there) has the effects that it has there.
+// create mirrors DataTree.createNode for a fuzzy snapshot, which may already contain the znode. If
+// the parent is missing or the znode exists, it has the same side effects as in ZooKeeper.
 func (t *Tree) create(c *createTxn, owner int64, h *header) (exists bool) {
 	parent := t.nodes[parentOf(c.path)]
 	if parent == nil {
@@ -78,8 +78,9 @@ func (t *Tree) create(c *createTxn, owner int64, h *header) (exists bool) {
 	return false
 }
 
-// moveParent counts a creation, unless the snapshot has counted it, or a later one, already. A
-// transaction of an old ZooKeeper does not tell the count.
+// moveParent updates the parent's cversion and pzxid for a creation, unless the snapshot already
+// reflects this or a later creation. Transactions from old ZooKeeper versions have no cversion
+// (-1).
 func (t *Tree) moveParent(parent *Node, cversion int32, zxid int64) {
 	if cversion == -1 && parent.Cversion < math.MaxInt32 {
 		cversion = parent.Cversion + 1
@@ -89,7 +90,8 @@ func (t *Tree) moveParent(parent *Node, cversion int32, zxid int64) {
 	}
 }
 
-// delete is DataTree.deleteNode. The parent's pzxid moves also where the node is gone already.
+// delete mirrors DataTree.deleteNode. The parent's pzxid advances even if the znode is already
+// gone.
 func (t *Tree) delete(path string, zxid int64) {
 	parent := t.nodes[parentOf(path)]
 	if parent == nil || path == "/" {
@@ -109,21 +111,21 @@ func (t *Tree) delete(path string, zxid int64) {
 	}
 }
 
-// closeSession is DataTree.killSession: what the transaction names goes, and what else the session
-// owns.
+// closeSession mirrors DataTree.killSession. It deletes the paths that the transaction lists and
+// any other znodes that the session owns.
 func (t *Tree) closeSession(session int64, named []string, zxid int64) {
 	owned := maps.Clone(t.owned[session])
 	for _, path := range named {
 		t.delete(path, zxid)
 		delete(owned, path)
 	}
-	for path := range owned { // at one zxid: the order does not matter
+	for path := range owned { // all share one zxid, so the order does not matter
 		t.delete(path, zxid)
 	}
 }
 
-// wholePath tells whether a path is one that a node below the root can have: without it the tree
-// would come apart.
+// wholePath reports whether path is a well-formed path below the root. A malformed path would break
+// the tree's parent links.
 func wholePath(path string) bool {
 	return len(path) > 1 && path[0] == '/' && path[len(path)-1] != '/' && !strings.Contains(path, "//")
 }

@@ -1,0 +1,25 @@
+package strain
+
+// recoverySamples is how many consecutive samples must be below the current level before the level
+// drops. Without it, a fluctuating temperature would write a log line every minute.
+const recoverySamples = 5
+
+// Nerve applies hysteresis to the pressure level of one resource. The zero value means no pressure.
+type Nerve struct {
+	Level      Level
+	lowSamples int // consecutive samples below Level
+}
+
+// Feel records a sample and reports whether Level has changed. The level rises immediately, but
+// drops only after recoverySamples lower samples.
+func (n *Nerve) Feel(found Level) (changed bool) {
+	if found < n.Level {
+		if n.lowSamples++; n.lowSamples < recoverySamples {
+			return false
+		}
+	}
+	n.lowSamples = 0
+	changed = found != n.Level
+	n.Level = found
+	return changed
+}
