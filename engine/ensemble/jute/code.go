@@ -2,8 +2,8 @@ package jute
 
 import "strconv"
 
-// Code is an error code of the protocol (KeeperException.Code). It is an error value; OK is 0 and
-// must be tested with ==, not as a nil error.
+// Code is a protocol error code (KeeperException.Code). It implements error, but OK is not a nil
+// error: test for success with == OK.
 type Code int32
 
 // The error codes of ZooKeeper 3.9.
@@ -57,7 +57,7 @@ var codeNames = map[Code]string{
 	QuotaExceeded:                "Quota has exceeded", ThrottledOp: "Op throttled due to high load",
 }
 
-// String is ZooKeeper's message for the code, or its number.
+// String returns ZooKeeper's message for the code, or its number if the code is unknown.
 func (c Code) String() string {
 	if s, ok := codeNames[c]; ok {
 		return s
@@ -65,5 +65,5 @@ func (c Code) String() string {
 	return "error " + strconv.Itoa(int(c))
 }
 
-// Error is String, so that a code can be wrapped.
+// Error returns the same text as String, so that a Code can be wrapped as an error.
 func (c Code) Error() string { return c.String() }

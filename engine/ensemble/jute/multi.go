@@ -1,24 +1,24 @@
 package jute
 
-// Op is one operation as a request or as a part of a multi: the union of the request records of the
-// write ops (and, in a multiRead, of getData and getChildren, whose watch flag ZooKeeper does not
-// look at there).
+// Op is one operation, either a request of its own or part of a multi. Its fields are the union of
+// the request records of all writes. In a multiRead it can also be a getData or getChildren, whose
+// watch flag ZooKeeper ignores there.
 type Op struct {
 	Type OpCode
-	// Version is what delete, setData, setACL and check expect; -1 is any.
+	// Version is the expected version for delete, setData, setACL and check; -1 matches any.
 	Version int32
-	// Flags is the create mode of the creates.
+	// Flags is the CreateMode of a create.
 	Flags int32
 	Path  string
-	// Data of create and setData; nil is null. Borrowed from the frame when decoded.
+	// Data is the payload of create and setData; nil means null. After decoding, it points into the
+	// frame.
 	Data []byte
 	ACL  []ACL
-	// TTL in milliseconds, of createTTL alone.
+	// TTL is the time to live of a createTTL, in milliseconds.
 	TTL int64
 }
 
-// ReadBody decodes the request record that belongs to o.Type. It fails for a type that has none
-// here.
+// ReadBody decodes the request record for o.Type. It fails for a type that Op cannot represent.
 func (o *Op) ReadBody(r *Reader) {
 	switch o.Type {
 	case OpCreate, OpCreate2, OpCreateContainer, OpCreateTTL:
@@ -42,7 +42,7 @@ func (o *Op) ReadBody(r *Reader) {
 	}
 }
 
-// AppendBody encodes the request record that belongs to o.Type.
+// AppendBody encodes the request record for o.Type.
 func (o *Op) AppendBody(dst []byte) []byte {
 	dst = AppendString(dst, o.Path)
 	switch o.Type {
@@ -63,7 +63,8 @@ func (o *Op) AppendBody(dst []byte) []byte {
 	return dst
 }
 
-// MultiHeader precedes every part of a multi, both ways, and ends it with {-1, true, -1}.
+// MultiHeader precedes each operation of a multi request and each result of a multi response. The
+// header {-1, true, -1} ends the list.
 type MultiHeader struct {
 	Type OpCode
 	Done bool
@@ -80,7 +81,8 @@ func (h *MultiHeader) Read(r *Reader) {
 	h.Type, h.Done, h.Err = OpCode(r.Int32()), r.Bool(), r.Int32()
 }
 
-// multiKind tells the two kinds of multi apart, which do not mix (Op.OpKind).
+// multiKind returns the kind of request that may contain o: OpMulti, OpMultiRead, or OpError for
+// neither (Op.OpKind).
 func multiKind(o OpCode) OpCode {
 	switch o {
 	case OpCreate, OpCreate2, OpCreateTTL, OpCreateContainer, OpDelete, OpSetData, OpCheck:
@@ -91,10 +93,10 @@ func multiKind(o OpCode) OpCode {
 	return OpError
 }
 
-// ReadMulti decodes the body of a multi (kind OpMulti: create, create2, createTTL, createContainer,
-// delete, setData, check) or of a multiRead (kind OpMultiRead: getData, getChildren). What is
-// neither, or mixes them, or has more than opsMax operations, is malformed: the server answers
-// MarshallingError (MultiOperationRecord.deserialize).
+// ReadMulti decodes the body of a multi or multiRead, depending on kind. A multi may contain
+// create, create2, createTTL, createContainer, delete, setData and check. A multiRead may contain
+// getData and getChildren. Any other operation, or more than opsMax operations, is a decoding
+// error, to which the server responds with MarshallingError (MultiOperationRecord.deserialize).
 func ReadMulti(r *Reader, kind OpCode, opsMax int) []Op {
 	scan := *r
 	count := 0
@@ -104,7 +106,7 @@ func ReadMulti(r *Reader, kind OpCode, opsMax int) []Op {
 			break
 		}
 		if count == opsMax {
-			scan.Fail("more than %d operations in one multi", opsMax)
+			scan.Fail("multi exceeds the limit of %d operations", opsMax)
 			break
 		}
 	}
@@ -121,8 +123,8 @@ func ReadMulti(r *Reader, kind OpCode, opsMax int) []Op {
 	return ops
 }
 
-// readPart reads one operation of a multi. It returns false at the end and after an error. To
-// count, it skips what would have to be allocated.
+// readPart reads one operation of a multi. It returns false at the end of the list or on an error.
+// With skip, it skips the body without allocating, which ReadMulti uses to count the operations.
 func readPart(r *Reader, kind OpCode, op *Op, skip bool) bool {
 	var h MultiHeader
 	h.Read(r)
@@ -130,7 +132,7 @@ func readPart(r *Reader, kind OpCode, op *Op, skip bool) bool {
 		return false
 	}
 	if multiKind(h.Type) != kind {
-		r.Fail("op %v in a %v", h.Type, kind)
+		r.Fail("op %v is not allowed in a %v", h.Type, kind)
 		return false
 	}
 	op.Type = h.Type
@@ -142,7 +144,7 @@ func readPart(r *Reader, kind OpCode, op *Op, skip bool) bool {
 	return r.err == nil
 }
 
-// skipBody passes over a request record without allocating.
+// skipBody skips a request record without allocating.
 func skipBody(r *Reader, op OpCode) {
 	r.Buffer()
 	switch op {
@@ -176,14 +178,14 @@ func AppendMulti(dst []byte, ops []Op) []byte {
 	return AppendMultiEnd(dst)
 }
 
-// AppendMultiEnd encodes the header that ends a multi, both ways.
+// AppendMultiEnd encodes the header that ends a multi request or response.
 func AppendMultiEnd(dst []byte) []byte {
 	h := MultiHeader{Type: OpError, Done: true, Err: -1}
 	return h.Append(dst)
 }
 
-// OpResult is one part of the answer to a multi or multiRead (OpResult.java). An error has Type
-// OpError.
+// OpResult is one result in the response to a multi or multiRead (OpResult.java). A failed
+// operation has Type OpError.
 type OpResult struct {
 	Type     OpCode
 	Err      Code
@@ -193,7 +195,8 @@ type OpResult struct {
 	Children []string
 }
 
-// Append encodes the part. All creates with a Stat are reported as create2, as ZooKeeper does.
+// Append encodes the result. As in ZooKeeper, createTTL and createContainer are reported as
+// create2.
 func (p *OpResult) Append(dst []byte) []byte {
 	t := p.Type
 	if t == OpCreateTTL || t == OpCreateContainer {
@@ -218,7 +221,7 @@ func (p *OpResult) Append(dst []byte) []byte {
 	return dst
 }
 
-// ReadMultiResponse decodes the body of the answer to a multi or multiRead.
+// ReadMultiResponse decodes the body of the response to a multi or multiRead.
 func ReadMultiResponse(r *Reader, opsMax int) []OpResult {
 	var results []OpResult
 	for {
@@ -228,7 +231,7 @@ func ReadMultiResponse(r *Reader, opsMax int) []OpResult {
 			return results
 		}
 		if len(results) == opsMax {
-			r.Fail("more than %d results in one multi", opsMax)
+			r.Fail("multi response exceeds the limit of %d results", opsMax)
 			return nil
 		}
 		p := OpResult{Type: h.Type, Err: Code(h.Err)}
@@ -249,7 +252,7 @@ func ReadMultiResponse(r *Reader, opsMax int) []OpResult {
 			p.Err = Code(r.Int32())
 		case OpDelete, OpCheck:
 		default:
-			r.Fail("result of op %v in a multi", h.Type)
+			r.Fail("unexpected result of op %v in a multi response", h.Type)
 		}
 		results = append(results, p)
 	}

@@ -2,7 +2,7 @@ package jute
 
 import "strconv"
 
-// OpCode says what a request is (ZooDefs.OpCode).
+// OpCode is the type of a request (ZooDefs.OpCode).
 type OpCode int32
 
 // The op codes of ZooKeeper 3.9.
@@ -42,7 +42,7 @@ const (
 	OpError                OpCode = -1
 )
 
-// Special xids of headers (ClientCnxn).
+// The reserved xids (ClientCnxn).
 const (
 	XidNotification int32 = -1
 	XidPing         int32 = -2
@@ -62,7 +62,8 @@ var opNames = map[OpCode]string{
 	OpError: "error",
 }
 
-// String is ZooKeeper's name of the op (Request.op2String), or its number.
+// String returns ZooKeeper's name for the opcode (Request.op2String), or its number if it is
+// unknown.
 func (o OpCode) String() string {
 	if s, ok := opNames[o]; ok {
 		return s
@@ -70,16 +71,16 @@ func (o OpCode) String() string {
 	return "unknown " + strconv.Itoa(int(o))
 }
 
-// Known tells whether a server of 3.9 knows the op at all; to any other it answers Unimplemented
-// and closes.
+// Known reports whether ZooKeeper 3.9 defines the opcode. A server responds to any other opcode
+// with Unimplemented and closes the connection.
 func (o OpCode) Known() bool { _, ok := opNames[o]; return ok }
 
-// IsCreate tells whether the op is one of the four kinds of create.
+// IsCreate reports whether the op is one of the four create variants.
 func (o OpCode) IsCreate() bool {
 	return o == OpCreate || o == OpCreate2 || o == OpCreateContainer || o == OpCreateTTL
 }
 
-// IsWrite tells whether the op changes the tree or the sessions, and so must be agreed on by the
+// IsWrite reports whether the op changes the tree or the sessions, and so must be committed by the
 // ensemble.
 func (o OpCode) IsWrite() bool {
 	switch o {

@@ -2,11 +2,15 @@ package jute
 
 import "strings"
 
-// ValidPath tells whether a path may be written to (PathUtils.validatePath): it starts with a
-// slash, does not end with one unless it is the root, has no empty, "." or ".." component, and none
-// of the characters that ZooKeeper refuses (control characters, surrogates and private use, U+FFF0
-// to U+FFFF; what is not UTF-8 reads as U+FFFD, which is one of these, and what lies beyond U+FFFF
-// is a surrogate pair in Java). Reads are not validated: they find no node.
+// ValidPath reports whether a path is valid for a write (PathUtils.validatePath). Reads are not
+// validated, because they simply find no znode. A valid path:
+//
+//   - starts with a slash, and does not end with one unless it is the root;
+//   - has no empty, "." or ".." component;
+//   - has no control characters, surrogates, private-use characters or U+FFF0 to U+FFFF.
+//
+// The last rule also excludes invalid UTF-8, which decodes to U+FFFD, and characters beyond U+FFFF,
+// which are surrogate pairs in Java.
 func ValidPath(path string) bool {
 	if path == "" || path[0] != '/' {
 		return false
@@ -17,7 +21,7 @@ func ValidPath(path string) bool {
 	if path[len(path)-1] == '/' {
 		return false
 	}
-	start := 1 // of the present component
+	start := 1 // start of the current component
 	for i, c := range path {
 		if i == 0 {
 			continue
@@ -35,11 +39,11 @@ func ValidPath(path string) bool {
 	return !relative(path[start:])
 }
 
-// relative tells whether a component is one that a path may not have.
+// relative reports whether a path component is empty, "." or "..".
 func relative(component string) bool { return component == "" || component == "." || component == ".." }
 
-// SplitPath cuts a path at its last slash; the parent of a child of the root is "" (an alias of
-// "/"). ok is false when there is no slash, which no path of a node lacks.
+// SplitPath splits a path at its last slash. For a child of the root, parent is "", which is an
+// alias of "/". ok is false if the path has no slash and so cannot name a znode.
 func SplitPath(path string) (parent, name string, ok bool) {
 	i := strings.LastIndexByte(path, '/')
 	if i < 0 {

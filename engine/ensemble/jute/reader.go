@@ -6,23 +6,22 @@ import (
 	"fmt"
 )
 
-// ErrMalformed is wrapped by every decoding error: the bytes are not the record that they were read
-// as.
+// ErrMalformed is wrapped by every decoding error.
 var ErrMalformed = errors.New("malformed jute")
 
-// Frame length rules of BinaryInputArchive and NIOServerCnxn.
+// Limits on frames (BinaryInputArchive, NIOServerCnxn).
 const (
-	// MaxBufferDefault is ZooKeeper's default of jute.maxbuffer: the largest packet, in bytes
-	// without its length.
+	// MaxBufferDefault is ZooKeeper's default for jute.maxbuffer: the maximum packet size in bytes,
+	// excluding the length prefix.
 	MaxBufferDefault = 0xfffff
-	// MultiOpsMax bounds the operations of one multi. ZooKeeper has no such bound besides the
-	// frame's length; the bound keeps a frame of tiny operations from growing to many times its
-	// size in memory.
+	// MultiOpsMax is the maximum number of operations in one multi. ZooKeeper limits only the
+	// frame's size. This limit keeps a frame of tiny operations from taking many times its size in
+	// memory.
 	MultiOpsMax = 1 << 15
 )
 
-// CheckFrame tells whether a packet may have this length: ZooKeeper closes the connection, without
-// an answer, when it is negative or above jute.maxbuffer.
+// CheckFrame returns an error if a packet's length is negative or above jute.maxbuffer. ZooKeeper
+// closes the connection without a response in that case.
 func CheckFrame(length int32, maxBuffer int) error {
 	if length < 0 || int64(length) > int64(maxBuffer) {
 		return fmt.Errorf("%w: packet of %d bytes, jute.maxbuffer is %d", ErrMalformed, length, maxBuffer)
@@ -30,33 +29,33 @@ func CheckFrame(length int32, maxBuffer int) error {
 	return nil
 }
 
-// Reader decodes primitives from a frame. Its error is sticky: after the first one every method
-// returns zero values, so that a record is read whole and asked once.
+// Reader decodes primitives from a frame. Its error is sticky: after the first error, every method
+// returns a zero value. A caller can therefore decode a whole record and check Err once.
 type Reader struct {
 	b   []byte
 	off int
 	err error
 }
 
-// NewReader reads from b, which it borrows.
+// NewReader returns a Reader for b, which it does not copy.
 func NewReader(b []byte) *Reader { return &Reader{b: b} }
 
 // Reset makes the reader start over on b.
 func (r *Reader) Reset(b []byte) { *r = Reader{b: b} }
 
-// Err is the first error, or nil.
+// Err returns the first error, or nil.
 func (r *Reader) Err() error { return r.err }
 
-// Remaining is the number of bytes that were not read.
+// Remaining returns the number of unread bytes.
 func (r *Reader) Remaining() int { return len(r.b) - r.off }
 
-// Offset is the number of bytes that were read.
+// Offset returns the number of bytes read so far.
 func (r *Reader) Offset() int { return r.off }
 
-// Rest returns the bytes that were not read, borrowed, without reading them.
+// Rest returns the unread bytes without consuming or copying them.
 func (r *Reader) Rest() []byte { return r.b[r.off:] }
 
-// Fail makes err the reader's error unless it has one.
+// Fail sets the reader's error to a formatted ErrMalformed, unless it already has an error.
 func (r *Reader) Fail(format string, args ...any) {
 	if r.err == nil {
 		r.err = fmt.Errorf("%w: %s at byte %d of %d", ErrMalformed, fmt.Sprintf(format, args...), r.off, len(r.b))
@@ -68,7 +67,7 @@ func (r *Reader) take(n int, what string) []byte {
 		return nil
 	}
 	if n > r.Remaining() {
-		r.Fail("%s of %d bytes, %d remain", what, n, r.Remaining())
+		r.Fail("truncated %s (bytes needed: %d, remaining: %d)", what, n, r.Remaining())
 		return nil
 	}
 	b := r.b[r.off : r.off+n : r.off+n]
@@ -100,26 +99,26 @@ func (r *Reader) Bool() bool {
 	return b != nil && b[0] != 0
 }
 
-// Buffer reads a buffer, borrowed from the frame; nil is the null buffer, which is not the empty
-// one.
+// Buffer reads a buffer. The result points into the frame. It is nil for a null buffer, which is
+// distinct from an empty one.
 func (r *Reader) Buffer() []byte {
 	n := r.Int32()
 	if r.err != nil || n == -1 {
 		return nil
 	}
 	if n < 0 {
-		r.Fail("buffer of length %d", n)
+		r.Fail("invalid buffer length %d", n)
 		return nil
 	}
 	return r.take(int(n), "buffer")
 }
 
-// String reads a ustring into a copy. The null string reads as the empty one: no record of the
-// protocol tells them apart in what it asks.
+// String reads a ustring and returns a copy. A null string is returned as "".
 func (r *Reader) String() string { return string(r.Buffer()) }
 
-// Count reads the count of a vector whose elements take at least elementMin bytes each, so that the
-// count can be allocated from. It returns -1 for the null vector, and 0 after an error.
+// Count reads the element count of a vector. It verifies that the remaining bytes can hold that
+// many elements of at least elementMin bytes, so the count is safe to allocate. It returns -1 for a
+// null vector, and 0 after an error.
 func (r *Reader) Count(elementMin int) int {
 	n := r.Int32()
 	switch {
@@ -128,10 +127,10 @@ func (r *Reader) Count(elementMin int) int {
 	case n == -1:
 		return -1
 	case n < 0:
-		r.Fail("vector of %d elements", n)
+		r.Fail("invalid vector length %d", n)
 		return 0
 	case int64(n)*int64(elementMin) > int64(r.Remaining()):
-		r.Fail("vector of %d elements of at least %d bytes, %d bytes remain", n, elementMin, r.Remaining())
+		r.Fail("truncated vector (elements: %d, minimum element size: %d, bytes remaining: %d)", n, elementMin, r.Remaining())
 		return 0
 	}
 	return int(n)

@@ -21,8 +21,8 @@ func (h *RequestHeader) Append(dst []byte) []byte {
 // Read decodes the record.
 func (h *RequestHeader) Read(r *Reader) { h.Xid, h.Op = r.Int32(), OpCode(r.Int32()) }
 
-// ReplyHeader precedes every reply and notification. A body follows only when Err is OK. Zxid is
-// the last zxid that the server had applied: for a write, its own.
+// ReplyHeader precedes every response and notification. A body follows only if Err is OK. Zxid is
+// the last zxid that the server has applied or, for a write, the zxid of that write.
 type ReplyHeader struct {
 	Xid  int32
 	Zxid int64
@@ -37,8 +37,9 @@ func (h *ReplyHeader) Append(dst []byte) []byte {
 // Read decodes the record.
 func (h *ReplyHeader) Read(r *Reader) { h.Xid, h.Zxid, h.Err = r.Int32(), r.Int64(), Code(r.Int32()) }
 
-// ConnectRequest opens or reopens a session. Clients of 3.3 and before do not send ReadOnly, and
-// are not sent it; HasReadOnly remembers which form it was (ProtocolManager). Passwd is borrowed.
+// ConnectRequest creates or resumes a session. Clients of ZooKeeper 3.3 and earlier omit ReadOnly
+// and expect a response without it. HasReadOnly records whether the field was present
+// (ProtocolManager). After decoding, Passwd points into the frame.
 type ConnectRequest struct {
 	ProtocolVersion int32
 	LastZxidSeen    int64
@@ -73,8 +74,9 @@ func (c *ConnectRequest) Read(r *Reader) {
 	c.ReadOnly = c.HasReadOnly && r.Bool()
 }
 
-// ConnectResponse answers a ConnectRequest, in the form that the request had. A refused session is
-// told by zeros: no timeout, no id, sixteen zero bytes of password.
+// ConnectResponse is the response to a ConnectRequest. It has the ReadOnly field only if the
+// request had it. An expired or invalid session is signaled by a zero timeout, a zero session id
+// and a password of 16 zero bytes.
 type ConnectResponse struct {
 	ProtocolVersion int32
 	TimeoutMs       int32
@@ -123,7 +125,7 @@ func (e *WatcherEvent) Read(r *Reader) {
 	e.Type, e.State, e.Path = EventType(r.Int32()), r.Int32(), r.String()
 }
 
-// ClientInfo is one line of WhoAmIResponse.
+// ClientInfo is one identity in a WhoAmIResponse.
 type ClientInfo struct {
 	AuthScheme string
 	User       string

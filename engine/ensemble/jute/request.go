@@ -1,6 +1,7 @@
 package jute
 
-// CreateRequest is the body of create, create2 and createContainer. Data is borrowed; nil is null.
+// CreateRequest is the body of create, create2 and createContainer. Decoded Data points into the
+// frame; nil means null.
 type CreateRequest struct {
 	Path  string
 	Data  []byte
@@ -61,7 +62,7 @@ func (q *PathWatchRequest) Append(dst []byte) []byte {
 func (q *PathWatchRequest) Read(r *Reader) { q.Path, q.Watch = r.String(), r.Bool() }
 
 // PathRequest is the body of getACL, sync, getAllChildrenNumber, deleteContainer and, as a prefix,
-// of getEphemerals; it is also the body of the answers to create and sync.
+// of getEphemerals; it is also the body of the responses to create and sync.
 type PathRequest struct{ Path string }
 
 // Append encodes the record.
@@ -85,7 +86,7 @@ func (q *PathTypeRequest) Append(dst []byte) []byte {
 // Read decodes the record.
 func (q *PathTypeRequest) Read(r *Reader) { q.Path, q.Type = r.String(), r.Int32() }
 
-// SetDataRequest is the body of setData. Data is borrowed; nil is null.
+// SetDataRequest is the body of setData. Decoded Data points into the frame; nil means null.
 type SetDataRequest struct {
 	Path    string
 	Data    []byte
@@ -140,7 +141,7 @@ func (q *ReconfigRequest) Read(r *Reader) {
 	q.Joining, q.Leaving, q.NewMembers, q.CurConfigID = r.String(), r.String(), r.String(), r.Int64()
 }
 
-// AuthPacket is the body of auth (xid -4). Auth is borrowed.
+// AuthPacket is the body of auth (xid -4). Decoded Auth points into the frame.
 type AuthPacket struct {
 	Type   int32
 	Scheme string
@@ -155,7 +156,7 @@ func (q *AuthPacket) Append(dst []byte) []byte {
 // Read decodes the record.
 func (q *AuthPacket) Read(r *Reader) { q.Type, q.Scheme, q.Auth = r.Int32(), r.String(), r.Buffer() }
 
-// SASLToken is the body of sasl, both ways. Token is borrowed.
+// SASLToken is the body of a sasl request or response. A decoded Token points into the frame.
 type SASLToken struct{ Token []byte }
 
 // Append encodes the record.
@@ -164,8 +165,8 @@ func (q *SASLToken) Append(dst []byte) []byte { return AppendBuffer(dst, q.Token
 // Read decodes the record.
 func (q *SASLToken) Read(r *Reader) { q.Token = r.Buffer() }
 
-// SetWatchesRequest is the body of setWatches (xid -8), by which a client that reconnected asks for
-// its watches again.
+// SetWatchesRequest is the body of setWatches (xid -8), with which a client restores its watches
+// after reconnecting.
 type SetWatchesRequest struct {
 	RelativeZxid       int64
 	Data, Exist, Child []string

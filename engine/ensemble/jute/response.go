@@ -1,13 +1,13 @@
 package jute
 
-// Responses whose body is one field are appended with the primitives: a path (create, sync), a Stat
-// (exists, setData, setACL), a vector of ustring (getChildren, getEphemerals), an int
-// (getAllChildrenNumber; ErrorResponse of addWatch).
+// A response body with a single field is encoded directly with the primitives: a path (create,
+// sync), a Stat (exists, setData, setACL), a vector of ustring (getChildren, getEphemerals) or an
+// int (getAllChildrenNumber, and the ErrorResponse of addWatch).
 
-// CreateResponse is the body of the answer to create and to sync: the path.
+// CreateResponse is the body of the response to create and to sync: the path.
 type CreateResponse = PathRequest
 
-// Create2Response is the body of the answer to create2, createContainer and createTTL.
+// Create2Response is the body of the response to create2, createContainer and createTTL.
 type Create2Response struct {
 	Path string
 	Stat Stat
@@ -19,7 +19,8 @@ func (p *Create2Response) Append(dst []byte) []byte { return p.Stat.Append(Appen
 // Read decodes the record.
 func (p *Create2Response) Read(r *Reader) { p.Path = r.String(); p.Stat.Read(r) }
 
-// GetDataResponse is the body of the answer to getData and reconfig. Data is borrowed; nil is null.
+// GetDataResponse is the body of the response to getData and reconfig. Decoded Data points into the
+// frame; nil means null.
 type GetDataResponse struct {
 	Data []byte
 	Stat Stat
@@ -31,7 +32,7 @@ func (p *GetDataResponse) Append(dst []byte) []byte { return p.Stat.Append(Appen
 // Read decodes the record.
 func (p *GetDataResponse) Read(r *Reader) { p.Data = r.Buffer(); p.Stat.Read(r) }
 
-// GetACLResponse is the body of the answer to getACL.
+// GetACLResponse is the body of the response to getACL.
 type GetACLResponse struct {
 	ACL  []ACL
 	Stat Stat
@@ -43,7 +44,7 @@ func (p *GetACLResponse) Append(dst []byte) []byte { return p.Stat.Append(Append
 // Read decodes the record.
 func (p *GetACLResponse) Read(r *Reader) { p.ACL = r.ACLs(); p.Stat.Read(r) }
 
-// GetChildrenResponse is the body of the answer to getChildren and getEphemerals.
+// GetChildrenResponse is the body of the response to getChildren and getEphemerals.
 type GetChildrenResponse struct{ Children []string }
 
 // Append encodes the record.
@@ -52,7 +53,7 @@ func (p *GetChildrenResponse) Append(dst []byte) []byte { return AppendStrings(d
 // Read decodes the record.
 func (p *GetChildrenResponse) Read(r *Reader) { p.Children = r.Strings() }
 
-// GetChildren2Response is the body of the answer to getChildren2.
+// GetChildren2Response is the body of the response to getChildren2.
 type GetChildren2Response struct {
 	Children []string
 	Stat     Stat
@@ -66,7 +67,7 @@ func (p *GetChildren2Response) Append(dst []byte) []byte {
 // Read decodes the record.
 func (p *GetChildren2Response) Read(r *Reader) { p.Children = r.Strings(); p.Stat.Read(r) }
 
-// Int32Response is the body of the answer to getAllChildrenNumber (a number) and addWatch
+// Int32Response is the body of the response to getAllChildrenNumber (a number) and addWatch
 // (ErrorResponse).
 type Int32Response struct{ Value int32 }
 
@@ -76,7 +77,7 @@ func (p *Int32Response) Append(dst []byte) []byte { return AppendInt32(dst, p.Va
 // Read decodes the record.
 func (p *Int32Response) Read(r *Reader) { p.Value = r.Int32() }
 
-// WhoAmIResponse is the body of the answer to whoAmI: the ids of the connection, the ip included.
+// WhoAmIResponse is the body of the response to whoAmI: all of the connection's identities.
 type WhoAmIResponse struct{ ClientInfo []ClientInfo }
 
 // Append encodes the record.

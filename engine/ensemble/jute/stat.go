@@ -3,9 +3,8 @@ package jute
 // StatSize is the encoded length of a Stat in bytes.
 const StatSize = 68
 
-// Stat is what a client sees of a node besides its data (org.apache.zookeeper.data.Stat). Times are
-// milliseconds since 1970; Cversion counts changes of the children (creates and deletes);
-// EphemeralOwner is a session id, or 0.
+// Stat is a znode's metadata (org.apache.zookeeper.data.Stat). Times are Unix milliseconds.
+// Cversion counts the creations and deletions of children. EphemeralOwner is a session id, or 0.
 type Stat struct {
 	Czxid, Mzxid                int64
 	Ctime, Mtime                int64
@@ -59,7 +58,7 @@ type ACL struct {
 	ID    ID
 }
 
-// aclMin is the least encoded length of an ACL: perms and two empty strings.
+// aclMin is the minimum encoded size of an ACL: the permissions and two empty strings.
 const aclMin = 12
 
 // AppendACLs encodes a vector of ACL; nil is the null vector.
@@ -91,15 +90,16 @@ func (r *Reader) ACLs() []ACL {
 	return acls
 }
 
-// AnyoneID is the identity of everybody.
+// AnyoneID returns world:anyone, the identity that matches every client.
 func AnyoneID() ID { return ID{Scheme: SchemeWorld, ID: "anyone"} }
 
-// OpenACL lets everybody do everything (ZooDefs.Ids.OPEN_ACL_UNSAFE).
+// OpenACL returns the ACL that grants all permissions to every client
+// (ZooDefs.Ids.OPEN_ACL_UNSAFE).
 func OpenACL() []ACL { return []ACL{{Perms: PermAll, ID: AnyoneID()}} }
 
-// ReadACL lets everybody read (ZooDefs.Ids.READ_ACL_UNSAFE).
+// ReadACL returns the ACL that lets every client read (ZooDefs.Ids.READ_ACL_UNSAFE).
 func ReadACL() []ACL { return []ACL{{Perms: PermRead, ID: AnyoneID()}} }
 
-// CreatorAllACL lets the authenticated ids of the creator do everything
-// (ZooDefs.Ids.CREATOR_ALL_ACL).
+// CreatorAllACL returns the ACL that grants all permissions to the creator's authenticated
+// identities (ZooDefs.Ids.CREATOR_ALL_ACL).
 func CreatorAllACL() []ACL { return []ACL{{Perms: PermAll, ID: ID{Scheme: SchemeAuth}}} }

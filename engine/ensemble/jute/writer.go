@@ -19,7 +19,7 @@ func AppendBool(dst []byte, v bool) []byte {
 	return append(dst, 0)
 }
 
-// AppendBuffer appends a buffer; nil is the null buffer, an empty slice the empty one.
+// AppendBuffer appends a buffer. nil is encoded as null, and an empty slice as an empty buffer.
 func AppendBuffer(dst, v []byte) []byte {
 	if v == nil {
 		return AppendInt32(dst, -1)
@@ -44,8 +44,8 @@ func AppendStrings(dst []byte, v []string) []byte {
 	return dst
 }
 
-// AppendFrame appends the four bytes of a packet's length, to be filled in by EndFrame. It returns
-// where they stand.
+// AppendFrame appends a 4-byte placeholder for a packet's length, which EndFrame fills in. It
+// returns the placeholder's position.
 func AppendFrame(dst []byte) (out []byte, start int) {
 	return append(dst, 0, 0, 0, 0), len(dst)
 }
@@ -55,9 +55,8 @@ func EndFrame(dst []byte, start int) {
 	binary.BigEndian.PutUint32(dst[start:], uint32(length(len(dst)-start-4)))
 }
 
-// length is n as the wire carries it. Nothing that is encoded here can be near 2 GiB: frames and
-// nodes are bounded far below; a caller that breaks that has a bug which must not become a negative
-// length on the wire.
+// length converts n to a length field. Frames and znodes are limited to far less than 2 GiB, so an
+// overflow is a bug. It panics rather than send a negative length.
 func length(n int) int32 {
 	if n > math.MaxInt32 {
 		panic("jute: more than 2 GiB in one record")

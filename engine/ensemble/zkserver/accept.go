@@ -11,32 +11,33 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// What happens to a request when its frame is complete. All of this runs on the reader's goroutine.
+// This file dispatches a request once its frame has been read. The dispatch runs on the
+// connection's reader goroutine.
 
-// requestHeaderBytes are xid and op.
+// requestHeaderBytes is the size of a request header: xid and opcode.
 const requestHeaderBytes = 8
 
-// accept takes the request in c.frame. True says that the connection is read no further: its last
-// answer is queued, or will be. An error ends the connection at once.
+// accept dispatches the request in c.frame. If last is true, no more requests are read, and the
+// connection closes after this response. An error closes the connection immediately.
 func (c *conn) accept() (last bool, err error) {
 	if len(c.frame) < requestHeaderBytes {
-		return false, fmt.Errorf("a request of %d bytes has no header", len(c.frame))
+		return false, fmt.Errorf("request of length %d is too short for a header", len(c.frame))
 	}
 	r := &c.decoder
 	r.Reset(c.frame)
 	var h jute.RequestHeader
 	h.Read(r)
 	now := c.s.deps.Clock.Now().Mono
-	c.heard(h, now)
+	c.countRequest(h, now)
 	c.touch(now)
 	c.request = request{xid: h.Xid, op: h.Op, size: len(c.frame), began: now, access: c.access.Load()}
 	q := &c.request
 	if h.Op != jute.OpAuth && h.Op != jute.OpSASL && c.enforced() {
-		c.park(&slot{request: *q, state: slotAnswered, outcome: failure(jute.SessionClosedRequireSASLAuth), noZxid: true, last: true})
+		c.park(&slot{request: *q, state: slotDone, outcome: failure(jute.SessionClosedRequireSASLAuth), noZxid: true, last: true})
 		return true, nil
 	}
 	if h.Op != jute.OpAuth && h.Op != jute.OpSASL {
-		c.prove()
+		c.promote()
 		var fits bool
 		if q.large, fits = c.s.largeRequests.enter(q.size); !fits {
 			c.s.stats.largeRejected.Inc()
@@ -56,7 +57,7 @@ func (c *conn) accept() (last bool, err error) {
 	case jute.OpReconfig:
 		return false, c.acceptReconfig(r)
 	case jute.OpCloseSession:
-		if c.alone() {
+		if c.isLocal() {
 			return true, c.leave()
 		}
 		return true, c.acceptWrite(r, znode.KindCloseSession)
@@ -75,7 +76,7 @@ func (c *conn) accept() (last bool, err error) {
 	case jute.OpGetACL, jute.OpGetAllChildrenNumber:
 		refuseNullPath(r)
 		q.path = r.String()
-	case jute.OpGetEphemerals: // a null prefix is an empty one
+	case jute.OpGetEphemerals: // a null prefix is treated as empty
 		q.path = r.String()
 	case jute.OpWhoAmI:
 	case jute.OpCheckWatches, jute.OpRemoveWatches, jute.OpAddWatch:
@@ -89,47 +90,48 @@ func (c *conn) accept() (last bool, err error) {
 	case jute.OpMultiRead:
 		q.ops = jute.ReadMulti(r, jute.OpMultiRead, c.s.cfg.Limits.MultiOpsMax)
 	default:
-		// ZooKeeper answers what it does not know and closes the connection
-		// (UnimplementedRequestProcessor). A check by itself, outside of a multi, is among that.
-		c.park(&slot{request: *q, state: slotAnswered, outcome: failure(jute.Unimplemented), last: true})
+		// Like ZooKeeper's UnimplementedRequestProcessor, respond to an unknown opcode and close
+		// the connection. This includes a check outside a multi.
+		c.park(&slot{request: *q, state: slotDone, outcome: failure(jute.Unimplemented), last: true})
 		return true, nil
 	}
 	if r.Err() != nil {
 		q.failed = jute.MarshallingError
 	}
 	if cap(c.frame) > 4*pooledBytes {
-		// What was decoded of a read is copied: a long frame is let go of before the read is
-		// answered, so that the two do not add up.
+		// The decoded read does not refer to the frame. Release a large frame now, so that it and
+		// the response are not in memory together.
 		c.frame = nil
 		r.Reset(nil)
 	}
 	return false, c.read()
 }
 
-// refuseNullPath makes a request fail that begins with a null path, which is no empty one.
+// refuseNullPath fails the decoding of a request that starts with a null path, which would
+// otherwise be read as an empty path.
 func refuseNullPath(r *jute.Reader) {
 	if b := r.Rest(); len(b) >= 4 && int32(binary.BigEndian.Uint32(b)) == -1 {
 		r.Fail("null path")
 	}
 }
 
-// acceptPathType decodes the requests that name a kind of watch; an unknown kind cannot be decoded
-// in ZooKeeper either.
+// acceptPathType decodes a request that has a path and a watch type. As in ZooKeeper, an unknown
+// type is a decoding error.
 func (q *request) acceptPathType(r *jute.Reader) {
 	var b jute.PathTypeRequest
 	b.Read(r)
 	q.path, q.kind = b.Path, b.Type
 	if q.op == jute.OpAddWatch {
 		if b.Type != jute.AddWatchPersistent && b.Type != jute.AddWatchPersistentRecursive {
-			r.Fail("addWatch mode %d", b.Type)
+			r.Fail("unknown addWatch mode %d", b.Type)
 		}
 	} else if !jute.WatcherType(b.Type).Valid() {
-		r.Fail("watcher type %d", b.Type)
+		r.Fail("unknown watcher type %d", b.Type)
 	}
 }
 
-// touch tells the ensemble that the session's client was heard from. Once in a thirtieth of the
-// timeout is often enough: clients that have nothing to ask send a ping in every third of it.
+// touch tells the ensemble that the session is alive, at most once per 1/32 of the session timeout.
+// That is often enough, because idle clients ping only every third of the timeout.
 func (c *conn) touch(now time.Duration) {
 	if c.touched != 0 && now-c.touched < time.Duration(c.timeout.Load())/32 {
 		return
@@ -138,8 +140,8 @@ func (c *conn) touch(now time.Duration) {
 	c.s.deps.Ensemble.Touch(c.session.Load())
 }
 
-// heard counts a request.
-func (c *conn) heard(h jute.RequestHeader, now time.Duration) {
+// countRequest updates the statistics for a received request.
+func (c *conn) countRequest(h jute.RequestHeader, now time.Duration) {
 	c.s.stats.received.Add(1)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -150,13 +152,13 @@ func (c *conn) heard(h jute.RequestHeader, now time.Duration) {
 	}
 }
 
-// failure is the outcome of a request that was not asked of anybody.
+// failure returns the outcome of a request that is completed locally, without a proposal.
 func failure(code jute.Code) znode.Outcome { return znode.Outcome{Err: code} }
 
-// park puts a request into the pipeline.
+// park appends a request to the pipeline.
 func (c *conn) park(s *slot) {
 	s.c = c
-	c.request.large = 0 // the slot's from now on
+	c.request.large = 0 // the slot now owns this reservation
 	if s.state == slotParked {
 		s.held = int64(s.size)
 	}
@@ -170,11 +172,11 @@ func (c *conn) park(s *slot) {
 	}
 }
 
-// read answers a read at once when nothing before it is unanswered, and parks it otherwise. Where
-// reads are to be linearizable it waits for a read index too.
+// read executes a read immediately if no earlier request is pending, and otherwise parks it in the
+// pipeline. With LinearizableReads, the read also waits for a read index.
 func (c *conn) read() error {
-	if c.s.cfg.LinearizableReads && !c.readOnly && c.request.failed == jute.OK && looks(c.request.op) {
-		s := &slot{request: c.request, state: slotAsked, fresh: true, held: int64(c.request.size)}
+	if c.s.cfg.LinearizableReads && !c.readOnly && c.request.failed == jute.OK && readsTree(c.request.op) {
+		s := &slot{request: c.request, state: slotSubmitted, fresh: true, held: int64(c.request.size)}
 		c.sendDirect()
 		c.park(s)
 		c.s.rounds.join(s)
@@ -186,20 +188,21 @@ func (c *conn) read() error {
 	if !direct && c.s.cfg.earlyReads && c.request.failed == jute.OK {
 		return c.readEarly()
 	}
-	if direct { // only the reader adds to the pipeline: it stays empty
+	if direct { // only the reader appends, so the pipeline stays empty
 		return c.view(c.runDirect)
 	}
 	c.park(&slot{request: c.request, state: slotParked})
 	return nil
 }
 
-// acceptReconfig lets the leader judge a change of the ensemble's configuration, where such are
-// allowed.
+// acceptReconfig proposes a reconfig for the leader to validate, or rejects it if reconfig is
+// disabled.
 func (c *conn) acceptReconfig(r *jute.Reader) error {
 	if !c.s.cfg.ReconfigEnabled {
 		var b jute.ReconfigRequest
 		b.Read(r)
-		if c.request.failed = jute.ReconfigDisabled; r.Err() != nil { // what cannot be read is said first, as in ZooKeeper
+		// as in ZooKeeper, a decoding error takes precedence
+		if c.request.failed = jute.ReconfigDisabled; r.Err() != nil {
 			c.request.failed = jute.MarshallingError
 		}
 		return c.read()
@@ -228,15 +231,15 @@ func (c *conn) acceptWrite(r *jute.Reader, kind znode.Kind) error {
 		q.failed = jute.MarshallingError
 		return c.read()
 	}
-	deed := c.deedOf(&entry)
-	c.judge(entry.Ops)
+	auditRecord := c.auditRecordOf(&entry)
+	c.screenOps(entry.Ops)
 	local := c.owner(&entry)
 	if q.failed != jute.OK {
 		return c.read()
 	}
-	s := &slot{request: *q, state: slotAsked, frame: c.frame, weight: weight(&entry, len(c.frame)), deed: deed}
-	c.frame = nil // the entry refers to it
-	if asks, err := c.ask(s); !asks {
+	s := &slot{request: *q, state: slotSubmitted, frame: c.frame, weight: weight(&entry, len(c.frame)), auditRecord: auditRecord}
+	c.frame = nil // the entry refers to the frame
+	if asks, err := c.admit(s); !asks {
 		return err
 	}
 	w := ensemble.Write{Entry: entry, From: c, Local: local}
@@ -249,23 +252,24 @@ func (c *conn) acceptWrite(r *jute.Reader, kind znode.Kind) error {
 	return nil
 }
 
-// ask waits until the ensemble may be asked one more thing, and puts the request into the pipeline.
-// False: it is not to be asked, since the request has waited too long, or ends the connection.
-func (c *conn) ask(s *slot) (bool, error) {
+// admit waits for capacity in the ensemble and then appends the request to the pipeline. It returns
+// false if the request must not be submitted, because it waited too long or the connection is
+// closing.
+func (c *conn) admit(s *slot) (bool, error) {
 	c.mu.Lock()
 	c.sendBefore()
 	c.mu.Unlock()
-	waited, ok := c.s.gate.enter(s.weight)
+	waited, ok := c.s.inflight.enter(s.weight)
 	if waited {
-		c.deadlineSet = 0 // what waited in the socket meanwhile is no silence
+		c.deadlineSet = 0 // time spent paused does not count as client silence
 	}
 	if !ok {
 		return false, ErrClosed
 	}
 	if waited {
 		s.times.waited = c.s.deps.Clock.Now().Mono - s.began
-		if asks, err := c.hasWaited(s.times.waited); !asks {
-			c.s.gate.leave(s.weight)
+		if asks, err := c.afterThrottle(s.times.waited); !asks {
+			c.s.inflight.leave(s.weight)
 			return false, err
 		}
 	}
@@ -273,12 +277,12 @@ func (c *conn) ask(s *slot) (bool, error) {
 	return true, nil
 }
 
-// errStale ends a connection whose request was not carried out.
-var errStale = errors.New("a request has waited for longer than its session's timeout")
+// errStale closes a connection whose request was dropped as stale.
+var errStale = errors.New("a request was throttled for longer than the session timeout")
 
-// hasWaited decides what becomes of a request that had to wait for others (RequestThrottler.run).
-// False: it is done with.
-func (c *conn) hasWaited(took time.Duration) (bool, error) {
+// afterThrottle decides whether a throttled request is still executed (RequestThrottler.run). It
+// returns false if the request was dropped or rejected.
+func (c *conn) afterThrottle(took time.Duration) (bool, error) {
 	t, q := &c.s.cfg.RequestThrottle, &c.request
 	c.s.stats.throttleWaits.Inc()
 	if q.op == jute.OpCloseSession {
@@ -287,7 +291,7 @@ func (c *conn) hasWaited(took time.Duration) (bool, error) {
 	switch {
 	case c.ended():
 		c.s.stats.staleDropped.Inc()
-		return false, nil // what is queued is still sent, if it may be
+		return false, nil // responses already queued are still sent if possible
 	case t.StaleLatencyCheck && took > time.Duration(c.timeout.Load()):
 		c.s.stats.staleDropped.Inc()
 		return false, errStale
@@ -299,52 +303,52 @@ func (c *conn) hasWaited(took time.Duration) (bool, error) {
 	return true, nil
 }
 
-// ended tells whether the connection ends, or has.
+// ended reports whether the connection is closing or closed.
 func (c *conn) ended() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.dead || c.closing
 }
 
-// weight is what a write holds while it is under way, in bytes: its frame, what it is decoded into,
-// and the entry that the ensemble makes of it. The smallest operations grow most.
+// weight estimates the memory in bytes that an in-flight write holds: its frame, its decoded form
+// and its raft entry. The overhead is proportionally largest for small operations.
 func weight(e *znode.Entry, frame int) int64 {
 	return int64(2*frame + 256*(1+len(e.Ops)) + 64*len(e.Auth) + idBytes(e.Auth))
 }
 
-// done takes what became of a write. Under the lock that it was applied under the write is
-// answered, and the reads that wait for it: they see it and nothing later, as in ZooKeeper's
-// CommitProcessor.
+// done receives the outcome of a write. While the lock under which the write was applied is still
+// held, it queues the response and executes the reads that waited for the write. Those reads
+// therefore see this write and no later one, as in ZooKeeper's CommitProcessor.
 func (s *slot) done(a ensemble.Applied, err error) {
 	c := s.c
-	c.s.gate.leave(s.weight)
+	c.s.inflight.leave(s.weight)
 	if err != nil {
 		s.fail(err)
 		return
 	}
-	c.turn.Lock()
-	defer c.turn.Unlock()
+	c.respondMu.Lock()
+	defer c.respondMu.Unlock()
 	c.mu.Lock()
-	s.state, s.outcome = slotAnswered, a.Outcome
+	s.state, s.outcome = slotDone, a.Outcome
 	s.times.handed, s.times.kept, s.times.applied = a.Handed, a.Kept, a.At
-	s.deed.done(c, &s.outcome)
+	s.auditRecord.done(c, &s.outcome)
 	giveFrame(s.frame)
 	s.frame = nil
 	c.mu.Unlock()
 	c.advance(a.Tree, a.Watches)
 }
 
-// fail notes that a write has no outcome. The connection's writer goes on from there.
+// fail records that a write ended without an outcome. The writer goroutine handles the rest.
 func (s *slot) fail(err error) {
 	c := s.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s.state, s.frame = slotAnswered, nil
+	s.state, s.frame = slotDone, nil
 	if errors.Is(err, ensemble.ErrTreeFull) {
 		s.outcome = failure(jute.QuotaExceeded)
 	} else {
-		// Nobody knows whether the write came to pass, or the writes behind it would overtake it:
-		// the client is told by its connection's loss, and asks again.
+		// Either the outcome is unknown, or later writes would overtake this one. Close the
+		// connection, so that the client sees a connection loss and retries.
 		s.err = err
 	}
 	if c.queue.ready() {
@@ -352,7 +356,7 @@ func (s *slot) fail(err error) {
 	}
 }
 
-// acceptAuth authenticates at once: what is sent after it is asked in the name of the new ids.
+// acceptAuth authenticates immediately, so that all later requests carry the new identities.
 func (c *conn) acceptAuth(r *jute.Reader) (last bool, err error) {
 	var p jute.AuthPacket
 	p.Read(r)
@@ -369,25 +373,25 @@ func (c *conn) acceptAuth(r *jute.Reader) (last bool, err error) {
 			return false, fmt.Errorf("auth: %w", result.code)
 		}
 	}
-	c.park(&slot{request: c.request, state: slotAnswered, outcome: failure(result.code), noZxid: true, last: result.close})
+	c.park(&slot{request: c.request, state: slotDone, outcome: failure(result.code), noZxid: true, last: result.close})
 	return result.close, nil
 }
 
-// acceptSync takes a read index: the answer, and every read behind it, sees what was committed when
-// it was asked.
+// acceptSync requests a read index. The sync and all later reads then see every write that was
+// committed before the sync arrived.
 func (c *conn) acceptSync(r *jute.Reader) error {
 	c.request.path = r.String()
 	if r.Err() != nil {
 		c.request.failed = jute.MarshallingError
 		return c.read()
 	}
-	s := &slot{request: c.request, state: slotAsked, fresh: true, weight: int64(c.request.size) + 256}
-	if asks, err := c.ask(s); !asks {
+	s := &slot{request: c.request, state: slotSubmitted, fresh: true, weight: int64(c.request.size) + 256}
+	if asks, err := c.admit(s); !asks {
 		return err
 	}
 	c.s.deps.Ensemble.ReadIndex(func(_ uint64, err error) {
-		c.s.gate.leave(s.weight)
-		s.proven(err)
+		c.s.inflight.leave(s.weight)
+		s.readIndexDone(err)
 	})
 	return nil
 }

@@ -11,28 +11,28 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// The audit log has a line for each write that a client of this server asked for, with the fields of
-// ZooKeeper's Slf4jAuditLogger in their order. A write is answered after its line was logged.
+// The audit log has one line for each write from a client of this server, with the same fields in
+// the same order as ZooKeeper's Slf4jAuditLogger. The line is logged before the response is sent.
 
-// deed is a write that is to be logged.
-type deed struct {
+// auditRecord is a write that is waiting to be logged.
+type auditRecord struct {
 	user string
-	ops  []act
+	ops  []auditOp
 }
 
-// act is one operation of it.
-type act struct {
+// auditOp is one operation of an auditRecord.
+type auditOp struct {
 	operation, path, kind, acl string
 }
 
-// operations are ZooKeeper's names (AuditConstants).
+// operations maps opcodes to ZooKeeper's audit operation names (AuditConstants).
 var operations = map[jute.OpCode]string{
 	jute.OpCreate: "create", jute.OpCreate2: "create", jute.OpCreateContainer: "create", jute.OpCreateTTL: "create",
 	jute.OpDelete: "delete", jute.OpDeleteContainer: "delete", jute.OpSetData: "setData", jute.OpSetACL: "setAcl",
 }
 
-// deedOf is what is to be logged of a write; nil: nothing.
-func (c *conn) deedOf(e *znode.Entry) *deed {
+// auditRecordOf returns the audit record for a write, or nil if the write is not audited.
+func (c *conn) auditRecordOf(e *znode.Entry) *auditRecord {
 	if c.s.cfg.Audit == "" || e.Kind == znode.KindCloseSession {
 		return nil
 	}
@@ -42,13 +42,13 @@ func (c *conn) deedOf(e *znode.Entry) *deed {
 			names = append(names, info.User)
 		}
 	}
-	d := &deed{user: strings.Join(names, ",")}
+	d := &auditRecord{user: strings.Join(names, ",")}
 	if e.Kind == znode.KindReconfig {
-		d.ops = []act{{operation: "reconfig", path: znode.PathConfig}}
+		d.ops = []auditOp{{operation: "reconfig", path: znode.PathConfig}}
 	}
 	for i := range e.Ops {
 		op := &e.Ops[i]
-		a := act{operation: operations[op.Type], path: op.Path}
+		a := auditOp{operation: operations[op.Type], path: op.Path}
 		switch {
 		case a.operation == "create":
 			a.kind = kindName(op)
@@ -60,7 +60,7 @@ func (c *conn) deedOf(e *znode.Entry) *deed {
 	return d
 }
 
-// kindName is CreateMode's, in small letters.
+// kindName returns the lowercase name of a create operation's CreateMode.
 func kindName(op *jute.Op) string {
 	mode := jute.CreateMode(op.Flags)
 	switch {
@@ -81,7 +81,7 @@ func kindName(op *jute.Op) string {
 	return name
 }
 
-// aclText is ZKUtil.aclToString, without the hashes of digests.
+// aclText formats ACLs like ZKUtil.aclToString, but masks the hashes of digest ids.
 func aclText(acls []jute.ACL) string {
 	var b strings.Builder
 	for _, a := range znode.MaskACL(acls) {
@@ -95,38 +95,39 @@ func aclText(acls []jute.ACL) string {
 	return b.String()
 }
 
-// done notes what became of it. The connection's lock is held.
-func (d *deed) done(c *conn, o *znode.Outcome) {
+// done queues the audit lines for a write's outcome. The caller holds c.mu.
+func (d *auditRecord) done(c *conn, o *znode.Outcome) {
 	if d == nil {
 		return
 	}
 	multi := o.Op == jute.OpMulti
 	if multi && o.Err != jute.OK {
-		c.audits = append(c.audits, c.line(d, act{operation: "multiOperation"}, false))
+		c.audits = append(c.audits, c.line(d, auditOp{operation: "multiOperation"}, false))
 		return
 	}
 	for i, a := range d.ops {
-		if multi && (a.operation == "" || a.operation == "setAcl") { // AuditHelper.logMultiOperation leaves them out
+		// AuditHelper.logMultiOperation skips these
+		if multi && (a.operation == "" || a.operation == "setAcl") {
 			continue
 		}
 		if o.Err == jute.OK && i < len(o.Results) && o.Results[i].Path != "" {
-			a.path = o.Results[i].Path // with its number, if it is sequential
+			a.path = o.Results[i].Path // includes the suffix of a sequential znode
 		}
 		c.audits = append(c.audits, c.line(d, a, o.Err == jute.OK))
 	}
 }
 
-// auditLine is one line, whose level is ZooKeeper's.
+// auditLine is one line of the audit log, with the log level that ZooKeeper uses.
 type auditLine struct {
 	level slog.Level
 	args  []any
 }
 
-func (c *conn) line(d *deed, a act, ok bool) auditLine {
+func (c *conn) line(d *auditRecord, a auditOp, ok bool) auditLine {
 	return auditLineOf(sessionName(c.session.Load()), d.user, javaAddress(c.remote.Addr()), a, ok)
 }
 
-func auditLineOf(session, user, ip string, a act, ok bool) auditLine {
+func auditLineOf(session, user, ip string, a auditOp, ok bool) auditLine {
 	l := auditLine{level: slog.LevelInfo}
 	result := "success"
 	if !ok {
@@ -149,20 +150,20 @@ func (s *Server) audit(lines []auditLine) {
 	}
 }
 
-// What stands in the place of a session for containers, and above the time of TTL nodes
+// The ephemeralOwner of a container znode, and the top byte of the ephemeralOwner of a TTL znode
 // (EphemeralType).
 const (
 	ownerContainer = math.MinInt64
 	ownerTTL       = 0xff
 )
 
-// auditOwn logs what the server does by itself: its start and stop, and the ephemerals that it deletes
-// when their session ends (DataTree.deleteNodes). The returned function ends that.
+// auditOwn starts auditing the server's own actions: its start, its stop, and the deletion of
+// ephemeral znodes when a session ends (DataTree.deleteNodes). The returned function stops it.
 func (s *Server) auditOwn() (stop func(), err error) {
 	if s.cfg.Audit == "" {
 		return func() {}, nil
 	}
-	s.audit([]auditLine{auditLineOf("", s.cfg.Audit, "", act{operation: "serverStart"}, true)})
+	s.audit([]auditLine{auditLineOf("", s.cfg.Audit, "", auditOp{operation: "serverStart"}, true)})
 	cancel, err := s.deps.Ensemble.Subscribe("/", func(b ensemble.Batch) {
 		var lines []auditLine
 		for i := range b.Changes {
@@ -172,17 +173,17 @@ func (s *Server) auditOwn() (stop func(), err error) {
 				continue
 			}
 			if _, open := b.Tree.Session(owner); !open {
-				a := act{operation: "ephemeralZNodeDeletionOnSessionCloseOrExpire", path: change.Path}
+				a := auditOp{operation: "ephemeralZNodeDeletionOnSessionCloseOrExpire", path: change.Path}
 				lines = append(lines, auditLineOf(sessionName(owner), s.cfg.Audit, "", a, true))
 			}
 		}
 		if lines != nil {
-			go s.audit(lines) // the ensemble waits for nobody's log
+			go s.audit(lines) // do not block the ensemble on logging
 		}
 	})
 	return func() {
 		cancel()
-		l := auditLineOf("", s.cfg.Audit, "", act{operation: "serverStop"}, true)
+		l := auditLineOf("", s.cfg.Audit, "", auditOp{operation: "serverStop"}, true)
 		l.args[len(l.args)-1] = "invoked"
 		s.audit([]auditLine{l})
 	}, err

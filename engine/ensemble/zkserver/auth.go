@@ -21,12 +21,13 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// newAccess is who a connection is before it authenticates: its address.
+// newAccess returns the identity of an unauthenticated connection, which is only its IP address.
 func newAccess(remote netip.Addr, skipACL bool) *znode.Access {
 	return &znode.Access{IDs: []jute.ID{{Scheme: jute.SchemeIP, ID: javaAddress(remote)}}, SkipACL: skipACL}
 }
 
-// javaAddress is InetAddress.getHostAddress, which ip ids are made of: IPv6 without "::".
+// javaAddress formats an address for the ip scheme as Java's InetAddress.getHostAddress does. IPv6
+// addresses are not abbreviated with "::".
 func javaAddress(a netip.Addr) string {
 	if !a.Is6() {
 		return a.String()
@@ -42,21 +43,22 @@ func javaAddress(a netip.Addr) string {
 	return s.String()
 }
 
-// authResult is what an auth packet does to its connection.
+// authResult is the result of an auth request.
 type authResult struct {
 	code jute.Code
-	// close the connection: after the answer when the code says AuthFailed, without one otherwise.
+	// close means that the connection must be closed: after the response if code is AuthFailed, and
+	// without a response otherwise.
 	close bool
 }
 
-// authenticate adds the ids that an auth packet proves
-// (AuthenticationProvider.handleAuthentication). The ids of a connection are replaced as a whole:
-// requests that are under way keep those that they were sent with.
+// authenticate adds the identities from an auth request to the connection
+// (AuthenticationProvider.handleAuthentication). The list of identities is copied on write, so
+// pending requests keep the identities that they were sent with.
 func (c *conn) authenticate(p *jute.AuthPacket) authResult {
 	failed := authResult{jute.AuthFailed, true}
 	switch {
 	case p.Scheme == jute.SchemeDigest && p.Auth != nil && !c.s.cfg.DigestDisabled:
-		// Any user and password are right: what they open is decided by the nodes' ACLs.
+		// Any user and password are accepted. The znodes' ACLs decide what the resulting id may do.
 		for _, id := range c.s.digestIDs(string(p.Auth)) {
 			if !c.addID(id) {
 				return failed
@@ -64,9 +66,9 @@ func (c *conn) authenticate(p *jute.AuthPacket) authResult {
 		}
 		return authResult{jute.OK, false}
 	case p.Scheme == jute.SchemeIP:
-		return authResult{jute.OK, false} // it is there since the connection was accepted
+		return authResult{jute.OK, false} // the ip id was added when the connection was accepted
 	case p.Scheme == jute.SchemeX509:
-		// It is there since the handshake, if the client has a certificate.
+		// The x509 id was added after the TLS handshake, if the client presented a certificate.
 		if slices.ContainsFunc(c.access.Load().IDs, func(id jute.ID) bool { return id.Scheme == jute.SchemeX509 }) {
 			return authResult{jute.OK, false}
 		}
@@ -74,7 +76,7 @@ func (c *conn) authenticate(p *jute.AuthPacket) authResult {
 		if len(p.Auth) == 0 || slices.Contains(c.s.cfg.EnsembleNames, string(p.Auth)) {
 			return authResult{jute.OK, false}
 		}
-		return authResult{jute.BadArguments, true} // without an answer, so that the client tries another server
+		return authResult{jute.BadArguments, true} // no response, so that the client tries another server
 	}
 	return failed
 }
@@ -91,8 +93,8 @@ func (c *conn) addID(id jute.ID) bool {
 	return true
 }
 
-// authBytesMax bounds the ids of a connection in bytes. Every write carries them through the log of
-// every box, so that a long one, sent once, would make each small request behind it a large one.
+// authBytesMax is the maximum total size of a connection's identities. Every write carries them
+// into the raft log of every node, so one long identity would inflate all later writes.
 const authBytesMax = 8 << 10
 
 func idBytes(ids []jute.ID) int {
@@ -103,7 +105,7 @@ func idBytes(ids []jute.ID) int {
 	return n
 }
 
-// digestIDs are the ids that "user:password" proves: that of the super user too, where it is.
+// digestIDs returns the identities for "user:password", including the super user's if it matches.
 func (s *Server) digestIDs(userPassword string) (ids []jute.ID) {
 	for _, algorithm := range []crypto.Hash{s.cfg.Digest, s.cfg.DigestOlder} {
 		if algorithm == 0 {
@@ -118,18 +120,18 @@ func (s *Server) digestIDs(userPassword string) (ids []jute.ID) {
 	return ids
 }
 
-// Digest is the id that the scheme digest makes of "user:password": the user, a colon, and the
-// base64 of the hash of the whole (DigestAuthenticationProvider.generateDigest).
+// Digest returns the id for "user:password" in the digest scheme: the user, a colon, and the
+// base64-encoded hash of the whole string (DigestAuthenticationProvider.generateDigest).
 func Digest(algorithm crypto.Hash, userPassword string) string {
 	h := algorithm.New()
-	_, _ = io.WriteString(h, userPassword) // a hash takes everything
+	_, _ = io.WriteString(h, userPassword) // writing to a hash never fails
 	user, _, _ := strings.Cut(userPassword, ":")
 	return user + ":" + base64.StdEncoding.EncodeToString(h.Sum(nil))
 }
 
-// Authorize is zkadmin.Source's: Commands.handleAuthentication and handleAuthorization. The header
-// is a scheme and, after a blank, what proves it: "digest user:password", or "ip" alone. Every user
-// and password are right here too; the root's ACLs decide.
+// Authorize implements zkadmin.Source, following Commands.handleAuthentication and
+// handleAuthorization. header is "digest user:password" or "ip". As on client connections, any user
+// and password are accepted, and the ACL of the root znode decides.
 func (s *Server) Authorize(header string, remote netip.Addr) (status int, reason string) {
 	if header == "" {
 		return http.StatusUnauthorized, "Auth info is missing for the command"
@@ -147,7 +149,7 @@ func (s *Server) Authorize(header string, remote netip.Addr) (status int, reason
 	permitted := true
 	err := s.deps.Ensemble.View(func(t *znode.Tree, _ *ensemble.Watches) {
 		acls := t.NodeACL("/")
-		for bit := int32(1); bit <= jute.PermAll; bit <<= 1 { // all of them, and not any
+		for bit := int32(1); bit <= jute.PermAll; bit <<= 1 { // every permission is required
 			permitted = permitted && znode.Permits(acls, bit, who)
 		}
 	})
@@ -160,13 +162,14 @@ func (s *Server) Authorize(header string, remote netip.Addr) (status int, reason
 	return 0, ""
 }
 
-// isSuper compares in constant time.
+// isSuper reports whether digest is the super user's. It compares in constant time.
 func (s *Server) isSuper(digest string) bool {
 	super := s.cfg.SuperDigest
 	return super != "" && subtle.ConstantTimeCompare([]byte(digest), []byte(super)) == 1
 }
 
-// clientInfos is what whoAmI answers: schemes with the names of users (AuthUtil.getClientInfos).
+// clientInfos returns the scheme and user name of each identity, as whoAmI reports them
+// (AuthUtil.getClientInfos).
 func clientInfos(ids []jute.ID) []jute.ClientInfo {
 	infos := make([]jute.ClientInfo, len(ids))
 	for i, id := range ids {
@@ -175,14 +178,14 @@ func clientInfos(ids []jute.ID) []jute.ClientInfo {
 		case jute.SchemeDigest:
 			user, _, _ = strings.Cut(user, ":")
 		case jute.SchemeSuper:
-			user = "" // no provider knows its name
+			user = "" // as in ZooKeeper, where this scheme has no provider
 		}
 		infos[i] = jute.ClientInfo{AuthScheme: id.Scheme, User: user}
 	}
 	return infos
 }
 
-// enforced tells whether the connection may not be served before it authenticates.
+// enforced reports whether the connection must still authenticate before it is served.
 func (c *conn) enforced() bool {
 	schemes := c.s.cfg.EnforceAuthSchemes
 	if len(schemes) == 0 || c.trusted {

@@ -16,101 +16,102 @@ import (
 	"cairn/platform/observe"
 )
 
-// Config is how the server behaves. The zero value of a field is ZooKeeper's default unless it says
-// otherwise.
+// Config configures the server. Unless stated otherwise, a zero field selects ZooKeeper's default.
 type Config struct {
-	// Limits are the maxima: frame length (jute.maxbuffer), connections, pipeline, outbox. The zero
-	// value derives them for the least memory.
+	// Limits bounds the request size (jute.maxbuffer), connections, pipelines and outboxes. The
+	// zero value selects the limits for the smallest supported memory.
 	Limits limits.ZooKeeper
-	// HandshakeTimeout is how long a connection may take until it has asked for a session or sent
-	// its word. Default 10 s (zookeeper.nio.sessionlessCnxnTimeout).
+	// HandshakeTimeout is how long a new connection may take to request a session or send a
+	// four-letter word (zookeeper.nio.sessionlessCnxnTimeout). The default is 10 s.
 	HandshakeTimeout time.Duration
 	// TickTime is added to a session's timeout before a silent connection is closed. Default 2 s.
 	TickTime time.Duration
-	// SlowRequests is the time from which on a request is logged as slow; 0: none is.
+	// SlowRequests is the latency at which a request is logged as slow. 0 disables that logging.
 	SlowRequests time.Duration
-	// OutstandingMax is zookeeper.globalOutstandingLimit: with more requests unanswered in all, a
-	// connection that has one unanswered is not read. Default 1000.
+	// OutstandingMax is zookeeper.globalOutstandingLimit. While the server has more pending
+	// requests than this, it does not read from connections that have a pending request. The
+	// default is 1000.
 	OutstandingMax int
 	// LargeRequestThreshold and LargeRequestBytesMax are zookeeper.largeRequestThreshold and
-	// zookeeper.largeRequestMaxBytes: frames above so many bytes share so many while they are under
-	// way, and one more closes its connection. A threshold of 0 is off. Default of the bytes 100
-	// MiB.
+	// zookeeper.largeRequestMaxBytes. Pending requests larger than the threshold may total at most
+	// LargeRequestBytesMax (default 100 MiB). A request that exceeds this total closes its
+	// connection. A threshold of 0 disables the limit.
 	LargeRequestThreshold int
 	LargeRequestBytesMax  int64
-	// ConnectionThrottle bounds how fast sessions are opened; the zero value is off.
+	// ConnectionThrottle limits the rate of session requests. The zero value disables it.
 	ConnectionThrottle ConnectionThrottle
-	// RequestThrottle is what becomes of writes that have to wait.
+	// RequestThrottle determines how throttled writes are handled.
 	RequestThrottle RequestThrottle
-	// Digest is what the ids of the scheme "digest" are made with; 0 is SHA-1. DigestDisabled takes
-	// the scheme away: who comes with it is refused.
+	// Digest is the hash for ids of the "digest" scheme; 0 means SHA-1. DigestDisabled disables the
+	// scheme, so that clients that use it are rejected.
 	Digest         crypto.Hash
 	DigestDisabled bool
-	// DigestOlder makes a second id of each user and password, for a tree whose ACLs were written
-	// while another hash was used; 0 is none.
+	// DigestOlder is a second hash, for a tree whose ACLs were written with that hash. Each user
+	// and password then yields two ids. 0 means none.
 	DigestOlder crypto.Hash
-	// SuperDigest is user:base64(hash(user:password)) of who may do everything; empty is nobody.
+	// SuperDigest identifies the super user, as user:base64(hash(user:password)). Empty means none.
 	SuperDigest string
-	// EnsembleNames are what the scheme "ensemble" accepts; nil: the scheme is unknown, as it is
-	// unless it is configured.
+	// EnsembleNames lists the names that the "ensemble" scheme accepts. If it is nil, the scheme is
+	// unknown, as in a ZooKeeper that has not configured it.
 	EnsembleNames []string
-	// EnforceAuthSchemes are schemes one of which a client must have authenticated by before it is
-	// served; nil is none.
+	// EnforceAuthSchemes requires a client to authenticate with one of these schemes before it is
+	// served. nil means that authentication is optional.
 	EnforceAuthSchemes []string
-	// SkipACL opens every node for reading. For writes the ensemble's flags say so.
+	// SkipACL disables ACL checks for reads. For writes, the ensemble's flags control the checks.
 	SkipACL bool
-	// ReconfigEnabled decides which error a reconfig gets: this server has no members to change
-	// either way.
+	// ReconfigEnabled allows reconfig requests. If it is false, they fail with ReconfigDisabled.
 	ReconfigEnabled bool
-	// UpgradeSessions lets a session that is this server's own (ensemble.Config.LocalSessions)
-	// become everybody's when it is to own an ephemeral (localSessionsUpgradingEnabled). Without,
-	// that is EphemeralOnLocalSession.
+	// UpgradeSessions upgrades a local session (ensemble.Config.LocalSessions) to a global session
+	// when it creates an ephemeral znode (localSessionsUpgradingEnabled). If it is false, such a
+	// create fails with EphemeralOnLocalSession.
 	UpgradeSessions bool
-	// LinearizableReads makes every read wait for a round among the servers before it looks at the
-	// tree, as a sync before each would. Without it a server that has fallen behind answers with
-	// what it has, as ZooKeeper's do.
+	// LinearizableReads makes every read wait for a raft read index, as if a sync preceded it. If
+	// it is false, a lagging server may return stale data, as in ZooKeeper.
 	LinearizableReads bool
 	Security
-	// Audit switches the audit log on: it is who the server's own deeds are logged for.
+	// Audit enables the audit log if it is not empty. Its value is the user name under which the
+	// server's own actions are logged.
 	Audit string
-	// Admin is what the words and commands show that does not change.
+	// Admin holds the static information that four-letter words and admin commands report.
 	Admin zkadmin.Config
 
 	earlyReads bool // see WithEarlyReads
 }
 
-// RequestThrottle is what ZooKeeper's RequestThrottler is told. Here a request that has to wait for
-// others keeps its socket from being read meanwhile. It concerns what the ensemble is asked: writes
-// and syncs. Reads wait for nothing but what their own session has sent before them, and are never
-// throttled.
+// RequestThrottle holds the settings of ZooKeeper's RequestThrottler. While a request is throttled,
+// its connection is not read. Only requests that go to the ensemble, writes and syncs, are
+// throttled. A read waits only for earlier requests of its own session.
 type RequestThrottle struct {
-	// RequestsMax is zookeeper.request_throttle_max_requests: how many such requests may be under
-	// way. The Limits' own bound holds too; 0 leaves it at that.
+	// RequestsMax is the maximum number of in-flight writes and syncs
+	// (zookeeper.request_throttle_max_requests). The limit derived from Config.Limits always
+	// applies too. 0 means no additional limit.
 	RequestsMax int
-	// OpWaitMax is zookeeper.throttled_op_wait_time: a request that had to wait longer is not
-	// carried out and answered with ThrottledOp, one that closes its session excepted. 0 is never.
+	// OpWaitMax is zookeeper.throttled_op_wait_time. A request that was throttled for longer fails
+	// with ThrottledOp, unless it is a closeSession. 0 disables the limit.
 	OpWaitMax time.Duration
-	// StaleLatencyCheck is zookeeper.request_stale_latency_check: a request that had to wait for
-	// longer than its session's timeout is not carried out, and its connection closed. What was
-	// sent by a connection that has ended by then is never carried out. Both spare a request that
-	// closes its session.
+	// StaleLatencyCheck is zookeeper.request_stale_latency_check. If it is set, a request that was
+	// throttled for longer than its session timeout is dropped, and its connection is closed. A
+	// throttled request whose connection has closed is always dropped. A closeSession is never
+	// dropped.
 	StaleLatencyCheck bool
 }
 
-// Deps are what the server is given.
+// Deps holds the server's dependencies.
 type Deps struct {
 	Ensemble *ensemble.Ensemble
 	Clock    clock.Clock
 	Observer *observe.Observer
-	// Random decides whom ConnectionThrottle drops by chance; nil where it does not.
+	// Random drives ConnectionThrottle's random drops. It may be nil if those are disabled.
 	Random io.Reader
-	// TLS is how clients speak it, and whom their certificates make them. Nil: they do not.
+	// TLS configures TLS and client certificate authentication. nil disables TLS.
 	TLS *authority.Policy
-	// Users are those of the cluster. Nil: there are none, and no SASL.
+	// Users holds the cluster's users. nil disables users and SASL.
 	Users *access.Users
-	// DirSizes gives the bytes of the snapshots and of the log, for dirs and conf. Nil shows zeros.
+	// DirSizes returns the bytes used by snapshots and by the log, for the dirs and conf commands.
+	// If it is nil, they report 0.
 	DirSizes func() (snapshots, log int64)
-	// OpenFiles gives how many files the process has open and may have. Nil shows -1.
+	// OpenFiles returns the process's number of open files and its limit. If it is nil, both are
+	// reported as -1.
 	OpenFiles func() (open, most int64)
 }
 
@@ -118,17 +119,16 @@ const (
 	handshakeTimeoutDefault = 10 * time.Second
 	tickTimeDefault         = 2 * time.Second
 	outstandingDefault      = 1000
-	// largeRequestBytesDefault is what requests above the threshold share.
+	// largeRequestBytesDefault is the default of LargeRequestBytesMax.
 	largeRequestBytesDefault = 100 << 20
-	// handshakeBytesMax bounds a ConnectRequest: the longest form with a password of 16 bytes has
-	// 45, and a client that has no session yet is not lent more memory than this.
+	// handshakeBytesMax is the maximum size of a ConnectRequest, and so bounds the memory of a
+	// client without a session. A normal request with a 16-byte password has at most 45 bytes.
 	handshakeBytesMax = 1024
-	// outboxSoft is how many unsent bytes a connection may have before it is read no further.
+	// outboxSoft is the number of unsent bytes above which a connection is not read.
 	outboxSoft = 256 << 10
-	// farewell is how long a connection that is being closed may take to receive what was queued
-	// for it.
-	farewell = 2 * time.Second
-	// sendTimeoutMin is the least time that a peer may take no bytes; otherwise it is the session's
+	// closeTimeout is how long a closing connection has to receive its queued responses.
+	closeTimeout = 2 * time.Second
+	// sendTimeoutMin is the minimum write timeout. The write timeout is normally the session
 	// timeout.
 	sendTimeoutMin = 10 * time.Second
 )
@@ -158,9 +158,9 @@ func (c Config) withDefaults() Config {
 func (c Config) validate(d Deps) error {
 	switch t := &c.ConnectionThrottle; {
 	case t.TokensMax > 0 && t.FreezeTime >= 0 && d.Random == nil:
-		return errors.New("zkserver: randomness is needed to drop connections by chance")
+		return errors.New("zkserver: Deps.Random is required for the connection throttle's random drops")
 	case d.Ensemble == nil || d.Clock == nil || d.Observer == nil:
-		return errors.New("zkserver: an ensemble, a clock and an observer are needed")
+		return errors.New("zkserver: Deps.Ensemble, Deps.Clock and Deps.Observer are required")
 	}
 	return c.Check()
 }
@@ -171,14 +171,14 @@ func (c Config) Check() error {
 	t := &c.ConnectionThrottle
 	switch {
 	case t.TokensMax < 0 || t.TokensMax > 0 && (t.FillTime < time.Millisecond || t.FillCount < 1 || t.CreateWeight < 1 || t.RenewWeight < 1):
-		return fmt.Errorf("zkserver: a bucket of %d tokens with %d more every %v, of which sessions cost %d and %d",
+		return fmt.Errorf("zkserver: invalid connection throttle (tokens %d, refill %d every %v, session weights %d and %d): values must be positive, and the refill interval at least 1ms",
 			t.TokensMax, t.FillCount, t.FillTime, t.CreateWeight, t.RenewWeight)
 	case !c.Digest.Available():
-		return fmt.Errorf("zkserver: digests cannot be made with %v", c.Digest)
+		return fmt.Errorf("zkserver: digest algorithm %v is not available", c.Digest)
 	case c.Limits.FrameBytesMax < handshakeBytesMax:
-		return fmt.Errorf("zkserver: frames of at most %d bytes are too short to serve with", c.Limits.FrameBytesMax)
+		return fmt.Errorf("zkserver: the request size limit (jute.maxbuffer) of %d bytes is below the minimum of 1024", c.Limits.FrameBytesMax)
 	case c.Limits.OutboxBytesMax < c.Limits.FrameBytesMax:
-		return fmt.Errorf("zkserver: an outbox of %d bytes cannot hold a node of %d", c.Limits.OutboxBytesMax, c.Limits.FrameBytesMax)
+		return fmt.Errorf("zkserver: the send buffer limit (%d bytes) is below the largest znode size (%d bytes)", c.Limits.OutboxBytesMax, c.Limits.FrameBytesMax)
 	}
 	return nil
 }

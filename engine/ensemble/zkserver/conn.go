@@ -18,75 +18,75 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// inputBytes is the read buffer of a connection: some dozens of requests of the usual size.
+// inputBytes is the size of a connection's read buffer. It holds a few dozen typical requests.
 const inputBytes = 4 << 10
 
-// origin is where a client is.
+// origin describes where a client connects from.
 type origin struct {
 	remote  netip.AddrPort
 	trusted bool // see ServeLocal
 }
 
-// conn is one connection. The goroutine that runs serve is its reader; a second one is its writer.
+// conn is a client connection. The goroutine that runs serve is its reader, and a second goroutine
+// is its writer.
 type conn struct {
 	s  *Server
 	nc net.Conn
 	origin
 	established time.Time
 
-	// The reader's own.
+	// Owned by the reader goroutine.
 	in          *bufio.Reader
 	frame       []byte
 	header      [4]byte
 	request     request
 	decoder     jute.Reader
-	deadlineSet time.Duration // when the read deadline was set last; 0: set it anew
-	touched     time.Duration // when the session was touched last
+	deadlineSet time.Duration // when the read deadline was last set; 0 forces a reset
+	touched     time.Duration // when the session was last touched
 
 	access atomic.Pointer[znode.Access]
 	identified
 	session atomic.Int64
-	timeout atomic.Int64 // the session's, as a time.Duration
-	// oldForm says that the client did not send readOnly and is not sent it.
+	timeout atomic.Int64 // the session timeout, as a time.Duration
+	// oldForm means that the ConnectRequest had no readOnly field, so the response omits it too.
 	oldForm bool
-	// readOnly says that the server was read-only when the session began: the connection ends when
-	// it is so no more.
+	// readOnly means that the server was in read-only mode when the client connected. The
+	// connection is closed when the server leaves that mode.
 	readOnly bool
-	// local says that the session was this server's own when it was last looked at; leaving, that
-	// its client has closed it.
+	// local means that the session was a local session when last checked. leaving means that the
+	// client has closed its local session.
 	local   atomic.Bool
 	leaving bool
 
-	// turn is held by whoever answers reads: one at a time, so that their order is the requests'.
-	// It is taken inside Ensemble.View or in a write's completion, never before the ensemble's
-	// lock; mu and the watches' lock come after it.
-	turn sync.Mutex
-	// runDirect, runQueue and before are method values, made once because they are passed with
-	// every request.
+	// respondMu serializes the execution of reads, so that responses are in request order. It is
+	// acquired after the ensemble's lock (inside Ensemble.View or a write's completion), and before
+	// the watch lock and mu.
+	respondMu sync.Mutex
+	// runDirect, runQueue and before cache method values, to avoid an allocation per request.
 	runDirect, runQueue, before func(*znode.Tree, *ensemble.Watches)
 
-	mu       sync.Mutex // protects the fields below; nothing is called while it is held but the socket's deadlines
-	writable sync.Cond  // there is something for the writer to do
-	readable sync.Cond  // a paused reader may look again
+	mu       sync.Mutex // protects the fields below; never held during blocking I/O
+	writable sync.Cond  // signaled when the writer has work
+	readable sync.Cond  // signaled when a paused reader may be able to resume
 	queue    queue
-	out      []byte // replies and events to be sent
+	out      []byte // the outbox: unsent responses and watch events
 	spare    []byte
-	sending  int // bytes that are being sent now
+	sending  int // bytes in the write that is in progress
 	sender   bool
-	wrote    bool // there is an answer to a write in out
-	// closing: nothing more is queued; what is queued is sent, then the connection ends. dead: it
-	// ends at once.
+	wrote    bool // out contains the response to a write
+	// closing means that nothing more is queued, and the connection closes once the outbox is sent.
+	// dead means that it closes immediately.
 	closing, dead bool
 	reason        error
 	lastZxid      int64
-	paused        bool // the reader waits: the socket is not read
+	paused        bool // the reader has stopped reading the socket
 
-	audits           []auditLine // of answers in out
+	audits           []auditLine // audit lines for the responses in out
 	writeDeadlineSet time.Time
 	tally            tally
 }
 
-// tally is what cons shows of a connection.
+// tally holds the per-connection statistics that the cons command reports.
 type tally struct {
 	received, sent int64
 	latency        zkadmin.Latency
@@ -101,26 +101,26 @@ func newConn(s *Server, nc net.Conn, remote netip.AddrPort) *conn {
 	now := s.deps.Clock.Now()
 	c := &conn{s: s, nc: nc, origin: origin{remote: remote}, established: now.Wall, in: bufio.NewReaderSize(nc, inputBytes)}
 	c.writable.L, c.readable.L = &c.mu, &c.mu
-	c.runDirect, c.runQueue, c.before = c.answerDirect, c.answerQueue, c.answerBefore
+	c.runDirect, c.runQueue, c.before = c.respondDirect, c.respondQueued, c.respondBeforeWrite
 	c.access.Store(newAccess(remote.Addr(), s.cfg.SkipACL))
 	c.tally.lastHeard, c.tally.lastCxid = now.Mono, -1
 	return c
 }
 
-// serve runs the connection to its end.
+// serve runs the connection until it closes.
 func (c *conn) serve() {
 	defer c.nc.Close()                                             //nolint:errcheck // everything that matters was sent by then
-	_ = c.nc.SetDeadline(time.Now().Add(c.s.cfg.HandshakeTimeout)) // a closed socket shows at the first read
-	c.bar()
+	_ = c.nc.SetDeadline(time.Now().Add(c.s.cfg.HandshakeTimeout)) // an error resurfaces at the first read
+	c.restrict()
 	opened, err := false, c.identify()
 	if err == nil && !c.enforced() {
-		err = c.stay()
+		err = c.takeSlot()
 	}
 	if err == nil {
 		opened, err = c.handshake()
 	}
 	if !opened {
-		c.die(err)
+		c.abort(err)
 		c.log(err)
 		return
 	}
@@ -131,11 +131,11 @@ func (c *conn) serve() {
 	}()
 	err = c.readLoop()
 	if err != nil {
-		c.die(err)
+		c.abort(err)
 	}
 	<-written
 	c.s.deps.Ensemble.Detach(c.session.Load(), c)
-	if c.leaving || c.unproven {
+	if c.leaving || c.unauthenticated {
 		c.s.deps.Ensemble.CloseLocal(c.session.Load())
 	}
 	c.mu.Lock()
@@ -151,11 +151,11 @@ func (c *conn) serve() {
 	c.log(reason)
 }
 
-// readLoop reads requests until the connection ends. It returns nil when the writer is to send what
-// is queued first.
+// readLoop reads requests until the connection ends. It returns nil if the writer should send the
+// queued responses before the connection closes.
 func (c *conn) readLoop() error {
 	for {
-		if !c.room() {
+		if !c.waitForCapacity() {
 			return nil
 		}
 		length, err := c.readLength()
@@ -175,8 +175,7 @@ func (c *conn) readLoop() error {
 	}
 }
 
-// buffered tells whether the next frame is in memory whole, so that it can be answered without
-// waiting for the socket.
+// buffered reports whether the next frame is fully buffered, so that reading it will not block.
 func (c *conn) buffered() bool {
 	n := c.in.Buffered()
 	if n < len(c.header) {
@@ -186,17 +185,17 @@ func (c *conn) buffered() bool {
 	return err == nil && int64(n) >= int64(len(c.header))+int64(binary.BigEndian.Uint32(head))
 }
 
-// room waits until the connection may be read again: until its pipeline and its outbox have room,
-// and, while the server has more requests under way than it should, until none of them is this
-// connection's. False: the connection ends.
-func (c *conn) room() bool {
+// waitForCapacity blocks while the connection's pipeline or outbox is full. It also blocks while
+// the server is over its limit of pending requests and this connection has any pending. It returns
+// false if the connection is closing.
+func (c *conn) waitForCapacity() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for !c.dead && !c.closing && c.full() {
 		c.paused = true
 		c.sendBefore()
 		c.readable.Wait()
-		c.deadlineSet = 0 // what waited in the socket meanwhile is no silence
+		c.deadlineSet = 0 // time spent paused does not count as client silence
 	}
 	c.paused = false
 	return !c.dead && !c.closing
@@ -208,10 +207,11 @@ func (c *conn) full() bool {
 		waits > 0 && (c.s.outstanding.Load() > int64(c.s.cfg.OutstandingMax) || c.s.parked.Load() > c.s.cfg.Limits.ProposalsBytesMax)
 }
 
-// largeFrame is the length from which frames that are being received share LargeFramesBytesMax.
+// largeFrame is the size above which a frame counts against LargeFramesBytesMax while it is being
+// received.
 const largeFrame = 64 << 10
 
-// receive reads and takes one request.
+// receive reads and dispatches one request.
 func (c *conn) receive(length int) (last bool, err error) {
 	if !c.s.largeRequests.fits(length) {
 		c.s.stats.largeRejected.Inc()
@@ -224,7 +224,7 @@ func (c *conn) receive(length int) (last bool, err error) {
 			return false, ErrClosed
 		}
 		if waited {
-			c.deadlineSet = 0 // what waited in the socket meanwhile is no silence
+			c.deadlineSet = 0 // time spent paused does not count as client silence
 			c.extendDeadline()
 		}
 		defer c.s.large.leave(int64(length))
@@ -238,9 +238,9 @@ func (c *conn) receive(length int) (last bool, err error) {
 	}
 	c.s.stats.bytesReceived.Add(length)
 	if last, err = c.accept(); cap(c.frame) > 4*pooledBytes {
-		c.frame = nil // a rare long frame does not stay with its connection
+		c.frame = nil // do not retain a large buffer
 	}
-	c.s.largeRequests.leave(c.request.large) // it was answered at once, or refused
+	c.s.largeRequests.leave(c.request.large) // nonzero if the request never entered the pipeline
 	c.request.large = 0
 	return last, err
 }
@@ -253,10 +253,10 @@ func (c *conn) readLength() (int32, error) {
 	return int32(binary.BigEndian.Uint32(c.header[:])), nil
 }
 
-// extendDeadline keeps a session's connection open for its timeout and a tick of silence, as
-// ZooKeeper does. It goes by the time of the last request, which was just now or the reader was
-// paused; looking at the clock again, and setting a deadline, for every request would cost more
-// than many a request.
+// extendDeadline moves the read deadline, so that a connection closes after the session timeout
+// plus one tick of silence, as in ZooKeeper. Reading the clock and setting a deadline cost more
+// than many requests do. So it uses the arrival time of the last request, and updates the deadline
+// at most once per 1/16 of the timeout.
 func (c *conn) extendDeadline() {
 	timeout := time.Duration(c.timeout.Load())
 	if c.deadlineSet != 0 && c.request.began-c.deadlineSet < timeout/16 {
@@ -265,13 +265,13 @@ func (c *conn) extendDeadline() {
 	c.deadlineSet = max(c.request.began, 1)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.dead && !c.closing { // whoever ends the connection has put the deadline into the past
-		_ = c.nc.SetReadDeadline(time.Now().Add(timeout + timeout/16 + c.s.cfg.TickTime)) // a closed socket shows at the next read
+	if !c.dead && !c.closing { // keep the expired deadline that closing has set
+		_ = c.nc.SetReadDeadline(time.Now().Add(timeout + timeout/16 + c.s.cfg.TickTime)) // an error resurfaces at the next read
 	}
 }
 
-// readError says why reading ended: the reason that was given for ending the connection comes
-// first. Nil means that the writer still has something to send.
+// readError translates a read error into the reason for closing the connection. A reason that was
+// already recorded takes precedence. It returns nil if the writer still has responses to send.
 func (c *conn) readError(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -284,37 +284,37 @@ func (c *conn) readError(err error) error {
 		return errClientLeft
 	}
 	if t, ok := errors.AsType[net.Error](err); ok && t.Timeout() {
-		return fmt.Errorf("nothing was heard for %v", time.Duration(c.timeout.Load())+c.s.cfg.TickTime)
+		return fmt.Errorf("the client sent nothing for %v", time.Duration(c.timeout.Load())+c.s.cfg.TickTime)
 	}
 	return err
 }
 
 var errClientLeft = errors.New("the client closed the connection")
 
-// linger lets the peer receive the last bytes: closing a socket while unread input waits makes the
-// kernel reset the connection, and the peer then loses what it had not read yet.
+// linger gives the client time to receive the last bytes. Closing a socket that has unread input
+// sends a TCP reset, and the client would then lose any responses that it has not read yet.
 func (c *conn) linger() {
 	if half, ok := c.nc.(interface{ CloseWrite() error }); ok {
 		if half.CloseWrite() != nil {
 			return
 		}
 	}
-	_ = c.nc.SetReadDeadline(time.Now().Add(farewell)) // a closed socket shows at the read
-	_, _ = io.CopyN(io.Discard, c.nc, lingerBytes)     // EOF is what is waited for
+	_ = c.nc.SetReadDeadline(time.Now().Add(closeTimeout)) // an error resurfaces at the read
+	_, _ = io.CopyN(io.Discard, c.nc, lingerBytes)         // waits for EOF
 }
 
-// lingerBytes is how much unread input is thrown away before a connection is closed in spite of it.
+// lingerBytes is the maximum amount of input that linger discards before it closes anyway.
 const lingerBytes = 64 << 10
 
 func (c *conn) log(reason error) {
 	log := c.s.deps.Observer.Log
-	if reason == nil || errors.Is(reason, errClientLeft) || errors.Is(reason, errAnswered) || errors.Is(reason, errNoToken) || errors.Is(reason, ErrClosed) {
+	if reason == nil || errors.Is(reason, errClientLeft) || errors.Is(reason, errWordServed) || errors.Is(reason, errNoToken) || errors.Is(reason, ErrClosed) {
 		log.Debug("connection closed", "remote", c.remote.String(), "session", sessionName(c.session.Load()), "reason", reason)
 		return
 	}
 	c.s.stats.dropped.Inc()
 	said := []any{"remote", c.remote.String(), "session", sessionName(c.session.Load()), "reason", reason}
-	if c.session.Load() == 0 { // anybody, with anything
+	if c.session.Load() == 0 { // rate-limit: any host can cause these lines
 		times, due := c.s.failed.Due("closed "+c.remote.Addr().String(), c.s.deps.Clock.Now().Mono)
 		if !due {
 			return

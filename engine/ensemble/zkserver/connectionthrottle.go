@@ -8,38 +8,38 @@ import (
 	"time"
 )
 
-// ConnectionThrottle is a bucket of tokens that pays for sessions: who asks for one, or for one
-// back, while the bucket is empty is closed without an answer, and tries another server
-// (ZooKeeper's BlueThrottle, zookeeper.connection_throttle_*). Words take no tokens. The zero value
-// is off.
+// ConnectionThrottle configures a token bucket for session requests (ZooKeeper's BlueThrottle,
+// zookeeper.connection_throttle_*). A client that creates or resumes a session while the bucket is
+// empty is disconnected without a response, and tries another server. Four-letter words cost no
+// tokens. The zero value disables the throttle.
 type ConnectionThrottle struct {
-	// TokensMax is how many tokens the bucket holds; it begins full. 0 is off.
+	// TokensMax is the capacity of the bucket, which starts full. 0 disables the throttle.
 	TokensMax int
-	// FillCount tokens are added in every FillTime, which is counted in whole milliseconds. Neither
-	// is less than 1.
+	// FillCount tokens are added every FillTime, which is counted in whole milliseconds. The
+	// minimums are 1 token and 1 ms.
 	FillTime  time.Duration
 	FillCount int
-	// FreezeTime is how long the probability of dropping stays as it is, in whole milliseconds;
-	// negative: nobody is dropped by chance. When it is over, DropIncrease is added if the bucket
-	// is empty, and DropDecrease is taken off if no more than DecreaseRatio of the tokens are
-	// missing. Who is dropped by chance is so although there are tokens, so that a herd of clients
-	// comes back scattered.
+	// FreezeTime is the interval between adjustments of the drop probability, in whole
+	// milliseconds. A negative value disables random drops. Each adjustment adds DropIncrease if
+	// the bucket is empty, and subtracts DropDecrease if at most DecreaseRatio of the tokens are
+	// used. Random drops happen even when tokens are available, which spreads out a thundering herd
+	// of clients.
 	FreezeTime                 time.Duration
 	DropIncrease, DropDecrease float64
 	DecreaseRatio              float64
-	// CreateWeight and RenewWeight are how many tokens a new session and one that moves here cost;
-	// at least 1.
+	// CreateWeight and RenewWeight are the token costs of creating and of resuming a session. Each
+	// is at least 1.
 	CreateWeight, RenewWeight int
 }
 
-// errNoToken ends a connection that the bucket has nothing for.
-var errNoToken = errors.New("too many connections ask for a session")
+// errNoToken closes a connection that the connection throttle has rejected.
+var errNoToken = errors.New("session request rejected by the connection throttle")
 
-// blueThrottle is the bucket. It is pure: time and chance are the caller's.
+// blueThrottle is the token bucket. It is pure: the caller supplies time and randomness.
 type blueThrottle struct {
 	ConnectionThrottle
 	tokens         int
-	filled, frozen int64 // when that was done last, in milliseconds
+	filled, frozen int64 // times of the last refill and adjustment, in milliseconds
 	drop           float64
 }
 
@@ -47,8 +47,8 @@ func newBlueThrottle(c ConnectionThrottle, now time.Duration) blueThrottle {
 	return blueThrottle{ConnectionThrottle: c, tokens: c.TokensMax, filled: now.Milliseconds(), frozen: now.Milliseconds()}
 }
 
-// take takes need tokens out of the bucket, or none and says false. Now is monotonic; chance is
-// evenly from [0, 1).
+// take removes need tokens, or removes none and returns false. now is monotonic time, and chance is
+// a uniform random number in [0, 1).
 func (b *blueThrottle) take(now time.Duration, need int, chance float64) bool {
 	if b.TokensMax == 0 {
 		return true
@@ -67,8 +67,8 @@ func (b *blueThrottle) take(now time.Duration, need int, chance float64) bool {
 	return true
 }
 
-// fill adds what the time since the last filling is worth. The bucket is full after as many
-// fillings as it holds tokens, so that no product is beyond 64 bits.
+// fill adds the tokens earned since the last refill. It counts at most TokensMax intervals, which
+// is enough to fill the bucket and keeps the product from overflowing.
 func (b *blueThrottle) fill(now int64) {
 	past, every, most := now-b.filled, b.FillTime.Milliseconds(), int64(b.TokensMax)
 	if past <= every {
@@ -79,7 +79,7 @@ func (b *blueThrottle) fill(now int64) {
 	b.filled = now
 }
 
-// adjust changes the probability of dropping when it has stood long enough.
+// adjust updates the drop probability if FreezeTime has passed.
 func (b *blueThrottle) adjust(now int64) {
 	if now-b.frozen <= b.FreezeTime.Milliseconds() {
 		return
@@ -93,11 +93,11 @@ func (b *blueThrottle) adjust(now int64) {
 	}
 }
 
-// deficit is how many tokens are missing.
+// deficit returns the number of tokens missing from a full bucket.
 func (b *blueThrottle) deficit() int { return b.TokensMax - b.tokens }
 
-// token takes what a new session costs, or one that moves here. False: the connection is to be
-// closed.
+// token takes the tokens for creating or resuming a session. It returns false if the connection
+// must be closed.
 func (s *Server) token(renews bool) bool {
 	t := &s.cfg.ConnectionThrottle
 	if t.TokensMax == 0 {
@@ -108,7 +108,7 @@ func (s *Server) token(renews bool) bool {
 		need = t.RenewWeight
 	}
 	if t.FreezeTime >= 0 {
-		chance = draw(s.deps.Random)
+		chance = randomFloat(s.deps.Random)
 	}
 	s.mu.Lock()
 	taken, deficit := s.blue.take(now, need, chance), s.blue.deficit()
@@ -119,15 +119,16 @@ func (s *Server) token(renews bool) bool {
 	return taken
 }
 
-// dropProbability is the present probability that a connection is dropped by chance.
+// dropProbability returns the current probability of a random drop.
 func (s *Server) dropProbability() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.blue.drop
 }
 
-// draw is a number from [0, 1), or 1, which drops nobody, when there is no randomness to be had.
-func draw(random io.Reader) float64 {
+// randomFloat returns a random number in [0, 1). If random fails it returns 1, which drops no
+// connection.
+func randomFloat(random io.Reader) float64 {
 	var b [8]byte
 	if _, err := io.ReadFull(random, b[:]); err != nil {
 		return 1

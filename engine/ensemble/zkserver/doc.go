@@ -1,23 +1,27 @@
-// Package zkserver serves ZooKeeper's client protocol: it accepts connections, cuts their bytes
-// into frames, opens and reopens sessions, hands writes to the ensemble and answers reads from the
-// tree, and answers four-letter words.
+// Package zkserver serves ZooKeeper's client protocol. It accepts connections, decodes requests,
+// creates and resumes sessions, passes writes to the ensemble, serves reads from the local tree,
+// and responds to four-letter words.
 //
-// A connection has two goroutines. The reader reads frames, proposes writes, and answers a read at
-// once when nothing of its session is under way; the writer sends what is queued and answers the
-// reads that had to wait for a socket that was slow. A write is answered on the ensemble's
-// goroutine, which only encodes and queues. Every session is a FIFO: the requests of a connection
-// take effect and are answered in the order in which they were sent. A reply is queued while the
-// ensemble's lock is held, after the watch events of everything that the reply can show.
+// Each connection has two goroutines:
 //
-// Nothing grows with what a client does: frames, pipelines, outboxes and connections have maxima, a
-// connection whose outbox or pipeline is full is not read, and one that cannot take its events is
-// closed (then its client reconnects and asks for its watches again, which is how ZooKeeper's
-// clients live through any lost connection).
+//   - The reader reads requests and proposes writes. It responds to a read immediately if the
+//     connection has no earlier request pending.
+//   - The writer sends queued responses and watch events. It also executes reads that had to wait,
+//     for example because the client was slow to receive.
 //
-// What a server must do to be taken for the real one is a list of numbered rules, each with the
-// tests that name it: engine/semantics_test.go.
+// The response to a write is encoded and queued on the ensemble's goroutine. Requests of a session
+// are FIFO: they take effect and get their responses in the order in which they were sent. A
+// response is queued while the ensemble's lock is held, after the watch events of every change that
+// the response can reveal.
 //
-// The locks of a connection, in order: the ensemble's, the connection's turn (one answers at a
-// time), the watches' inside the ensemble, the connection's queue. The package must not know how
-// the ensemble agrees, and must not touch disks.
+// No client can make memory grow without bound. Request sizes, pipelines (pending requests),
+// outboxes (unsent bytes) and connections all have limits. A connection is not read while its
+// outbox or pipeline is full, and it is closed if its watch events no longer fit. The client then
+// reconnects and sets its watches again, as after any connection loss.
+//
+// engine/semantics_test.go lists the rules of ZooKeeper's behavior by number, with the tests that
+// cover each.
+//
+// The lock order is: the ensemble's lock, conn.respondMu, the ensemble's watch lock, conn.mu. The
+// package must not depend on how the ensemble reaches consensus, and must not access disks.
 package zkserver

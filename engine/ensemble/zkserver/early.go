@@ -5,22 +5,21 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// WithEarlyReads is a bug on purpose: servers that answer a read from the tree as it is when it
-// arrives, though writes of the same session that were sent before it are not applied. A simulation
-// that does not notice is worth nothing. It wants a test to be given, so that nothing else can ask
-// for it.
+// WithEarlyReads injects a bug, to check that the simulation detects it: the server executes a read
+// on arrival, before earlier writes of the same session have been applied. It takes a test as its
+// argument so that production code cannot enable it.
 func (c Config) WithEarlyReads(t interface{ Helper() }) Config {
 	t.Helper()
 	c.earlyReads = true
 	return c
 }
 
-// readEarly looks at once, and is answered in its turn.
+// readEarly executes a read immediately, but still queues its response in request order.
 func (c *conn) readEarly() error {
-	s := &slot{request: c.request, state: slotAnswered, body: []byte{}}
+	s := &slot{request: c.request, state: slotDone, body: []byte{}}
 	err := c.s.deps.Ensemble.View(func(t *znode.Tree, w *ensemble.Watches) {
-		c.turn.Lock()
-		defer c.turn.Unlock()
+		c.respondMu.Lock()
+		defer c.respondMu.Unlock()
 		var r result
 		if s.err = c.lookUp(t, w, &s.request, &r); s.err == nil {
 			s.outcome = znode.Outcome{Zxid: t.Zxid(), Err: r.code}

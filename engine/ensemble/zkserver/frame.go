@@ -6,15 +6,15 @@ import (
 	"sync"
 )
 
-// pooledBytes is the capacity of buffers that are kept for the next frame; longer ones go back to
-// the collector, so that a rare large frame does not stay.
+// pooledBytes is the initial capacity of pooled frame buffers. Much larger buffers are not pooled,
+// so that a rare large frame does not stay in memory.
 const pooledBytes = 8 << 10
 
 var frames = sync.Pool{New: func() any { b := make([]byte, 0, pooledBytes); return &b }}
 
 func takeFrame() []byte { return (*frames.Get().(*[]byte))[:0] }
 
-// giveFrame takes a buffer back. Nothing may refer to it any more.
+// giveFrame returns a buffer to the pool. No reference to it may remain.
 func giveFrame(b []byte) {
 	if cap(b) < pooledBytes || cap(b) > 4*pooledBytes {
 		return
@@ -23,8 +23,8 @@ func giveFrame(b []byte) {
 	frames.Put(&b)
 }
 
-// readFrame reads length bytes into buf, which it may replace. Memory is taken as bytes arrive,
-// four times what is there at the most: a length alone, however large, costs nothing.
+// readFrame reads length bytes into buf, which it may reallocate. The buffer grows as bytes arrive,
+// to at most four times the bytes received, so a false length cannot force a large allocation.
 func readFrame(r *bufio.Reader, buf []byte, length int) ([]byte, error) {
 	buf = buf[:0]
 	for len(buf) < length {

@@ -13,17 +13,18 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// errAnswered ends a connection that asked for a word.
-var errAnswered = errors.New("word answered")
+// errWordServed closes a connection after the response to a four-letter word.
+var errWordServed = errors.New("four-letter word served")
 
-// handshake reads what a fresh connection begins with: a four-letter word, which is answered, or a
-// ConnectRequest. True means that the connection has a session, and its ConnectResponse is queued.
+// handshake handles the first message of a connection, which is a four-letter word or a
+// ConnectRequest. It returns true if the connection now has a session and its ConnectResponse is
+// queued.
 func (c *conn) handshake() (bool, error) {
 	if _, err := io.ReadFull(c.in, c.header[:]); err != nil {
 		return false, c.handshakeError(err)
 	}
 	if name, ok := zkadmin.Word(c.header); ok {
-		return false, c.answerWord(name)
+		return false, c.serveWord(name)
 	}
 	length := int32(binary.BigEndian.Uint32(c.header[:]))
 	if err := jute.CheckFrame(length, min(handshakeBytesMax, c.s.cfg.Limits.FrameBytesMax)); err != nil {
@@ -53,8 +54,8 @@ func (c *conn) handshakeError(err error) error {
 	return fmt.Errorf("handshake: %w", err)
 }
 
-// answerWord writes the text and lets the client close first.
-func (c *conn) answerWord(name string) error {
+// serveWord responds to a four-letter word and waits for the client to close first.
+func (c *conn) serveWord(name string) error {
 	argument := make([]byte, c.s.admin.WordArgument(name))
 	if _, err := io.ReadFull(c.in, argument); err != nil {
 		return c.handshakeError(err)
@@ -62,16 +63,16 @@ func (c *conn) answerWord(name string) error {
 	c.s.stats.received.Add(1)
 	c.mu.Lock()
 	c.tally.received++
-	c.paused = true // no request will be read from it
+	c.paused = true // no further request will be read
 	c.mu.Unlock()
 	if _, err := io.WriteString(c.nc, c.s.admin.Answer(name, argument)); err != nil {
-		return fmt.Errorf("answer %s: %w", name, err)
+		return fmt.Errorf("respond to %s: %w", name, err)
 	}
 	c.linger()
-	return errAnswered
+	return errWordServed
 }
 
-// connect opens or reopens a session (ZooKeeperServer.processConnectRequest).
+// connect creates or resumes a session (ZooKeeperServer.processConnectRequest).
 func (c *conn) connect(q *jute.ConnectRequest) (bool, error) {
 	if !c.s.token(q.SessionID != 0) {
 		c.s.stats.rejected.Inc()
@@ -96,7 +97,7 @@ func (c *conn) connect(q *jute.ConnectRequest) (bool, error) {
 		if recent, ok := c.catchUp(); ok {
 			zxid = recent
 			if q.LastZxidSeen > zxid {
-				return false, errors.Join(fmt.Errorf("session %s is from before this tree: its client has seen zxid 0x%x, and the last one is 0x%x",
+				return false, errors.Join(fmt.Errorf("session %s belongs to an earlier ensemble whose data was replaced: the client has seen zxid 0x%x, but the latest is 0x%x",
 					sessionName(q.SessionID), uint64(q.LastZxidSeen), uint64(zxid)), c.rejectSession())
 			}
 		}
@@ -106,7 +107,7 @@ func (c *conn) connect(q *jute.ConnectRequest) (bool, error) {
 			sessionName(q.SessionID), uint64(q.LastZxidSeen), uint64(zxid))
 	}
 	if c.readOnly {
-		err = c.s.deps.Ensemble.ConnectReadOnly(q.SessionID, q.Passwd, q.TimeoutMs, c, c.welcome)
+		err = c.s.deps.Ensemble.ConnectReadOnly(q.SessionID, q.Passwd, q.TimeoutMs, c, c.queueConnectResponse)
 	} else {
 		err = c.open(q)
 	}
@@ -122,12 +123,15 @@ func (c *conn) connect(q *jute.ConnectRequest) (bool, error) {
 	return false, err
 }
 
-// catchUpMax is how long a client waits whose zxid this server does not know yet.
+// catchUpMax is how long the server tries to catch up with a client that has seen a later zxid.
 const catchUpMax = time.Second
 
-// catchUp is the zxid once this server has applied all that is committed, and whether that came to
-// pass soon. A client that has seen more has it from another tree, on a disk that was replaced.
-// ZooKeeper refuses such a client for ever; told that its session is over, it begins anew.
+// catchUp waits until this server has applied all committed entries, and returns the resulting
+// zxid. ok is false if that fails or takes longer than catchUpMax.
+//
+// A client that has seen a still later zxid got it from an earlier tree, for example before a disk
+// was replaced. ZooKeeper would reject that client forever. cairn reports its session as expired,
+// so that the client starts a new one.
 func (c *conn) catchUp() (zxid int64, ok bool) {
 	recent := make(chan error, 1)
 	c.s.deps.Ensemble.ReadIndex(func(_ uint64, err error) { recent <- err })
@@ -144,23 +148,23 @@ func (c *conn) catchUp() (zxid int64, ok bool) {
 	}
 }
 
-// errWantsWrites ends a connection that a read-only server has nothing for.
+// errWantsWrites closes the connection of a client that does not accept a read-only server.
 var errWantsWrites = errors.New("refusing session request for not-read-only client: this server has no quorum")
 
-// open asks the ensemble for a session and waits for its word.
+// open asks the ensemble to create or resume a session, and waits for the result.
 func (c *conn) open(q *jute.ConnectRequest) error {
-	// The grant comes on the ensemble's goroutine, and with it the first events may come too: the
-	// response is queued there.
+	// The grant arrives on the ensemble's goroutine, and watch events may follow immediately. So
+	// the ConnectResponse is queued on that goroutine, ahead of any event.
 	granted := make(chan error, 1)
 	done := func(g ensemble.Grant, err error) {
 		if err == nil {
-			c.welcome(g)
+			c.queueConnectResponse(g)
 		}
 		granted <- err
 	}
 	switch {
 	case q.SessionID == 0 && c.enforced():
-		c.unproven = true
+		c.unauthenticated = true
 		c.s.deps.Ensemble.OpenLocal(q.TimeoutMs, c, done)
 	case q.SessionID == 0:
 		c.s.deps.Ensemble.CreateSession(q.TimeoutMs, c, done)
@@ -171,9 +175,9 @@ func (c *conn) open(q *jute.ConnectRequest) error {
 	return <-granted
 }
 
-// welcome queues the ConnectResponse of a granted session. It runs under the ensemble's lock,
-// mostly.
-func (c *conn) welcome(g ensemble.Grant) {
+// queueConnectResponse records a granted session and queues its ConnectResponse. It usually runs
+// under the ensemble's lock.
+func (c *conn) queueConnectResponse(g ensemble.Grant) {
 	timeout := time.Duration(g.TimeoutMs) * time.Millisecond
 	c.session.Store(g.Session)
 	c.local.Store(g.Local)
@@ -189,12 +193,13 @@ func (c *conn) welcome(g ensemble.Grant) {
 	c.queued(len(c.out) - before)
 	c.tally.sent++
 	c.s.stats.sent.Add(1)
-	if !c.dead { // the writer is not running yet, and the handshake's deadline must not end the session's first write
-		_ = c.nc.SetDeadline(time.Now().Add(timeout + c.s.cfg.TickTime)) // a closed socket shows at the next read
+	if !c.dead { // replace the handshake deadline before the writer starts
+		_ = c.nc.SetDeadline(time.Now().Add(timeout + c.s.cfg.TickTime)) // an error resurfaces at the next read
 	}
 }
 
-// rejectSession tells a client that its session is gone: zeros, then the connection is closed.
+// rejectSession tells a client that its session has expired, by sending a zeroed ConnectResponse.
+// The connection is then closed.
 func (c *conn) rejectSession() error {
 	p := jute.ConnectResponse{Passwd: make([]byte, 16), HasReadOnly: !c.oldForm, ReadOnly: c.readOnly}
 	b, start := jute.AppendFrame(nil)

@@ -5,30 +5,28 @@ import (
 	"sync/atomic"
 )
 
-// errLargeRequest ends a connection whose large request there is no room for.
-var errLargeRequest = errors.New("rejecting a large request: those under way have as many bytes as they may")
+// errLargeRequest closes a connection whose request would exceed LargeRequestBytesMax.
+var errLargeRequest = errors.New("rejecting a large request: pending large requests would exceed zookeeper.largeRequestMaxBytes")
 
-// largeRequests bounds the bytes of the requests above a threshold that all connections have under
-// way, from their receipt until their answer
-// (ZooKeeperServer.checkRequestSizeWhenReceivingMessage). Whose request does not fit is closed. It
-// is an operator's bound, off by default; what keeps the box's memory are the gates, which let
-// wait.
+// largeRequests limits the total size of pending requests above a threshold, from receipt to
+// response (ZooKeeperServer.checkRequestSizeWhenReceivingMessage). A request that does not fit
+// closes its connection. This limit is an operator setting and is off by default. The node's memory
+// is protected independently by the semaphores, which delay requests instead.
 type largeRequests struct {
-	threshold int // in bytes, of the frame; 0 is off
+	threshold int // frame size in bytes; 0 disables the limit
 	bytesMax  int64
 	bytes     atomic.Int64
 }
 
 func (l *largeRequests) large(length int) bool { return l.threshold > 0 && length > l.threshold }
 
-// fits tells whether a request may be received. Only enter holds it to that: others may come
-// meanwhile.
+// fits reports whether a request would currently fit. It reserves nothing, so enter may still fail.
 func (l *largeRequests) fits(length int) bool {
 	return !l.large(length) || l.bytes.Load()+int64(length) <= l.bytesMax
 }
 
-// enter counts a request that was received: bytes, 0 for one that is not large, are to be given to
-// leave. False: it does not fit.
+// enter reserves space for a received request, or returns false if it does not fit. Pass the
+// returned bytes, which are 0 for a small request, to leave.
 func (l *largeRequests) enter(length int) (bytes int, ok bool) {
 	if !l.large(length) {
 		return 0, true

@@ -5,26 +5,27 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// What is different for a session that only this server knows (UpgradeableSessionTracker,
+// This file handles local sessions, which only this server knows (UpgradeableSessionTracker,
 // QuorumZooKeeperServer).
 
-// alone tells whether the session is this server's own still.
-func (c *conn) alone() bool {
+// isLocal reports whether the session is still a local session.
+func (c *conn) isLocal() bool {
 	if !c.local.Load() {
 		return false
 	}
 	if c.s.deps.Ensemble.KnowsAlone(c.session.Load()) {
 		return true
 	}
-	c.local.Store(false) // it was upgraded, perhaps by the connection that had it before
+	c.local.Store(false) // upgraded, perhaps through an earlier connection
 	return false
 }
 
-// owner says in whose name a write is proposed. What a session of this server's own writes has no
-// owner; one that is to own an ephemeral becomes everybody's first, under its id, or is refused
-// where that is not allowed. local is the session if it is this server's own.
+// owner decides under which session a write is proposed. A write from a local session is proposed
+// without a session. If the write creates an ephemeral znode, the session is first upgraded to a
+// global session with the same id, or the write is rejected if upgrades are disabled. The result is
+// the session id if the session stays local, and otherwise 0.
 func (c *conn) owner(entry *znode.Entry) (local int64) {
-	if !c.alone() {
+	if !c.isLocal() {
 		return 0
 	}
 	session := c.session.Load()
@@ -39,13 +40,13 @@ func (c *conn) owner(entry *znode.Entry) (local int64) {
 	c.local.Store(false)
 	c.s.deps.Ensemble.Upgrade(session, c, func(err error) {
 		if err != nil {
-			c.die(err) // nobody knows whether what follows has an owner
+			c.abort(err) // it is unknown whether the session was upgraded
 		}
 	})
 	return 0
 }
 
-// wantsOwner tells whether an ephemeral is to be created.
+// wantsOwner reports whether any operation creates an ephemeral znode.
 func wantsOwner(ops []jute.Op) bool {
 	for i := range ops {
 		if op := &ops[i]; (op.Type == jute.OpCreate || op.Type == jute.OpCreate2) && jute.CreateMode(op.Flags).Ephemeral() {
@@ -55,10 +56,10 @@ func wantsOwner(ops []jute.Op) bool {
 	return false
 }
 
-// leave answers the end of a session that is this server's own. It is over with the connection:
-// what the client has sent before is still done in its name.
+// leave handles closeSession for a local session. The session ends only when the connection closes,
+// so the client's earlier requests still complete.
 func (c *conn) leave() error {
 	c.leaving = true
-	c.park(&slot{request: c.request, state: slotAnswered})
+	c.park(&slot{request: c.request, state: slotDone})
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 	"cairn/platform/observe"
 )
 
-// meterNames and summaryNames are what the box's rooms count under names of ServerMetrics, for
-// mntr.
+// meterNames and summaryNames list the metrics that cairn records under the names of ZooKeeper's
+// ServerMetrics, for mntr.
 var (
 	meterNames = []string{
 		"commit_count", "proposal_count", "learner_proposal_received_count", "learner_commit_received_count", "looking_count",
@@ -25,7 +25,7 @@ var (
 	}
 )
 
-// meters are the counters and summaries of those names, in their order.
+// meters holds the metrics for meterNames and summaryNames, in the same order.
 type meters struct {
 	counted []*observe.Counter
 	summed  []*observe.Summary
@@ -57,14 +57,15 @@ func (m *meters) summaries() []zkadmin.Summary {
 	return all
 }
 
-// reset is srst's part. Counters go on: who reads them takes the difference.
+// reset resets the summaries, for srst. Counters keep running, because monitoring systems compute
+// their differences.
 func (m *meters) reset() {
 	for _, s := range m.summed {
 		s.Reset()
 	}
 }
 
-// quorum is what this server knows of the ensemble.
+// quorum returns this server's view of the ensemble.
 func (s *Server) quorum(status *ensemble.Status) *zkadmin.Quorum {
 	q := &zkadmin.Quorum{Leader: int64(status.Leader), Voters: len(status.Voters), PendingSyncs: status.ReadsWaiting, Servers: s.servers}
 	if status.LeadsSince != 0 {
@@ -76,7 +77,8 @@ func (s *Server) quorum(status *ensemble.Status) *zkadmin.Quorum {
 	return q
 }
 
-// servers are the lines of the configuration in the tree; none while this server does not serve.
+// servers returns the ensemble's configuration from the tree. It is empty while this server is not
+// serving.
 func (s *Server) servers() quorum.Config {
 	var text string
 	_ = s.view(func(t *znode.Tree, _ *ensemble.Watches) {
@@ -86,7 +88,7 @@ func (s *Server) servers() quorum.Config {
 	})
 	c, err := quorum.ParseConfig(text)
 	if err != nil {
-		return quorum.Config{} // the ensemble itself does not start with such a tree
+		return quorum.Config{} // unreachable: the ensemble would not have started
 	}
 	return c
 }

@@ -10,22 +10,22 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// What a connection with the ensemble shares (ensemble.Outbox), and how its bytes leave.
+// This file implements ensemble.Outbox and sends a connection's queued bytes.
 
-// errOutboxFull ends a connection that does not take what it asked for.
-var errOutboxFull = errors.New("the client does not read what it is sent")
+// errOutboxFull closes a connection whose client is not reading its responses and events.
+var errOutboxFull = errors.New("the client is not reading its responses fast enough")
 
-// outboxShare is how many unsent bytes a connection may hold while all of them together are over
-// their budget.
+// outboxShare is the number of unsent bytes that a connection may hold while the total of all
+// connections exceeds OutboxesBytesMax.
 const outboxShare = 64 << 10
 
-// Event queues the notification of a watch. False: the outbox is full, the ensemble ends the
-// connection.
+// Event queues a watch notification. It returns false if the outbox is full, and the ensemble then
+// closes the connection.
 func (c *conn) Event(e ensemble.Event) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.dead || c.closing {
-		return true // nobody is left to be told
+		return true // the connection is closing; drop the event
 	}
 	before := len(c.out)
 	var start int
@@ -42,20 +42,20 @@ func (c *conn) Event(e ensemble.Event) bool {
 	return !c.overflows(0)
 }
 
-// Access is who the connection is.
+// Access returns the connection's identities.
 func (c *conn) Access() znode.Access { return *c.access.Load() }
 
-// Kill ends the connection. What was answered before is still sent when the session moved or
-// expired, as ZooKeeper does; a client that does not read is cut off.
+// Kill closes the connection. If the session has moved or expired, queued responses are still sent,
+// as in ZooKeeper, but for at most closeTimeout.
 func (c *conn) Kill(reason error) {
 	if errors.Is(reason, ensemble.ErrSessionMoved) || errors.Is(reason, ensemble.ErrSessionExpired) {
 		c.finish(reason)
 		return
 	}
-	c.die(reason)
+	c.abort(reason)
 }
 
-// finish lets the writer send what is queued and then ends the connection. It does not block.
+// finish closes the connection after the writer has sent what is queued. It does not block.
 func (c *conn) finish(reason error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,20 +68,20 @@ func (c *conn) finishLocked(reason error) {
 	}
 	c.closing, c.reason = true, reason
 	now := time.Now()
-	_ = c.nc.SetReadDeadline(past)               // errors: the socket is closed, which is what is wanted
-	_ = c.nc.SetWriteDeadline(now.Add(farewell)) //
+	_ = c.nc.SetReadDeadline(past) // these fail only if the socket is already closed
+	_ = c.nc.SetWriteDeadline(now.Add(closeTimeout))
 	c.writable.Broadcast()
 	c.readable.Broadcast()
 }
 
-// die ends the connection at once. It does not block.
-func (c *conn) die(reason error) {
+// abort closes the connection immediately. It does not block.
+func (c *conn) abort(reason error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.dieLocked(reason)
+	c.abortLocked(reason)
 }
 
-func (c *conn) dieLocked(reason error) {
+func (c *conn) abortLocked(reason error) {
 	if c.dead {
 		return
 	}
@@ -89,15 +89,15 @@ func (c *conn) dieLocked(reason error) {
 	if c.reason == nil {
 		c.reason = reason
 	}
-	_ = c.nc.SetDeadline(past) // an error means that the socket is closed, which is what is wanted
+	_ = c.nc.SetDeadline(past) // fails only if the socket is already closed
 	c.writable.Broadcast()
 	c.readable.Broadcast()
 }
 
-// past is a deadline that ends what reads or writes the socket.
+// past is an expired deadline. Setting it interrupts blocked reads and writes.
 var past = time.Unix(1, 0)
 
-// queued notes that n bytes were added to out, and wakes the writer. The connection's lock is held.
+// queued accounts for n bytes added to out, and wakes the writer. The caller holds c.mu.
 func (c *conn) queued(n int) {
 	c.s.outboxes.Add(int64(n))
 	if !c.sender {
@@ -105,20 +105,20 @@ func (c *conn) queued(n int) {
 	}
 }
 
-// queuedDirect notes that n bytes were added to out by the reader, which sends them itself before
-// it does anything that may take long: waking the writer for each answer would cost more than the
-// answer.
+// queuedDirect accounts for n bytes that the reader added to out. The reader sends them itself
+// before it blocks, because waking the writer for each response would cost more than the response.
 func (c *conn) queuedDirect(n int) { c.s.outboxes.Add(int64(n)) }
 
-// overflows tells whether the outbox is beyond what may wait, the last answer not counted: one
-// answer may be as long as the children of a node are many. The connection's lock is held.
+// overflows reports whether the outbox exceeds its limits. The size of the latest response is
+// exempt from the per-connection limit, because a single list of children can be arbitrarily large.
+// The caller holds c.mu.
 func (c *conn) overflows(answer int) bool {
 	waits := len(c.out) + c.sending
 	return waits-answer > c.s.cfg.Limits.OutboxBytesMax || waits > outboxShare && c.s.outboxes.Load() > c.s.cfg.Limits.OutboxesBytesMax
 }
 
-// sendDirect sends from the reader's goroutine, when nobody else does: a client that waits for each
-// answer is answered without waking another goroutine.
+// sendDirect sends the outbox from the reader goroutine, unless a send is already in progress. A
+// synchronous client thus gets its response without a goroutine switch.
 func (c *conn) sendDirect() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -127,15 +127,15 @@ func (c *conn) sendDirect() {
 	}
 }
 
-// sendBefore makes sure that somebody sends what is queued while the reader waits for something
-// else. The connection's lock is held.
+// sendBefore wakes the writer if the outbox has data. The reader calls it before it blocks. The
+// caller holds c.mu.
 func (c *conn) sendBefore() {
 	if len(c.out) > 0 && !c.sender {
 		c.writable.Signal()
 	}
 }
 
-// writeLoop sends what is queued and answers reads that wait, until the connection ends.
+// writeLoop sends the outbox and executes parked reads until the connection closes.
 func (c *conn) writeLoop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -154,7 +154,7 @@ func (c *conn) writeLoop() {
 			err := c.view(c.runQueue)
 			c.mu.Lock()
 			if err != nil {
-				c.dieLocked(err)
+				c.abortLocked(err)
 			}
 		default:
 			c.writable.Wait()
@@ -162,7 +162,7 @@ func (c *conn) writeLoop() {
 	}
 }
 
-// send writes all of out. The connection's lock is held, and let go of meanwhile.
+// send writes all of out. The caller holds c.mu, which is released during the write.
 func (c *conn) send() {
 	b := c.out
 	c.out, c.spare = c.spare[:0], nil
@@ -183,7 +183,7 @@ func (c *conn) send() {
 		c.spare = b[:0]
 	}
 	if err != nil {
-		c.dieLocked(fmt.Errorf("send: %w", err))
+		c.abortLocked(fmt.Errorf("send: %w", err))
 	}
 	c.readable.Signal()
 	if c.closing || c.dead || len(c.out) > 0 || c.queue.ready() {
@@ -191,26 +191,26 @@ func (c *conn) send() {
 	}
 }
 
-// extendWriteDeadline gives the peer the session's timeout to take bytes; the session of a slower
-// one is as good as gone. A deadline that was set lately is left as it is. The connection's lock is
-// held.
+// extendWriteDeadline sets the write deadline to the session timeout, since a slower client would
+// lose its session anyway. It leaves a recently set deadline unchanged. The caller holds c.mu.
 func (c *conn) extendWriteDeadline() {
-	patience := max(time.Duration(c.timeout.Load()), sendTimeoutMin)
+	allowed := max(time.Duration(c.timeout.Load()), sendTimeoutMin)
 	now := time.Now()
-	if now.Sub(c.writeDeadlineSet) < patience/8 {
+	if now.Sub(c.writeDeadlineSet) < allowed/8 {
 		return
 	}
 	c.writeDeadlineSet = now
-	_ = c.nc.SetWriteDeadline(now.Add(patience)) // a closed socket shows at the write
+	_ = c.nc.SetWriteDeadline(now.Add(allowed)) // an error resurfaces at the write
 }
 
-// discard gives up what was never sent. The connection's lock is held; both goroutines have ended.
+// discard drops unsent bytes and pending requests. The caller holds c.mu, and the read and write
+// loops have ended.
 func (c *conn) discard() {
 	c.s.outboxes.Add(-int64(len(c.out)))
 	c.out, c.spare = nil, nil
 	c.dead = true
 	for s := c.queue.first(); s != nil; s = c.queue.first() {
 		c.queue.pop()
-		c.left(s)
+		c.release(s)
 	}
 }

@@ -7,12 +7,12 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// request is what is kept of a request until it is answered.
+// request is the state of a request until its response is queued.
 type request struct {
 	xid    int32
 	op     jute.OpCode
-	size   int // of the frame, in bytes
-	large  int // of Server.largeRequests
+	size   int // frame size in bytes
+	large  int // bytes reserved in Server.largeRequests
 	began  time.Duration
 	times  times
 	access *znode.Access
@@ -21,48 +21,48 @@ type request struct {
 	watch  bool
 	kind   int32 // a WatcherType or an addWatch mode
 	rearm  *jute.SetWatches2Request
-	ops    []jute.Op // of a multiRead
-	failed jute.Code // the request could not be decoded, or is answered without looking at the tree
+	ops    []jute.Op // the operations of a multiRead
+	failed jute.Code // if set, respond with this error without reading the tree
 }
 
-// slotState says what a slot waits for.
+// slotState is what a slot is waiting for.
 type slotState uint8
 
 const (
-	// slotAsked: the ensemble was asked, and will say.
-	slotAsked slotState = iota
-	// slotParked: a read that waits until everything before it is answered.
+	// slotSubmitted is a request that waits for a result from the ensemble.
+	slotSubmitted slotState = iota
+	// slotParked is a read that waits for all earlier requests to complete.
 	slotParked
-	// slotAnswered: the answer is there and is sent when everything before it is.
-	slotAnswered
+	// slotDone is a request whose response is ready and waits for all earlier responses.
+	slotDone
 )
 
-// slot is one request of a connection's pipeline.
+// slot is one request in a connection's pipeline.
 type slot struct {
 	request
 	c       *conn
 	state   slotState
-	frame   []byte // that the entry refers to until the ensemble is done with it
-	weight  int64  // in the gate
-	held    int64  // of Server.parked: a parked read's frame, which its decoded form is a few times of
+	frame   []byte // referenced by the raft entry until the ensemble is done with it
+	weight  int64  // bytes reserved in Server.inflight
+	held    int64  // a parked read's frame size, counted in Server.parked
 	outcome znode.Outcome
-	// err ends the connection instead of an answer.
+	// err closes the connection instead of sending a response.
 	err error
-	// body and noZxid are of answers that the tree has no part in (auth, sasl).
-	body   []byte
-	noZxid bool
-	last   bool // the connection is closed after it
-	deed   *deed
-	// fresh: a read index is what it waits for; then it is answered from the tree.
+	// body and noZxid are for responses that do not involve the tree (auth, sasl).
+	body        []byte
+	noZxid      bool
+	last        bool // close the connection after this response
+	auditRecord *auditRecord
+	// fresh means that the request waits for a read index before it reads the tree.
 	fresh bool
 }
 
-// queue is the FIFO of a connection's unanswered requests. Requests that are answered at once never
-// enter it.
+// queue is a connection's pipeline: a FIFO of pending requests. Reads that are executed immediately
+// never enter it.
 type queue struct {
 	slots []*slot
 	head  int
-	fresh int // slots that wait, or waited, for a read index
+	fresh int // number of slots whose fresh is set
 }
 
 func (q *queue) len() int { return len(q.slots) - q.head }
@@ -75,7 +75,7 @@ func (q *queue) first() *slot {
 }
 
 func (q *queue) push(s *slot) {
-	if q.head > 0 && len(q.slots) == cap(q.slots) { // make room at the front before growing
+	if q.head > 0 && len(q.slots) == cap(q.slots) { // compact before growing
 		n := copy(q.slots, q.slots[q.head:])
 		clear(q.slots[n:])
 		q.slots, q.head = q.slots[:n], 0
@@ -97,19 +97,20 @@ func (q *queue) pop() {
 	}
 }
 
-// ready tells whether the first request can be answered by whoever holds the ensemble's lock.
+// ready reports whether the first request no longer waits for the ensemble.
 func (q *queue) ready() bool {
 	s := q.first()
-	return s != nil && s.state != slotAsked
+	return s != nil && s.state != slotSubmitted
 }
 
-// prove lets everything up to the first write be answered that waits for a read index.
-func (q *queue) prove() {
+// releaseReads unblocks the requests before the first pending write that are waiting for a read
+// index.
+func (q *queue) releaseReads() {
 	for _, s := range q.slots[q.head:] {
-		if s.state == slotAsked && !s.fresh {
+		if s.state == slotSubmitted && !s.fresh {
 			return
 		}
-		if s.state == slotAsked {
+		if s.state == slotSubmitted {
 			s.state = slotParked
 		}
 	}

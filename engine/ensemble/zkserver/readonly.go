@@ -6,11 +6,10 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// What a connection to a read-only server is answered (ReadOnlyRequestProcessor): reads and watches
-// from the tree as it stands, and to everything that would have to ask other servers, NotReadOnly.
+// This file implements read-only mode (ReadOnlyRequestProcessor). Reads and watches are served from
+// the local tree, and every request that needs a quorum fails with NotReadOnly.
 
-// view is the ensemble's View, or that of a read-only box where the connection was told that this
-// is one.
+// view calls Ensemble.View, or Ensemble.ViewReadOnly for a read-only connection.
 func (c *conn) view(f func(*znode.Tree, *ensemble.Watches)) error {
 	if c.readOnly {
 		return c.s.deps.Ensemble.ViewReadOnly(f)
@@ -18,8 +17,7 @@ func (c *conn) view(f func(*znode.Tree, *ensemble.Watches)) error {
 	return c.s.deps.Ensemble.View(f)
 }
 
-// refusedReadOnly tells whether a read-only server answers the operation with NotReadOnly, whatever
-// is in it.
+// refusedReadOnly reports whether a read-only server rejects the opcode with NotReadOnly.
 func refusedReadOnly(op jute.OpCode) bool {
 	switch op {
 	case jute.OpSync, jute.OpCreate, jute.OpCreate2, jute.OpCreateTTL, jute.OpCreateContainer, jute.OpDelete, jute.OpDeleteContainer,
@@ -29,7 +27,8 @@ func refusedReadOnly(op jute.OpCode) bool {
 	return false
 }
 
-// acceptReadOnly takes a request that is not answered as any other. False: it is.
+// acceptReadOnly handles the requests that behave differently in read-only mode. taken is false for
+// all other requests.
 func (c *conn) acceptReadOnly(op jute.OpCode) (taken, last bool, err error) {
 	switch {
 	case refusedReadOnly(op):
@@ -41,7 +40,7 @@ func (c *conn) acceptReadOnly(op jute.OpCode) (taken, last bool, err error) {
 	return false, false, nil
 }
 
-// view shows the tree to words and commands, also while the server is read-only.
+// view gives four-letter words and admin commands access to the tree, also in read-only mode.
 func (s *Server) view(f func(*znode.Tree, *ensemble.Watches)) error {
 	if err := s.deps.Ensemble.View(f); err == nil || !s.deps.Ensemble.ReadOnly() {
 		return err

@@ -8,18 +8,18 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// rounds are the read indexes that linearizable reads wait for. One is under way at a time; the
-// reads that arrive meanwhile share the next: the one under way may have been answered before they
-// were asked. What waits is bounded by the pipelines.
+// rounds batches the read-index requests of linearizable reads. One request is in flight at a time.
+// Reads that arrive meanwhile share the next request, because the index of the current one may
+// predate them. The pipeline limits bound the number of waiting reads.
 type rounds struct {
 	ensemble *ensemble.Ensemble
 
-	mu      sync.Mutex // protects the fields below; nothing is called while it is held
+	mu      sync.Mutex // protects the fields below; no other lock is taken while it is held
 	waiting []*slot
 	running bool
 }
 
-// join lets a parked request wait for a round that begins from now on.
+// join makes a slot wait for the next read-index request.
 func (r *rounds) join(s *slot) {
 	r.mu.Lock()
 	r.waiting = append(r.waiting, s)
@@ -42,14 +42,14 @@ func (r *rounds) begin() {
 	}
 	r.ensemble.ReadIndex(func(_ uint64, err error) {
 		for _, s := range batch {
-			s.proven(err)
+			s.readIndexDone(err)
 		}
 		r.begin()
 	})
 }
 
-// looks tells whether a request's answer depends on how recent the tree is.
-func looks(op jute.OpCode) bool {
+// readsTree reports whether the response to an opcode depends on the state of the tree.
+func readsTree(op jute.OpCode) bool {
 	switch op {
 	case jute.OpPing, jute.OpWhoAmI, jute.OpCheckWatches, jute.OpRemoveWatches:
 		return false
@@ -57,13 +57,14 @@ func looks(op jute.OpCode) bool {
 	return true
 }
 
-// proven takes the end of a read index: the request is answered from the tree as it is from now on.
-func (s *slot) proven(err error) {
+// readIndexDone receives the result of a read-index request, after which the slot may read the
+// tree.
+func (s *slot) readIndexDone(err error) {
 	c := s.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.state != slotAsked {
-		return // a write behind it has proven it
+	if s.state != slotSubmitted {
+		return // a later write has already released it
 	}
 	s.state, s.err = slotParked, err
 	if c.queue.ready() {
@@ -71,15 +72,16 @@ func (s *slot) proven(err error) {
 	}
 }
 
-// answerBefore is called when a write of this connection is about to be applied. Whatever waits
-// before it for a read index is answered from the tree as it is now: the write was proposed after
-// they were asked, so that all which was acknowledged by then stands before it in the log and is
-// applied; and they must not see the write.
-func (c *conn) answerBefore(t *znode.Tree, w *ensemble.Watches) {
-	c.turn.Lock()
-	defer c.turn.Unlock()
+// respondBeforeWrite is called just before one of this connection's writes is applied. It executes
+// the earlier reads that still wait for a read index, because they must not see the write.
+//
+// They remain linearizable. The write was proposed after they arrived, so every write acknowledged
+// before their arrival precedes it in the log and has already been applied.
+func (c *conn) respondBeforeWrite(t *znode.Tree, w *ensemble.Watches) {
+	c.respondMu.Lock()
+	defer c.respondMu.Unlock()
 	c.mu.Lock()
-	c.queue.prove()
+	c.queue.releaseReads()
 	c.mu.Unlock()
 	c.advance(t, w)
 }

@@ -20,53 +20,56 @@ import (
 	"cairn/platform/observe"
 )
 
-// Security is how clients show who they are, beside what ZooKeeper's scheme digest lets them say.
+// Security configures SASL and client certificate authentication.
 type Security struct {
-	// SASL and X509 say that ACLs may name these schemes. They may, too, while the cluster has
+	// SASL and X509 allow these schemes in ACLs. Both are also allowed whenever the cluster has
 	// users.
 	SASL, X509 bool
-	// SuperSubject may do everything: the subject of a certificate, as Java writes it. Empty is
-	// nobody.
+	// SuperSubject is the certificate subject of the super user, in Java's format. Empty means
+	// none.
 	SuperSubject string
-	// Passwords are those of clients that are no users of the cluster, by name, for SASL.
+	// Passwords maps names to SASL passwords, for clients that are not users of the cluster.
 	Passwords map[string]string
-	// SuperUsers may do everything once they have logged in by SASL.
+	// SuperUsers lists the SASL user names that may do everything.
 	SuperUsers []string
-	// AllowFailed serves a client that could not log in by SASL as one that did not try.
+	// AllowFailed treats a client whose SASL login failed as unauthenticated, instead of
+	// disconnecting it.
 	AllowFailed bool
-	// Unified lets clients speak TLS at the door that is for all.
+	// Unified accepts TLS on the plaintext listener too (port unification).
 	Unified bool
-	// FromAddress wants a client's certificate to name the address that the client comes from.
+	// FromAddress requires a client's certificate to list the IP address that the client connects
+	// from.
 	FromAddress bool
 }
 
-// strangersShare is how many connections may have said nothing yet, or be in the middle of a TLS
-// handshake, as a part of ConnectionsMax. All clients of a server may come back at the same moment.
-const strangersShare = 2
+// unidentifiedShare sets the limit on connections that are still silent or in their TLS handshake:
+// ConnectionsMax divided by this number. The limit is generous because all clients of a server may
+// reconnect at once.
+const unidentifiedShare = 2
 
-// NewPlaces bounds the connections of all doors that are given them.
+// NewPlaces returns connection limits that several listeners can share.
 func NewPlaces(bounds limits.ZooKeeper) *door.Places {
 	return &door.Places{
-		Max: bounds.ConnectionsMax, PerAddressMax: bounds.ConnectionsPerAddressMax, StrangersMax: max(bounds.ConnectionsMax/strangersShare, 1),
+		Max: bounds.ConnectionsMax, PerAddressMax: bounds.ConnectionsPerAddressMax, StrangersMax: max(bounds.ConnectionsMax/unidentifiedShare, 1),
 	}
 }
 
-// NewDoor makes the door for clients. It may listen before there is a server, so that a port in use
-// is said at once; server is asked for from the door's Start on.
+// NewDoor creates the plaintext client listener. It can be opened before the Server exists, so that
+// a port conflict is reported early. server is not called until the listener is started.
 func NewDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server) *door.Door {
 	return newDoor(cfg, bounds, o, server, func(ctx context.Context, s *Server, c net.Conn) (net.Conn, error) {
 		if s.deps.TLS == nil || !s.cfg.Unified {
 			return c, nil
 		}
-		return eitherWay(ctx, c, s.tls)
+		return detectTLS(ctx, c, s.tls)
 	})
 }
 
-// NewSecureDoor makes a door where every client speaks TLS.
+// NewSecureDoor creates a client listener that requires TLS.
 func NewSecureDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server) *door.Door {
 	return newDoor(cfg, bounds, o, server, func(ctx context.Context, s *Server, c net.Conn) (net.Conn, error) {
 		if s.deps.TLS == nil {
-			return nil, errors.New("there is no certificate for this server")
+			return nil, errors.New("TLS is not configured: this server has no certificate")
 		}
 		t := tls.Server(c, s.tls)
 		return t, t.HandshakeContext(ctx)
@@ -87,7 +90,7 @@ func newDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer, serv
 		s := server()
 		c, err := greet(ctx, s, c)
 		if errors.Is(err, net.ErrClosed) {
-			err = errCrowd
+			err = errDisplaced
 		}
 		if err != nil {
 			s.stats.authFailed.Add(1)
@@ -102,12 +105,12 @@ func newDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer, serv
 	})
 }
 
-var errCrowd = errors.New("others came while it had not said who it is")
+var errDisplaced = errors.New("closed before its handshake completed, to make space for newer connections")
 
-// eitherWay looks at the first byte and speaks TLS where the client does. Frames begin with a zero,
-// and words with a letter.
-func eitherWay(ctx context.Context, c net.Conn, cfg *tls.Config) (net.Conn, error) {
-	stop := context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(past) }) // a closed socket shows at the read
+// detectTLS peeks at the first byte and performs a TLS handshake if the client starts one. A
+// plaintext request starts with a zero byte, and a four-letter word with a letter.
+func detectTLS(ctx context.Context, c net.Conn, cfg *tls.Config) (net.Conn, error) {
+	stop := context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(past) }) // an error resurfaces at the read
 	first := make([]byte, 1)
 	_, err := io.ReadFull(c, first)
 	if !stop() && err == nil {
@@ -124,7 +127,7 @@ func eitherWay(ctx context.Context, c net.Conn, cfg *tls.Config) (net.Conn, erro
 	return t, t.HandshakeContext(ctx)
 }
 
-// identify adds who a client is by its certificate (X509AuthenticationProvider).
+// identify adds the identities from the client's certificate (X509AuthenticationProvider).
 func (c *conn) identify() error {
 	t, ok := c.nc.(*tls.Conn)
 	if !ok {
@@ -146,59 +149,61 @@ func (c *conn) identify() error {
 	}
 	c.addID(jute.ID{Scheme: jute.SchemeX509, ID: subject})
 	if who.IsUser() {
-		// One of the cluster's users is the same one by a password.
+		// A cluster user gets the same sasl identity as after a password login.
 		c.addID(jute.ID{Scheme: jute.SchemeSASL, ID: who.Name})
-		return c.known(*who)
+		return c.addUser(*who)
 	}
 	return nil
 }
 
-// known notes which of the cluster's users a client is, and what follows from that. A client can be
-// one by its certificate and another by a password.
-func (c *conn) known(who access.Client) error {
+// addUser records that the client is authenticated as a cluster user, and applies the user's role.
+// A client can be one user by certificate and another by password.
+func (c *conn) addUser(who access.Client) error {
 	now := append(slices.Clone(c.members()), member{who, c.s.deps.Users.RoleOf(who)})
 	c.who.Store(&now)
 	c.s.members.Store(true)
 	if now[len(now)-1].role == access.Admin {
 		c.addID(jute.ID{Scheme: jute.SchemeSuper})
 	}
-	c.bar()
-	if c.outdated() { // whoever ends such connections may not have seen who this one is
+	c.restrict()
+	if c.outdated() { // followUsers may have run before this user was recorded
 		return errUserGone
 	}
 	return nil
 }
 
-// identified is what a connection has shown of itself.
+// identified is the authentication state of a connection.
 type identified struct {
-	who   atomic.Pointer[[]member] // of the cluster's users; never changed, only replaced
-	login *access.DigestLogin      // the reader's own
-	// unproven says that the client must log in and has not: its session is this server's own, and
-	// ends with the connection. The reader's own too.
-	unproven bool
-	// belongs takes the connection a place among those who may stay, and tells whether there is one.
-	// Until then others who come may have it closed.
+	who   atomic.Pointer[[]member] // the client's cluster users; the slice is replaced, never modified
+	login *access.DigestLogin      // owned by the reader goroutine
+	// unauthenticated means that the client must authenticate and has not yet. Its session is
+	// local, and ends with the connection. The reader goroutine owns this field.
+	unauthenticated bool
+	// belongs moves the connection into the limit for established connections, and reports whether
+	// it fits. Until then, the listener may close it to make space for newer connections.
 	belongs func() bool
 }
 
-var errNoPlace = errors.New("as many connections as may be are there")
+var errConnectionLimit = errors.New("the connection limit is reached")
 
-// stay is for a client who is known, or need not be.
-func (c *conn) stay() error {
+// takeSlot counts the connection as established. It is called once the client has authenticated, or
+// immediately if authentication is optional.
+func (c *conn) takeSlot() error {
 	if c.belongs != nil && !c.belongs() {
-		return errNoPlace
+		return errConnectionLimit
 	}
 	return nil
 }
 
-// prove makes the session of a client that has logged in what it would have been from the start.
-func (c *conn) prove() {
-	if !c.unproven {
+// promote runs at the first request after a required login. It turns the provisional local session
+// into the kind of session that the client would otherwise have had from the start.
+func (c *conn) promote() {
+	if !c.unauthenticated {
 		return
 	}
-	c.unproven = false
-	if err := c.stay(); err != nil {
-		c.die(err)
+	c.unauthenticated = false
+	if err := c.takeSlot(); err != nil {
+		c.abort(err)
 		return
 	}
 	if c.s.cfg.Admin.LocalSessions {
@@ -207,12 +212,12 @@ func (c *conn) prove() {
 	c.local.Store(false)
 	c.s.deps.Ensemble.Upgrade(c.session.Load(), c, func(err error) {
 		if err != nil {
-			c.die(err) // nobody knows whether what follows has an owner
+			c.abort(err) // it is unknown whether the session was upgraded
 		}
 	})
 }
 
-// member is a user of the cluster, with the role that the user had at the login.
+// member is a cluster user, with the role that the user had at login.
 type member struct {
 	access.Client
 	role access.Role
@@ -225,14 +230,15 @@ func (c *conn) members() []member {
 	return nil
 }
 
-// outdated tells whether a user is gone that the client is, or has another role now.
+// outdated reports whether one of the client's users has been deleted or has a different role.
 func (c *conn) outdated() bool {
 	users := c.s.deps.Users
 	return slices.ContainsFunc(c.members(), func(m member) bool { return !users.Is(m.Client) || users.RoleOf(m.Client) != m.role })
 }
 
-// bar hides from strangers what the boxes keep of Kafka, while the cluster has users.
-func (c *conn) bar() {
+// restrict hides the znodes that hold Kafka's metadata if the cluster has users and the client has
+// no role.
+func (c *conn) restrict() {
 	if c.s.deps.Users == nil || c.trusted {
 		return
 	}
@@ -240,7 +246,8 @@ func (c *conn) bar() {
 	c.alter(func(a *znode.Access) { a.Barred = barred })
 }
 
-// alter replaces who the connection is. Requests that are under way keep what they were sent with.
+// alter atomically replaces the connection's identities and rights. Pending requests keep the old
+// ones.
 func (c *conn) alter(change func(*znode.Access)) {
 	for {
 		was := c.access.Load()
@@ -252,9 +259,10 @@ func (c *conn) alter(change func(*znode.Access)) {
 	}
 }
 
-var errUserGone = errors.New("the user was deleted, or has another role")
+var errUserGone = errors.New("the user was deleted, or the user's role has changed")
 
-// followUsers ends the connections of users who are gone, until the server closes.
+// followUsers closes the connections of deleted users and of users whose role has changed. It runs
+// until the server closes.
 func (s *Server) followUsers(changes <-chan struct{}) {
 	for {
 		s.members.Store(s.deps.Users.Any())
@@ -265,16 +273,16 @@ func (s *Server) followUsers(changes <-chan struct{}) {
 		}
 		for _, c := range s.open() {
 			if c.outdated() {
-				c.die(errUserGone)
+				c.abort(errUserGone)
 				continue
 			}
-			c.bar()
+			c.restrict()
 		}
 	}
 }
 
-// acceptSASL takes a message of a login (ZooKeeperServer.processSasl). A server where nobody can log
-// in answers as ZooKeeper does without a JAAS file: no token, and no identity.
+// acceptSASL handles one SASL message (ZooKeeperServer.processSasl). If SASL is not enabled, it
+// responds as ZooKeeper does without a JAAS file: with no token, and without adding an identity.
 func (c *conn) acceptSASL(r *jute.Reader) (last bool, err error) {
 	token := r.Buffer()
 	if token == nil {
@@ -283,7 +291,7 @@ func (c *conn) acceptSASL(r *jute.Reader) (last bool, err error) {
 	if r.Err() != nil {
 		return false, r.Err()
 	}
-	answer := &slot{request: c.request, state: slotAnswered, body: jute.AppendBuffer(nil, nil), noZxid: true}
+	answer := &slot{request: c.request, state: slotDone, body: jute.AppendBuffer(nil, nil), noZxid: true}
 	if !c.s.servesSASL() {
 		c.park(answer)
 		return false, nil
@@ -295,7 +303,7 @@ func (c *conn) acceptSASL(r *jute.Reader) (last bool, err error) {
 	if err != nil {
 		c.s.stats.authFailed.Add(1)
 		if times, due := c.s.failed.Due(c.remote.Addr().String(), c.s.deps.Clock.Now().Mono); due {
-			c.s.deps.Observer.Log.Warn("a client could not log in", "remote", c.remote.String(), "session", sessionName(c.session.Load()), "reason", err, "times", times)
+			c.s.deps.Observer.Log.Warn("SASL authentication failed", "remote", c.remote.String(), "session", sessionName(c.session.Load()), "reason", err, "times", times)
 		}
 		required := slices.Contains(c.s.cfg.EnforceAuthSchemes, jute.SchemeSASL)
 		if !required && c.s.cfg.AllowFailed {
@@ -312,13 +320,13 @@ func (c *conn) acceptSASL(r *jute.Reader) (last bool, err error) {
 	}
 	if who != nil {
 		if !c.addID(jute.ID{Scheme: jute.SchemeSASL, ID: who.Name}) {
-			return false, fmt.Errorf("more than %d identities", c.s.cfg.Limits.AuthIDsMax)
+			return false, fmt.Errorf("the connection has too many identities (the limit is %d)", c.s.cfg.Limits.AuthIDsMax)
 		}
 		if slices.Contains(c.s.cfg.SuperUsers, who.Name) {
 			c.addID(jute.ID{Scheme: jute.SchemeSuper})
 		}
 		if who.IsUser() {
-			if err := c.known(*who); err != nil {
+			if err := c.addUser(*who); err != nil {
 				return false, err
 			}
 		}
@@ -328,12 +336,12 @@ func (c *conn) acceptSASL(r *jute.Reader) (last bool, err error) {
 	return false, nil
 }
 
-// servesSASL tells whether anybody can log in.
+// servesSASL reports whether SASL logins are enabled.
 func (s *Server) servesSASL() bool {
 	return s.deps.Users != nil && (s.cfg.SASL || s.cfg.Passwords != nil || s.deps.Users.Any())
 }
 
-// schemes are the flags of writes, by the schemes that their ACLs may name.
+// schemes returns the entry flags that determine which schemes a write's ACLs may use.
 func (s *Server) schemes() (f znode.Flags) {
 	users := s.members.Load()
 	if s.cfg.SASL || users {

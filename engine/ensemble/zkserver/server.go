@@ -15,33 +15,34 @@ import (
 	"cairn/platform/observe"
 )
 
-// ErrClosed ends the connections of a server that was closed.
+// ErrClosed is the reason given to connections when the server closes.
 var ErrClosed = errors.New("zkserver closed")
 
 // Server serves ZooKeeper's clients.
 type Server struct {
-	cfg   Config
-	deps  Deps
-	admin *zkadmin.Admin
-	gate  *gate // of writes and read indexes
-	large *gate // of large frames that are being received
-	stats stats
-	slow  observe.Slow
-	// failed are logins, and connections that never had a session, by the clients' addresses.
+	cfg      Config
+	deps     Deps
+	admin    *zkadmin.Admin
+	inflight *semaphore // limits in-flight writes and syncs
+	large    *semaphore // limits large frames that are being received
+	stats    stats
+	slow     observe.Slow
+	// failed rate-limits, per client address, the logging of failed logins and of connections that
+	// never had a session.
 	failed observe.Seldom
-	// rounds are what linearizable reads wait for.
+	// rounds batches the read-index requests of linearizable reads.
 	rounds rounds
 
 	largeRequests largeRequests
 
-	// outstanding is how many requests of all connections are unanswered.
+	// outstanding is the number of pending requests across all connections.
 	outstanding atomic.Int64
-	// parked is how many bytes of frames the reads hold that wait in pipelines.
+	// parked is the total frame size of the reads waiting in pipelines.
 	parked atomic.Int64
-	// outboxes is how many bytes wait unsent on all connections.
+	// outboxes is the number of unsent bytes across all connections.
 	outboxes atomic.Int64
 
-	mu     sync.Mutex // protects the fields below; nothing is called while it is held
+	mu     sync.Mutex // protects the fields below; acquired before conn.mu
 	closed bool
 	conns  map[*conn]struct{}
 	blue   blueThrottle
@@ -49,11 +50,11 @@ type Server struct {
 
 	endAudit func()
 	members  atomic.Bool   // the cluster has users
-	tls      *tls.Config   // of Deps.TLS, so that connections can resume each other
+	tls      *tls.Config   // from Deps.TLS; shared so that TLS sessions can be resumed
 	over     chan struct{} // closed by Close
 }
 
-// New makes a server that serves nobody yet.
+// New creates a server. It serves no connections until a listener or Serve passes them in.
 func New(cfg Config, deps Deps) (*Server, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(deps); err != nil {
@@ -65,10 +66,10 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	s := &Server{
 		cfg: cfg, deps: deps,
-		gate:  newGate(asked, cfg.Limits.ProposalsBytesMax*3/4),
-		large: newGate(cfg.Limits.ConnectionsMax, cfg.Limits.LargeFramesBytesMax),
-		conns: make(map[*conn]struct{}),
-		blue:  newBlueThrottle(cfg.ConnectionThrottle, deps.Clock.Now().Mono),
+		inflight: newSemaphore(asked, cfg.Limits.ProposalsBytesMax*3/4),
+		large:    newSemaphore(cfg.Limits.ConnectionsMax, cfg.Limits.LargeFramesBytesMax),
+		conns:    make(map[*conn]struct{}),
+		blue:     newBlueThrottle(cfg.ConnectionThrottle, deps.Clock.Now().Mono),
 	}
 	s.largeRequests.threshold, s.largeRequests.bytesMax = cfg.LargeRequestThreshold, cfg.LargeRequestBytesMax
 	s.rounds.ensemble = deps.Ensemble
@@ -86,17 +87,18 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	return s, err
 }
 
-// Admin is the http.Handler of the AdminServer's commands.
+// Admin returns the HTTP handler for the commands of ZooKeeper's AdminServer.
 func (s *Server) Admin() http.Handler { return s.admin.Handler() }
 
-// WriteMetrics writes what ZooKeeper shows as gauges, and what this server counts under its names,
-// in Prometheus's text format. The rest is in the observer's metrics.
+// WriteMetrics writes ZooKeeper's gauges, and this server's counters under ZooKeeper's names, in
+// the Prometheus text format. All other metrics are in the Observer.
 func (s *Server) WriteMetrics(w io.Writer) { s.admin.WriteMetrics(w) }
 
-// Serve serves one connection to its end, and closes it.
+// Serve serves a connection until it ends, and then closes it.
 func (s *Server) Serve(nc net.Conn) { s.serve(newConn(s, nc, remoteAddress(nc))) }
 
-// ServeLocal serves a client that came in at the node's unix socket: an admin, who needs no login.
+// ServeLocal serves a client from the node's unix socket. That client is a super user without
+// logging in.
 func (s *Server) ServeLocal(nc net.Conn) {
 	c := newConn(s, nc, remoteAddress(nc))
 	c.trusted = true
@@ -108,7 +110,7 @@ func (s *Server) serve(c *conn) {
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
-		_ = c.nc.Close() // nothing was said on it
+		_ = c.nc.Close() // nothing was written, so an error does not matter
 		return
 	}
 	s.conns[c] = struct{}{}
@@ -121,17 +123,17 @@ func (s *Server) serve(c *conn) {
 	delete(s.conns, c)
 }
 
-// Close closes every connection and waits until their goroutines have ended. Sessions stay: they
-// expire if their clients do not come back.
+// Close closes every connection and waits for their goroutines. Sessions stay open, and expire if
+// their clients do not reconnect.
 func (s *Server) Close() {
 	s.mu.Lock()
 	first := !s.closed
 	s.closed = true
 	for c := range s.conns {
-		c.die(ErrClosed)
+		c.abort(ErrClosed)
 	}
 	s.mu.Unlock()
-	s.gate.close()
+	s.inflight.close()
 	s.large.close()
 	s.wait.Wait()
 	if first {
@@ -140,8 +142,8 @@ func (s *Server) Close() {
 	}
 }
 
-// remoteAddress is the peer's address. An IPv4 client of an IPv6 socket counts as what it is, since
-// ip ACLs of one family never match the other; a zone is dropped, since no ACL can have one.
+// remoteAddress returns the client's address. It unmaps an IPv4-mapped IPv6 address, because an ip
+// ACL matches only its own address family. It drops the zone, because ACLs cannot have one.
 func remoteAddress(nc net.Conn) netip.AddrPort {
 	t, ok := nc.RemoteAddr().(*net.TCPAddr)
 	if !ok {

@@ -16,8 +16,8 @@ import (
 	"cairn/platform/observe"
 )
 
-// stats are the server's counters: those of ZooKeeper, which the words show and srst resets, and
-// those of Prometheus.
+// stats holds the server's Prometheus metrics, and the ZooKeeper statistics that four-letter words
+// report and srst resets.
 type stats struct {
 	started        time.Duration
 	received, sent atomic.Int64
@@ -29,18 +29,18 @@ type stats struct {
 	staleDropped, throttleWaits                     *observe.Counter
 	requests                                        map[jute.OpCode]*observe.Counter
 	readSeconds, writeSeconds                       *observe.Histogram
-	stages                                          [stages]*observe.Histogram // of writes
-	sendSeconds                                     *observe.Histogram         // of answers to writes
+	stages                                          [stages]*observe.Histogram // latency of each stage of a write
+	sendSeconds                                     *observe.Histogram         // time to send responses to writes
 	reads, writes, tokenDeficit                     *observe.Summary
 	meters                                          meters
 
-	mu        sync.Mutex // protects the fields below; nothing is called while it is held
+	mu        sync.Mutex // protects the fields below
 	all       zkadmin.Latency
 	responses zkadmin.Sizes
 }
 
-// lastOps are the names that cons shows (FinalRequestProcessor), and with them the ops that a
-// client may send.
+// lastOps maps every opcode that a client may send to the name that cons shows for it
+// (FinalRequestProcessor).
 var lastOps = map[jute.OpCode]string{
 	jute.OpCreate: "CREA", jute.OpCreate2: "CREA", jute.OpCreateContainer: "CREA", jute.OpCreateTTL: "CREA",
 	jute.OpDelete: "DELE", jute.OpExists: "EXIS", jute.OpGetData: "GETD", jute.OpSetData: "SETD", jute.OpGetACL: "GETA",
@@ -51,8 +51,7 @@ var lastOps = map[jute.OpCode]string{
 	jute.OpAuth: "AUTH", jute.OpSASL: "SASL",
 }
 
-// metricRejected counts connections for which there is no place, and sessions that the throttle
-// refuses.
+// metricRejected counts connections rejected by a connection limit or by the connection throttle.
 const metricRejected = "cairn_zookeeper_connections_rejected_total"
 
 func (s *stats) init(now time.Duration, m *observe.Metrics) {
@@ -84,7 +83,7 @@ func (s *stats) init(now time.Duration, m *observe.Metrics) {
 	}
 }
 
-// answered counts one answer: how long it took and how long it is.
+// answered records the latency and size of one response.
 func (s *stats) answered(q *request, now time.Duration, size int) {
 	op, took := q.op, now-q.began
 	s.sent.Add(1)
@@ -108,11 +107,11 @@ func (s *stats) answered(q *request, now time.Duration, size int) {
 	}
 }
 
-// Stats is zkadmin.Source's.
+// Stats implements zkadmin.Source.
 func (s *Server) Stats() zkadmin.Stats {
 	e := s.deps.Ensemble
 	status := e.Status()
-	status.Serving, status.ReadOnly = e.Serving(), e.ReadOnly() // what was published may be a step older
+	status.Serving, status.ReadOnly = e.Serving(), e.ReadOnly() // the published status may be slightly stale
 	st := &s.stats
 	out := zkadmin.Stats{
 		Serving: status.Serving || status.ReadOnly, ReadOnly: status.ReadOnly, Mode: mode(&status),
@@ -131,8 +130,8 @@ func (s *Server) Stats() zkadmin.Stats {
 			{Name: "watch_bytes", Value: int64(st.watchBytes.Get())},
 		},
 	}
-	// What the status was published with may be older than an answer that the asker has seen; the
-	// tree is not. Both are left as they are while the box does not serve.
+	// The published status may be older than a response that the caller has already seen, so take
+	// these values from the tree. While the node is not serving, the status values remain.
 	_ = s.view(func(t *znode.Tree, _ *ensemble.Watches) {
 		out.Zxid, out.Nodes, out.Ephemerals = t.Zxid(), t.NodeCount(), t.EphemeralsCount()
 		out.DataBytes, out.Sessions = t.DataSize(), t.SessionCount()
@@ -156,11 +155,12 @@ func (s *Server) Stats() zkadmin.Stats {
 }
 
 func (s *Server) countWatches() (n int) {
-	_ = s.view(func(_ *znode.Tree, w *ensemble.Watches) { n = w.Counts().Watches }) // not serving: none to show
+	// on error the server is not serving, and has no watches
+	_ = s.view(func(_ *znode.Tree, w *ensemble.Watches) { n = w.Counts().Watches })
 	return n
 }
 
-// mode is ZooKeeper's name for the role of this box.
+// mode returns ZooKeeper's name for this server's role.
 func mode(s *ensemble.Status) string {
 	switch {
 	case s.ReadOnly:
@@ -178,7 +178,7 @@ func mode(s *ensemble.Status) string {
 	return "follower"
 }
 
-// ResetStats is zkadmin.Source's.
+// ResetStats implements zkadmin.Source.
 func (s *Server) ResetStats() {
 	st := &s.stats
 	st.received.Store(0)
@@ -189,7 +189,7 @@ func (s *Server) ResetStats() {
 	st.meters.reset()
 }
 
-// open are the connections of this moment.
+// open returns the currently open connections.
 func (s *Server) open() []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -200,7 +200,7 @@ func (s *Server) open() []*conn {
 	return all
 }
 
-// ResetConnectionStats is zkadmin.Source's.
+// ResetConnectionStats implements zkadmin.Source.
 func (s *Server) ResetConnectionStats() {
 	for _, c := range s.open() {
 		c.mu.Lock()
@@ -209,7 +209,7 @@ func (s *Server) ResetConnectionStats() {
 	}
 }
 
-// Connections is zkadmin.Source's.
+// Connections implements zkadmin.Source.
 func (s *Server) Connections() []zkadmin.Connection {
 	conns := s.open()
 	all := make([]zkadmin.Connection, 0, len(conns))
@@ -223,9 +223,9 @@ func (s *Server) Connections() []zkadmin.Connection {
 func (c *conn) describe(wall time.Time, mono, tick time.Duration) zkadmin.Connection {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	patience := time.Duration(c.timeout.Load())
-	if patience == 0 {
-		patience = c.s.cfg.HandshakeTimeout
+	allowed := time.Duration(c.timeout.Load())
+	if allowed == 0 {
+		allowed = c.s.cfg.HandshakeTimeout
 	}
 	lastOp := "NA"
 	if c.tally.sent > 0 && lastOps[c.tally.lastOp] != "" {
@@ -237,15 +237,15 @@ func (c *conn) describe(wall time.Time, mono, tick time.Duration) zkadmin.Connec
 		LastOperation: lastOp, Established: c.established, SessionTimeout: time.Duration(c.timeout.Load()),
 		LastCxid: c.tally.lastCxid, LastZxid: c.lastZxid, LastResponse: c.tally.lastResponse.Milliseconds(),
 		LastLatency: c.tally.lastLatency, Latency: c.tally.latency,
-		Expires: wall.Add(c.tally.lastHeard + patience - mono).Truncate(tick).Add(tick),
+		Expires: wall.Add(c.tally.lastHeard + allowed - mono).Truncate(tick).Add(tick),
 	}
 }
 
-// Sessions is zkadmin.Source's, in the order of their ids. When they expire is known for those
-// whose clients are connected here.
+// Sessions implements zkadmin.Source. The sessions are sorted by id. The expiry time is exact only
+// for sessions that are connected to this server.
 func (s *Server) Sessions() []zkadmin.Session {
 	expires := map[int64]time.Time{}
-	own := map[int64]zkadmin.Session{} // that nobody else knows
+	own := map[int64]zkadmin.Session{} // local sessions
 	for _, c := range s.Connections() {
 		if c.SessionID != 0 {
 			expires[c.SessionID] = c.Expires
@@ -256,7 +256,8 @@ func (s *Server) Sessions() []zkadmin.Session {
 	}
 	now := s.deps.Clock.Now().Wall
 	var all []zkadmin.Session
-	_ = s.view(func(t *znode.Tree, _ *ensemble.Watches) { // not serving: no sessions to show
+	// on error the server is not serving, and lists no global sessions
+	_ = s.view(func(t *znode.Tree, _ *ensemble.Watches) {
 		for _, info := range t.Sessions() {
 			at, known := expires[info.ID]
 			if !known {
@@ -268,20 +269,22 @@ func (s *Server) Sessions() []zkadmin.Session {
 		}
 	})
 	all = append(all, slices.Collect(maps.Values(own))...)
-	// sort.Slice: for a large struct, slices.SortFunc makes some 20 KB of code
+	// sort.Slice keeps the binary smaller: slices.SortFunc adds about 20 KB for a large struct.
 	sort.Slice(all, func(i, j int) bool { return all[i].ID < all[j].ID })
 	return all
 }
 
-// conceals tells whether words and commands, which ask nobody who they are, leave a path out.
+// conceals reports whether a path must be hidden from four-letter words and admin commands, which
+// are unauthenticated.
 func (s *Server) conceals(path string) bool {
 	return znode.Hidden(path, znode.Access{Barred: s.members.Load()})
 }
 
-// Watches is zkadmin.Source's.
+// Watches implements zkadmin.Source.
 func (s *Server) Watches() []zkadmin.Watch {
 	var all []zkadmin.Watch
-	_ = s.view(func(_ *znode.Tree, w *ensemble.Watches) { // not serving: no watches to show
+	// on error the server is not serving, and has no watches
+	_ = s.view(func(_ *znode.Tree, w *ensemble.Watches) {
 		w.Each(func(out ensemble.Outbox, path string) bool {
 			if c, ok := out.(*conn); ok && !s.conceals(path) {
 				all = append(all, zkadmin.Watch{SessionID: c.session.Load(), Path: path})

@@ -224,9 +224,9 @@ func (b *box) connectLater(t *testing.T, n *trio) *client {
 
 // waiting is how many requests wait to be asked.
 func (b *box) waiting() int {
-	b.gate.mu.Lock()
-	defer b.gate.mu.Unlock()
-	return b.gate.waiting
+	b.inflight.mu.Lock()
+	defer b.inflight.mu.Unlock()
+	return b.inflight.waiting
 }
 
 // semantics 31: a request that had to wait too long is answered with ThrottledOp in its turn and
@@ -295,7 +295,7 @@ func TestStaleRequests(t *testing.T) {
 			c := b.e.Holder(second.session).(*conn)
 			c.timeout.Store(1) // that it waited for longer than the timeout is so from here on
 			if s.ends {
-				c.die(errors.New("the client went"))
+				c.abort(errors.New("the client went"))
 			}
 			n.heal()
 			first.reply()

@@ -6,26 +6,26 @@ import (
 	"cairn/platform/observe"
 )
 
-// stage is what a write spends its time on before it is answered, in order. The names are those of
-// Kafka's stages (broker/kafkaserver), so that one dashboard shows both.
+// stage is a phase in the processing of a write. The stages have the same names as Kafka's
+// (broker/kafkaserver), so that one dashboard can show both.
 type stage int
 
 const (
-	stageMemory        stage = iota // waits for room among the requests under way
-	stageRequestQueue               // waits to be proposed, or to be handed to the server that leads
-	stageLocal                      // is written to this server's disk; from a follower, after its way over the leader
-	stageRemote                     // waits until most servers have it, and is applied
-	stageResponseQueue              // waits behind earlier answers
+	stageMemory        stage = iota // waiting for capacity among the in-flight requests
+	stageRequestQueue               // waiting to be proposed or forwarded to the leader
+	stageLocal                      // until durable on this server; on a follower, via the leader
+	stageRemote                     // until committed by a quorum and applied
+	stageResponseQueue              // waiting behind earlier responses
 	stages
 )
 
 var stageNames = [stages]string{"memory", "request_queue", "local", "remote", "response_queue"}
 
-// times are when the stages of a write ended, on the monotonic clock; waited is how long the first
-// took. 0: it did not come to pass.
+// times records the stages of a write. waited is the duration of the first stage. The other fields
+// are the monotonic times at which the next stages ended, or 0 for a skipped stage.
 type times struct{ waited, handed, kept, applied time.Duration }
 
-// spent tells how long each stage of a request took that is answered now.
+// spent returns the duration of each stage of a request that completes at time now.
 func (q *request) spent(now time.Duration) (all [stages]time.Duration) {
 	t := &q.times
 	all[stageMemory] = t.waited
@@ -33,9 +33,9 @@ func (q *request) spent(now time.Duration) (all [stages]time.Duration) {
 	return all
 }
 
-// sayIfSlow logs a request that took long. The connection's lock is held, and the ensemble's may
-// be: another goroutine writes the line.
-func (s *Server) sayIfSlow(c *conn, q *request, now time.Duration) {
+// logIfSlow logs a slow request. The caller holds c.mu and possibly the ensemble's lock, so the
+// line is written on another goroutine.
+func (s *Server) logIfSlow(c *conn, q *request, now time.Duration) {
 	took := now - q.began
 	skipped, due := s.slow.Due(now, took)
 	if !due {
@@ -52,7 +52,7 @@ func (s *Server) sayIfSlow(c *conn, q *request, now time.Duration) {
 	go s.slow.Say(took, skipped, args)
 }
 
-// sendTimed sends bytes, and counts the time where an answer to a write is among them.
+// sendTimed writes b, and records the duration if b contains the response to a write.
 func (c *conn) sendTimed(b []byte, wrote bool) error {
 	if !wrote {
 		_, err := c.nc.Write(b)

@@ -17,7 +17,7 @@ import (
 // command is one command of the AdminServer (Commands.java).
 type command struct {
 	names    []string // the primary name first
-	whenDown bool     // answered while the server does not serve
+	whenDown bool     // available even while the server is not serving
 	run      func(a *Admin, r *http.Request) object
 }
 
@@ -93,9 +93,9 @@ var commands = []command{
 	{[]string{"zabstate"}, true, (*Admin).commandZabState},
 }
 
-// Handler serves <CommandURL>/<name> and, at <CommandURL> itself, links to the commands. It answers
-// GET and HEAD, and POST for what writes; what it answers is JSON with "command" and "error" (null
-// when there is none) as ZooKeeper's is.
+// Handler serves each command at <CommandURL>/<name>, and an index of the commands at <CommandURL>.
+// Commands use GET or HEAD, except that restore uses POST. As in ZooKeeper, a response is JSON with
+// the fields "command" and "error", which is null on success.
 func (a *Admin) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := r.URL.Path[strings.LastIndexByte(r.URL.Path, '/')+1:]
@@ -113,8 +113,8 @@ func (a *Admin) Handler() http.Handler {
 }
 
 func (a *Admin) serve(w http.ResponseWriter, r *http.Request, name string) {
-	if c, ok := carrying[name]; ok {
-		a.carry(w, r, &c)
+	if c, ok := privilegedCommands[name]; ok {
+		a.servePrivileged(w, r, &c)
 		return
 	}
 	i := slices.IndexFunc(commands, func(c command) bool { return slices.Contains(c.names, name) })
@@ -135,7 +135,7 @@ func (a *Admin) serve(w http.ResponseWriter, r *http.Request, name string) {
 	a.write(w, http.StatusOK, c.names[0], "", c.run(a, r))
 }
 
-// write sends the fields, the command's name and the error, if there is one.
+// write sends a JSON response with the fields of o, the command's name and the error, if any.
 func (a *Admin) write(w http.ResponseWriter, status int, name, failure string, o object) {
 	out := slices.Clone(o)
 	out = append(out, field{"command", name})
@@ -147,12 +147,12 @@ func (a *Admin) write(w http.ResponseWriter, status int, name, failure string, o
 		}
 	}
 	text, err := json.MarshalIndent(out, "", "  ")
-	if err != nil { // only strings, numbers and booleans are marshalled
+	if err != nil { // not expected: the values are only strings, numbers and booleans
 		status, text = http.StatusInternalServerError, []byte(`{"error": "Exception writing command response to JSON"}`)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_, _ = w.Write(append(text, '\n')) // the client went away: nobody is left to tell
+	_, _ = w.Write(append(text, '\n')) // an error means that the client has disconnected
 }
 
 func (a *Admin) links(w http.ResponseWriter, base string) {
@@ -227,12 +227,13 @@ func (a *Admin) commandHash(*http.Request) object {
 func (a *Admin) commandDump(*http.Request) object {
 	expiries, ephemerals := object{}, object{}
 	sessions, learner := a.source.Sessions(), a.learns()
-	// sort.SliceStable: for a large struct, slices.SortStableFunc makes some 20 KB of code
+	// sort.SliceStable keeps the binary smaller: slices.SortStableFunc adds about 20 KB for a large
+	// struct.
 	sort.SliceStable(sessions, func(i, j int) bool { return sessions[i].Expires.Before(sessions[j].Expires) })
 	for _, s := range sessions {
 		at := strconv.FormatInt(s.Expires.UnixMilli(), 10)
 		switch n := len(expiries); {
-		case learner: // when it ends is the leader's to know
+		case learner: // only the leader knows when sessions expire
 		case n > 0 && expiries[n-1].name == at:
 			expiries[n-1].value = append(expiries[n-1].value.([]int64), s.ID)
 		default:
@@ -262,8 +263,8 @@ func (a *Admin) commandLeader(*http.Request) object {
 	return object{{"is_leader", s.Mode == modeLeader}, {"leader_id", s.Quorum.Leader}, {"leader_ip", leader.Host}}
 }
 
-// commandObservers names the observers that keep up. Of their connections nothing is known here but
-// where they lead.
+// commandObservers lists the observers that are in sync. It reports only their ids and addresses,
+// because no connection statistics are available.
 func (a *Admin) commandObservers(*http.Request) object {
 	s := a.source.Stats()
 	all := []object{}
@@ -295,7 +296,7 @@ func (a *Admin) commandVotingView(*http.Request) object {
 	return object{{"current_config", view}}
 }
 
-// clientAddress is where clients reach a server, as far as this one knows.
+// clientAddress returns a server's client address, as far as this server knows it.
 func (a *Admin) clientAddress(s quorum.Server) string {
 	if s.ClientAddress == "" && s.ID == a.cfg.ServerID {
 		s.ClientAddress = a.cfg.ClientAddress
@@ -303,9 +304,9 @@ func (a *Admin) clientAddress(s quorum.Server) string {
 	return s.ShownClientAddress()
 }
 
-// commandZabState is what this server is in the ensemble. The epoch and the counter are the halves
-// of the zxid, of which the upper one grows here with restores and recoveries only: the terms of
-// leaders are not in it.
+// commandZabState reports this server's state in the ensemble. The epoch and the counter are the
+// upper and lower halves of the zxid. Unlike in ZooKeeper, the epoch increases only with restores
+// and recoveries, not with leader elections.
 func (a *Admin) commandZabState(*http.Request) object {
 	s := a.source.Stats()
 	if s.Quorum == nil || s.ReadOnly {
@@ -330,8 +331,8 @@ func (a *Admin) commandZabState(*http.Request) object {
 	}
 }
 
-// addresses is MultipleAddresses as a Java bean, of a server with one address, but for what can be
-// reached: that is not tried.
+// addresses renders a server's single address like ZooKeeper's MultipleAddresses bean. It omits the
+// reachability fields, because cairn does not test reachability.
 func addresses(s quorum.Server, port int) object {
 	one := net.JoinHostPort(s.Host, strconv.Itoa(port))
 	return object{
@@ -370,7 +371,7 @@ func (a *Admin) commandProperties(*http.Request) object {
 	return o
 }
 
-// serverStats is server_stats: ServerStats as a Java bean.
+// serverStats renders the server_stats command, with the fields of ZooKeeper's ServerStats bean.
 func (a *Admin) serverStats() object {
 	s := a.source.Stats()
 	dataBytes, logBytes := s.dirSizes()

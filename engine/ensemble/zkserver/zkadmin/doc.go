@@ -1,10 +1,9 @@
-// Package zkadmin says what a ZooKeeper server knows about itself, in the two forms that ZooKeeper
-// 3.9.5 has: the four-letter words of the client port, and the AdminServer's commands as JSON over
-// HTTP. Both are rendered from the same facts, which the server gives through Source, so that they
-// cannot disagree. It exists because monitoring, exporters and clients' own test suites parse these
-// texts.
+// Package zkadmin implements the two admin interfaces of ZooKeeper 3.9.5: the four-letter words on
+// the client port, and the AdminServer's JSON commands over HTTP. Monitoring tools, exporters and
+// client test suites parse this output, so it follows ZooKeeper's format. Both interfaces are
+// rendered from the same Source, so they always agree.
 //
-// It starts no goroutine: a word is answered on the connection's goroutine, a command on the HTTP
-// server's. It must not change the tree or the sessions; commands that do (restore,
-// shed_connections) and the snapshot are refused.
+// The package starts no goroutine: a word runs on the connection's goroutine, and a command on the
+// HTTP server's. It must not change the tree or the sessions itself. The snapshot and restore
+// commands are delegated to a Carrier, and shed_connections is not supported.
 package zkadmin

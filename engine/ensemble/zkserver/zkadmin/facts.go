@@ -10,32 +10,34 @@ import (
 	"cairn/platform/observe"
 )
 
-// Source is the server as zkadmin sees it. All methods may be called from any goroutine, and what
-// they return belongs to the caller.
+// Source supplies the server's state. It must be safe for concurrent use, and the caller owns the
+// results.
 type Source interface {
-	// Stats are the counters and sizes.
+	// Stats returns the server's counters and sizes.
 	Stats() Stats
-	// Connections are the open connections, in no order.
+	// Connections returns the open connections, in any order.
 	Connections() []Connection
-	// Sessions are the live sessions with their ephemeral nodes, by id.
+	// Sessions returns the live sessions with their ephemeral znodes, sorted by id.
 	Sessions() []Session
-	// Watches are the watches of this server's connections.
+	// Watches returns the watches of this server's connections.
 	Watches() []Watch
-	// ResetStats zeroes the server's counters, ResetConnectionStats those of every connection.
+	// ResetStats resets the server's counters. ResetConnectionStats resets the counters of every
+	// connection.
 	ResetStats()
 	ResetConnectionStats()
-	// Authorize tells whether who sent this Authorization header from there has all permissions on
-	// the root. The status is that of the answer where it has not; 0 is yes.
+	// Authorize checks whether the client with this Authorization header and address has all
+	// permissions on the root znode. It returns 0 if so, and otherwise the HTTP status and reason
+	// for the response.
 	Authorize(header string, remote netip.Addr) (status int, reason string)
 }
 
-// Latency sums up request latencies, in milliseconds.
+// Latency aggregates request latencies, in milliseconds.
 type Latency struct {
 	Min, Max   int64
 	Sum, Count int64
 }
 
-// rounded is a mean as AvgMinMaxCounter rounds it.
+// rounded rounds a mean to four decimals, as ZooKeeper's AvgMinMaxCounter does.
 func rounded(mean float64) float64 { return math.Floor(mean*10000+0.5) / 10000 }
 
 // Add counts one request.
@@ -48,7 +50,7 @@ func (l *Latency) Add(ms int64) {
 	l.Count++
 }
 
-// Average is the mean, rounded as AvgMinMaxCounter rounds it; 0 when nothing was counted.
+// Average returns the mean, rounded to four decimals, or 0 if no request was counted.
 func (l *Latency) Average() float64 {
 	if l.Count == 0 {
 		return 0
@@ -56,15 +58,15 @@ func (l *Latency) Average() float64 {
 	return rounded(float64(l.Sum) / float64(l.Count))
 }
 
-// Sizes are the last, smallest and largest size of something in bytes; -1 before the first
-// (BufferStats).
+// Sizes holds the last, smallest and largest of a series of sizes in bytes (BufferStats). All are
+// -1 before the first Add.
 type Sizes struct {
 	Last int `json:"last_buffer_size"`
 	Min  int `json:"min_buffer_size"`
 	Max  int `json:"max_buffer_size"`
 }
 
-// NoSizes is Sizes before anything was counted.
+// NoSizes returns the initial value of Sizes.
 func NoSizes() Sizes { return Sizes{Last: -1, Min: -1, Max: -1} }
 
 // Add counts one size.
@@ -76,9 +78,10 @@ func (s *Sizes) Add(n int) {
 	s.Last = n
 }
 
-// Stats are a server's counters. Times are of this process.
+// Stats holds a server's counters. Durations are measured by this process's clock.
 type Stats struct {
-	// Serving is false while the box has no quorum or is starting: most words then say so.
+	// Serving is false while the node is starting or has no quorum. Most words then report only
+	// that the server is not serving.
 	Serving  bool
 	ReadOnly bool
 	// Mode is standalone, leader, follower, observer or read-only.
@@ -91,33 +94,35 @@ type Stats struct {
 	Outstanding    int64
 	Zxid           int64
 	Nodes          int
-	// Watches counts the watches when they are shown, and not before: it takes a step for each
-	// watched path, and srvr is answered to everybody. Nil is none.
+	// Watches counts the watches. It is a function so that it runs only when the count is shown:
+	// counting visits every watched path, and any client may send srvr. nil counts as 0.
 	Watches    func() int
 	Ephemerals int
 	DataBytes  int64
-	// Sessions are those of the ensemble, LocalSessions those that only this server knows.
+	// Sessions counts the global sessions, and LocalSessions this server's local sessions.
 	Sessions      int
 	LocalSessions int
 	ResponseSizes Sizes
-	// ProposalSizes are shown by a leader of several servers alone.
+	// ProposalSizes is shown only by the leader of a multi-server ensemble.
 	ProposalSizes Sizes
 	Uptime        time.Duration
 	AuthFailed    int64
-	// DropProbability is the probability that a connection is dropped for the good of all.
+	// DropProbability is the connection throttle's current probability of a random drop.
 	DropProbability float64
-	// DirSizes are the bytes of the snapshots and of the log, OpenFiles how many files the process
-	// has open and may have. Both look at files and are called when they are shown. Nil: zeros, and
-	// -1.
+	// DirSizes returns the bytes used by snapshots and by the log. OpenFiles returns the process's
+	// number of open files and its limit. Both access the file system, so they are called only when
+	// their values are shown. A nil DirSizes is shown as 0, and a nil OpenFiles as -1.
 	DirSizes, OpenFiles func() (int64, int64)
-	// Counters are further counters under their names in ServerMetrics. Metered are those that the
-	// box's metrics have under these names themselves, and Summaries likewise.
+	// Counters, Metered and Summaries hold further metrics, under their names in ZooKeeper's
+	// ServerMetrics. The node's own metrics already export Metered and Summaries under those names,
+	// but not Counters.
 	Counters, Metered []Counter
 	Summaries         []Summary
-	// LastSnapshot is the zxid and time of the newest snapshot; a zero time means none.
+	// LastSnapshotZxid and LastSnapshotTime describe the newest snapshot. A zero time means that
+	// there is none.
 	LastSnapshotZxid int64
 	LastSnapshotTime time.Time
-	// Quorum is what a server that is one of several knows of them; nil when it stands alone.
+	// Quorum is this server's view of its ensemble; nil for a standalone server.
 	Quorum *Quorum
 	// Digests are the newest (zxid, digest) pairs of the tree, oldest first.
 	Digests []Digest
@@ -135,38 +140,38 @@ type Summary struct {
 	observe.Span
 }
 
-// Quorum is what a server knows of its ensemble.
+// Quorum is a server's view of its ensemble.
 type Quorum struct {
-	// Leader is the number of the server that leads, 0 when none is known.
+	// Leader is the leader's server id, or 0 if no leader is known.
 	Leader int64
-	// Voters is how many vote.
+	// Voters is the number of voting servers.
 	Voters int
-	// Learners are the other servers as the leader sees them, in the order of their numbers; nil
-	// elsewhere.
+	// Learners lists the other servers, sorted by id. It is nil unless this server is the leader.
 	Learners []Learner
-	// PendingSyncs are those that wait on this server.
+	// PendingSyncs is the number of syncs waiting on this server.
 	PendingSyncs int
-	// LeaderUptime is how long this server leads; 0 when it does not.
+	// LeaderUptime is how long this server has been the leader, or 0 if it is not the leader.
 	LeaderUptime time.Duration
-	// Servers are the lines of the configuration. It is called by what shows them, and by nothing
-	// else: it reads the text.
+	// Servers returns the ensemble's configuration. It parses the configuration's text, so it is
+	// called only when the servers are shown.
 	Servers func() quorum.Config
 }
 
 // Learner is another server as the leader sees it.
 type Learner struct {
 	Server int64
-	// Votes, or Observer: is to observe. One that does neither is to vote and has not got the log
-	// yet.
+	// Votes marks a voter, and Observer a configured observer. A server that is neither will become
+	// a voter once it has caught up with the log.
 	Votes, Observer bool
-	// Heard lately; Synced: keeps up besides.
+	// Heard means that the leader has heard from the server recently. Synced means that the server
+	// has also caught up.
 	Heard, Synced bool
 }
 
-// count is how many learners are so.
-func (q *Quorum) count(so func(l *Learner) bool) (n int) {
+// count returns the number of learners that satisfy a predicate.
+func (q *Quorum) count(match func(l *Learner) bool) (n int) {
 	for i := range q.Learners {
-		if so(&q.Learners[i]) {
+		if match(&q.Learners[i]) {
 			n++
 		}
 	}
@@ -183,8 +188,8 @@ type Digest struct {
 // Connection is one client connection.
 type Connection struct {
 	Remote netip.AddrPort
-	// Reading is false while the server does not read from the connection; Writing is true while
-	// replies wait to be sent.
+	// Reading is false while the server has paused reading from the connection. Writing is true
+	// while responses are waiting to be sent.
 	Reading, Writing bool
 	Outstanding      int64
 	Received, Sent   int64
@@ -196,24 +201,24 @@ type Connection struct {
 	// LastCxid is the last xid, -1 before the first request.
 	LastCxid     int64
 	LastZxid     int64
-	LastResponse int64 // milliseconds, of the server's own clock
+	LastResponse int64 // in milliseconds on the server's monotonic clock
 	LastLatency  int64
 	Latency      Latency
-	// Expires is when the connection would be closed for silence.
+	// Expires is when the connection will be closed if the client sends nothing more.
 	Expires time.Time
 }
 
 // Session is one live session.
 type Session struct {
 	ID int64
-	// Timeout is what was agreed with its client.
+	// Timeout is the negotiated session timeout.
 	Timeout time.Duration
-	// Local: only this server knows it.
+	// Local marks a local session, which only this server knows.
 	Local bool
-	// Expires is the tick at which it would end if nothing more were heard of it. Zero when another
-	// server decides.
+	// Expires is the tick at which the session expires if its client sends nothing more. It is zero
+	// if another server tracks the expiry.
 	Expires time.Time
-	// Ephemerals are the paths that it owns.
+	// Ephemerals lists the paths of the session's ephemeral znodes.
 	Ephemerals []string
 }
 
@@ -223,19 +228,17 @@ type Watch struct {
 	Path      string
 }
 
-// Config is what does not change while the server runs.
+// Config holds the information that stays constant while the server runs.
 type Config struct {
-	// Version is printed first by srvr, stat, mntr and envi: x.y.z, then a revision without spaces.
-	// kazoo and others read the first three numbers and behave accordingly.
+	// Version is the version that srvr, stat, mntr and envi print: x.y.z, then a revision without
+	// spaces. Clients such as kazoo parse the three numbers and adapt their behavior.
 	Version string
-	// Built is when this program was built. It is shown as MM/DD/YYYY HH:MM GMT, the form of
-	// ZooKeeper before 3.7, since clients parse it by a pattern.
+	// Built is the program's build time. It is shown as MM/DD/YYYY HH:MM GMT, the format of
+	// ZooKeeper before 3.7, because clients match it against a pattern.
 	Built time.Time
-	// Words are the four-letter words that are answered: srvr is always, "*" stands for all.
+	// Words lists the enabled four-letter words. "*" enables all, and srvr is always enabled.
 	Words []string
-	// ClientPort, SecureClientPort, DataDir, DataLogDir, TickTime, MaxClientConnections,
-	// MinSessionTimeout, MaxSessionTimeout, ListenBacklog and ServerID are what conf shows. A port
-	// of -1 is not open.
+	// The settings that conf shows. A port of -1 is not open.
 	ClientPort, SecureClientPort         int
 	DataDir, DataLogDir                  string
 	TickTime                             time.Duration
@@ -243,40 +246,41 @@ type Config struct {
 	MinSessionTimeout, MaxSessionTimeout time.Duration
 	ListenBacklog                        int
 	ServerID                             int64
-	// ClientAddress is this server's own for clients, host:port, for where its server line has
-	// none.
+	// ClientAddress is this server's client address as host:port. It is used if the server's line
+	// in the configuration has none.
 	ClientAddress string
-	// InitLimit and SyncLimit are ticks that conf of one of several servers shows. LocalSessions:
-	// sessions begin as this server's own, which dump tells apart.
+	// InitLimit and SyncLimit, in ticks, are shown by conf in a multi-server ensemble.
+	// LocalSessions means that new sessions are local, and makes dump list them separately.
 	InitLimit, SyncLimit int
 	LocalSessions        bool
 	// InitialConfiguration is the text of the configuration file, for icfg.
 	InitialConfiguration string
 	// Properties are the system properties, for sysp. Passwords must not be among them.
 	Properties map[string]string
-	// Environment are the lines of envi after zookeeper.version, in order.
+	// Environment holds the lines that envi prints after zookeeper.version, in order.
 	Environment []Pair
 	// CommandURL is the path under which the handler is mounted, for its links.
 	CommandURL string
-	// Carrier serves the commands snapshot and restore; nil: they are not offered.
+	// Carrier implements the snapshot and restore commands. nil disables them.
 	Carrier Carrier
 }
 
 // Pair is a name with a value.
 type Pair struct{ Name, Value string }
 
-// fullVersion is Version.getFullVersion, with the old form of the date.
+// fullVersion mirrors Version.getFullVersion, with the date format of ZooKeeper before 3.7.
 func (c *Config) fullVersion() string {
 	return c.Version + ", built on " + c.Built.UTC().Format("01/02/2006 15:04") + " GMT"
 }
 
-// javaDate is java.util.Date.toString.
+// javaDate formats a time like java.util.Date.toString.
 func javaDate(t time.Time) string { return t.UTC().Format("Mon Jan 02 15:04:05 UTC 2006") }
 
-// remote is InetSocketAddress.toString for an address that was not looked up.
+// remote formats the address like Java's InetSocketAddress.toString without a host name.
 func (c *Connection) remote() string { return "/" + c.Remote.String() }
 
-// interest is the selection key's interest set: 1 for reading, 4 for writing.
+// interest returns the interest set of a Java NIO selection key: bit 1 for reading, bit 4 for
+// writing.
 func (c *Connection) interest() int {
 	n := 0
 	if c.Reading {

@@ -40,9 +40,9 @@ func (o object) MarshalJSON() ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// monitor are the fields of mntr and monitor: version and state, the gauges, then what
-// ServerMetrics counts and has an honest counterpart here. The percentiles of its summaries are in
-// the box's metrics alone.
+// monitor returns the fields of mntr and monitor: the version, the state, the gauges, and those
+// metrics of ServerMetrics that have a true equivalent in cairn. The percentiles of the summaries
+// appear only in the node's own metrics.
 func (a *Admin) monitor() object {
 	s := a.source.Stats()
 	o := object{{"version", a.cfg.fullVersion()}, {"server_state", s.Mode}}
@@ -63,8 +63,8 @@ func (a *Admin) monitor() object {
 	return o
 }
 
-// WriteMetrics writes the gauges and counters that the box's metrics do not have under ZooKeeper's
-// names, in Prometheus's text format.
+// WriteMetrics writes, in the Prometheus text format, those of ZooKeeper's gauges and counters that
+// the node's own metrics do not already export.
 func (a *Admin) WriteMetrics(w io.Writer) {
 	s := a.source.Stats()
 	for _, g := range s.gauges() {
@@ -75,14 +75,14 @@ func (a *Admin) WriteMetrics(w io.Writer) {
 	}
 }
 
-// The modes of a server that is one of several and serves writes.
+// The roles in a multi-server ensemble.
 const (
 	modeLeader   = "leader"
 	modeFollower = "follower"
 	modeObserver = "observer"
 )
 
-// peerState is QuorumPeer.getDetailedPeerState.
+// peerState mirrors QuorumPeer.getDetailedPeerState.
 func peerState(s *Stats) string {
 	switch {
 	case s.Quorum.Leader == 0:
@@ -95,7 +95,8 @@ func peerState(s *Stats) string {
 	return "following - broadcast"
 }
 
-// gauges are those of ZooKeeperServer.registerMetrics and of its subclass for the server's role.
+// gauges returns the gauges that ZooKeeperServer.registerMetrics and its subclass for this server's
+// role register.
 func (s *Stats) gauges() object {
 	openFiles, maxFiles := s.openFiles()
 	o := object{

@@ -11,18 +11,18 @@ import (
 	"time"
 )
 
-// Admin answers words and commands.
+// Admin serves four-letter words and AdminServer commands.
 type Admin struct {
 	cfg    Config
 	source Source
-	// traceMask is what stmk and set_trace_mask leave and gtmk shows. Nothing is traced by it.
+	// traceMask is set by stmk and set_trace_mask, and shown by gtmk. It has no other effect.
 	traceMask atomic.Int64
 }
 
-// TraceMaskDefault is ZooTrace's mask of a fresh server.
+// TraceMaskDefault is the initial trace mask of ZooKeeper's ZooTrace.
 const TraceMaskDefault = 1<<1 | 1<<4 | 1<<5 | 1<<8
 
-// New returns an Admin that answers from source.
+// New returns an Admin that reports the state of source.
 func New(cfg Config, source Source) *Admin {
 	a := &Admin{cfg: cfg, source: source}
 	a.traceMask.Store(TraceMaskDefault)
@@ -31,12 +31,12 @@ func New(cfg Config, source Source) *Admin {
 
 const notServing = "This ZooKeeper instance is not currently serving requests"
 
-// telnetClose is what a telnet client sends for an interrupt: FourLetterCommands knows it as a
-// word.
+// telnetClose is the sequence that a telnet client sends on an interrupt. ZooKeeper's
+// FourLetterCommands treats it as a word.
 const telnetClose = 0xfff4fffd
 
-// words are the four-letter words. Each renders its answer; those with whenDown set are answered
-// while the server does not serve, the others then say that it does not.
+// words maps each four-letter word to its renderer. While the server is not serving, only words
+// with whenDown work, and the others respond with notServing.
 var words = map[string]struct {
 	whenDown bool
 	render   func(a *Admin, b *strings.Builder)
@@ -67,8 +67,8 @@ var words = map[string]struct {
 	"wchs": {false, (*Admin).wchs},
 }
 
-// Word is the four-letter word that the first four bytes of a connection are, if they are one:
-// those bytes are looked at before they are taken for a length (NIOServerCnxn.readLength).
+// Word reports whether the first four bytes of a connection are a four-letter word. As in
+// NIOServerCnxn.readLength, this check comes before the bytes are read as a frame length.
 func Word(first [4]byte) (name string, ok bool) {
 	if binary.BigEndian.Uint32(first[:]) == telnetClose {
 		return "telnet close", true
@@ -77,7 +77,8 @@ func Word(first [4]byte) (name string, ok bool) {
 	return string(first[:]), ok
 }
 
-// WordArgument is how many bytes follow a word: eight after stmk, if it is answered at all.
+// WordArgument returns the size of a word's argument: 8 bytes for stmk if it is enabled, and
+// otherwise 0.
 func (a *Admin) WordArgument(name string) int {
 	if name == "stmk" && a.allowed(name) {
 		return 8
@@ -89,7 +90,7 @@ func (a *Admin) allowed(name string) bool {
 	return name == "srvr" || slices.Contains(a.cfg.Words, name) || slices.Contains(a.cfg.Words, "*")
 }
 
-// Answer is the text that answers a word. The connection is closed after it.
+// Answer returns the response to a four-letter word. The server then closes the connection.
 func (a *Admin) Answer(name string, argument []byte) string {
 	var b strings.Builder
 	w := words[name]
@@ -101,7 +102,7 @@ func (a *Admin) Answer(name string, argument []byte) string {
 			a.traceMask.Store(int64(binary.BigEndian.Uint64(argument)))
 			fmt.Fprint(&b, a.traceMask.Load())
 		}
-	case w.render == nil: // telnet close: nothing to say
+	case w.render == nil: // telnet close has no response
 	case !w.whenDown && !a.source.Stats().Serving:
 		b.WriteString(notServing)
 		if name != "hash" {
@@ -140,8 +141,8 @@ func (a *Admin) conf(b *strings.Builder) {
 	}
 }
 
-// confQuorum is what QuorumZooKeeperServer.dumpConf adds, and ReadOnlyZooKeeperServer's but for the
-// membership.
+// confQuorum writes the lines that QuorumZooKeeperServer.dumpConf adds. A read-only server omits
+// the membership, as ReadOnlyZooKeeperServer does.
 func (a *Admin) confQuorum(b *strings.Builder, s *Stats) {
 	servers := s.Quorum.Servers()
 	own, _ := servers.Server(a.cfg.ServerID)
@@ -166,12 +167,12 @@ func (a *Admin) cons(b *strings.Builder) {
 
 func (a *Admin) connections() []Connection {
 	all := a.source.Connections()
-	// sort.Slice: for a large struct, slices.SortFunc makes some 20 KB of code
+	// sort.Slice keeps the binary smaller: slices.SortFunc adds about 20 KB for a large struct.
 	sort.Slice(all, func(i, j int) bool { return all[i].Remote.Compare(all[j].Remote) < 0 })
 	return all
 }
 
-// write is ServerCnxn.dumpConnectionInfo.
+// write formats a connection like ServerCnxn.dumpConnectionInfo.
 func (c *Connection) write(b *strings.Builder, brief bool) {
 	fmt.Fprintf(b, " %s[%x](queued=%d,recved=%d,sent=%d", c.remote(), c.interest(), c.Outstanding, c.Received, c.Sent)
 	if !brief && c.SessionID != 0 {
@@ -227,8 +228,8 @@ func (a *Admin) dump(b *strings.Builder) {
 	dumpExpiries(b, expiries)
 }
 
-// dumpSessions is the trackers' part: when the sessions end is the leader's to know, and of its own
-// each server's.
+// dumpSessions writes the session tracker section of dump. Only the leader shows when global
+// sessions expire. Every server shows when its own local sessions expire.
 func (a *Admin) dumpSessions(b *strings.Builder, sessions []Session) {
 	var local, global []expiry
 	for _, s := range sessions {
@@ -259,7 +260,7 @@ func (a *Admin) dumpSessions(b *strings.Builder, sessions []Session) {
 	}
 }
 
-// learns tells whether the server follows or observes.
+// learns reports whether the server is a follower or an observer.
 func (a *Admin) learns() bool {
 	mode := a.source.Stats().Mode
 	return mode == modeFollower || mode == modeObserver
@@ -270,7 +271,7 @@ type expiry struct {
 	what string
 }
 
-// dumpExpiries is ExpiryQueue.dump: what ends at the same time is one set.
+// dumpExpiries mirrors ExpiryQueue.dump: it groups the entries by expiry time.
 func dumpExpiries(b *strings.Builder, all []expiry) {
 	sort.SliceStable(all, func(i, j int) bool { return all[i].at.Before(all[j].at) })
 	sets := 0
@@ -327,7 +328,8 @@ func (a *Admin) mntr(b *strings.Builder) {
 	}
 }
 
-// javaNumber prints a double as Java does: with a decimal point always.
+// javaNumber formats a float as Java does, always with a decimal point. Other values are returned
+// unchanged.
 func javaNumber(v any) any {
 	f, ok := v.(float64)
 	if !ok {
@@ -340,7 +342,7 @@ func javaNumber(v any) any {
 	return s
 }
 
-// stat is srvr, and with clients stat.
+// stat renders srvr, or stat if clients is true.
 func (a *Admin) stat(b *strings.Builder, clients bool) {
 	s := a.source.Stats()
 	fmt.Fprintf(b, "Zookeeper version: %s\n", a.cfg.fullVersion())
@@ -363,7 +365,7 @@ func (a *Admin) stat(b *strings.Builder, clients bool) {
 	}
 }
 
-// bySession and byPath group the watches.
+// watchesBySession returns the sorted ids of the sessions with watches, and each session's paths.
 func (a *Admin) watchesBySession() (ids []int64, paths map[int64][]string) {
 	paths = map[int64][]string{}
 	for _, w := range a.source.Watches() {
@@ -414,7 +416,7 @@ func (a *Admin) wchp(b *strings.Builder) {
 	b.WriteByte('\n')
 }
 
-// watchSummary counts connections, paths and pairs of both.
+// watchSummary counts the sessions with watches, the watched paths and the watches.
 func (a *Admin) watchSummary() (connections, paths, total int) {
 	ids, bySession := a.watchesBySession()
 	seen := map[string]bool{}

@@ -7,16 +7,17 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// Config is what a zoo.cfg, its myid and its JVM flags say. Every field has ZooKeeper 3.9.5's
-// default where the file is silent. It is plain data: nothing in it refers to a room of the engine
-// but the form of a server line.
+// Config is the combined content of a zoo.cfg, its myid file and the JVM flags. Fields that are not
+// configured have ZooKeeper 3.9.5's defaults. Config is plain data, and depends on no other engine
+// package except for the type of a server line.
 type Config struct {
-	// File is the name that the configuration was read from, and Text its bytes, which
-	// initial_configuration shows.
+	// File is the name of the configuration file. Text is its content with passwords masked, which
+	// the initial_configuration command shows.
 	File string
 	Text string
 
-	// DataDir holds myid, and everything that cairn keeps. DataLogDir is ZooKeeper's for its log.
+	// DataDir holds myid and all of cairn's data. DataLogDir is ZooKeeper's transaction log
+	// directory, which cairn does not write to.
 	DataDir    string
 	DataLogDir string
 
@@ -27,48 +28,49 @@ type Config struct {
 	Requests
 	Upkeep
 
-	// Metrics are the metricsProvider.* keys without their prefix; MetricsProvider is its class.
+	// MetricsProvider is the provider's class name. Metrics holds the other metricsProvider.* keys,
+	// without the prefix.
 	MetricsProvider string
 	Metrics         Properties
-	// MetricsAddress is where PrometheusMetricsProvider serves /metrics, host:port; empty with
-	// another provider.
+	// MetricsAddress is the host:port on which PrometheusMetricsProvider serves /metrics. It is
+	// empty for other providers.
 	MetricsAddress string
 
-	// Admin is the AdminServer, Jetty's place in ZooKeeper.
+	// Admin configures the AdminServer.
 	Admin Admin
-	// FourLetterWords is 4lw.commands.whitelist, with srvr always among them; "*" stands for all.
+	// FourLetterWords is 4lw.commands.whitelist. It always includes srvr, and "*" means all words.
 	FourLetterWords []string
 
-	// Properties are all system properties: the -D keys, then each key of the file that
-	// QuorumPeerConfig has no field for, with "zookeeper." before it. Keys that nobody knows are
-	// kept here too.
+	// Properties holds all system properties: the -D flags, and every key of the file that
+	// QuorumPeerConfig has no field for, prefixed with "zookeeper.". Unknown keys are included.
 	Properties Properties
-	// Warnings are sentences for the log: values that were corrected, or may not say what is meant.
+	// Warnings holds log messages about values that were corrected or look like mistakes.
 	Warnings []string
-	// Unkept are the keys that change nothing here.
+	// Unkept lists the configured settings that cairn ignores.
 	Unkept []Unkept
 }
 
-// Clients are where clients connect, and how long their sessions live.
+// Clients holds the settings for client listeners and sessions.
 type Clients struct {
-	// ClientAddress is host:port with an empty host for all interfaces. Empty: no such port.
+	// ClientAddress is the plaintext listener's host:port. An empty host means all interfaces, and
+	// an empty address means no listener.
 	ClientAddress string
-	// SecureClientAddress is the same for TLS clients. Empty: no such port.
+	// SecureClientAddress is the TLS listener's address, in the same format as ClientAddress.
 	SecureClientAddress string
 	// ListenBacklog is clientPortListenBacklog; -1 leaves it to the operating system.
 	ListenBacklog int
-	// MaxClientConnections is maxClientCnxns: connections of one address, 60 unless set, 0 for no
-	// bound.
+	// MaxClientConnections is maxClientCnxns, the connection limit per client address. The default
+	// is 60, and 0 means unlimited.
 	MaxClientConnections int
-	// MaxConnections is zookeeper.maxCnxns: connections of all addresses together, 0 for no bound.
+	// MaxConnections is zookeeper.maxCnxns, the total connection limit. 0 means unlimited.
 	MaxConnections int
 	// HandshakeTimeout is zookeeper.nio.sessionlessCnxnTimeout.
 	HandshakeTimeout time.Duration
 
 	// TickTime is the unit of session expiry.
 	TickTime time.Duration
-	// MinSessionTimeout and MaxSessionTimeout bound what a client may ask for: 2 and 20 ticks
-	// unless set.
+	// MinSessionTimeout and MaxSessionTimeout bound the negotiated session timeout. The defaults
+	// are 2 and 20 ticks.
 	MinSessionTimeout time.Duration
 	MaxSessionTimeout time.Duration
 	// LocalSessions and UpgradeSessions are localSessionsEnabled and localSessionsUpgradingEnabled.
@@ -76,74 +78,77 @@ type Clients struct {
 	UpgradeSessions bool
 }
 
-// Ensemble is which servers there are, and how they agree.
+// Ensemble holds the server list and the quorum settings.
 type Ensemble struct {
 	// ServerID is the number in myid, or -1 when there is no such file.
 	ServerID int64
-	// Servers are the server.N lines in order of N, observers too.
+	// Servers holds the server.N lines, including observers, sorted by N.
 	Servers []Server
-	// ListenOnAllIPs is quorumListenOnAllIPs: the other servers are heard on every interface, not
-	// on this server's own address alone.
+	// ListenOnAllIPs is quorumListenOnAllIPs: listen for other servers on all interfaces, not only
+	// on the address in this server's line.
 	ListenOnAllIPs bool
-	// InitLimit and SyncLimit are in ticks; they matter to ensembles alone.
+	// InitLimit and SyncLimit are in ticks. A standalone server does not need them.
 	InitLimit int
 	SyncLimit int
 	// Observer is peerType=observer.
 	Observer          bool
 	StandaloneEnabled bool
 	ReconfigEnabled   bool
-	// ReadOnlyMode is readonlymode.enabled: without a majority, clients that asked for no more than
-	// reads are served.
+	// ReadOnlyMode is readonlymode.enabled: without a quorum, the server still serves clients that
+	// accept a read-only connection.
 	ReadOnlyMode bool
 }
 
-// Access is who may do what.
+// Access holds the authentication scheme and ACL settings.
 type Access struct {
 	// SuperDigest is user:base64(hash(user:password)) of the super user, or empty.
 	SuperDigest string
-	// Digest is what digest ids are made with: SHA-1 unless set. DigestDisabled takes the scheme
-	// away.
+	// Digest is the hash for ids of the digest scheme, by default SHA-1. DigestDisabled disables
+	// that scheme.
 	Digest         crypto.Hash
 	DigestDisabled bool
-	// EnsembleNames are zookeeper.ensembleAuthName, split at commas: what the auth scheme
-	// "ensemble" accepts.
+	// EnsembleNames is zookeeper.ensembleAuthName, split at commas: the names that the "ensemble"
+	// auth scheme accepts.
 	EnsembleNames []string
-	// SkipACL is zookeeper.skipACL=yes: nothing is forbidden.
+	// SkipACL is zookeeper.skipACL=yes, which disables ACL checks.
 	SkipACL bool
-	// EnforceAuthSchemes are the schemes of which a client must have one before it is served; empty
-	// for none.
+	// EnforceAuthSchemes requires a client to authenticate with one of these schemes before it is
+	// served. Empty means that authentication is optional.
 	EnforceAuthSchemes []string
 }
 
-// Requests are what is asked for, how much of it, and how soon it is answered.
+// Requests holds the settings for request features, sizes and throttling.
 type Requests struct {
-	// ExtendedTypes allows TTL nodes; Emulate353TTL reads and writes their owner as 3.5.3 did.
+	// ExtendedTypes allows TTL znodes. Emulate353TTL asks for the ephemeralOwner encoding that
+	// ZooKeeper 3.5.3 used for them.
 	ExtendedTypes bool
 	Emulate353TTL bool
-	// EnforceQuota makes hard limits refuse.
+	// EnforceQuota rejects writes that exceed a hard quota.
 	EnforceQuota bool
-	// LinearizableReads is cairn.linearizableReads, a key of our own: every read waits for a round
-	// among the servers.
+	// LinearizableReads is cairn.linearizableReads, a key specific to cairn. It makes every read
+	// wait for a raft read index.
 	LinearizableReads bool
 	// FrameBytesMax is jute.maxbuffer.
 	FrameBytesMax int
-	// OutstandingMax is zookeeper.globalOutstandingLimit: beyond so many unanswered requests
-	// sockets are not read.
+	// OutstandingMax is zookeeper.globalOutstandingLimit, the number of pending requests above
+	// which the server stops reading from clients.
 	OutstandingMax int
-	// LargeRequestThreshold and LargeRequestBytesMax: requests above the first share the second, in
-	// bytes; -1 is off.
+	// Pending requests larger than LargeRequestThreshold bytes may total at most
+	// LargeRequestBytesMax bytes. A threshold of -1 disables the limit.
 	LargeRequestThreshold int
 	LargeRequestBytesMax  int
-	// ConnectionThrottle bounds how fast sessions are opened, RequestThrottle says what becomes of
-	// requests that wait.
+	// ConnectionThrottle limits the rate of session requests. RequestThrottle determines how
+	// throttled requests are handled.
 	ConnectionThrottle ConnectionThrottle
 	RequestThrottle    RequestThrottle
-	// FlushDelay is zookeeper.flushDelay: how long a write waits at most for others, to be flushed
-	// with them. Negative: not at all. 0: nothing was said, and the ensemble's own default holds.
+	// FlushDelay is zookeeper.flushDelay, the longest time that a write waits to share a flush with
+	// others. A negative value means no delay. 0 means not configured, so the ensemble's default
+	// applies.
 	FlushDelay time.Duration
 }
 
-// Upkeep is what the server does by itself with its files and with nodes that nobody needs.
+// Upkeep holds the settings for background maintenance: snapshots, purging, and the deletion of
+// container and TTL znodes.
 type Upkeep struct {
 	// SnapshotEvery is zookeeper.snapCount: entries between snapshots.
 	SnapshotEvery int
@@ -151,23 +156,24 @@ type Upkeep struct {
 	// never.
 	SnapshotsRetained int
 	PurgeInterval     int
-	// ContainerCheckInterval, ContainerPerMinuteMax and ContainerNeverUsed are znode.container.*:
-	// how often containers and TTL nodes are looked at, how many are deleted a minute, and how long
-	// an unused container lives (0: for ever).
+	// ContainerCheckInterval, ContainerPerMinuteMax and ContainerNeverUsed are the
+	// znode.container.* properties: the interval between checks of container and TTL znodes, the
+	// maximum deletions per minute, and the lifetime of a container that never had a child (0 means
+	// forever).
 	ContainerCheckInterval time.Duration
 	ContainerPerMinuteMax  int
 	ContainerNeverUsed     time.Duration
-	// DataDirAutoCreate is zookeeper.datadir.autocreate: whether missing directories are made.
+	// DataDirAutoCreate is zookeeper.datadir.autocreate: whether missing directories are created.
 	DataDirAutoCreate bool
 }
 
-// Admin is the AdminServer's part.
+// Admin holds the AdminServer settings.
 type Admin struct {
 	// Enabled is admin.enableServer.
 	Enabled bool
 	// Address is host:port of the HTTP listener.
 	Address string
-	// CommandURL is the path in front of the commands' names, "/commands" unless set.
+	// CommandURL is the URL path prefix of the commands, by default "/commands".
 	CommandURL string
 	// IdleTimeout closes idle HTTP connections.
 	IdleTimeout time.Duration
@@ -176,7 +182,7 @@ type Admin struct {
 // Server is one server.N line.
 type Server = quorum.Server
 
-// The defaults of 3.9.5 that are not zero.
+// The nonzero defaults of ZooKeeper 3.9.5, and related constants.
 const (
 	tickTimeDefault             = 3000
 	clientConnectionsDefault    = 60
@@ -201,7 +207,7 @@ const (
 	wordSrvr, wordIsro, wordAll = "srvr", "isro", "*"
 )
 
-// Standalone says whether ZooKeeper would run this configuration without peers.
+// Standalone reports whether ZooKeeper would run this configuration in standalone mode.
 func (c *Config) Standalone() bool {
 	voters := 0
 	for _, s := range c.Servers {

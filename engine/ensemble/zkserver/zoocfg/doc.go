@@ -1,7 +1,9 @@
-// Package zoocfg reads ZooKeeper's own configuration as ZooKeeper 3.9.5 reads it: the zoo.cfg file
-// (Java properties), the myid beside the data directory, a dynamic configuration file that zoo.cfg
-// names, and the -D keys of SERVER_JVMFLAGS. It exists so that a ZooKeeper can be replaced by cairn
-// with its files left as they are. It gives one plain Config; engine/node makes the rooms' own
-// Configs of it. It is pure: files are read through a function that the caller gives, it starts no
-// goroutine, and it must not read the environment or open anything itself.
+// Package zoocfg parses ZooKeeper's configuration as ZooKeeper 3.9.5 does, so that cairn can
+// replace a ZooKeeper server without changes to its files. It reads zoo.cfg (Java properties), the
+// myid file in the data directory, the dynamic configuration file that zoo.cfg may name, and the -D
+// flags in SERVER_JVMFLAGS. The result is one plain Config, from which the node derives the Configs
+// of the other packages.
+//
+// The package is pure. It reads files through a function that the caller supplies and starts no
+// goroutine. It must not read the environment or open files itself.
 package zoocfg

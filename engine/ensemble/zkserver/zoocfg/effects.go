@@ -6,92 +6,93 @@ import (
 	"strings"
 )
 
-// Unkept is a key that was given and changes nothing here.
+// Unkept is an ignored setting: a configured key that has no effect in cairn, with the reason.
 type Unkept struct {
 	Name, Why string
-	// Grave: it protects data or access, so that a server that cannot do what it asks for does not
-	// start.
+	// Grave marks the setting as fatal. It protects data or access, so the server refuses to start
+	// rather than ignore it.
 	Grave bool
 }
 
-// idle says why a key that ZooKeeper knows changes nothing here. A key of fileKeys or of properties
-// that is not in this table has its effect, and a test of engine/node shows it for each.
-type idle struct {
+// ignored describes a ZooKeeper key that has no effect in cairn. Every key of fileKeys or effective
+// that is not in ignoredKeys does have an effect, and a test verifies that for each.
+type ignored struct {
 	why string
-	// same is a value with which nobody misses anything, so that the key is not named; "*" is any.
+	// same is a value that matches cairn's behavior anyway, and so is not reported. "*" matches any
+	// value.
 	same string
-	// guards makes it grave.
-	guards bool
+	// fatal sets Unkept.Grave.
+	fatal bool
 }
 
 const (
-	ownPeers   = "servers speak to each other over one connection each, on the first port of a server.N line"
-	ownTimes   = "the servers find out by themselves who is silent or behind"
-	ownPurge   = "old snapshots and logs go by themselves"
-	noJVM      = "there is no JVM"
-	noHTTPS    = "the AdminServer speaks plain HTTP"
-	oneDir     = "everything is kept below dataDir"
-	ownTLS     = "servers speak TLS 1.3 with keys of their own, once their cluster has a secret: take this away, start them, and run cairn cluster invite"
-	noRevoked  = "lists of revoked certificates are not asked for: take the authority out of the trust store, or delete the user"
-	noKerberos = "Kerberos is not served: clients log in with DIGEST-MD5 or a certificate"
-	noOracle   = "there is no oracle: most voters decide"
-	noMetrics  = "metrics are what GET /metrics shows"
+	ownPeers   = "servers connect to each other directly, on the first port of each server.N line"
+	ownTimes   = "cairn detects unreachable and lagging servers automatically"
+	ownPurge   = "old snapshots and logs are deleted automatically"
+	noJVM      = "cairn does not run on a JVM"
+	noHTTPS    = "the AdminServer uses plain HTTP"
+	oneDir     = "all data is stored under dataDir"
+	ownTLS     = "servers use TLS 1.3 with their own keys once the cluster has a join secret: remove this setting, start the servers, and run cairn cluster invite"
+	noRevoked  = "certificate revocation is not checked: remove the CA from the trust store, or delete the user"
+	noKerberos = "Kerberos is not supported: clients authenticate with DIGEST-MD5 or a certificate"
+	noOracle   = "oracle quorums are not supported: a majority of the voters decides"
+	noMetrics  = "metrics are served at GET /metrics and have no further settings"
 )
 
-// idleKeys are such keys of the file, and such properties without their "zookeeper." prefix. One
-// that ends in a dot stands for all that begin so.
-var idleKeys = map[string]idle{
+// ignoredKeys lists the ignored keys of zoo.cfg, and the ignored system properties without their
+// "zookeeper." prefix. A key that ends in a dot is a prefix.
+var ignoredKeys = map[string]ignored{
 	"dataLogDir":                              {why: oneDir},
-	"clientPortListenBacklog":                 {why: "the operating system bounds how many connections wait (net.core.somaxconn)", same: "-1"},
+	"clientPortListenBacklog":                 {why: "the operating system sets the listen backlog (net.core.somaxconn)", same: "-1"},
 	"initLimit":                               {why: ownTimes},
 	"syncLimit":                               {why: ownTimes},
-	"electionAlg":                             {why: "the servers elect by raft", same: "3"},
-	"peerType":                                {why: "the server.N line says who votes", same: "*"},
+	"electionAlg":                             {why: "leader election always uses Raft", same: "3"},
+	"peerType":                                {why: "the server.N line determines whether a server votes", same: "*"},
 	"autopurge.snapRetainCount":               {why: ownPurge},
 	"autopurge.purgeInterval":                 {why: ownPurge},
 	"observerMasterPort":                      {why: ownPeers},
 	"connectToLearnerMasterLimit":             {why: ownPeers},
 	"quorum.cnxn.threads.size":                {why: ownPeers},
-	"multiAddress.reachabilityCheckEnabled":   {why: "the first address of a server.N line is used alone"},
-	"multiAddress.reachabilityCheckTimeoutMs": {why: "the first address of a server.N line is used alone"},
-	"syncEnabled":                             {why: "observers keep what they have on their disk", same: "true"},
+	"multiAddress.reachabilityCheckEnabled":   {why: "only the first address of a server.N line is used"},
+	"multiAddress.reachabilityCheckTimeoutMs": {why: "only the first address of a server.N line is used"},
+	"syncEnabled":                             {why: "observers always write their log and snapshots to disk", same: "true"},
 	"oraclePath":                              {why: noOracle},
 	"jvm.pause.":                              {why: noJVM, same: "false"},
-	"sslQuorum":                               {why: ownTLS, same: "false", guards: true},
+	"sslQuorum":                               {why: ownTLS, same: "false", fatal: true},
 	"sslQuorumReloadCertFiles":                {why: ownTLS, same: "false"},
 	"portUnification":                         {why: ownTLS, same: "false"},
-	"quorum.auth.enableSasl":                  {why: ownTLS, same: "false", guards: true},
+	"quorum.auth.enableSasl":                  {why: ownTLS, same: "false", fatal: true},
 	"quorum.auth.":                            {why: ownTLS, same: "false"},
 	"metricsProvider.exportJvmInfo":           {why: noJVM, same: "*"},
 	"metricsProvider.":                        {why: noMetrics},
 	"forceSync":                               {why: "every acknowledged write is flushed to the disk", same: "yes"},
-	"jute.maxbuffer":                          {why: "ZooKeeper reads it from -Djute.maxbuffer alone"},
-	"ssl.crl":                                 {why: noRevoked, same: "false", guards: true},
-	"ssl.ocsp":                                {why: noRevoked, same: "false", guards: true},
-	"ssl.context.supplier.class":              {why: noJVM, guards: true},
-	"ssl.authProvider":                        {why: "clients with TLS are who X509AuthenticationProvider says", same: "x509", guards: true},
+	"jute.maxbuffer":                          {why: "ZooKeeper reads it only from -Djute.maxbuffer"},
+	"ssl.crl":                                 {why: noRevoked, same: "false", fatal: true},
+	"ssl.ocsp":                                {why: noRevoked, same: "false", fatal: true},
+	"ssl.context.supplier.class":              {why: noJVM, fatal: true},
+	"ssl.authProvider":                        {why: "TLS clients are always authenticated as by X509AuthenticationProvider", same: "x509", fatal: true},
 	"ssl.sslProvider":                         {why: noJVM, same: "*"},
 	"ssl.quorum.":                             {why: ownTLS},
-	"ssl.":                                    {why: "there is nothing to set"},
-	"client.certReload":                       {why: "files that change are read again in any case", same: "true"},
+	"ssl.":                                    {why: "this TLS setting has no equivalent in cairn"},
+	"client.certReload":                       {why: "changed certificate files are always reloaded", same: "true"},
 	"fips-mode":                               {why: noJVM, same: "*"},
-	"serverCnxnFactory":                       {why: "every port can speak TLS", same: "*"},
+	"serverCnxnFactory":                       {why: "TLS needs no special connection factory", same: "*"},
 	"sasl.":                                   {why: noKerberos},
 	"kerberos.":                               {why: noKerberos},
 	"security.auth_to_local":                  {why: noKerberos},
-	"admin.forceHttps":                        {why: noHTTPS, same: "false", guards: true},
+	"admin.forceHttps":                        {why: noHTTPS, same: "false", fatal: true},
 	"admin.portUnification":                   {why: noHTTPS, same: "false"},
 	"admin.idleTimeout":                       {why: "idle connections to the AdminServer are closed after two minutes"},
-	"emulate353TTLNodes":                      {why: "TTL nodes are those of ZooKeeper 3.5.4 and later", same: "false"},
-	"request_throttle_stall_time":             {why: "a request that waits for others is told when there is room"},
-	"request_stale_connection_check":          {why: "a request that has to wait is not carried out once its connection has ended", same: "true"},
-	"request_throttler.shutdownTimeout":       {why: "a server that stops closes its connections at once"},
+	"emulate353TTLNodes":                      {why: "TTL znodes always use the format of ZooKeeper 3.5.4 and later", same: "false"},
+	"request_throttle_stall_time":             {why: "a throttled request resumes as soon as there is capacity"},
+	"request_stale_connection_check":          {why: "a throttled request is always dropped if its connection has closed", same: "true"},
+	"request_throttler.shutdownTimeout":       {why: "a stopping server closes its connections immediately"},
 	"log.":                                    {why: "the log goes to standard error"},
 	"root.logger":                             {why: "the log goes to standard error"},
 	"console.threshold":                       {why: "the log goes to standard error"},
 }
 
-// effective are the properties that change something here, without their "zookeeper." prefix.
+// effective lists the system properties that cairn supports, without their "zookeeper." prefix.
 var effective = slices.Concat([]string{
 	"4lw.commands.whitelist", "DigestAuthenticationProvider.superDigest", "DigestAuthenticationProvider.digestAlg",
 	"DigestAuthenticationProvider.enabled", "admin.commandURL", "admin.enableServer", "admin.restore.enabled", "admin.serverAddress",
@@ -100,60 +101,61 @@ var effective = slices.Concat([]string{
 	"maxCnxns", "multiAddress.enabled", "nio.sessionlessCnxnTimeout", "readonlymode.enabled", "skipACL", "snapCount",
 }, throttleProperties, securityProperties)
 
-// flagsAlone are the properties that work as -D alone, and have no "zookeeper." in front.
-var flagsAlone = []string{
+// flagsOnly lists the supported properties that are given as -D flags without a "zookeeper."
+// prefix.
+var flagsOnly = []string{
 	"jute.maxbuffer", "readonlymode.enabled", "cairn.linearizableReads", "znode.container.checkIntervalMs", "znode.container.maxPerMinute",
 	"znode.container.maxNeverUsedIntervalMs", jaasKey,
 }
 
-// Effective are all keys that change something: those of the file, and as "-Dname" those that are
-// properties of a JVM alone.
+// Effective returns all supported keys, sorted. Properties that are given as JVM flags have the
+// form "-Dname".
 func Effective() []string {
 	keys := slices.Clone(effective)
 	for key := range maps.Keys(fileKeys) {
-		if _, ok := idleOf(key); !ok {
+		if _, ok := lookupIgnored(key); !ok {
 			keys = append(keys, key)
 		}
 	}
 	keys = append(keys, "metricsProvider.httpHost", "metricsProvider.httpPort")
-	for _, name := range flagsAlone {
+	for _, name := range flagsOnly {
 		keys = append(keys, "-D"+name)
 	}
 	slices.Sort(keys)
 	return slices.Compact(keys)
 }
 
-// Idle are all keys that change nothing here, sorted, with the reason of each. One that ends in a
-// dot stands for all that begin so.
+// Idle returns all ignored keys with their reasons, sorted. A key that ends in a dot is a prefix.
 func Idle() []Unkept {
 	var all []Unkept
-	for _, key := range slices.Sorted(maps.Keys(idleKeys)) {
-		all = append(all, Unkept{Name: key, Why: idleKeys[key].why, Grave: idleKeys[key].guards})
+	for _, key := range slices.Sorted(maps.Keys(ignoredKeys)) {
+		all = append(all, Unkept{Name: key, Why: ignoredKeys[key].why, Grave: ignoredKeys[key].fatal})
 	}
 	return all
 }
 
-// idleOf finds a key's entry, or that of the longest beginning which stands for it.
-func idleOf(key string) (idle, bool) {
+// lookupIgnored returns the entry of ignoredKeys for a key, or for the key's longest listed prefix.
+func lookupIgnored(key string) (ignored, bool) {
 	if key == "metricsProvider.className" || key == "metricsProvider.httpHost" || key == "metricsProvider.httpPort" {
-		return idle{}, false
+		return ignored{}, false
 	}
-	if e, ok := idleKeys[key]; ok {
+	if e, ok := ignoredKeys[key]; ok {
 		return e, true
 	}
 	if works(key) {
-		return idle{}, false
+		return ignored{}, false
 	}
 	best := ""
-	for prefix := range idleKeys {
+	for prefix := range ignoredKeys {
 		if strings.HasSuffix(prefix, ".") && strings.HasPrefix(key, prefix) && len(prefix) > len(best) {
 			best = prefix
 		}
 	}
-	return idleKeys[best], best != ""
+	return ignoredKeys[best], best != ""
 }
 
-// works tells whether a property changes something. Of those that end in anything, effective has one.
+// works reports whether cairn supports a property. For authProvider.* and superUser.*, which take
+// any suffix, effective lists only one example.
 func works(name string) bool {
 	for _, beginning := range []string{"authProvider.", "superUser."} {
 		if strings.HasPrefix(name, beginning) {
@@ -163,43 +165,43 @@ func works(name string) bool {
 	return slices.Contains(effective, name)
 }
 
-// noteFile notes what a key of the file will not do.
+// noteFile records a key of zoo.cfg as ignored, if it is.
 func (l *loader) noteFile(key, value string) {
-	e, ok := idleOf(key)
+	e, ok := lookupIgnored(key)
 	switch {
 	case ok:
 		l.note(key, value, e)
 	case fileKeys[key] == nil && !works(key) && !strings.HasPrefix(key, "metricsProvider."):
-		l.note(key, value, idle{why: "nothing here reads it"})
+		l.note(key, value, ignored{why: "cairn does not know this setting"})
 	}
 }
 
-// noteFlags notes what the -D keys will not do. Those without ZooKeeper's prefix are the JVM's, but
-// for a few.
+// noteFlags records the -D flags that are ignored. Apart from flagsOnly, flags without the
+// "zookeeper." prefix are taken to be JVM options.
 func (l *loader) noteFlags(flags Properties) {
 	for _, key := range sortedKeys(flags) {
 		name, ours := strings.CutPrefix(key, propertyPrefix)
-		e, ok := idleOf(name)
+		e, ok := lookupIgnored(name)
 		switch {
-		case slices.Contains(flagsAlone, key), ours && works(name):
+		case slices.Contains(flagsOnly, key), ours && works(name):
 			continue
 		case !ours:
-			e = idle{why: noJVM}
+			e = ignored{why: noJVM}
 		case fileKeys[name] != nil:
-			e = idle{why: "ZooKeeper reads it from zoo.cfg alone"}
+			e = ignored{why: "ZooKeeper reads it only from zoo.cfg"}
 		case !ok:
-			e = idle{why: "nothing here reads it"}
+			e = ignored{why: "cairn does not know this setting"}
 		}
 		l.note("-D"+key, flags[key], e)
 	}
 }
 
-func (l *loader) note(key, value string, e idle) {
+func (l *loader) note(key, value string, e ignored) {
 	off := strings.EqualFold(value, "false") || value == "0"
 	switch {
 	case e.same == "*" || e.same != "" && strings.EqualFold(e.same, value) || e.same == "" && off:
 	case key == "dataLogDir" && value == l.c.DataDir:
 	default:
-		l.c.Unkept = append(l.c.Unkept, Unkept{Name: key, Why: e.why, Grave: e.guards})
+		l.c.Unkept = append(l.c.Unkept, Unkept{Name: key, Why: e.why, Grave: e.fatal})
 	}
 }

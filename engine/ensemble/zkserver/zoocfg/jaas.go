@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// jaasKey is the property of the JVM that names the JAAS file.
+// jaasKey is the JVM property that names the JAAS file.
 const jaasKey = "java.security.auth.login.config"
 
-// jaas takes the users of DIGEST-MD5 from the server's section of the JAAS file
+// jaas reads the DIGEST-MD5 users from the server's section of the JAAS file
 // (ServerCnxnFactory.configureSaslLogin).
 func (l *loader) jaas(section, superPassword string) {
 	file := l.c.Properties[jaasKey]
@@ -20,17 +20,17 @@ func (l *loader) jaas(section, superPassword string) {
 	}
 	text, err := l.src.ReadFile(strings.TrimPrefix(file, "="))
 	if err != nil {
-		l.grave("-D"+jaasKey, "%v", err)
+		l.fatal("-D"+jaasKey, "%v", err)
 		return
 	}
 	modules, err := parseJAAS(string(text), section)
 	if err != nil {
-		l.grave("-D"+jaasKey, "%s: %v", file, err)
+		l.fatal("-D"+jaasKey, "%s: %v", file, err)
 		return
 	}
 	for _, m := range modules {
 		if !strings.HasSuffix(m.class, ".DigestLoginModule") {
-			l.grave("-D"+jaasKey, "%s of section %s is not served: use %sDigestLoginModule", m.class, section, providerPackage)
+			l.fatal("-D"+jaasKey, "login module %s in section %s is not supported: use %sDigestLoginModule", m.class, section, providerPackage)
 			continue
 		}
 		for name, password := range m.options {
@@ -53,13 +53,13 @@ type jaasModule struct {
 	options map[string]string
 }
 
-// parseJAAS reads the modules of a section (sun.security.provider.ConfigFile):
+// parseJAAS returns the login modules of one section (sun.security.provider.ConfigFile):
 //
 //	Section {
 //	    class flag name=value name="value";
 //	};
 //
-// Errors hold no values: they may be passwords.
+// Errors never quote values, which may be passwords.
 func parseJAAS(text, section string) (found []jaasModule, err error) {
 	t := &jaasText{rest: text}
 	for {
@@ -68,7 +68,7 @@ func parseJAAS(text, section string) (found []jaasModule, err error) {
 			return found, t.err
 		}
 		if t.next() != "{" {
-			return nil, t.fail("a { after the name of a section")
+			return nil, t.fail("{ after the section name")
 		}
 		for {
 			class := t.next()
@@ -77,7 +77,7 @@ func parseJAAS(text, section string) (found []jaasModule, err error) {
 			}
 			m := jaasModule{class: class, options: map[string]string{}}
 			if flag := strings.ToLower(t.next()); flag != "required" && flag != "requisite" && flag != "sufficient" && flag != "optional" {
-				return nil, t.fail("required, requisite, sufficient or optional after a module")
+				return nil, t.fail("required, requisite, sufficient or optional after the module's class")
 			}
 			for option := t.next(); option != ";"; option = t.next() {
 				if option == "" || t.next() != "=" {
@@ -90,12 +90,12 @@ func parseJAAS(text, section string) (found []jaasModule, err error) {
 			}
 		}
 		if t.next() != ";" {
-			return nil, t.fail("a ; after the } of a section")
+			return nil, t.fail("; after the section's }")
 		}
 	}
 }
 
-// jaasText gives the words of a JAAS file. The end of the text is an empty word.
+// jaasText is a tokenizer for a JAAS file. It returns an empty token at the end of the text.
 type jaasText struct {
 	rest string
 	line int
@@ -104,7 +104,7 @@ type jaasText struct {
 
 func (t *jaasText) fail(wanted string) error {
 	if t.err == nil {
-		t.err = fmt.Errorf("line %d: there must be %s", t.line+1, wanted)
+		t.err = fmt.Errorf("line %d: expected %s", t.line+1, wanted)
 	}
 	return t.err
 }
@@ -116,7 +116,8 @@ func (t *jaasText) skip(n int) string {
 	return text
 }
 
-// until is how many bytes there are up to the end of a text, or to the end of all.
+// until returns the number of bytes up to and including the next end, or all remaining bytes if
+// there is none.
 func (t *jaasText) until(end string) int {
 	if i := strings.Index(t.rest, end); i >= 0 {
 		return i + len(end)
@@ -147,7 +148,7 @@ func (t *jaasText) next() string {
 	}
 }
 
-// quoted reads a text in quotes, where a backslash keeps the next character.
+// quoted reads a quoted string, in which a backslash escapes the next character.
 func (t *jaasText) quoted() string {
 	var b strings.Builder
 	for i := 1; i < len(t.rest) && t.rest[i] != '\n'; i++ {

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// fileKeys are the keys of zoo.cfg that QuorumPeerConfig 3.9.5 has fields for, and cairn's own.
-// Those that have no effect here are checked like the others, and stand in idleKeys.
+// fileKeys holds a parser for each zoo.cfg key that QuorumPeerConfig 3.9.5 has a field for, and for
+// cairn's own keys. Ignored keys are validated too, and are also listed in ignoredKeys.
 var fileKeys = map[string]func(l *loader, value string) error{
 	"dataDir":                 func(l *loader, v string) error { l.c.DataDir = v; return nil },
 	"dataLogDir":              func(l *loader, v string) error { l.c.DataLogDir = v; return nil },
@@ -88,8 +88,7 @@ var fileKeys = map[string]func(l *loader, value string) error{
 	"oraclePath":                              accept,
 }
 
-// otherSpelling is the key of the file that a key differs from in capital letters alone, or
-// nothing.
+// otherSpelling returns the known key that equals key except for case, or "" if there is none.
 func otherSpelling(key string) string {
 	for known := range fileKeys {
 		if strings.EqualFold(known, key) {
@@ -107,14 +106,14 @@ func (l *loader) fromProperties() {
 		return time.Duration(max(p.Int(key, fallback), 0)) * time.Millisecond
 	}
 	c.LinearizableReads = c.LinearizableReads || p.Bool("cairn.linearizableReads", false)
-	// ZooKeeper takes this one as -D alone; a line of the file says it as plainly.
+	// ZooKeeper reads this only as a -D flag. cairn also accepts it in zoo.cfg.
 	c.ReadOnlyMode = p.Bool("readonlymode.enabled", false) || p.Bool(prop("readonlymode.enabled"), false)
 	if c.LocalSessions && c.Standalone() {
-		l.warn("localSessionsEnabled has no effect here: a server that stands alone has nobody to replicate sessions to")
+		l.warn("localSessionsEnabled has no effect: a standalone server does not replicate sessions")
 		c.LocalSessions = false
 	}
 	if c.ReadOnlyMode && c.Standalone() {
-		l.warn("readonlymode.enabled has no effect here: a server that stands alone never lacks the others")
+		l.warn("readonlymode.enabled has no effect: a standalone server cannot lose its quorum")
 	}
 	c.FourLetterWords = fourLetterWords(p.String(prop("4lw.commands.whitelist"), ""), c.ReadOnlyMode)
 	c.SuperDigest = p.String(prop("DigestAuthenticationProvider.superDigest"), "")
@@ -128,7 +127,7 @@ func (l *loader) fromProperties() {
 	c.EnforceQuota = p.Bool(prop("enforceQuota"), false)
 	c.FrameBytesMax = p.Int("jute.maxbuffer", frameBytesDefault)
 	if c.FrameBytesMax < frameBytesLeast {
-		l.warn("jute.maxbuffer of %d bytes is too small to serve with; %d is used", c.FrameBytesMax, frameBytesLeast)
+		l.warn("jute.maxbuffer=%d is too small; using the minimum of %d bytes", c.FrameBytesMax, frameBytesLeast)
 		c.FrameBytesMax = frameBytesLeast
 	}
 	c.OutstandingMax = max(p.Int(prop("globalOutstandingLimit"), outstandingDefault), 1)
@@ -164,7 +163,7 @@ func (l *loader) fromProperties() {
 	}
 }
 
-// digests are the hashes that Java knows, by its names in upper case.
+// digests maps Java's algorithm names, in upper case, to hashes.
 var digests = map[string]crypto.Hash{
 	"MD5": crypto.MD5, "SHA": crypto.SHA1, "SHA1": crypto.SHA1, "SHA-1": crypto.SHA1, "SHA-224": crypto.SHA224, "SHA-256": crypto.SHA256,
 	"SHA-384": crypto.SHA384, "SHA-512": crypto.SHA512, "SHA-512/224": crypto.SHA512_224, "SHA-512/256": crypto.SHA512_256,
@@ -176,7 +175,7 @@ func (l *loader) digest(name string) crypto.Hash {
 		return h
 	}
 	l.c.Unkept = append(l.c.Unkept, Unkept{Name: "DigestAuthenticationProvider.digestAlg", Grave: true,
-		Why: name + " is not known; known are " + strings.Join(slices.Sorted(maps.Keys(digests)), ", ")})
+		Why: name + " is not a supported algorithm; use one of " + strings.Join(slices.Sorted(maps.Keys(digests)), ", ")})
 	return crypto.SHA1
 }
 
@@ -187,8 +186,8 @@ func anyHost(host string) string {
 	return host
 }
 
-// fourLetterWords is FourLetterCommands' reading of the whitelist: srvr is always allowed, isro if
-// the server may be read-only, and "*" is all of them.
+// fourLetterWords parses the whitelist as FourLetterCommands does. srvr is always allowed, isro is
+// allowed if read-only mode is enabled, and "*" allows all words.
 func fourLetterWords(whitelist string, readOnlyMode bool) []string {
 	words := []string{wordSrvr}
 	if readOnlyMode {
@@ -255,8 +254,8 @@ func setBool(to *bool, value string) error {
 	return nil
 }
 
-// badBoolError is a value that should have been true or false; set puts the key into ZooKeeper's
-// sentence.
+// badBoolError holds a value that is neither true nor false. loader.set adds the key, to produce
+// ZooKeeper's message.
 type badBoolError string
 
 func (e badBoolError) Error() string {

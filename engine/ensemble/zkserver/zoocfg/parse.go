@@ -18,16 +18,16 @@ import (
 type Source struct {
 	// File is the name of zoo.cfg, for messages and for ReadFile.
 	File string
-	// JVMFlags are SERVER_JVMFLAGS and JVMFLAGS, in the order in which a JVM would see them: later
-	// ones win.
+	// JVMFlags holds SERVER_JVMFLAGS and JVMFLAGS in the order in which a JVM would see them. Later
+	// flags override earlier ones.
 	JVMFlags []string
-	// ReadFile reads a whole small file (os.ReadFile). A file that does not exist is an error that
-	// is fs.ErrNotExist.
+	// ReadFile reads a whole file, like os.ReadFile. The error for a missing file must match
+	// fs.ErrNotExist.
 	ReadFile func(name string) ([]byte, error)
 }
 
-// Load reads and checks a configuration. Errors say what ZooKeeper's own say, with the name of the
-// file in front.
+// Load reads and validates a configuration. Its errors use ZooKeeper's messages, prefixed with the
+// file name.
 func Load(src Source) (*Config, error) {
 	text, err := src.ReadFile(src.File)
 	if err != nil {
@@ -62,7 +62,7 @@ func defaults() *Config {
 	}
 }
 
-// loader is one Load under way: the configuration so far and what is combined at the end.
+// loader is the state of one Load: the Config so far, and the values that are combined at the end.
 type loader struct {
 	src Source
 	c   *Config
@@ -72,7 +72,7 @@ type loader struct {
 	dynamicFile                  string
 	quorumSASL, learnerSASL      bool
 	serverSASL                   bool
-	respelled                    map[string]string // keys that stand there in other letters than ZooKeeper's, by ZooKeeper's
+	respelled                    map[string]string // maps a ZooKeeper key to its wrong-case spelling in the file
 }
 
 func (l *loader) load(text []byte) error {
@@ -113,14 +113,14 @@ func (l *loader) load(text []byte) error {
 	return nil
 }
 
-// misread says what a properties file takes for a part of a value, and people write as in other
-// files; nil: nothing.
+// misread returns an error if a value has a trailing comment or surrounding quotes. Other formats
+// allow those, but in a properties file they become part of the value.
 func misread(value string) error {
 	switch {
 	case strings.Contains(value, " #") || strings.Contains(value, "\t#"):
-		return errors.New("a comment needs a line of its own, and counts as a part of the value here")
+		return errors.New("the text after # is part of the value: put comments on their own line")
 	case len(value) > 1 && (value[0] == '"' || value[0] == '\'') && value[len(value)-1] == value[0]:
-		return errors.New("the quotes count as a part of the value")
+		return errors.New("the quotes are part of the value: remove them")
 	}
 	return nil
 }
@@ -145,8 +145,8 @@ func (l *loader) warn(format string, args ...any) {
 	l.c.Warnings = append(l.c.Warnings, fmt.Sprintf(format, args...))
 }
 
-// set takes one key of the file. A key that QuorumPeerConfig has no field for becomes the system
-// property of that name with "zookeeper." before it, and so wins over a -D of the same name.
+// set applies one key of the file. A key that QuorumPeerConfig has no field for becomes a system
+// property with the prefix "zookeeper.", and overrides a -D flag of the same name.
 func (l *loader) set(key, value string, file Properties) error {
 	if setter, ok := fileKeys[key]; ok {
 		err := setter(l, value)
@@ -165,7 +165,7 @@ func (l *loader) set(key, value string, file Properties) error {
 			return fmt.Errorf("parameter: %s must be in a separate dynamic config file", key)
 		}
 		if !strings.HasPrefix(key, "server.") {
-			l.note(key, value, idle{why: "votes have no weights and no groups"})
+			l.note(key, value, ignored{why: "hierarchical quorums (groups and weights) are not supported"})
 		}
 		return nil
 	}
@@ -177,14 +177,14 @@ func (l *loader) set(key, value string, file Properties) error {
 	l.c.Properties[propertyPrefix+key] = value
 	if known := otherSpelling(key); known != "" {
 		l.respelled[known] = key
-		l.warn("%s has no effect: capital letters count, and the key is %s", key, known)
+		l.warn("%s has no effect: keys are case-sensitive; did you mean %s?", key, known)
 		return nil
 	}
 	l.noteFile(key, value)
 	return nil
 }
 
-// combine checks what several keys say together, in the order and words of
+// combine validates the settings that depend on each other, with the order and messages of
 // QuorumPeerConfig.parseProperties.
 func (l *loader) combine() error {
 	c := l.c
@@ -202,7 +202,7 @@ func (l *loader) combine() error {
 	}
 	if c.DataDir == "" {
 		if key := l.respelled["dataDir"]; key != "" {
-			return fmt.Errorf("dataDir is not set: %s is another key, as capital letters count", key)
+			return fmt.Errorf("dataDir is not set: the file has %s, but keys are case-sensitive", key)
 		}
 		return errors.New("dataDir is not set")
 	}
@@ -228,7 +228,7 @@ func (l *loader) combine() error {
 		return errors.New("tickTime is not set")
 	}
 	if c.TickTime < 0 {
-		return fmt.Errorf("tickTime is %d", c.TickTime.Milliseconds())
+		return fmt.Errorf("tickTime is %d, but must be positive", c.TickTime.Milliseconds())
 	}
 	if c.MinSessionTimeout == -time.Millisecond {
 		c.MinSessionTimeout = sessionTimeoutTicksMin * c.TickTime
@@ -246,8 +246,8 @@ func (l *loader) combine() error {
 	return nil
 }
 
-// address joins a port and an optional host. No port means no listener; a host without a port is a
-// mistake.
+// address joins a port and an optional host. No port means no listener, and a host without a port
+// is an error.
 func address(name, host string, port int) (string, error) {
 	if port < 0 {
 		if host != "" {
@@ -266,7 +266,7 @@ func hostPort(host string, port int) string {
 	return host + ":" + strconv.Itoa(port)
 }
 
-// readDynamic reads the file that dynamicConfigFile names: server lines alone.
+// readDynamic reads the file that dynamicConfigFile names, which may contain only membership lines.
 func (l *loader) readDynamic() (Properties, error) {
 	text, err := l.src.ReadFile(l.dynamicFile)
 	if err != nil {
@@ -287,8 +287,8 @@ func (l *loader) readDynamic() (Properties, error) {
 	return p, nil
 }
 
-// readMyID reads the number in myid in the data directory, whatever stands around it on its line. A
-// missing file is allowed: a standalone server needs none.
+// readMyID reads the server id from the myid file in the data directory, ignoring surrounding
+// whitespace. The file may be missing, because a standalone server does not need it.
 func (l *loader) readMyID() error {
 	name := filepath.Join(l.c.DataDir, "myid")
 	text, err := l.src.ReadFile(name)
@@ -303,7 +303,7 @@ func (l *loader) readMyID() error {
 	id, err := strconv.ParseInt(strings.TrimSpace(line), 10, 64)
 	if err != nil {
 		if line == "" {
-			return fmt.Errorf("%s is empty: it is to hold this server's number, the N of its server.N line", name)
+			return fmt.Errorf("%s is empty: it must contain this server's id, the N of its server.N line", name)
 		}
 		return fmt.Errorf("serverid %.40s is not a number: %s begins with %.40q", line, name, text)
 	}

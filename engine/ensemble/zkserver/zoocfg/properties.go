@@ -11,20 +11,24 @@ import (
 	"cairn/platform/plaintext"
 )
 
-// fileBytesMax bounds a configuration file; a larger one is a mistaken name, not a configuration.
+// fileBytesMax is the maximum size of a configuration file. A larger file is almost certainly the
+// wrong file.
 const fileBytesMax = 1 << 20
 
-// Properties are Java properties by name: those of a file, or the system properties of a JVM.
+// Properties holds Java properties by name, from a file or from JVM flags.
 type Properties map[string]string
 
-// parseProperties reads Java's properties syntax (java.util.Properties.load of a byte stream): the
-// bytes are ISO-8859-1; a line whose first visible character is '#' or '!' is a comment; a line
-// that ends in an odd number of backslashes goes on in the next one; the key ends at the first
-// unescaped '=', ':' or white space; \t \n \r \f and \uXXXX are escapes. The last of several equal
-// keys wins. A file that marks its encoding, as Windows does, is read in that.
+// parseProperties parses a file as java.util.Properties.load does for a byte stream:
+//
+//   - The encoding is ISO-8859-1, unless the file has a byte order mark, as Windows files may.
+//   - A line whose first visible character is '#' or '!' is a comment.
+//   - A line that ends in an odd number of backslashes continues on the next line.
+//   - The key ends at the first unescaped '=', ':' or whitespace.
+//   - \t, \n, \r, \f and \uXXXX are escapes.
+//   - If a key is repeated, the last value wins.
 func parseProperties(file []byte) (Properties, error) {
 	if len(file) > fileBytesMax {
-		return nil, fmt.Errorf("%d bytes are more than the %d that a configuration may have", len(file), fileBytesMax)
+		return nil, fmt.Errorf("the file has %d bytes; the maximum for a configuration file is %d", len(file), fileBytesMax)
 	}
 	text := characters(file)
 	p := Properties{}
@@ -60,7 +64,8 @@ func characters(file []byte) []rune {
 	return all
 }
 
-// logicalLine takes one line with its continuations. Comments and blank lines come back empty.
+// logicalLine returns the next line joined with its continuation lines. The line is empty for a
+// comment or a blank line.
 func logicalLine(text []rune) (line, rest []rune) {
 	first := true
 	for {
@@ -115,7 +120,7 @@ func endsInOddBackslashes(b []rune) bool {
 	return n%2 == 1
 }
 
-// splitPair cuts a logical line into its still escaped key and value.
+// splitPair splits a logical line into key and value, both still escaped.
 func splitPair(line []rune) (key, value []rune) {
 	end := len(line)
 	for i := 0; i < len(line); i++ {
@@ -171,7 +176,7 @@ func unescape(b []rune) (string, error) {
 	return joinSurrogates(out), nil
 }
 
-// joinSurrogates makes one character of two \uxxxx that are the halves of it, as Java's strings do.
+// joinSurrogates combines UTF-16 surrogate pairs, written as two \uXXXX escapes, into characters.
 func joinSurrogates(text []rune) string {
 	var s strings.Builder
 	for i := 0; i < len(text); i++ {
@@ -187,9 +192,9 @@ func joinSurrogates(text []rune) string {
 	return s.String()
 }
 
-// jvmFlags adds the -D keys of one flag string to p. The string is split at white space alone, as
-// zkServer.sh does by leaving the variable unquoted. Other flags of a JVM (-Xmx…) mean nothing
-// here.
+// jvmFlags adds the -D flags in a flag string to p, and ignores other JVM flags such as -Xmx. It
+// splits only at whitespace and does not interpret quotes, like the unquoted variable in
+// zkServer.sh.
 func (p Properties) jvmFlags(flags string) {
 	for _, f := range strings.Fields(flags) {
 		if pair, ok := strings.CutPrefix(f, "-D"); ok && pair != "" {
@@ -199,8 +204,8 @@ func (p Properties) jvmFlags(flags string) {
 	}
 }
 
-// Bool is Java's Boolean.parseBoolean: true for "true" in any case, fallback when the key is
-// absent.
+// Bool parses a property like Java's Boolean.parseBoolean: only "true", in any case, is true. It
+// returns fallback if the key is absent.
 func (p Properties) Bool(key string, fallback bool) bool {
 	v, ok := p[key]
 	if !ok {
@@ -209,8 +214,8 @@ func (p Properties) Bool(key string, fallback bool) bool {
 	return strings.EqualFold(v, "true")
 }
 
-// Int is Java's Integer.getInteger: decimal, 0x or # hexadecimal, or octal; fallback when the key
-// is absent or no number.
+// Int parses a property like Java's Integer.getInteger: decimal, hexadecimal with 0x or #, or
+// octal. It returns fallback if the key is absent or its value is not a number.
 func (p Properties) Int(key string, fallback int) int {
 	v, ok := p[key]
 	if !ok {
@@ -229,7 +234,8 @@ func (p Properties) Int(key string, fallback int) int {
 	return int(n)
 }
 
-// Float is Java's Double.parseDouble of a finite number, or fallback.
+// Float parses a property like Java's Double.parseDouble. It returns fallback unless the value is a
+// finite number.
 func (p Properties) Float(key string, fallback float64) float64 {
 	f, err := strconv.ParseFloat(strings.TrimSpace(p[key]), 64)
 	if err != nil || math.IsNaN(f) || math.IsInf(f, 0) {
@@ -238,7 +244,7 @@ func (p Properties) Float(key string, fallback float64) float64 {
 	return f
 }
 
-// String is the property, or fallback when it is absent.
+// String returns a property, or fallback if the key is absent.
 func (p Properties) String(key, fallback string) string {
 	if v, ok := p[key]; ok {
 		return v

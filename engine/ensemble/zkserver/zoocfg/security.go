@@ -9,39 +9,41 @@ import (
 	"strings"
 )
 
-// Security is who clients are, and how they show it.
+// Security holds the TLS, SASL and audit settings.
 type Security struct {
 	TLS TLS
-	// SASL and X509 say that ACLs may name these schemes (authProvider.*). X509 is there wherever
-	// clients speak TLS.
+	// SASL and X509 allow these schemes in ACLs (authProvider.*). X509 is also set whenever TLS is
+	// enabled for clients.
 	SASL, X509 bool
-	// Required is sessionRequireClientSASLAuth, or requireClientAuthScheme=sasl: who has not logged
-	// in by SASL is not served.
+	// Required is sessionRequireClientSASLAuth or requireClientAuthScheme=sasl: clients must
+	// authenticate with SASL.
 	Required bool
-	// SuperSubject is X509AuthenticationProvider.superUser: the subject who may do everything.
+	// SuperSubject is X509AuthenticationProvider.superUser, the super user's certificate subject.
 	SuperSubject string
-	// Passwords are those that the section of the JAAS file gives users for DIGEST-MD5.
+	// Passwords maps the DIGEST-MD5 users in the JAAS file to their passwords.
 	Passwords map[string]string
-	// SuperUsers are those who may do everything once they have logged in by SASL.
+	// SuperUsers lists the SASL user names that may do everything.
 	SuperUsers []string
-	// AllowFailed is allowSaslFailedClients: who fails to log in is served as one who did not try.
+	// AllowFailed is allowSaslFailedClients: a client whose SASL login fails is served as an
+	// unauthenticated client.
 	AllowFailed bool
 	// Audit is audit.enable.
 	Audit bool
 }
 
-// TLS is what the ssl.* keys say.
+// TLS holds the ssl.* settings.
 type TLS struct {
-	// Unified is client.portUnification: clientPort takes clients with TLS and without.
+	// Unified is client.portUnification: clientPort accepts both TLS and plaintext.
 	Unified bool
-	// Key and Trust are the stores; without a Path there is none.
+	// Key and Trust are the key store and the trust store. An empty Path means none.
 	Key, Trust Store
-	// Clients says whether they must show a certificate.
+	// Clients determines whether clients must present a certificate.
 	Clients tls.ClientAuthType
-	// FromAddress: a client's certificate must name the address that it comes from.
+	// FromAddress requires a client's certificate to list the address that the client connects
+	// from.
 	FromAddress bool
-	// VersionMin and VersionMax are those of crypto/tls, and Suites its cipher suites; 0 and nil
-	// leave it to that package.
+	// VersionMin, VersionMax and Suites are crypto/tls versions and cipher suites. 0 and nil select
+	// that package's defaults.
 	VersionMin, VersionMax uint16
 	Suites                 []uint16
 }
@@ -58,11 +60,12 @@ var securityProperties = []string{
 	"sessionRequireClientSASLAuth", "requireClientAuthScheme", "sasl.serverconfig", "authProvider.1", "audit.enable",
 }
 
-// providerPackage is where the classes of authProvider.* are that ZooKeeper ships.
+// providerPackage is the Java package of ZooKeeper's built-in authentication providers.
 const providerPackage = "org.apache.zookeeper.server.auth."
 
-// grave notes what protects and cannot be honoured.
-func (l *loader) grave(name, format string, args ...any) {
+// fatal records a security setting that cairn cannot apply, which prevents the server from
+// starting.
+func (l *loader) fatal(name, format string, args ...any) {
 	l.c.Unkept = append(l.c.Unkept, Unkept{Name: name, Why: fmt.Sprintf(format, args...), Grave: true})
 }
 
@@ -87,7 +90,7 @@ func (l *loader) security() {
 	}
 	for i := range c.Unkept {
 		if u := &c.Unkept[i]; len(c.Servers) == 0 && (u.Name == "sslQuorum" || u.Name == "quorum.auth.enableSasl") {
-			u.Why, u.Grave = "this server stands alone", false
+			u.Why, u.Grave = "this is a standalone server", false
 		}
 	}
 	s.AllowFailed, s.Audit = on("allowSaslFailedClients"), on("audit.enable")
@@ -95,7 +98,7 @@ func (l *loader) security() {
 	l.enforce(on)
 }
 
-// provider is one line of authProvider.* (ProviderRegistry).
+// provider applies one authProvider.* setting (ProviderRegistry).
 func (l *loader) provider(name, class string) {
 	switch strings.TrimPrefix(class, providerPackage) {
 	case "SASLAuthenticationProvider":
@@ -108,28 +111,28 @@ func (l *loader) provider(name, class string) {
 			l.c.EnsembleNames = []string{}
 		}
 	default:
-		l.grave(name, "%s is not known: known are SASLAuthenticationProvider, X509AuthenticationProvider, "+
-			"DigestAuthenticationProvider, IPAuthenticationProvider and EnsembleAuthenticationProvider of %s*", class, providerPackage)
+		l.fatal(name, "provider %s is not supported: use SASLAuthenticationProvider, X509AuthenticationProvider, "+
+			"DigestAuthenticationProvider, IPAuthenticationProvider or EnsembleAuthenticationProvider from %s*", class, providerPackage)
 	}
 }
 
-// enforce is what AuthenticationHelper makes of its properties: the schemes of which a client must
-// have one before it is served.
+// enforce reads the settings that make authentication mandatory, as ZooKeeper's
+// AuthenticationHelper does.
 func (l *loader) enforce(on func(string) bool) {
 	c := l.c
 	const name = "enforce.auth.schemes"
-	// Many guides name requireClientAuthScheme for this. ZooKeeper 3.9 does not read it, and serves
-	// everybody.
+	// Many guides recommend requireClientAuthScheme, so cairn supports it. ZooKeeper 3.9 ignores it
+	// and serves unauthenticated clients.
 	scheme := c.Properties.String(propertyPrefix+"requireClientAuthScheme", "")
 	if scheme != "" && scheme != "sasl" {
-		l.grave("requireClientAuthScheme", "%q is not sasl; enforce.auth.schemes names others", scheme)
+		l.fatal("requireClientAuthScheme", "%q is not supported, only sasl; use enforce.auth.schemes for other schemes", scheme)
 	}
 	if c.Security.Required = on("sessionRequireClientSASLAuth") || scheme == "sasl"; c.Security.Required {
 		c.Security.SASL = true
 	}
 	if on("enforce.auth.enabled") {
 		if c.EnforceAuthSchemes = list(c.Properties.String(propertyPrefix+name, "")); c.EnforceAuthSchemes == nil {
-			l.grave("enforce.auth.enabled", "enforce.auth.schemes must say by which schemes")
+			l.fatal("enforce.auth.enabled", "it requires enforce.auth.schemes to be set")
 		}
 	}
 	there := map[string]bool{
@@ -137,7 +140,7 @@ func (l *loader) enforce(on func(string) bool) {
 	}
 	for _, scheme := range c.EnforceAuthSchemes {
 		if !there[scheme] {
-			l.grave(name, "Authentication scheme %s is not available.", scheme)
+			l.fatal(name, "Authentication scheme %s is not available.", scheme)
 		}
 	}
 }
@@ -152,13 +155,13 @@ func (l *loader) tls() {
 	t.Key, t.Trust = store("keyStore"), store("trustStore")
 	switch auth := prop("clientAuth"); strings.ToUpper(auth) {
 	case "", "NEED":
-		t.Clients = tls.RequireAnyClientCert // who has signed it is looked at with the rest
+		t.Clients = tls.RequireAnyClientCert // authority.Policy verifies the chain
 	case "WANT":
 		t.Clients = tls.RequestClientCert
 	case "NONE":
 		t.Clients = tls.NoClientCert
 	default:
-		l.grave("ssl.clientAuth", "%q is none of none, want and need", auth)
+		l.fatal("ssl.clientAuth", "invalid value %q: use none, want or need", auth)
 	}
 	t.FromAddress = c.Properties.Bool(propertyPrefix+"ssl.hostnameVerification", true) &&
 		c.Properties.Bool(propertyPrefix+"ssl.clientHostnameVerification", false)
@@ -170,8 +173,8 @@ func (l *loader) tls() {
 	l.suites(list(prop("ciphersuites")))
 }
 
-// versions takes the newest and the oldest of what is named. What is older than TLS 1.2 is not
-// spoken.
+// versions sets the TLS version range from the oldest and newest protocol listed. Versions before
+// TLS 1.2 are not supported.
 func (l *loader) versions(key string, names []string) {
 	t := &l.c.Security.TLS
 	for _, name := range names {
@@ -188,16 +191,16 @@ func (l *loader) versions(key string, names []string) {
 			}
 			t.VersionMin, t.VersionMax = min(t.VersionMin, v), max(t.VersionMax, v)
 		default:
-			l.warn("%s: %s is not spoken: clients need TLSv1.2 or TLSv1.3", key, name)
+			l.warn("%s: %s is not supported: clients must use TLSv1.2 or TLSv1.3", key, name)
 		}
 	}
 	if len(names) > 0 && t.VersionMax == 0 {
-		l.grave(key, "it allows neither TLSv1.2 nor TLSv1.3, and nothing else is spoken")
+		l.fatal(key, "it must include TLSv1.2 or TLSv1.3, the only supported versions")
 	}
 }
 
-// suites takes the cipher suites that are safe. Those of TLS 1.3 cannot be chosen among: it is
-// spoken if one of them is named.
+// suites selects the listed cipher suites that Go considers secure. TLS 1.3 suites cannot be
+// selected individually, so TLS 1.3 is enabled if any of them is listed.
 func (l *loader) suites(names []string) {
 	if len(names) == 0 {
 		return
@@ -208,7 +211,7 @@ func (l *loader) suites(names []string) {
 		i := slices.IndexFunc(tls.CipherSuites(), func(s *tls.CipherSuite) bool { return s.Name == name })
 		switch {
 		case i < 0:
-			l.warn("ssl.ciphersuites: %s is not known or not safe, and is left out", name)
+			l.warn("ssl.ciphersuites: ignoring %s, which is unknown or insecure", name)
 		case slices.Contains(tls.CipherSuites()[i].SupportedVersions, tls.VersionTLS12):
 			t.Suites = append(t.Suites, tls.CipherSuites()[i].ID)
 		default:
@@ -217,7 +220,7 @@ func (l *loader) suites(names []string) {
 	}
 	switch {
 	case !modern && t.Suites == nil, !modern && t.VersionMin == tls.VersionTLS13, t.Suites == nil && t.VersionMax == tls.VersionTLS12:
-		l.grave("ssl.ciphersuites", "none of them can be used: name one of %s", strings.Join(suiteNames(), ", "))
+		l.fatal("ssl.ciphersuites", "none of the listed cipher suites can be used: include one of %s", strings.Join(suiteNames(), ", "))
 	case !modern:
 		t.VersionMax = tls.VersionTLS12
 	case t.Suites == nil:
@@ -233,9 +236,8 @@ func suiteNames() []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// passwordLine is a line of a properties file whose key speaks of a password, with those that it
-// goes on in.
+// passwordLine matches a property whose key ends in "password", including continuation lines.
 var passwordLine = regexp.MustCompile(`(?im)^([ \t\f#!]*[^\s=:]*password[ \t\f]*[=: \t\f][ \t\f]*)((?:\\(?s:.)|[^\\\n])*)`)
 
-// withoutPasswords is the file as it may be shown.
+// withoutPasswords returns the file's text with the passwords masked.
 func withoutPasswords(text string) string { return passwordLine.ReplaceAllString(text, "$1***") }

@@ -32,8 +32,8 @@ func (l *loader) setServers(p Properties) error {
 	return nil
 }
 
-// checkServers applies QuorumPeerConfig's rules to the list and takes this server's client address
-// from it.
+// checkServers validates the server list by QuorumPeerConfig's rules, and takes this server's
+// client address from it.
 func (l *loader) checkServers() error {
 	c := l.c
 	voters, observers := 0, 0
@@ -79,8 +79,8 @@ func (l *loader) checkServers() error {
 	return nil
 }
 
-// takeClientAddress lets the client part of this server's own line decide; a clientPort that says
-// otherwise is an error.
+// takeClientAddress uses the client address in this server's own server.N line, if it has one. A
+// conflicting clientPort is an error.
 func (l *loader) takeClientAddress(self *Server) error {
 	if self == nil || self.ClientAddress == "" {
 		return nil

@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// ConnectionThrottle is zookeeper.connection_throttle_*, as zkserver.ConnectionThrottle takes it.
+// ConnectionThrottle holds the zookeeper.connection_throttle_* settings, for
+// zkserver.ConnectionThrottle.
 type ConnectionThrottle struct {
-	// TokensMax is connection_throttle_tokens; 0 is off. With weights it counts new sessions, and
-	// so does FillCount.
+	// TokensMax is connection_throttle_tokens; 0 disables the throttle. If weights are enabled,
+	// TokensMax and FillCount are multiplied by the global session weight.
 	TokensMax int
 	// FillTime and FillCount are connection_throttle_fill_time and _fill_count.
 	FillTime  time.Duration
@@ -18,25 +19,24 @@ type ConnectionThrottle struct {
 	FreezeTime                 time.Duration
 	DropIncrease, DropDecrease float64
 	DecreaseRatio              float64
-	// CreateWeight is connection_throttle_global_session_weight, or _local_session_weight where
-	// sessions are local, and RenewWeight _renew_session_weight: 1 each unless
-	// connection_throttle_weight_enabled.
+	// CreateWeight is connection_throttle_global_session_weight, or _local_session_weight if local
+	// sessions are enabled. RenewWeight is _renew_session_weight. Both are 1 unless
+	// connection_throttle_weight_enabled is set.
 	CreateWeight, RenewWeight int
 }
 
-// RequestThrottle is what zkserver.RequestThrottle takes.
+// RequestThrottle holds the settings for zkserver.RequestThrottle.
 type RequestThrottle struct {
 	// RequestsMax is zookeeper.request_throttle_max_requests; 0 is off.
 	RequestsMax int
 	// OpWaitMax is zookeeper.throttled_op_wait_time; 0 is off.
 	OpWaitMax time.Duration
-	// StaleLatencyCheck is zookeeper.request_stale_latency_check, which ZooKeeper heeds where
-	// request_throttle_max_requests is set and request_throttle_drop_stale left at true.
+	// StaleLatencyCheck is zookeeper.request_stale_latency_check. As in ZooKeeper, it applies only
+	// if request_throttle_max_requests is set and request_throttle_drop_stale is true, its default.
 	StaleLatencyCheck bool
 }
 
-// throttleProperties are the properties that the two are made of, without their "zookeeper."
-// prefix.
+// throttleProperties lists the properties of both throttles, without their "zookeeper." prefix.
 var throttleProperties = []string{
 	"connection_throttle_tokens", "connection_throttle_fill_time", "connection_throttle_fill_count", "connection_throttle_freeze_time",
 	"connection_throttle_drop_increase", "connection_throttle_drop_decrease", "connection_throttle_decrease_ratio",
@@ -56,8 +56,8 @@ func (l *loader) requestThrottle() RequestThrottle {
 	return t
 }
 
-// connectionThrottle is what BlueThrottle makes of its properties. Where that would divide by zero
-// or never let anybody in, the default is taken, and said.
+// connectionThrottle reads the properties as BlueThrottle does. A value that would divide by zero
+// or reject every client is replaced by its default, with a warning.
 func (l *loader) connectionThrottle() ConnectionThrottle {
 	p := l.c.Properties
 	key := func(name string) string { return propertyPrefix + "connection_throttle_" + name }
@@ -85,7 +85,7 @@ func (l *loader) connectionThrottle() ConnectionThrottle {
 	weight := func(name string, fallback int) int {
 		n := positive(name, fallback)
 		if n < local {
-			l.warn("connection_throttle_%s %d is less than the local session weight; %d is used", name, n, local)
+			l.warn("connection_throttle_%s=%d is less than the local session weight; using %d", name, n, local)
 			return local
 		}
 		return n
@@ -99,5 +99,5 @@ func (l *loader) connectionThrottle() ConnectionThrottle {
 	return t
 }
 
-// product is a*b, as large as a Java int at the most.
+// product returns a*b, capped at the maximum Java int.
 func product(a, b int) int { return int(min(int64(a)*int64(b), math.MaxInt32)) }

@@ -11,10 +11,10 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// judge marks what a client asks for and must not get, before the servers agree on it. The tree's own
-// rules are the same in all builds and know less: here the operations are changed into ones that
-// those rules refuse with the right error.
-func (c *conn) judge(ops []jute.Op) {
+// screenOps applies this server's extra checks to a write before it is proposed. The tree's own
+// rules must be the same in every release, so they cannot include these checks. Instead, screenOps
+// rewrites each forbidden operation into one that the tree rejects with the right error.
+func (c *conn) screenOps(ops []jute.Op) {
 	barred := c.request.access.Barred
 	for i := range ops {
 		op := &ops[i]
@@ -24,13 +24,13 @@ func (c *conn) judge(ops []jute.Op) {
 		for j := range op.ACL {
 			id := &op.ACL[j].ID
 			if !c.s.valid(id) {
-				id.ID = "" // InvalidACL
+				id.ID = "" // the tree rejects an empty id with InvalidACL
 			}
 		}
 	}
 }
 
-// valid is isValid of the schemes that the tree's rules do not know well enough.
+// valid implements ZooKeeper's isValid for the schemes that the tree does not fully validate.
 func (s *Server) valid(id *jute.ID) bool {
 	switch id.Scheme {
 	case jute.SchemeX509:
@@ -43,23 +43,23 @@ func (s *Server) valid(id *jute.ID) bool {
 	return true
 }
 
-// principal is the form of a Kerberos name (KerberosName.nameParser).
+// principal matches a Kerberos principal name (KerberosName.nameParser).
 var principal = regexp.MustCompile(`^[^/@]*(/[^/@]*)?@[^/@]*$`)
 
-// validPrincipal is SASLAuthenticationProvider.isValid.
+// validPrincipal mirrors SASLAuthenticationProvider.isValid.
 func validPrincipal(id string) bool { return !strings.Contains(id, "@") || principal.MatchString(id) }
 
-// attributes are the keywords that Java knows in a name (sun.security.x509.AVAKeyword).
+// attributes lists the keywords that Java accepts in an X.500 name (sun.security.x509.AVAKeyword).
 var attributes = []string{
 	"CN", "C", "L", "S", "ST", "O", "OU", "T", "IP", "STREET", "DC", "DNQUALIFIER", "DNQ", "SURNAME", "GIVENNAME", "INITIALS", "GENERATION",
 	"EMAIL", "EMAILADDRESS", "UID", "SERIALNUMBER",
 }
 
-// number is an attribute as an object identifier.
+// number matches an attribute type written as an OID.
 var number = regexp.MustCompile(`^(?i:OID\.)?([01]\.[0-3]?[0-9]|2\.[0-9]+)(\.[0-9]+)*$`)
 
-// validSubject is X509AuthenticationProvider.isValid: whether Java reads the text as a subject
-// (sun.security.x509.X500Name, AVA).
+// validSubject reports whether Java would parse id as a certificate subject
+// (X509AuthenticationProvider.isValid, sun.security.x509.X500Name, AVA).
 func validSubject(id string) bool {
 	for rest := id; ; {
 		keyword, value, ok := strings.Cut(rest, "=")
@@ -78,7 +78,8 @@ func validSubject(id string) bool {
 	}
 }
 
-// valueEnd gives what follows an attribute's value: nothing, or a separator and the next attribute.
+// valueEnd skips an attribute's value and returns the rest, which is empty or starts with a
+// separator.
 func valueEnd(value string) (rest string, ok bool) {
 	if strings.HasPrefix(value, "#") {
 		end := strings.IndexAny(value+",", ",;+")

@@ -11,31 +11,33 @@ import (
 	"cairn/engine/invariant"
 )
 
-// How requests are answered. All of this runs under the ensemble's lock, for reading or for
-// writing.
+// This file builds responses. All of it runs under the ensemble's read or write lock.
 
-// answerDirect answers the read in c.request, for the reader.
-func (c *conn) answerDirect(t *znode.Tree, w *ensemble.Watches) {
-	c.turn.Lock()
-	defer c.turn.Unlock()
+// respondDirect executes the read in c.request. The reader goroutine calls it.
+func (c *conn) respondDirect(t *znode.Tree, w *ensemble.Watches) {
+	c.respondMu.Lock()
+	defer c.respondMu.Unlock()
 	c.perform(t, w, &c.request, true)
 }
 
-// answerQueue answers what can be answered at the front of the pipeline, for the writer.
-func (c *conn) answerQueue(t *znode.Tree, w *ensemble.Watches) {
-	c.turn.Lock()
-	defer c.turn.Unlock()
+// respondQueued responds to the ready requests at the front of the pipeline. The writer goroutine
+// calls it.
+func (c *conn) respondQueued(t *znode.Tree, w *ensemble.Watches) {
+	c.respondMu.Lock()
+	defer c.respondMu.Unlock()
 	c.advance(t, w)
 }
 
-// advance answers from the front of the pipeline until something has to be waited for: the
-// ensemble's word, or room in the outbox. Where a client lets its outbox fill, reads that wait may
-// see writes that it sent after them: nothing else is bounded and keeps the order of the answers.
+// advance responds to requests from the front of the pipeline until one has to wait for the
+// ensemble or for space in the outbox.
+//
+// If a client lets its outbox fill up, a delayed read may see writes that the client sent after it.
+// There is no other way to keep both memory bounded and responses in order.
 func (c *conn) advance(t *znode.Tree, w *ensemble.Watches) {
 	for {
 		c.mu.Lock()
 		s := c.queue.first()
-		if s == nil || s.state == slotAsked || c.dead || c.closing || len(c.out)+c.sending > outboxSoft {
+		if s == nil || s.state == slotSubmitted || c.dead || c.closing || len(c.out)+c.sending > outboxSoft {
 			c.mu.Unlock()
 			return
 		}
@@ -51,16 +53,16 @@ func (c *conn) advance(t *znode.Tree, w *ensemble.Watches) {
 		} else {
 			c.conclude(t, s)
 		}
-		if c.queue.first() == s { // the connection may have ended meanwhile and given its pipeline up
+		if c.queue.first() == s { // the connection may have closed and discarded its pipeline
 			c.queue.pop()
-			c.left(s)
+			c.release(s)
 		}
 		c.mu.Unlock()
 	}
 }
 
-// left counts a request that left the pipeline. The connection's lock is held.
-func (c *conn) left(s *slot) {
+// release returns the resources of a request that has left the pipeline. The caller holds c.mu.
+func (c *conn) release(s *slot) {
 	c.s.outstanding.Add(-1)
 	c.s.parked.Add(-s.held)
 	c.s.largeRequests.leave(s.large)
@@ -69,16 +71,17 @@ func (c *conn) left(s *slot) {
 	}
 }
 
-// endLocked ends the connection for an error of the ensemble.
+// endLocked closes the connection because of an error from the ensemble.
 func (c *conn) endLocked(err error) {
 	if errors.Is(err, ensemble.ErrSessionMoved) || errors.Is(err, ensemble.ErrSessionExpired) {
 		c.finishLocked(err)
 		return
 	}
-	c.dieLocked(err)
+	c.abortLocked(err)
 }
 
-// conclude queues the answer of a write or of what needs no tree. The connection's lock is held.
+// conclude queues the response to a write, or to a request that does not read the tree. The caller
+// holds c.mu.
 func (c *conn) conclude(t *znode.Tree, s *slot) {
 	code := s.outcome.ReplyErr()
 	if code == jute.SessionMoved {
@@ -103,12 +106,12 @@ func (c *conn) conclude(t *znode.Tree, s *slot) {
 	case s.op == jute.OpCloseSession:
 		c.finishLocked(nil)
 	case s.last:
-		c.finishLocked(fmt.Errorf("%v answered with %s", s.op, code.String()))
+		c.finishLocked(fmt.Errorf("%v failed with %s", s.op, code.String()))
 	}
 }
 
-// begin appends the frame's length and the header. The connection's lock is held. The zxid of a
-// header never goes back.
+// begin appends a response's length placeholder and header. The zxid in the headers of a connection
+// never decreases. The caller holds c.mu.
 func (c *conn) begin(q *request, zxid int64, code jute.Code) (start int) {
 	if zxid != 0 {
 		c.lastZxid = max(c.lastZxid, zxid)
@@ -123,7 +126,7 @@ func (c *conn) begin(q *request, zxid int64, code jute.Code) (start int) {
 	return start
 }
 
-// end fills in the frame's length and counts the answer. The connection's lock is held.
+// end fills in the response's length and updates the statistics. The caller holds c.mu.
 func (c *conn) end(q *request, start int, direct bool) {
 	jute.EndFrame(c.out, start)
 	size := len(c.out) - start
@@ -141,13 +144,13 @@ func (c *conn) end(q *request, start int, direct bool) {
 	if q.op.IsWrite() {
 		c.wrote = true
 	}
-	c.s.sayIfSlow(c, q, now)
+	c.s.logIfSlow(c, q, now)
 	if c.overflows(size) {
-		c.dieLocked(fmt.Errorf("%d bytes wait: %w", len(c.out)+c.sending, errOutboxFull))
+		c.abortLocked(fmt.Errorf("%d bytes unsent: %w", len(c.out)+c.sending, errOutboxFull))
 	}
 }
 
-// result is what a read found, until it is encoded.
+// result holds the result of a read until it is encoded.
 type result struct {
 	code     jute.Code
 	stat     jute.Stat
@@ -159,14 +162,14 @@ type result struct {
 	multiple []jute.OpResult
 }
 
-// perform looks a read up, registers its watch, and queues the answer. The connection's turn is
-// held, its lock is not: catching up on watches queues events.
+// perform executes a read, registers its watch and queues the response. The caller holds
+// c.respondMu but not c.mu, because restoring watches can queue events, which takes c.mu.
 func (c *conn) perform(t *znode.Tree, w *ensemble.Watches, q *request, direct bool) {
 	var r result
 	if q.failed != jute.OK {
 		r.code = q.failed
 	} else if err := c.lookUp(t, w, q, &r); err != nil {
-		c.die(err)
+		c.abort(err)
 		return
 	}
 	c.mu.Lock()
@@ -181,7 +184,7 @@ func (c *conn) perform(t *znode.Tree, w *ensemble.Watches, q *request, direct bo
 	c.end(q, start, direct)
 }
 
-// lookUp asks the tree and the watches. An error ends the connection.
+// lookUp executes a read against the tree and the watches. An error closes the connection.
 func (c *conn) lookUp(t *znode.Tree, w *ensemble.Watches, q *request, r *result) error {
 	who := *q.access
 	watch := ensemble.WatchData
@@ -190,7 +193,7 @@ func (c *conn) lookUp(t *znode.Tree, w *ensemble.Watches, q *request, r *result)
 		return nil
 	case jute.OpExists:
 		r.stat, r.code = t.Exists(q.path, who)
-		if r.code == jute.NoNode && q.watch { // the one watch that is left although the answer is an error
+		if r.code == jute.NoNode && q.watch { // the only watch that is set despite an error
 			return w.Add(c, q.path, watch)
 		}
 	case jute.OpGetData:
@@ -225,7 +228,7 @@ func (c *conn) lookUp(t *znode.Tree, w *ensemble.Watches, q *request, r *result)
 	case jute.OpSetWatches, jute.OpSetWatches2:
 		return w.Rearm(t, c, q.rearm)
 	default:
-		return invariant.Check(false, "op %v looked up as a read", q.op)
+		return invariant.Check(false, "op %v was executed as a read", q.op)
 	}
 	if r.code == jute.OK && q.watch {
 		return w.Add(c, q.path, watch)
@@ -233,7 +236,7 @@ func (c *conn) lookUp(t *znode.Tree, w *ensemble.Watches, q *request, r *result)
 	return nil
 }
 
-// lookUpAll answers a multiRead: each part by itself. What it may add up to is bounded by the
+// lookUpAll executes each operation of a multiRead independently. The total result must fit in the
 // outbox.
 func (c *conn) lookUpAll(t *znode.Tree, q *request, r *result) error {
 	who := q.access.Remembering()
@@ -256,13 +259,13 @@ func (c *conn) lookUpAll(t *znode.Tree, q *request, r *result) error {
 			*p = jute.OpResult{Type: jute.OpError, Err: p.Err}
 		}
 		if size > c.s.cfg.Limits.OutboxBytesMax {
-			return fmt.Errorf("a multiRead of %d bytes and more: %w", size, errOutboxFull)
+			return fmt.Errorf("multiRead response of at least %d bytes: %w", size, errOutboxFull)
 		}
 	}
 	return nil
 }
 
-// size is about how long the body is.
+// size estimates the size of the encoded body.
 func (r *result) size() int {
 	n := len(r.data) + jute.StatSize + 16
 	for _, name := range r.names {
@@ -271,9 +274,9 @@ func (r *result) size() int {
 	return n
 }
 
-// append encodes the body of an answer.
+// append encodes the body of a response.
 func (r *result) append(dst []byte, q *request) []byte {
-	dst = slices.Grow(dst, r.size()) // a long answer is not copied again and again
+	dst = slices.Grow(dst, r.size()) // avoid repeated reallocation of a large response
 	switch q.op {
 	case jute.OpSync:
 		return jute.AppendString(dst, q.path)
