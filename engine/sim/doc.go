@@ -1,48 +1,51 @@
-// Package sim runs several whole nodes and their clients in one process, under one seed. The nodes
-// are the shipped code, made by the constructor that the binary calls. The clock is virtual. The
-// seed decides what the network, the disks and the clients do. The package consists of tests only.
+// Package sim is a deterministic simulation of several complete nodes and their clients in one
+// process. The nodes run the production code, built by the same constructor as in the binary. The
+// clock is virtual, and one seed determines the behavior of the network, the disks and the clients.
+// The package contains only tests.
 //
 // There are three kinds of run:
 //
-//   - TestSeeds runs nodes without a broker, and ZooKeeper clients. Package history judges what the
-//     clients saw.
+//   - TestSeeds runs nodes without a broker, with ZooKeeper clients. Package history checks what
+//     the clients observed.
 //   - TestBrokers runs nodes with a broker. Its clients are idempotent and transactional producers,
-//     consumers that commit their offsets, a reader of committed records, and an admin that moves
-//     partitions. kafkatruth_test.go says what must hold. In every third seed nodes also stay away
-//     for longer than delete.retention.ms, and no deleted or aborted record may return in a compacted
-//     topic (kafkaoutage_test.go). Other seeds flip bits in files (logflips_test.go,
-//     ownflips_test.go), or have a small budget for client state (clientstate_test.go).
-//   - TestFounding runs nodes that know a secret and how many they are. They found a cluster, under TLS,
-//     while connections fail and power is lost. Then it goes on as TestSeeds does.
+//     consumers that commit offsets, a read_committed consumer, and an admin client that reassigns
+//     partitions. kafkatruth_test.go holds the invariants. In every third seed, nodes also stay
+//     offline for longer than delete.retention.ms, and no deleted or aborted record may reappear in
+//     a compacted topic (kafkaoutage_test.go). Other seeds flip bits in files (logflips_test.go,
+//     ownflips_test.go), or use a small budget for client state (clientstate_test.go).
+//   - TestFounding starts nodes that know only a join secret and the expected cluster size. They
+//     bootstrap a cluster over TLS while connections fail and power is cut. The run then continues
+//     like TestSeeds.
 //
 // # Why a seed replays exactly
 //
-// One goroutine takes every step, and takes one at a time. A step is a turn of an owner or a
-// client, a fault, or the arrival of a message or a frame. Five things keep the order fixed:
+// A single goroutine executes the simulation one step at a time. A step is one run of a mailbox
+// owner or a client, a fault, or the delivery of a message or frame. Five things keep the order of
+// steps fixed:
 //
-//   - mailbox.Scheduler drives all owners.
-//   - Connections, and callers that wait for another node, have goroutines of their own. They run
-//     in a testing/synctest bubble; after each step, the world waits until all of them are idle
-//     again.
-//   - A step wakes only one of these goroutines, or several whose order makes no difference.
-//   - They do not run during a step: TestMain sets one processor.
-//   - Garbage is collected between steps only.
+//   - mailbox.Scheduler drives all mailbox owners.
+//   - Connections, and callers that wait for another node, have their own goroutines. These run in
+//     a testing/synctest bubble, and after each step the simulation waits until all of them are
+//     blocked again.
+//   - A step wakes only one of these goroutines, or several whose order does not matter.
+//   - These goroutines cannot run during a step, because TestMain sets GOMAXPROCS to 1.
+//   - Garbage collection runs only between steps.
 //
-// # What is not the shipped code
+// # What differs from production
 //
-//   - The link between nodes (link_test.go) loses, holds and delays messages as the seed says, but
-//     keeps the promises of link.Link.
-//   - The clients speak the protocols' frames and record what they see.
+//   - The inter-node link is simulated (link_test.go). It drops, holds and delays messages
+//     according to the seed, but keeps the guarantees of link.Link.
+//   - The clients are test code that speaks the wire protocols and records what it observes.
 //   - The raft log is stored in real files. All other files are in memory (disks_test.go).
 //
-// A node that is killed keeps everything that it had written, and restarts from a copy of it. A
-// node whose power is cut loses what was not flushed (raftlog/powercut, vfs.Mem). Afterwards the
-// world closes what is left of the old process; nothing from it reaches anybody.
+// A killed node keeps everything that it has written, and restarts from a copy of its files. A node
+// whose power is cut loses what it had not flushed (raftlog/powercut, vfs.Mem). The simulation then
+// shuts down the remains of the old process, and discards any output from it.
 //
 // # How to run it
 //
-//	go test ./engine/sim                          the short form, a part of make test
+//	go test ./engine/sim                          the short form, part of make test
 //	go test ./engine/sim -run TestSeeds -sim.seeds=500 -sim.from=1 -sim.seconds=20
 //	go test ./engine/sim -run TestFounding -sim.seeds=200 -sim.seconds=2
-//	test/check/sim 1000 60                        TestBrokers on all processors: make sim-long
+//	test/check/sim 1000 60                        TestBrokers on all CPUs: make sim-long
 package sim

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// accountMax is how many lines an account has at the most.
+// accountMax is the maximum number of operations and events that a violation lists.
 const accountMax = 24
 
-// violation makes one of a sentence and of the operations and events that it is about.
+// violation builds a Violation from a message and the operations and events involved.
 func violation(rule string, items []any, format string, args ...any) Violation {
 	slices.SortStableFunc(items, func(a, b any) int { return place(a) - place(b) })
 	items = slices.Compact(items)
@@ -25,7 +25,7 @@ func violation(rule string, items []any, format string, args ...any) Violation {
 	return Violation{Rule: rule, Text: strings.Join(lines, "\n  ")}
 }
 
-// place is where an item began in the order of everything.
+// place returns the position in the history at which an operation or event started.
 func place(item any) int {
 	switch i := item.(type) {
 	case *Op:
@@ -36,7 +36,7 @@ func place(item any) int {
 	return 0
 }
 
-// String is the operation on one line: when, who, where, what, and what came of it.
+// String formats the operation on one line: times, client, connection, node, request and result.
 func (o *Op) String() string {
 	end := "no answer"
 	if o.Known() {
@@ -68,7 +68,7 @@ func (o *Op) asked() string {
 	return text
 }
 
-// String is the part as an account shows it.
+// String formats the part for the text of a violation.
 func (p Part) String() string {
 	if p.Check {
 		return fmt.Sprintf("[check %s v%d]", p.Path, p.Version)
@@ -105,7 +105,7 @@ func (o *Op) answered() string {
 	return text
 }
 
-// String is the event on one line.
+// String formats the event on one line.
 func (e *Event) String() string {
 	text := fmt.Sprintf("%s client %d session 0x%x conn %d box %d: %v", millis(e.At), e.Client, uint64(e.Session), e.Conn, e.Box, e.Kind)
 	if e.Kind == Fired {

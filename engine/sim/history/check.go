@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Options say what a check may take and what it must allow for.
+// Options holds the time limit and the tolerance of Check.
 type Options struct {
-	// Patience is how long the search for a linearization of one register may take; 20 s when it is
-	// 0. A register that takes longer is reported as undecided, which is a Violation too: the test
-	// then says nothing.
+	// Patience is the time limit for the linearizability check of one register; 0 means 20 s. A
+	// check that times out is reported as a Violation too, because the test would otherwise prove
+	// nothing.
 	Patience time.Duration
-	// ExpirySlack is how much earlier than its timeout after the last answered request a session
-	// may be found expired: the time for which a box that lost its leader still answers, and the
-	// interval at which it reports who was heard.
+	// ExpirySlack is how much earlier than its timeout a session may expire, counted from its last
+	// completed request. It covers the time for which a node keeps responding after it has lost its
+	// leader, plus the interval at which nodes report session activity.
 	ExpirySlack time.Duration
 }
 
@@ -21,14 +21,14 @@ type Options struct {
 type Violation struct {
 	// Rule is its name: linearizability, zxids, reads, fifo, sequence, lock, watch, session, final.
 	Rule string
-	// Text tells what is wrong, and the operations and events involved, in their order, one a line.
+	// Text describes the violation, followed by the operations and events involved, one per line.
 	Text string
 }
 
-// String is the violation as it is printed.
+// String returns the rule's name and the text.
 func (v Violation) String() string { return v.Rule + ": " + v.Text }
 
-// Check judges a history by every rule but Final's.
+// Check verifies a history against every rule except the one that Final checks.
 func Check(h *History, o Options) []Violation {
 	if o.Patience <= 0 {
 		o.Patience = 20 * time.Second

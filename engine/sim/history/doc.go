@@ -1,22 +1,22 @@
-// Package history records what the clients of a ZooKeeper ensemble did and saw, and checks it
-// against the rules that the ensemble must keep.
+// Package history records the operations and events that ZooKeeper clients observe, and checks them
+// against ZooKeeper's consistency guarantees.
 //
-// While a test runs, a Recorder takes the operations and events of all clients, from any goroutine.
-// Afterwards Check checks these rules:
+// During a test, a Recorder collects the operations and events of all clients, from any goroutine.
+// Afterwards, Check verifies these rules:
 //
-//   - Writes are linearizable, and so are reads after a sync (porcupine).
-//   - A session never sees the tree go back in time.
-//   - Pipelined requests take effect in their order.
+//   - Writes are linearizable, and so are reads after a sync (checked with porcupine).
+//   - A session never sees an older state of the tree than it has seen before.
+//   - Pipelined requests take effect in the order in which they were sent.
 //   - Sequential names and locks are correct.
-//   - A watch event arrives before the state that it announces.
-//   - No session expires while the server hears its client.
+//   - A watch event arrives before any response that reveals the change.
+//   - No session expires while its client is in contact with a server.
 //
-// Final checks what must be in the tree at the end. A broken rule is a Violation; its text lists
-// the operations involved, in order.
+// Final checks the contents of the tree at the end. A broken rule is reported as a Violation, whose
+// text lists the operations involved, in order.
 //
-// The rules compare zxids, which the server puts into every reply. The zxid of a read says which
-// transaction the tree had reached; the zxid of a write names its own transaction.
+// The rules compare the zxids that the server puts into every response. For a read, that is the
+// last transaction applied to the tree. For a write, it is the write's own transaction.
 //
-// The package knows no server, socket, clock or testing.T, so that the simulation and the suites
-// with real processes can both use it. It starts no goroutine.
+// The package depends on no server, socket, clock or testing.T, so both the simulation and the
+// suites with real processes can use it. It starts no goroutine.
 package history

@@ -2,14 +2,15 @@ package history
 
 import "slices"
 
-// connection is one, and its requests in the order of sending, where its client knows it.
+// connection identifies one connection of a client.
 type connection struct {
 	client  int
 	session int64
 	conn    int
 }
 
-// pipelines are the requests of each connection.
+// pipelines groups the requests by connection, in the order of sending. It skips requests whose
+// order is unknown.
 func pipelines(h *History) (order []connection, requests map[connection][]*Op) {
 	requests = map[connection][]*Op{}
 	for _, o := range h.Ops {
@@ -28,13 +29,13 @@ func pipelines(h *History) (order []connection, requests map[connection][]*Op) {
 	return order, requests
 }
 
-// overtaken finds the writes without an answer behind which something on the same connection is
-// known to have happened.
+// overtaken finds the unacknowledged writes that precede, on their connection, a write that some
+// read has observed. It maps each of them to that read.
 func overtaken(x *index) map[*Op]*Op {
 	found := map[*Op]*Op{}
 	order, requests := pipelines(x.h)
 	for _, c := range order {
-		var shown *Op // the earliest read that shows one of those behind
+		var shown *Op // the earliest read that observed one of the later writes
 		for _, o := range slices.Backward(requests[c]) {
 			if o.Known() {
 				break
@@ -50,9 +51,8 @@ func overtaken(x *index) map[*Op]*Op {
 	return found
 }
 
-// checkFIFO judges the order of the answers on each connection whose client knows the order of its
-// requests: answered in that order, none behind one that has no answer, and zxids that rise,
-// strictly from write to write.
+// checkFIFO verifies each connection whose request order is known. Responses must arrive in request
+// order and without gaps. Their zxids must not decrease, and must increase from write to write.
 func checkFIFO(x *index) []Violation {
 	order, requests := pipelines(x.h)
 	var violations []Violation
@@ -62,9 +62,9 @@ func checkFIFO(x *index) []Violation {
 	return violations
 }
 
-// inOrder judges one connection.
+// inOrder checks one connection.
 func inOrder(ops []*Op) []Violation {
-	var last, wrote *Op // the last that was answered, the last of them that took a zxid
+	var last, wrote *Op // the last completed request, and the last completed write
 	var zxid int64
 	for i, o := range ops {
 		if !o.Known() {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Node is what one box holds at a path when everything is over.
+// Node is the final state of a znode on one node.
 type Node struct {
 	Value   string
 	Version int32
@@ -13,8 +13,8 @@ type Node struct {
 	Mzxid   int64
 }
 
-// Final judges the tree of one box, by path, after all clients have ended and the box has caught
-// up: every acknowledged write is there, or what came after it.
+// Final checks one node's tree, given by path, after all clients have stopped and the node has
+// caught up. Every acknowledged write must be present, unless a later write has replaced it.
 func Final(h *History, tree map[string]Node) []Violation {
 	x := newIndex(h)
 	var violations []Violation
@@ -40,7 +40,7 @@ func Final(h *History, tree map[string]Node) []Violation {
 	return violations
 }
 
-// latestWrite is the newest state that a write with an answer gave.
+// latestWrite returns the newest state that results from an acknowledged write.
 func latestWrite(list []change) (change, bool) {
 	for _, c := range slices.Backward(list) {
 		if c.by.Kind.writes() {

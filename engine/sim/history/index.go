@@ -7,34 +7,35 @@ import (
 	"strings"
 )
 
-// change is one state of a node that is known to have begun with a transaction.
+// change is a state of a znode that is known to have started at a given zxid.
 type change struct {
 	zxid    int64
 	there   bool
 	value   string
 	version int32
-	// by is the write, or the read that showed it; exact tells that value and version are known.
+	// by is the write that caused the state, or a read that observed it. exact means that both
+	// value and version are known.
 	by    *Op
 	exact bool
 }
 
-// index is a history in the orders that the rules need.
+// index holds a history, indexed in the ways that the rules need.
 type index struct {
 	h *History
-	// data are the known states of each path, by zxid; children are the zxids at which nodes are
-	// known to have appeared or gone below each path.
+	// data holds the known states of each path, sorted by zxid. children holds, for each parent
+	// path, the known creations and deletions of its children.
 	data     map[string][]change
 	children map[string][]change
-	// unknown are the writes without an answer, by path.
+	// unknown holds the writes that got no response, by path.
 	unknown map[string][]*Op
-	// writers are how many operations write a value to a path, readers the first that has read it.
+	// writers counts the operations that write a value to a path. readers holds the first read that
+	// returned that value.
 	writers map[written]int
 	readers map[written]*Op
-	// overtaken are writes without an answer that were sent before one, on the same connection,
-	// that somebody's read shows to have happened; it is that read.
+	// overtaken maps an unacknowledged write to a read that observed a later write from the same
+	// connection.
 	overtaken map[*Op]*Op
-	// seen is what each session saw, in its order: answered operations where they were answered,
-	// and events.
+	// seen holds each session's responses and events, in order of arrival.
 	seen map[int64][]any
 }
 
@@ -70,7 +71,7 @@ func newIndex(h *History) *index {
 	return x
 }
 
-// sessions are those that saw anything, in a fixed order.
+// sessions returns the ids of the sessions that received anything, sorted.
 func (x *index) sessions() []int64 { return slices.Sorted(maps.Keys(x.seen)) }
 
 func btoi(b bool) int {
@@ -87,7 +88,7 @@ func seenAt(item any) int {
 	return item.(*Event).seq
 }
 
-// note keeps what an operation says of nodes.
+// note indexes what an operation reveals about znodes.
 func (x *index) note(o *Op) {
 	for _, p := range o.parts() {
 		if p.Check {
@@ -123,7 +124,7 @@ func (x *index) note(o *Op) {
 	}
 }
 
-// parts is what a write does, as the parts of a multi.
+// parts returns a write as a list of multi parts.
 func (o *Op) parts() []Part {
 	switch o.Kind {
 	case Create, Set, Delete:
@@ -140,8 +141,7 @@ func (o *Op) parts() []Part {
 	return nil
 }
 
-// latest is the newest state of the path that is known to have begun with zxid or before; false
-// when there is none.
+// latest returns the newest known state that started at or before zxid, or false if there is none.
 func latest(list []change, zxid int64) (change, bool) {
 	n, _ := slices.BinarySearchFunc(list, zxid, func(c change, z int64) int {
 		if c.zxid <= z {

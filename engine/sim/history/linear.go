@@ -10,7 +10,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// node is the state of one register in the model. mzxid is 0 where no answer has told it yet.
+// node is the state of one register (a znode) in the model. mzxid is 0 until a response reveals it.
 type node struct {
 	there   bool
 	version int32
@@ -18,13 +18,13 @@ type node struct {
 	mzxid   int64
 }
 
-// state is that of a group of registers.
+// state is the model's state for a group of registers.
 type state struct {
 	nodes []node
-	// zxid of the newest transaction that an answer has told of: writes happen in the order of
-	// their zxids, and a read shows all up to its own.
+	// zxid is the newest transaction that any response has revealed. Writes take effect in zxid
+	// order, and a read reflects all writes up to its own zxid.
 	zxid int64
-	// used is how many writes without an answer have happened, by class.
+	// used counts, per class, the unacknowledged writes that have taken effect.
 	used []int
 }
 
@@ -32,8 +32,8 @@ func (s state) equal(t state) bool {
 	return s.zxid == t.zxid && slices.Equal(s.nodes, t.nodes) && slices.Equal(s.used, t.used)
 }
 
-// call is an operation as the model sees it: its parts by the number of their register, and the
-// answer, nil when there was none and nobody has seen what it wrote.
+// call is an operation in the model. Its parts refer to registers by index. result is nil if there
+// was no response and no read observed the write.
 type call struct {
 	op     *Op
 	parts  []modelPart
@@ -48,8 +48,8 @@ type modelPart struct {
 	read     bool
 }
 
-// checkLinearizable searches for an order of the writes and the reads behind a sync that explains
-// every answer. Registers that a multi joins are judged together, others each by itself.
+// checkLinearizable searches for an order of the writes and synced reads that explains every
+// response. Registers that share a multi are checked together, and all others separately.
 func checkLinearizable(x *index, patience time.Duration) []Violation {
 	var violations []Violation
 	for _, g := range groups(x) {
@@ -69,22 +69,22 @@ func checkLinearizable(x *index, patience time.Duration) []Violation {
 	return violations
 }
 
-// group is a set of registers that are judged together.
+// group is a set of registers that are checked together.
 type group struct {
 	paths      []string
 	operations []porcupine.Operation
-	classes    map[string]int // by number
-	ranks      []int          // by class: how many it has
+	classes    map[string]int // class numbers by key
+	ranks      []int          // number of calls in each class
 }
 
 func (g *group) init() state {
 	return state{nodes: make([]node, len(g.paths)), used: make([]int, len(g.ranks))}
 }
 
-// groups splits the history.
+// groups splits the history into independent groups of registers.
 func groups(x *index) []*group {
 	h := x.h
-	root := map[string]string{} // a forest: each path's parent in it
+	root := map[string]string{} // union-find: each path's parent
 	var find func(string) string
 	find = func(p string) string {
 		if up, ok := root[p]; ok && up != p {
@@ -125,11 +125,11 @@ func groups(x *index) []*group {
 		if o.Known() {
 			c.result, end = &o.Result, int64(o.returned)
 		} else if read := x.witness(o); read != nil {
-			// It has happened: somebody read what it wrote, and when.
+			// A read observed this write, so it took effect before that read returned.
 			c.result, end = &Result{Zxid: read.Result.Mzxid, Version: read.Result.Version}, int64(read.returned)
 			g.chain(&c)
 		} else if next := x.overtaken[o]; next != nil {
-			// A request behind it on its connection has happened: by then it had, too.
+			// A later request on its connection took effect, so this write precedes it.
 			end = int64(next.returned)
 			g.chain(&c)
 		} else {
@@ -140,8 +140,8 @@ func groups(x *index) []*group {
 	return all
 }
 
-// witness is the first read that shows what a write without an answer wrote, where nobody else
-// wrote the same.
+// witness returns the first read that observed an unacknowledged write's value, provided that no
+// other write has the same value.
 func (x *index) witness(o *Op) *Op {
 	for _, p := range o.parts() {
 		if p.Check || p.Kind == Delete || x.writers[written{p.Path, p.Value}] != 1 {
@@ -154,10 +154,11 @@ func (x *index) witness(o *Op) *Op {
 	return nil
 }
 
-// unanswered classes a write of which nobody can say whether it happened: those that do the same,
-// but for values that nobody has read, are of one class, and happen in the order of asking or not
-// at all. Any other order would explain no more: one that was asked for earlier could stand in the
-// place of a later one. Without it the search would try all of their subsets.
+// unanswered assigns a class to a write whose outcome is unknown. Writes that are identical, apart
+// from values that were never read, share a class. Within a class, writes take effect in the order
+// of invocation or not at all. No other order could explain more, because an earlier write can
+// always stand in for a later one. Without classes, the search would try every subset of these
+// writes.
 func (g *group) unanswered(x *index, c *call) {
 	key := ""
 	for _, p := range c.parts {
@@ -170,13 +171,13 @@ func (g *group) unanswered(x *index, c *call) {
 	g.join(c, key)
 }
 
-// chain keeps the writes without an answer of one connection in their order, as far as they have
-// happened.
+// chain puts the unacknowledged writes of one connection into one class, so that they take effect
+// in order.
 func (g *group) chain(c *call) {
 	g.join(c, fmt.Sprint("connection ", connection{c.op.Client, c.op.Session, c.op.Conn}))
 }
 
-// join makes a call the next of its class.
+// join appends a call to the class with the given key.
 func (g *group) join(c *call, key string) {
 	class, ok := g.classes[key]
 	if !ok {
@@ -188,8 +189,8 @@ func (g *group) join(c *call, key string) {
 	g.ranks[class]++
 }
 
-// registers are the parts that the model looks into. Ephemeral nodes end with their sessions, at
-// times that nobody is told: they are no registers.
+// registers returns the parts of an operation that the model checks. Ephemeral znodes are excluded,
+// because they are deleted with their sessions at times that no client observes.
 func (o *Op) registers() []Part {
 	switch o.Kind {
 	case Create, Set, Delete, Multi:
@@ -203,8 +204,8 @@ func (o *Op) registers() []Part {
 	return nil
 }
 
-// counts leaves out what says nothing: a read without an answer, a write that was refused for a
-// reason beyond the model.
+// counts reports whether an operation matters to the model. A read without a response does not, nor
+// does an operation that failed for a reason outside the model.
 func (o *Op) counts() bool {
 	if !o.Known() {
 		return o.Kind != SyncRead
@@ -216,7 +217,8 @@ func (o *Op) counts() bool {
 	return false
 }
 
-// step is the model: whether the answer can be had in the state, and the state behind.
+// step is the model's transition function. It reports whether the result is possible in the given
+// state, and returns the next state.
 func step(before, input, _ any) (bool, any) {
 	s, c := before.(state), input.(call)
 	if len(c.parts) == 1 && c.parts[0].read {
@@ -244,7 +246,8 @@ func step(before, input, _ any) (bool, any) {
 	return true, s
 }
 
-// readStep compares an answer with the state, and learns the mzxid of a write that had no answer.
+// readStep checks a read's result against the state. It also learns the mzxid of an unacknowledged
+// write.
 func readStep(s state, c call) (bool, any) {
 	n, r := s.nodes[c.parts[0].register], c.result
 	switch {
@@ -263,7 +266,7 @@ func readStep(s state, c call) (bool, any) {
 	return true, s
 }
 
-// apply does what the server would: all parts or none, and the first error.
+// apply applies all parts or none, as the server would, and returns the first error.
 func apply(nodes []node, c call) ([]node, Code) {
 	next := slices.Clone(nodes)
 	var zxid int64
@@ -294,7 +297,7 @@ func apply(nodes []node, c call) ([]node, Code) {
 	return next, OK
 }
 
-// explain tells how far a linearization comes and what cannot follow.
+// explain describes the longest partial linearization and the operations that cannot follow it.
 func (g *group) explain(info porcupine.LinearizationInfo) Violation {
 	var best []int
 	for _, linearization := range info.PartialLinearizations()[0] {
@@ -314,7 +317,7 @@ func (g *group) explain(info porcupine.LinearizationInfo) Violation {
 	for _, id := range best[max(0, len(best)-6):] {
 		items = append(items, g.operations[id].Input.(call).op)
 	}
-	first := int64(math.MaxInt64) // what has to come next is asked before the first of the rest is answered
+	first := int64(math.MaxInt64) // the next operation must start before any remaining one returns
 	for id := range g.operations {
 		if !taken[id] {
 			first = min(first, g.operations[id].Return)
@@ -341,7 +344,7 @@ func (g *group) describe(nodes []node) string {
 	return strings.Join(parts, ", ")
 }
 
-// checkZxids judges the zxids of all writes: each its own, and rising with real time.
+// checkZxids verifies that the zxids of writes are unique and increase in real-time order.
 func checkZxids(h *History) []Violation {
 	var writes []*Op
 	for _, o := range h.Ops {
@@ -359,9 +362,9 @@ func checkZxids(h *History) []Violation {
 	}
 	ended := slices.Clone(writes)
 	slices.SortFunc(ended, func(a, b *Op) int { return a.returned - b.returned })
-	var newest *Op // of those answered before the one that is looked at was asked
+	var newest *Op // highest zxid among the writes completed before o was invoked
 	next := 0
-	for _, o := range writes { // in the order of asking
+	for _, o := range writes { // in order of invocation
 		for ; next < len(ended) && ended[next].before(o); next++ {
 			if newest == nil || ended[next].Result.Zxid > newest.Result.Zxid {
 				newest = ended[next]
@@ -374,7 +377,8 @@ func checkZxids(h *History) []Violation {
 	return violations
 }
 
-// numbered tells whether the answer's zxid is the write's own: it was applied, successfully or not.
+// numbered reports whether the response's zxid is the write's own, which is so if the write was
+// applied, successfully or not.
 func (o *Op) numbered() bool {
 	switch o.Result.Code {
 	case OK, NoNode, BadVersion, NodeExists, NotEmpty:

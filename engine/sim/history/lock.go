@@ -2,14 +2,13 @@ package history
 
 import "slices"
 
-// hold is one time for which a client held a lock.
+// hold is one period during which a client held a lock.
 type hold struct {
 	acquire  *Op
-	releases []*Op // every try
+	releases []*Op // every attempt to release
 }
 
-// released is the transaction with which the hold is known to have ended by its client's word; 0
-// when it is not known.
+// released returns the zxid of the hold's acknowledged release, or 0 if there is none.
 func (l *hold) released() int64 {
 	for _, o := range l.releases {
 		if o.done() {
@@ -19,16 +18,16 @@ func (l *hold) released() int64 {
 	return 0
 }
 
-// mayBeOver tells whether a try without an answer may have come to pass before o was answered, or
-// whether a later one found that there was nothing left to release.
+// mayBeOver reports whether the hold may have ended before o returned: either an unacknowledged
+// release was sent by then, or a release found the znode already gone.
 func (l *hold) mayBeOver(o *Op) bool {
 	return slices.ContainsFunc(l.releases, func(try *Op) bool {
 		return !try.Known() && try.invoked < o.returned || try.Known() && try.Result.Code == NoNode
 	})
 }
 
-// checkLocks judges the holders of each lock: their nodes (the fencing tokens) rise, and nobody
-// holds it before the one before has let go or its session is gone.
+// checkLocks verifies each lock. The holders' znodes (the fencing tokens) must increase, and no
+// client may hold the lock until the previous holder has released it or lost its session.
 func checkLocks(x *index) []Violation {
 	locks := map[string][]hold{}
 	releases := map[string][]*Op{}
@@ -57,7 +56,7 @@ func checkLocks(x *index) []Violation {
 	return violations
 }
 
-// exclusive judges two holds, one behind the other by the zxids at which they were seen.
+// exclusive checks two holds that are consecutive by the zxids at which they were acquired.
 func (x *index) exclusive(a, b *hold) []Violation {
 	items := []any{a.acquire, b.acquire}
 	for _, o := range a.releases {
@@ -76,8 +75,8 @@ func (x *index) exclusive(a, b *hold) []Violation {
 	if a.mayBeOver(b.acquire) {
 		return nil
 	}
-	// Its session must be gone: what it was answered as of a later transaction proves that it was
-	// not.
+	// The first holder's session must have ended. A successful response to that session at a later
+	// zxid proves that it had not.
 	for _, item := range x.seen[a.acquire.Session] {
 		if o, ok := item.(*Op); ok && o.done() && o.Result.Zxid > held {
 			return []Violation{violation("lock", append(items, o), "held by two: the first had not let go, and its session lived on after zxid %d:", held)}

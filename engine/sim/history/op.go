@@ -2,38 +2,38 @@ package history
 
 import "time"
 
-// Kind is what a client asked for.
+// Kind is the type of an operation.
 type Kind uint8
 
 // The kinds of operations.
 const (
-	// Create makes Path with Value; NodeExists where it is there.
+	// Create creates Path with Value, or fails with NodeExists.
 	Create Kind = iota
-	// Set is setData of Value with Version, -1 for any.
+	// Set is a setData of Value with the expected Version; -1 matches any.
 	Set
-	// Delete with Version, -1 for any.
+	// Delete is a delete with the expected Version; -1 matches any.
 	Delete
-	// Read is getData, answered from the tree of the client's box.
+	// Read is a getData, served from the tree of the node that the client is connected to.
 	Read
-	// SyncRead is sync and getData, sent one behind the other on one connection: linearizable. Only
-	// the getData's answer counts; an error of the sync leaves the operation open.
+	// SyncRead is a sync followed by a getData on the same connection, which is linearizable. Only
+	// the getData's response is recorded. If the sync fails, the operation has no response.
 	SyncRead
-	// Exists is exists.
+	// Exists is an exists request.
 	Exists
 	// Children is getChildren2.
 	Children
-	// CreateSequential makes a node with Path as the prefix of its name. Result.Name is what it was
-	// called.
+	// CreateSequential creates a sequential znode with the prefix Path. Result.Name is its full
+	// path.
 	CreateSequential
-	// Multi does its Parts all or none.
+	// Multi applies all of its Parts or none.
 	Multi
-	// Acquire is a client's finding that its node (Result.Name, Result.Czxid) is the first of the
-	// lock's directory Path, as of the zxid of the answer that showed it. The requests that it
-	// takes may be recorded beside it as what they are.
+	// Acquire records that a client has found its znode (Result.Name, Result.Czxid) to be the first
+	// child of the lock znode Path, at the zxid of the response that showed this. The underlying
+	// requests may also be recorded as operations of their own.
 	Acquire
-	// Release is the delete of the node Path that held a lock.
+	// Release is the delete of the znode Path that held a lock.
 	Release
-	// Other is a request that no rule looks into but those of order: a ping, a close.
+	// Other is a request, such as a ping or a close, to which only the ordering rules apply.
 	Other
 	kinds
 )
@@ -42,10 +42,10 @@ var kindNames = [kinds]string{
 	"create", "set", "delete", "read", "sync+read", "exists", "children", "create-sequential", "multi", "acquire", "release", "other",
 }
 
-// String is the kind's name.
+// String returns the kind's name.
 func (k Kind) String() string { return kindNames[k] }
 
-// writes tells whether the operation is a transaction of its own, with a zxid.
+// writes reports whether the operation is a transaction with its own zxid.
 func (k Kind) writes() bool {
 	return k == Create || k == Set || k == Delete || k == CreateSequential || k == Multi || k == Release
 }
@@ -53,29 +53,29 @@ func (k Kind) writes() bool {
 // Part is one operation of a Multi: Create, Set, Delete, or Check.
 type Part struct {
 	Kind    Kind
-	Check   bool // of Version, nothing is done; Kind is not looked at
+	Check   bool // the part only checks Version; Kind is ignored
 	Path    string
 	Value   string
 	Version int32
 }
 
-// Watch says which watch a read leaves behind when it is answered.
+// Watch is the type of watch that a read sets.
 type Watch uint8
 
 // The watches.
 const (
 	NoWatch Watch = iota
-	// DataWatch is that of getData and exists; exists leaves it also where the node is not there.
+	// DataWatch is set by getData and exists. exists sets it even if the znode does not exist.
 	DataWatch
-	// ChildWatch is that of getChildren.
+	// ChildWatch is set by getChildren.
 	ChildWatch
 )
 
-// Code is ZooKeeper's error number in an answer. Numbers that are not named here mean that nothing
-// was done.
+// Code is ZooKeeper's error code in a response. Any code not listed here means that the operation
+// had no effect.
 type Code int32
 
-// Codes that the rules tell apart.
+// The codes that the rules distinguish.
 const (
 	OK         Code = 0
 	NoNode     Code = -101
@@ -84,89 +84,92 @@ const (
 	NotEmpty   Code = -111
 )
 
-// Result is an answer. What an answer does not say is zero, and then not looked at, but for Code
-// and Value.
+// Result is a response. Fields that the response lacks are zero and are not checked, except for
+// Code and Value, whose zero values are meaningful.
 type Result struct {
 	Code Code
-	// Zxid is that of the answer's header: of the write, or of the tree that was read.
+	// Zxid is the zxid in the response header: the write's own, or the tree's for a read.
 	Zxid int64
-	// Name is what a sequential node was called; of Acquire, the node that holds the lock.
+	// Name is the path of a created sequential znode or, for Acquire, of the znode that holds the
+	// lock.
 	Name string
-	// Value and Version of a Read; Version also of a Set.
+	// Value and Version are the result of a Read. Set returns a Version too.
 	Value   string
 	Version int32
-	// Czxid, Mzxid and Pzxid are those of the Stat.
+	// Czxid, Mzxid and Pzxid come from the znode's Stat.
 	Czxid, Mzxid, Pzxid int64
-	// Children of a Children, in any order.
+	// Children is the result of a Children operation, in any order.
 	Children []string
 }
 
-// Op is one request, and its answer if there was one. An operation without an answer may have
-// happened at any time since, or not at all.
+// Op is one request and its response, if there was one. An operation without a response may have
+// taken effect at any time after it was sent, or not at all.
 type Op struct {
-	// Client is whoever sees the answers in order, over all its sessions.
+	// Client identifies a client, which sees its responses in order across all of its sessions.
 	Client int
-	// Session that asks, and the number of its connection, counted by the client from 1.
+	// Session is the session id. Conn is the number of the client's connection, counted from 1.
 	Session int64
 	Conn    int
-	// Order is the request's place among those of its connection, from 1, in the order of sending:
-	// only then is the order of the answers judged. 0 where a client does not know it.
+	// Order is the request's position on its connection, counted from 1. If it is 0, the position
+	// is unknown and the order of responses is not checked.
 	Order int
 	Box   uint64
 	Kind  Kind
 	Path  string
 	Value string
-	// Version that Set and Delete ask for.
+	// Version is the expected version for Set and Delete.
 	Version   int32
 	Ephemeral bool
 	Parts     []Part
 	Watch     Watch
 
-	// What follows is the Recorder's.
+	// The Recorder sets the remaining fields.
 	Invoked, Returned time.Duration
 	Result            Result
-	// invoked and returned are places in the order of everything that was recorded; returned is 0
-	// while there is no answer.
+	// invoked and returned are positions in the recorded history. returned is 0 while there is no
+	// response.
 	invoked, returned int
 }
 
-// Known tells whether there was an answer.
+// Known reports whether the operation got a response.
 func (o *Op) Known() bool { return o.returned != 0 }
 
-// done tells whether the write is known to have happened.
+// done reports whether the operation is known to have succeeded.
 func (o *Op) done() bool { return o.Known() && o.Result.Code == OK }
 
-// before tells whether o was answered before p was asked.
+// before reports whether o returned before p was invoked.
 func (o *Op) before(p *Op) bool { return o.Known() && o.returned < p.invoked }
 
-// EventKind is what happened to a client without its asking.
+// EventKind is the type of a client event: a change of connection or session state, or a watch
+// notification.
 type EventKind uint8
 
 // The kinds of events.
 const (
-	// Connected: a connection has the session, new or known. Timeout is what the server granted.
+	// Connected means that a connection has created or resumed the session. Timeout is the
+	// negotiated session timeout.
 	Connected EventKind = iota
-	// Rearmed: the client has asked, on this connection and before anything else, for the watches
-	// that it had (setWatches), as of the last zxid that it saw. Without it a client's watches end
-	// with their connection.
+	// Rearmed means that the client has restored its watches (setWatches) as the first request on
+	// this connection, as of the last zxid that it saw. Otherwise, watches end with their
+	// connection.
 	Rearmed
-	// Disconnected: the connection was lost.
+	// Disconnected means that the connection was lost.
 	Disconnected
-	// Expired: a server has said that the session is gone.
+	// Expired means that a server has reported the session as expired.
 	Expired
-	// Closed: the client has closed the session.
+	// Closed means that the client has closed the session.
 	Closed
-	// Fired is the notification of a watch: Path, Type and Zxid are its own.
+	// Fired is a watch notification, described by Path, Type and Zxid.
 	Fired
 	eventKinds
 )
 
 var eventNames = [eventKinds]string{"connected", "rearmed", "disconnected", "expired", "closed", "event"}
 
-// String is the kind's name.
+// String returns the kind's name.
 func (k EventKind) String() string { return eventNames[k] }
 
-// EventType is ZooKeeper's number of a notification.
+// EventType is ZooKeeper's code for the type of a watch notification.
 type EventType int32
 
 // The notifications.
@@ -177,7 +180,7 @@ const (
 	NodeChildrenChanged EventType = 4
 )
 
-// Event is one.
+// Event is one event that a client observed.
 type Event struct {
 	Client  int
 	Session int64
@@ -187,11 +190,11 @@ type Event struct {
 	Timeout time.Duration
 	Type    EventType
 	Path    string
-	// Zxid of the transaction that fired the watch; 0 or less where the server does not say (a
-	// catch-up of setWatches).
+	// Zxid is the transaction that fired the watch. It is 0 or less if the server does not report
+	// it, as for events triggered by setWatches.
 	Zxid int64
 
-	// What follows is the Recorder's.
+	// The Recorder sets the remaining fields.
 	At  time.Duration
 	seq int
 }

@@ -1,11 +1,12 @@
 package history
 
-// checkReads judges what each session read: nothing older than what it had seen before, over all
-// its connections, its own writes included, and no value that nobody wrote.
+// checkReads verifies each session's reads, across all of its connections. A read must not be older
+// than anything that the session has seen before, including its own writes, and must return a value
+// that some client wrote.
 func checkReads(x *index) []Violation {
 	var violations []Violation
 	for _, session := range x.sessions() {
-		var seen int64 // the newest zxid that a reply of the session has shown
+		var seen int64 // the highest zxid in the session's responses so far
 		var from *Op
 		for _, item := range x.seen[session] {
 			o, ok := item.(*Op)
@@ -31,11 +32,12 @@ func checkReads(x *index) []Violation {
 	return violations
 }
 
-// stamped tells whether the answer's zxid says nothing of the tree: that of a composite operation.
+// stamped reports whether the result's zxid does not describe the current tree, as for a composite
+// operation.
 func (o *Op) stamped() bool { return o.Kind == Acquire || o.Kind == Other }
 
-// stale judges one read by what is known of the path as of zxid seen, which the session saw no
-// later than with this answer.
+// stale checks one read against the known state of its path at the zxid seen, which the session had
+// seen by the time of this response.
 func (x *index) stale(o, from *Op, seen int64) []Violation {
 	known, ok := latest(x.data[o.Path], seen)
 	r := &o.Result
@@ -51,7 +53,8 @@ func (x *index) stale(o, from *Op, seen int64) []Violation {
 	return nil
 }
 
-// mayBeGone tells whether somebody may have deleted the node between the state and the answer.
+// mayBeGone reports whether the znode may have been deleted between the known state and o's
+// response.
 func (x *index) mayBeGone(o *Op, known change) bool {
 	if known.by.Ephemeral {
 		return true
@@ -71,7 +74,7 @@ func (x *index) mayBeGone(o *Op, known change) bool {
 	return false
 }
 
-// written judges the value and the version that a read has shown.
+// written checks that the value and version that a read returned were actually written.
 func (x *index) written(o *Op) []Violation {
 	r := &o.Result
 	if r.Code != OK {

@@ -6,25 +6,26 @@ import (
 	"time"
 )
 
-// opsMax bounds a history: one of more operations could not be checked in a reasonable time.
+// opsMax is the maximum length of a history. A longer history could not be checked in reasonable
+// time.
 const opsMax = 1 << 20
 
-// Recorder gathers a history. All methods may be called from any goroutine. An operation is to be
-// recorded before its first byte is sent, its answer after it was read and before the same client
-// records anything else.
+// Recorder collects a history. It is safe for concurrent use. A client must record an operation
+// before sending its first byte. It must record the response after reading it and before recording
+// anything else.
 type Recorder struct {
 	now func() time.Duration
 
-	mu     sync.Mutex // protects what follows; now is called while it is held
+	mu     sync.Mutex // protects the fields below; now is called while it is held
 	seq    int
 	ops    []*Op
 	events []*Event
 }
 
-// NewRecorder returns an empty one. now is a monotonic clock that all clients share.
+// NewRecorder returns an empty Recorder. now is a monotonic clock that all clients share.
 func NewRecorder(now func() time.Duration) *Recorder { return &Recorder{now: now} }
 
-// Token is an operation that has no answer yet. The zero Token is none: its Return does nothing.
+// Token is a handle for recording an operation's response. Return on the zero Token does nothing.
 type Token struct {
 	r *Recorder
 	o *Op
@@ -44,7 +45,7 @@ func (r *Recorder) Invoke(o Op) Token {
 	return Token{r, &o}
 }
 
-// Return records the answer. An operation whose answer never comes is simply not returned.
+// Return records the response. Do not call it if no response arrives.
 func (t Token) Return(result Result) {
 	if t.o == nil {
 		return
@@ -67,7 +68,7 @@ func (r *Recorder) Observe(e Event) {
 	r.events = append(r.events, &e)
 }
 
-// History is a copy of what was recorded until now.
+// History returns a copy of everything recorded so far.
 func (r *Recorder) History() *History {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -83,8 +84,7 @@ func (r *Recorder) History() *History {
 	return h
 }
 
-// History is what was recorded: operations in the order in which they were asked, events in that in
-// which they came.
+// History holds the recorded operations in order of invocation, and the events in order of arrival.
 type History struct {
 	Ops    []*Op
 	Events []*Event

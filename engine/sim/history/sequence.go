@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// checkSequences judges the names of sequential nodes below each parent: no two alike, and numbers
-// that rise with real time and with the zxids.
+// checkSequences verifies the sequential znodes under each parent. Their names must be unique, and
+// their numbers must increase in both zxid order and real-time order.
 func checkSequences(h *History) []Violation {
 	type named struct {
 		op     *Op
@@ -40,7 +40,8 @@ func checkSequences(h *History) []Violation {
 			}
 		}
 		slices.SortStableFunc(list, func(a, b named) int { return int(a.number - b.number) })
-		for i := 1; i < len(list); i++ { // a later number must not have been answered before an earlier one was asked for
+		// a higher number must not be returned before a lower one was requested
+		for i := 1; i < len(list); i++ {
 			if list[i].op.before(list[i-1].op) {
 				violations = append(violations, violation("sequence", []any{list[i].op, list[i-1].op}, "a create that came later was given a lower number:"))
 			}

@@ -2,9 +2,9 @@ package history
 
 import "time"
 
-// checkSessions judges the ends of sessions: one whose client was answered must live for its
-// timeout from when that client asked, less the slack; and one that is over answers nothing any
-// more.
+// checkSessions verifies how sessions end. After a request that got a response, the session must
+// live for its timeout minus slack, counted from when the request was sent. No request may succeed
+// on a session that has ended.
 func checkSessions(x *index, slack time.Duration) []Violation {
 	var violations []Violation
 	for _, session := range x.sessions() {

@@ -2,21 +2,21 @@ package history
 
 import "slices"
 
-// armed is a watch that a client believes to be there.
+// armed is a watch that a client has set and that has not fired yet.
 type armed struct {
 	op *Op
-	// zxid of the tree as of which it was set: what came later must be told of.
+	// zxid is the state of the tree when the watch was set. Any later change must fire it.
 	zxid  int64
 	child bool
 	path  string
-	// absent: it waits for a node that was not there. again: it was asked for again on another
-	// connection.
+	// absent means that the watch was set on a znode that did not exist. again means that it was
+	// restored on a new connection.
 	absent, again bool
 }
 
-// checkWatches judges the events of each session: they come before any answer that could show what
-// they tell of, once for each watch, and they do come. A client that does not ask for its watches
-// again on a new connection has none there.
+// checkWatches verifies each session's watch events. A watch must fire exactly once, before any
+// response that could reveal the change. A client that does not restore its watches on a new
+// connection has none there.
 func checkWatches(x *index) []Violation {
 	var violations []Violation
 	for _, session := range x.sessions() {
@@ -33,16 +33,16 @@ func checkWatches(x *index) []Violation {
 	return violations
 }
 
-// watching is one session, followed through what it saw.
+// watching tracks the watches of one session.
 type watching struct {
 	x *index
-	// live are in force on the connection that there is; asleep are those of the last connection,
-	// until they are asked for again or something else is answered.
+	// live holds the watches of the current connection. asleep holds the watches of earlier
+	// connections until they are restored.
 	live, asleep []armed
 	seen         int64
 }
 
-// answer judges what had to be told before this answer, and takes note of the watch that it leaves.
+// answer checks that all due events arrived before o's response, and records the watch that o sets.
 func (w *watching) answer(o *Op) []Violation {
 	r := &o.Result
 	var violations []Violation
@@ -63,7 +63,8 @@ func (w *watching) answer(o *Op) []Violation {
 	return violations
 }
 
-// due is a known change that a watch must have told of by the time the session sees zxid shown.
+// due returns a known change for which the watch must have fired before the session sees the zxid
+// shown.
 func (w *watching) due(a armed, shown int64) (change, bool) {
 	list := w.x.data[a.path]
 	if a.child {
@@ -71,15 +72,15 @@ func (w *watching) due(a armed, shown int64) (change, bool) {
 	}
 	c, ok := latest(list, shown)
 	if a.absent && a.again && ok && (!c.there || w.x.mayHaveBeenDeleted(a.path)) {
-		// A node that came and went while the client was away is told to nobody: setWatches knows
-		// no zxid of it.
+		// A znode that was created and deleted while the client was disconnected fires no event,
+		// because setWatches finds no trace of it.
 		return c, false
 	}
 	return c, ok && c.zxid > a.zxid
 }
 
-// event follows connections, and judges a notification: there must be a watch for it, set before
-// what it tells of.
+// event tracks connection changes and checks notifications. A notification needs a matching watch
+// that was set before the change.
 func (w *watching) event(e *Event) []Violation {
 	switch e.Kind {
 	case Disconnected:
@@ -121,7 +122,7 @@ func (w *watching) fired(e *Event) []Violation {
 	return nil
 }
 
-// tells tells whether a watch can give such an event.
+// tells reports whether the watch can fire an event of type t.
 func (a armed) tells(t EventType) bool {
 	if a.child {
 		return t == NodeChildrenChanged || t == NodeDeleted
