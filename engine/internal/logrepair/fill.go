@@ -32,8 +32,11 @@ type filling struct {
 	start int64 // this replica's log start offset
 	stop  <-chan struct{}
 
-	onBatch   func(source int32, h *batch.Header, whole []byte) error
+	onBatch   func(whole []byte) error
 	onMissing func(missing) error
+
+	// accounted lists the sources that had batches in the range, or had compacted a part of it away.
+	accounted []int32
 
 	misfits bool            // a source had batches that could not be taken
 	failed  map[int32]error // sources that are not asked again
@@ -80,12 +83,17 @@ func (f *filling) step(at int64) (int64, error) {
 			continue
 		}
 		// A later source stands in only up to m.to, where an earlier one has batches again.
-		if next := f.compactedAway(source.ID, at, got); next > at {
-			return min(next, m.to), nil
+		next, foreign := min(f.compactedAway(source.ID, at, got), m.to), false
+		if next <= at {
+			if next, foreign, err = f.take(source.ID, at, m.to, got.Batches); err != nil {
+				return 0, err
+			}
 		}
-		next, foreign, err := f.take(source.ID, at, m.to, got.Batches)
-		if err != nil || next > at {
-			return next, err
+		if next > at {
+			if !slices.Contains(f.accounted, source.ID) {
+				f.accounted = append(f.accounted, source.ID)
+			}
+			return next, nil
 		}
 		deleted, f.misfits = max(deleted, got.Start), f.misfits || len(got.Batches) > 0
 		if got.Resume > at {
@@ -157,7 +165,7 @@ func (f *filling) take(source int32, at, end int64, batches []byte) (next int64,
 		case h.BaseOffset < at || h.NextOffset() > f.to:
 			return at, false, nil
 		}
-		if err := f.onBatch(source, h, s.Bytes()); err != nil {
+		if err := f.onBatch(s.Bytes()); err != nil {
 			return at, false, err
 		}
 		at = h.NextOffset()
@@ -185,11 +193,13 @@ const self = math.MinInt32
 // readBytesMax is how much of its own log a repair reads at a time.
 const readBytesMax = 256 << 10
 
+func (r *repair) readOwn(offset int64) (seglog.Intact, error) {
+	return r.Dir.Integrity.ReadIntact(r.Partition, r.TopicID, offset, readBytesMax)
+}
+
 // sourcesFrom orders the sources so that donor comes first, and this replica second.
 func (r *repair) sourcesFrom(donor Peer) []Peer {
-	own := Peer{ID: self, LeaderEpoch: -1, Read: func(offset int64) (seglog.Intact, error) {
-		return r.Dir.Integrity.ReadIntact(r.Partition, r.TopicID, offset, readBytesMax)
-	}}
+	own := Peer{ID: self, LeaderEpoch: -1, Read: r.readOwn}
 	others := slices.DeleteFunc(slices.Clone(r.Peers), func(p Peer) bool { return p.ID == donor.ID })
 	return append([]Peer{donor, own}, others...)
 }

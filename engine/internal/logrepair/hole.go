@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/seglog"
@@ -20,7 +19,7 @@ type hole struct {
 	producer int64
 	// restored is the batch made from the hole's own bytes, if that is how it is filled.
 	restored []byte
-	sources  []int32 // replicas that have its batches
+	sources  []int32 // replicas that have its batches, or have compacted them away
 	bytes    int64   // of those batches
 	missing  []missing
 	// noMarker says that the hole is known not to have held a transaction marker.
@@ -57,16 +56,12 @@ func (r *repair) resolve(p seglog.Piece, file io.ReaderAt) (*hole, error) {
 	}
 	h := &hole{Piece: p, epoch: likelyEpoch(p, r.salvage.EpochFor(p.To-1), raw)}
 	f := r.filling(h)
-	f.onBatch = func(source int32, _ *batch.Header, whole []byte) error {
-		if h.bytes += int64(len(whole)); !slices.Contains(h.sources, source) {
-			h.sources = append(h.sources, source)
-		}
-		return nil
-	}
+	f.onBatch = func(whole []byte) error { h.bytes += int64(len(whole)); return nil }
 	f.onMissing = func(m missing) error { h.missing = append(h.missing, m); return nil }
 	if err := f.run(); err != nil {
 		return h, err
 	}
+	h.sources = f.accounted
 	// Without a known epoch, or from the middle of a batch, the other replicas' batches do not fit.
 	if p.Size == 0 && f.misfits && len(h.missing) > 0 && !r.AcceptLoss {
 		return h, fmt.Errorf("%w: the segment from offset %d is missing, and the other replicas' batches cannot be matched to it", ErrNotRepairable, p.From)

@@ -324,8 +324,32 @@ func TestCompactedLogIsCopiedWhole(t *testing.T) {
 	}
 }
 
-// As above, and another batch is damaged on both replicas. Exactly that batch is lost, and the rest
-// is still copied whole, whether the loss is recorded by this repair or was by an earlier one.
+// The first replica that responds has not reached the damaged batch, and the donor is unreachable
+// for a moment. The log still becomes the donor's.
+func TestCompactedLogIsCopiedFromOneDonor(t *testing.T) {
+	h := newHistory(4, 60)
+	dropped := slices.DeleteFunc(slices.Clone(h.batches[:len(h.batches)-1]), func(b []byte) bool { return !plain(headerOf(b)) })
+	for failingRead := range 8 {
+		n, donor := newNode(t, 1, h.batches), newNode(t, 3, h.batches)
+		connect(n, newNode(t, 2, h.batches[:3]), donor)
+		donor.compactAway(plain)
+		n.cfg.Compact = true
+		reads := 0
+		donor.onRead = func() { donor.away, reads = failingRead > 0 && reads == failingRead, reads+1 }
+		n.garble(headerOf(dropped[len(dropped)/2]).BaseOffset, 30, 20)
+		if err := n.healBy(func() error { _, err := n.scrub(); return err }); !errors.Is(err, errChanged) {
+			n.must(err)
+		}
+		n.heal()
+		want, _ := donor.consume()
+		if got, err := n.consume(); err != nil || !slices.Equal(got, want) {
+			t.Fatalf("read %d fails: %+v: a consumer gets %v, %v; want %v", failingRead, n.outcomes, got, err, want)
+		}
+	}
+}
+
+// Another batch of a compacted log is damaged on both replicas. Exactly that batch is lost, and the
+// rest is still copied whole, whether the loss is recorded by this repair or was by an earlier one.
 func TestCompactedLogIsCopiedWholeAroundALoss(t *testing.T) {
 	for seed := range *seeds {
 		r, h := rand.New(rand.NewPCG(seed, 8)), newHistory(seed, 60)

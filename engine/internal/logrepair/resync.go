@@ -11,28 +11,30 @@ import (
 	"cairn/engine/internal/damage"
 )
 
-// compactedDifferently reports whether other replicas account for some of the hole's offsets, but
-// possibly not with the batches that the hole had.
+// compactedDifferently reports whether other replicas account for offsets of the hole, but possibly
+// not with the batches that the hole had.
 func (h *hole) compactedDifferently() bool {
-	accounted := h.To - h.From
-	for _, m := range h.missing {
-		accounted -= m.to - m.from
-	}
-	return h.restored == nil && h.bytes != h.Size && accounted > 0
+	return h.restored == nil && h.bytes != h.Size && len(h.sources) > 0
 }
 
-// donor returns the replica that accounted for a hole.
+// donor returns the first replica that accounted for a hole. Its Read fails with errChanged where
+// this replica's batches must not stand in: while the donor is unreachable, and beyond the donor's
+// end if this replica has compacted there and may have dropped a tombstone that the donor needs.
 func (r *repair) donor(h *hole) (Peer, error) {
-	// Peers are asked in order, so without a source the first reachable one has dropped it all.
-	for _, p := range r.Peers {
-		if slices.Contains(h.sources, p.ID) {
-			return p, nil
+	own, err := r.readOwn(h.From)
+	donor := r.Peers[slices.IndexFunc(r.Peers, func(p Peer) bool { return p.ID == h.sources[0] })]
+	read := donor.Read
+	donor.Read = func(offset int64) (seglog.Intact, error) {
+		got, err := read(offset)
+		switch {
+		case err != nil:
+			return got, fmt.Errorf("%w: node %d: %w", errChanged, donor.ID, err)
+		case len(got.Batches) == 0 && got.Resume == 0 && offset < own.Cleaned:
+			return got, fmt.Errorf("%w: node %d has not reached offset %d yet", errChanged, donor.ID, offset)
 		}
-		if _, err := p.Read(h.From); err == nil && len(h.sources) == 0 {
-			return p, nil
-		}
+		return got, nil
 	}
-	return Peer{}, errChanged
+	return donor, err
 }
 
 // resync replaces all segments with the batches of the replica that accounted for a hole. Where
@@ -91,7 +93,7 @@ func (s *splicing) copySegment(f *filling, l layout) error {
 		}
 		return b.LeaderEpoch == s.salvage.EpochFor(b.LastOffset())
 	}
-	f.onBatch = func(_ int32, _ *batch.Header, whole []byte) error { return s.write(whole) }
+	f.onBatch = s.write
 	f.onMissing = func(m missing) error { return s.copyMissing(m, l) }
 	if err := f.run(); err != nil || s.next == f.to {
 		return err

@@ -117,7 +117,7 @@ func (s *splicing) fill(h *hole) error {
 		return s.write(h.restored)
 	}
 	f, written := s.filling(h), int64(0)
-	f.onBatch = func(_ int32, _ *batch.Header, whole []byte) error {
+	f.onBatch = func(whole []byte) error {
 		written += int64(len(whole))
 		return s.write(whole)
 	}
