@@ -19,7 +19,6 @@ package logrepair
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -126,42 +125,6 @@ func stopped(stop <-chan struct{}) error {
 	default:
 		return nil
 	}
-}
-
-// holesMax bounds the holes of one segment that a repair keeps track of.
-const holesMax = 10_000
-
-// layout is what a survey found in one segment.
-type layout struct {
-	holes   []*hole
-	fillers []span // offsets that an earlier repair gave up
-	end     int64  // offset after the last piece that is not torn
-	epoch   int32  // highest leader epoch
-	torn    bool
-}
-
-// survey verifies segment i and resolves its holes.
-func (r *repair) survey(i int) (layout, error) {
-	l := layout{end: r.salvage.Segments()[i].Base}
-	err := r.salvage.Survey(i, func(p seglog.Piece, file io.ReaderAt) error {
-		if l.torn = p.Torn; l.torn {
-			return stopped(r.Stop)
-		}
-		l.end, l.epoch = p.To, max(l.epoch, p.Header.LeaderEpoch)
-		if p.Damage == nil {
-			if seglog.IsFiller(&p.Header) {
-				l.fillers = append(l.fillers, span{p.Header.BaseOffset, p.To})
-			}
-			return stopped(r.Stop)
-		}
-		if len(l.holes) == holesMax {
-			return fmt.Errorf("%w: more than %d damaged places in one segment", ErrNotRepairable, holesMax)
-		}
-		h, err := r.resolve(p, file)
-		l.holes = append(l.holes, h)
-		return err
-	})
-	return l, err
 }
 
 // segment verifies segment i and rewrites it if it has holes.

@@ -324,6 +324,23 @@ func TestCompactedLogIsCopiedWhole(t *testing.T) {
 	}
 }
 
+// After a power cut, the checkpoint has no leader epochs for the log. The batches tell them.
+func TestCompactedLogIsCopiedWholeAfterAPowerCut(t *testing.T) {
+	h := newHistory(4, 60)
+	all := newNodes(t, 2, h)
+	n, donor := all[0], all[1]
+	donor.compactAway(plain)
+	n.cfg.Compact, n.mem = true, n.mem.CrashStrict()
+	dropped := slices.DeleteFunc(slices.Clone(h.batches[:len(h.batches)-1]), func(b []byte) bool { return !plain(headerOf(b)) })
+	n.garble(headerOf(dropped[len(dropped)/2]).BaseOffset, 70, 1)
+	n.boot(n.mem)
+	n.heal()
+	want, _ := donor.consume()
+	if got, err := n.consume(); err != nil || !slices.Equal(got, want) {
+		t.Fatalf("%+v: a consumer gets %v, %v; want %v", n.outcomes, got, err, want)
+	}
+}
+
 // The first replica that responds has not reached the damaged batch, and the donor is unreachable
 // for a moment. The log still becomes the donor's.
 func TestCompactedLogIsCopiedFromOneDonor(t *testing.T) {

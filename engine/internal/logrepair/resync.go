@@ -91,14 +91,21 @@ func (s *splicing) copySegment(f *filling, l layout) error {
 				return s.filling(h).ours(source, b) // it estimates an epoch that the log has not recorded
 			}
 		}
-		return b.LeaderEpoch == s.salvage.EpochFor(b.LastOffset())
+		if epoch := s.salvage.EpochFor(b.LastOffset()); epoch >= 0 {
+			return b.LeaderEpoch == epoch
+		}
+		return b.LeaderEpoch == l.epochAt(b.LastOffset())
 	}
 	f.onBatch = s.write
 	f.onMissing = func(m missing) error { return s.copyMissing(m, l) }
 	if err := f.run(); err != nil || s.next == f.to {
 		return err
 	}
-	return s.write(appendEmpty(f.to, max(l.epoch, s.salvage.EpochFor(f.to-1))))
+	epoch := l.epochAt(f.to - 1)
+	if epoch < 0 { // the segment ends with a hole
+		epoch = s.epochAt(l.holes[len(l.holes)-1], f.to-1)
+	}
+	return s.write(appendEmpty(f.to, epoch))
 }
 
 // copyMissing handles offsets of which no replica has a verified batch.
