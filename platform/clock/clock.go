@@ -15,10 +15,10 @@ import (
 
 // Now is one reading of both clocks of a node.
 type Now struct {
-	// Mono is the time since the clock was made. It never goes back. Zero means "no time": even the
-	// first reading is above zero.
+	// Mono is the time since the clock was created. It never decreases. Even the first reading is
+	// above zero, so zero can mean "unset".
 	Mono time.Duration
-	// Wall is the calendar time as this machine has it.
+	// Wall is this machine's wall-clock time.
 	Wall time.Time
 }
 
@@ -26,7 +26,8 @@ type Now struct {
 // ZooKeeper's ctime.
 func (n Now) UnixMilli() int64 { return n.Wall.UnixMilli() }
 
-// Clock is read by the runtime that drives an owner, never by the owner itself.
+// Clock is a source of time. The scheduler reads it and passes the time to a mailbox owner's Step;
+// the owner never reads a clock itself.
 type Clock interface {
 	Now() Now
 }
@@ -41,7 +42,7 @@ func (c systemClock) Now() Now {
 	return Now{Mono: t.Sub(c.start), Wall: t.Round(0)}
 }
 
-// Virtual is a clock that stands still until it is told to move.
+// Virtual is a fake clock for tests. It moves only when Advance or JumpWall is called.
 type Virtual struct {
 	mu  sync.Mutex // protects now; nothing is called while it is held
 	now Now
@@ -52,7 +53,7 @@ func NewVirtual(wall time.Time) *Virtual {
 	return &Virtual{now: Now{Mono: time.Second, Wall: wall.Round(0)}}
 }
 
-// Now returns the present reading.
+// Now returns the current virtual time.
 func (v *Virtual) Now() Now {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Thread returns the processor time that the calling thread has used. Only the difference of two
-// readings on one thread means something, and a goroutine may go on on another one at any time:
-// what is below zero, or more than has passed, tells of that.
+// Thread returns the CPU time used by the calling OS thread. Only the difference between two
+// readings on the same thread is meaningful. A goroutine can migrate to another thread at any time;
+// a difference that is negative or exceeds the elapsed time shows that it did.
 func Thread() time.Duration {
 	var used unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &used); err != nil {

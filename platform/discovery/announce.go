@@ -11,47 +11,47 @@ import (
 	"time"
 )
 
-// lookPause is the pause between two looks for changed interfaces and addresses, and for another
-// program that answers.
-const lookPause = 3 * time.Second
+// refreshInterval is how often the Announcer checks for changed interfaces and addresses, and for
+// another mDNS responder on this machine.
+const refreshInterval = 3 * time.Second
 
-// Announcer answers questions about this machine's services, until it is closed.
+// Announcer responds to mDNS queries for this machine's services until it is closed.
 type Announcer struct {
-	host   string
-	log    *slog.Logger
-	news   chan struct{} // holds one: Set was called
-	cancel context.CancelFunc
-	done   chan struct{}
+	host    string
+	log     *slog.Logger
+	changed chan struct{} // capacity 1; signals a call of Set
+	cancel  context.CancelFunc
+	done    chan struct{}
 
 	mu       sync.Mutex // protects services
 	services []Service
 
-	// What follows belongs to the goroutine of run.
-	stations map[stationKey]*station
-	said     string // last, in the log
+	// The fields below are owned by the run goroutine.
+	stations   map[stationKey]*station
+	lastLogged string // the last message logged
 }
 
-// stationKey is an interface, by its index, and an address family.
+// stationKey identifies a station by interface index and address family.
 type stationKey struct {
 	index int
 	ipv4  bool
 }
 
-// Announce begins to answer questions about this machine's services, which Set names. The machine
-// answers to a name too: host, such as "cairn-ab12", with .local after it. That must be no other
-// machine's name, and not this one's own, which the system may answer for.
+// Announce starts an mDNS responder for the services given to Set. It also responds to queries for
+// host (such as "cairn-ab12") with the suffix .local. host must be unique on the network, and must
+// differ from the machine's own host name, which the system's responder may serve.
 //
-// Interfaces and addresses may come and go. Where another program has the port of multicast DNS,
-// nothing is answered: see the package's comment.
+// Interfaces and addresses may change at any time. While another program is bound to the mDNS port,
+// the Announcer sends no responses: see the package comment.
 func (n *Network) Announce(host string, log *slog.Logger) *Announcer {
 	ctx, cancel := context.WithCancel(context.Background())
-	a := &Announcer{host: domain(host), log: log, news: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{})}
+	a := &Announcer{host: domain(host), log: log, changed: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{})}
 	go a.run(ctx)
 	return a
 }
 
-// Set replaces all that is announced. A service without addresses has those of this machine, also
-// when they change. One that cannot be announced is left out, and the log says why.
+// Set replaces the announced services. A service without addresses is announced with this machine's
+// current addresses. An invalid service is logged and skipped.
 func (a *Announcer) Set(services []Service) {
 	services = slices.DeleteFunc(slices.Clone(services), func(s Service) bool {
 		err := s.check()
@@ -64,7 +64,7 @@ func (a *Announcer) Set(services []Service) {
 	a.services = services
 	a.mu.Unlock()
 	select {
-	case a.news <- struct{}{}:
+	case a.changed <- struct{}{}:
 	default:
 	}
 }
@@ -79,12 +79,12 @@ func (a *Announcer) Close() error {
 func (a *Announcer) run(ctx context.Context) {
 	defer close(a.done)
 	defer a.stop()
-	ticker := time.NewTicker(lookPause)
+	ticker := time.NewTicker(refreshInterval)
 	defer ticker.Stop()
 	for {
-		a.look()
+		a.refresh()
 		select {
-		case <-a.news:
+		case <-a.changed:
 		case <-ticker.C:
 		case <-ctx.Done():
 			return
@@ -92,41 +92,41 @@ func (a *Announcer) run(ctx context.Context) {
 	}
 }
 
-// look brings the stations up to date with the services and the interfaces.
-func (a *Announcer) look() {
+// refresh brings the stations up to date with the services and the network interfaces.
+func (a *Announcer) refresh() {
 	a.mu.Lock()
-	services := a.services // Set replaces it whole
+	services := a.services // Set replaces the slice and never modifies it
 	a.mu.Unlock()
-	interfaces, err := neighbourhoods()
+	interfaces, err := multicastInterfaces()
 	if err != nil || len(interfaces) == 0 || len(services) == 0 {
 		a.stop()
 		return
 	}
-	others, err := takers()
+	others, err := portUsers()
 	if err != nil {
 		a.stop()
-		a.say("cannot tell who has UDP port 5353, so this node does not announce itself", "error", err)
+		a.logChange("cannot tell whether UDP port 5353 is in use, so this node is not announced over mDNS", "error", err)
 		return
 	}
 	if len(others) > 0 {
 		a.stop()
-		a.say("another program has UDP port 5353: it is to announce this node, as Avahi does where it has /etc/avahi/services/cairn.service")
+		a.logChange("another program uses UDP port 5353 and must announce this node; Avahi does so if /etc/avahi/services/cairn.service exists")
 		return
 	}
 	if err := a.update(interfaces, services); len(a.stations) > 0 {
-		a.say("announcing this node on the network", "name", strings.TrimSuffix(a.host, "."))
+		a.logChange("announcing this node on the network", "name", strings.TrimSuffix(a.host, "."))
 	} else if err != nil {
-		a.say("cannot announce this node on the network yet", "error", err)
+		a.logChange("cannot announce this node on the network yet", "error", err)
 	}
 }
 
-// update keeps one station for each interface and family that has an address. It returns the last
-// error of one that did not open; the next look retries it.
+// update keeps one station for each interface and address family that has an address. If stations
+// fail to open, it returns the last error; the next refresh retries them.
 func (a *Announcer) update(interfaces []net.Interface, services []Service) (last error) {
 	machine := reachable()
 	kept := map[stationKey]*station{}
 	for _, i := range interfaces {
-		near, _ := networks(i) // an interface that has gone has no addresses
+		near, _ := networks(i) // a removed interface has no addresses
 		var link []netip.Addr
 		for _, p := range near[:min(len(near), addressesMax)] {
 			link = append(link, p.Addr())
@@ -159,10 +159,10 @@ func (a *Announcer) stop() {
 	a.stations = nil
 }
 
-// say logs what is news.
-func (a *Announcer) say(what string, arguments ...any) {
-	if what != a.said {
-		a.said = what
+// logChange logs a message unless it repeats the previous message.
+func (a *Announcer) logChange(what string, arguments ...any) {
+	if what != a.lastLogged {
+		a.lastLogged = what
 		a.log.Info(what, arguments...)
 	}
 }

@@ -123,7 +123,7 @@ func announceHere(t *testing.T, services ...Service) lines {
 	return said
 }
 
-const announcing, leaving = "announcing this node", "another program has UDP port 5353"
+const announcing, leaving = "announcing this node", "another program uses UDP port 5353"
 
 // Names and text arrive as they were given, whatever they hold.
 func TestAnnouncedServicesAreFound(t *testing.T) {

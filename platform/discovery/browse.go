@@ -12,23 +12,25 @@ import (
 )
 
 const (
-	// servicesMax is how many services one Browse gives.
+	// servicesMax is the maximum number of services that one call of Browse reports.
 	servicesMax = 256
-	// furtherMax is how many questions may follow from answers that name a service without its
-	// port.
+	// furtherMax is the maximum number of follow-up SRV queries, which are sent when a response
+	// names a service without its port.
 	furtherMax = 64
-	// betterTime is how long an address that others can use is waited for. Avahi gives by IPv6 what
-	// it has there, which may be a link-local address alone, and the others by IPv4.
-	betterTime = 250 * time.Millisecond
+	// betterAddressWait is how long Browse holds back a service that has only link-local IPv6
+	// addresses. Avahi's IPv6 response may contain just such an address, with the more useful
+	// addresses following in its IPv4 response.
+	betterAddressWait = 250 * time.Millisecond
 )
 
-// Browse asks the LAN who offers a service, on every interface, in IPv4 and IPv6. It asks three
-// times within three seconds, as packets get lost, and then listens until ctx ends. Each service is
-// given as soon as it answers, and again when other answers change its addresses. One with nothing
-// but link-local IPv6 addresses is given a moment later. This machine answers too.
+// Browse searches the LAN for services of a kind, on every interface, over IPv4 and IPv6. Because
+// packets get lost, it sends the query three times within three seconds, and then listens until ctx
+// is done. It calls found as soon as a service responds, and again when later responses change the
+// service's addresses. A service with only link-local IPv6 addresses is reported after a short
+// delay. The results include this machine's own services.
 //
-// Everything that is found is a stranger's word. Instance and Text hold printable characters only.
-// The error says why there is nowhere to ask.
+// The results are unauthenticated. Instance and Text contain only printable characters. Browse
+// returns an error if it cannot send queries on any interface.
 func (n *Network) Browse(ctx context.Context, kind string, found func(Service)) error {
 	links := n.links
 	if links == nil {
@@ -38,29 +40,29 @@ func (n *Network) Browse(ctx context.Context, kind string, found func(Service)) 
 	if err != nil {
 		return err
 	}
-	b := &browser{kind: kind, found: found, known: map[string]*sighting{}}
-	timer := time.AfterFunc(betterTime, b.giveAll)
+	b := &browser{kind: kind, found: found, known: map[string]*foundService{}}
+	timer := time.AfterFunc(betterAddressWait, b.giveAll)
 	ask(ctx, all, domain(kind), []uint16{dns.TypePTR}, b.take)
 	timer.Stop()
 	b.end()
 	return nil
 }
 
-// browser is one Browse.
+// browser holds the state of one call of Browse.
 type browser struct {
 	kind    string
-	further int // questions that followed from answers
+	further int // number of follow-up queries sent
 
 	mu    sync.Mutex    // protects what follows; held while found is called
-	found func(Service) // nil after the end
-	known map[string]*sighting
-	all   bool // betterTime is over
+	found func(Service) // nil once Browse has returned
+	known map[string]*foundService
+	all   bool // betterAddressWait has elapsed
 }
 
-// take is given each answer.
+// take handles one response.
 func (b *browser) take(l *link, from netip.Addr, m *dns.Msg) (enough bool) {
 	list := services(m, b.kind, l.zone, from)
-	if len(list) == 0 { // systemd-resolved names instances alone
+	if len(list) == 0 { // systemd-resolved sends only the instance names
 		names := instances(m, b.kind)
 		for _, name := range names[:min(len(names), furtherMax-b.further)] {
 			b.further++
@@ -76,7 +78,7 @@ func (b *browser) take(l *link, from netip.Addr, m *dns.Msg) (enough bool) {
 			if len(b.known) >= servicesMax {
 				continue
 			}
-			k = &sighting{Service: s}
+			k = &foundService{Service: s}
 			k.Addresses = nil
 			b.known[key] = k
 		}
@@ -92,9 +94,9 @@ func (b *browser) take(l *link, from netip.Addr, m *dns.Msg) (enough bool) {
 	return false
 }
 
-// give gives a service, unless a better address may still come. mu is held.
-func (b *browser) give(k *sighting) {
-	first := k.Addresses[0] // the best one
+// give reports a service to the caller, unless a better address may still arrive. mu must be held.
+func (b *browser) give(k *foundService) {
+	first := k.Addresses[0] // the preferred address
 	k.kept = !b.all && first.Is6() && first.IsLinkLocalUnicast()
 	if b.found == nil || k.kept {
 		return
@@ -104,7 +106,7 @@ func (b *browser) give(k *sighting) {
 	b.found(given)
 }
 
-// giveAll gives what was kept back.
+// giveAll reports the services that were held back.
 func (b *browser) giveAll() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -122,17 +124,17 @@ func (b *browser) end() {
 	b.found = nil
 }
 
-// sighting is a service that was found, by one answer or several.
-type sighting struct {
+// foundService is a discovered service, merged from one or more responses.
+type foundService struct {
 	Service
-	reached []netip.Addr // those of its addresses that an answer came from
-	kept    bool         // it was not given yet
+	reached []netip.Addr // addresses from which a response arrived
+	kept    bool         // held back and not yet reported
 }
 
-// learn takes the addresses of an answer, and where it came from. It tells whether the service's
-// addresses are others now, or in another order: those that most machines can use come first, and
-// among them those that an answer came from.
-func (s *sighting) learn(named []netip.Addr, from netip.Addr) bool {
+// learn merges the addresses listed in a response and records the response's source address. It
+// reports whether the service's addresses or their order changed. Addresses are sorted by
+// addressRank, and within a rank the sources of responses come first.
+func (s *foundService) learn(named []netip.Addr, from netip.Addr) bool {
 	before := slices.Clone(s.Addresses)
 	for _, a := range named {
 		if len(s.Addresses) < addressesMax && !slices.Contains(s.Addresses, a) {
@@ -144,9 +146,9 @@ func (s *sighting) learn(named []netip.Addr, from netip.Addr) bool {
 	}
 	order := func(a netip.Addr) int {
 		if slices.Contains(s.reached, a) {
-			return 2 * reach(a)
+			return 2 * addressRank(a)
 		}
-		return 2*reach(a) + 1
+		return 2*addressRank(a) + 1
 	}
 	slices.SortStableFunc(s.Addresses, func(a, b netip.Addr) int { return order(a) - order(b) })
 	return !slices.Equal(before, s.Addresses)

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// nextAddress is how long a connection to one address is waited for before the next one is tried
-// too.
+// nextAddress is how long dialAny waits for a connection attempt before it starts dialling the next
+// address in parallel.
 const nextAddress = 50 * time.Millisecond
 
-// DialContext is net.Dialer's, for names that end in .local too.
+// DialContext is like net.Dialer.DialContext, but also resolves .local names.
 func (n *Network) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || !isLocal(host) {
@@ -23,13 +23,14 @@ func (n *Network) DialContext(ctx context.Context, network, address string) (net
 	}
 	c, err := dialAny(ctx, network, addresses, port)
 	if err != nil {
-		n.doubt(host)
+		n.invalidate(host)
 	}
 	return c, err
 }
 
-// dialAny connects to the first address that answers. The next one is tried when one has failed or
-// takes its time. The error is that of the first address.
+// dialAny returns the first connection that succeeds. It dials the next address when an attempt
+// fails or takes longer than nextAddress. If all attempts fail, it returns the first address's
+// error.
 func dialAny(ctx context.Context, network string, addresses []netip.Addr, port string) (net.Conn, error) {
 	type dialled struct {
 		at   int
@@ -45,7 +46,7 @@ func dialAny(ctx context.Context, network string, addresses []netip.Addr, port s
 		case results <- dialled{at, c, err}:
 		case <-ctx.Done():
 			if c != nil {
-				_ = c.Close() // another one was quicker
+				_ = c.Close() // another attempt succeeded first
 			}
 		}
 	}

@@ -16,22 +16,22 @@ import (
 const (
 	// addressesMax is how many addresses of one name are kept.
 	addressesMax = 16
-	// gatherTime is how long further answers are waited for after the first: another family's,
-	// another interface's.
+	// gatherTime is how long to wait after the first response for responses from other address
+	// families and interfaces.
 	gatherTime = 30 * time.Millisecond
 )
 
-// isLocal tells whether a name belongs to the link, and to multicast DNS (RFC 6762, section 3).
+// isLocal reports whether host is a .local name, which is resolved by mDNS (RFC 6762, section 3).
 func isLocal(host string) bool {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	return strings.HasSuffix(host, ".local") && host != ".local"
 }
 
-// multicast asks the neighbours for a name's addresses.
+// multicast resolves a host name by mDNS.
 func multicast(ctx context.Context, links func() ([]*link, error), host string) ([]netip.Addr, error) {
 	name := dns.Fqdn(host)
 	if _, ok := dns.IsDomainName(name); !ok {
-		return nil, fmt.Errorf("%q is no name", host)
+		return nil, fmt.Errorf("%q is not a valid host name", host)
 	}
 	all, err := links()
 	if err != nil {
@@ -52,15 +52,15 @@ func multicast(ctx context.Context, links func() ([]*link, error), host string) 
 		return len(found) >= addressesMax
 	})
 	if len(found) == 0 {
-		return nil, errors.New("nobody on the network answers to it by multicast")
+		return nil, errors.New("no host responded to the mDNS query")
 	}
-	slices.SortStableFunc(found, func(a, b netip.Addr) int { return cmp.Compare(reach(a), reach(b)) })
+	slices.SortStableFunc(found, func(a, b netip.Addr) int { return cmp.Compare(addressRank(a), addressRank(b)) })
 	return found, nil
 }
 
-// addresses are those that an answer gives a name. A link-local one gets the zone that it is
-// reached by. An address that can be no neighbour's is left out, so that nobody sends a client to
-// its own machine.
+// addresses returns the addresses that a response lists for name. Link-local IPv6 addresses get the
+// given zone. Loopback, unspecified and multicast addresses are dropped, so that a response cannot
+// redirect a client to its own machine.
 func addresses(m *dns.Msg, name, zone string) []netip.Addr {
 	var list []netip.Addr
 	for _, rr := range slices.Concat(m.Answer, m.Extra) {
@@ -88,8 +88,8 @@ func addresses(m *dns.Msg, name, zone string) []netip.Addr {
 	return list
 }
 
-// reach orders addresses: those first that most machines can use.
-func reach(a netip.Addr) int {
+// addressRank is the sort key of an address. The more machines can reach it, the lower its rank.
+func addressRank(a netip.Addr) int {
 	switch {
 	case a.Is4() && !a.IsLinkLocalUnicast():
 		return 0

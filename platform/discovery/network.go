@@ -14,47 +14,47 @@ import (
 	"time"
 )
 
-// Times of names that end in .local.
+// Timeouts and limits for resolving .local names.
 const (
-	// headStart is how long the system may look for a name before the neighbours are asked too.
+	// headStart is how long the system resolver runs alone before an mDNS query is sent as well.
 	headStart = 100 * time.Millisecond
-	// findTime bounds one search.
+	// findTime is the timeout of one search.
 	findTime = 4 * time.Second
-	// keepTime is how long what was found is used before it is looked for again. What is known is
-	// used meanwhile.
+	// keepTime is how long a result is cached before it is refreshed. The stale result is still
+	// served during the refresh.
 	keepTime = 2 * time.Minute
-	// againTime is the least time between the begins of two searches for one name, and againMax
-	// that of many in vain.
+	// againTime is the minimum time between the starts of two searches for the same name. It
+	// doubles with each search that finds nothing new, up to againMax.
 	againTime = time.Second
 	againMax  = 8 * time.Second
-	// namesMax is how many names are remembered.
+	// namesMax is the maximum number of cached names.
 	namesMax = 256
 )
 
-// Network is this machine's view of the site. The zero value is ready; its methods may be called
-// from any goroutine.
+// Network resolves names, dials and listens on the local network. The zero value is ready to use,
+// and the methods are safe for concurrent use.
 type Network struct {
-	// Waiting is told what Listen, ListenNow and Await wait for, whenever that changes, and once a
-	// minute; "" is the end of it. nil: nobody.
+	// Waiting, if not nil, is called with a description of what Listen, ListenNow or Await is
+	// waiting for: when the description changes, once a minute, and with "" when the wait ends.
 	Waiting func(what string)
 
 	system func(ctx context.Context, host string) ([]netip.Addr, error) // nil: the system's resolver
 	links  func() ([]*link, error)                                      // nil: openLinks
 
-	mu    sync.Mutex // protects what follows; nothing is waited for while it is held
-	names map[string]*name
-	told  map[string]told // by what is waited for
+	mu         sync.Mutex // protects the fields below; never held while blocking
+	names      map[string]*name
+	waitStatus map[string]waitStatus // keyed by the thing being waited for
 }
 
-// name is what is known of a name that ends in .local.
+// name is the cache entry of a .local name.
 type name struct {
 	addresses []netip.Addr
-	search    *search // the last one, which may be under way
+	search    *search // the latest search; may be in progress
 	until     time.Time
-	fruitless int // searches in a row that brought nothing new
+	fruitless int // consecutive searches that found nothing new
 }
 
-// search is one search for a name. What it found may be read when done is closed.
+// search is one attempt to resolve a name. Its result may be read once done is closed.
 type search struct {
 	began     time.Time
 	done      chan struct{}
@@ -62,9 +62,9 @@ type search struct {
 	err       error
 }
 
-// Lookup finds the addresses of a host. An address is its own. For a name that ends in .local what
-// was found before is given at once, though it may have changed: DialContext has a name looked for
-// again where nobody is reached.
+// Lookup returns the addresses of a host. An IP address resolves to itself. For a .local name,
+// Lookup returns cached addresses immediately, even though they may be stale; DialContext triggers
+// a refresh when it cannot connect to any of them.
 func (n *Network) Lookup(ctx context.Context, host string) ([]netip.Addr, error) {
 	if a, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{a}, nil
@@ -79,15 +79,15 @@ func (n *Network) Lookup(ctx context.Context, host string) ([]netip.Addr, error)
 	select {
 	case <-s.done:
 		if s.err != nil {
-			return nil, fmt.Errorf("look for %s: %w", host, s.err)
+			return nil, fmt.Errorf("resolve %s: %w", host, s.err)
 		}
 		return slices.Clone(s.addresses), nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("look for %s: %w", host, ctx.Err())
+		return nil, fmt.Errorf("resolve %s: %w", host, ctx.Err())
 	}
 }
 
-// ask asks the system.
+// ask resolves host with the system resolver.
 func (n *Network) ask(ctx context.Context, host string) ([]netip.Addr, error) {
 	if n.system != nil {
 		return n.system(ctx, host)
@@ -99,12 +99,12 @@ func (n *Network) ask(ctx context.Context, host string) ([]netip.Addr, error) {
 	return found, err
 }
 
-// keyOf is a name as it is remembered.
+// keyOf returns the cache key of a host name.
 func keyOf(host string) string { return strings.ToLower(strings.TrimSuffix(host, ".")) }
 
-// known is what is known of a name, and the last search for it. Where that is nothing or old, a
-// search begins, which outlives who asked: a dial between nodes is given a tenth of a second, and
-// the next one finds the answer.
+// known returns the cached addresses of a name and its latest search. If the entry is missing or
+// expired, it starts a search in the background. The search outlives the caller, because a dial
+// between nodes times out after 100 ms; the next dial then finds the result in the cache.
 func (n *Network) known(host string) ([]netip.Addr, *search) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -118,14 +118,14 @@ func (n *Network) known(host string) ([]netip.Addr, *search) {
 	}
 	if now := time.Now(); !now.Before(k.until) {
 		k.search = &search{began: now, done: make(chan struct{})}
-		k.until = now.Add(2 * findTime) // until its end says otherwise
+		k.until = now.Add(2 * findTime) // provisional; set again when the search ends
 		go n.search(k, k.search, host)
 	}
 	return slices.Clone(k.addresses), k.search
 }
 
-// search carries out a search and notes the outcome. One that fails takes away nothing: access
-// points lose multicast, and a machine is mostly where it was.
+// search resolves the name and caches the result. A failed search keeps the cached addresses,
+// because Wi-Fi access points drop multicast packets and a machine rarely changes its address.
 func (n *Network) search(k *name, s *search, host string) {
 	s.addresses, s.err = n.find(host)
 	n.mu.Lock()
@@ -143,14 +143,15 @@ func (n *Network) search(k *name, s *search, host string) {
 	close(s.done)
 }
 
-// again is when a name may be looked for again that was not found, or at whose addresses nobody is:
-// soon, and then ever more rarely, as all machines on the link hear it.
+// again returns the earliest time for the next search, after a name was not found or its addresses
+// were unreachable. It backs off exponentially, because every machine on the link receives the
+// query.
 func (k *name) again() time.Time {
 	return k.search.began.Add(min(againTime<<min(k.fruitless, 8), againMax))
 }
 
-// doubt has a name looked for again, because nobody was reached at its addresses.
-func (n *Network) doubt(host string) {
+// invalidate makes a name's cache entry expire early, because its addresses were unreachable.
+func (n *Network) invalidate(host string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	k := n.names[keyOf(host)]
@@ -162,12 +163,13 @@ func (n *Network) doubt(host string) {
 		if soon := k.again(); soon.Before(k.until) {
 			k.until = soon
 		}
-	default: // it is being looked for
+	default: // a search is already in progress
 	}
 }
 
-// find asks the system, and a moment later the neighbours too: a DNS server that does not answer
-// takes longer than anybody waits. Where nobody knows this machine's own name, it does.
+// find queries the system resolver and, after headStart, mDNS too, because an unresponsive DNS
+// server would outlast any caller's timeout. If both fail and host is this machine's own name, it
+// returns the machine's addresses.
 func (n *Network) find(host string) ([]netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), findTime)
 	defer cancel()
@@ -212,9 +214,9 @@ func (n *Network) find(host string) ([]netip.Addr, error) {
 	return nil, fmt.Errorf("%w; %w", errs[0], errs[1])
 }
 
-var errNoAddress = errors.New("it has no address")
+var errNoAddress = errors.New("the name has no address")
 
-// ownName is this machine's addresses where host is its name.
+// ownName returns this machine's addresses if host is the machine's own .local name.
 func ownName(host string) []netip.Addr {
 	name, err := os.Hostname()
 	label, _, _ := strings.Cut(name, ".")

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// takers are the sockets that get unicast packets of multicast DNS's port, by inode: those that are
-// bound to it at any address.
-func takers() ([]string, error) {
+// portUsers returns the inodes of the sockets bound to the mDNS port at the wildcard address. These
+// are the sockets that receive unicast mDNS packets.
+func portUsers() ([]string, error) {
 	var inodes []string
 	for _, table := range []string{"/proc/self/net/udp", "/proc/self/net/udp6"} {
 		f, err := os.Open(table)

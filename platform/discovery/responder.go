@@ -21,7 +21,8 @@ const (
 	announcements = 2
 	// legacyTTL is the largest TTL in a response to a legacy query, in seconds (section 6.7).
 	legacyTTL = 10
-	// answersMax is how many unicast responses are sent in a second. Source addresses can be forged.
+	// answersMax is the maximum number of unicast responses per second. The limit exists because
+	// source addresses can be forged.
 	answersMax = 200
 	// responseBytesMax fits into an Ethernet frame with IPv6 (section 17).
 	responseBytesMax = 1400
@@ -37,8 +38,8 @@ const (
 type responder struct {
 	zone     zone
 	sent     map[setKey]time.Time // the last multicast of each record set of the zone
-	pending  map[setKey]pending   // multicasts that wait; keys are in the zone
-	second   time.Time            // answered counts from then on
+	pending  map[setKey]pending   // scheduled multicasts; keys are in the zone
+	second   time.Time            // start of the second that answered counts
 	answered int
 }
 
@@ -52,7 +53,7 @@ type pending struct {
 type query struct {
 	*dns.Msg
 	legacy bool          // its source port is not 5353 (section 6.7)
-	onLink bool          // its source address is a neighbour's
+	onLink bool          // its source address is on the local link
 	jitter time.Duration // random, below jitterMax
 }
 
@@ -152,8 +153,9 @@ func (r *responder) due(now time.Time) (messages []*dns.Msg, next time.Time) {
 	return r.responses(keys), next
 }
 
-// schedule has a record set multicast at a time, or as soon after it as multicastPause allows. A
-// response that comes too early is postponed and not dropped: the querier may have missed the last.
+// schedule queues a multicast of a record set for the given time, or as soon after it as
+// multicastPause allows. A response that would come too early is postponed rather than dropped,
+// because the querier may have missed the previous response.
 func (r *responder) schedule(key setKey, at time.Time, repeats int) {
 	if allowed := r.sent[key].Add(multicastPause); at.Before(allowed) {
 		at = allowed
@@ -182,7 +184,7 @@ func (r *responder) fresh(key setKey, now time.Time) bool {
 	return now.Before(r.sent[key].Add(time.Duration(r.zone[key][0].Header().Ttl) * time.Second / 4))
 }
 
-// allow counts a unicast response.
+// allow counts a unicast response and reports whether it is within the rate limit.
 func (r *responder) allow(now time.Time) bool {
 	if now.Sub(r.second) >= time.Second {
 		r.second, r.answered = now, 0
@@ -219,7 +221,7 @@ func (r *responder) legacyResponse(q query, keys []setKey) *dns.Msg {
 	return m
 }
 
-// message has copies of record sets as answers, and of their additional records.
+// message builds a response from copies of the given record sets and their additional records.
 func (r *responder) message(keys []setKey) *dns.Msg {
 	m := response()
 	for i, key := range r.zone.withAdditional(keys) {

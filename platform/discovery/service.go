@@ -12,26 +12,27 @@ import (
 )
 
 const (
-	// packetServicesMax is how many services one packet may name: a machine speaks for itself.
+	// packetServicesMax is the maximum number of services read from one packet. It is small because
+	// a host announces only its own services.
 	packetServicesMax = 16
-	// textsMax is how many entries of a service's text are kept. Each has at most 255 bytes.
+	// textsMax is the maximum number of TXT entries kept per service. Each has at most 255 bytes.
 	textsMax = 16
 )
 
 // Service is one service of one machine, as it is announced and found (DNS-SD, RFC 6763).
 type Service struct {
 	Kind      string            // such as "_cairn._tcp"
-	Instance  string            // a name for people, unique on the LAN; at most 63 bytes
+	Instance  string            // human-readable name, unique on the LAN; at most 63 bytes
 	Port      int               // from 1 to 65535
-	Addresses []netip.Addr      // where the machine may be; link-local IPv6 ones with their zone
-	Text      map[string]string // what else it says
+	Addresses []netip.Addr      // the machine's addresses; link-local IPv6 includes the zone
+	Text      map[string]string // key/value pairs of the TXT record
 }
 
-// domain is where a kind of service is asked for.
+// domain returns the mDNS domain name of a service type or host.
 func domain(kind string) string { return kind + ".local." }
 
-// services are those that an answer describes. Where it names no address, they are where it came
-// from.
+// services returns the services described in a response. A service without address records gets the
+// response's source address.
 func services(m *dns.Msg, kind, zone string, from netip.Addr) []Service {
 	var list []Service
 	all := slices.Concat(m.Answer, m.Extra)
@@ -59,7 +60,7 @@ func services(m *dns.Msg, kind, zone string, from netip.Addr) []Service {
 	return list
 }
 
-// instances are the names of a kind's services that an answer gives.
+// instances returns the instance names that a response lists for a service type.
 func instances(m *dns.Msg, kind string) []string {
 	var names []string
 	for _, rr := range m.Answer {
@@ -74,7 +75,8 @@ func instances(m *dns.Msg, kind string) []string {
 	return names
 }
 
-// instanceOf is the first label of a service's name, as people read it.
+// instanceOf returns the unescaped first label of a service name. It returns false if the name is
+// not an instance of the service type.
 func instanceOf(name, kind string) (string, bool) {
 	if !dns.IsSubDomain(domain(kind), name) || dns.CountLabel(name) != dns.CountLabel(domain(kind))+1 {
 		return "", false
@@ -96,8 +98,8 @@ func textOf(entries []string) map[string]string {
 	return text
 }
 
-// plain undoes the escapes of package dns: \. is a dot, and \065 an A. It is false where the text
-// would do harm to a terminal or a log.
+// plain undoes the escapes of package dns: \. is a dot, and \065 is an A. It returns false if the
+// text has invalid UTF-8 or unprintable characters, which are unsafe in a terminal or a log.
 func plain(escaped string) (string, bool) {
 	b := make([]byte, 0, len(escaped))
 	for i := 0; i < len(escaped); i++ {

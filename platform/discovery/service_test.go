@@ -115,7 +115,7 @@ func TestAddressesComeInAnOrder(t *testing.T) {
 		}
 		return all
 	}
-	var s sighting
+	var s foundService
 	for _, test := range []struct{ named, from, want string }{
 		{"fe80::1%z 192.0.2.1 192.0.2.2", "fe80::1%z", "192.0.2.1 192.0.2.2 fe80::1%z"},
 		{"192.0.2.1", "192.0.2.1", ""},
@@ -138,7 +138,7 @@ func TestAddressesComeInAnOrder(t *testing.T) {
 // brings no better one.
 func TestLinkLocalAddressesAloneWait(t *testing.T) {
 	var got []string
-	b := &browser{kind: "_cairn._tcp", known: map[string]*sighting{}, found: func(s Service) { got = append(got, s.Instance+" "+texts(s.Addresses)) }}
+	b := &browser{kind: "_cairn._tcp", known: map[string]*foundService{}, found: func(s Service) { got = append(got, s.Instance+" "+texts(s.Addresses)) }}
 	say := func(want string, do func()) {
 		t.Helper()
 		if do(); strings.Join(got, ", ") != want {

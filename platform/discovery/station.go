@@ -98,7 +98,7 @@ func (s *station) send(to *net.UDPAddr, messages ...*dns.Msg) {
 	}
 }
 
-// sendTimeout bounds a send to a full socket buffer, as on a stalled interface.
+// sendTimeout limits how long a send blocks on a full socket buffer, as on a stalled interface.
 const sendTimeout = 100 * time.Millisecond
 
 // isResponse reads the QR bit of a packet, which is cheaper than parsing it.

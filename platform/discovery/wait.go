@@ -15,57 +15,60 @@ import (
 )
 
 const (
-	// tryPause is the pause between two looks whether the network is there, lookTime the time of
-	// one.
-	tryPause = 250 * time.Millisecond
-	lookTime = 2 * time.Second
-	// remindTime is how often somebody who looks at the log is told again what is waited for.
+	// tryPause is the delay between two checks of whether the network is ready. checkTimeout is the
+	// timeout of one check.
+	tryPause     = 250 * time.Millisecond
+	checkTimeout = 2 * time.Second
+	// remindTime is how often Network.Waiting is called again while the wait continues.
 	remindTime = time.Minute
 )
 
-// ErrNotYet: there is nowhere to listen, because no interface has the address yet, or nobody knows
-// the name. It passes by itself.
-var ErrNotYet = errors.New("the network is not there yet")
+// ErrNotYet means that an address cannot be listened on yet, because no interface has it or its
+// name does not resolve. The condition is normally temporary.
+var ErrNotYet = errors.New("the network is not ready yet")
 
-// told is what somebody was told last about one thing that is waited for.
-type told struct {
+// waitStatus is the last status reported to Network.Waiting for one wait.
+type waitStatus struct {
 	what string
 	at   time.Time
 }
 
-// tell says what is missing for one thing, where that is news; "" is nothing.
-func (n *Network) tell(thing, missing string) {
+// reportWait passes what thing is waiting for to Network.Waiting, if it has changed or a reminder
+// is due. An empty missing means that the wait is over.
+func (n *Network) reportWait(thing, missing string) {
 	n.mu.Lock()
-	was := n.told[thing]
-	news := missing != was.what || missing != "" && time.Since(was.at) >= remindTime
-	if n.told == nil {
-		n.told = map[string]told{}
+	was := n.waitStatus[thing]
+	changed := missing != was.what || missing != "" && time.Since(was.at) >= remindTime
+	if n.waitStatus == nil {
+		n.waitStatus = map[string]waitStatus{}
 	}
 	switch {
 	case missing == "":
-		delete(n.told, thing)
-	case news:
-		n.told[thing] = told{missing, time.Now()}
+		delete(n.waitStatus, thing)
+	case changed:
+		n.waitStatus[thing] = waitStatus{missing, time.Now()}
 	}
 	n.mu.Unlock()
-	if news && n.Waiting != nil {
+	if changed && n.Waiting != nil {
 		n.Waiting(missing)
 	}
 }
 
-// Await tries until nothing is missing for a thing. After a power cut a machine is faster than the
-// router that gives it its address and knows the others' names, so that what is missing comes by
-// itself. An error of try ends it, and so does ctx. What is missing is to be worded alike as long
-// as it is the same.
+// Await calls try until it reports nothing missing, try returns an error, or ctx is done. thing
+// identifies the wait. try must describe the same condition with the same text each time, because
+// every change is reported.
+//
+// Waiting is needed after a power failure: the machine boots faster than the router that provides
+// its DHCP lease and DNS.
 func (n *Network) Await(ctx context.Context, thing string, try func(ctx context.Context) (missing string, err error)) error {
 	for {
-		look, cancel := context.WithTimeout(ctx, lookTime)
-		missing, err := try(look)
+		attempt, cancel := context.WithTimeout(ctx, checkTimeout)
+		missing, err := try(attempt)
 		cancel()
 		if err != nil {
 			return err
 		}
-		n.tell(thing, missing)
+		n.reportWait(thing, missing)
 		if missing == "" {
 			return nil
 		}
@@ -79,35 +82,35 @@ func (n *Network) Await(ctx context.Context, thing string, try func(ctx context.
 	}
 }
 
-// Listen is net.Listen's, and waits for the host of the address: that its name is known, and that
-// an interface has it. What does not pass by itself, such as a port in use, is an error at once.
+// Listen is like net.Listen, but waits until the host in address resolves and an interface has that
+// address. Other errors, such as a port in use, are returned immediately.
 func (n *Network) Listen(ctx context.Context, network, address string) (l net.Listener, err error) {
-	return l, n.Await(ctx, address, func(look context.Context) (missing string, err error) {
-		l, missing, err = n.listen(look, network, address)
+	return l, n.Await(ctx, address, func(attempt context.Context) (missing string, err error) {
+		l, missing, err = n.listen(attempt, network, address)
 		return missing, err
 	})
 }
 
-// ListenNow is Listen for who may want to listen elsewhere meanwhile: it does not wait, and returns
-// ErrNotYet.
+// ListenNow is like Listen, but returns ErrNotYet instead of waiting. It is for callers that can
+// listen on another address in the meantime.
 func (n *Network) ListenNow(ctx context.Context, network, address string) (net.Listener, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	look, cancel := context.WithTimeout(ctx, lookTime)
+	attempt, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	l, missing, err := n.listen(look, network, address)
+	l, missing, err := n.listen(attempt, network, address)
 	if err != nil {
 		return nil, err
 	}
-	n.tell(address, missing)
+	n.reportWait(address, missing)
 	if missing != "" {
 		return nil, fmt.Errorf("%w: waiting for %s", ErrNotYet, missing)
 	}
 	return l, nil
 }
 
-// listen tries once.
+// listen makes one attempt to listen. missing says what to wait for before the next attempt.
 func (n *Network) listen(ctx context.Context, network, address string) (l net.Listener, missing string, err error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || host == "" {
@@ -119,20 +122,21 @@ func (n *Network) listen(ctx context.Context, network, address string) (l net.Li
 		if _, err := net.LookupPort(network, port); err != nil {
 			return nil, "", err
 		}
-		return nil, fmt.Sprintf("somebody to know the address of %s, to listen there", host), nil // why not is worded anew at each look
+		// The error is left out because its text differs on each attempt.
+		return nil, fmt.Sprintf("the name %s to resolve, in order to listen on it", host), nil
 	}
-	slices.SortStableFunc(addresses, func(a, b netip.Addr) int { return reach(a) - reach(b) })
+	slices.SortStableFunc(addresses, func(a, b netip.Addr) int { return addressRank(a) - addressRank(b) })
 	for _, a := range addresses {
 		l, err = net.Listen(network, net.JoinHostPort(a.String(), port))
-		if err == nil || !passes(a, err) {
+		if err == nil || !isAddressMissing(a, err) {
 			return l, "", err
 		}
 	}
-	return nil, fmt.Sprintf("an interface to have %s, to listen there; this machine has %s", described(host, addresses), join(OwnAddresses())), nil
+	return nil, fmt.Sprintf("an interface to have the listen address %s; this machine has %s", described(host, addresses), join(OwnAddresses())), nil
 }
 
-// passes tells whether an address cannot be listened on because no interface has it yet.
-func passes(a netip.Addr, err error) bool {
+// isAddressMissing reports whether listening on a failed because no interface has the address yet.
+func isAddressMissing(a netip.Addr, err error) bool {
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return true
 	}
@@ -161,11 +165,11 @@ func join(addresses []netip.Addr) string {
 	return strings.Join(texts, ", ")
 }
 
-// OwnNetworks are this machine's addresses that others can reach, each with its network, in an
-// order that changes only when they do.
+// OwnNetworks returns this machine's externally reachable addresses with their prefix lengths, in a
+// stable order.
 func OwnNetworks() []netip.Prefix {
 	var own []netip.Prefix
-	interfaces, _ := net.Interfaces() // one that cannot be read has none
+	interfaces, _ := net.Interfaces() // on error, assume there are no interfaces
 	for _, i := range interfaces {
 		near, _ := networks(i)
 		own = append(own, slices.DeleteFunc(near, func(p netip.Prefix) bool {
@@ -173,12 +177,12 @@ func OwnNetworks() []netip.Prefix {
 		})...)
 	}
 	slices.SortFunc(own, func(a, b netip.Prefix) int {
-		return cmp.Or(reach(a.Addr())-reach(b.Addr()), a.Addr().Compare(b.Addr()))
+		return cmp.Or(addressRank(a.Addr())-addressRank(b.Addr()), a.Addr().Compare(b.Addr()))
 	})
 	return own
 }
 
-// OwnNames are this machine's host names and addresses, as other machines may know them.
+// OwnNames returns the host names and addresses by which other machines may know this machine.
 func OwnNames() []string {
 	names := []string{"localhost"}
 	if name, err := os.Hostname(); err == nil {
@@ -191,10 +195,10 @@ func OwnNames() []string {
 	return names
 }
 
-// OwnAddresses are the addresses that this machine has now, those first that others can reach.
+// OwnAddresses returns this machine's current addresses, with the most widely reachable first.
 func OwnAddresses() []netip.Addr {
 	var own []netip.Addr
-	interfaces, _ := net.Interfaces() // one that cannot be read has none
+	interfaces, _ := net.Interfaces() // on error, assume there are no interfaces
 	for _, i := range interfaces {
 		near, _ := networks(i)
 		for _, p := range near {
@@ -212,7 +216,7 @@ func OwnAddresses() []netip.Addr {
 			}
 			return 1
 		}
-		return reach(a) - reach(b)
+		return addressRank(a) - addressRank(b)
 	})
 	return own
 }

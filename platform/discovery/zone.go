@@ -125,21 +125,21 @@ func holds(set []dns.RR, rr dns.RR) bool {
 	return slices.ContainsFunc(set, func(o dns.RR) bool { return dns.IsDuplicate(o, rr) })
 }
 
-// check says what is wrong with a service, apart from its addresses.
+// check validates all fields of a service except its addresses.
 func (s Service) check() error {
 	switch labels, ok := dns.IsDomainName(s.Kind); {
 	case !ok || labels != 2:
-		return fmt.Errorf("a kind of service is such as _cairn._tcp, not %q", s.Kind)
+		return fmt.Errorf("invalid service type %q: expected two labels, as in _cairn._tcp", s.Kind)
 	case s.Instance == "" || len(s.Instance) > 63:
-		return fmt.Errorf("the name of a %s service has 1 to 63 bytes, not %q", s.Kind, s.Instance)
+		return fmt.Errorf("the name of a %s service must be 1 to 63 bytes long, got %q", s.Kind, s.Instance)
 	case s.Port < 1 || s.Port > 65535:
-		return fmt.Errorf("the port of a %s service is from 1 to 65535, not %d", s.Kind, s.Port)
+		return fmt.Errorf("the port of a %s service must be between 1 and 65535, got %d", s.Kind, s.Port)
 	}
 	return nil
 }
 
-// records are the DNS-SD records of a service on a host with the addresses here. The TXT record
-// lists the addresses all. A service without an address has none.
+// records returns the DNS-SD records of a service on host. The address records come from here, and
+// the TXT record lists the addresses in all. It returns nil if here is empty.
 func (s Service) records(host string, here, all []netip.Addr) []dns.RR {
 	if len(here) == 0 {
 		return nil // the library would ask DNS for the host's addresses
@@ -164,21 +164,21 @@ func (s Service) records(host string, here, all []netip.Addr) []dns.RR {
 	return append(m.Records(dns.Question{Name: domain(s.Kind), Qtype: dns.TypePTR}), m.Records(dns.Question{Name: serviceTypes, Qtype: dns.TypePTR})...)
 }
 
-// label is a name of at most 63 bytes as package dns writes it when it has read it.
+// label escapes a DNS label of at most 63 bytes in the same way as package dns does when it parses
+// a packet.
 func label(text string) string {
 	wire := append([]byte{byte(len(text))}, text...)
 	escaped, _, _ := dns.UnpackDomainName(append(wire, 0), 0)
 	return strings.TrimSuffix(escaped, ".")
 }
 
-// entry is one entry of a TXT record as package dns wants it, cut to the 255 bytes that it may
-// have.
+// entry formats a TXT entry, truncated to the maximum of 255 bytes and escaped for package dns.
 func entry(key, value string) string {
 	text := key + "=" + value
 	return strings.ReplaceAll(text[:min(len(text), 255)], `\`, `\\`)
 }
 
-// reachable are this machine's addresses that others could reach.
+// reachable returns up to addressesMax of this machine's non-loopback addresses.
 func reachable() []netip.Addr {
 	own := slices.DeleteFunc(OwnAddresses(), netip.Addr.IsLoopback)
 	return own[:min(len(own), addressesMax)]

@@ -2,9 +2,9 @@ package door
 
 import "net"
 
-// Abort ends a connection with a reset, which goes out at once. An orderly end would wait behind
-// what the other side does not acknowledge, and whoever still hears this one would not learn that
-// it is not heard. TLS is seen through: its own end is a message like any other.
+// Abort closes a connection with a TCP reset, which is sent immediately. A normal close would queue
+// behind unacknowledged data, so during a one-way network failure the peer would not learn that its
+// packets are being lost. Abort unwraps TLS connections, because close_notify would queue too.
 func Abort(c net.Conn) {
 	for {
 		inner, wrapped := c.(interface{ NetConn() net.Conn })
@@ -14,7 +14,7 @@ func Abort(c net.Conn) {
 		c = inner.NetConn()
 	}
 	if t, ok := c.(interface{ SetLinger(seconds int) error }); ok {
-		_ = t.SetLinger(0) // without it the end is only slower
+		_ = t.SetLinger(0) // on failure the close is merely slower
 	}
 	_ = c.Close()
 }

@@ -1,12 +1,13 @@
-// Package door accepts connections. All servers of a node use this one accept loop. A Door:
+// Package door provides the listener and accept loop that all servers of a node use. A Door
+// (listener):
 //
-//   - listens, and moves to another address when the configuration changes;
-//   - limits the number of connections, in all and for each address;
-//   - runs the handshake that says who has connected;
+//   - listens, and rebinds to another address when the configuration changes;
+//   - limits the number of connections, in total and per remote address;
+//   - runs the handshake that authenticates the client;
 //   - starts a goroutine for each connection.
 //
-// A Door owns its listener and the goroutines that accept. The server owns a connection from the
-// call of its serve function until that function returns. A Door knows no protocol.
+// A Door owns its listening socket and its accept goroutines. The server owns a connection from the
+// call of its serve function until that function returns. A Door is independent of any protocol.
 package door
 
 import (
@@ -29,17 +30,18 @@ import (
 type Config struct {
 	// What names the connections in the log, such as "Kafka connection".
 	What string
-	// Address is the host:port to listen on. Port 0 takes any free port. With an empty Address the
-	// door does not listen.
+	// Address is the host:port to listen on. Port 0 selects any free port. If Address is empty, the
+	// Door does not listen.
 	Address string
 	// Listen opens listeners. It may return discovery.ErrNotYet.
 	Listen func(network, address string) (net.Listener, error)
-	// Places limits the connections. Several doors may share one Places.
+	// Places holds the connection limits. Several listeners may share one Places.
 	Places *Places
-	// Open: whoever comes belongs here at once, and is no stranger (Places.StrangersMax).
+	// Open means that the listener requires no authentication. Its connections count as
+	// authenticated from the start, so Places.StrangersMax does not apply to them.
 	Open bool
-	// Handshake runs before a connection is served, and may take HandshakeTimeout. nil means no
-	// handshake.
+	// Handshake, if not nil, runs before a connection is served and must finish within
+	// HandshakeTimeout.
 	Handshake        Handshake
 	HandshakeTimeout time.Duration
 	// Refused is called with the reason when a limit refuses a connection. It may be nil. The
@@ -48,55 +50,55 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Handshake finds out who has connected. The connection that it returns replaces the one that it
-// was given. The certificate is one whose key the other side has proven to have, or nil. The
-// handshake ends when ctx does.
+// Handshake authenticates a new connection. The returned connection replaces c. The returned
+// certificate is the client's, with possession of its private key proven, or nil. The handshake
+// must return when ctx is done.
 type Handshake func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error)
 
-// Guest is a connection that was accepted.
+// Guest is an accepted connection.
 type Guest struct {
 	Conn net.Conn
-	// From is the remote address without its zone. It is invalid if the remote address is no IP
-	// address.
+	// From is the remote IP address without its zone. It is invalid for connections other than TCP.
 	From netip.Addr
 	// Certificate is what the handshake returned.
 	Certificate *x509.Certificate
 
-	// Turn numbers the connections in the order in which they were accepted.
+	// Turn is the connection's sequence number, in order of acceptance.
 	Turn uint64
 
-	places   *Places
-	known    bool          // it takes one of the places; this and the next of Places.mu
-	stranger *list.Element // its place among those who do not; nil: it has none
-	raw      net.Conn
+	places *Places
+	// The connection is authenticated and holds a slot. Places.mu protects this field and the next.
+	known                bool
+	unauthenticatedEntry *list.Element // entry in the list of unauthenticated connections, or nil
+	raw                  net.Conn
 }
 
 // Door is one listener.
 type Door struct {
 	cfg     Config
 	serve   func(*Guest)
-	ctx     context.Context // ends handshakes and waits
+	ctx     context.Context // cancels handshakes and retry delays
 	stop    context.CancelFunc
 	began   time.Time
 	refused observe.Seldom
 
-	accepting sync.WaitGroup // accept loops, and what moves the door
-	guests    sync.WaitGroup
+	accepting sync.WaitGroup // the accept loops and the rebind goroutine
+	serving   sync.WaitGroup
 
-	opening  sync.Mutex // held while an address is tried; before mu
+	opening  sync.Mutex // held while binding an address; acquired before mu
 	mu       sync.Mutex // protects what follows; nothing is called while it is held
 	listener net.Listener
-	at, want string // the address that it listens at, and the one that it is to listen at
+	at, want string // the current and the desired listen address
 	started  bool
 	moving   bool
 	closed   bool
 }
 
-// ErrClosed is returned by a door that was closed.
-var ErrClosed = errors.New("the door is closed")
+// ErrClosed is returned by a Door that has been closed.
+var ErrClosed = errors.New("the listener is closed")
 
-// New makes a door that does not listen yet. It calls serve on a new goroutine for each connection,
-// and closes the connection when serve returns.
+// New returns a Door that is not listening yet. The Door calls serve on a new goroutine for each
+// connection, and closes the connection when serve returns.
 func New(cfg Config, serve func(*Guest)) *Door {
 	if cfg.Places == nil {
 		cfg.Places = &Places{}
@@ -106,7 +108,7 @@ func New(cfg Config, serve func(*Guest)) *Door {
 	return d
 }
 
-// Start begins to accept connections, at the current address and at each later one.
+// Start begins accepting connections, on the current address and on any later address.
 func (d *Door) Start() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -117,7 +119,7 @@ func (d *Door) Start() {
 	d.follow()
 }
 
-// Address returns the address that the door listens on, or nil while it does not listen.
+// Address returns the listen address, or nil if the Door is not listening.
 func (d *Door) Address() net.Addr {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -127,8 +129,8 @@ func (d *Door) Address() net.Addr {
 	return d.listener.Addr()
 }
 
-// Close stops listening and ends the handshakes under way. Connections that are being served go on;
-// Wait waits for them.
+// Close stops listening and cancels the handshakes in progress. Connections that are already being
+// served stay open; Wait waits for them.
 func (d *Door) Close() error {
 	d.mu.Lock()
 	l := d.listener
@@ -144,15 +146,14 @@ func (d *Door) Close() error {
 }
 
 // Wait returns when the last connection has been served. Call Close first.
-func (d *Door) Wait() { d.guests.Wait() }
+func (d *Door) Wait() { d.serving.Wait() }
 
-// acceptFrom accepts what comes in at a listener until that is closed. mu is held.
+// acceptFrom starts an accept loop that runs until l is closed. mu must be held.
 func (d *Door) acceptFrom(l net.Listener) {
 	d.accepting.Go(func() { d.accept(l) })
 }
 
-// The pause after an accept that failed, mostly for want of descriptors, so that the loop does not
-// spin.
+// Backoff after a failed accept, which usually means that the process is out of file descriptors.
 const (
 	pauseMin = 5 * time.Millisecond
 	pauseMax = time.Second
@@ -180,39 +181,40 @@ func (d *Door) accept(l net.Listener) {
 	}
 }
 
-// Admit serves a connection that did not come from this door's listener. If a limit is reached, it
+// Admit serves a connection, which need not come from this Door's socket. If a limit is reached, it
 // closes the connection.
 func (d *Door) Admit(c net.Conn) {
 	g := &Guest{Conn: c, raw: c, From: addressOf(c), places: d.cfg.Places}
 	if reason, most := g.places.enter(g, d.cfg.Open); reason != "" {
-		_ = c.Close() // nothing was said on it
+		_ = c.Close() // nothing was written
 		if d.cfg.Refused != nil {
 			d.cfg.Refused(reason)
 		}
-		d.say(g, string(reason), fmt.Errorf("%d %s are the most", most, reason))
+		d.logRefusal(g, string(reason), fmt.Errorf("the limit is %d %s", most, reason))
 		return
 	}
-	d.guests.Go(func() {
+	d.serving.Go(func() {
 		defer g.places.leave(g)
-		defer func() { _ = g.Conn.Close() }() // whoever served it has said all by then
-		err := d.greet(g)
+		defer func() { _ = g.Conn.Close() }() // the server has finished writing
+		err := d.handshake(g)
 		if err == nil {
 			d.serve(g)
 		}
-		if g.places.turnedOut(g) {
-			err = fmt.Errorf("more than %d have not shown who they are: the first of them has to go", g.places.StrangersMax)
+		if g.places.wasEvicted(g) {
+			err = fmt.Errorf("more than %d connections are unauthenticated, so the oldest was closed", g.places.StrangersMax)
 		}
 		if err != nil {
-			d.say(g, kindOf(err), err)
+			d.logRefusal(g, kindOf(err), err)
 		}
 	})
 }
 
-// variable begins what differs each time in the text of an error: addresses, times, and what the
-// client has chosen.
+// variable matches the start of the variable part of an error message: an address, a time, or a
+// value chosen by the client.
 var variable = regexp.MustCompile(`["(\[]|\b[0-9]`)
 
-// kindOf is the same for errors with the same reason, so that the log tells each reason at once.
+// kindOf returns the constant prefix of an error message. It is the key for rate-limited logging,
+// so the first occurrence of each kind of error is logged immediately.
 func kindOf(err error) string {
 	text := err.Error()
 	if i := variable.FindStringIndex(text); i != nil {
@@ -221,7 +223,7 @@ func kindOf(err error) string {
 	return text
 }
 
-func (d *Door) greet(g *Guest) error {
+func (d *Door) handshake(g *Guest) error {
 	if d.cfg.Handshake == nil {
 		return nil
 	}
@@ -235,8 +237,8 @@ func (d *Door) greet(g *Guest) error {
 	return nil
 }
 
-// say logs why a connection is not served: at once, and then seldom.
-func (d *Door) say(g *Guest, kind string, err error) {
+// logRefusal logs why a connection was refused. Repeats of the same kind are rate-limited.
+func (d *Door) logRefusal(g *Guest, kind string, err error) {
 	if times, due := d.refused.Due(kind, time.Since(d.began)); due {
 		d.cfg.Log.Warn(d.cfg.What+" refused", "remote", g.raw.RemoteAddr().String(), "reason", err, "times", times)
 	}

@@ -137,15 +137,15 @@ func TestStrangersTakeNoPlaceOfMembers(t *testing.T) {
 	if _, err := io.ReadFull(member, make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
-	var strangers []net.Conn
+	var unauthenticated []net.Conn
 	for range 5 {
 		c := dial(t, d)
 		if !served(t, c) {
 			t.Fatal("a new stranger is not heard")
 		}
-		strangers = append(strangers, c)
+		unauthenticated = append(unauthenticated, c)
 	}
-	for i, c := range strangers {
+	for i, c := range unauthenticated {
 		if got, want := served(t, c), i >= 3; got != want {
 			t.Errorf("stranger %d of 5 is served: %v", i+1, got)
 		}
@@ -153,7 +153,7 @@ func TestStrangersTakeNoPlaceOfMembers(t *testing.T) {
 	if !served(t, member) {
 		t.Error("strangers took a member's place")
 	}
-	last := strangers[4]
+	last := unauthenticated[4]
 	if _, err := last.Write([]byte{'m'}); err != nil || <-known {
 		t.Error("more members than places", err)
 	}
@@ -390,7 +390,7 @@ func TestTheLogTellsEachReason(t *testing.T) {
 	reasons <- io.EOF
 	reasons <- io.EOF
 	d.Wait()
-	if text := log.String(); !strings.Contains(text, "more than 1 have not shown who they are") {
+	if text := log.String(); !strings.Contains(text, "more than 1 connections are unauthenticated") {
 		t.Error(text)
 	}
 }

@@ -7,18 +7,18 @@ import (
 	"cairn/platform/discovery"
 )
 
-// The pause before an address is tried again that could not be listened on. It grows while no
-// interface has the address.
+// Delay before retrying a failed listen. It backs off while no interface has the address.
 const (
 	retryMin = 100 * time.Millisecond
 	retryMax = 2 * time.Second
 )
 
-// Open listens where the door is to be, unless it does already. Nothing is accepted before Start.
+// Open listens on the desired address, unless the Door already does. No connection is accepted
+// before Start.
 //
-// Where the address is in use, the door gives up the one before all the same: whoever has the new
-// one may wait for it, and two servers of one machine can change places. While no interface has the
-// new one (discovery.ErrNotYet), the door stays where it is.
+// If the new address is in use, the Door still releases its old address. The holder of the new
+// address may be waiting for the old address, so this lets two servers on one machine swap ports.
+// While no interface has the new address (discovery.ErrNotYet), the Door keeps its old address.
 func (d *Door) Open() error {
 	d.opening.Lock()
 	defer d.opening.Unlock()
@@ -41,7 +41,7 @@ func (d *Door) Open() error {
 		return ErrClosed
 	}
 	if d.listener != nil {
-		_ = d.listener.Close() // what waits to be accepted comes again
+		_ = d.listener.Close() // clients in the accept backlog will reconnect
 	}
 	if err != nil {
 		d.listener, d.at = nil, ""
@@ -54,8 +54,8 @@ func (d *Door) Open() error {
 	return nil
 }
 
-// MoveTo has the door listen at another address, soon. What came in at the old one goes on. Before
-// Start it only notes the address. It never blocks.
+// MoveTo rebinds the Door to another address in the background. Established connections stay open.
+// Before Start it only records the address. It never blocks.
 func (d *Door) MoveTo(address string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -63,7 +63,8 @@ func (d *Door) MoveTo(address string) {
 	d.follow()
 }
 
-// follow has a goroutine try until the door is where it is to be. mu is held.
+// follow starts a goroutine that retries until the Door listens on the desired address. mu must be
+// held.
 func (d *Door) follow() {
 	if !d.started || d.moving || d.closed || d.want == d.at {
 		return
@@ -73,19 +74,19 @@ func (d *Door) follow() {
 }
 
 func (d *Door) move() {
-	pause, said := retryMin, ""
+	pause, lastLogged := retryMin, ""
 	for !d.arrived() {
 		err := d.Open()
 		if errors.Is(err, ErrClosed) {
 			return
 		}
 		if err == nil {
-			d.cfg.Log.Warn("listens at another address, as the configuration says", "for", d.cfg.What, "address", d.Address())
+			d.cfg.Log.Warn("listener moved to the newly configured address", "for", d.cfg.What, "address", d.Address())
 			continue
 		}
-		if text := err.Error(); text != said {
-			said = text
-			d.cfg.Log.Warn("the configuration names an address that cannot be listened on; trying again",
+		if text := err.Error(); text != lastLogged {
+			lastLogged = text
+			d.cfg.Log.Warn("cannot listen on the configured address; retrying",
 				"for", d.cfg.What, "error", err)
 		}
 		if pause = min(2*pause, retryMax); !errors.Is(err, discovery.ErrNotYet) {
@@ -99,7 +100,8 @@ func (d *Door) move() {
 	}
 }
 
-// arrived tells whether the door is where it is to be, and lets another move begin if it is.
+// arrived reports whether the Door listens on the desired address. If so, it ends the current move
+// so that another can start.
 func (d *Door) arrived() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

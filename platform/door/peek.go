@@ -2,19 +2,20 @@ package door
 
 import "net"
 
-// TLSFirst is the first byte of whoever speaks TLS (RFC 8446, 5.1).
+// TLSFirst is the first byte that a TLS client sends (RFC 8446, section 5.1).
 const TLSFirst = 0x16
 
-// peeked is a connection whose first byte was looked at.
+// peeked is a connection whose first byte has been read and pushed back.
 type peeked struct {
 	net.Conn
 	first []byte
 }
 
-// Unread gives back a first byte that was read of a connection.
+// Unread returns a connection that yields first, a byte already read from c, and then the rest of
+// c.
 func Unread(c net.Conn, first byte) net.Conn { return &peeked{Conn: c, first: []byte{first}} }
 
-// NetConn is for whoever ends the connection with a reset.
+// NetConn returns the underlying connection, so that Abort can reset it.
 func (p *peeked) NetConn() net.Conn { return p.Conn }
 
 // Read implements io.Reader.
@@ -27,7 +28,7 @@ func (p *peeked) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// CloseWrite is the connection's own, where it has one.
+// CloseWrite half-closes the underlying connection, if it supports that.
 func (p *peeked) CloseWrite() error {
 	if half, ok := p.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()

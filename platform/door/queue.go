@@ -5,16 +5,15 @@ import (
 	"sync"
 )
 
-// Queue hands connections to a server that accepts for itself, such as net/http's. It is a
-// net.Listener.
+// Queue adapts a Door to net.Listener, for servers such as net/http that run their own accept loop.
 type Queue struct {
 	door *Door
-	next chan *handed
+	next chan *queuedConn
 }
 
-// NewQueue opens a door and starts it.
+// NewQueue opens and starts a Door, and returns its Queue.
 func NewQueue(cfg Config) (*Queue, error) {
-	q := &Queue{next: make(chan *handed)}
+	q := &Queue{next: make(chan *queuedConn)}
 	q.door = New(cfg, q.hand)
 	if err := q.door.Open(); err != nil {
 		return nil, err
@@ -23,9 +22,10 @@ func NewQueue(cfg Config) (*Queue, error) {
 	return q, nil
 }
 
-// hand waits until the server has closed the connection, which keeps its place until then.
+// hand passes a connection to Accept. It then blocks until the server closes the connection, so
+// that the connection keeps its slot.
 func (q *Queue) hand(g *Guest) {
-	h := &handed{Conn: g.Conn, guest: g, ended: make(chan struct{})}
+	h := &queuedConn{Conn: g.Conn, guest: g, ended: make(chan struct{})}
 	select {
 	case q.next <- h:
 		<-h.ended
@@ -49,7 +49,7 @@ func (q *Queue) Addr() net.Addr { return q.door.Address() }
 // Close implements net.Listener.
 func (q *Queue) Close() error { return q.door.Close() }
 
-type handed struct {
+type queuedConn struct {
 	net.Conn
 	guest *Guest
 	ended chan struct{}
@@ -57,10 +57,10 @@ type handed struct {
 }
 
 // Close implements net.Conn.
-func (h *handed) Close() error {
+func (h *queuedConn) Close() error {
 	h.once.Do(func() { close(h.ended) })
 	return h.Conn.Close()
 }
 
-// Known is Guest.Known, for servers that find out later who has connected.
-func (h *handed) Known() bool { return h.guest.Known() }
+// Known calls Guest.Known. It is for servers that authenticate a client after Accept.
+func (h *queuedConn) Known() bool { return h.guest.Known() }

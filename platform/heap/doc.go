@@ -1,8 +1,9 @@
-// Package heap keeps the garbage of this process within a bound. By default Go lets the heap grow
-// to twice the live data before it collects again. For a large tree that would be hundreds of
+// Package heap bounds the garbage in this process's heap. By default Go lets the heap grow to twice
+// the live data before it collects again. For a large znode tree that would be hundreds of
 // megabytes of garbage, although most of the tree never changes.
 //
 // The package sets GOGC after each collection, on the runtime's finalizer goroutine. When the
-// process has been idle for half a minute, a timer's goroutine gives back to the system what is unused
-// of the heap, and the pages of the program itself. The package knows nothing of what is in the heap.
+// process has been idle for 30 seconds, a timer goroutine returns the unused heap and the
+// executable's pages to the operating system. The package does not depend on what the heap
+// contains.
 package heap

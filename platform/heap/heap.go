@@ -8,46 +8,46 @@ import (
 	"time"
 )
 
-// The percentages between which GOGC is kept. Below percentMin a heap of small objects would be
-// marked too often: what a collection costs depends on all that is alive. percentMax is the
-// runtime's own default, passed only as far as garbageMin allows. While a heap is built the least
-// is percentBuilding: that is done once, and the garbage comes on top of what is read to build it.
+// Bounds of GOGC. The cost of a collection grows with the live heap, so below percentMin a heap of
+// small objects would be marked too often. percentMax is the runtime's default, and is exceeded
+// only to allow garbageMin. During startup the lower bound is percentBuilding: loading happens only
+// once, and its garbage adds to the memory used for the data being read.
 const (
 	percentMin      = 20
 	percentBuilding = 10
 	percentMax      = 100
 )
 
-// garbageMin is how much garbage may gather however little is alive, in bytes, within the Keeper's
-// bound: the 4 MiB that are alive in a server of small requests would be collected ten times a
-// second under load, which is a tenth of its processor time.
+// garbageMin is the number of bytes of garbage allowed even for a tiny live heap, within the
+// Keeper's bound. Without it, a server with 4 MiB of live data would collect ten times a second
+// under load, which costs a tenth of its CPU time.
 const garbageMin = 16 << 20
 
-// liveMetric is what the last collection has found alive, in bytes.
+// liveMetric is the size of the live heap after the last collection, in bytes.
 const liveMetric = "/gc/heap/live:bytes"
 
-// Keeper sets the pace until it is stopped.
+// Keeper adjusts GOGC after each garbage collection until it is stopped.
 type Keeper struct {
 	garbageMax uint64
-	percent    int // that was set last; of the finalizer goroutine, and of Keep before it
+	percent    int // The current GOGC. Owned by Keep, and then by the finalizer goroutine.
 	stopped    atomic.Bool
 	built      atomic.Bool
 	tight      atomic.Bool
-	rest       *time.Timer // runs restAfter from the last collection on
+	rest       *time.Timer // fires restAfter after the last collection
 	restAfter  time.Duration
-	settled    atomic.Bool // the next collection found is one of the rest's own, after which there is none
+	settled    atomic.Bool // The next collection was forced by atRest, and must not restart the idle timer.
 }
 
-// restAfter is how long there is no collection in a process at rest: it allocates less than
-// garbageMin in that time.
+// restAfter is the time without a collection after which the process counts as idle. An idle
+// process allocates less than garbageMin in that time.
 const restAfter = 30 * time.Second
 
-// Keep sets the pace from the next collection on so that at most about garbageMax bytes of garbage
-// gather, or a fifth of what is alive where that is more; half of both until Built. Of a small heap
-// a few megabytes may gather. There must be one Keeper at a time: GOGC is the process's.
+// Keep adjusts GOGC so that garbage stays below about garbageMax bytes or a fifth of the live heap,
+// whichever is greater. Both bounds are halved until Built is called. A small heap may accumulate a
+// few megabytes of garbage. Because GOGC is process-wide, only one Keeper may run at a time.
 //
-// A process at rest, for half a minute, gives back its garbage and what is mapped of its program, once
-// until it collects again.
+// After 30 seconds without a collection, the Keeper returns unused heap and the mapped pages of the
+// executable to the operating system. It does so once per idle period.
 func Keep(garbageMax uint64) *Keeper { return keep(garbageMax, restAfter) }
 
 func keep(garbageMax uint64, restAfter time.Duration) *Keeper {
@@ -57,7 +57,7 @@ func keep(garbageMax uint64, restAfter time.Duration) *Keeper {
 	return k
 }
 
-// atRest is run when there was no collection for restAfter.
+// atRest releases memory after restAfter has passed without a collection.
 func (k *Keeper) atRest() {
 	if k.stopped.Load() {
 		return
@@ -66,42 +66,43 @@ func (k *Keeper) atRest() {
 	if !Settle() {
 		k.settled.Store(false)
 	}
-	_ = releaseProgram() // else it keeps them
+	_ = releaseProgram() // on failure the pages just stay mapped
 }
 
-// Built says that the heap has been built, and what is added from now on is little beside it. A nil
-// Keeper keeps no pace.
+// Built tells the Keeper that startup has finished loading, so the live heap will grow only slowly
+// from now on. It does nothing on a nil Keeper.
 func (k *Keeper) Built() {
 	if k != nil {
 		k.built.Store(true)
 	}
 }
 
-// tightPart is the part of the garbage that may gather while memory is short.
+// tightPart divides the garbage allowance under memory pressure.
 const tightPart = 4
 
-// Tight says whether memory is short: then a quarter of the garbage may gather, and what is unused is
-// given back each time that this is said. A nil Keeper keeps no pace.
+// Tight sets whether the machine is under memory pressure. Under pressure only a quarter of the
+// usual garbage is allowed, and each call returns unused memory to the operating system. Tight does
+// nothing on a nil Keeper.
 func (k *Keeper) Tight(is bool) {
 	if k == nil {
 		return
 	}
 	k.tight.Store(is)
 	if is {
-		Settle() // or else the next collection has the pace follow
+		Settle() // if this does not collect, GOGC changes after the next collection
 	}
 }
 
-// Stop leaves the pace as it is.
+// Stop stops the Keeper and leaves GOGC at its current value.
 func (k *Keeper) Stop() {
 	k.stopped.Store(true)
 	k.rest.Stop()
 }
 
-// sentinel is garbage from the start: that it is found says that a collection has taken place.
+// sentinel is an unreachable object whose finalizer signals that a collection has run.
 type sentinel struct{ keeper *Keeper }
 
-// collected adapts the pace to what is alive, and waits for the next collection.
+// collected adjusts GOGC to the live heap, and arranges to be called after the next collection.
 func (k *Keeper) collected() {
 	if k.stopped.Load() {
 		return
@@ -124,8 +125,8 @@ func (k *Keeper) collected() {
 	runtime.SetFinalizer(&sentinel{k}, func(s *sentinel) { s.keeper.collected() })
 }
 
-// percentFor is GOGC for a heap of which so many bytes are alive. Of a small one, as much garbage may
-// gather as small says.
+// percentFor returns GOGC for a heap with live bytes of live data. A small heap may accumulate up
+// to small bytes of garbage.
 func percentFor(live, garbageMax, small uint64, least int) int {
 	if live == 0 {
 		return percentMax
@@ -138,18 +139,18 @@ func live() uint64 {
 	sample := []metrics.Sample{{Name: liveMetric}}
 	metrics.Read(sample)
 	if sample[0].Value.Kind() != metrics.KindUint64 {
-		return 0 // a runtime that does not say it keeps its own pace
+		return 0 // the runtime lacks the metric, so the default GOGC applies
 	}
 	return sample[0].Value.Uint64()
 }
 
-// settleMin is how much unused memory is worth a collection, in bytes.
+// settleMin is the minimum number of unused bytes for which Settle forces a collection.
 const settleMin = 4 << 20
 
-// Settle collects once and gives the system back what is unused then, if it is much, and says
-// whether it was: a start builds large things from pieces that are garbage when it is done, and the
-// runtime would keep their place for long. A quarter of what is alive is not much: a collection
-// costs by that.
+// Settle forces a collection and returns unused memory to the operating system, if enough memory is
+// unused. It reports whether it did. Startup leaves much garbage, whose memory the runtime would
+// otherwise keep for a long time. The threshold is at least a quarter of the live heap, because the
+// cost of a collection grows with the live heap.
 func Settle() bool {
 	live := live()
 	if inUse() <= live+max(settleMin, live/4) {
@@ -159,7 +160,7 @@ func Settle() bool {
 	return true
 }
 
-// inUse is the memory that the heap holds of the system, used or not, in bytes.
+// inUse returns the bytes that the heap has obtained from the operating system, used or not.
 func inUse() uint64 {
 	samples := []metrics.Sample{
 		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/unused:bytes"}, {Name: "/memory/classes/heap/free:bytes"},

@@ -8,12 +8,13 @@ import (
 	"syscall"
 )
 
-// releaseProgram gives back the pages of the program's own file. The kernel maps those around each one
-// that is used, so that after a start nearly all of a program counts as its memory, and is kept before
-// other files. What is used again is mapped again, as a rule from the page cache.
+// releaseProgram unmaps the resident pages of the executable. The kernel also maps the pages around
+// each page fault, so after startup nearly the whole executable counts towards the process's RSS
+// and is cached in preference to other files. Pages that are needed again are faulted back in,
+// usually from the page cache.
 //
-// MADV_DONTNEED would undo changes, such as relocations. So a range in which a page was ever changed
-// keeps all of them: smaps counts those as Anonymous, or as Swap (proc_pid_smaps(5)).
+// MADV_DONTNEED would discard modifications such as relocations. A mapping with any modified page
+// is therefore skipped; smaps reports such pages as Anonymous or Swap (proc_pid_smaps(5)).
 func releaseProgram() error {
 	program, err := os.Readlink("/proc/self/exe")
 	if err != nil {
@@ -21,22 +22,23 @@ func releaseProgram() error {
 	}
 	f, err := os.Open("/proc/self/smaps")
 	if err != nil {
-		return err // a kernel without it keeps the pages
+		return err // without smaps the pages stay mapped
 	}
 	defer f.Close() //nolint:errcheck // it was only read
 	var start, end uintptr
-	ours := false // and not to be kept
+	ours := false // the current mapping is part of the executable and can be released
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		line := lines.Text()
 		name, value, _ := strings.Cut(line, ":")
 		switch {
-		case strings.HasSuffix(line, " "+program): // as 00400000-00df7000 r-xp 00000000 fe:00 1234 /usr/bin/cairn
+		// For example: 00400000-00df7000 r-xp 00000000 fe:00 1234 /usr/bin/cairn
+		case strings.HasSuffix(line, " "+program):
 			var mode string
 			_, err := fmt.Sscanf(line, "%x-%x %s", &start, &end, &mode)
 			ours = err == nil && !strings.Contains(mode, "w")
 		case name == "Anonymous" || name == "Swap":
 			ours = ours && strings.TrimSpace(value) == "0 kB"
-		case name == "VmFlags" && ours: // the last line of a range
+		case name == "VmFlags" && ours: // the last line of a mapping
 			if _, _, e := syscall.Syscall(syscall.SYS_MADVISE, start, end-start, syscall.MADV_DONTNEED); e != 0 {
 				return fmt.Errorf("madvise %x-%x: %w", start, end, e)
 			}

@@ -7,34 +7,34 @@ import (
 	"strings"
 )
 
-// Kind is what a disk is made of, as far as the kernel can tell.
+// Kind is the storage technology of a disk, as far as the kernel can tell.
 type Kind string
 
 const (
 	SD       Kind = "SD card"
 	EMMC     Kind = "eMMC"
-	SSD      Kind = "SSD" // behind SATA, SAS or USB
+	SSD      Kind = "SSD" // attached by SATA, SAS or USB
 	NVMe     Kind = "NVMe"
 	Rotating Kind = "rotating disk"
-	Virtual  Kind = "virtual disk" // what is behind it is the hypervisor's business
-	// Unknown is most of all a disk behind USB. The kernel does not ask such adapters whether the disk
-	// rotates, and says then that it does.
+	Virtual  Kind = "virtual disk" // the physical storage is not visible
+	// Unknown is usually a USB disk. The kernel does not query USB adapters for the rotation rate,
+	// and reports such disks as rotating.
 	Unknown Kind = "disk of unknown kind"
 )
 
-// Flash tells whether the disk is made of memory that wears out, and is known to be.
+// Flash reports whether the disk is known to be flash memory, which wears out.
 func (k Kind) Flash() bool { return k == SD || k == EMMC || k == SSD || k == NVMe }
 
-// Disk is a whole disk. Partitions, loops and what is put together from disks are none.
+// Disk is a whole disk. Partitions, loop devices, RAID and LVM volumes are excluded.
 type Disk struct {
-	Name   string `json:"name"` // as sda or mmcblk0
+	Name   string `json:"name"` // such as sda or mmcblk0
 	Kind   Kind   `json:"kind"`
 	Bytes  uint64 `json:"bytes"`
 	Model  string `json:"model,omitempty"`
 	Serial string `json:"serial,omitempty"`
 	USB    bool   `json:"usb,omitempty"`
-	// Scheduler orders the requests; Schedulers are those that can be chosen now. Others may be
-	// there as modules.
+	// Scheduler is the active I/O scheduler, and Schedulers are those currently available. More may
+	// exist as kernel modules that are not loaded.
 	Scheduler  string   `json:"scheduler,omitempty"`
 	Schedulers []string `json:"schedulers,omitempty"`
 	ReadAhead  int64    `json:"read_ahead_bytes"`
@@ -44,13 +44,13 @@ type Disk struct {
 	Wear       Wear `json:"wear"`
 }
 
-// Wear is what an eMMC of version 5 or later says of itself.
+// Wear is the health report of an eMMC device of version 5 or later.
 type Wear struct {
-	// UsedPercent is how much of its life is used at most, in steps of 10: 110 means that it is past
-	// the end. 0 is unknown.
+	// UsedPercent is an upper bound of the lifetime used, in steps of 10. 110 means that the rated
+	// lifetime is exceeded, and 0 means unknown.
 	UsedPercent int `json:"used_percent,omitempty"`
-	// Spare says how much of its reserve is used: normal, warning (80 %) or urgent (90 %). It is empty
-	// where unknown.
+	// Spare tells how many reserved blocks are used: normal, warning (80 %) or urgent (90 %). It is
+	// empty if unknown.
 	Spare string `json:"spare,omitempty"`
 }
 
@@ -65,11 +65,13 @@ func (r Root) Disks() []Disk {
 	return disks
 }
 
-// Disk describes the disk of a name in /sys/block. It is false for what is no whole disk.
+// Disk describes the device with the given name in /sys/block. It returns false if the device is
+// not a whole disk.
 func (r Root) Disk(name string) (Disk, bool) {
 	at := path.Join("sys/block", name)
-	bootArea := strings.HasPrefix(name, "mmcblk") && strings.Contains(name[len("mmcblk"):], "b") // mmcblk0boot0, of an eMMC
-	if bootArea || strings.HasPrefix(name, "sr") || strings.HasPrefix(name, "fd") || !r.there(at, "device") && !strings.HasPrefix(name, "vd") {
+	// an eMMC boot partition, such as mmcblk0boot0
+	bootArea := strings.HasPrefix(name, "mmcblk") && strings.Contains(name[len("mmcblk"):], "b")
+	if bootArea || strings.HasPrefix(name, "sr") || strings.HasPrefix(name, "fd") || !r.exists(at, "device") && !strings.HasPrefix(name, "vd") {
 		return Disk{}, false
 	}
 	link, _ := os.Readlink(r.path(at)) // such as ../devices/pci0000:00/0000:00:14.0/usb2/2-1/…/block/sda
@@ -79,7 +81,7 @@ func (r Root) Disk(name string) (Disk, bool) {
 		ReadAhead: r.number(at, "queue/read_ahead_kb") << 10, WriteCache: r.text(at, "queue/write_cache") == "write back",
 		Wear: r.wear(at),
 	}
-	if d.Bytes == 0 { // a reader without a card
+	if d.Bytes == 0 { // an empty SD card reader
 		return Disk{}, false
 	}
 	if d.Model == "" {
@@ -90,7 +92,7 @@ func (r Root) Disk(name string) (Disk, bool) {
 	return d, true
 }
 
-// sectorBytes is the kernel's unit for sizes and counters, whatever the disk's own.
+// sectorBytes is the kernel's unit for sizes and counters, regardless of the disk's sector size.
 const sectorBytes = 512
 
 func (r Root) kind(at string, usb bool) Kind {
@@ -118,14 +120,14 @@ func (r Root) kind(at string, usb bool) Kind {
 	return Unknown
 }
 
-// serial is the disk's own number, from whichever place its driver puts it.
+// serial returns the disk's serial number. Its location in sysfs depends on the driver.
 func (r Root) serial(at string) string {
 	for _, name := range []string{"device/serial", "serial"} {
 		if text := r.label(at, name); text != "" {
 			return text
 		}
 	}
-	const head = 4 // of a page that SCSI calls 80h: kind, page and length
+	const head = 4 // header of SCSI VPD page 80h: device type, page code, length
 	if page, err := os.ReadFile(r.path(at, "device/vpd_pg80")); err == nil && len(page) > head {
 		return strings.Trim(string(page[head:]), "\x00 ")
 	}
@@ -154,14 +156,15 @@ func (r Root) wear(at string) (w Wear) {
 	return w
 }
 
-// Counters are what a disk has done since the start of the machine.
+// Counters are a disk's I/O statistics since boot.
 type Counters struct {
 	ReadBytes, WrittenBytes uint64
 	Reads, Writes           uint64
 	Flushes                 uint64 // 0 before Linux 5.5
 }
 
-// Counters reads those of a disk or partition by its name in /sys/block; false where there is none.
+// Counters reads the statistics of a disk or partition by its kernel name. It returns false if
+// there are none.
 func (r Root) Counters(disk string) (Counters, bool) {
 	f := strings.Fields(r.text("sys/class/block", disk, "stat"))
 	if len(f) == 0 {

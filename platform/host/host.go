@@ -1,9 +1,10 @@
-// Package host says what a machine is. Read gives what a node needs at its start: how much memory the
-// process may use, how many CPUs it has, and its name. Root reads everything else from /proc and
-// /sys: the board, disks and which of them a directory is on, network cards, heat and power.
+// Package host describes the machine's hardware. Read returns what a node needs at startup: the
+// memory available to the process, the number of CPUs, and the host name. Root reads everything
+// else from /proc and /sys: the board, the disks and which disk holds a directory, network
+// interfaces, temperatures and the power supply.
 //
-// It changes nothing except the timer slack of this process (TimerSlack), executes nothing, opens no
-// socket, and starts no goroutine.
+// The package changes nothing except the timer slack of this process (TimerSlack). It runs no
+// programs, opens no sockets and starts no goroutines.
 package host
 
 import (
@@ -22,13 +23,13 @@ type Facts struct {
 	// MemoryBytes is how much memory the process may use: the limit of its cgroup, or else the
 	// memory of the host.
 	MemoryBytes uint64
-	// MemoryFrom says where MemoryBytes comes from.
+	// MemoryFrom is the source of MemoryBytes: "host" or "cgroup".
 	MemoryFrom string
 	CPUs       int
 	Hostname   string
 }
 
-// Read asks the operating system.
+// Read queries the operating system for the host's Facts.
 func Read() (Facts, error) {
 	vm, err := mem.VirtualMemory()
 	if err != nil {

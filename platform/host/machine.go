@@ -8,14 +8,13 @@ import (
 	"strings"
 )
 
-// Machine is what a machine is: all that its kernel says and cairn looks at. What is unknown is
-// empty.
+// Machine is the hardware description that cairn reads from the kernel. Unknown fields are empty.
 type Machine struct {
-	Board string `json:"board"` // as "Raspberry Pi 4 Model B Rev 1.4" or "Dell Inc. OptiPlex 3050"
-	// Container is what the process runs in, as docker, podman, lxc or systemd-nspawn: there, most of
-	// the host cannot be changed. It is empty outside of one.
+	Board string `json:"board"` // such as "Raspberry Pi 4 Model B Rev 1.4"
+	// Container is the container runtime, such as docker, podman, lxc or systemd-nspawn, or empty
+	// outside a container. Most host settings cannot be changed from inside a container.
 	Container string `json:"container,omitempty"`
-	// Hypervisor is what a virtual machine runs on, as kvm, xen or vmware; empty on a real machine.
+	// Hypervisor is the hypervisor's name, such as kvm, xen or vmware. It is empty on bare metal.
 	Hypervisor string `json:"hypervisor,omitempty"`
 	CPU        CPU    `json:"cpu"`
 	Memory     Memory `json:"memory"`
@@ -23,20 +22,20 @@ type Machine struct {
 	Cards      []Card `json:"network_cards"`
 	Heat       []Heat `json:"heat"`
 	Power      Power  `json:"power"`
-	Kernel     string `json:"kernel"` // its release, as 6.12.47+rpt-rpi-v8
+	Kernel     string `json:"kernel"` // release, such as 6.12.47+rpt-rpi-v8
 }
 
-// CPU describes the processors.
+// CPU describes the machine's CPUs.
 type CPU struct {
 	Model        string `json:"model"`
-	Count        int    `json:"count"`        // those that are online
-	Architecture string `json:"architecture"` // of the kernel, as x86_64, aarch64, armv6l or riscv64
+	Count        int    `json:"count"`        // online CPUs
+	Architecture string `json:"architecture"` // the kernel's, such as x86_64, aarch64 or armv6l
 }
 
 // Memory is what the machine and this process may use, in bytes.
 type Memory struct {
 	Total uint64 `json:"total_bytes"`
-	Limit uint64 `json:"limit_bytes,omitempty"` // of the process's control group; 0 without one
+	Limit uint64 `json:"limit_bytes,omitempty"` // cgroup limit of the process; 0 if none
 	Swaps []Swap `json:"swaps,omitempty"`
 }
 
@@ -48,16 +47,16 @@ func (m Memory) Usable() uint64 {
 	return m.Total
 }
 
-// Swap is a place that memory is moved to.
+// Swap is a swap device or swap file.
 type Swap struct {
 	Name       string `json:"name"`
 	Bytes      uint64 `json:"bytes"`
-	Compressed bool   `json:"compressed"` // it is memory itself (zram), not a disk
-	// Disks are the names of the disks that it is on, where they can be seen.
+	Compressed bool   `json:"compressed"` // zram: compressed RAM rather than a disk
+	// Disks are the names of the underlying disks, if they are visible.
 	Disks []string `json:"disks,omitempty"`
 }
 
-// Machine reads all of it, in some milliseconds. Nothing is executed.
+// Machine reads the whole description. It takes a few milliseconds and runs no programs.
 func (r Root) Machine() Machine {
 	return Machine{
 		Board: r.board(), Container: r.container(), Hypervisor: r.hypervisor(), Kernel: r.text("proc/sys/kernel/osrelease"),
@@ -65,7 +64,7 @@ func (r Root) Machine() Machine {
 	}
 }
 
-// board is the name in the device tree, or else what the firmware says of a PC.
+// board returns the model name from the device tree or, on a PC, from the DMI tables.
 func (r Root) board() string {
 	if model := r.label("sys/firmware/devicetree/base/model"); model != "" {
 		return model
@@ -79,7 +78,8 @@ func (r Root) board() string {
 	return ""
 }
 
-// unset is what makers of boards leave in the fields that a seller should fill in.
+// unset lists the placeholders that board makers leave in DMI fields that the vendor should fill
+// in.
 var unset = []string{"to be filled by o.e.m.", "default string", "system manufacturer", "system product name", "not applicable", "not specified", "o.e.m.", "oem", "none", "n/a", "unknown"}
 
 func (r Root) firmware(field string) string {
@@ -92,7 +92,7 @@ func (r Root) firmware(field string) string {
 	return text
 }
 
-// container asks for the marks that container managers leave.
+// container detects the container runtime from the files and variables that it leaves.
 func (r Root) container() string {
 	if name := r.text("run/systemd/container"); name != "" {
 		return name
@@ -103,11 +103,11 @@ func (r Root) container() string {
 		}
 	}
 	switch {
-	case r.there("run/.containerenv"):
+	case r.exists("run/.containerenv"):
 		return "podman"
-	case r.there(".dockerenv"):
+	case r.exists(".dockerenv"):
 		return "docker"
-	case r.there("var/run/secrets/kubernetes.io"), r == This && os.Getenv("KUBERNETES_SERVICE_HOST") != "":
+	case r.exists("var/run/secrets/kubernetes.io"), r == This && os.Getenv("KUBERNETES_SERVICE_HOST") != "":
 		return "kubernetes"
 	}
 	groups := r.text("proc/1/cgroup")
@@ -119,8 +119,7 @@ func (r Root) container() string {
 	return ""
 }
 
-// hypervisors are known by what they write into the firmware's tables: the beginning of its maker and
-// product.
+// hypervisors maps a prefix of the DMI vendor and product name to the hypervisor that sets it.
 var hypervisors = []struct{ says, name string }{
 	{"QEMU", "kvm"}, {"KVM", "kvm"}, {"Red Hat KVM", "kvm"}, {"OpenStack", "kvm"}, {"Google Google Compute Engine", "kvm"}, {"DigitalOcean", "kvm"}, {"Hetzner vServer", "kvm"},
 	{"VMware", "vmware"}, {"innotek GmbH", "virtualbox"}, {"Microsoft Corporation Virtual Machine", "hyper-v"}, {"Xen", "xen"}, {"Parallels", "parallels"}, {"Apple Inc. Apple Virtualization", "apple"},
@@ -146,7 +145,7 @@ func (r Root) hypervisor() string {
 	return ""
 }
 
-// armParts names the processors of small boards. A 64-bit kernel gives their numbers alone.
+// armParts maps ARM part numbers to CPU names. A 64-bit kernel reports only the number.
 var armParts = map[string]string{
 	"0xb76": "ARM1176", "0xc07": "Cortex-A7", "0xc08": "Cortex-A8", "0xc09": "Cortex-A9", "0xc0f": "Cortex-A15",
 	"0xd03": "Cortex-A53", "0xd04": "Cortex-A35", "0xd05": "Cortex-A55", "0xd07": "Cortex-A57", "0xd08": "Cortex-A72",
@@ -168,7 +167,7 @@ func (r Root) cpu() CPU {
 	return c
 }
 
-// online counts the processors in a list such as 0-3,6.
+// online counts the online CPUs, which the kernel lists in a form such as 0-3,6.
 func (r Root) online() (count int) {
 	for span := range strings.SplitSeq(r.text("sys/devices/system/cpu/online"), ",") {
 		first, last, isSpan := strings.Cut(span, "-")
@@ -201,20 +200,20 @@ func (r Root) memory() Memory {
 	return m
 }
 
-// kilobytes reads a text such as "3884 kB", in bytes.
+// kilobytes parses a value such as "3884 kB" and returns bytes.
 func kilobytes(text string) uint64 {
 	n, _ := strconv.ParseUint(strings.TrimSpace(strings.TrimSuffix(text, "kB")), 10, 54)
 	return n << 10
 }
 
-// MemoryNow is how the memory is used at a moment, in bytes. 0 is unknown.
+// MemoryNow is the current memory usage, in bytes. 0 means unknown.
 type MemoryNow struct {
-	Total, Available uint64 // of the machine; Available is what programs can still get
-	Limit            uint64 // of this process's control group; 0 without one
-	Own              uint64 // of this process, and no file can replace it
+	Total, Available uint64 // machine-wide: MemTotal and MemAvailable
+	Limit            uint64 // cgroup limit of this process; 0 if none
+	Own              uint64 // anonymous resident memory of this process (RssAnon)
 }
 
-// MemoryNow reads how the memory is used.
+// MemoryNow reads the current memory usage.
 func (r Root) MemoryNow() MemoryNow {
 	machine := r.fields(":", "proc/meminfo")
 	m := MemoryNow{Total: kilobytes(machine["MemTotal"]), Available: kilobytes(machine["MemAvailable"]), Own: kilobytes(r.fields(":", "proc/self/status")["RssAnon"])}

@@ -11,19 +11,20 @@ import (
 	"unicode"
 )
 
-// Root is a directory that holds a machine's /proc and /sys: This one's is "/", and a test gives a
-// tree of its own. Its methods read what the kernel says at that moment. A file that is missing or
-// cannot be read is no error: what it would say is left empty.
+// Root is the directory that contains a machine's /proc and /sys: "/" in production (This), or a
+// fake tree in tests. Its methods read the kernel's current values. A missing or unreadable file is
+// not an error; the corresponding field is left empty.
 type Root string
 
 // This is the machine that the process runs on.
 const This Root = "/"
 
-// textBytesMax bounds what is read of one file; the longest are /proc/cpuinfo and mountinfo.
+// textBytesMax is the maximum number of bytes read from one file. The largest files are
+// /proc/cpuinfo and mountinfo.
 const textBytesMax = 4 << 20
 
-// text is what a file holds, without the space around it. Device trees end their texts with a zero
-// byte.
+// text returns a file's content without surrounding whitespace, and without the zero byte that
+// terminates device tree strings.
 func (r Root) text(name ...string) string {
 	f, err := os.Open(r.path(name...))
 	if err != nil {
@@ -39,8 +40,8 @@ func (r Root) text(name ...string) string {
 
 func (r Root) path(name ...string) string { return path.Join(string(r), path.Join(name...)) }
 
-// label is a text that is shown to people: makers and users write it, and a terminal must not obey
-// it.
+// label is like text, but replaces unprintable characters with spaces. It is for strings set by
+// vendors or users, which must not inject escape sequences into a terminal.
 func (r Root) label(name ...string) string {
 	return strings.TrimSpace(strings.Map(func(c rune) rune {
 		if !unicode.IsPrint(c) {
@@ -50,18 +51,18 @@ func (r Root) label(name ...string) string {
 	}, r.text(name...)))
 }
 
-// number is a file's only number, or 0.
+// number parses a file that contains one integer. It returns 0 on failure.
 func (r Root) number(name ...string) int64 {
 	n, _ := strconv.ParseInt(r.text(name...), 0, 64)
 	return n
 }
 
-func (r Root) there(name ...string) bool {
+func (r Root) exists(name ...string) bool {
 	_, err := os.Stat(r.path(name...))
 	return err == nil
 }
 
-// list is the names in a directory that match a pattern, sorted so that disk10 follows disk9.
+// list returns the names in a directory that match a pattern, sorted so that disk10 follows disk9.
 func (r Root) list(dir, pattern string) []string {
 	entries, err := os.ReadDir(r.path(dir))
 	if err != nil {
@@ -82,7 +83,8 @@ func (r Root) list(dir, pattern string) []string {
 	return names
 }
 
-// fields is a file of lines such as "name: value", or "NAME=value". The first line of a name counts.
+// fields parses a file of lines such as "name: value" or "NAME=value". If a name is repeated, the
+// first value wins.
 func (r Root) fields(separator string, name ...string) map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(r.text(name...)) {
@@ -94,8 +96,8 @@ func (r Root) fields(separator string, name ...string) map[string]string {
 	return all
 }
 
-// resolve follows the symbolic links of a path of this root. Of a path that is not there yet, the
-// part that is there counts.
+// resolve follows the symbolic links in a path under r. If the path does not exist yet, it resolves
+// the longest prefix that does.
 func (r Root) resolve(name string) string {
 	name = path.Clean("/" + name)
 	top, err := filepath.EvalSymlinks(string(r))

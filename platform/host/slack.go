@@ -11,22 +11,22 @@ import (
 	"time"
 )
 
-// TimerSlack lets the kernel end the sleeps of this process's threads, and of those that they start
-// from now on, as much as d later than asked (timerslack_ns in proc(5); 50 µs where nobody sets
-// it). Needs CAP_SYS_NICE, without which it changes at most the thread that it runs on and returns
-// an error that is os.ErrPermission. A kernel without the file is left as it is. A service manager
-// can give the same at birth (TimerSlackNSec= in systemd.exec(5)).
+// TimerSlack lets the kernel wake this process's current and future threads up to d later than
+// requested (timerslack_ns in proc(5); the default is 50 µs). It needs CAP_SYS_NICE; without that
+// it changes at most the calling thread and returns an error matching os.ErrPermission. It does
+// nothing if the kernel lacks the file. A service manager can set the same value at startup
+// (TimerSlackNSec= in systemd.exec(5)).
 //
-// It is for the monitor thread of Go's scheduler (sysmon), which sleeps 20 µs at a time as long as
-// some thread was found in a long system call, such as a flush, a short while ago. Each wake-up is
-// two switches and, on a virtual machine, an interrupt that the hypervisor has to bring: more than
-// anything else that a steady load of small requests costs.
+// The target is the monitor thread of Go's scheduler (sysmon), which wakes every 20 µs for a while
+// after it finds a thread in a long system call such as fsync. Each wake-up costs two context
+// switches and, in a virtual machine, an interrupt injected by the hypervisor. Under a steady load
+// of small requests this is the largest single cost.
 func TimerSlack(d time.Duration) error {
 	return timerSlack("/proc", d)
 }
 
-// slackPasses is how often the list of threads is read: one that has no slack yet may start another
-// meanwhile.
+// slackPasses is the maximum number of passes over the thread list. Several are needed because a
+// thread that has not been updated yet may start a new thread.
 const slackPasses = 4
 
 func timerSlack(proc string, d time.Duration) error {
@@ -55,5 +55,5 @@ func timerSlack(proc string, d time.Duration) error {
 	return nil
 }
 
-// ended tells whether an error of a thread's file says that the thread is no more.
+// ended reports whether an error from a thread's /proc file means that the thread has exited.
 func ended(err error) bool { return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) }

@@ -1,10 +1,9 @@
-// Package identity holds the keys by which machines know each other, and has TLS check them.
+// Package identity holds the keys with which machines authenticate each other over mutual TLS.
 //
-//   - Each machine has a key of its own. Others know it by the public half, which the cluster keeps
-//     in a list. There is no authority that signs, and nothing expires: the clocks of such machines
-//     are often wrong.
-//   - A cluster has one secret, which people carry to a new machine. A key that follows from it opens
-//     one thing: the question to be let in.
+//   - Each machine has its own key pair, and the cluster keeps a list of the public keys. There is
+//     no CA and nothing expires, because the clocks of edge machines are often wrong.
+//   - A cluster has one join secret, which an operator copies to a new machine. The key derived
+//     from that secret authorizes only the request to join.
 //
-// It makes no connections, and must not know what is said on them.
+// The package opens no connections, and must not depend on the protocols that run over them.
 package identity

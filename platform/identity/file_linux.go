@@ -12,15 +12,17 @@ import (
 	"cairn/platform/vfs"
 )
 
-// File is the name of the machine's key in its data directory, and fileBytesMax its greatest length.
+// File is the name of the machine's key file in the data directory, and fileBytesMax is its maximum
+// size.
 const (
 	File         = "machine.key"
 	fileBytesMax = 4096
 	pemType      = "PRIVATE KEY" // PKCS #8, as openssl writes it
 )
 
-// ReadOrMake reads the machine's key from its data directory. Where there is none, it makes one,
-// which is durable when it returns: the cluster will know the machine by it.
+// ReadOrMake reads the machine's key from the data directory, or generates a key if there is none.
+// A new key is durable before ReadOrMake returns, because the cluster will identify the machine by
+// it.
 func ReadOrMake(fs vfs.FS, dir string, random io.Reader) (Key, error) {
 	name := path.Join(dir, File)
 	b, err := vfs.ReadFile(fs, name, fileBytesMax)
@@ -32,7 +34,7 @@ func ReadOrMake(fs vfs.FS, dir string, random io.Reader) (Key, error) {
 	}
 	k, err := parseKey(b)
 	if err != nil {
-		return Key{}, fmt.Errorf("%s is damaged: %w: %s", name, err, KeyFileRemedy)
+		return Key{}, fmt.Errorf("%s is corrupt: %w: %s", name, err, KeyFileRemedy)
 	}
 	return k, nil
 }
@@ -49,7 +51,7 @@ func ValidateKeyFile(b []byte) error {
 func parseKey(b []byte) (Key, error) {
 	block, _ := pem.Decode(b)
 	if block == nil || block.Type != pemType {
-		return Key{}, fmt.Errorf("it has no %s", pemType)
+		return Key{}, fmt.Errorf("no PEM block of type %s found", pemType)
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
@@ -57,7 +59,7 @@ func parseKey(b []byte) (Key, error) {
 	}
 	private, ok := parsed.(ed25519.PrivateKey)
 	if !ok {
-		return Key{}, errors.New("it has a key of another kind: want Ed25519")
+		return Key{}, errors.New("the key is not an Ed25519 key")
 	}
 	return Key{private}, nil
 }

@@ -7,31 +7,31 @@ import (
 	"io"
 )
 
-// Key is a private key. It prints as its public half.
+// Key is an Ed25519 private key. Formatting it prints only the public key.
 type Key struct{ private ed25519.PrivateKey }
 
-// Public is what others know of a key.
+// Public is an Ed25519 public key.
 type Public [ed25519.PublicKeySize]byte
 
-// NewKey draws a key.
+// NewKey generates a key.
 func NewKey(random io.Reader) (Key, error) {
 	seed := make([]byte, ed25519.SeedSize)
 	if _, err := io.ReadFull(random, seed); err != nil {
-		return Key{}, fmt.Errorf("draw a key: %w", err)
+		return Key{}, fmt.Errorf("generate key: %w", err)
 	}
 	return Key{ed25519.NewKeyFromSeed(seed)}, nil
 }
 
-// Public is the key's public half.
+// Public returns the public key.
 func (k Key) Public() (p Public) {
 	copy(p[:], k.private.Public().(ed25519.PublicKey))
 	return p
 }
 
-// Format implements fmt.Formatter: whatever the verb, the private half stays here.
+// Format implements fmt.Formatter. For every verb it prints only the public key.
 func (k Key) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, k.Public().String()) }
 
-// String is the key in hexadecimal digits.
+// String returns the key in hexadecimal.
 func (p Public) String() string { return hex.EncodeToString(p[:]) }
 
 // MarshalText implements encoding.TextMarshaler.
@@ -41,7 +41,7 @@ func (p Public) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 func (p *Public) UnmarshalText(text []byte) error {
 	b, err := hex.DecodeString(string(text))
 	if err != nil || len(b) != len(p) {
-		return fmt.Errorf("%.80q is no public key: want %d hexadecimal digits", text, 2*len(p))
+		return fmt.Errorf("invalid public key %.80q: expected %d hexadecimal digits", text, 2*len(p))
 	}
 	copy(p[:], b)
 	return nil

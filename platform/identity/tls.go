@@ -12,33 +12,34 @@ import (
 	"time"
 )
 
-// What a connection is for, as TLS names it (ALPN).
+// ALPN protocol names, which identify the purpose of a connection.
 const (
-	linkProtocol = "cairn-link" // both ends show the machine's key
-	joinProtocol = "cairn-join" // both ends show the key that follows from the secret
+	linkProtocol = "cairn-link" // each end presents its machine key
+	joinProtocol = "cairn-join" // both ends present the key derived from the join secret
 )
 
-// The reasons for which a handshake fails. The other end learns none of them.
+// Handshake errors. The peer is not told the reason.
 var (
-	ErrStranger = errors.New("its key is not on the cluster's list")
-	ErrOther    = errors.New("another machine answers there: it shows another key")
-	ErrSecret   = errors.New("it has another secret: `cairn cluster secret` prints the cluster's")
-	errClosed   = errors.New("it asks to be let in, and there is no secret: nobody is let in now")
-	errNoKey    = errors.New("it shows no key of a machine")
+	ErrStranger = errors.New("the peer's key is not in the cluster's list of machine keys")
+	ErrOther    = errors.New("a different machine is at this address: it presented an unexpected key")
+	ErrSecret   = errors.New("the peer has a different join secret: `cairn cluster secret` prints the cluster's secret")
+	errClosed   = errors.New("join request refused: the cluster has no join secret at present")
+	errNoKey    = errors.New("the peer presented no machine key")
 )
 
-// certificate carries a key through TLS. It says nothing else: nobody looks at its name or its time.
+// certificate returns a self-signed certificate that only conveys the key. Its name and validity
+// period are never checked.
 func (k Key) certificate() (tls.Certificate, error) {
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, k.private.Public(), k.private)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("certificate of the machine: %w", err)
+		return tls.Certificate{}, fmt.Errorf("create the machine's certificate: %w", err)
 	}
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: k.private}, nil
 }
 
-// shown is the key that the other end has proven to have.
-func shown(s tls.ConnectionState) (p Public, err error) {
+// peerKey returns the public key with which the peer authenticated.
+func peerKey(s tls.ConnectionState) (p Public, err error) {
 	if len(s.PeerCertificates) == 0 {
 		return p, errNoKey
 	}
@@ -50,37 +51,39 @@ func shown(s tls.ConnectionState) (p Public, err error) {
 	return p, nil
 }
 
-// Shown is the key that the other end of a connection has proven to have.
-func Shown(c *tls.Conn) (Public, error) { return shown(c.ConnectionState()) }
+// Shown returns the public key with which the peer of a connection authenticated.
+func Shown(c *tls.Conn) (Public, error) { return peerKey(c.ConnectionState()) }
 
-// config shows one key and judges the other. The names and times of certificates count for nothing,
-// and no connection resumes another: each end proves its key anew.
-func config(own tls.Certificate, protocol string, judge func(Public) error) *tls.Config {
+// config returns a mutual TLS configuration that presents own and checks the peer's key with
+// verify. Certificate names and validity periods are ignored. Session resumption is disabled, so
+// both ends prove their keys on every connection.
+func config(own tls.Certificate, protocol string, verify func(Public) error) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{own}, NextProtos: []string{protocol}, SessionTicketsDisabled: true,
-		DynamicRecordSizingDisabled: true,                                               // small records are for web pages
+		DynamicRecordSizingDisabled: true,                                               // small records help only browsers
 		ClientAuth:                  tls.RequireAnyClientCert, InsecureSkipVerify: true, //nolint:gosec // VerifyConnection checks the key itself
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if s.NegotiatedProtocol != protocol {
-				return errNoKey // it speaks TLS, and something else on it
+				return errNoKey // the peer uses TLS for another protocol
 			}
-			p, err := shown(s)
+			p, err := peerKey(s)
 			if err != nil {
 				return err
 			}
-			return judge(p)
+			return verify(p)
 		},
 	}
 }
 
-// Machine is this machine's end of the connections between machines.
+// Machine provides this machine's TLS configurations for connections between nodes.
 type Machine struct {
 	key     Public
 	own     tls.Certificate
 	belongs func(Public) bool
 }
 
-// NewMachine has a machine show its key, and let those in whose keys belong.
+// NewMachine returns a Machine that authenticates with k and accepts peers for whose key belongs
+// returns true.
 func NewMachine(k Key, belongs func(Public) bool) (*Machine, error) {
 	own, err := k.certificate()
 	return &Machine{k.Public(), own, belongs}, err
@@ -89,8 +92,8 @@ func NewMachine(k Key, belongs func(Public) bool) (*Machine, error) {
 // Key is the machine's public key.
 func (m *Machine) Key() Public { return m.key }
 
-// To is for a connection to a machine that is known by its key. Another one is refused before this
-// machine shows anything.
+// To returns the client configuration for connecting to a machine whose key satisfies is. Any other
+// server is rejected before this machine sends its certificate.
 func (m *Machine) To(is func(Public) bool) *tls.Config {
 	return config(m.own, linkProtocol, func(p Public) error {
 		if !is(p) {
@@ -100,8 +103,8 @@ func (m *Machine) To(is func(Public) bool) *tls.Config {
 	})
 }
 
-// In is for connections that come in: from machines that belong, and from those that ask to be let
-// in while there is a secret.
+// In returns the server configuration. It accepts machines of the cluster and, while the cluster
+// has a join secret, machines that request to join.
 func (m *Machine) In(secret func() (Secret, bool)) *tls.Config {
 	link := config(m.own, linkProtocol, func(p Public) error {
 		if !m.belongs(p) {
@@ -121,8 +124,8 @@ func (m *Machine) In(secret func() (Secret, bool)) *tls.Config {
 	}}
 }
 
-// Join is for both ends of a question to be let in. Each shows that it knows the secret, the one that
-// is asked first.
+// Join returns the configuration for both ends of a join connection. Each end proves that it knows
+// the join secret, the server first.
 func Join(s Secret) (*tls.Config, error) {
 	k := s.key()
 	own, err := k.certificate()
@@ -137,5 +140,5 @@ func Join(s Secret) (*tls.Config, error) {
 	}), nil
 }
 
-// Joins tells whether a connection is a question to be let in.
+// Joins reports whether c is a join connection.
 func Joins(c *tls.Conn) bool { return c.ConnectionState().NegotiatedProtocol == joinProtocol }

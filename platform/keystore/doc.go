@@ -1,14 +1,15 @@
-// Package keystore reads key stores and trust stores as ZooKeeper's and Kafka's settings name them:
-// PEM, JKS and PKCS12 files with their passwords. It gives what crypto/tls needs, and follows files
-// that change.
+// Package keystore reads the key stores and trust stores named in ZooKeeper and Kafka settings:
+// PEM, JKS and PKCS12 files with their passwords. It returns them in the form that crypto/tls
+// needs, and reloads files that change.
 //
-// It has decoders of its own. github.com/pavlo-v-chernykh/keystore-go reads no JKS without its
-// password, and Kafka's users leave out those of trust stores. software.sslmate.com/src/go-pkcs12
-// reads no store with both keys and trusted certificates, and hashes a password as often as a file
-// wants.
+// It has its own decoders. github.com/pavlo-v-chernykh/keystore-go cannot read a JKS file without
+// its password, which Kafka users often omit for trust stores. software.sslmate.com/src/go-pkcs12
+// cannot read a store with both keys and trusted certificates, and does not limit the number of key
+// derivation iterations.
 //
-// Whoever can write such a file may be mistaken or hostile: sizes and work are bounded, and every
-// refusal says which file and why, without a secret.
+// The files are treated as untrusted input: sizes and CPU work are bounded. Every error names the
+// file and the reason, and contains no secret.
 //
-// The package has no goroutine and no log: whoever owns a Keys has a goroutine for Follow.
+// The package starts no goroutine and does not log. The owner of a Keys runs Follow on its own
+// goroutine.
 package keystore

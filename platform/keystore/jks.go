@@ -24,7 +24,7 @@ const jksMagic = 0xfeedfeed
 
 func isJKS(data []byte) bool { return len(data) >= 4 && binary.BigEndian.Uint32(data) == jksMagic }
 
-// jksReader takes fields from the front, and fails once for all.
+// jksReader consumes fields from the start of a buffer. After a short read, failed stays set.
 type jksReader struct {
 	rest   []byte
 	failed bool
@@ -54,10 +54,10 @@ func (r *jksReader) certificate(version uint64) []byte {
 	return r.take(r.number(4))
 }
 
-// readJKS reads a store. Without a password, nobody checks whether it is as it was written: Kafka's
-// users leave out those of trust stores.
+// readJKS parses a JKS store. Without a password the integrity check is skipped, because Kafka
+// users often omit the password of a trust store.
 func readJKS(data []byte, with secrets) (c contents, err error) {
-	errShort := errors.New("the file is damaged")
+	errShort := errors.New("the file is corrupt")
 	if len(data) < 12+sha1.Size {
 		return c, errShort
 	}
@@ -119,15 +119,15 @@ func readJKS(data []byte, with secrets) (c contents, err error) {
 	return c, nil
 }
 
-// jksKey opens a key (sun.security.provider.KeyProtector): salt, key under a stream of SHA-1, and a
-// sum of the plain key.
+// jksKey decrypts a key in the format of sun.security.provider.KeyProtector: a salt, the key XORed
+// with a SHA-1 keystream, and a checksum of the plaintext key.
 func jksKey(der []byte, password string, chain []*x509.Certificate) (tls.Certificate, error) {
 	var sealed struct {
 		Algorithm pkix.AlgorithmIdentifier
 		Data      []byte
 	}
 	if rest, err := asn1.Unmarshal(der, &sealed); err != nil || len(rest) > 0 || len(sealed.Data) <= 2*sha1.Size {
-		return tls.Certificate{}, errors.New("the key is damaged")
+		return tls.Certificate{}, errors.New("the key is corrupt")
 	}
 	salt, data, sum := sealed.Data[:sha1.Size], sealed.Data[sha1.Size:len(sealed.Data)-sha1.Size], sealed.Data[len(sealed.Data)-sha1.Size:]
 	secret := utf16(password)

@@ -10,26 +10,26 @@ import (
 	"time"
 )
 
-// Keys are a key store and a trust store, of which one may be missing, as their files have them.
-// All methods may be called from any goroutine.
+// Keys holds the contents of a key store and a trust store, either of which may be absent. Its
+// methods are safe for concurrent use.
 type Keys struct {
 	key, trust Source
 
 	now atomic.Pointer[state]
 
 	mu       sync.Mutex // held while the files are read; protects seen
-	seen     [2]raw     // what the files held when they were last read, good or not
-	seenFail [2]string  // why a file could not be read, so that it is said once
+	seen     [2]raw     // file contents at the last read, valid or not
+	seenFail [2]string  // last read error, so that it is reported only once
 }
 
-// state is what the files gave when they were last good.
+// state is the parsed content of the last valid version of each store.
 type state struct {
 	certificates []tls.Certificate
 	trusted      []*x509.Certificate
 	pool         *x509.CertPool
 }
 
-// Open reads both stores. Those that are not Named are left out.
+// Open reads both stores. It skips a Source for which Named is false.
 func Open(key, trust Source) (*Keys, error) {
 	k := &Keys{key: key, trust: trust}
 	k.now.Store(&state{})
@@ -37,8 +37,8 @@ func Open(key, trust Source) (*Keys, error) {
 	return k, err
 }
 
-// Refresh reads the files again, and tells whether something is new. A store that cannot be read
-// keeps what it had; the error says why, once for each change of the file.
+// Refresh rereads the files and reports whether a store changed. A store that cannot be read or
+// parsed keeps its previous content. The error is returned only once for each change of the file.
 func (k *Keys) Refresh() (changed bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -82,22 +82,21 @@ func (k *Keys) Refresh() (changed bool, err error) {
 	return changed, err
 }
 
-// Certificates are those of the key store. Nobody may change them.
+// Certificates returns the certificates of the key store. The caller must not modify them.
 func (k *Keys) Certificates() []tls.Certificate { return k.now.Load().certificates }
 
-// Trusted are the certificates of the trust store; Pool has the same for crypto/tls, and is nil
-// without a trust store.
+// Trusted returns the certificates of the trust store.
 func (k *Keys) Trusted() []*x509.Certificate { return k.now.Load().trusted }
 
-// Pool is Trusted for crypto/tls.
+// Pool returns the certificates of the trust store as a pool, or nil if there is no trust store.
 func (k *Keys) Pool() *x509.CertPool { return k.now.Load().pool }
 
-// Certificate is tls.Config.GetCertificate: the first certificate that the client can use, or the
-// first of all.
+// Certificate implements tls.Config.GetCertificate. It returns the first certificate that the
+// client supports, or else the first certificate.
 func (k *Keys) Certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	all := k.Certificates()
 	if len(all) == 0 {
-		return nil, errors.New("there is no key store")
+		return nil, errors.New("no key store is configured")
 	}
 	for i := range all {
 		if hello.SupportsCertificate(&all[i]) == nil {
@@ -107,8 +106,8 @@ func (k *Keys) Certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error)
 	return &all[0], nil
 }
 
-// Follow calls Refresh again and again, and tells what came of it, until ctx is done.
-func (k *Keys) Follow(ctx context.Context, every time.Duration, tell func(changed bool, err error)) {
+// Follow calls Refresh periodically until ctx is done, and passes each change or error to report.
+func (k *Keys) Follow(ctx context.Context, every time.Duration, report func(changed bool, err error)) {
 	t := time.NewTicker(every)
 	defer t.Stop()
 	for {
@@ -117,14 +116,14 @@ func (k *Keys) Follow(ctx context.Context, every time.Duration, tell func(change
 			return
 		case <-t.C:
 			if changed, err := k.Refresh(); changed || err != nil {
-				tell(changed, err)
+				report(changed, err)
 			}
 		}
 	}
 }
 
-// Server gives a server's configuration: base, with what the files say whenever a client connects.
-// Where there is no key store, base's own certificates stay; and so with its ClientCAs.
+// Server returns a copy of base that uses the stores' current contents for each new connection.
+// Without a key store it keeps base's certificates, and without a trust store base's ClientCAs.
 func (k *Keys) Server(base *tls.Config) *tls.Config {
 	c := base.Clone()
 	k.put(c)

@@ -71,23 +71,23 @@ func TestWhatIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, s := range map[string]Source{
-		"no such file":                        {Path: dir + "/none"},
-		"no regular file":                     {Path: dir},
-		"the password is wrong":               {Path: "testdata/new.p12", Password: "secretword"},
-		"the password is wrong, or":           {Path: "testdata/node.jks", Password: "secretword"},
-		"the key's password is wrong":         {Path: "testdata/node.jks", Password: "changeit", KeyPassword: "secretword"},
-		"or the file is damaged":              {Path: "testdata/modern.pem", Password: "secretword"},
-		"there is no password for it":         {Path: "testdata/modern.pem"},
-		"openssl pkcs8 -topk8":                {Path: "testdata/dek.pem", Password: "changeit"},
-		"no private key":                      {Path: "testdata/ca.pem"},
-		`type "BCFKS" is not supported`:       {Path: "testdata/new.p12", Type: "BCFKS"},
-		"is neither JKS nor PKCS12":           {Path: "testdata/ca.pem", Type: "JKS"},
-		"is no PEM":                           {Path: "testdata/new.p12", Type: "PEM"},
-		"there is no certificate in PEM":      {Path: write("empty", "")},
-		"has more than":                       {Path: write("big", strings.Repeat(" ", fileBytesMax+1))},
-		"password of testdata/new.p12":        {Path: "testdata/new.p12", PasswordPath: dir + "/none"},
-		"no certificate belongs":              {PEM: string(ca) + keyOf(t, "testdata/plain.pem")},
-		"the PEM of the configuration: there": {PEM: "nothing"},
+		"no such file":                                {Path: dir + "/none"},
+		"not a regular file":                          {Path: dir},
+		"the password is wrong":                       {Path: "testdata/new.p12", Password: "secretword"},
+		"the password is wrong, or":                   {Path: "testdata/node.jks", Password: "secretword"},
+		"the key's password is wrong":                 {Path: "testdata/node.jks", Password: "changeit", KeyPassword: "secretword"},
+		"or the file is corrupt":                      {Path: "testdata/modern.pem", Password: "secretword"},
+		"no password is configured":                   {Path: "testdata/modern.pem"},
+		"openssl pkcs8 -topk8":                        {Path: "testdata/dek.pem", Password: "changeit"},
+		"no private key":                              {Path: "testdata/ca.pem"},
+		`type "BCFKS" is not supported`:               {Path: "testdata/new.p12", Type: "BCFKS"},
+		"is neither JKS nor PKCS12":                   {Path: "testdata/ca.pem", Type: "JKS"},
+		"is not in PEM format":                        {Path: "testdata/new.p12", Type: "PEM"},
+		"no PEM certificate found":                    {Path: write("empty", "")},
+		"is larger than":                              {Path: write("big", strings.Repeat(" ", fileBytesMax+1))},
+		"password of testdata/new.p12":                {Path: "testdata/new.p12", PasswordPath: dir + "/none"},
+		"no certificate matches":                      {PEM: string(ca) + keyOf(t, "testdata/plain.pem")},
+		"the inline PEM in the configuration: no PEM": {PEM: "nothing"},
 	} {
 		_, err := s.Certificates()
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secretword") {
@@ -130,14 +130,14 @@ func TestWorkIsBounded(t *testing.T) {
 			algorithm(oidPBES2, []pkix.AlgorithmIdentifier{algorithm(oidPBKDF2, d), algorithm(aes, make([]byte, 16))}),
 		} {
 			work := iterationsMax
-			if _, err := decrypt(a, make([]byte, 16), "changeit", &work); err == nil || !strings.Contains(err.Error(), "too often") {
+			if _, err := decrypt(a, make([]byte, 16), "changeit", &work); err == nil || !strings.Contains(err.Error(), "is out of range") {
 				t.Errorf("%d iterations: %v", n, err)
 			}
 		}
 		p := pkcs12{with: secrets{store: "changeit"}, work: iterationsMax}
 		m := macData{Iterations: n}
 		m.Mac.Algorithm.Algorithm, m.Mac.Digest = asn1.ObjectIdentifier{1, 3, 14, 3, 2, 26}, []byte("x")
-		if err := p.check(m, nil); err == nil || !strings.Contains(err.Error(), "too often") {
+		if err := p.check(m, nil); err == nil || !strings.Contains(err.Error(), "is out of range") {
 			t.Errorf("%d iterations for the checksum: %v", n, err)
 		}
 	}

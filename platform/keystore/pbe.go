@@ -17,8 +17,8 @@ import (
 	stdutf16 "unicode/utf16"
 )
 
-// iterationsMax is how often a file may want passwords hashed, all its parts together. Java writes
-// 10,000 for each part, and OpenSSL 2,048.
+// iterationsMax is the maximum total number of key derivation iterations for one file. Java uses
+// 10,000 for each entry, and OpenSSL 2,048.
 const iterationsMax = 1_000_000
 
 func utf16(text string) (b []byte) {
@@ -28,7 +28,7 @@ func utf16(text string) (b []byte) {
 	return b
 }
 
-// Algorithms, by what they are known as in ASN.1.
+// ASN.1 object identifiers of the algorithms.
 var (
 	oidPBES2      = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 13}
 	oidPBKDF2     = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 12}
@@ -37,7 +37,7 @@ var (
 	oidSHA1RC240  = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 1, 6}
 )
 
-// hashes are those of PBKDF2, as HMAC, and of a PKCS12's sum.
+// hashes maps OIDs to the hash functions used by PBKDF2's HMAC and by the PKCS12 MAC.
 var hashes = map[string]func() hash.Hash{
 	"1.2.840.113549.2.7": sha1.New, "1.2.840.113549.2.8": sha256.New224, "1.2.840.113549.2.9": sha256.New,
 	"1.2.840.113549.2.10": sha512.New384, "1.2.840.113549.2.11": sha512.New,
@@ -47,15 +47,15 @@ var hashes = map[string]func() hash.Hash{
 
 const tripleDES = "1.2.840.113549.3.7"
 
-// ciphers are those of PBES2, with the lengths of their keys.
+// ciphers maps the OIDs of the PBES2 ciphers to their key lengths in bytes.
 var ciphers = map[string]int{
 	"2.16.840.1.101.3.4.1.2": 16, "2.16.840.1.101.3.4.1.22": 24, "2.16.840.1.101.3.4.1.42": 32, tripleDES: 24,
 }
 
-// spend takes iterations from what a file may still cost.
+// spend deducts iterations from work, the file's remaining budget of key derivation iterations.
 func spend(work *int, iterations int) error {
 	if iterations < 1 || iterations > *work {
-		return fmt.Errorf("the file wants the password hashed too often: %d times, and all its parts together may want %d", iterations, iterationsMax)
+		return fmt.Errorf("key derivation iteration count %d is out of range: the limit for the whole file is %d", iterations, iterationsMax)
 	}
 	*work -= iterations
 	return nil
@@ -65,7 +65,7 @@ func unsupported(what string, oid asn1.ObjectIdentifier) error {
 	return fmt.Errorf("%s %s is not supported", what, oid)
 }
 
-// decryptKey opens an EncryptedPrivateKeyInfo (RFC 5958).
+// decryptKey decrypts an EncryptedPrivateKeyInfo (RFC 5958).
 func decryptKey(der []byte, password string, work *int) ([]byte, error) {
 	var sealed struct {
 		Algorithm pkix.AlgorithmIdentifier
@@ -77,14 +77,14 @@ func decryptKey(der []byte, password string, work *int) ([]byte, error) {
 	return decrypt(sealed.Algorithm, sealed.Data, password, work)
 }
 
-// decrypt opens what was encrypted with a password: as RFC 8018 has it, or as RFC 7292 did before.
+// decrypt reverses password-based encryption: PBES2 (RFC 8018) or the legacy schemes of RFC 7292.
 func decrypt(a pkix.AlgorithmIdentifier, data []byte, password string, work *int) ([]byte, error) {
 	block, iv, err := blockFor(a, password, work)
 	if err != nil {
 		return nil, err
 	}
 	if len(data) == 0 || len(data)%block.BlockSize() != 0 || len(iv) != block.BlockSize() {
-		return nil, errDamaged
+		return nil, errCorrupt
 	}
 	plain := make([]byte, len(data))
 	cipher.NewCBCDecrypter(block, iv).CryptBlocks(plain, data)
@@ -165,7 +165,8 @@ func modernBlock(a pkix.AlgorithmIdentifier, password string, work *int) (cipher
 	return block, iv, err
 }
 
-// derive makes keys as RFC 7292, B.2, does. The steps have its numbers.
+// derive implements the key derivation of RFC 7292, appendix B.2. The comments give its step
+// numbers.
 func derive(h func() hash.Hash, id byte, password, salt []byte, iterations, size int) []byte {
 	s := h()
 	v := s.BlockSize()
@@ -205,11 +206,11 @@ func fill(text []byte, v int) []byte {
 	return bytes.Repeat(text, n/len(text)+1)[:n]
 }
 
-var errDamaged = errors.New("the file is damaged")
+var errCorrupt = errors.New("the file is corrupt")
 
 func unmarshal(der []byte, into any) error {
 	if rest, err := asn1.Unmarshal(der, into); err != nil || len(rest) > 0 {
-		return errDamaged
+		return errCorrupt
 	}
 	return nil
 }

@@ -13,8 +13,9 @@ import (
 	"fmt"
 )
 
-// readPEM reads certificates, and the key if it is asked for. All certificates are the key's chain, and
-// all are trusted: which of the two counts is the reader's question.
+// readPEM parses the certificates and, if with.keys is set, the private key. It returns all
+// certificates both as the key's chain and as trusted certificates; the caller uses whichever it
+// needs.
 func readPEM(data []byte, with secrets) (c contents, err error) {
 	var key crypto.PrivateKey
 	for {
@@ -34,10 +35,10 @@ func readPEM(data []byte, with secrets) (c contents, err error) {
 				continue
 			}
 			if key != nil {
-				return c, errors.New("there is more than one private key")
+				return c, errors.New("the file has more than one private key")
 			}
 			if b.Headers["DEK-Info"] != "" {
-				return c, errors.New("the key is encrypted in a way that protects nothing: write it with openssl pkcs8 -topk8")
+				return c, errors.New("the key uses insecure legacy PEM encryption: convert it with openssl pkcs8 -topk8")
 			}
 			if key, err = parseKey(b, with.key); err != nil {
 				return c, err
@@ -46,7 +47,7 @@ func readPEM(data []byte, with secrets) (c contents, err error) {
 	}
 	if key == nil {
 		if len(c.trusted) == 0 {
-			err = errors.New("there is no certificate in PEM")
+			err = errors.New("no PEM certificate found")
 		}
 		return c, err
 	}
@@ -63,7 +64,7 @@ func parseKey(b *pem.Block, password string) (crypto.PrivateKey, error) {
 		return x509.ParseECPrivateKey(b.Bytes)
 	case "ENCRYPTED PRIVATE KEY":
 		if password == "" {
-			return nil, errors.New("the key is encrypted, and there is no password for it")
+			return nil, errors.New("the key is encrypted, but no password is configured")
 		}
 		work := iterationsMax
 		der, err := decryptKey(b.Bytes, password, &work)
@@ -75,20 +76,21 @@ func parseKey(b *pem.Block, password string) (crypto.PrivateKey, error) {
 	return parsePlainKey(b.Bytes)
 }
 
-// parsePlainKey reads PKCS8. Of a damaged key it says no more than that.
+// parsePlainKey parses an unencrypted PKCS #8 key. Its error deliberately gives no details about
+// the key.
 func parsePlainKey(der []byte) (crypto.PrivateKey, error) {
 	key, err := x509.ParsePKCS8PrivateKey(der)
 	if err != nil {
-		return nil, errors.New("the private key is damaged, or of a kind that TLS does not know: use RSA, EC or Ed25519")
+		return nil, errors.New("the private key is corrupt or of an unsupported type: use RSA, EC or Ed25519")
 	}
 	return key, nil
 }
 
-// pair puts a key's certificate in front of the others.
+// pair builds a tls.Certificate whose chain starts with the certificate that matches key.
 func pair(key crypto.PrivateKey, certs []*x509.Certificate) (out tls.Certificate, err error) {
-	i := own(key, certs)
+	i := leafIndex(key, certs)
 	if i < 0 {
-		return out, errors.New("no certificate belongs to the private key")
+		return out, errors.New("no certificate matches the private key")
 	}
 	out.PrivateKey, out.Leaf = key, certs[i]
 	out.Certificate = [][]byte{certs[i].Raw}
@@ -100,8 +102,8 @@ func pair(key crypto.PrivateKey, certs []*x509.Certificate) (out tls.Certificate
 	return out, nil
 }
 
-// own is the place of a key's certificate, or -1.
-func own(key crypto.PrivateKey, certs []*x509.Certificate) int {
+// leafIndex returns the index of the certificate that matches key, or -1.
+func leafIndex(key crypto.PrivateKey, certs []*x509.Certificate) int {
 	signer, ok := key.(crypto.Signer)
 	if !ok {
 		return -1

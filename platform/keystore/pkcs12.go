@@ -11,7 +11,7 @@ import (
 	"fmt"
 )
 
-// What a PKCS12 file is made of (RFC 7292).
+// The ASN.1 structures of a PKCS12 file (RFC 7292).
 type (
 	pfx struct {
 		Version  int
@@ -59,17 +59,17 @@ var (
 	oidTrusted = asn1.ObjectIdentifier{2, 16, 840, 1, 113894, 746875, 1, 1}
 )
 
-// pkcs12 is a file as it is read.
+// pkcs12 holds the state of parsing one file.
 type pkcs12 struct {
 	with           secrets
 	work           int
 	keys           []crypto.PrivateKey
-	passed         bool // a key was passed over
+	skippedKey     bool // a key was skipped
 	certs, trusted []*x509.Certificate
 }
 
-// readPKCS12 reads a store. Without a password, nobody checks whether it is as it was written, and
-// certificates that need one are passed over, as in Java.
+// readPKCS12 parses a PKCS12 store. As in Java, without a password the integrity check and the
+// encrypted certificates are skipped.
 func readPKCS12(data []byte, with secrets) (c contents, err error) {
 	p := &pkcs12{with: with, work: iterationsMax}
 	var file pfx
@@ -100,10 +100,10 @@ func readPKCS12(data []byte, with secrets) (c contents, err error) {
 	return p.contents()
 }
 
-// check compares the sum of a file with what the password says it is.
+// check verifies the file's MAC with the store password.
 func (p *pkcs12) check(m macData, data []byte) error {
 	if len(m.Mac.Digest) == 0 {
-		return errors.New("the file has no checksum, so that anybody may have changed it")
+		return errors.New("the file has no MAC, so its integrity cannot be verified")
 	}
 	h := hashes[m.Mac.Algorithm.Algorithm.String()]
 	if h == nil {
@@ -120,7 +120,7 @@ func (p *pkcs12) check(m macData, data []byte) error {
 	return nil
 }
 
-// open reads one part of a file.
+// open decrypts and parses one ContentInfo of the file.
 func (p *pkcs12) open(part contentInfo) error {
 	var plain []byte
 	switch {
@@ -155,12 +155,12 @@ func (p *pkcs12) open(part contentInfo) error {
 	return nil
 }
 
-// take reads one entry. Revocation lists and secrets are of no interest.
+// take parses one entry (SafeBag). It ignores revocation lists and secrets.
 func (p *pkcs12) take(b safeBag) error {
 	der := b.Value.Bytes
 	switch {
 	case !p.with.keys && (b.ID.Equal(oidSealedKeyBag) || b.ID.Equal(oidKeyBag)):
-		p.passed = true
+		p.skippedKey = true
 	case b.ID.Equal(oidSealedKeyBag):
 		var err error
 		if der, err = decryptKey(der, p.with.key, &p.work); err != nil {
@@ -199,13 +199,13 @@ func (p *pkcs12) take(b safeBag) error {
 	return nil
 }
 
-// contents gives each key the certificates that lead from it to an authority. A file without keys
-// in which no certificate is marked as trusted, as OpenSSL writes it, is a trust store too.
+// contents builds the certificate chain of each key. If the file has no keys and marks no
+// certificate as trusted, as with files from OpenSSL, all its certificates are trusted.
 func (p *pkcs12) contents() (c contents, err error) {
 	for _, key := range p.keys {
-		i := own(key, p.certs)
+		i := leafIndex(key, p.certs)
 		if i < 0 {
-			return c, errors.New("no certificate belongs to the private key")
+			return c, errors.New("no certificate matches the private key")
 		}
 		one := tls.Certificate{PrivateKey: key, Leaf: p.certs[i]}
 		for at := p.certs[i]; at != nil && len(one.Certificate) < len(p.certs); at = issuer(at, p.certs) {
@@ -213,13 +213,14 @@ func (p *pkcs12) contents() (c contents, err error) {
 		}
 		c.keys = append(c.keys, one)
 	}
-	if c.trusted = p.trusted; len(c.trusted) == 0 && len(p.keys) == 0 && !p.passed {
+	if c.trusted = p.trusted; len(c.trusted) == 0 && len(p.keys) == 0 && !p.skippedKey {
 		c.trusted = p.certs
 	}
 	return c, nil
 }
 
-// issuer is who signed a certificate; nil for one who signed for itself.
+// issuer returns the certificate that signed of. It returns nil if of is self-signed or its issuer
+// is not in among.
 func issuer(of *x509.Certificate, among []*x509.Certificate) *x509.Certificate {
 	if string(of.RawIssuer) == string(of.RawSubject) {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"math/bits"
 )
 
-// rc2 is the cipher of RFC 2268, for reading alone: Java's PKCS12 files had their certificates under
-// it until 2021, and OpenSSL's until its version 3.
+// rc2 implements decryption with the RC2 cipher (RFC 2268). Java encrypted the certificates in
+// PKCS12 files with RC2 until 2021, and OpenSSL until version 3.
 type rc2 [64]uint16
 
 // rc2Table is PITABLE of the RFC.
@@ -29,7 +29,7 @@ var rc2Table, _ = hex.DecodeString("" +
 	"0d38341bab33ffb0bb480c5fb9b1cd2e" +
 	"c5f3db47e5a59c770aa62068fe7fc1ad")
 
-// newRC2 expands a key, all of whose bits count.
+// newRC2 expands a key. The effective key length is the key's full length.
 func newRC2(key []byte) *rc2 {
 	l := make([]byte, 128)
 	n := copy(l, key)
@@ -49,8 +49,8 @@ func newRC2(key []byte) *rc2 {
 
 func (*rc2) BlockSize() int { return 8 }
 
-// Encrypt is not there: cipher.Block wants it, and a CBC that decrypts never calls it.
-func (*rc2) Encrypt(_, _ []byte) { panic("keystore: RC2 is for reading alone") }
+// Encrypt panics. It exists only to satisfy cipher.Block; CBC decryption never calls it.
+func (*rc2) Encrypt(_, _ []byte) { panic("keystore: RC2 encryption is not implemented") }
 
 func (c *rc2) Decrypt(dst, src []byte) {
 	var r [4]uint16

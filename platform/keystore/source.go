@@ -13,31 +13,33 @@ import (
 	"unicode/utf8"
 )
 
-// fileBytesMax bounds a store. Java's own list of public authorities has 200 KB.
+// fileBytesMax is the maximum size of a store. For comparison, Java's bundle of public CAs is 200
+// KB.
 const fileBytesMax = 4 << 20
 
 // Source is a key store or a trust store.
 type Source struct {
-	// Path is the file.
+	// Path is the path of the store's file.
 	Path string
-	// PEM is the text itself in place of a file, as Kafka takes it in ssl.keystore.key and the like.
+	// PEM is inline PEM text that is used instead of a file, as in Kafka's ssl.keystore.key.
 	PEM string
-	// Type is JKS, PKCS12 or PEM, in any case. Without it the file's content decides. As in Java, a
-	// JKS may turn out to be a PKCS12, and the other way round.
+	// Type is JKS, PKCS12 or PEM, in upper or lower case. If it is empty, the type is detected from
+	// the content. As in Java, JKS and PKCS12 are interchangeable.
 	Type string
-	// Password is the store's; of a PEM, that of its key. PasswordPath is a file with the password,
-	// which then counts instead; one line break at its end is no part of it.
+	// Password is the store's password or, for PEM, the key's password. PasswordPath names a file
+	// that contains the password, and takes precedence. One trailing newline in that file is
+	// ignored.
 	Password     string
 	PasswordPath string
-	// KeyPassword is the key's, where it is not the store's.
+	// KeyPassword is the key's password, if it differs from the store's.
 	KeyPassword string
 }
 
-// Named tells whether there is a store at all.
+// Named reports whether a store is configured.
 func (s Source) Named() bool { return s.Path != "" || s.PEM != "" }
 
-// Certificates reads the keys of a store, each with its chain, the key's own certificate first.
-// There is at least one.
+// Certificates returns the keys of a store, each with its chain, leaf first. A store without keys
+// is an error.
 func (s Source) Certificates() ([]tls.Certificate, error) {
 	r, err := s.read()
 	if err != nil {
@@ -46,8 +48,8 @@ func (s Source) Certificates() ([]tls.Certificate, error) {
 	return r.certificates(s)
 }
 
-// Trusted reads the certificates that a store trusts: of a PEM all, of others the entries that are
-// for trust. There is at least one.
+// Trusted returns the trusted certificates of a store: all certificates of a PEM file, or the
+// trusted entries of a JKS or PKCS12 file. A store without any is an error.
 func (s Source) Trusted() ([]*x509.Certificate, error) {
 	r, err := s.read()
 	if err != nil {
@@ -56,7 +58,7 @@ func (s Source) Trusted() ([]*x509.Certificate, error) {
 	return r.trusted(s)
 }
 
-// raw is what a source holds before it is decoded.
+// raw is the undecoded content of a Source, with its password.
 type raw struct {
 	data     []byte
 	password string
@@ -79,14 +81,15 @@ func (s Source) read() (r raw, err error) {
 	return r, err
 }
 
-// readFile reads a file whose size is bounded. A pipe or a device would be read for ever.
+// readFile reads a regular file of at most fileBytesMax bytes. It rejects pipes and devices, which
+// could block forever.
 func readFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is no regular file", path)
+		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -95,15 +98,15 @@ func readFile(path string) ([]byte, error) {
 	defer f.Close() //nolint:errcheck // it was only read
 	b, err := io.ReadAll(io.LimitReader(f, fileBytesMax+1))
 	if err == nil && len(b) > fileBytesMax {
-		err = fmt.Errorf("%s has more than %d bytes", path, fileBytesMax)
+		err = fmt.Errorf("%s is larger than the limit of %d bytes", path, fileBytesMax)
 	}
 	return b, err
 }
 
-// String names the source for people.
+// String names the source in messages.
 func (s Source) String() string {
 	if s.PEM != "" {
-		return "the PEM of the configuration"
+		return "the inline PEM in the configuration"
 	}
 	return s.Path
 }
@@ -114,10 +117,11 @@ type contents struct {
 	trusted []*x509.Certificate
 }
 
-// errPassword says that the password is wrong, or the file damaged: nobody can tell which.
-var errPassword = errors.New("the password is wrong, or the file is damaged")
+// errPassword means that the password is wrong or the file is corrupt. The two cases cannot be
+// distinguished.
+var errPassword = errors.New("the password is wrong, or the file is corrupt")
 
-// secrets are what a store is opened with. Without keys, those in it are passed over.
+// secrets holds the passwords for opening a store. If keys is false, private keys are skipped.
 type secrets struct {
 	store, key string
 	keys       bool
@@ -127,14 +131,14 @@ func (r raw) contents(s Source, keys bool) (c contents, err error) {
 	kind := strings.ToUpper(s.Type)
 	binary := isJKS(r.data) || len(r.data) > 0 && r.data[0] == 0x30
 	if !utf8.ValidString(r.password) || !utf8.ValidString(s.KeyPassword) {
-		return c, fmt.Errorf("%s: the password is no UTF-8", s)
+		return c, fmt.Errorf("%s: the password is not valid UTF-8", s)
 	}
 	with := secrets{store: r.password, key: cmp.Or(s.KeyPassword, r.password), keys: keys}
 	switch {
 	case kind != "" && kind != "JKS" && kind != "PKCS12" && kind != "PEM":
 		return c, fmt.Errorf("%s: type %q is not supported: use JKS, PKCS12 or PEM", s, s.Type)
 	case kind == "PEM" && binary:
-		return c, fmt.Errorf("%s is no PEM", s)
+		return c, fmt.Errorf("%s is not in PEM format", s)
 	case kind != "PEM" && isJKS(r.data):
 		c, err = readJKS(r.data, with)
 	case kind != "PEM" && binary:
@@ -166,7 +170,7 @@ func (r raw) trusted(s Source) ([]*x509.Certificate, error) {
 	return c.trusted, err
 }
 
-// same tells whether two readings found the same.
+// same reports whether two reads returned the same content and password.
 func (r raw) same(other raw) bool {
 	return r.password == other.password && bytes.Equal(r.data, other.data)
 }

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 )
 
-// Listen tries the ports from portMin up to portMax. They lie below the range from which the kernel
-// picks ports for outgoing connections (net.ipv4.ip_local_port_range, by default from 32768). So no
-// connection takes a server's port while the server is down.
+// Listen tries the ports from portMin up to portMax. They are below the kernel's ephemeral port
+// range (net.ipv4.ip_local_port_range, by default from 32768), so an outgoing connection cannot
+// take a server's port while the server is down.
 const (
 	portMin = 12000
 	portMax = 32000
@@ -37,7 +37,7 @@ func Listen() (net.Listener, error) {
 	return nil, errors.Join(errors.New("no free port on 127.0.0.1"), refused)
 }
 
-// Address returns a host:port on which nobody listened a moment ago.
+// Address returns a host:port that was free a moment ago.
 func Address() (string, error) {
 	l, err := Listen()
 	if err != nil {

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// InNamespace runs the calling test once more, in a network namespace of its own, which nothing
-// leaves and where interfaces may come and go. It is true there. The test is skipped
-// without root, and where it skips itself in there.
+// InNamespace reruns the calling test in a child process with an isolated network namespace, where
+// the test can add and remove interfaces. It returns true in the child and false in the parent. The
+// test is skipped without root, or if the child skips it.
 func InNamespace(t *testing.T) bool {
 	t.Helper()
 	const inside = "CAIRN_TEST_NAMESPACE"
@@ -23,7 +23,7 @@ func InNamespace(t *testing.T) bool {
 		t.Skip("network namespaces need root and the ip command")
 	}
 	if os.Getenv("CAIRN_EMULATED") != "" {
-		t.Skip("qemu-user starts no process in a namespace of its own")
+		t.Skip("qemu-user cannot start a process in a new namespace")
 	}
 	c := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=120s")
 	c.Env = append(os.Environ(), inside+"="+t.Name())
@@ -41,7 +41,8 @@ func InNamespace(t *testing.T) bool {
 	return false
 }
 
-// IP runs the ip command with the words of a line. It is for tests in a namespace of their own.
+// IP runs the ip command with the space-separated arguments in line. Use it only inside
+// InNamespace.
 func IP(t *testing.T, line string) {
 	t.Helper()
 	if out, err := exec.CommandContext(t.Context(), "ip", strings.Fields(line)...).CombinedOutput(); err != nil {

@@ -6,25 +6,23 @@ import (
 	"cairn/platform/clock"
 )
 
-// Group is the owners and works of one simulated process under a Scheduler. They live by a clock of
-// their own, whose monotonic time must be the Scheduler's, and can be held still together. It is a
-// Runtime.
+// Group is the Runtime of one simulated process under a Scheduler. Its owners and spawned work can
+// be paused together. They use their own clock, whose monotonic time must equal the Scheduler's.
 type Group struct {
 	s      *Scheduler
 	clock  clock.Clock
 	paused bool
-	// Delay is how long a work waits before it may run, for a slow disk; nil is what the Scheduler
-	// does.
+	// Delay, if not nil, returns an extra delay before spawned work runs, to simulate a slow disk.
 	Delay func(name string) time.Duration
 }
 
-// Group returns a new one.
+// Group returns a new Group that uses the clock c.
 func (s *Scheduler) Group(c clock.Clock) *Group { return &Group{s: s, clock: c} }
 
-// Clock is the clock that was given.
+// Clock returns the group's clock.
 func (g *Group) Clock() clock.Clock { return g.clock }
 
-// Spawn queues the work as the Scheduler's own Spawn does.
+// Spawn is like Scheduler.Spawn, with the group's Delay added.
 func (g *Group) Spawn(name string, run func(), then func()) {
 	delay := g.s.delay()
 	if g.Delay != nil {
@@ -33,8 +31,8 @@ func (g *Group) Spawn(name string, run func(), then func()) {
 	g.s.enqueue(work{name: name, run: run, then: then, at: g.s.clock.Now().Mono + delay, group: g})
 }
 
-// Pause holds all of the group still, as a stopped process, or lets it go on. What arrives
-// meanwhile waits, and what is due is late. Closing a mailbox steps its owner all the same.
+// Pause suspends or resumes the whole group, like SIGSTOP and SIGCONT. While it is paused, messages
+// queue up and timers fire late. Closing a mailbox still steps its owner.
 func (g *Group) Pause(on bool) { g.paused = on }
 
 func (g *Group) drive(t task) driver { return g.s.add(t, g) }

@@ -9,46 +9,47 @@ import (
 	"cairn/platform/clock"
 )
 
-// Errors of sending.
+// Errors returned by Send and Put.
 var (
-	// ErrFull means that the owner has its maximum of messages waiting. The sender slows down or
-	// refuses its own caller.
+	// ErrFull means that the mailbox is at capacity. The sender should back off or reject its own
+	// caller's request.
 	ErrFull = errors.New("mailbox full")
-	// ErrClosed means that the owner takes no more messages.
+	// ErrClosed means that the mailbox has been closed.
 	ErrClosed = errors.New("mailbox closed")
 )
 
-// Owner is the one thing that touches some state. Step is never called by two goroutines at a time.
+// Owner is an actor: the only code that accesses some mutable state. Step is never called
+// concurrently.
 type Owner[M any] interface {
-	// Step takes the messages that have arrived, in order, and returns the monotonic time at which
-	// it wants to be stepped again although nothing arrived; zero means never. The batch and its
-	// memory are valid during the call only. A wake-up time that has passed means "at once", after
-	// messages that have meanwhile arrived.
+	// Step processes the queued messages in order. It returns the monotonic time at which to call
+	// Step again even if no message arrives, or zero for never. A time in the past means
+	// immediately, with any messages that have arrived since. The batch is valid only during the
+	// call.
 	Step(now clock.Now, batch []M) (wake time.Duration)
 }
 
-// Runtime drives owners. There are two: Threads and Scheduler.
+// Runtime runs owners. Production uses Threads, and tests use Scheduler.
 type Runtime interface {
-	// Clock is the clock that the runtime's owners live by.
+	// Clock returns the clock that supplies the time passed to Step.
 	Clock() clock.Clock
-	// Spawn runs blocking leaf work off the owners and then calls then, which must only post a
-	// message. The number of works under way is bounded by whoever spawns.
+	// Spawn runs blocking work outside any owner's Step and then calls then, which must do nothing
+	// but post a message. The caller must bound the amount of work in progress.
 	Spawn(name string, work func(), then func())
 
 	drive(t task) driver
 }
 
-// task is what a runtime sees of a mailbox.
+// task is the runtime's view of a mailbox.
 type task interface {
 	name() string
-	// step runs the owner once over what has arrived. It reports whether messages were left behind,
-	// when the owner wants to be woken, and whether the mailbox is closed and empty.
+	// step calls the owner's Step once with the queued messages. It reports whether messages
+	// remain, when the owner wants to be woken, and whether the mailbox is closed and empty.
 	step(now clock.Now) (more bool, wake time.Duration, done bool)
 }
 
-// driver is what a mailbox sees of its runtime.
+// driver is a mailbox's view of its runtime.
 type driver interface {
-	// wakeUp says that a message has arrived or that the mailbox was closed.
+	// wakeUp signals that a message has arrived or that the mailbox was closed.
 	wakeUp()
 	// join waits until step has reported done.
 	join()
@@ -56,8 +57,8 @@ type driver interface {
 	waits() bool
 }
 
-// stepMessagesMax bounds one Step's batch, so that a flood of messages cannot keep timers from
-// being seen.
+// stepMessagesMax is the maximum batch size of one Step, so that a flood of messages cannot starve
+// timers.
 const stepMessagesMax = 1024
 
 // Mailbox is a bounded queue in front of an Owner.
@@ -70,19 +71,19 @@ type Mailbox[M any] struct {
 	mu     sync.Mutex // protects the fields below; nothing is called while it is held
 	queue  []M
 	spare  []M
-	space  chan struct{} // closed and replaced when a step made room; nil while nobody waits
+	space  chan struct{} // closed when a step frees space; nil if no Put is waiting
 	closed bool
 }
 
-// New makes a mailbox of at most capacity waiting messages. The owner is first stepped when a message
-// arrives, or with Wake: whoever makes the mailbox knows it by then.
+// New returns a mailbox that holds at most capacity messages. The owner's Step is not called before
+// the first message or Wake, so the caller has time to store the returned mailbox.
 func New[M any](rt Runtime, name string, capacity int, owner Owner[M]) *Mailbox[M] {
 	m := &Mailbox[M]{label: name, owner: owner, capacity: max(capacity, 1)}
 	m.driver = rt.drive(m)
 	return m
 }
 
-// Wake has the owner stepped though nothing has arrived, so that it can say when it wants to wake.
+// Wake schedules a Step without a message, so that the owner can set its timer.
 func (m *Mailbox[M]) Wake() { m.driver.wakeUp() }
 
 // Send queues a message, or returns ErrFull or ErrClosed. It never blocks.
@@ -100,9 +101,9 @@ func (m *Mailbox[M]) Send(msg M) error {
 	return nil
 }
 
-// Post queues the completion of something that the owner itself asked for. It is never refused for
-// want of space: what the owner has asked for is bounded where it asks. After Close the message is
-// dropped.
+// Post queues the completion of an operation that the owner itself started. It ignores the
+// capacity, because the owner bounds the number of operations that it starts. After Close the
+// message is dropped.
 func (m *Mailbox[M]) Post(msg M) {
 	m.mu.Lock()
 	if m.closed {
@@ -112,8 +113,8 @@ func (m *Mailbox[M]) Post(msg M) {
 	m.push(msg)
 }
 
-// push appends and unlocks. Only the first message of a batch needs to wake the owner: the driver
-// keeps the signal.
+// push appends a message and releases mu. Only the first message of a batch needs to wake the
+// owner, because the driver remembers the signal.
 func (m *Mailbox[M]) push(msg M) {
 	first := len(m.queue) == 0
 	m.queue = append(m.queue, msg)
@@ -123,9 +124,9 @@ func (m *Mailbox[M]) push(msg M) {
 	}
 }
 
-// Put queues a message and waits while the mailbox is full. It is for connection goroutines, never
-// for an owner: an owner that waits for another may wait for itself. Under the Scheduler it does
-// not wait and may return ErrFull.
+// Put queues a message, blocking while the mailbox is full. It is for connection goroutines. An
+// owner must never call it, because owners that block on each other can deadlock. Under the
+// Scheduler it does not block and may return ErrFull.
 func (m *Mailbox[M]) Put(ctx context.Context, msg M) error {
 	for {
 		err := m.Send(msg)
@@ -150,15 +151,15 @@ func (m *Mailbox[M]) Put(ctx context.Context, msg M) error {
 	}
 }
 
-// Len is the number of messages that wait.
+// Len returns the number of queued messages.
 func (m *Mailbox[M]) Len() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.queue)
 }
 
-// Close refuses further messages, lets the owner see those that wait, and returns when it has. It
-// must not be called from the owner's own Step. Closing twice is allowed.
+// Close rejects further messages and waits until the owner has processed the queued messages. It
+// must not be called from the owner's own Step. It may be called more than once.
 func (m *Mailbox[M]) Close() {
 	m.mu.Lock()
 	m.closed = true
@@ -196,7 +197,7 @@ func (m *Mailbox[M]) step(now clock.Now) (more bool, wake time.Duration, done bo
 	clear(batch)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if cap(batch) <= 4*stepMessagesMax { // a burst's memory is given back
+	if cap(batch) <= 4*stepMessagesMax { // do not keep a burst's large buffer
 		m.spare = batch[:0]
 	}
 	more = len(m.queue) > 0

@@ -11,10 +11,10 @@ import (
 	"cairn/platform/clock"
 )
 
-// Scheduler drives all owners of a test on the goroutine that calls Run, in an order that only the
-// seed decides, on a virtual clock. It is not safe for concurrent use: the test, the owners and the
-// spawned work all run on one goroutine, or others take their turns while that one waits for them,
-// as in a bubble of testing/synctest.
+// Scheduler is the deterministic Runtime for tests. It runs all owners on the calling goroutine
+// with a virtual clock, in an order determined only by the seed. It is not safe for concurrent use.
+// Other goroutines may use it only while the calling goroutine waits for them, as in a
+// testing/synctest bubble.
 type Scheduler struct {
 	turns atomic.Uint64 // see Pass
 	clock *clock.Virtual
@@ -22,9 +22,9 @@ type Scheduler struct {
 	tasks []*scheduled
 	works laterWorks // not due yet
 	due   []work
-	count uint64 // of works
-	ready []int  // of the present step
-	// Trace, when set, is told of each step before it is taken.
+	count uint64 // number of work items ever queued
+	ready []int  // candidates for the current step
+	// Trace, if set, is called with a description of each step before it runs.
 	Trace func(line string)
 	steps int
 }
@@ -34,12 +34,12 @@ type work struct {
 	run  func()
 	then func()
 	at   time.Duration
-	nth  uint64 // of two with one time the older comes first
-	// group that it belongs to, or nil.
+	nth  uint64 // sequence number; breaks ties in at
+	// group is the Group that spawned the work, or nil.
 	group *Group
 }
 
-// laterWorks is a heap, the earliest first.
+// laterWorks is a min-heap of work, ordered by due time.
 type laterWorks []work
 
 // Len implements heap.Interface.
@@ -65,34 +65,34 @@ func (h *laterWorks) Pop() any {
 	return w
 }
 
-// NewScheduler returns a scheduler whose every choice follows from seed.
+// NewScheduler returns a scheduler whose choices are all determined by seed.
 func NewScheduler(seed uint64, c *clock.Virtual) *Scheduler {
 	return &Scheduler{clock: c, rand: rand.New(rand.NewPCG(seed, 0x6361_6972_6e))}
 }
 
-// Pass tells the race detector that whoever calls it takes a turn behind all others who have called
-// it, and before all who will. The scheduler does it itself; a test does where goroutines of its
-// own touch what is the test's.
+// Pass creates a happens-before edge for the race detector between all earlier and all later calls
+// of Pass. The scheduler calls it itself. A test calls it where its own goroutines access the
+// test's state.
 func (s *Scheduler) Pass() { s.turns.Add(1) }
 
 // Clock is the virtual clock.
 func (s *Scheduler) Clock() clock.Clock { return s.clock }
 
-// Rand is the scheduler's source of choices, for tests that want their faults from the same seed.
+// Rand returns the scheduler's random source, so that a test can derive its faults from the same
+// seed.
 func (s *Scheduler) Rand() *rand.Rand { return s.rand }
 
-// Spawn queues the work; it runs, whole, at a moment that the seed chooses within a few virtual
-// milliseconds.
+// Spawn queues work to run atomically after a seeded random delay of a few virtual milliseconds.
 func (s *Scheduler) Spawn(name string, run func(), then func()) {
 	s.enqueue(work{name: name, run: run, then: then, at: s.clock.Now().Mono + s.delay()})
 }
 
-// After queues work of the test's own, such as a message on its way, for a time from now.
+// After schedules a test's own work, such as the delivery of a message, to run after wait.
 func (s *Scheduler) After(wait time.Duration, name string, run func()) {
 	s.enqueue(work{name: name, run: run, at: s.clock.Now().Mono + max(wait, 0)})
 }
 
-// delay is how long a work of no particular kind takes to begin.
+// delay returns the default random delay before spawned work starts.
 func (s *Scheduler) delay() time.Duration {
 	s.Pass()
 	defer s.Pass()
@@ -121,7 +121,7 @@ func (s *Scheduler) add(t task, g *Group) *scheduled {
 type scheduled struct {
 	s        *Scheduler
 	task     task
-	group    *Group // nil: the Scheduler's own
+	group    *Group // nil if the owner is in no Group
 	runnable atomic.Bool
 	wake     time.Duration
 	done     bool
@@ -135,7 +135,7 @@ func (d *scheduled) wakeUp() {
 
 func (d *scheduled) waits() bool { return false }
 
-// join steps this owner alone until it is done: closing is an orderly act of the test, not a race.
+// join steps only this owner until it is done, so that Close does not interleave with other owners.
 func (d *scheduled) join() {
 	for range 1 << 20 {
 		d.s.Pass()
@@ -147,8 +147,8 @@ func (d *scheduled) join() {
 	panic(fmt.Sprintf("mailbox: %s does not finish after Close", d.task.name()))
 }
 
-// Step takes one step: a runnable owner or a due work, chosen by the seed. When nothing can run it
-// moves the clock to the next wake-up or work. It reports false when nothing is left to wait for.
+// Step runs one runnable owner or one due work item, chosen by the seed. If nothing can run, it
+// advances the clock to the next timer or work item. It returns false if nothing is scheduled.
 func (s *Scheduler) Step() bool { return s.stepBefore(0) }
 
 // stepBefore is Step, but does not move the clock beyond limit; 0 is no limit.

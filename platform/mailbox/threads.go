@@ -8,18 +8,18 @@ import (
 	"cairn/platform/clock"
 )
 
-// Threads drives every owner by a goroutine of its own.
+// Threads is the production Runtime. It runs each owner on its own goroutine.
 type Threads struct {
 	clock clock.Clock
 
-	mu      sync.Mutex // protects threads; a leaf
+	mu      sync.Mutex // protects threads; a leaf lock
 	threads map[*thread]struct{}
 }
 
 // NewThreads returns the production runtime.
 func NewThreads(c clock.Clock) *Threads { return &Threads{clock: c, threads: map[*thread]struct{}{}} }
 
-// Clock is the clock that was given.
+// Clock returns the clock passed to NewThreads.
 func (t *Threads) Clock() clock.Clock { return t.clock }
 
 // Spawn runs the work on a goroutine of its own.
@@ -48,9 +48,9 @@ func (t *Threads) drive(k task) driver {
 	return d
 }
 
-// Longest names the owner whose step under way has taken longest, and how long that is; 0 while all
-// owners wait for something to do. An owner that never comes back from a step is lost, and whatever
-// it owns with it.
+// Longest returns the name of the owner whose current Step has been running longest, and for how
+// long. The duration is 0 if all owners are idle. It serves to detect a hung owner, whose state is
+// unavailable for as long as its Step does not return.
 func (t *Threads) Longest() (name string, took time.Duration) {
 	now := t.clock.Now().Mono
 	t.mu.Lock()
@@ -63,15 +63,15 @@ func (t *Threads) Longest() (name string, took time.Duration) {
 	return name, took
 }
 
-// thread is the goroutine behind one owner.
+// thread is the goroutine that runs one owner.
 type thread struct {
 	task   task
 	clock  clock.Clock
 	start  sync.Once
-	signal chan struct{} // holds one signal, so that none is lost between a step and the wait
+	signal chan struct{} // buffered, so that no wake-up is lost during a step
 	done   chan struct{}
 
-	stepping atomic.Int64 // when the step under way began, on the monotonic clock; 0: there is none
+	stepping atomic.Int64 // monotonic start time of the current step; 0 if idle
 }
 
 func (d *thread) wakeUp() {

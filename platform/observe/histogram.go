@@ -6,9 +6,9 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 )
 
-// bucketBounds are the upper bounds of every histogram's buckets, in seconds. They reach from a
-// request that memory answers, over the flush of a fast disk (tenths of a millisecond) and that of
-// an SD card (tens of milliseconds, and seconds when it tidies up), to a partition that waits a
+// bucketBounds are the upper bounds of every histogram's buckets, in seconds. They cover a request
+// served from memory, an fsync on a fast disk (tenths of a millisecond), an fsync on an SD card
+// (tens of milliseconds, or seconds during its garbage collection), and a partition that waits a
 // minute for a leader.
 var bucketBounds = []float64{
 	10e-6, 25e-6, 50e-6, 100e-6, 250e-6, 500e-6,
@@ -16,9 +16,9 @@ var bucketBounds = []float64{
 	0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60,
 }
 
-// Histogram counts observations of seconds in buckets with an upper bound (le), as Prometheus's
-// histogram_quantile needs them. It is not written before the first observation: most of Kafka's
-// requests are never asked for on a small machine, and each histogram takes two dozen lines.
+// Histogram counts durations in seconds, in buckets with an upper bound (le) as Prometheus's
+// histogram_quantile requires. It is not exported until its first observation, because a small
+// cluster never receives most Kafka request types and each histogram takes two dozen lines.
 type Histogram struct {
 	set    *metrics.Set
 	series string

@@ -17,7 +17,7 @@ import (
 	_ "cairn/platform/observe/quiet" // see there
 )
 
-// Counter only grows. Inc and Add may be called from any goroutine.
+// Counter is a monotonic counter. Inc and Add are safe for concurrent use.
 type Counter = metrics.Counter
 
 // Observer is the logger and the metrics of one part of a node.
@@ -31,7 +31,7 @@ func New(log *slog.Logger) *Observer {
 	return &Observer{Log: log, Metrics: &Metrics{set: metrics.NewSet(), summaries: map[string]*Summary{}}}
 }
 
-// Discard returns an observer that logs nothing and whose metrics nobody reads.
+// Discard returns an observer that discards its logs and whose metrics are not exported.
 func Discard() *Observer { return New(slog.New(slog.DiscardHandler)) }
 
 // With returns an observer whose log lines carry args; the metrics are the same set.
@@ -48,8 +48,8 @@ type Metrics struct {
 	summaries map[string]*Summary
 }
 
-// Counter returns the counter with that name and those labels (key, value, key, value …). The first
-// call makes it.
+// Counter returns the counter with the given name and labels (key, value, key, value …), creating
+// it if necessary.
 func (m *Metrics) Counter(name string, labels ...string) *Counter {
 	return m.set.GetOrCreateCounter(Series(name, labels...))
 }
@@ -65,7 +65,8 @@ func (m *Metrics) Histogram(name string, labels ...string) *Histogram {
 	return &Histogram{set: m.set, series: Series(name, labels...)}
 }
 
-// Summary returns the summary with that name. The first call makes it. Summaries have no labels.
+// Summary returns the summary with the given name, creating it if necessary. Summaries have no
+// labels.
 func (m *Metrics) Summary(name string) *Summary {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -77,7 +78,7 @@ func (m *Metrics) Summary(name string) *Summary {
 	return s
 }
 
-// Remove forgets a series, such as that of a deleted topic.
+// Remove unregisters a series, for example when its topic is deleted.
 func (m *Metrics) Remove(name string, labels ...string) {
 	m.set.UnregisterMetric(Series(name, labels...))
 }

@@ -5,15 +5,15 @@ import (
 	"syscall"
 )
 
-// OpenFiles are how many files this process has open and may have; -1 where the system does not
-// say.
+// OpenFiles returns the number of open file descriptors of this process and their limit. An
+// unavailable value is -1.
 func OpenFiles() (open, most int64) {
 	open, most = -1, -1
 	if d, err := os.Open("/proc/self/fd"); err == nil {
 		if names, err := d.Readdirnames(-1); err == nil {
-			open = int64(len(names)) - 1 // but for the directory itself
+			open = int64(len(names)) - 1 // exclude the descriptor of d itself
 		}
-		_ = d.Close() // it was only read
+		_ = d.Close() // opened read-only
 	}
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err == nil {

@@ -6,32 +6,32 @@ import (
 	"time"
 )
 
-// slowMax is how many slow requests are logged in one second. More are counted, and told with the
-// next.
+// slowMax is the maximum number of slow requests logged per second. The number of skipped requests
+// is reported in the next log line.
 const slowMax = 10
 
-// Slow logs requests that took long. It may be used from any goroutine.
+// Slow logs slow requests. It is safe for concurrent use.
 type Slow struct {
 	Log *slog.Logger
-	// Threshold is the time from which on a request is slow; 0: none is.
+	// Threshold is the duration at which a request counts as slow. Zero disables the log.
 	Threshold time.Duration
 
-	mu      sync.Mutex // protects what follows; a leaf
+	mu      sync.Mutex // protects the fields below; a leaf lock
 	second  time.Duration
-	said    int
+	logged  int
 	skipped int
 }
 
-// Note logs a request that ended now, if it is to be logged for having taken so long. describe is
-// called for what is logged.
+// Note logs a request that finished at now, if it was slow and the rate limit allows. describe
+// supplies the log attributes, and is called only if the request is logged.
 func (s *Slow) Note(now, took time.Duration, describe func() []any) {
 	if skipped, due := s.Due(now, took); due {
 		s.Say(took, skipped, describe())
 	}
 }
 
-// Due reports whether to log a request that ended now, for having taken so long, and how many were
-// not logged before it.
+// Due reports whether to log a request that finished at now, and how many slow requests were
+// skipped since the last log line.
 func (s *Slow) Due(now, took time.Duration) (skipped int, due bool) {
 	if s.Threshold == 0 || took < s.Threshold {
 		return 0, false
@@ -40,18 +40,18 @@ func (s *Slow) Due(now, took time.Duration) (skipped int, due bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if second != s.second {
-		s.second, s.said = second, 0
+		s.second, s.logged = second, 0
 	}
-	if s.said >= slowMax {
+	if s.logged >= slowMax {
 		s.skipped++
 		return 0, false
 	}
-	s.said++
+	s.logged++
 	skipped, s.skipped = s.skipped, 0
 	return skipped, true
 }
 
-// Say logs one that is due.
+// Say logs a slow request for which Due returned true.
 func (s *Slow) Say(took time.Duration, skipped int, args []any) {
 	args = append([]any{"took", took}, args...)
 	if skipped > 0 {

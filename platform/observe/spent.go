@@ -2,8 +2,9 @@ package observe
 
 import "time"
 
-// Spent fills stages with how long each one took of what began at from: ends are when they ended,
-// in order. A stage that ends before its predecessor did not come to pass, and took no time.
+// Spent fills stages with the duration of each stage of an operation that started at from. ends
+// holds the stages' end times, in order. A stage whose end is not after the previous stage's end
+// was skipped, and its entry is left unchanged.
 func Spent(stages []time.Duration, from time.Duration, ends ...time.Duration) {
 	for i, end := range ends {
 		if end > from {

@@ -8,32 +8,34 @@ import (
 	"sync"
 )
 
-// recentMax is over how many of the last observations quantiles are shown.
+// recentMax is the number of most recent observations from which quantiles are computed.
 const recentMax = 512
 
-// Summary counts observations of whole numbers, such as milliseconds, and shows them as ZooKeeper's
-// summaries are shown: sum, count and quantiles in Prometheus's text, least and greatest in its
-// four-letter words. The library's own summary needs a goroutine and does not tell its values; this
-// one has neither clock nor goroutine, so its quantiles are over the last observations and not over
-// the last minutes. All methods may be called from any goroutine; none allocates but Write's.
+// Summary aggregates integer observations, such as milliseconds, like a ZooKeeper summary: sum,
+// count and quantiles for Prometheus, and minimum and maximum for the four-letter words. The
+// metrics library's summary is unsuitable because it needs a goroutine and does not expose its
+// values. Summary has no clock or goroutine, so its quantiles cover the most recent observations
+// rather than a time window. All methods are safe for concurrent use, and only Metrics.Write
+// allocates.
 type Summary struct {
 	mu       sync.Mutex // protects what follows; nothing is called while it is held
 	total    Totals
-	began    Totals // what was counted before the last Reset
-	min, max int64  // since then
+	began    Totals // totals at the last Reset
+	min, max int64  // since the last Reset
 	recent   [recentMax]int32
 }
 
-// Totals are how many observations there were, and their sum.
+// Totals holds the number of observations and their sum.
 type Totals struct{ Count, Sum int64 }
 
-// Span is what a summary has counted since its last Reset. Min and Max are 0 when that is nothing.
+// Span holds a summary's statistics since its last Reset. Min and Max are 0 if there were no
+// observations.
 type Span struct {
 	Totals
 	Min, Max int64
 }
 
-// Average is the mean; 0 when nothing was counted.
+// Average returns the mean, or 0 if there were no observations.
 func (s Span) Average() float64 {
 	if s.Count == 0 {
 		return 0
@@ -56,7 +58,7 @@ func (s *Summary) Add(v int64) {
 	s.total.Sum += v
 }
 
-// Span tells what was counted since the last Reset.
+// Span returns the statistics since the last Reset.
 func (s *Summary) Span() Span {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,14 +69,15 @@ func (s *Summary) Span() Span {
 	return Span{n, s.min, s.max}
 }
 
-// Reset lets Span begin anew. What Prometheus reads goes on: its counts may only grow.
+// Reset restarts the statistics returned by Span. The Prometheus series are not affected, because
+// their counts must never decrease.
 func (s *Summary) Reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.began = s.total
 }
 
-// quantiles that are shown, as ZooKeeper's provider for Prometheus shows them.
+// quantiles are the exported quantiles, the same as in ZooKeeper's Prometheus metrics provider.
 var quantiles = []float64{0.5, 0.95, 0.99}
 
 // write writes the series in Prometheus's text format.

@@ -26,14 +26,14 @@ func ReadFile(name string) ([]byte, error) {
 	defer f.Close() //nolint:errcheck // it was only read
 	b, err := io.ReadAll(io.LimitReader(f, BytesMax+1))
 	if err == nil && len(b) > BytesMax {
-		err = fmt.Errorf("read %s: it is longer than the %d bytes that a settings file may have", name, BytesMax)
+		err = fmt.Errorf("read %s: the file is larger than the limit of %d bytes for a settings file", name, BytesMax)
 	}
 	return b, err
 }
 
 var (
 	markUTF8  = []byte{0xef, 0xbb, 0xbf}
-	markLower = []byte{0xff, 0xfe} // UTF-16, little end first
+	markLower = []byte{0xff, 0xfe} // UTF-16, little-endian
 	markUpper = []byte{0xfe, 0xff}
 )
 

@@ -47,7 +47,7 @@ func TestOtherFilesStayAsTheyAre(t *testing.T) {
 }
 
 func TestAFileThatIsNoSettings(t *testing.T) {
-	if _, err := ReadFile("/dev/zero"); err == nil || !strings.Contains(err.Error(), "longer than") {
+	if _, err := ReadFile("/dev/zero"); err == nil || !strings.Contains(err.Error(), "larger than") {
 		t.Error(err)
 	}
 	name := filepath.Join(t.TempDir(), "f")

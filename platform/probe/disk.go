@@ -16,28 +16,29 @@ import (
 )
 
 const (
-	// fileName is the file in the directory whose disk is measured. It has a name to the end: f2fs
-	// makes each flush of a file without one a checkpoint (need_do_checkpoint in Linux). The next
-	// probe removes what one leaves that is killed.
+	// fileName is the test file, created in the directory whose disk is measured. It is not
+	// unlinked early, because f2fs turns each fsync of an unlinked file into a checkpoint
+	// (need_do_checkpoint in Linux). If a probe is killed, the next probe removes the file.
 	fileName = "probe.tmp"
-	// freeMin is what must be free, so that a node in the same directory does not run out of space.
+	// freeMin is the required free space in bytes, so that a node in the same directory does not
+	// run out of space.
 	freeMin = 128e6
 )
 
-// Disk measures the disk of a directory. Only the operating system's files have one.
+// Disk measures the disk that holds dir. It always uses the real file system.
 func Disk(ctx context.Context, place host.Place, dir string) (Result, error) {
 	files, name := vfs.OS(), path.Join(dir, fileName)
 	if err := ready(files, place, dir); err != nil {
 		return Result{}, err
 	}
-	lock, err := files.Lock(name) // makes the file
+	lock, err := files.Lock(name) // creates the file
 	switch {
 	case errors.Is(err, vfs.ErrLocked):
-		return Result{}, fmt.Errorf("another probe measures the disk of %s now: wait for it", dir)
+		return Result{}, fmt.Errorf("another probe is measuring the disk of %s: wait for it to finish", dir)
 	case errors.Is(err, syscall.EROFS):
-		return Result{}, fmt.Errorf("%s can only be read: no node can have its data there", dir)
+		return Result{}, fmt.Errorf("%s is on a read-only file system, so it cannot hold a node's data", dir)
 	case errors.Is(err, fs.ErrPermission):
-		return Result{}, fmt.Errorf("%w: probe as the user that the node runs as, or as root", err)
+		return Result{}, fmt.Errorf("%w: run the probe as the node's user, or as root", err)
 	case err != nil:
 		return Result{}, err
 	}
@@ -49,16 +50,16 @@ func Disk(ctx context.Context, place host.Place, dir string) (Result, error) {
 	return r, errors.Join(err, files.Remove(name))
 }
 
-// ready says why the disk of a directory cannot be measured.
+// ready returns an error if the disk that holds dir cannot be measured.
 func ready(files vfs.FS, place host.Place, dir string) error {
 	info, err := files.Stat(dir)
 	switch {
 	case errors.Is(err, vfs.ErrNotExist):
-		return fmt.Errorf("the directory %s is not there: make it, or name another one", dir)
+		return fmt.Errorf("directory %s does not exist: create it, or specify another directory", dir)
 	case err != nil:
 		return err
 	case !info.IsDir:
-		return fmt.Errorf("%s is a file: name a directory", dir)
+		return fmt.Errorf("%s is a file: specify a directory", dir)
 	case place.FileSystem == "tmpfs" || place.FileSystem == "ramfs":
 		return fmt.Errorf("%s has no disk to measure: %s", dir, place.Unknown)
 	}
@@ -67,8 +68,8 @@ func ready(files vfs.FS, place host.Place, dir string) error {
 		return err
 	}
 	if usage.Free < freeMin {
-		return fmt.Errorf("%s has %d MB of free space, and %d MB must be free: "+
-			"a node there could run out of it", dir, usage.Free/1e6, int64(freeMin)/1e6)
+		return fmt.Errorf("%s has %d MB of free space, but the probe requires %d MB "+
+			"so that a node using this disk does not run out of space", dir, usage.Free/1e6, int64(freeMin)/1e6)
 	}
 	return nil
 }
@@ -79,10 +80,10 @@ func measure(ctx context.Context, files vfs.FS, name string) (Result, error) {
 		return Result{}, err
 	}
 	defer file.Close()
-	if err := file.Truncate(0); err != nil { // of a probe that was killed
+	if err := file.Truncate(0); err != nil { // left over from a killed probe
 		return Result{}, err
 	}
-	direct, err := pastCache(name)
+	direct, err := openDirect(name)
 	if err != nil {
 		return Result{}, err
 	}
@@ -93,9 +94,9 @@ func measure(ctx context.Context, files vfs.FS, name string) (Result, error) {
 	return Measure(ctx, file, direct, time.Now)
 }
 
-// pastCache opens a file so that reads come from the disk (O_DIRECT in open(2)). It is nil where the
-// file system has no such way.
-func pastCache(name string) (*os.File, error) {
+// openDirect opens a file for reads that bypass the page cache (O_DIRECT in open(2)). It returns
+// nil if the file system does not support that.
+func openDirect(name string) (*os.File, error) {
 	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_DIRECT, 0)
 	if errors.Is(err, syscall.EINVAL) {
 		return nil, nil
@@ -103,8 +104,9 @@ func pastCache(name string) (*os.File, error) {
 	return f, err
 }
 
-// Name tells the disk of a measurement from others: its own number or, where it has none, what else
-// is known of it. Of several disks together it has all. It is empty if no disk is known.
+// Name returns the key under which a measurement is stored: the disk's serial number or, if it has
+// none, its name, model and size. The keys of several disks are joined. Name returns "" if disks is
+// empty.
 func Name(disks []host.Disk) string {
 	var names []string
 	for _, d := range disks {

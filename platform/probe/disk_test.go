@@ -58,7 +58,7 @@ func TestDisksThatCannotBeMeasured(t *testing.T) {
 		place host.Place
 		says  string
 	}{
-		{"/new", host.Place{}, "is not there"},
+		{"/new", host.Place{}, "does not exist"},
 		{"/file", host.Place{}, "is a file"},
 		{"/data", host.Place{FileSystem: "tmpfs", Unknown: "/data is in memory"}, "is in memory"},
 	} {

@@ -1,8 +1,8 @@
-// Package probe measures a disk as cairn uses it: how long a flush takes, how fast the disk takes a
-// long write, and how long a read of a few bytes takes.
+// Package probe benchmarks a disk with cairn's access patterns: fsync latency, sequential write
+// throughput, and the latency of small random reads.
 //
-// It writes one file and removes it. It takes 10 s at most, unless a single write or flush takes
-// longer than that, and writes 32 MiB at most, the file system's own notes included. It starts no
+// It writes one file and removes it. A probe takes at most 10 s, unless a single write or flush
+// takes longer, and writes at most 32 MiB including file system metadata. The package starts no
 // goroutine.
 package probe
 
@@ -18,48 +18,48 @@ import (
 	"unsafe"
 )
 
-// What is written and read, and for how long at most.
+// Size and time limits of each phase of the probe.
 const (
-	pieceMin   = 1 << 20  // of the long write; each next piece is twice as long
+	pieceMin   = 1 << 20  // first sequential write; each next is twice as large
 	writtenMax = 15 << 20 // 1 + 2 + 4 + 8 MiB
 	writeTime  = 3 * time.Second
 	block      = 4096
-	flushesMax = 300 // with each, a file system writes up to 50 KiB of its own
+	flushesMax = 300 // each adds up to 50 KiB of file system metadata
 	flushTime  = 4 * time.Second
 	readsMax   = 2000
 	readTime   = 2 * time.Second
 )
 
-// Result is what was measured.
+// Result is the result of a probe.
 type Result struct {
 	Measured time.Time `json:"measured"`
-	// Flush is an append of 4 KiB that is made durable (fdatasync), as cairn does before it
-	// acknowledges a write.
+	// Flush is the latency of a 4 KiB append followed by fdatasync, which is what cairn does before
+	// it acknowledges a write.
 	Flush Times `json:"flush"`
-	// BytesPerSecond is how fast a long write becomes durable.
+	// BytesPerSecond is the sequential write throughput, including the flush.
 	BytesPerSecond int64 `json:"write_bytes_per_second"`
-	// Read is a read of 4 KiB at any place of the file, past the page cache. It has no count where
-	// the file system cannot do that.
+	// Read is the latency of a random 4 KiB read that bypasses the page cache. Its Count is 0 if
+	// the file system does not support direct I/O.
 	Read Times `json:"read"`
 }
 
-// Times says how long the same thing took several times.
+// Times is the latency distribution of a repeated operation.
 type Times struct {
 	Count int           `json:"count"`
-	P50   time.Duration `json:"p50_ns"` // half of them took no longer
+	P50   time.Duration `json:"p50_ns"` // median
 	P99   time.Duration `json:"p99_ns"`
 	Max   time.Duration `json:"max_ns"`
 }
 
-// File is a new file on the disk.
+// File is an empty file on the disk being measured.
 type File interface {
 	io.WriterAt
 	Sync() error
 }
 
-// Measure writes to a file and reads it. Its reader goes past the page cache, into buffers that begin
-// at a multiple of 4096; it is nil where the file system has no such way. An interrupted context ends
-// it between two writes.
+// Measure benchmarks writes to file and reads from reader. reader must bypass the page cache, and
+// is given buffers aligned to 4096 bytes; it is nil if the file system does not support direct I/O.
+// Cancelling ctx stops the probe between two operations.
 func Measure(ctx context.Context, file File, reader io.ReaderAt, now func() time.Time) (Result, error) {
 	m := measurement{ctx: ctx, file: file, now: now, buffer: noise()}
 	r := Result{Measured: now().UTC().Truncate(time.Second)}
@@ -74,12 +74,12 @@ func Measure(ctx context.Context, file File, reader io.ReaderAt, now func() time
 	if reader == nil {
 		return r, nil
 	}
-	places := rand.New(rand.NewPCG(1, 2)) // the same ones each time
+	places := rand.New(rand.NewPCG(1, 2)) // the same offsets on every run
 	r.Read, err = m.repeat(readsMax, readTime, func() error {
 		_, err := reader.ReadAt(m.buffer[:block], places.Int64N(long/block)*block)
 		return err
 	})
-	if errors.Is(err, syscall.EINVAL) { // it is refused here where opening the file was not
+	if errors.Is(err, syscall.EINVAL) { // the file system accepted O_DIRECT but rejects direct reads
 		return r, nil
 	}
 	if err != nil {
@@ -93,10 +93,10 @@ type measurement struct {
 	file   File
 	now    func() time.Time
 	buffer []byte
-	end    int64 // of the file
+	end    int64 // current size of the file
 }
 
-// noise is a piece that nothing on the way can compress, at a multiple of a block in memory.
+// noise returns a block-aligned buffer of incompressible data.
 func noise() []byte {
 	b := make([]byte, pieceMin+block)
 	past := int(uintptr(unsafe.Pointer(&b[0])) % block)
@@ -118,8 +118,9 @@ func (m *measurement) append(length int) error {
 	return m.file.Sync()
 }
 
-// write writes pieces, each twice as long as the one before, as long as the next one will be done in
-// time. The rate of the last one counts: there, the flush at its end matters least.
+// write measures sequential throughput. It doubles the size of each write for as long as the next
+// write is expected to fit in the time limit. It returns the rate of the last write, which the
+// final flush distorts least.
 func (m *measurement) write() (bytesPerSecond int64, err error) {
 	left := writeTime
 	for piece := pieceMin; m.end+int64(piece) <= writtenMax; piece *= 2 {
@@ -135,7 +136,7 @@ func (m *measurement) write() (bytesPerSecond int64, err error) {
 	return bytesPerSecond, nil
 }
 
-// repeat does something until it was done so many times, or for so long.
+// repeat calls do up to times times, or until atMost has elapsed, and returns the latencies.
 func (m *measurement) repeat(times int, atMost time.Duration, do func() error) (Times, error) {
 	var all []time.Duration
 	for len(all) < times && atMost > 0 {

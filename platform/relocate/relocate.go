@@ -1,5 +1,5 @@
-// Package relocate moves a directory of data to another disk, for a service that is stopped
-// meanwhile and runs as a user of its own. It must not know what the data are.
+// Package relocate moves the data directory of a stopped service to another disk. The service runs
+// as its own user. The package must not depend on what the data are.
 package relocate
 
 import (
@@ -16,19 +16,18 @@ import (
 	"cairn/platform/host"
 )
 
-// lostAndFound is in each ext4 file system from its making on.
+// lostAndFound is the directory that mkfs creates in every ext4 file system.
 const lostAndFound = "lost+found"
 
-// Target is where data go that somebody wants on a disk: the directory that was named, or one in it
-// of this name where that is a whole disk or in use. The directory it returns does not exist, or is
-// empty.
+// Target returns the directory to move the data to. That is dir itself or, if dir is a mount point
+// or is not empty, its subdirectory name. The returned directory is empty or does not exist.
 func Target(dir, name string) (string, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return "", err
 	}
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return "", fmt.Errorf("%s is no directory that exists: mount the disk first, and name its mount point", dir)
+		return "", fmt.Errorf("%s is not an existing directory: mount the disk first, and specify its mount point", dir)
 	}
 	if p := host.This.Place(dir); p.FileSystem == "tmpfs" || p.FileSystem == "ramfs" {
 		return "", fmt.Errorf("%s is in memory (%s), not on a disk", dir, p.FileSystem)
@@ -38,12 +37,12 @@ func Target(dir, name string) (string, error) {
 	dir = filepath.Join(dir, name)
 	free, err := isFree(dir)
 	if err == nil && !free {
-		err = fmt.Errorf("%s has files already", dir)
+		err = fmt.Errorf("%s is not empty", dir)
 	}
 	return dir, err
 }
 
-// isFree reports whether a directory is missing or has nothing in it.
+// isFree reports whether a directory is missing or empty, ignoring lost+found.
 func isFree(dir string) (bool, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -57,13 +56,14 @@ func isFree(dir string) (bool, error) {
 	return true, err
 }
 
-// Inside reports whether one directory is another or lies in it.
+// Inside reports whether dir is outer or a directory under outer.
 func Inside(dir, outer string) bool {
 	rest, err := filepath.Rel(outer, dir)
 	return err == nil && rest != ".." && !strings.HasPrefix(rest, "../")
 }
 
-// Fits returns an error if the disk under to has no room for what is in from, and a tenth more.
+// Fits returns an error unless the disk that holds to has free space for the contents of from plus
+// 10 %.
 func Fits(from, to string) error {
 	var need int64
 	err := filepath.WalkDir(from, func(_ string, e fs.DirEntry, err error) error {
@@ -72,7 +72,7 @@ func Fits(from, to string) error {
 		}
 		info, err := e.Info()
 		if err == nil {
-			need += info.Sys().(*syscall.Stat_t).Blocks * 512 // stat(2): whatever the file system's blocks are
+			need += info.Sys().(*syscall.Stat_t).Blocks * 512 // stat(2) always counts 512-byte blocks
 		}
 		return err
 	})
@@ -87,45 +87,45 @@ func Fits(from, to string) error {
 	}
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(to, &disk); err != nil {
-		return fmt.Errorf("ask for the room in %s: %w", to, err)
+		return fmt.Errorf("get the free space of %s: %w", to, err)
 	}
 	if free := int64(disk.Bavail) * int64(disk.Bsize); free < need/10*11 { //nolint:unconvert // the types differ by architecture
-		return fmt.Errorf("%s has room for %d MB, and the data take %d MB", to, free/1e6, need/1e6)
+		return fmt.Errorf("%s has %d MB of free space, which is not enough for %d MB of data", to, free/1e6, need/1e6)
 	}
 	return nil
 }
 
-// Copy copies what is in from to the directory to, for a user who owns it from then on. It returns
-// when all is on the disk.
+// Copy copies the contents of from into the directory to, and makes uid and gid their owner. The
+// copy is durable when Copy returns.
 func Copy(from, to string, uid, gid int) error {
 	const private = 0o750
 	if err := os.MkdirAll(to, private); err != nil {
 		return err
 	}
 	if err := os.Chown(to, uid, gid); err != nil {
-		return fmt.Errorf("%w (file systems such as FAT know no owners: use ext4)", err)
+		return fmt.Errorf("%w (file systems such as FAT do not support file ownership: use ext4)", err)
 	}
 	test := exec.Command("test", "-w", to)
 	test.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}
 	test.Dir = "/"
 	if err := test.Run(); err != nil {
-		return fmt.Errorf("the service's user cannot reach %s, because a directory above it is closed to others: mount the disk elsewhere, as at /srv/disk", to)
+		return fmt.Errorf("the service's user cannot access %s because it lacks permission on a parent directory: mount the disk elsewhere, such as /srv/disk", to)
 	}
-	// cp knows holes, which logs and their indexes have.
+	// Use cp because it preserves sparse files, which logs and their indexes are.
 	if out, err := exec.Command("cp", "-a", "--sparse=auto", from+"/.", to).CombinedOutput(); err != nil {
 		return fmt.Errorf("copy the data: %w: %s", err, strings.TrimSpace(string(out)))
 	}
 	owner := strconv.Itoa(uid) + ":" + strconv.Itoa(gid)
 	if out, err := exec.Command("chown", "-R", owner, to).CombinedOutput(); err != nil {
-		return fmt.Errorf("give the data to the service's user: %w: %s", err, strings.TrimSpace(string(out)))
+		return fmt.Errorf("change the data's owner to the service's user: %w: %s", err, strings.TrimSpace(string(out)))
 	}
 	if out, err := exec.Command("sync", "--file-system", to).CombinedOutput(); err != nil {
-		return fmt.Errorf("write %s to its disk: %w: %s", to, err, out)
+		return fmt.Errorf("flush %s to disk: %w: %s", to, err, out)
 	}
 	return nil
 }
 
-// Empty removes what is in a directory, but not the directory.
+// Empty removes the contents of a directory, except lost+found.
 func Empty(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
@@ -136,7 +136,7 @@ func Empty(dir string) error {
 	return err
 }
 
-// SetAside moves what is in a directory into a new one.
+// SetAside moves the contents of dir into the new directory aside.
 func SetAside(dir, aside string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -159,13 +159,13 @@ func SetAside(dir, aside string) error {
 	return nil
 }
 
-// MountedAtStart reports whether the file system of a directory is there after a restart: the root,
-// or one that /etc/fstab or a unit of systemd names.
+// MountedAtStart reports whether a mount point is mounted at boot, that is, whether it is the root
+// or is listed in /etc/fstab.
 func MountedAtStart(point string) bool {
 	if point == "/" {
 		return true
 	}
-	b, _ := os.ReadFile("/etc/fstab") // a system without one mounts otherwise
+	b, _ := os.ReadFile("/etc/fstab") // the file is optional
 	for line := range strings.Lines(string(b)) {
 		f := strings.Fields(line)
 		if len(f) >= 2 && f[0][0] != '#' && strings.ReplaceAll(f[1], `\040`, " ") == point {

@@ -1,11 +1,11 @@
-// Package service connects the process with the operating system:
+// Package service integrates the process with signals and the service manager:
 //
-//   - StopContext turns signals into one request to stop.
-//   - RestartRequests tells when somebody asks for a restart at a good moment.
-//   - Notify tells the service manager when the node is ready and when it stops (sd_notify).
-//   - Watchdog tells it that the process makes progress.
+//   - StopContext turns termination signals into a cancelled context.
+//   - RestartRequests delivers requests for a graceful restart.
+//   - Notify tells the service manager when the node is ready and when it is stopping (sd_notify).
+//   - Watchdog sends keep-alive pings to the service manager while the process makes progress.
 //
-// One goroutine waits for signals and lives as long as the process. The package must not know what
+// One goroutine waits for signals for the life of the process. The package must not depend on what
 // the process serves.
 package service
 
@@ -40,19 +40,20 @@ func stopContext(parent context.Context, exit func(int)) context.Context {
 	return ctx
 }
 
-// RestartRequests gets a value for each SIGUSR1: a new version is installed, and whoever serves
-// decides when to end, for the service manager to start that one.
+// RestartRequests returns a channel that receives each SIGUSR1. The signal means that a new version
+// is installed. The receiver decides when to exit, and the service manager then starts the new
+// version.
 func RestartRequests() <-chan os.Signal {
 	requests := make(chan os.Signal, 1)
 	signal.Notify(requests, syscall.SIGUSR1)
 	return requests
 }
 
-// Watchdog tells the service manager that the process makes progress, as often as it wants to hear
-// that, until ctx ends. lost says since when something has made none, at most: after half of the
-// manager's time, the manager is told no more, and ends the process. Without a manager that watches
-// (WatchdogSec= in systemd.service(5)) it does nothing.
-func Watchdog(ctx context.Context, lost func() time.Duration) {
+// Watchdog sends keep-alive pings to the service manager until ctx is done. stalled returns the
+// longest time for which any component has made no progress. Once that reaches half of the watchdog
+// timeout, the pings stop and the service manager kills the process. Watchdog does nothing unless
+// WatchdogSec= is set (systemd.service(5)).
+func Watchdog(ctx context.Context, stalled func() time.Duration) {
 	micros, err := strconv.ParseInt(os.Getenv("WATCHDOG_USEC"), 10, 64)
 	if pid := os.Getenv("WATCHDOG_PID"); err != nil || micros <= 0 || pid != "" && pid != strconv.Itoa(os.Getpid()) {
 		return
@@ -61,8 +62,8 @@ func Watchdog(ctx context.Context, lost func() time.Duration) {
 	ticker := time.NewTicker(limit / 6)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
-		if lost() < limit/2 {
-			_ = Notify("WATCHDOG=1") // the manager that does not hear it ends the process
+		if stalled() < limit/2 {
+			_ = Notify("WATCHDOG=1") // if pings keep failing, the manager kills the process
 		}
 		select {
 		case <-ctx.Done():

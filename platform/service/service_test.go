@@ -99,10 +99,10 @@ func TestTheWatchdogHearsOfProgressAlone(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", name)
 	t.Setenv("WATCHDOG_USEC", "6000")
 	ctx, cancel := context.WithCancel(t.Context())
-	lost := []time.Duration{0, 2 * time.Millisecond, 3 * time.Millisecond, time.Hour, time.Millisecond}
+	stalled := []time.Duration{0, 2 * time.Millisecond, 3 * time.Millisecond, time.Hour, time.Millisecond}
 	Watchdog(ctx, func() time.Duration {
-		now := lost[0]
-		if lost = lost[1:]; len(lost) == 0 {
+		now := stalled[0]
+		if stalled = stalled[1:]; len(stalled) == 0 {
 			cancel()
 		}
 		return now

@@ -11,25 +11,24 @@ import (
 	"unicode"
 )
 
-// Unit is the service that a package has installed, with systemd as its manager. Functions of it
-// need root.
+// Unit is the systemd service installed by cairn's distribution packages. Its methods require root.
 type Unit struct {
-	// DropIn is the file that says where the data are, when they are not at the usual place. The
-	// packages' scripts read it too.
+	// DropIn is the path of the drop-in file that sets a non-default data directory. The packages'
+	// scripts read it too.
 	DropIn string
-	// Usual is that place.
+	// Usual is the default data directory.
 	Usual string
-	// Systemctl asks systemd. It returns what it printed.
+	// Systemctl runs systemctl and returns its output.
 	Systemctl func(args ...string) (string, error)
 }
 
-// Cairn is this machine's unit.
+// Cairn returns the Unit of this machine's cairn service.
 func Cairn() Unit {
 	return Unit{DropIn: "/etc/systemd/system/cairn.service.d/data.conf", Usual: "/var/lib/cairn", Systemctl: systemctl}
 }
 
-// ErrNoUnit means that there is no such service here.
-var ErrNoUnit = errors.New("there is no cairn service on this machine, or no systemd")
+// ErrNoUnit means that the service is not installed or systemd is not running.
+var ErrNoUnit = errors.New("the cairn service is not installed on this machine, or systemd is not running")
 
 func systemctl(args ...string) (string, error) {
 	if _, err := os.Stat("/run/systemd/system"); err != nil { // sd_booted(3)
@@ -48,7 +47,7 @@ const (
 	unitPoll    = 100 * time.Millisecond
 )
 
-// Check returns ErrNoUnit where there is no service.
+// Check returns ErrNoUnit if the service is not installed.
 func (u Unit) Check() error {
 	state, err := u.Systemctl("show", "--property=LoadState", "--value", unitName)
 	if err == nil && state != "loaded" {
@@ -57,9 +56,9 @@ func (u Unit) Check() error {
 	return err
 }
 
-// Data is the directory of the service's data.
+// Data returns the service's data directory.
 func (u Unit) Data() string {
-	b, _ := os.ReadFile(u.DropIn) // without it they are at the usual place
+	b, _ := os.ReadFile(u.DropIn) // without the file, the default applies
 	for line := range strings.Lines(string(b)) {
 		if rest, ok := strings.CutPrefix(strings.TrimSpace(line), environment); ok {
 			return strings.TrimSuffix(rest, `"`)
@@ -68,12 +67,13 @@ func (u Unit) Data() string {
 	return u.Usual
 }
 
-// SetData has the service find its data at another place from its next start on. It never starts on
-// an empty directory there: a disk that is not mounted is no new node.
+// SetData sets the service's data directory, effective at its next start. The service refuses to
+// start if a non-default directory is empty, so that an unmounted disk is not mistaken for a new
+// node.
 func (u Unit) SetData(dir string) error {
-	// What systemd.syntax(7) and systemd.unit(5) would read as more than a character.
+	// These characters are special in systemd.syntax(7) and systemd.unit(5).
 	if strings.ContainsFunc(dir, func(r rune) bool { return unicode.IsControl(r) || strings.ContainsRune(`"\%'`, r) }) {
-		return fmt.Errorf("%q has a character that the service's settings cannot have: choose another name", dir)
+		return fmt.Errorf("%q contains a character that is not allowed in a systemd unit file: choose another name", dir)
 	}
 	if dir == u.Usual {
 		if err := os.Remove(u.DropIn); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -86,7 +86,7 @@ func (u Unit) SetData(dir string) error {
 		if err := os.MkdirAll(filepath.Dir(u.DropIn), 0o755); err != nil {
 			return err
 		}
-		next := u.DropIn + ".new" // systemd reads only what ends in .conf
+		next := u.DropIn + ".new" // systemd reads only *.conf files
 		if err := os.WriteFile(next, []byte(text), 0o644); err != nil {
 			return err
 		}
@@ -104,13 +104,14 @@ func (u Unit) Stop() error {
 	return err
 }
 
-// Start starts the service. It returns true when clients are served, and false when the node still
-// waits, as for others of its cluster, after so long. The error is that the node does not start.
-func (u Unit) Start(patience time.Duration) (serves bool, err error) {
+// Start starts the service and waits up to timeout. It returns true once the node serves clients,
+// and false if the node is still waiting, for example for the rest of its cluster. It returns an
+// error if the node fails to start.
+func (u Unit) Start(timeout time.Duration) (serves bool, err error) {
 	if _, err := u.Systemctl("start", "--no-block", unitName); err != nil {
 		return false, err
 	}
-	for until := time.Now().Add(patience); time.Now().Before(until); time.Sleep(unitPoll) {
+	for until := time.Now().Add(timeout); time.Now().Before(until); time.Sleep(unitPoll) {
 		text, err := u.Systemctl("show", "--property=ActiveState,NRestarts", unitName)
 		if err != nil {
 			return false, err
@@ -119,7 +120,7 @@ func (u Unit) Start(patience time.Duration) (serves bool, err error) {
 		case strings.Contains(text, "ActiveState=active"):
 			return true, nil
 		case !strings.Contains(text, "NRestarts=0"), strings.Contains(text, "ActiveState=failed"):
-			return false, errors.New("the node ends soon after its start: journalctl -u cairn says why")
+			return false, errors.New("the node exited shortly after starting: see journalctl -u cairn")
 		}
 	}
 	return false, nil

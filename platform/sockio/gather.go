@@ -4,24 +4,25 @@ import (
 	"sync"
 )
 
-// gatherMax is how many slices go into one writev; the kernel takes 1024 (IOV_MAX), and a response
-// seldom has more than a header and a few parts.
+// gatherMax is the maximum number of slices in one writev. The kernel allows 1024 (IOV_MAX), but a
+// response rarely has more than a header and a few parts.
 const gatherMax = 64
 
-// gather is what is staged for the next write: slices that are borrowed from the caller, and slices
-// of its own buffer. It is taken from a pool for the time of one Send, so that idle connections
-// hold nothing.
+// gather holds the data staged for the next write: slices borrowed from the caller, and slices of
+// its own buffer. It is taken from a pool for the duration of one Send, so that idle connections
+// hold no memory.
 type gather struct {
 	slices [gatherMax][]byte
 	n      int
-	used   int      // of buf
-	long   bool     // much more than small is to be copied
-	small  *[]byte  // SendfileMin long
-	large  *[]byte  // copyPiece long
-	iov    iovector // what the kernel is given
+	used   int      // bytes used in the current buffer
+	long   bool     // the response is large: skip the small buffer
+	small  *[]byte  // SendfileMin bytes
+	large  *[]byte  // copyPiece bytes
+	iov    iovector // the slices as passed to the kernel
 }
 
-// Two sizes, so that a small answer to a slow reader does not hold a large buffer meanwhile.
+// There are two buffer sizes, so that a small response to a slow reader does not tie up a large
+// buffer.
 var (
 	gathers = sync.Pool{New: func() any { return new(gather) }}
 	smalls  = sync.Pool{New: func() any { b := make([]byte, SendfileMin); return &b }}
@@ -30,7 +31,7 @@ var (
 
 func takeGather() *gather { return gathers.Get().(*gather) }
 
-// free gives buffers back and forgets the caller's slices.
+// free returns g and its buffers to their pools, and drops the references to the caller's slices.
 func (g *gather) free() {
 	g.reset()
 	g.long = false
@@ -61,7 +62,7 @@ func (g *gather) add(b []byte) {
 	g.n++
 }
 
-// space is the free part of the buffer that the next take is for, at most want long.
+// space returns up to want bytes of free buffer space. The caller fills it and then calls take.
 func (g *gather) space(want int) []byte {
 	switch {
 	case g.large != nil:
@@ -72,8 +73,7 @@ func (g *gather) space(want int) []byte {
 	case g.small != nil && g.used+want <= len(*g.small):
 		return (*g.small)[g.used:][:want]
 	}
-	// From here on the buffer is the large one; slices of the small one that are staged stay valid
-	// until free.
+	// Switch to the large buffer. Staged slices of the small buffer stay valid until free.
 	g.large = larges.Get().(*[]byte)
 	g.used = 0
 	return cutTo(*g.large, want)
@@ -81,7 +81,8 @@ func (g *gather) space(want int) []byte {
 
 func cutTo(b []byte, n int) []byte { return b[:min(n, len(b))] }
 
-// take stages the first n bytes of the last space, joined with the slice before if they touch.
+// take stages the first n bytes returned by the last call of space. It merges them with the
+// previous slice if the two are adjacent.
 func (g *gather) take(n int) {
 	buf := g.small
 	if g.large != nil {

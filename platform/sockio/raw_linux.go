@@ -12,25 +12,24 @@ import (
 	"cairn/platform/vfs"
 )
 
-// sendfileMax is how much one system call is asked for. It keeps the count within an int of 32 bits
-// and a thread from being away for long.
+// sendfileMax is the maximum length of one sendfile call. It keeps the count within a 32-bit int,
+// and limits how long a thread blocks in the kernel.
 const sendfileMax = 4 << 20
 
-// rawSender makes system calls on the connection's descriptor. Its two steps are functions kept
-// from the beginning, and their arguments fields, so that a send allocates nothing.
+// rawSender makes system calls on the connection's descriptor. Its two step functions are bound
+// once and take their arguments from fields, so that a send does not allocate.
 type rawSender struct {
-	w    *Writer         // whose field this is
-	conn syscall.RawConn // nil: no plain TCP connection; then only total and the deadline are used
-	// total is how many bytes the connection took since the beginning, on every path.
+	w    *Writer         // the Writer that contains this rawSender
+	conn syscall.RawConn // Nil if the connection is not plain TCP; then only total and the deadline are used.
+	// total is the number of bytes written to the connection so far, by any method.
 	total int64
-	// deadlineSet says that a write deadline is on the connection and has to come off at the end of
-	// the Send.
+	// deadlineSet means that a write deadline is set and must be cleared at the end of the Send.
 	deadlineSet bool
 
 	writevStep, sendfileStep func(fd uintptr) bool
 
-	// Arguments and results of the step that runs.
-	progress bool // bytes were taken since the deadline was set
+	// Arguments and results of the current step.
+	progress bool // bytes were written since the deadline was set
 	err      error
 	out      *gather
 	flags    int
@@ -60,7 +59,7 @@ func (r *rawSender) writev(out *gather, more bool) error {
 func (r *rawSender) run(step func(fd uintptr) bool) error {
 	r.err, r.progress = nil, true
 	if r.deadlineSet {
-		// The time since the last wait was ours (reading a file), not the peer's.
+		// The time since the last wait was spent reading a file, so do not charge it to the peer.
 		if err := r.extendDeadline(); err != nil {
 			return err
 		}
@@ -71,8 +70,8 @@ func (r *rawSender) run(step func(fd uintptr) bool) error {
 	return r.err
 }
 
-// stepWritev sends until all is taken (true) or the socket is full (false: called again when it is
-// writable).
+// stepWritev writes until everything is sent, and returns true. If the socket buffer fills up it
+// returns false, and the poller calls it again when the socket is writable.
 func (r *rawSender) stepWritev(fd uintptr) bool {
 	for !r.out.iov.empty() {
 		n, errno := r.out.iov.sendmsg(fd, r.flags)
@@ -91,17 +90,18 @@ func (r *rawSender) stepWritev(fd uintptr) bool {
 	return true
 }
 
-// sendfile sends a range and returns how much of it was taken.
+// sendfile sends a file range and returns the number of bytes sent.
 func (r *rawSender) sendfile(p *Part, d vfs.Descriptor) (int64, error) {
 	r.file, r.offset, r.left = d.Fd(), p.Position, p.Length
 	err := r.run(r.sendfileStep)
-	// The descriptor is a number: the file behind it must not be collected, and closed by that,
-	// before here.
+	// The descriptor is only a number. Keep the file alive until here, or its finalizer could close
+	// the descriptor.
 	runtime.KeepAlive(p.File)
 	return p.Length - r.left, err
 }
 
-// stepSendfile is stepWritev for a file. The offset is ours: the file's own belongs to nobody.
+// stepSendfile is like stepWritev for a file range. It passes an explicit offset and never uses the
+// file's own offset, which is shared.
 func (r *rawSender) stepSendfile(fd uintptr) bool {
 	for r.left > 0 {
 		n, err := unix.Sendfile(int(fd), int(r.file), &r.offset, int(min(r.left, sendfileMax)))
@@ -128,8 +128,8 @@ func (r *rawSender) took(n int64) {
 	r.progress = true
 }
 
-// full is the answer of a step whose socket is full: wait, with a deadline counted from the last
-// progress. A response that the socket takes at once never touches the deadline.
+// full returns the result of a step whose socket buffer is full: wait, with a deadline counted from
+// the last progress. A response that fits into the socket buffer never sets a deadline.
 func (r *rawSender) full() (done bool) {
 	if !r.progress {
 		return false
@@ -147,7 +147,7 @@ func (r *rawSender) extendDeadline() error {
 	return r.w.conn.SetWriteDeadline(r.w.cfg.Now().Add(r.w.cfg.StallTimeout))
 }
 
-// clearDeadline ends the deadline, which otherwise would fail a Send long after.
+// clearDeadline removes the write deadline, which would otherwise fail a later Send.
 func (r *rawSender) clearDeadline() error {
 	if !r.deadlineSet {
 		return nil
@@ -156,7 +156,7 @@ func (r *rawSender) clearDeadline() error {
 	return r.w.conn.SetWriteDeadline(time.Time{})
 }
 
-// iovector is a list of slices as sendmsg(2) wants it.
+// iovector is a list of slices in the form that sendmsg(2) requires.
 type iovector struct {
 	list    [gatherMax]unix.Iovec
 	from, n int // list[from:n] is still to be sent
@@ -179,7 +179,7 @@ func (v *iovector) reset() {
 
 func (v *iovector) empty() bool { return v.from == v.n }
 
-// advance takes off what was sent.
+// advance drops the bytes that were sent from the front of the list.
 func (v *iovector) advance(sent int) {
 	for v.from < v.n {
 		io := &v.list[v.from]
@@ -193,7 +193,8 @@ func (v *iovector) advance(sent int) {
 	}
 }
 
-// sendmsg is writev with flags. The unix package's own allocates a list for each call.
+// sendmsg is writev with flags. The wrapper in package unix is not used because it allocates on
+// each call.
 func (v *iovector) sendmsg(fd uintptr, flags int) (int, syscall.Errno) {
 	v.header.Iov = &v.list[v.from]
 	v.header.SetIovlen(v.n - v.from)

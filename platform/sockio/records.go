@@ -5,25 +5,26 @@ import (
 	"sync"
 )
 
-// Records carries TLS. crypto/tls writes each record of 16 KiB by a system call of its own; a Writer
-// has the records of a piece leave with one.
+// Records is a connection that sits beneath TLS and batches its records. crypto/tls makes one
+// system call for each 16 KiB record; with Records, a Writer sends all records of a piece
+// (copyPiece) in one call.
 type Records struct {
 	net.Conn
 
-	mu   sync.Mutex // held while the connection takes bytes, as by crypto/tls itself
-	held *[]byte    // nil: what comes is written at once
+	mu   sync.Mutex // held during writes to the connection, as in crypto/tls
+	held *[]byte    // batch buffer; if nil, writes pass through
 	used int
 }
 
-// heldBytes is room for all records of a piece, with 22 bytes more in each.
+// heldBytes fits all TLS records of a piece, including 22 bytes of overhead for each record.
 const heldBytes = copyPiece + 4<<10
 
 var helds = sync.Pool{New: func() any { b := make([]byte, heldBytes); return &b }}
 
-// NewRecords carries TLS on a connection.
+// NewRecords wraps c for use as the transport of a TLS connection.
 func NewRecords(c net.Conn) *Records { return &Records{Conn: c} }
 
-// NetConn is the connection itself.
+// NetConn returns the underlying connection.
 func (r *Records) NetConn() net.Conn { return r.Conn }
 
 // Write implements net.Conn.
@@ -45,9 +46,9 @@ func (r *Records) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Read implements net.Conn. Whoever waits for an answer has said all by then: the first Write of a TLS
-// connection also does the handshake. It never waits for a Write, whose other end may wait for this
-// Read.
+// Read implements net.Conn. It first flushes the buffered records, because the peer may need them
+// before it responds: the first Write on a TLS connection also runs the handshake. Read never waits
+// for a Write in progress, because the peer may in turn be waiting for this Read.
 func (r *Records) Read(b []byte) (int, error) {
 	if r.mu.TryLock() {
 		err := r.flush()
@@ -59,7 +60,7 @@ func (r *Records) Read(b []byte) (int, error) {
 	return r.Conn.Read(b)
 }
 
-// hold keeps what is written from now on until release.
+// hold starts buffering writes until release is called.
 func (r *Records) hold() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -75,7 +76,7 @@ func (r *Records) release() error {
 	return err
 }
 
-// flush writes what is held. mu is held.
+// flush writes the buffered records. mu must be held.
 func (r *Records) flush() error {
 	n := r.used
 	if r.used = 0; n == 0 {
@@ -85,7 +86,7 @@ func (r *Records) flush() error {
 	return err
 }
 
-// recordsOf finds what carries a connection's TLS; nil: nothing that can hold records.
+// recordsOf returns the Records beneath a TLS connection, or nil if there is none.
 func recordsOf(c net.Conn) *Records {
 	for {
 		inner, wraps := c.(interface{ NetConn() net.Conn })

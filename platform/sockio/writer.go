@@ -25,13 +25,14 @@ const (
 	copyPiece = 128 << 10
 )
 
-// Errors that callers tell apart. After any error of Send, a part of the response may have been
-// sent. The connection is then useless, and the caller closes it.
+// Errors that callers distinguish. After any error from Send, part of the response may have been
+// sent, so the caller must close the connection.
 var (
-	// ErrTruncated means that a file is shorter than its part says: it was cut while it was sent.
-	ErrTruncated = errors.New("file is shorter than promised")
-	// ErrStalled means that the peer took nothing for the stall timeout.
-	ErrStalled = errors.New("peer takes no bytes")
+	// ErrTruncated means that a file is shorter than its Part says, because it was truncated during
+	// the send.
+	ErrTruncated = errors.New("file is shorter than the range to send")
+	// ErrStalled means that the peer accepted no data for Config.StallTimeout.
+	ErrStalled = errors.New("peer is not reading")
 )
 
 // Part is a piece of a response: Bytes or, if File is set, Length bytes of the file from Position
@@ -46,60 +47,61 @@ type Part struct {
 	Length   int64
 }
 
-// Config is what a Writer is told.
+// Config configures a Writer.
 type Config struct {
-	// StallTimeout is how long the peer may take no bytes before Send fails with ErrStalled. On a
-	// connection that is not plain TCP, such as TLS, it is the time for each piece of 128 KiB. 0
+	// StallTimeout is how long Send may make no progress before it fails with ErrStalled. On a
+	// connection that is not plain TCP, such as TLS, it is the timeout for each piece of 128 KiB. 0
 	// means no limit.
 	StallTimeout time.Duration
 	// SendfileMin replaces the constant SendfileMin if it is not 0.
 	SendfileMin int64
-	// Counters are added to; nil counts nothing. One Counters may serve many Writers.
+	// Counters, if not nil, receives the Writer's statistics. Many Writers may share one Counters.
 	Counters *Counters
 	// Now is the clock of the connection's deadlines; nil means time.Now.
 	Now func() time.Time
 }
 
-// Counters counts the bytes by the way they were sent. Its methods may be called at any time.
+// Counters counts the bytes sent, by method. It is safe for concurrent use.
 type Counters struct {
 	memory, sendfile, copied, sends, stalls atomic.Uint64
 }
 
-// MemoryBytes is how many bytes came from Part.Bytes.
+// MemoryBytes returns the number of bytes sent from Part.Bytes.
 func (c *Counters) MemoryBytes() uint64 { return c.memory.Load() }
 
-// SendfileBytes is how many bytes of files went by sendfile.
+// SendfileBytes returns the number of file bytes sent by sendfile.
 func (c *Counters) SendfileBytes() uint64 { return c.sendfile.Load() }
 
-// CopiedBytes is how many bytes of files were read into memory and written from there.
+// CopiedBytes returns the number of file bytes that were copied through memory.
 func (c *Counters) CopiedBytes() uint64 { return c.copied.Load() }
 
-// Sends is how many responses were begun.
+// Sends returns the number of responses started.
 func (c *Counters) Sends() uint64 { return c.sends.Load() }
 
-// Stalls is how many ended with ErrStalled.
+// Stalls returns the number of responses that failed with ErrStalled.
 func (c *Counters) Stalls() uint64 { return c.stalls.Load() }
 
-// Writer sends responses on one connection. While it is in use, it owns the write deadline, and
-// nobody else may write to the connection. An idle Writer holds no buffer.
+// Writer sends responses on one connection. While it is in use, it owns the write deadline and must
+// be the connection's only writer. An idle Writer holds no buffer.
 type Writer struct {
 	conn    net.Conn
-	records *Records // of a connection under TLS; nil: there are none
+	records *Records // beneath a TLS connection; otherwise nil
 	cfg     Config
 
-	// mu keeps the bytes of two responses apart. Send holds it while it waits for the peer.
+	// mu keeps two responses from interleaving. Send holds it while it waits for the peer.
 	mu     sync.Mutex
 	err    error      // the first failure; every later Send returns it
-	out    *gather    // of the Send in progress
-	raw    rawSender  // its conn is nil if this is no plain TCP connection
-	staged stagedSums // what lies in out, by origin
+	out    *gather    // staged data of the Send in progress
+	raw    rawSender  // raw.conn is nil unless conn is plain TCP
+	staged stagedSums // byte counts of out, by origin
 }
 
-// stagedSums are counted once they are written.
+// stagedSums holds byte counts that are added to Counters once the bytes are written.
 type stagedSums struct{ memory, copied uint64 }
 
-// NewWriter returns the Writer of a connection. Only a *net.TCPConn is plain. A connection that
-// wraps one may have to see the bytes (TLS encrypts them), so they are copied.
+// NewWriter returns a Writer for a connection. Only a *net.TCPConn counts as plain TCP and can use
+// sendfile. A wrapping connection may need to see the bytes (TLS encrypts them), so they are
+// copied.
 func NewWriter(conn net.Conn, cfg Config) *Writer {
 	if cfg.SendfileMin <= 0 {
 		cfg.SendfileMin = SendfileMin
@@ -120,11 +122,10 @@ func NewWriter(conn net.Conn, cfg Config) *Writer {
 	return w
 }
 
-// Send writes all parts in order, and returns how many bytes the connection has taken. It blocks
-// while another Send of this Writer runs, and while the peer is slow; closing the connection ends
-// it.
+// Send writes all parts in order, and returns the number of bytes written. It blocks while another
+// Send of this Writer runs, and while the peer is slow; closing the connection unblocks it.
 //
-// The error wraps that of the file or the connection, ErrTruncated or ErrStalled. Every later Send
+// The error wraps a file error, a connection error, ErrTruncated or ErrStalled. Every later Send
 // returns the same error.
 func (w *Writer) Send(parts []Part) (sent int64, err error) {
 	w.mu.Lock()
@@ -135,7 +136,8 @@ func (w *Writer) Send(parts []Part) (sent int64, err error) {
 	w.cfg.Counters.sends.Add(1)
 	before := w.raw.total
 	w.out = takeGather()
-	w.out.long = w.raw.conn == nil && longerThan(parts, SendfileMin) // then header and records leave as one
+	// Use the large buffer from the start, so that header and records share one write.
+	w.out.long = w.raw.conn == nil && longerThan(parts, SendfileMin)
 	for i := range parts {
 		if err = w.part(&parts[i], i == len(parts)-1); err != nil {
 			break
@@ -164,13 +166,13 @@ func longerThan(parts []Part, n int64) bool {
 	return n < 0
 }
 
-// part stages or sends one part. What is staged leaves with the next flush.
+// part stages or sends one part. Staged data is written by the next flush.
 func (w *Writer) part(p *Part, last bool) error {
 	switch {
 	case p.File == nil:
 		return w.memory(p.Bytes, last)
 	case p.Position < 0 || p.Length < 0:
-		return fmt.Errorf("file part of %d bytes at position %d", p.Length, p.Position)
+		return fmt.Errorf("invalid file part of %d bytes at position %d", p.Length, p.Position)
 	case p.Length >= w.cfg.SendfileMin && w.raw.conn != nil:
 		if d, ok := p.File.(vfs.Descriptor); ok {
 			return w.sendfile(p, d)
@@ -179,7 +181,8 @@ func (w *Writer) part(p *Part, last bool) error {
 	return w.copyFile(p.File, p.Position, p.Length)
 }
 
-// memory stages bytes. A connection that takes one slice at a time gets small ones copied together.
+// memory stages bytes from memory. If the connection cannot use writev, small slices are copied
+// into one buffer.
 func (w *Writer) memory(b []byte, last bool) error {
 	if len(b) == 0 {
 		return nil
@@ -197,7 +200,7 @@ func (w *Writer) memory(b []byte, last bool) error {
 	return nil
 }
 
-// join copies bytes behind what is staged.
+// join copies b to the end of the staged data.
 func (w *Writer) join(b []byte) error {
 	for len(b) > 0 {
 		space, err := w.space(len(b))
@@ -234,8 +237,8 @@ func (w *Writer) copyFile(file vfs.File, position, length int64) error {
 	return nil
 }
 
-// space returns room in the buffer for at least one byte and at most want. If there is none, or so
-// little that the system calls would be small, it flushes first.
+// space returns between 1 and want bytes of buffer space. It flushes first if the buffer is full,
+// or so nearly full that the system calls would be small.
 func (w *Writer) space(want int) ([]byte, error) {
 	if left := copyPiece - w.out.used; w.out.full() || left < min(want, SendfileMin) {
 		if err := w.flush(true); err != nil {
@@ -245,8 +248,8 @@ func (w *Writer) space(want int) ([]byte, error) {
 	return w.out.space(want), nil
 }
 
-// sendfile sends a range after what is staged. If the file's system does not support sendfile, the
-// range is copied.
+// sendfile flushes the staged data and then sends a file range. If the file system does not support
+// sendfile, the range is copied.
 func (w *Writer) sendfile(p *Part, d vfs.Descriptor) error {
 	if err := w.flush(true); err != nil {
 		return err
@@ -259,8 +262,8 @@ func (w *Writer) sendfile(p *Part, d vfs.Descriptor) error {
 	return err
 }
 
-// flush writes what is staged. more means that bytes follow at once, so that the kernel may hold
-// back the end for a full packet.
+// flush writes the staged data. more means that more data follows immediately, so the kernel may
+// delay a partial packet (MSG_MORE).
 func (w *Writer) flush(more bool) (err error) {
 	if w.out.n == 0 {
 		return nil
@@ -300,9 +303,9 @@ func (w *Writer) writeEach() error {
 	return nil
 }
 
-// writePiece has the records of a piece leave together.
+// writePiece writes one piece, batching its TLS records into one system call.
 func (w *Writer) writePiece(b []byte) (int, error) {
-	const record = 16 << 10 // of TLS
+	const record = 16 << 10 // maximum payload of a TLS record
 	if w.records == nil || len(b) <= record {
 		return w.conn.Write(b)
 	}
@@ -314,11 +317,11 @@ func (w *Writer) writePiece(b []byte) (int, error) {
 	return n, err
 }
 
-// explain names the peer, and a stall as such.
+// explain adds the peer's address to an error, and turns a missed deadline into ErrStalled.
 func (w *Writer) explain(err error, sent int64) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		w.cfg.Counters.stalls.Add(1)
-		err = fmt.Errorf("nothing taken for %v: %w", w.cfg.StallTimeout, ErrStalled)
+		err = fmt.Errorf("no progress for %v: %w", w.cfg.StallTimeout, ErrStalled)
 	}
 	return fmt.Errorf("send to %v after %d bytes: %w", w.conn.RemoteAddr(), sent, err)
 }

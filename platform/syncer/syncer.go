@@ -11,65 +11,67 @@ import (
 	"cairn/platform/observe"
 )
 
-// Class orders the jobs of a round.
+// Class determines a job's priority and the kind of round that flushes it.
 type Class uint8
 
 const (
-	// Raft is the ensemble's log: agreement waits for it, and everything else waits for agreement.
+	// Raft is the ensemble's log. It has priority because consensus waits for it, and everything
+	// else waits for consensus.
 	Raft Class = iota
 	// Log is a partition's log.
 	Log
-	// Checkpoint is work that may be late. It touches many files in turn, so it has rounds of its
-	// own: nobody who waits for a flush should wait for all of them.
+	// Checkpoint is background work that may be delayed. It flushes many files in sequence, so it
+	// has separate rounds and does not hold up flushes that clients are waiting for.
 	Checkpoint
-	// Directory is short work on the names and checkpoint files of a log directory, for all
-	// partitions that ask at once. It has rounds of its own, so that it never waits for Checkpoint.
+	// Directory is short work on the entries and checkpoint files of a log directory, batched for
+	// all partitions that request it. It has separate rounds, so that it never waits for
+	// Checkpoint.
 	Directory
-	// Behind is the log of a replica that is not in sync. Nobody waits for it, and it copies a lot.
-	// It has rounds of its own, one file at a time: in a common round, everybody would wait for its
-	// megabytes.
+	// Behind is the log of an out-of-sync replica, which writes a lot while it catches up. No
+	// client waits for it. It has separate rounds, one file at a time, because its large flushes
+	// would delay every other job in a shared round.
 	Behind
 	classes
 )
 
-// ErrClosed is what jobs get that were submitted after Close.
+// ErrClosed is the result of a job submitted after Close.
 var ErrClosed = errors.New("syncer closed")
 
 // Job is something that can be flushed. Jobs are compared by pointer. If the same job is submitted
-// several times while a round runs, the next round flushes it once. Classes with rounds of their
-// own flush it once in each, perhaps at the same time.
+// several times during a round, the next round flushes it once. A job submitted in classes that
+// have separate rounds is flushed once in each round, possibly concurrently.
 type Job interface {
 	// Flush makes durable everything that was written before it was called.
 	Flush() error
 }
 
-// Config are the syncer's bounds.
+// Config configures a Syncer.
 type Config struct {
-	// Name appears in metrics: the device's log directory.
+	// Name is the device's log directory. It labels the metrics.
 	Name string
-	// ParallelMax is how many files a round flushes at the same time. More files hide each other's
-	// latency, up to what the device can do: 16 files on ext4 took 2.9 ms in turn and 1.3 ms side
-	// by side. Default 4.
+	// ParallelMax is the number of files that a round flushes concurrently. Concurrent flushes
+	// overlap their latency, up to the device's capacity: 16 files on ext4 took 2.9 ms sequentially
+	// and 1.3 ms in parallel. Default 4.
 	ParallelMax int
 	// WaitingMax bounds the number of waiting submissions. It is a backstop, because the submitters
 	// are bounded themselves. Default 65536.
 	WaitingMax int
-	// Observer takes the metrics; nil discards them.
+	// Observer receives the metrics; nil discards them.
 	Observer *observe.Observer
 }
 
-// Syncer is the owner of one device's flushes.
+// Syncer schedules and runs the flushes of one device.
 type Syncer struct {
 	box   *mailbox.Mailbox[message]
-	owner *owner // read by Close alone, after the mailbox has ended
+	owner *owner // Close reads its state only after the mailbox has stopped
 }
 
 type message struct {
 	class Class
 	job   Job
 	done  func(error)
-	round *round // set: a lane of this round has ended
-	stop  bool   // refuse what waits and what comes
+	round *round // if set, a lane of this round has finished
+	stop  bool   // reject all waiting and future submissions
 }
 
 // New starts the syncer of a device.
@@ -85,11 +87,11 @@ func New(rt mailbox.Runtime, cfg Config) *Syncer {
 	}
 	o := &owner{
 		rt: rt, cfg: cfg,
-		flushes: cfg.Observer.Metrics.Counter("cairn_syncer_flushes_total", "device", cfg.Name),
-		rounds:  cfg.Observer.Metrics.Counter("cairn_syncer_rounds_total", "device", cfg.Name),
-		behind:  cfg.Observer.Metrics.Counter("cairn_syncer_behind_flushes_total", "device", cfg.Name),
-		asked:   cfg.Observer.Metrics.Counter("cairn_syncer_requests_total", "device", cfg.Name),
-		seconds: cfg.Observer.Metrics.Histogram("cairn_syncer_round_seconds", "device", cfg.Name),
+		flushes:  cfg.Observer.Metrics.Counter("cairn_syncer_flushes_total", "device", cfg.Name),
+		rounds:   cfg.Observer.Metrics.Counter("cairn_syncer_rounds_total", "device", cfg.Name),
+		behind:   cfg.Observer.Metrics.Counter("cairn_syncer_behind_flushes_total", "device", cfg.Name),
+		requests: cfg.Observer.Metrics.Counter("cairn_syncer_requests_total", "device", cfg.Name),
+		seconds:  cfg.Observer.Metrics.Histogram("cairn_syncer_round_seconds", "device", cfg.Name),
 	}
 	s := &Syncer{owner: o}
 	s.box = mailbox.New(rt, "syncer "+cfg.Name, cfg.WaitingMax, o)
@@ -111,11 +113,12 @@ func (s *Syncer) Submit(class Class, job Job, done func(error)) {
 	}
 }
 
-// FlushTime is how long a flush that somebody waits for takes, of late; 0 before the first.
+// FlushTime returns the moving average of the latency of Raft and Log flushes, or 0 before the
+// first flush.
 func (s *Syncer) FlushTime() time.Duration { return time.Duration(s.owner.flushTime.Load()) }
 
-// Close answers all waiting submissions with ErrClosed and returns when the current round has
-// ended. After that the syncer touches no file. Closing twice is allowed.
+// Close fails all waiting submissions with ErrClosed and waits for the running rounds to finish.
+// After that the syncer touches no file. Close may be called more than once.
 func (s *Syncer) Close() {
 	s.box.Post(message{stop: true})
 	s.box.Close()
@@ -126,95 +129,97 @@ func (s *Syncer) Close() {
 	}
 }
 
-// owner gathers submissions while a round runs.
+// owner is the syncer's mailbox owner. It collects submissions while a round runs.
 type owner struct {
-	rt      mailbox.Runtime
-	box     *mailbox.Mailbox[message]
-	cfg     Config
-	waiting [classes][]group
-	index   map[asking]*[]func(error)
-	running [kinds]*round // one of each kind
-	alone   bool          // the last round was Raft's own although others waited
-	closed  bool
+	rt       mailbox.Runtime
+	box      *mailbox.Mailbox[message]
+	cfg      Config
+	waiting  [classes][]group
+	index    map[waitKey]*[]func(error)
+	running  [kinds]*round // one of each kind
+	raftOnly bool          // the last round was Raft-only although Log jobs were waiting
+	closed   bool
 
-	flushes, rounds, behind, asked *observe.Counter // rounds and seconds are of those that somebody waits for
-	seconds                        *observe.Histogram
-	flushTime                      atomic.Int64 // a mean in which one in flushesMeant flushes counts
+	// rounds and seconds cover only foreground (Raft and Log) rounds.
+	flushes, rounds, behind, requests *observe.Counter
+	seconds                           *observe.Histogram
+	flushTime                         atomic.Int64 // moving average with weight 1/averageWindow
 }
 
-// flushesMeant is how many flushes it takes until a disk that has become slow is known to be.
-const flushesMeant = 16
+// averageWindow is roughly the number of flushes after which the moving average reflects a disk
+// that has become slow.
+const averageWindow = 16
 
-// timed takes the time of a round into the mean.
-func (o *owner) timed(r *round, took time.Duration) {
+// recordRound adds a round's duration to the histogram and to the moving average.
+func (o *owner) recordRound(r *round, took time.Duration) {
 	o.seconds.Observe(took.Seconds())
 	inTurn := (len(r.groups) + len(r.lanes) - 1) / len(r.lanes)
 	each, mean := int64(took)/int64(inTurn), o.flushTime.Load()
 	if mean == 0 {
 		mean = each
 	}
-	o.flushTime.Store(mean + (each-mean)/flushesMeant)
+	o.flushTime.Store(mean + (each-mean)/averageWindow)
 }
 
-// kinds of rounds, which run side by side.
+// The kinds of round. Rounds of different kinds run concurrently.
 const (
-	ahead = iota
-	beside
-	late
-	names
+	foregroundRound = iota
+	catchUpRound
+	checkpointRound
+	directoryRound
 	kinds
 )
 
-// kind is which rounds a class is flushed in.
+// kind returns the kind of round that flushes the class.
 func (c Class) kind() int {
 	switch c {
 	case Behind:
-		return beside
+		return catchUpRound
 	case Checkpoint:
-		return late
+		return checkpointRound
 	case Directory:
-		return names
+		return directoryRound
 	}
-	return ahead
+	return foregroundRound
 }
 
-// asking is a job that waits for a round of a kind.
-type asking struct {
+// waitKey identifies a job that is waiting for a round of one kind.
+type waitKey struct {
 	job  Job
 	kind int
 }
 
-// group is one job and everybody who waits for it.
+// group is one job and the callbacks of all its submissions.
 type group struct {
 	job  Job
 	done *[]func(error)
 }
 
-// round is a set of jobs that are flushed together, by several lanes side by side.
+// round is a set of jobs that are flushed together, by several concurrent lanes.
 type round struct {
 	kind   int
 	groups []group
 	lanes  []lane
-	left   int // lanes whose end the owner has not heard of; owner's
+	left   int // lanes not yet reported finished; accessed only by the owner
 	began  time.Duration
 }
 
-// lane flushes every len(lanes)-th job of a round. Whoever takes it first runs it: the goroutine
-// that was spawned for it, or Close. Close cannot wait for the goroutine, because a Scheduler may
-// not have started it yet.
+// lane flushes every len(lanes)-th job of a round. It is run by the goroutine spawned for it or by
+// Close, whichever claims it first. Close cannot simply wait for the goroutine, because a Scheduler
+// may not have started it yet.
 type lane struct {
 	taken atomic.Bool
 	ended sync.WaitGroup
 }
 
-// Step takes submissions and starts a round when none runs.
+// Step queues new submissions, and starts a round of each kind that has none running.
 func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	for _, m := range batch {
 		if m.round != nil {
 			m.round.left--
 			if m.round.left == 0 {
-				if m.round.kind == ahead {
-					o.timed(m.round, now.Mono-m.round.began)
+				if m.round.kind == foregroundRound {
+					o.recordRound(m.round, now.Mono-m.round.began)
 				}
 				o.running[m.round.kind] = nil
 			}
@@ -228,7 +233,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 			m.done(ErrClosed)
 			continue
 		}
-		o.asked.Inc()
+		o.requests.Inc()
 		o.add(m)
 	}
 	for kind, r := range o.running {
@@ -241,9 +246,9 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 
 func (o *owner) add(m message) {
 	if o.index == nil {
-		o.index = make(map[asking]*[]func(error))
+		o.index = make(map[waitKey]*[]func(error))
 	}
-	at := asking{m.job, m.class.kind()}
+	at := waitKey{m.job, m.class.kind()}
 	if waiters, ok := o.index[at]; ok {
 		*waiters = append(*waiters, m.done)
 		return
@@ -253,7 +258,7 @@ func (o *owner) add(m message) {
 	o.waiting[m.class] = append(o.waiting[m.class], group{m.job, waiters})
 }
 
-// refuseAll answers what waits; the round under way ends by itself.
+// refuseAll fails all waiting submissions with ErrClosed. Running rounds continue.
 func (o *owner) refuseAll() {
 	o.closed = true
 	for c := range o.waiting {
@@ -267,11 +272,11 @@ func (o *owner) refuseAll() {
 	o.index = nil
 }
 
-// start flushes everything that waits for one kind of round.
+// start begins a round with all jobs that are waiting for that kind of round.
 //
-// Raft jobs have a round of their own: agreement must not wait for the partitions' files. But if
-// others wait, the next round is a common one. Otherwise a raft log that always has something to
-// flush would keep the partitions waiting for ever.
+// Raft jobs get a round to themselves, so that consensus does not wait for the partitions' files.
+// If Log jobs were waiting at that time, the next round takes both classes. Otherwise a busy raft
+// log would starve the partitions.
 func (o *owner) start(kind int, now clock.Now) {
 	var groups []group
 	take := func(classes ...Class) {
@@ -282,25 +287,25 @@ func (o *owner) start(kind int, now clock.Now) {
 	}
 	lanesMax := o.cfg.ParallelMax
 	switch others := len(o.waiting[Log]) > 0; {
-	case kind == beside:
+	case kind == catchUpRound:
 		take(Behind)
 		lanesMax = 1
-	case kind == late:
+	case kind == checkpointRound:
 		take(Checkpoint)
-	case kind == names:
+	case kind == directoryRound:
 		take(Directory)
-	case len(o.waiting[Raft]) > 0 && !(others && o.alone):
+	case len(o.waiting[Raft]) > 0 && !(others && o.raftOnly):
 		take(Raft)
-		o.alone = others
+		o.raftOnly = others
 	default:
 		take(Raft, Log)
-		o.alone = false
+		o.raftOnly = false
 	}
 	if len(groups) == 0 {
 		return
 	}
 	for _, g := range groups {
-		delete(o.index, asking{g.job, kind})
+		delete(o.index, waitKey{g.job, kind})
 	}
 	lanes := min(len(groups), lanesMax)
 	r := &round{kind: kind, groups: groups, lanes: make([]lane, lanes), left: lanes, began: now.Mono}
@@ -310,9 +315,9 @@ func (o *owner) start(kind int, now clock.Now) {
 	o.running[kind] = r
 	o.flushes.Add(len(groups))
 	switch kind {
-	case ahead:
+	case foregroundRound:
 		o.rounds.Inc()
-	case beside:
+	case catchUpRound:
 		o.behind.Add(len(groups))
 	}
 	for i := range r.lanes {
@@ -320,7 +325,7 @@ func (o *owner) start(kind int, now clock.Now) {
 	}
 }
 
-// finish returns when every lane has ended; it runs those that nobody has begun.
+// finish runs the lanes that have not started yet, and waits for all lanes to finish.
 func (r *round) finish() {
 	for i := range r.lanes {
 		r.flush(i)

@@ -111,7 +111,7 @@ func TestFlushTimeIsOfLate(t *testing.T) {
 		for range times {
 			done := false
 			sy.Submit(Log, f, func(error) { done = true })
-			if !s.RunUntil(time.Minute, func() bool { return done && sy.owner.running[ahead] == nil }) {
+			if !s.RunUntil(time.Minute, func() bool { return done && sy.owner.running[foregroundRound] == nil }) {
 				t.Fatal("no answer")
 			}
 		}

@@ -1,5 +1,5 @@
-// Package terminal asks a person for what nobody else is to see. It exists because a terminal shows
-// what is typed until it is told not to. It has no goroutine.
+// Package terminal prompts for passwords and other secrets with the terminal's echo turned off. It
+// starts no goroutine.
 package terminal
 
 import (
@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Is tells whether a person can be asked there.
+// Is reports whether in is a terminal.
 func Is(in io.Reader) bool {
 	f, ok := in.(*os.File)
 	if !ok {
@@ -23,8 +23,8 @@ func Is(in io.Reader) bool {
 	return err == nil
 }
 
-// Ask prints questions on out and reads a line for each from a terminal, which does not show them.
-func Ask(in *os.File, out io.Writer, questions ...string) (answers []string, err error) {
+// Ask prints each prompt to out and reads one line for it from the terminal in, without echo.
+func Ask(in *os.File, out io.Writer, prompts ...string) (answers []string, err error) {
 	fd := int(in.Fd())
 	was, err := unix.IoctlGetTermios(fd, unix.TCGETS)
 	if err != nil {
@@ -38,10 +38,10 @@ func Ask(in *os.File, out io.Writer, questions ...string) (answers []string, err
 	}
 	defer func() { err = errors.Join(err, unix.IoctlSetTermios(fd, unix.TCSETS, was)) }()
 	lines := bufio.NewReader(in)
-	for _, q := range questions {
+	for _, q := range prompts {
 		_, _ = fmt.Fprint(out, q)
 		line, err := lines.ReadString('\n')
-		_, _ = fmt.Fprintln(out) // the terminal did not show the person's
+		_, _ = fmt.Fprintln(out) // the user's newline was not echoed
 		if err != nil {
 			return nil, fmt.Errorf("terminal: %w", err)
 		}

@@ -9,21 +9,21 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Result is what became of a setting.
+// Result is the outcome of changing one setting.
 type Result struct {
 	File string `json:"file"`
-	From string `json:"from"` // what it was
-	To   string `json:"to"`   // what it is now
-	// Error says why it is not what was asked for.
+	From string `json:"from"` // previous value
+	To   string `json:"to"`   // current value
+	// Error explains why the setting does not have the requested value.
 	Error string `json:"error,omitempty"`
 }
 
-// Name is how people call the setting.
+// Name returns the setting's sysctl name, or else its path.
 func (r Result) Name() string { return settingName(r.File) }
 
-// Apply changes the settings of a plan that are not as they should be, each noted in the journal
-// before. A setting that the kernel refuses is told in its Result, and the others are changed all the
-// same. The error is one of the journal; then nothing was changed, or all results are there.
+// Apply makes the changes of a plan, after recording the current values in the journal. If the
+// kernel rejects a setting, its Result says so and the other settings are still changed. A returned
+// error concerns the journal; in that case either nothing was changed, or the results are complete.
 func Apply(kernel Kernel, j *Journal, p Plan) ([]Result, error) {
 	changes := p.Changes()
 	if len(changes) == 0 {
@@ -48,19 +48,19 @@ func Apply(kernel Kernel, j *Journal, p Plan) ([]Result, error) {
 		held.changed(kernel, l.File, r.To)
 	}
 	if err := j.save(held); err != nil {
-		return results, fmt.Errorf("the settings were changed; the journal names some that were refused: %w", err)
+		return results, fmt.Errorf("the settings were changed, but the journal could not be updated and may list rejected changes: %w", err)
 	}
 	return results, nil
 }
 
-// note remembers a setting before it is changed. What it was before the first change stays.
+// note records a setting before it is changed. An existing entry keeps its original value.
 func (held *journal) note(kernel Kernel, l Line) {
 	if i := held.find(l.File); i >= 0 {
 		held.Entries[i].Set = l.Wants
 		return
 	}
 	e := l.before()
-	again := func(file string, was *string) { // it may have been changed since the plan was made
+	again := func(file string, was *string) { // the value may have changed since the plan was made
 		if is, err := kernel.Read(file); err == nil {
 			*was = is
 		}
@@ -70,7 +70,8 @@ func (held *journal) note(kernel Kernel, l Line) {
 	held.Entries = append(held.Entries, e)
 }
 
-// changed notes what a setting has become. One that is what it was needs no entry.
+// changed records a setting's new value. It drops the entry if the setting still has its original
+// value.
 func (held *journal) changed(kernel Kernel, file, is string) {
 	i := held.find(file)
 	e := &held.Entries[i]
@@ -79,7 +80,7 @@ func (held *journal) changed(kernel Kernel, file, is string) {
 	}
 }
 
-// moved are the settings that the kernel has changed together with this one.
+// moved returns the dependent settings that no longer have their recorded values.
 func (e entry) moved(kernel Kernel) []setting {
 	return slices.DeleteFunc(e.dependants(), func(s setting) bool {
 		is, err := kernel.Read(s.file)
@@ -91,7 +92,8 @@ func (held *journal) find(file string) int {
 	return slices.IndexFunc(held.Entries, func(e entry) bool { return e.File == file })
 }
 
-// write changes a setting, and returns what it is then, and why that is not what was asked for.
+// write changes a setting and reads it back. It returns the resulting value and, if that is not the
+// requested value, the reason.
 func write(kernel Kernel, file, value string) (is, problem string) {
 	err := kernel.Write(file, value)
 	is, readErr := kernel.Read(file)
@@ -101,12 +103,12 @@ func write(kernel Kernel, file, value string) (is, problem string) {
 	case readErr != nil:
 		return value, reason(readErr)
 	case !same(is, value):
-		return is, "the kernel makes " + is + " of " + value
+		return is, "the kernel set it to " + is + " instead of " + value
 	}
 	return is, ""
 }
 
-// reason is an error without the name of the file, which stands before it.
+// reason returns the text of an error without the file name, which the caller already prints.
 func reason(err error) string {
 	var at *fs.PathError
 	if errors.As(err, &at) {
@@ -115,9 +117,9 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// Revert puts back what the settings were before the first Apply since the start of the machine, the
-// last one first. A setting that somebody has changed since is put back only with force. What could
-// not be put back stays in the journal, and its Result has an Error.
+// Revert restores the values that the settings had before the first Apply since boot, in reverse
+// order. A setting that was changed by something else in the meantime is restored only with force.
+// A setting that cannot be restored stays in the journal, and its Result has an Error.
 func Revert(kernel Kernel, j *Journal, force bool) ([]Result, error) {
 	if _, err := j.fs.Stat(j.name); errors.Is(err, vfs.ErrNotExist) {
 		return nil, nil
@@ -141,7 +143,7 @@ func Revert(kernel Kernel, j *Journal, force bool) ([]Result, error) {
 	slices.Reverse(left)
 	held.Entries = left
 	if err := j.save(held); err != nil {
-		return results, fmt.Errorf("the settings were put back, and the journal is still there: %w", err)
+		return results, fmt.Errorf("the settings were restored, but the journal could not be updated: %w", err)
 	}
 	return results, nil
 }
@@ -151,21 +153,21 @@ func (e entry) revert(kernel Kernel, force bool) (r Result, done bool) {
 	r = Result{File: e.File, From: is, To: is}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return r, true // a disk or a card that was taken out
+		return r, true // the disk or network interface was removed
 	case err != nil:
 		r.Error = reason(err)
 		return r, false
 	case same(is, e.Was) && len(e.moved(kernel)) == 0:
 		return r, true
 	case !same(is, e.Was) && !same(is, e.Set) && !force:
-		r.Error = "somebody has changed it from " + e.Set + " since; it was " + e.Was + " at first"
+		r.Error = "cairn set it to " + e.Set + ", but it has been changed since; the original value is " + e.Was
 		return r, false
 	}
 	if other := twin[e.File]; other != "" && e.Was == "0" {
 		if _, r.Error = write(kernel, other, e.PartnerWas); r.Error == "" {
 			r.To, err = kernel.Read(e.File)
 			if err != nil || r.To != "0" {
-				r.Error = "it does not go back to 0"
+				r.Error = "the kernel did not reset it to 0"
 			}
 		}
 		return r, r.Error == ""

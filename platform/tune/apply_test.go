@@ -62,9 +62,9 @@ func (k *kernel) Write(file, value string) error {
 		}
 	case k.values[file] != value:
 		k.values[other] = "256"
-		maps.DeleteFunc(k.values, func(name, _ string) bool { return path.Dir(name) == ownOf(file) })
+		maps.DeleteFunc(k.values, func(name, _ string) bool { return path.Dir(name) == tunablesDir(file) })
 		for name, is := range ownOfSchedulers[value] {
-			k.values[path.Join(ownOf(file), name)] = is
+			k.values[path.Join(tunablesDir(file), name)] = is
 		}
 	}
 	k.values[file] = value
@@ -220,7 +220,7 @@ func TestWhatSomebodyHasChangedSinceIsPutBackWithForceOnly(t *testing.T) {
 	for range 2 {
 		results, err = Revert(k, j, false)
 		told := slices.DeleteFunc(results, func(r Result) bool { return r.Error == "" })
-		if err != nil || len(told) != 1 || told[0].File != swappiness || k.values[swappiness] != "30" || !strings.Contains(told[0].Error, "from 1 since; it was 60") {
+		if err != nil || len(told) != 1 || told[0].File != swappiness || k.values[swappiness] != "30" || !strings.Contains(told[0].Error, "set it to 1, but it has been changed since; the original value is 60") {
 			t.Fatalf("%+v, %v", results, err)
 		}
 	}

@@ -11,13 +11,14 @@ import (
 	"cairn/platform/vfs"
 )
 
-// The journal is a JSON file:
+// journal is the content of the journal file, in JSON:
 //
 //	{"version": 1, "boot": "…", "entries": [{"file": "/proc/sys/vm/swappiness", "was": "60", "set": "10"}]}
 //
-// It is written whole, and flushed, before a setting is changed: temporary file, rename, directory.
-// A power cut leaves the old journal or the new one, and the settings are the kernel's own after it.
-// Boot tells that: what an earlier start of the machine had is no original any more.
+// The file is replaced atomically and flushed before any setting is changed (temporary file,
+// rename, directory fsync), so a power failure leaves either the old or the new journal. A reboot
+// resets the kernel's settings. Boot holds the boot ID, so that the entries of an earlier boot are
+// ignored.
 type journal struct {
 	Version int     `json:"version"`
 	Boot    string  `json:"boot"`
@@ -26,28 +27,31 @@ type journal struct {
 
 const journalVersion = 1
 
-// journalBytesMax bounds what is read; an entry has about 150 bytes.
+// journalBytesMax is the maximum size of the journal file. An entry takes about 150 bytes.
 const journalBytesMax = 1 << 20
 
-// bootID is another text after each start of the machine.
+// bootID is the kernel file whose content changes with every boot.
 const bootID = sysctl + "kernel/random/boot_id"
 
-// entry is a setting that was changed.
+// entry records one changed setting.
 type entry struct {
 	File string `json:"file"`
-	Was  string `json:"was"` // before the first change
-	Set  string `json:"set"` // by the last one
-	// PartnerWas is what the setting was that the kernel changes together with this one (see partner).
+	Was  string `json:"was"` // value before the first change
+	Set  string `json:"set"` // value after the latest change
+	// PartnerWas is the original value of the setting that the kernel changes along with this one
+	// (see partner).
 	PartnerWas string `json:"partner_was,omitempty"`
-	// Own are the settings that belong to what this one chose, by their files (see ownOf).
+	// Own holds the original values of the I/O scheduler's tunables, keyed by file (see
+	// tunablesDir).
 	Own map[string]string `json:"own,omitempty"`
 }
 
-// setting is a file of the kernel, and what it was.
+// setting is a kernel file and its original value.
 type setting struct{ file, was string }
 
-// dependants are the settings that the kernel may have changed together with this one, in the order in
-// which they are put back: the number of requests that may wait decides some of a scheduler's own.
+// dependants returns the settings that the kernel may have changed along with this one, in the
+// order in which to restore them. nr_requests comes first, because writing it changes some of the
+// scheduler's tunables.
 func (e entry) dependants() (all []setting) {
 	if other := dependant(e.File); other != "" && e.PartnerWas != "" {
 		all = append(all, setting{other, e.PartnerWas})
@@ -58,23 +62,24 @@ func (e entry) dependants() (all []setting) {
 	return all
 }
 
-// Journal is where Apply notes what it changes. Only one process uses it at a time.
+// Journal is the file in which Apply records its changes. A lock restricts it to one process at a
+// time.
 type Journal struct {
 	fs   vfs.FS
 	name string
 }
 
-// NewJournal names the file of a journal. Its directory is made when it is needed.
+// NewJournal returns the journal stored in the named file. Its directory is created on first use.
 func NewJournal(fs vfs.FS, name string) *Journal { return &Journal{fs: fs, name: name} }
 
-// open locks the journal, and reads what is in it for the running system.
+// open locks the journal and reads the entries of the current boot.
 func (j *Journal) open(kernel Kernel) (held journal, unlock func(), err error) {
 	boot, err := kernel.Read(bootID)
 	if err != nil {
-		return held, nil, fmt.Errorf("tell this start of the machine from others: %w", err)
+		return held, nil, fmt.Errorf("read the boot ID: %w", err)
 	}
 	if err := j.makeDir(); err != nil {
-		return held, nil, fmt.Errorf("make the journal's directory: %w", err)
+		return held, nil, fmt.Errorf("create the journal's directory: %w", err)
 	}
 	lock, err := j.fs.Lock(j.name + ".lock")
 	if err != nil {
@@ -89,7 +94,7 @@ func (j *Journal) open(kernel Kernel) (held journal, unlock func(), err error) {
 		err = json.Unmarshal(b, &held)
 	}
 	if err == nil && held.Version != journalVersion {
-		err = fmt.Errorf("it has version %d, and this cairn knows version %d", held.Version, journalVersion)
+		err = fmt.Errorf("the file has format version %d, but this cairn supports version %d", held.Version, journalVersion)
 	}
 	if err != nil {
 		unlock()
@@ -101,7 +106,7 @@ func (j *Journal) open(kernel Kernel) (held journal, unlock func(), err error) {
 	return held, unlock, nil
 }
 
-// save makes the journal durable. One without entries is removed.
+// save writes the journal durably, or removes the file if there are no entries.
 func (j *Journal) save(held journal) error {
 	if len(held.Entries) == 0 {
 		err := j.fs.Remove(j.name)
@@ -120,7 +125,7 @@ func (j *Journal) save(held journal) error {
 	return vfs.WriteFile(j.fs, j.name, append(b, '\n'))
 }
 
-// makeDir makes the journal's directory, durably.
+// makeDir creates the journal's directory and makes it durable.
 func (j *Journal) makeDir() error {
 	dir := path.Dir(j.name)
 	if _, err := j.fs.Stat(dir); err == nil {
@@ -129,7 +134,7 @@ func (j *Journal) makeDir() error {
 	if err := j.fs.MkdirAll(dir); err != nil {
 		return err
 	}
-	for dir != path.Dir(dir) { // those above may be new too
+	for dir != path.Dir(dir) { // the parent directories may be new too
 		dir = path.Dir(dir)
 		if err := j.fs.SyncDir(dir); err != nil {
 			return err

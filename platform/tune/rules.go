@@ -11,7 +11,7 @@ import (
 	"cairn/platform/host"
 )
 
-// The settings that there are rules for, besides those of disks and network cards.
+// The tuned settings, other than those of disks and network interfaces.
 const (
 	dirtyBytes      = sysctl + "vm/dirty_bytes"
 	dirtyRatio      = sysctl + "vm/dirty_ratio"
@@ -25,13 +25,14 @@ const (
 	hugePages       = "/sys/kernel/mm/transparent_hugepage/enabled"
 )
 
-// twin is the other setting of a pair. Of each pair one counts, and the kernel sets the other to 0.
-// The one in bytes cannot be set to 0: whoever wants that writes its twin.
+// twin maps a setting in bytes to its counterpart in percent. Only one of each pair is in effect,
+// and the kernel sets the other to 0. The setting in bytes cannot be set to 0 directly; write its
+// twin instead.
 var twin = map[string]string{dirtyBytes: dirtyRatio, backgroundBytes: backgroundRatio}
 
-// dependant is the setting that the kernel may set anew when another one is written, or nothing. A
-// new scheduler comes with its own number of requests that may wait (blk_mq_init_sched in Linux). The
-// choice of pages changes how much memory is kept free (set_recommended_min_free_kbytes).
+// dependant returns the setting that the kernel may reset when file is written, or "". Changing the
+// I/O scheduler resets nr_requests (blk_mq_init_sched in Linux). Changing the transparent huge page
+// mode changes min_free_kbytes (set_recommended_min_free_kbytes).
 func dependant(file string) string {
 	if queue, ok := strings.CutSuffix(file, "/scheduler"); ok {
 		return queue + "/nr_requests"
@@ -42,23 +43,24 @@ func dependant(file string) string {
 	return ""
 }
 
-// ownOf is the directory of the settings that belong to what this one chooses, or nothing. The kernel
-// forgets those of a scheduler with it (elevator_exit in Linux).
-func ownOf(file string) string {
+// tunablesDir returns the directory of the I/O scheduler's tunables if file selects a scheduler,
+// and "" otherwise. The kernel discards those tunables when the scheduler changes (elevator_exit in
+// Linux).
+func tunablesDir(file string) string {
 	if queue, ok := strings.CutSuffix(file, "/scheduler"); ok {
 		return queue + "/iosched"
 	}
 	return ""
 }
 
-// partner is the setting that the kernel changes together with another, or nothing.
+// partner returns the setting that the kernel changes along with file, or "".
 func partner(file string) string { return twin[file] + dependant(file) }
 
 func queue(device, setting string) string { return "/sys/block/" + device + "/queue/" + setting }
 
 func steering(c host.Card) string { return "/sys/class/net/" + c.Name + "/queues/rx-0/rps_cpus" }
 
-// files are the settings that the rules look at.
+// files returns the settings that the rules read.
 func (f Facts) files() []string {
 	all := []string{
 		dirtyBytes, dirtyRatio, backgroundBytes, backgroundRatio, swappiness, minFree,
@@ -76,42 +78,42 @@ func (f Facts) files() []string {
 	return all
 }
 
-// traits is what the rules know of a kind of disk.
+// traits holds the recommended settings for one kind of disk.
 type traits struct {
-	schedulers []string // the first of them that the kernel has is chosen
+	schedulers []string // in order of preference
 	why        string
-	merge      bool // requests for neighbouring sectors must become one
-	// readAhead is what is right, from the least to the most KiB.
+	merge      bool // requests for adjacent sectors must be merged
+	// readAhead is the acceptable range of read-ahead, in KiB.
 	readAhead [2]uint64
-	// background and dirty are how many MiB may wait in memory before the kernel begins to write, and
-	// before it lets nobody write more: about 1 s and 4 s of such a disk's work.
+	// background and dirty are the MiB of dirty pages at which the kernel starts writeback and
+	// blocks writers, respectively. They equal about 1 s and 4 s of such a disk's throughput.
 	background, dirty uint64
 }
 
-// The names of before Linux 5.0 are there for old boards.
+// The scheduler lists include the names used before Linux 5.0, for old boards.
 var (
 	inOrder  = []string{"mq-deadline", "deadline"}
 	atOnce   = []string{"none", "noop"}
 	leave    = [2]uint64{0, 1 << 30}
 	some     = [2]uint64{128, 256}
-	cautious = traits{inOrder, "its kind is unknown, and this one suits all", true, leave, 16, 64}
+	cautious = traits{inOrder, "this scheduler is a safe choice for any disk", true, leave, 16, 64}
 	solid    = traits{
-		atOnce, "the disk takes many requests at once, and orders them itself", false, some, 64, 256,
+		atOnce, "the disk queues and reorders requests itself", false, some, 64, 256,
 	}
 	card = traits{
-		inOrder, "reads do not wait long behind writes, at little cost for the processor", true, some, 8, 32,
+		inOrder, "keeps reads from waiting long behind writes, at little CPU cost", true, some, 8, 32,
 	}
 )
 
 var kinds = map[host.Kind]traits{
 	host.SD: card, host.EMMC: card, host.SSD: solid, host.NVMe: solid, host.Unknown: cautious,
 	host.Rotating: {
-		inOrder, "the head moves less, and no request waits for long", true, [2]uint64{1024, 4096}, 16, 64,
+		inOrder, "reduces seeks and bounds the latency of each request", true, [2]uint64{1024, 4096}, 16, 64,
 	},
-	host.Virtual: {atOnce, "the hypervisor orders the requests once more", false, leave, 16, 64},
+	host.Virtual: {atOnce, "the hypervisor schedules the requests itself", false, leave, 16, 64},
 }
 
-// Sizes of memory, and the shares of it that may wait to be written.
+// Sizes and thresholds used by the rules. A constant named …Parts divides the total memory.
 const (
 	mebibyte         = 1 << 20
 	gibibyte         = 1 << 30
@@ -123,11 +125,11 @@ const (
 	connectionsSmall = 1024 // with less than 1 GB
 	connections      = 4096
 	steeredCPUsMin   = 4
-	steeredCPUsMax   = 32 // a longer mask is written in groups
+	steeredCPUsMax   = 32 // a longer CPU mask needs comma-separated groups
 	gigabit          = 1000
 )
 
-// Plan says what should be changed.
+// Plan computes the recommended settings.
 func (f Facts) Plan() Plan {
 	p := planner{Facts: f}
 	p.disk()
@@ -142,7 +144,8 @@ type planner struct {
 	Plan
 }
 
-// add makes a line of a setting that this kernel has.
+// add appends a line for a setting, if this kernel has the setting. If the current value fits, it
+// is kept.
 func (p *planner) add(file string, fits func(has string) bool, wants, why string) {
 	has, ok := p.Values[file]
 	if !ok {
@@ -153,7 +156,7 @@ func (p *planner) add(file string, fits func(has string) bool, wants, why string
 	}
 	l := Line{File: file, Has: has, Wants: wants, Why: why, partnerHas: p.Values[partner(file)], own: map[string]string{}}
 	for name, value := range p.Values {
-		if path.Dir(name) == ownOf(file) {
+		if path.Dir(name) == tunablesDir(file) {
 			l.own[name] = value
 		}
 	}
@@ -187,7 +190,7 @@ func (p *planner) disk() {
 		}
 		if t.merge {
 			p.add(queue(d.Name, "nomerges"), is("0"), "0",
-				"requests for neighbouring sectors become one, which spares "+d.Name+" work")
+				"merging requests for adjacent sectors reduces the load on "+d.Name)
 		}
 	}
 	t := p.slowest()
@@ -198,11 +201,11 @@ func (p *planner) disk() {
 	}
 	if t.readAhead != leave {
 		p.add(file, between(t.readAhead[0], most), decimal(least),
-			"consumers read in order; more than this takes time and memory from others")
+			"consumers read sequentially; more read-ahead than this wastes I/O and memory")
 	}
 }
 
-// slowest are the traits of the disk that the others wait for.
+// slowest returns the traits of the slowest data disk.
 func (f Facts) slowest() traits {
 	slow := cautious
 	for i, d := range f.disks() {
@@ -215,23 +218,24 @@ func (f Facts) slowest() traits {
 
 func (p *planner) memory() {
 	total := p.Machine.Memory.Total
-	background, dirty := p.mayWait()
-	p.waiting(dirtyBytes, min(dirty*mebibyte, total/dirtyParts),
-		"flushes do not wait for seconds behind what other programs have written")
-	p.waiting(backgroundBytes, min(background*mebibyte, total/backgroundParts),
-		"the disk begins to write early, and in small portions")
+	background, dirty := p.dirtyLimits()
+	p.limitDirty(dirtyBytes, min(dirty*mebibyte, total/dirtyParts),
+		"keeps an fsync from waiting for seconds behind other programs' writes")
+	p.limitDirty(backgroundBytes, min(background*mebibyte, total/backgroundParts),
+		"starts writeback early and in small batches")
 	p.swap()
 	if wants := min(minFreeKiB, total/minFreeParts>>10); total < 4*gibibyte {
 		p.add(minFree, atLeast(wants), decimal(wants),
-			"network cards need memory at once, and drop packets without it")
+			"network interfaces drop packets when no memory is immediately free")
 		p.add(hugePages, is("madvise", "never"), "madvise",
-			"programs take more memory in pages of 2 MB than they use")
+			"2 MB huge pages make programs occupy more memory than they use")
 	}
 }
 
-// mayWait is how many MiB may wait to be written: what the disk was measured to do in 1 s and 4 s, or
-// else what is usual for its kind. Measurements vary, and the plan should not: a power of two is taken.
-func (f Facts) mayWait() (background, dirty uint64) {
+// dirtyLimits returns the limits for dirty pages in MiB: what the disk was measured to write in 1 s
+// and 4 s, or else the defaults for its kind. It rounds to a power of two, so that noisy
+// measurements do not change the plan.
+func (f Facts) dirtyLimits() (background, dirty uint64) {
 	t := f.slowest()
 	if f.Measured.BytesPerSecond <= 0 {
 		return t.background, t.dirty
@@ -243,12 +247,12 @@ func (f Facts) mayWait() (background, dirty uint64) {
 	return background, 4 * background
 }
 
-// waiting limits how much may wait in memory to be written. A share of the memory that comes to less
-// is left as it is.
-func (p *planner) waiting(file string, most uint64, why string) {
+// limitDirty adds a line that limits dirty pages to most bytes. If the limit is currently a
+// percentage of memory that amounts to less, it is kept.
+func (p *planner) limitDirty(file string, most uint64, why string) {
 	share, _ := strconv.ParseUint(p.Values[twin[file]], 10, 7)
 	if p.Values[file] == "0" {
-		why += fmt.Sprintf(" (now %d %% of the memory may wait)", share)
+		why += fmt.Sprintf(" (the limit is now %d %% of memory)", share)
 	}
 	p.add(file, func(has string) bool {
 		n, err := strconv.ParseUint(has, 10, 64)
@@ -259,7 +263,7 @@ func (p *planner) waiting(file string, most uint64, why string) {
 	}, decimal(most/4096*4096), why)
 }
 
-// swap limits how readily the kernel moves memory out, by where it goes.
+// swap chooses vm.swappiness according to the kind of swap device.
 func (p *planner) swap() {
 	const toMemory, toDisk, toCard = 100, 10, 1
 	most := uint64(toMemory)
@@ -271,8 +275,8 @@ func (p *planner) swap() {
 		for _, name := range s.Disks {
 			if d, _ := p.Facts.disk(name); d.Kind == host.SD || d.Kind == host.EMMC {
 				most = toCard
-				p.Notes = append(p.Notes, fmt.Sprintf("Swap is on %s (%s): that wears it out, and programs wait "+
-					"for it. Switch %s off, or use compressed memory (zram) instead.", name, d.Kind, s.Name))
+				p.Notes = append(p.Notes, fmt.Sprintf("Swap is on %s (%s), which wears out the flash and stalls "+
+					"programs. Disable %s, or use compressed swap in memory (zram) instead.", name, d.Kind, s.Name))
 			}
 		}
 	}
@@ -280,10 +284,10 @@ func (p *planner) swap() {
 	case len(p.Machine.Memory.Swaps) == 0:
 	case most == toMemory:
 		p.add(swappiness, between(toMemory, 200), decimal(toMemory),
-			"swap is compressed memory here, which is faster than reading files again")
+			"swap is compressed memory (zram), which is faster than rereading files")
 	default:
 		p.add(swappiness, between(0, most), decimal(most),
-			"a program whose memory is on a disk answers late")
+			"a program that is swapped out to disk responds slowly")
 	}
 }
 
@@ -292,43 +296,44 @@ func (p *planner) network() {
 	if p.Machine.Memory.Total < gibibyte {
 		waiting = connectionsSmall
 	}
-	const rush = "all clients connect again at the same time after a failure"
+	const rush = "all clients reconnect at the same time after a failure"
 	p.add(acceptQueue, atLeast(waiting), decimal(waiting), rush)
 	p.add(synQueue, atLeast(waiting), decimal(waiting), rush)
-	p.add(slowStart, is("0"), "0", "a connection sends at full speed again at once after a pause")
+	p.add(slowStart, is("0"), "0", "a connection resumes at full speed after being idle")
 	cpus := p.Machine.CPU.Count
 	for _, c := range p.Machine.Cards {
 		isAlone := !c.Wireless && c.ReceiveQueues == 1 && c.Megabits >= gigabit
 		if !isAlone || cpus < steeredCPUsMin || cpus > steeredCPUsMax {
 			continue
 		}
-		others := strconv.FormatUint(1<<cpus-2, 16) // all but the first, which mostly answers the card
+		// all CPUs but the first, which usually handles the interrupts
+		others := strconv.FormatUint(1<<cpus-2, 16)
 		p.add(steering(c), func(has string) bool { return bare(has) != "" }, others,
-			c.Name+" has one queue: one processor would take in all packets alone")
+			c.Name+" has one receive queue, so one CPU would otherwise process all packets")
 	}
 }
 
-// slowFlush is five times what OpenShift allows the disks of its etcd.
+// slowFlush is five times the fsync latency that OpenShift allows for etcd's disks.
 // https://docs.redhat.com/en/documentation/red_hat_openshift/4.21/optimize-etcd_disk_latency
 const slowFlush = 100 * time.Millisecond
 
 func (p *planner) notes() {
 	if p.Data.Unknown != "" {
-		p.Notes = append(p.Notes, "There are no rules for the disk of "+p.Dir+": "+p.Data.Unknown+".")
+		p.Notes = append(p.Notes, "No disk settings are suggested for "+p.Dir+": "+p.Data.Unknown+".")
 	}
 	if slow := p.Measured.Flush.P99; slow >= slowFlush {
-		p.Notes = append(p.Notes, fmt.Sprintf("A flush takes up to %v on the disk of %s, and each acknowledged "+
-			"write waits for one. No setting mends that: use another disk.", slow.Round(time.Millisecond), p.Dir))
+		p.Notes = append(p.Notes, fmt.Sprintf("An fsync takes up to %v on the disk of %s, and every acknowledged "+
+			"write waits for an fsync. No setting fixes this: use a faster disk.", slow.Round(time.Millisecond), p.Dir))
 	}
 	isReal := slices.ContainsFunc(p.disks(), func(d host.Disk) bool { return d.Kind != host.Virtual })
 	if isReal && slices.Contains(p.Data.Options, "discard") {
 		p.Notes = append(p.Notes, p.Data.MountPoint+" is mounted with discard, which makes deletions slow "+
-			"on many disks: take it out of /etc/fstab, and enable fstrim.timer.")
+			"on many disks: remove the option from /etc/fstab, and enable fstrim.timer.")
 	}
 	if p.Machine.Container != "" {
 		p.Notes = append(p.Notes, "This is a container ("+p.Machine.Container+"): only its host can change "+
-			"settings of disks and memory. `cairn tune script` prints a script to run there.",
-			"Those of the network (net.…) are the container's own, unless it uses its host's network. They are "+
-				"given to it at its start, as in `docker run --sysctl "+settingName(slowStart)+"=0`.")
+			"disk and memory settings. `cairn tune script` prints a script to run on the host.",
+			"Network settings (net.…) belong to the container, unless it uses the host's network. Set them "+
+				"when you start the container, as in `docker run --sysctl "+settingName(slowStart)+"=0`.")
 	}
 }

@@ -1,13 +1,13 @@
-// Package tune fits the settings of a machine's kernel to cairn, and takes that back.
+// Package tune adjusts a machine's kernel settings for cairn, and reverts them.
 //
-//  1. Look gathers the facts: what the machine is, on which disk the data are, and what the
-//     settings are now.
-//  2. Facts.Plan makes lines of them: a setting, what it is, what it should be, and why. It is pure.
-//  3. Apply notes in a journal what each setting was, and changes it.
-//  4. Revert puts back what the journal says, and forgets it.
+//  1. Look gathers the facts: the hardware, the disk that holds the data, and the current settings.
+//  2. Facts.Plan computes one Line for each setting, with the current value, the recommended value
+//     and the reason. It is a pure function.
+//  3. Apply records each original value in a journal, and changes the setting.
+//  4. Revert restores the values from the journal, and removes the entries.
 //
-// All settings are files below /proc/sys and /sys, which last until the machine restarts. Nothing
-// is executed, no socket is opened, and no goroutine is started.
+// All settings are files under /proc/sys and /sys, and last until the next reboot. The package runs
+// no programs, opens no sockets and starts no goroutines.
 package tune
 
 import (
@@ -21,15 +21,15 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Facts is all that a plan follows from.
+// Facts is the complete input of a plan.
 type Facts struct {
 	Machine host.Machine
-	Dir     string // where cairn's data are or will be
+	Dir     string // cairn's data directory; it need not exist yet
 	Data    host.Place
-	// Measured is what `cairn probe` has found out about the disk of the data. It is empty without.
+	// Measured is the result of `cairn probe` for the data disk, or zero if the disk was not
+	// probed.
 	Measured probe.Result
-	// Values are the settings as they are now, by their files. A setting that this kernel does not
-	// have is not in it.
+	// Values holds the current settings, keyed by file. Settings that this kernel lacks are absent.
 	Values map[string]string
 }
 
@@ -40,8 +40,8 @@ func Look(root host.Root, dir string) Facts {
 	kernel := Files(root)
 	files := f.files()
 	for _, file := range files {
-		if dir := ownOf(file); dir != "" {
-			own, _ := os.ReadDir(path.Join(string(root), dir)) // a kernel without it has none
+		if dir := tunablesDir(file); dir != "" {
+			own, _ := os.ReadDir(path.Join(string(root), dir)) // a missing directory means no tunables
 			for _, e := range own {
 				files = append(files, path.Join(dir, e.Name()))
 			}
@@ -55,26 +55,27 @@ func Look(root host.Root, dir string) Facts {
 	return f
 }
 
-// Line is a setting of the plan.
+// Line is one setting in a plan.
 type Line struct {
 	File  string `json:"file"`
 	Has   string `json:"has"`
-	Wants string `json:"wants"` // the same as Has where nothing is to be changed
+	Wants string `json:"wants"` // equal to Has if no change is needed
 	Why   string `json:"why"`
-	// partnerHas is what the setting is that the kernel changes together with this one (see partner).
+	// partnerHas is the current value of the setting that the kernel changes along with this one
+	// (see partner).
 	partnerHas string
-	own        map[string]string // as in the journal's entry
+	own        map[string]string // see entry.Own
 }
 
-// before is what has to be put back after a change of the setting.
+// before returns the journal entry needed to undo this line.
 func (l Line) before() entry {
 	return entry{File: l.File, Was: l.Has, Set: l.Wants, PartnerWas: l.partnerHas, Own: l.own}
 }
 
-// Fits tells whether the setting is as it should be.
+// Fits reports whether the setting already has the recommended value.
 func (l Line) Fits() bool { return same(l.Has, l.Wants) }
 
-// Name is how people call the setting: vm.swappiness, or else its file.
+// Name returns the setting's sysctl name, such as vm.swappiness, or else its path.
 func (l Line) Name() string { return settingName(l.File) }
 
 func settingName(file string) string {
@@ -86,14 +87,14 @@ func settingName(file string) string {
 
 const sysctl = "/proc/sys/"
 
-// Plan is what should be done to a machine.
+// Plan lists the recommended settings for a machine.
 type Plan struct {
 	Lines []Line
-	// Notes are for a person: what no setting can mend.
+	// Notes are advice for the operator about problems that no setting can fix.
 	Notes []string
 }
 
-// Changes are the lines that are not as they should be.
+// Changes returns the lines whose setting needs to change.
 func (p Plan) Changes() (lines []Line) {
 	for _, l := range p.Lines {
 		if !l.Fits() {
@@ -103,14 +104,14 @@ func (p Plan) Changes() (lines []Line) {
 	return lines
 }
 
-// Kernel holds the settings. A name is a path below /proc/sys or /sys.
+// Kernel reads and writes kernel settings, each identified by its path under /proc/sys or /sys.
 type Kernel interface {
-	// Read returns what a setting is, in the form in which it can be written.
+	// Read returns a setting's value in the form that Write accepts.
 	Read(file string) (string, error)
 	Write(file, value string) error
 }
 
-// Files is the kernel whose /proc and /sys are below a root.
+// Files returns a Kernel that uses the /proc and /sys under root.
 func Files(root host.Root) Kernel { return files(root) }
 
 type files host.Root
@@ -121,14 +122,14 @@ func (f files) Read(file string) (string, error) {
 		return "", err
 	}
 	text := strings.TrimSpace(string(b))
-	if _, rest, ok := strings.Cut(text, "["); ok { // a choice, as "none [mq-deadline]"
+	if _, rest, ok := strings.Cut(text, "["); ok { // a list of choices, such as "none [mq-deadline]"
 		text, _, _ = strings.Cut(rest, "]")
 	}
 	return text, nil
 }
 
-// Write gives the kernel all of a value in one call: it takes each call for a whole value. It makes
-// no file.
+// Write writes the value in one system call, because the kernel treats each call as a complete
+// value. It never creates the file.
 func (f files) Write(file, value string) error {
 	w, err := os.OpenFile(path.Join(string(f), file), os.O_WRONLY|os.O_TRUNC, 0)
 	if err != nil {
@@ -141,14 +142,15 @@ func (f files) Write(file, value string) error {
 	return err
 }
 
-// same compares two values of a setting. The kernel pads masks of processors: e is 00000000,0000000e.
+// same compares two values of a setting. It ignores the kernel's padding of CPU masks: e equals
+// 00000000,0000000e.
 func same(a, b string) bool { return bare(a) == bare(b) }
 
 func bare(value string) string {
 	return strings.TrimLeft(strings.ReplaceAll(value, ",", ""), "0")
 }
 
-// String is the machine in one sentence, for a person.
+// String returns a one-line, human-readable description of the machine.
 func (f Facts) String() string {
 	m := f.Machine
 	board := m.Board
@@ -184,7 +186,7 @@ func size(bytes uint64) string {
 	return fmt.Sprintf("%.1f GB", float64(bytes)/gigabyte)
 }
 
-// disks are those that the data are on.
+// disks returns the disks that hold the data directory.
 func (f Facts) disks() (disks []host.Disk) {
 	for _, name := range f.Data.Disks {
 		if d, ok := f.disk(name); ok {

@@ -1,6 +1,6 @@
-// Package unixsocket opens and finds the socket through which programs of a machine reach the node
-// there. Who may open it is a matter of the file's mode: its owner, its group, and root. The package
-// has no goroutine, and must not know what is spoken there.
+// Package unixsocket creates and locates the unix socket through which local programs reach a node.
+// File permissions control access: the socket's owner, its group and root may connect. The package
+// starts no goroutine, and must not depend on the protocol used on the socket.
 package unixsocket
 
 import (
@@ -16,16 +16,18 @@ import (
 
 const (
 	name = "cairn.sock"
-	// service is the directory that systemd makes for the packaged service (RuntimeDirectory=).
+	// service is the directory that systemd creates for the packaged service (RuntimeDirectory=).
 	service = "/run/cairn"
-	// group may open the socket, where the machine has it. The packages make it.
+	// group is the Unix group that may use the socket, if it exists. The distribution packages
+	// create it.
 	group = "cairn"
-	// pathMax is what a socket's address holds (sun_path in unix(7), with a zero at its end).
+	// pathMax is the maximum length of a socket path (sun_path in unix(7), less the terminating
+	// zero).
 	pathMax = 107
 )
 
-// Path is where a node has its socket: in the directory that systemd has made for the service
-// (systemd.exec(5)), or with its data.
+// Path returns the path of a node's socket: in the runtime directory that systemd created for the
+// service (systemd.exec(5)), or else in the data directory.
 func Path(data string) string {
 	if dir := os.Getenv("RUNTIME_DIRECTORY"); dir == service {
 		return filepath.Join(dir, name)
@@ -33,15 +35,15 @@ func Path(data string) string {
 	return filepath.Join(data, name)
 }
 
-// Paths are where the socket of a machine's node may be: that of a node with its data in a directory,
-// and the service's.
+// Paths returns the paths at which a client should look for the socket: in the data directory, and
+// in the service's runtime directory.
 func Paths(data string) []string {
 	return []string{filepath.Join(data, name), filepath.Join(service, name)}
 }
 
-// Listen opens the socket at a path, and replaces what a node that was killed has left there.
-// Whoever else would be let in between the making of the file and its mode cannot reach it: it is
-// made in a directory of its own, and put in place when it is ready.
+// Listen listens on a unix socket at path, replacing any stale socket left by a killed node. The
+// socket is created in a private directory and renamed into place after its mode is set, so that no
+// unauthorized user can connect in between.
 func Listen(path string) (net.Listener, error) {
 	l, err := listen(path)
 	if err != nil {
@@ -51,29 +53,30 @@ func Listen(path string) (net.Listener, error) {
 }
 
 func listen(path string) (_ net.Listener, err error) {
-	making, err := os.MkdirTemp(filepath.Dir(path), ".socket-") // for its owner alone
+	making, err := os.MkdirTemp(filepath.Dir(path), ".socket-") // mode 0700
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(making)) }()
 	made := filepath.Join(making, name)
 	var l *net.UnixListener
-	err = reach(made, func(address string) (err error) {
+	err = withAddress(made, func(address string) (err error) {
 		l, err = net.ListenUnix("unix", &net.UnixAddr{Name: address, Net: "unix"})
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	l.SetUnlinkOnClose(false) // it knows only the first path
+	l.SetUnlinkOnClose(false) // it would unlink the path from before the rename
 	if err = errors.Join(allow(made), os.Rename(made, path)); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
 	return &listener{l, path}, nil
 }
 
-// allow lets the members of the group in. Where a node is neither root nor of the group, or there is
-// none, the socket is its own user's alone: the group that files get by themselves may be everybody's.
+// allow gives the cairn group access to the socket. If the group does not exist, or the node is
+// neither root nor a member, only the node's user gets access, because the file's default group
+// might include every user.
 func allow(path string) error {
 	mode := os.FileMode(0o600)
 	if g, err := user.LookupGroup(group); err == nil {
@@ -107,16 +110,16 @@ func (l *listener) Close() error {
 
 // Dial connects to the socket at a path.
 func Dial(ctx context.Context, path string) (c net.Conn, err error) {
-	err = reach(path, func(address string) (err error) {
+	err = withAddress(path, func(address string) (err error) {
 		c, err = new(net.Dialer).DialContext(ctx, "unix", address)
 		return err
 	})
 	return c, err
 }
 
-// reach calls f with an address that leads to a path. One that is too long for a socket's address is
-// reached by way of its directory, which the process holds open meanwhile.
-func reach(path string, f func(address string) error) error {
+// withAddress calls f with a socket address for path. If path is too long for a socket address, it
+// opens the directory and passes an address under /proc/self/fd instead.
+func withAddress(path string, f func(address string) error) error {
 	if len(path) <= pathMax {
 		return f(path)
 	}

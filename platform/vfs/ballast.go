@@ -8,22 +8,22 @@ import (
 	"sync/atomic"
 )
 
-// Ballast is space of a device that files hold, for what must be written when everything else is
-// full. Each file is a piece: to give its space back, it is removed. What an earlier process held
-// is found by the names. Its methods may be called from any goroutine, and on nil, which holds
-// nothing.
+// Ballast reserves disk space in placeholder files, to be freed for essential writes when the disk
+// is full. Each file is one piece of the reserve, and is deleted to free its space. Files left by
+// an earlier process are recognized by name. The methods are safe for concurrent use. A nil Ballast
+// reserves nothing.
 type Ballast struct {
 	fs     FS
 	prefix string
 	piece  int64
 
-	mu    sync.Mutex // protects held; files are made and removed while it is held
+	mu    sync.Mutex // protects held; locked while files are created and removed
 	held  []bool
-	lacks atomic.Int64 // bytes that are not held
+	lacks atomic.Int64 // bytes missing from the full reserve
 }
 
-// OpenBallast takes over the pieces that are there, named prefix0, prefix1 and so on. Refill makes
-// the others.
+// OpenBallast adopts the existing pieces, named prefix0, prefix1 and so on. Refill creates the
+// missing pieces.
 func OpenBallast(fs FS, prefix string, pieces int, pieceBytes int64) *Ballast {
 	b := &Ballast{fs: fs, prefix: prefix, piece: pieceBytes, held: make([]bool, pieces)}
 	for i := range b.held {
@@ -37,8 +37,7 @@ func OpenBallast(fs FS, prefix string, pieces int, pieceBytes int64) *Ballast {
 
 func (b *Ballast) name(i int) string { return fmt.Sprint(b.prefix, i) }
 
-// Release gives one piece back, unless no more than keep are held. It reports whether there is more
-// space now.
+// Release deletes one piece, unless keep or fewer pieces remain. It reports whether it freed space.
 func (b *Ballast) Release(keep int) bool {
 	if b == nil {
 		return false
@@ -59,11 +58,12 @@ func (b *Ballast) Release(keep int) bool {
 	}
 	b.held[last] = false
 	b.lacks.Add(b.piece)
-	_ = b.fs.SyncDir(path.Dir(b.prefix)) // journalling file systems give blocks out again once their journal is written
+	// Journalling file systems reuse freed blocks only after a journal commit.
+	_ = b.fs.SyncDir(path.Dir(b.prefix))
 	return true
 }
 
-// Refill makes the pieces that are missing, as far as the device has spare bytes left besides.
+// Refill recreates missing pieces as long as at least spare bytes remain free on the device.
 func (b *Ballast) Refill(spare int64) {
 	if b.Lacks() == 0 {
 		return
@@ -83,7 +83,7 @@ func (b *Ballast) Refill(spare int64) {
 	}
 }
 
-// fill makes one piece, or nothing.
+// fill creates one piece. On failure it leaves no file behind.
 func (b *Ballast) fill(name string) error {
 	f, err := b.fs.Open(name, Create)
 	if err != nil {
@@ -96,7 +96,7 @@ func (b *Ballast) fill(name string) error {
 	return err
 }
 
-// Lacks is how many bytes are to be held again.
+// Lacks returns the number of bytes missing from the full reserve.
 func (b *Ballast) Lacks() int64 {
 	if b == nil {
 		return 0

@@ -9,39 +9,39 @@ import (
 	"sync/atomic"
 )
 
-// CacheConfig bounds a Cache.
+// CacheConfig holds the limits of a Cache.
 type CacheConfig struct {
-	// FilesMax is how many files stay open. Files in use (acquired, not released) are never closed,
-	// so more are open for as long as more are in use; they are closed as they are released. More
-	// saves open(2) calls and costs descriptors.
+	// FilesMax is the number of files kept open. Files in use (acquired and not released) are never
+	// closed, so the limit is exceeded while more are in use; the excess files are closed on
+	// release. A higher limit saves open(2) calls but uses more descriptors.
 	FilesMax int
-	// MappingsMax is the same for mappings. More saves mmap(2) calls and page faults and costs
-	// address space, which 32-bit systems have little of.
+	// MappingsMax is the same limit for memory mappings. A higher limit saves mmap(2) calls and
+	// page faults but uses more address space, which is scarce on 32-bit systems.
 	MappingsMax int
-	// InUseMax is how many files may be in use at the same time, a backstop below the descriptor
-	// limit: Acquire of one more fails with ErrCacheFull. 0 means 8 times FilesMax.
+	// InUseMax is the maximum number of files in use at the same time, a safeguard below the
+	// descriptor limit. Beyond it, Acquire fails with ErrCacheFull. 0 means 8 times FilesMax.
 	InUseMax int
 }
 
-// ErrCacheFull is returned by Acquire when as many files as are allowed are in use.
+// ErrCacheFull is returned by Acquire when CacheConfig.InUseMax files are in use.
 var ErrCacheFull = fmt.Errorf("too many files in use")
 
-// Cache keeps the most recently used files and mappings open, so that rooms with very many files
-// hold names, acquire a handle for each operation, and idle files cost nothing. All methods may be
-// called from any goroutine; system calls run without the lock, so a slow device holds up only
-// those who want that file.
+// Cache is an LRU cache of open files and memory mappings. Packages with very many files store only
+// names and acquire a handle for each operation, so idle files cost nothing. All methods are safe
+// for concurrent use. System calls run without the lock, so a slow device delays only the callers
+// that need its files.
 //
-// A writer keeps its handle from the first write that is not synced until Sync returned. The kernel
-// reports a failed write-back to files that were open when it failed; if nobody held the inode,
-// nobody hears of the loss.
+// A writer must keep its handle from its first unsynced write until Sync returns. The kernel
+// reports a writeback error only to files that were open when it occurred; if the inode was not
+// open, the error is lost.
 //
-// Names are keys as they are spelled. The FS must be comparable (a pointer or an empty struct, as
-// all of this package).
+// Names are used as keys without normalization. The FS must be comparable (a pointer or an empty
+// struct, like every FS in this package).
 type Cache struct {
 	cfg CacheConfig
 
-	// mu protects the maps, the lists and all fields of entries but those said otherwise. It is
-	// held over no system call.
+	// mu protects the maps, the lists and the entries' fields, unless noted otherwise. It is never
+	// held during a system call.
 	mu       sync.Mutex
 	closed   bool
 	entries  map[cacheKey]*cacheEntry
@@ -58,18 +58,18 @@ type cacheKey struct {
 	name string
 }
 
-// cacheEntry is one open file. It is in the map until it is evicted or forgotten; then it lives
-// until its last handle is released.
+// cacheEntry is one open file. It stays in the map until it is evicted or forgotten, and after that
+// lives until its last handle is released.
 type cacheEntry struct {
 	key      cacheKey
 	writable bool
-	ready    chan struct{} // closed when file and err are set; they do not change after
+	ready    chan struct{} // closed once file and err have their final values
 	file     File
 	err      error
 	handles  int
 	detached bool          // not in the map
 	place    *list.Element // in Cache.idle when handles is 0 and it is not detached
-	mapping  *cacheMapping // the newest, longest one
+	mapping  *cacheMapping // the newest and therefore longest mapping
 }
 
 // cacheMapping is one mapping of an entry's file.
@@ -77,11 +77,11 @@ type cacheMapping struct {
 	Mapping
 	entry    *cacheEntry
 	handles  int
-	detached bool          // not the entry's any more
+	detached bool          // no longer the entry's current mapping
 	place    *list.Element // in Cache.idleMaps when handles is 0 and it is not detached
 }
 
-// NewCache returns an empty cache. Bounds below 1 are taken as 1.
+// NewCache returns an empty cache. FilesMax and MappingsMax are raised to at least 1.
 func NewCache(cfg CacheConfig) *Cache {
 	cfg.FilesMax = max(cfg.FilesMax, 1)
 	cfg.MappingsMax = max(cfg.MappingsMax, 1)
@@ -91,17 +91,17 @@ func NewCache(cfg CacheConfig) *Cache {
 	return &Cache{cfg: cfg, entries: map[cacheKey]*cacheEntry{}, idle: list.New(), idleMaps: list.New()}
 }
 
-// Handle is the use of one open file. It belongs to one goroutine at a time.
+// Handle is a reference to an open file in the Cache. It is not safe for concurrent use.
 type Handle struct {
 	c       *Cache
 	entry   *cacheEntry // nil once released
 	mapping *cacheMapping
 }
 
-// Acquire returns a handle on the open file, opening it if it is not. Create makes it if it is not
-// there; CreateNew always asks the file system, so an existing name is ErrExist. A file that was
-// unlinked or replaced after Acquire stays the same file for this handle. Errors are those of Open,
-// ErrCacheFull, and fs.ErrClosed after Close.
+// Acquire returns a handle to the named file, opening the file if it is not cached. Mode Create
+// creates a missing file. CreateNew always goes to the file system, so an existing name yields
+// ErrExist. The handle keeps referring to the same file even if the name is later unlinked or
+// replaced. Acquire returns the errors of Open, ErrCacheFull, or fs.ErrClosed after Close.
 func (c *Cache) Acquire(fsys FS, name string, mode Mode) (*Handle, error) {
 	key := cacheKey{fs: fsys, name: name}
 	c.mu.Lock()
@@ -113,7 +113,7 @@ func (c *Cache) Acquire(fsys FS, name string, mode Mode) (*Handle, error) {
 	if e == nil || mode == CreateNew || mode != ReadOnly && !e.writable {
 		return c.openLocked(key, mode)
 	}
-	if e.handles == 0 && !c.roomLocked() {
+	if e.handles == 0 && !c.hasCapacityLocked() {
 		c.mu.Unlock()
 		return nil, &fs.PathError{Op: "acquire", Path: name, Err: ErrCacheFull}
 	}
@@ -130,11 +130,11 @@ func (c *Cache) Acquire(fsys FS, name string, mode Mode) (*Handle, error) {
 		c.mu.Unlock()
 		return nil, e.err
 	}
-	return c.openLocked(key, mode) // the other one may not have asked for the file to be made
+	return c.openLocked(key, mode) // the concurrent open that failed may not have used Create
 }
 
-// roomLocked says whether one more file may come into use.
-func (c *Cache) roomLocked() bool { return c.open-c.idle.Len() < c.cfg.InUseMax }
+// hasCapacityLocked reports whether another file may be put in use.
+func (c *Cache) hasCapacityLocked() bool { return c.open-c.idle.Len() < c.cfg.InUseMax }
 
 // useLocked adds a handle to an entry.
 func (c *Cache) useLocked(e *cacheEntry) {
@@ -145,18 +145,19 @@ func (c *Cache) useLocked(e *cacheEntry) {
 	}
 }
 
-// openLocked opens a file and makes it the entry of its key; an entry that is there already (opened
-// for reading only, or gone from the file system) is left to its handles. It is called with the
-// lock held and returns without.
+// openLocked opens a file and makes it the entry for its key. Any existing entry (read-only, or for
+// a deleted file) is detached and stays open for its handles. It is called with mu held, and
+// releases mu.
 func (c *Cache) openLocked(key cacheKey, mode Mode) (*Handle, error) {
-	if !c.roomLocked() {
+	if !c.hasCapacityLocked() {
 		c.mu.Unlock()
 		return nil, &fs.PathError{Op: "acquire", Path: key.name, Err: ErrCacheFull}
 	}
 	e := &cacheEntry{key: key, writable: mode != ReadOnly, ready: make(chan struct{}), handles: 1}
 	var drop garbage
 	if mode == CreateNew {
-		// Not to be found before it is known to be new: others keep what they have.
+		// Keep the entry out of the map until the create succeeds, so that a failure does not
+		// displace an existing entry.
 		e.detached = true
 	} else {
 		c.detachLocked(c.entries[key], &drop)
@@ -180,7 +181,7 @@ func (c *Cache) openLocked(key cacheKey, mode Mode) (*Handle, error) {
 	return &Handle{c: c, entry: e}, nil
 }
 
-// publish makes a newly created file the entry of its key.
+// publish makes a newly created file the entry for its key.
 func (c *Cache) publish(e *cacheEntry) {
 	var drop garbage
 	c.mu.Lock()
@@ -192,8 +193,9 @@ func (c *Cache) publish(e *cacheEntry) {
 	drop.close()
 }
 
-// Forget is called after the name was removed, renamed or replaced: the next Acquire opens what is
-// there then. Handles that are out keep the file until they are released.
+// Forget drops the cached file of a name. Call it after the name is removed, renamed or replaced,
+// so that the next Acquire reopens the name. Existing handles keep the old file until they are
+// released.
 func (c *Cache) Forget(fsys FS, name string) {
 	var drop garbage
 	c.mu.Lock()
@@ -208,7 +210,7 @@ func (c *Cache) ForgetTree(fsys FS, dir string) {
 	c.forgetAll(func(key cacheKey) bool { return key.fs == fsys && strings.HasPrefix(key.name, prefix) })
 }
 
-// ForgetTrees is ForgetTree for several directories, with one look at what is open.
+// ForgetTrees is ForgetTree for several directories, in one pass over the cache.
 func (c *Cache) ForgetTrees(fsys FS, dirs []string) {
 	gone := make(map[string]bool, len(dirs))
 	for _, dir := range dirs {
@@ -239,7 +241,7 @@ func (c *Cache) forgetAll(which func(cacheKey) bool) {
 	drop.close()
 }
 
-// Close closes what nobody uses; the rest is closed as it is released. Acquire fails from here on.
+// Close closes all idle files; files in use are closed on release. Later calls of Acquire fail.
 func (c *Cache) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -247,12 +249,12 @@ func (c *Cache) Close() {
 	c.forgetAll(func(cacheKey) bool { return true })
 }
 
-// File is the open file; it is valid until Release.
+// File returns the open file, which is valid until Release.
 func (h *Handle) File() File { return h.entry.file }
 
-// Mapping returns a mapping of at least length bytes, the cached one if it is long enough. It is
-// valid until Release or the next call of Mapping on this handle; the caller does not close it. A
-// file that grew is mapped anew when a greater length is asked for.
+// Mapping returns a mapping of at least length bytes, reusing the cached mapping if it is long
+// enough and remapping the file otherwise. The mapping is valid until Release or the next call of
+// Mapping on this handle. The caller must not close it.
 func (h *Handle) Mapping(length int64) (Mapping, error) {
 	c := h.c
 	if h.mapping != nil && h.mapping.Len() >= length {
@@ -282,8 +284,7 @@ func (h *Handle) Mapping(length int64) (Mapping, error) {
 	return c.takeLocked(h, m), nil
 }
 
-// takeLocked gives the handle a mapping in place of the one it had. It is called with the lock held
-// and returns without.
+// takeLocked replaces the handle's mapping with m. It is called with mu held, and releases mu.
 func (c *Cache) takeLocked(h *Handle, m *cacheMapping) Mapping {
 	var drop garbage
 	m.handles++
@@ -299,10 +300,10 @@ func (c *Cache) takeLocked(h *Handle, m *cacheMapping) Mapping {
 	return m
 }
 
-// Close does nothing: a mapping that others may have too is closed by the cache alone.
+// Close does nothing. The mapping may be shared, so only the cache unmaps it.
 func (*cacheMapping) Close() error { return nil }
 
-// Release ends the use. A second Release does nothing.
+// Release returns the handle to the cache. Further calls do nothing.
 func (h *Handle) Release() {
 	if h.entry == nil {
 		return
@@ -343,7 +344,7 @@ func (c *Cache) releaseEntry(e *cacheEntry) {
 	c.mu.Lock()
 	e.handles--
 	if e.err != nil {
-		// Nothing was opened: the next Acquire tries again.
+		// The open failed. Drop the entry so that the next Acquire retries.
 		c.detachLocked(e, &drop)
 	}
 	if e.handles == 0 {
@@ -358,7 +359,8 @@ func (c *Cache) releaseEntry(e *cacheEntry) {
 	drop.close()
 }
 
-// trimLocked evicts what is used least recently, down to the bounds.
+// trimLocked evicts the least recently used mappings and files until the cache is within its
+// limits.
 func (c *Cache) trimLocked(drop *garbage) {
 	for c.maps > c.cfg.MappingsMax && c.idleMaps.Len() > 0 {
 		c.mapEvictions.Add(1)
@@ -370,7 +372,7 @@ func (c *Cache) trimLocked(drop *garbage) {
 	}
 }
 
-// detachLocked takes an entry out of the map; without handles that is its end.
+// detachLocked removes an entry from the map, and drops it if it has no handles.
 func (c *Cache) detachLocked(e *cacheEntry, drop *garbage) {
 	if e == nil || e.detached {
 		return
@@ -384,7 +386,7 @@ func (c *Cache) detachLocked(e *cacheEntry, drop *garbage) {
 	}
 }
 
-// dropLocked ends an entry that is in no map and has no handles.
+// dropLocked disposes of a detached entry that has no handles.
 func (c *Cache) dropLocked(e *cacheEntry, drop *garbage) {
 	c.open--
 	c.detachMappingLocked(e, drop)
@@ -393,7 +395,7 @@ func (c *Cache) dropLocked(e *cacheEntry, drop *garbage) {
 	}
 }
 
-// detachMappingLocked takes the entry's mapping from it; without handles that is its end.
+// detachMappingLocked removes the entry's mapping, and disposes of it if it has no handles.
 func (c *Cache) detachMappingLocked(e *cacheEntry, drop *garbage) {
 	m := e.mapping
 	if m == nil {
@@ -408,14 +410,14 @@ func (c *Cache) detachMappingLocked(e *cacheEntry, drop *garbage) {
 	}
 }
 
-// garbage is what has to be closed once the lock is given back.
+// garbage collects the files and mappings to close after mu is released.
 type garbage struct {
 	files    []File
 	mappings []Mapping
 }
 
-// close ignores errors: what was written is vouched for by Sync, and nothing else can be lost by a
-// close.
+// close closes the collected files and mappings. It ignores errors: durability comes from Sync, so
+// a failed close loses nothing.
 func (g *garbage) close() {
 	for _, m := range g.mappings {
 		_ = m.Close()
@@ -425,14 +427,14 @@ func (g *garbage) close() {
 	}
 }
 
-// CacheStats are counts for metrics: what there is, and what happened since the start.
+// CacheStats holds a Cache's gauges and cumulative counters, for metrics.
 type CacheStats struct {
 	FilesOpen, FilesInUse, Mappings         int
 	Hits, Opens, Evictions                  uint64
 	MappingHits, MappingOpens, MapEvictions uint64
 }
 
-// Stats returns the counts of this moment.
+// Stats returns the current statistics.
 func (c *Cache) Stats() CacheStats {
 	c.mu.Lock()
 	defer c.mu.Unlock()

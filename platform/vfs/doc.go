@@ -1,10 +1,10 @@
-// Package vfs gives file systems as values. There are three:
+// Package vfs abstracts the file system. It has three implementations of FS:
 //
-//   - the operating system's;
-//   - one in memory that can crash and lose what was not synced;
-//   - a wrapper that injects errors.
+//   - OS, the operating system's file system;
+//   - Mem, an in-memory file system that can simulate a crash and lose unsynced data;
+//   - WithErrors, a wrapper that injects errors.
 //
-// A cache of open files and mappings works on each of them. Packages that store bytes take an FS
-// when they are constructed and use no other files. So the crash tests run the shipped code. The
-// package starts no goroutine and must not know what the bytes mean.
+// Cache, a cache of open files and mappings, works with all three. Packages that store data take an
+// FS at construction and use no other files, so the crash tests run the production code. The
+// package starts no goroutine and must not depend on what the files contain.
 package vfs

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// Op names kinds of operations; kinds are combined with |.
+// Op is a bit set of operation kinds.
 type Op uint32
 
 const (
@@ -36,64 +36,66 @@ const (
 	OpAll = OpUsage<<1 - 1
 )
 
-// Fault is one thing that goes wrong.
+// Fault describes an error to inject.
 type Fault struct {
-	// Ops are the kinds that count and may fail; 0 means OpAll.
+	// Ops selects the kinds of operation that the fault matches; 0 means OpAll.
 	Ops Op
-	// Name restricts the fault to operations whose name contains it; of a rename, either name.
+	// Name restricts the fault to operations whose path contains Name. For a rename, either path
+	// may match.
 	Name string
-	// Nth is the number, from 1, of the operation among those that fails; 0 means 1.
+	// Nth selects which matching operation fails, counting from 1; 0 means 1.
 	Nth int
-	// Sticky lets all later ones fail as well.
+	// Sticky makes all later matching operations fail too.
 	Sticky bool
-	// Err is what the caller gets; nil means an fs.PathError of EIO. Give ErrNoSpace for a full
-	// device, ErrFault with OpMapRead.
+	// Err is the error to return; nil means an fs.PathError with EIO. Use ErrNoSpace for a full
+	// device, and ErrFault with OpMapRead.
 	Err error
-	// WritePrefix is how many bytes of a failing write reach the file nevertheless, at most all; -1
-	// means half.
+	// WritePrefix is the number of bytes of a failing write that still reach the file; -1 means
+	// half of them.
 	WritePrefix int
-	// TakesEffect does the whole operation before it fails, like a rename whose answer is lost.
+	// TakesEffect performs the whole operation before returning the error, like a rename whose
+	// response is lost.
 	TakesEffect bool
 }
 
-// Plan counts operations and says which of them fail. It may be shared by several wrapped file
-// systems.
+// Plan counts operations and decides which of them fail. Several wrapped file systems may share one
+// Plan.
 type Plan struct {
 	mu       sync.Mutex // protects all below; held for counting only
 	faults   []Fault
-	seen     []int // by fault: operations that it counted
+	seen     []int // number of matching operations for each fault
 	total    int
 	injected int
 }
 
-// NewPlan returns a plan of faults. Without any it only counts, for a first run that says how many
-// operations there are.
+// NewPlan returns a plan with the given faults. Without faults it only counts, which lets a first
+// run find the number of operations.
 func NewPlan(faults ...Fault) *Plan {
 	return &Plan{faults: faults, seen: make([]int, len(faults))}
 }
 
-// Operations is how many operations of all kinds there were.
+// Operations returns the total number of operations so far.
 func (p *Plan) Operations() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.total
 }
 
-// Injected is how many operations were made to fail.
+// Injected returns the number of errors injected so far.
 func (p *Plan) Injected() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.injected
 }
 
-// Arm adds a fault, which counts from now on.
+// Arm adds a fault. Its Nth counts from this call.
 func (p *Plan) Arm(f Fault) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.faults, p.seen = append(p.faults, f), append(p.seen, 0)
 }
 
-// Disarm ends all faults; counting goes on.
+// Disarm removes all faults. Operations are still counted.
 func (p *Plan) Disarm() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -140,7 +142,7 @@ func (f *Fault) concerns(op Op, names []string) bool {
 	return false
 }
 
-// run does one operation, or makes it fail.
+// run performs one operation, or injects the fault that is due.
 func (p *Plan) run(op Op, do func() error, names ...string) error {
 	fault := p.next(op, names...)
 	if fault == nil {
@@ -154,8 +156,8 @@ func (p *Plan) run(op Op, do func() error, names ...string) error {
 	return fault.Err
 }
 
-// WithErrors wraps a file system so that the plan's operations fail. Close never fails. Its files
-// have no Descriptor: what bypasses ReadAt could not be made to fail.
+// WithErrors wraps a file system so that operations fail according to plan. Close never fails. The
+// files do not implement Descriptor, because reads that bypass ReadAt could not be made to fail.
 func WithErrors(inner FS, plan *Plan) FS { return &faultyFS{inner: inner, plan: plan} }
 
 type faultyFS struct {
@@ -163,7 +165,7 @@ type faultyFS struct {
 	plan  *Plan
 }
 
-// Open that fails after it took effect leaves the file created and closed.
+// Open implements FS. A fault with TakesEffect leaves the file created but closed.
 func (f *faultyFS) Open(name string, mode Mode) (File, error) {
 	var file File
 	err := f.plan.run(OpOpen, func() (err error) {
@@ -238,7 +240,7 @@ func (f *faultyFS) Usage(dir string) (usage Usage, err error) {
 }
 
 type faultyFile struct {
-	File // Close goes through
+	File // Close is not intercepted
 	plan *Plan
 	name string
 }
@@ -306,7 +308,7 @@ func (f *faultyFile) Map(length int64) (Mapping, error) {
 }
 
 type faultyMapping struct {
-	Mapping // Len and Close go through
+	Mapping // Len and Close are not intercepted
 	plan    *Plan
 	name    string
 }

@@ -8,9 +8,9 @@ import (
 	"syscall"
 )
 
-// FlipBit inverts one stored bit of a file, as a failing device does: bit (0 to 7) of the byte at
-// position. It is for tests and the simulation. The flip is no write: it survives every kind of
-// crash in which the byte survives, and it works while the power is off.
+// FlipBit simulates bit rot for tests and the simulation: it inverts bit (0 to 7) of the byte at
+// position. The flip is not a write. It survives any crash that the byte survives, and it works
+// while the power is off.
 func (m *Mem) FlipBit(name string, position int64, bit uint) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -33,11 +33,11 @@ func (n *memNode) flip(position int64, mask byte) error {
 	case position < 0 || position >= int64(len(n.data)):
 		return syscall.EINVAL
 	}
-	// A reader of a mapping may hold data without the lock, so a new array takes its place.
+	// Copy the array, because a reader of a mapping may be using data without the lock.
 	n.data = append(make([]byte, 0, cap(n.data)), n.data...)
 	n.data[position] ^= mask
-	// The flip belongs to the newest write of that byte only. Older versions of the byte, which a
-	// crash may bring back, stay as they were.
+	// The flip affects only the newest write of that byte. Older versions, which a crash may bring
+	// back, are unchanged.
 	for i := len(n.pending) - 1; i >= 0; i-- {
 		op := n.pending[i]
 		if op.truncate && op.at <= position {
@@ -55,7 +55,7 @@ func (n *memNode) flip(position int64, mask byte) error {
 }
 
 // FlipBit inverts bit (0 to 7) of the byte at position in a file of any file system. It is for
-// tests. On a Mem it is Mem.FlipBit; elsewhere it is a write that is flushed.
+// tests. On a Mem it calls Mem.FlipBit; on other file systems it writes the byte and flushes.
 func FlipBit(files FS, name string, position int64, bit uint) (err error) {
 	if m, ok := files.(*Mem); ok {
 		return m.FlipBit(name, position, bit)

@@ -11,12 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pages is a memory mapping. Reads in progress hold it, so that Close unmaps after the last of
-// them: an access to an unmapped address could hit whatever was mapped there next.
+// pages is a reference-counted memory mapping. It is unmapped only after the last Read in progress
+// ends, because an access to an unmapped address could hit whatever is mapped there next.
 type pages struct {
 	name string
 	b    []byte
-	// refs counts Reads in progress, and one for not being closed. At zero the memory is unmapped.
+	// refs is the number of Reads in progress, plus one until Close. At zero the memory is
+	// unmapped.
 	refs   atomic.Int64
 	closed atomic.Bool
 }
@@ -36,12 +37,12 @@ func (m *pages) Read(f func(b []byte)) error {
 	if !m.acquire() {
 		return &fs.PathError{Op: "read mapping", Path: m.name, Err: fs.ErrClosed}
 	}
-	// Deferred, so that a panic of f's own does not leave the memory mapped.
+	// Deferred, so that a panic in f does not leak the mapping.
 	defer func() { _ = m.release() }()
 	return guard(m.name, m.b, f)
 }
 
-// Close unmaps once no Read runs. A second Close returns fs.ErrClosed.
+// Close unmaps the memory once no Read is in progress. A second Close returns fs.ErrClosed.
 func (m *pages) Close() error {
 	if m.closed.Swap(true) {
 		return &fs.PathError{Op: "close mapping", Path: m.name, Err: fs.ErrClosed}
@@ -71,9 +72,9 @@ func (m *pages) release() error {
 	return nil
 }
 
-// guard runs f on mapped bytes and turns a fault (SIGBUS: the page cannot be brought in) within
-// them into ErrFault. Without it a fault kills the process. The setting belongs to the goroutine
-// and is put back as it was. Whatever else f panics with goes on.
+// guard runs f on mapped bytes and converts a memory fault within them (SIGBUS: the page cannot be
+// read) into ErrFault. Otherwise the fault would kill the process. SetPanicOnFault is per
+// goroutine, and is restored afterwards. Any other panic from f propagates.
 func guard(name string, b []byte, f func(b []byte)) (err error) {
 	before := debug.SetPanicOnFault(true)
 	defer func() {
@@ -92,7 +93,8 @@ func guard(name string, b []byte, f func(b []byte)) (err error) {
 	return nil
 }
 
-// faultPosition says where in b a recovered fault happened, and whether it was there.
+// faultPosition returns the position in b of a recovered memory fault, or false if the panic was
+// not a fault in b.
 func faultPosition(recovered any, b []byte) (int64, bool) {
 	// The runtime's fault error has an Addr method (runtime/debug.SetPanicOnFault).
 	fault, ok := recovered.(interface {

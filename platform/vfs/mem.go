@@ -13,34 +13,34 @@ import (
 	"syscall"
 )
 
-// ErrCrashed is what every operation returns after the power of a memory file system went off.
+// ErrCrashed is returned by every operation on a Mem after its simulated power failure.
 var ErrCrashed = errors.New("power is off")
 
-// unlimitedTotal is what Usage says of a device without a capacity.
+// unlimitedTotal is the total size that Usage reports for a device without a capacity limit.
 const unlimitedTotal = 1 << 40
 
-// defaultDevice is the device of directories that SetDevice did not name.
+// defaultDevice is the device of directories that were not assigned one with SetDevice.
 const defaultDevice = 1
 
-// Mem is a file system in memory that remembers what was made durable, so that a power cut can be
-// played at any moment:
+// Mem is an in-memory file system that tracks what is durable, so that a test can simulate a power
+// failure at any moment:
 //
-//   - bytes and length of a file are durable after File.Sync;
-//   - a created, renamed or removed name is durable after SyncDir of its directory (a rename between two directories is
-//     one journal transaction: both names change durably, or neither);
-//   - of everything else any part may or may not be there after a power cut (Crash).
+//   - A file's bytes and length are durable after File.Sync.
+//   - A created, renamed or removed name is durable after SyncDir of its directory. A rename
+//     between two directories is one journal transaction: both changes become durable, or neither.
+//   - Any part of the other changes may or may not survive a power failure (Crash).
 //
-// Beyond the FS interface it has hooks for tests. Errors are those of Linux. A file may have a size
-// of at most memFileMax. Everything that was written and not synced is kept twice.
+// Mem implements FS, with Linux's errors, and adds hooks for tests. The maximum file size is
+// memFileMax. Unsynced writes are stored twice.
 type Mem struct {
 	// mu protects everything below and all nodes. It is never held while a caller's function runs.
 	mu      sync.Mutex
 	root    *memNode
-	nextID  uint64 // of nodes and of journal transactions: what makes a crash deterministic
+	nextID  uint64 // numbers nodes and journal transactions, to make crashes deterministic
 	devices map[uint64]*memDevice
 	mounts  map[string]uint64 // clean directory → device
 	syncs   int
-	crashAt int // the sync at which power goes off; 0: never
+	crashAt int // the sync at which power fails; 0 means never
 	crashed bool
 	onSync  func(n int, name string)
 }
@@ -54,8 +54,8 @@ type memDevice struct {
 	used     uint64 // bytes
 }
 
-// NewMem returns an empty memory file system: a root directory on device 1 without a capacity.
-// Names are taken from the root, with or without a leading slash.
+// NewMem returns an empty Mem whose root directory is on device 1, with unlimited capacity. Paths
+// are relative to the root, with or without a leading slash.
 func NewMem() *Mem {
 	m := &Mem{devices: map[uint64]*memDevice{}, mounts: map[string]uint64{"/": defaultDevice}}
 	m.root = m.newNode(true, m.device(defaultDevice))
@@ -71,49 +71,49 @@ func (m *Mem) SetDevice(dir string, device uint64) {
 	m.device(device)
 }
 
-// SetCapacity limits a device to so many bytes, in blocks of 4096, preallocated ones included; 0
-// lifts the limit. It may be changed at any time; below what is in use, every write that needs a
-// block fails with ErrNoSpace.
+// SetCapacity limits a device to the given number of bytes; 0 removes the limit. Space is counted
+// in blocks of 4096 bytes, including preallocated blocks. The limit may be changed at any time.
+// While usage is at or above it, every write that needs a new block fails with ErrNoSpace.
 func (m *Mem) SetCapacity(device, bytes uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.device(device).capacity = bytes
 }
 
-// Syncs is how many syncs (File.Sync and SyncDir) were asked for, the one at which the power went
-// off included.
+// Syncs returns the number of calls of File.Sync and SyncDir, including the call at which power
+// failed.
 func (m *Mem) Syncs() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.syncs
 }
 
-// OnSync has f called before each sync takes effect, with its number (from 1) and name. f may use
-// the file system, except that a sync inside f calls f again.
+// OnSync registers f to be called before each sync takes effect, with the sync's number (from 1)
+// and path. f may use the file system, but a sync inside f calls f again.
 func (m *Mem) OnSync(f func(n int, name string)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.onSync = f
 }
 
-// CrashAtSync turns the power off at the n-th sync (Syncs counts from 1), before it has any effect:
-// that sync and all operations after it return ErrCrashed. What the machine finds later is then
-// made by Crash, CrashStrict or CrashAll.
+// CrashAtSync simulates a power failure at the n-th sync (counting from 1), before that sync takes
+// effect. The sync and all later operations return ErrCrashed. Use Crash, CrashStrict or CrashAll
+// to get the state after the reboot.
 func (m *Mem) CrashAtSync(n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.crashAt = n
 }
 
-// PowerOff turns the power off now: all operations from here on return ErrCrashed, and the state
-// stays as it is.
+// PowerOff simulates a power failure now. All later operations return ErrCrashed, and the state is
+// frozen.
 func (m *Mem) PowerOff() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.crashed = true
 }
 
-// Crashed says whether the power is off.
+// Crashed reports whether the power is off.
 func (m *Mem) Crashed() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -160,7 +160,7 @@ func (m *Mem) open(name string, mode Mode) (*memNode, error) {
 	}
 }
 
-// create makes a node and its name, which is not durable yet.
+// create adds a node under a new name, which is not durable yet.
 func (m *Mem) create(dir *memNode, base, name string, isDir bool) *memNode {
 	node := m.newNode(isDir, m.deviceOf(cleanName(name)))
 	dir.change(nameOp{added: base, node: node})
@@ -221,7 +221,7 @@ func (m *Mem) rename(oldname, newname string) error {
 	return nil
 }
 
-// Remove unlinks a file, which open files and mappings keep, or an empty directory.
+// Remove unlinks a file or an empty directory. Open files and mappings keep the file's data.
 func (m *Mem) Remove(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -254,8 +254,8 @@ func (m *Mem) remove(name string) error {
 	return nil
 }
 
-// MkdirAll makes the directory and those above it. Each new name is durable after SyncDir of the
-// directory that holds it.
+// MkdirAll creates a directory and its missing parents. Each new name is durable after SyncDir of
+// the directory that contains it.
 func (m *Mem) MkdirAll(dir string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -280,7 +280,7 @@ func (m *Mem) MkdirAll(dir string) error {
 func (m *Mem) List(dir string) ([]Info, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	node, err := m.look(dir)
+	node, err := m.lookup(dir)
 	if err == nil && !node.dir {
 		err = syscall.ENOTDIR
 	}
@@ -297,7 +297,7 @@ func (m *Mem) List(dir string) ([]Info, error) {
 func (m *Mem) Stat(name string) (Info, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	node, err := m.look(name)
+	node, err := m.lookup(name)
 	if err != nil {
 		return Info{}, &fs.PathError{Op: "stat", Path: name, Err: err}
 	}
@@ -306,7 +306,7 @@ func (m *Mem) Stat(name string) (Info, error) {
 
 func (m *Mem) SyncDir(dir string) error {
 	err := m.sync(dir, func() error {
-		node, err := m.look(dir)
+		node, err := m.lookup(dir)
 		if err != nil {
 			return err
 		}
@@ -322,7 +322,7 @@ func (m *Mem) SyncDir(dir string) error {
 	return nil
 }
 
-// sync counts a sync, plays the crash that is due at it, and has its effect.
+// sync counts a sync, and then either simulates the power failure scheduled for it or runs effect.
 func (m *Mem) sync(name string, effect func() error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -345,7 +345,8 @@ func (m *Mem) sync(name string, effect func() error) error {
 	return effect()
 }
 
-// Lock is refused while another lock of this Mem is held on the file. A crash releases it.
+// Lock fails with ErrLocked while the file is already locked in this Mem. A crash releases the
+// lock.
 func (m *Mem) Lock(name string) (io.Closer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -382,7 +383,7 @@ func (l *memLock) Close() error {
 func (m *Mem) Usage(dir string) (Usage, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	node, err := m.look(dir)
+	node, err := m.lookup(dir)
 	if err != nil {
 		return Usage{}, &fs.PathError{Op: "statfs", Path: dir, Err: err}
 	}
@@ -413,7 +414,8 @@ func (m *Mem) device(id uint64) *memDevice {
 	return d
 }
 
-// deviceOf is the device of the nearest directory at or above a clean name that SetDevice named.
+// deviceOf returns the device of a cleaned path, taken from the nearest directory at or above it
+// that was passed to SetDevice.
 func (m *Mem) deviceOf(clean string) *memDevice {
 	for {
 		if id, ok := m.mounts[clean]; ok {
@@ -423,8 +425,8 @@ func (m *Mem) deviceOf(clean string) *memDevice {
 	}
 }
 
-// look finds the node of a name.
-func (m *Mem) look(name string) (*memNode, error) {
+// lookup returns the node at a path.
+func (m *Mem) lookup(name string) (*memNode, error) {
 	if m.crashed {
 		return nil, ErrCrashed
 	}
@@ -441,8 +443,8 @@ func (m *Mem) look(name string) (*memNode, error) {
 	return nil, syscall.ENOENT
 }
 
-// parent finds the directory that holds the name's last element. The root's is the root, with an
-// empty base.
+// parent returns the directory that contains a path, and the path's last element. For the root it
+// returns the root and an empty base.
 func (m *Mem) parent(name string) (dir *memNode, base string, err error) {
 	elements := splitName(name)
 	if len(elements) == 0 {

@@ -7,34 +7,34 @@ import (
 	"slices"
 )
 
-// memSector is what a device writes whole or not at all.
+// memSector is the unit that a device writes atomically.
 const memSector = 512
 
-// Crash returns what a machine finds after a power cut at this moment: all that was synced, and of
-// what was not any part that the rng chooses:
+// Crash returns the file system as it would be after a power failure at this moment. Everything
+// synced survives. Of the unsynced changes, rng chooses what survives:
 //
-//   - of the names of a directory, a prefix of the changes;
-//   - of a file, nothing, everything, a prefix of the changes with the last one torn, or any subset of its 512-byte
-//     sectors, each in one of the states that it went through; the length may be any that it had meanwhile, with zeros
-//     where no bytes came.
+//   - For a directory: a prefix of its changes.
+//   - For a file: nothing, everything, a prefix of its changes with the last one torn, or each
+//     512-byte sector in any of the states that it went through. The length may be any length that
+//     the file had since the last sync, with zeros where no data was written.
 //
-// Equal states and equal rng sequences give equal results. The receiver stays as it is: a test that
-// means the power of a running system calls PowerOff or CrashAtSync before. Locks, hooks and open
-// files are gone in the result; devices and capacities stay.
+// The result is deterministic for a given state and rng sequence. The receiver is not modified, so
+// to stop a running system, call PowerOff or CrashAtSync first. The result has the same devices and
+// capacities, but no locks, hooks or open files.
 func (m *Mem) Crash(rng *rand.Rand) *Mem {
 	return m.crash(chance{rng: rng, pick: func(n int) int { return rng.IntN(n + 1) }})
 }
 
-// CrashStrict is a power cut that takes everything that was not synced.
+// CrashStrict is like Crash, but loses everything that was not synced.
 func (m *Mem) CrashStrict() *Mem { return m.crash(chance{pick: func(int) int { return 0 }}) }
 
-// CrashAll is a power cut that takes nothing, as after a kill of the process alone.
+// CrashAll is like Crash, but loses nothing, as if only the process had been killed.
 func (m *Mem) CrashAll() *Mem { return m.crash(chance{pick: func(n int) int { return n }}) }
 
-// chance decides how much of something survives.
+// chance decides how many unsynced changes survive a crash.
 type chance struct {
-	rng  *rand.Rand      // nil: all or nothing, as pick says
-	pick func(n int) int // a number from 0 to n
+	rng  *rand.Rand      // if nil, pick alone chooses all or nothing
+	pick func(n int) int // returns a number from 0 to n
 }
 
 func (m *Mem) crash(c chance) *Mem {
@@ -44,15 +44,16 @@ func (m *Mem) crash(c chance) *Mem {
 	for id, d := range m.devices {
 		after.device(id).capacity = d.capacity
 	}
-	survivor := &survival{after: after, chance: c, cuts: m.cutNames(c)}
+	survivor := &survival{after: after, chance: c, cuts: m.survivingNames(c)}
 	after.root = survivor.node(m.root)
 	return after
 }
 
-// cutNames decides for every directory how many of its changes survive. Both halves of a rename
-// between directories do, or neither: where one would, its directory's cut is moved before it,
-// until all agree.
-func (m *Mem) cutNames(c chance) map[*memNode]int {
+// survivingNames returns, for each directory, how many of its pending changes survive. The two
+// halves of a rename between directories must survive together. If only one half would, its
+// directory's count is reduced to exclude it, and this repeats until all directories are
+// consistent.
+func (m *Mem) survivingNames(c chance) map[*memNode]int {
 	dirs := map[*memNode]bool{}
 	m.root.collectDirs(dirs)
 	sorted := slices.SortedFunc(maps.Keys(dirs), func(a, b *memNode) int { return cmp.Compare(a.id, b.id) })
@@ -77,7 +78,7 @@ func (m *Mem) cutNames(c chance) map[*memNode]int {
 	return cuts
 }
 
-// collectDirs adds every directory that a crash could leave.
+// collectDirs adds every directory that could exist after a crash.
 func (n *memNode) collectDirs(into map[*memNode]bool) {
 	if !n.dir || into[n] {
 		return
@@ -98,8 +99,8 @@ func (n *memNode) collectDirs(into map[*memNode]bool) {
 	}
 }
 
-// survival copies what survives into a new Mem, in sorted order of names, so that the chances fall
-// the same way each time.
+// survival copies the surviving state into a new Mem. It visits names in sorted order, so that the
+// random choices are reproducible.
 type survival struct {
 	after *Mem
 	chance
@@ -114,8 +115,7 @@ func (s *survival) node(n *memNode) *memNode {
 	file := s.after.newNode(false, s.after.device(n.device.id))
 	file.data = append(make([]byte, 0, roundBlocks(int64(len(image)))), image...)
 	file.synced = slices.Clone(image)
-	// Preallocated blocks stay: the file system knows them though nobody asked for a sync. So
-	// recovery has to cut them.
+	// Preallocated blocks survive even without a sync, so recovery has to truncate them.
 	file.blocks = blockSet{words: slices.Clone(n.blocks.words)}
 	if size := int64(len(image)); size > int64(len(n.data)) {
 		file.blocks.set(roundBlocks(int64(len(n.data)))/memBlock, roundBlocks(size)/memBlock)
@@ -137,7 +137,7 @@ func (s *survival) directory(n *memNode) *memNode {
 	return dir
 }
 
-// image is what survives of a file's bytes.
+// image returns a file's content after the crash.
 func (s *survival) image(n *memNode) []byte {
 	image := slices.Clone(n.synced)
 	if s.rng == nil {
@@ -161,8 +161,8 @@ func (s *survival) image(n *memNode) []byte {
 	}
 }
 
-// prefix applies the first changes and the first sectors of the next; the length may already be a
-// later one.
+// prefix applies a random prefix of the changes, and the first sectors of the next write. The
+// file's length may already cover that whole write.
 func (s *survival) prefix(image []byte, ops []dataOp) []byte {
 	k := s.pick(len(ops))
 	for _, op := range ops[:k] {
@@ -184,9 +184,9 @@ func (s *survival) prefix(image []byte, ops []dataOp) []byte {
 	return image
 }
 
-// sectors lets every sector stop in any of its states. Truncations happen in order; where one did
-// not happen, nothing that was written later beyond its length did either, because the blocks were
-// not free before.
+// sectors leaves each sector in a random one of the states that it went through. Truncations
+// persist in order. If a truncation is lost, later writes beyond its length are lost too, because
+// their blocks had not been freed yet.
 func (s *survival) sectors(image []byte, ops []dataOp) []byte {
 	ops, sizes := s.dropAfterLostTruncate(ops, int64(len(image)))
 	touched := map[int64]int{}
@@ -214,9 +214,9 @@ func (s *survival) sectors(image []byte, ops []dataOp) []byte {
 	return resize(image, sizes[s.pick(len(sizes)-1)])
 }
 
-// dropAfterLostTruncate decides how many truncations happened and returns the changes without the
-// others and without what cannot have happened then, and the lengths from which the file's is to be
-// chosen: those since the last truncation.
+// dropAfterLostTruncate chooses how many truncations persist. It returns ops without the lost
+// truncations and the writes that depend on them. It also returns the possible lengths of the file:
+// those since the last truncation that persisted.
 func (s *survival) dropAfterLostTruncate(ops []dataOp, size int64) (left []dataOp, sizes []int64) {
 	truncations := 0
 	for _, op := range ops {
@@ -244,7 +244,7 @@ func (s *survival) dropAfterLostTruncate(ops []dataOp, size int64) (left []dataO
 		op.bytes = op.bytes[:min(int64(len(op.bytes)), limit-op.at)]
 		left = append(left, op)
 		if end := op.at + int64(len(op.bytes)); end > size {
-			// The length moves with the sectors of one write.
+			// During one write, the length grows sector by sector.
 			for at := (size/memSector + 1) * memSector; at < end; at += memSector {
 				sizes = append(sizes, at)
 			}
@@ -254,7 +254,7 @@ func (s *survival) dropAfterLostTruncate(ops []dataOp, size int64) (left []dataO
 	return left, sizes
 }
 
-// sectors yields the parts of a write by the sector that they lie in.
+// sectors splits a write at sector boundaries and yields the parts.
 func (op dataOp) sectors() func(yield func(sector int64, part dataOp) bool) {
 	return func(yield func(int64, dataOp) bool) {
 		if op.truncate {
@@ -271,7 +271,7 @@ func (op dataOp) sectors() func(yield func(sector int64, part dataOp) bool) {
 	}
 }
 
-// count is how many blocks there are.
+// count returns the number of blocks in the set.
 func (s *blockSet) count() uint64 {
 	all := blockSet{words: slices.Clone(s.words)}
 	return all.cut(0)

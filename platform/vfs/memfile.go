@@ -20,8 +20,8 @@ type memFile struct {
 
 var _ File = (*memFile)(nil)
 
-// do runs one operation under the lock, unless the power is off or the file closed, and says what
-// and where it was when it fails.
+// do runs one operation under the lock, unless the power is off or the file is closed. It wraps any
+// error in an fs.PathError.
 func (f *memFile) do(op string, run func() error) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
@@ -147,7 +147,7 @@ func (f *memFile) Close() error {
 	})
 }
 
-// memMapping shows the file as it is at each Read, like MAP_SHARED.
+// memMapping is a mapping of a memFile. Like MAP_SHARED, each Read sees the file's current content.
 type memMapping struct {
 	m      *Mem
 	node   *memNode
@@ -161,19 +161,20 @@ var _ Mapping = (*memMapping)(nil)
 func (m *memMapping) Len() int64 { return m.length }
 
 func (m *memMapping) Read(f func(b []byte)) error {
-	data, err := m.look()
+	data, err := m.contents()
 	if err != nil {
 		return &fs.PathError{Op: "read mapping", Path: m.name, Err: err}
 	}
 	if m.length <= roundBlocks(int64(len(data))) {
-		// The capacity is whole blocks and zero beyond the length, like the last page of a file.
+		// data's capacity is a whole number of blocks, zeroed past its length like a file's last
+		// page.
 		f(data[:m.length:m.length])
 		return nil
 	}
 	return m.readBeyond(data, f)
 }
 
-func (m *memMapping) look() ([]byte, error) {
+func (m *memMapping) contents() ([]byte, error) {
 	m.m.mu.Lock()
 	defer m.m.mu.Unlock()
 	if m.m.crashed {
@@ -185,9 +186,9 @@ func (m *memMapping) look() ([]byte, error) {
 	return m.node.data, nil
 }
 
-// readBeyond is for a mapping longer than its file: what lies beyond the last block must fault, and
-// nothing but the machine's own memory protection sees every access. So f gets a copy in front of
-// pages that cannot be read.
+// readBeyond handles a mapping that is longer than its file. An access beyond the last block must
+// fault, and only real memory protection can catch every access. So f gets a copy of the data,
+// followed by unreadable pages.
 func (m *memMapping) readBeyond(data []byte, f func(b []byte)) error {
 	b, err := unix.Mmap(-1, 0, int(m.length), unix.PROT_NONE, unix.MAP_PRIVATE|unix.MAP_ANON|unix.MAP_NORESERVE)
 	if err != nil {

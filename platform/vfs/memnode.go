@@ -7,40 +7,41 @@ import (
 )
 
 const (
-	// memBlock is the unit in which devices give space and mappings are read: the page of most
+	// memBlock is the unit of space allocation and of mappings. It is the page size of most
 	// machines.
 	memBlock = 4096
-	// memFileMax keeps a wrong offset from taking all memory; EFBIG is what Linux says.
+	// memFileMax is the maximum file size, so that a wrong offset cannot exhaust memory. Exceeding
+	// it yields EFBIG, as on Linux.
 	memFileMax = math.MaxInt32 / memBlock * memBlock
 )
 
-// memNode is an inode: a directory or a file, with what is there now and what a power cut would
-// leave for certain.
+// memNode is the inode of a directory or a file. It holds both the current state and the durable
+// state.
 type memNode struct {
 	id       uint64
 	dir      bool
 	device   *memDevice
-	opens    int  // open files, mappings, locks
-	unlinked bool // no name any more
+	opens    int  // number of open files, mappings and locks
+	unlinked bool // the name has been removed
 	locked   bool
 
-	// Of a directory. Invariant: names is durable with all of pendingNames applied.
+	// Directory fields. Invariant: names equals durable with all of pendingNames applied.
 	names        map[string]*memNode
 	durable      map[string]*memNode
 	pendingNames []nameOp
 
-	// Of a file. Invariants: data is synced with all of pending applied; between len(data) and
-	// cap(data), which is a multiple of memBlock, all is zero. A reader of a mapping may hold data
-	// without the lock: bytes that were cut off are never written again, a new array takes their
-	// place.
+	// File fields. Invariants: data equals synced with all of pending applied; cap(data) is a
+	// multiple of memBlock; the bytes between len(data) and cap(data) are zero. A reader of a
+	// mapping may use data without the lock, so truncation allocates a new array instead of reusing
+	// the truncated bytes.
 	data    []byte
 	synced  []byte
 	pending []dataOp
 	blocks  blockSet
 }
 
-// nameOp is one change to a directory that is not durable yet: a name goes, a name comes, or both
-// (a rename inside the directory). With a peer it is half of a rename between directories.
+// nameOp is a directory change that is not durable yet: a name is removed, added, or both (a rename
+// within the directory). If peer is set, it is one half of a rename between directories.
 type nameOp struct {
 	removed, added string
 	node           *memNode
@@ -76,7 +77,7 @@ func (op dataOp) apply(image []byte) []byte {
 	return image
 }
 
-// resize cuts or extends with zeros.
+// resize truncates b to size, or extends it with zeros.
 func resize(b []byte, size int64) []byte {
 	if size <= int64(len(b)) {
 		return b[:size]
@@ -96,8 +97,9 @@ func (n *memNode) change(op nameOp) {
 	n.pendingNames = append(n.pendingNames, op)
 }
 
-// commitNames makes the first upto changes durable, and what belongs to the same transactions in
-// other directories with all that came before it there: the journal is written in order.
+// commitNames makes the first upto changes durable. For a rename between directories, it also
+// commits the other half and all earlier changes of that directory, because the journal is written
+// in order.
 func (n *memNode) commitNames(upto int) {
 	ops := n.pendingNames[:upto]
 	n.pendingNames = slices.Clone(n.pendingNames[upto:])
@@ -118,7 +120,8 @@ func (n *memNode) findTransaction(id uint64) int {
 	return slices.IndexFunc(n.pendingNames, func(op nameOp) bool { return op.transaction == id })
 }
 
-// write puts p at off as far as the device has room, and says how much that was.
+// write writes as much of p at off as the device has space for, and returns the number of bytes
+// written.
 func (n *memNode) write(p []byte, off int64) (written int, err error) {
 	end := off + int64(len(p))
 	if off > memFileMax-int64(len(p)) {
@@ -135,8 +138,8 @@ func (n *memNode) write(p []byte, off int64) (written int, err error) {
 	return len(p), err
 }
 
-// reserve takes blocks for [off, end) from the front until the device has none, and says how far it
-// came.
+// reserve allocates blocks for [off, end) in order until the device is full, and returns the offset
+// reached.
 func (n *memNode) reserve(off, end int64) int64 {
 	for b := off / memBlock; b < roundBlocks(end)/memBlock; b++ {
 		if n.blocks.has(b) {
@@ -150,8 +153,8 @@ func (n *memNode) reserve(off, end int64) int64 {
 	return end
 }
 
-// truncate sets the length and gives back the blocks beyond it, preallocated ones too. Growing
-// takes no blocks: the file is sparse there.
+// truncate sets the length and frees the blocks beyond it, including preallocated blocks. Growing
+// allocates no blocks: the new range is sparse.
 func (n *memNode) truncate(size int64) error {
 	switch {
 	case size > memFileMax:
@@ -166,7 +169,7 @@ func (n *memNode) truncate(size int64) error {
 	return nil
 }
 
-// preallocate takes the blocks of a range, all or none.
+// preallocate allocates all blocks of a range, or none if they do not fit.
 func (n *memNode) preallocate(off, length int64) error {
 	if off > memFileMax-length {
 		return syscall.EFBIG
@@ -200,7 +203,7 @@ func (n *memNode) sync() {
 	n.pending = nil
 }
 
-// free gives the blocks back when neither a name nor an open file holds the node.
+// free releases the node's blocks once it is unlinked and no longer open.
 func (n *memNode) free() {
 	if !n.unlinked || n.opens > 0 {
 		return
@@ -208,7 +211,7 @@ func (n *memNode) free() {
 	n.device.used -= memBlock * n.blocks.cut(0)
 }
 
-// free is how many more blocks the device can give.
+// free returns the number of free blocks on the device.
 func (d *memDevice) free() uint64 {
 	if d.capacity == 0 {
 		return math.MaxUint64
@@ -218,7 +221,7 @@ func (d *memDevice) free() uint64 {
 
 func roundBlocks(n int64) int64 { return (n + memBlock - 1) / memBlock * memBlock }
 
-// blockSet says which blocks of a file the device has given it: a bit for each.
+// blockSet is a bitmap of the allocated blocks of a file.
 type blockSet struct {
 	words []uint64
 }
@@ -237,7 +240,7 @@ func (s *blockSet) missing(first, end int64) (n uint64) {
 	return n
 }
 
-// set adds [first, end) and says how many were new.
+// set adds the blocks [first, end) and returns how many were new.
 func (s *blockSet) set(first, end int64) (n uint64) {
 	if words := (end + 63) / 64; words > int64(len(s.words)) {
 		s.words = append(s.words, make([]uint64, words-int64(len(s.words)))...)
@@ -251,7 +254,7 @@ func (s *blockSet) set(first, end int64) (n uint64) {
 	return n
 }
 
-// cut drops all from first on and says how many they were.
+// cut removes the blocks from first onwards and returns how many it removed.
 func (s *blockSet) cut(first int64) (n uint64) {
 	for b := first; b < int64(len(s.words))*64; b++ {
 		if s.has(b) {

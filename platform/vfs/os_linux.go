@@ -13,14 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What the owner of the data may do, and nobody outside its group: records are their producers'
-// business.
+// Permissions of new files and directories. Users outside the owner's group get no access, because
+// records may be confidential.
 const (
 	permFile fs.FileMode = 0o640
 	permDir  fs.FileMode = 0o750
 )
 
-// OS returns the operating system's files. The value is comparable and holds nothing.
+// OS returns the operating system's file system. The value is stateless and comparable.
 func OS() FS { return osFS{} }
 
 type osFS struct{}
@@ -68,7 +68,7 @@ func (osFS) Remove(name string) error { return os.Remove(name) }
 
 func (osFS) MkdirAll(dir string) error { return noSpace(os.MkdirAll(dir, permDir)) }
 
-// List skips entries that vanish while it looks: another owner removed them.
+// List skips entries that are removed concurrently.
 func (osFS) List(dir string) ([]Info, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -111,8 +111,8 @@ func infoOf(info fs.FileInfo) Info {
 	return Info{Name: info.Name(), Size: info.Size()}
 }
 
-// SyncDir makes the directory's names durable. EINVAL is a file system that has no such call; its
-// names are then as durable as it makes them.
+// SyncDir makes the directory's entries durable. It ignores EINVAL, which means that the file
+// system does not support fsync on directories.
 func (osFS) SyncDir(dir string) error {
 	d, err := os.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY, 0)
 	if err != nil {
@@ -128,8 +128,8 @@ func (osFS) SyncDir(dir string) error {
 	return noSpace(err)
 }
 
-// Lock takes flock(2), which belongs to the open file: a second Lock in this process is refused as
-// well, and the kernel releases it when the process dies in whatever way.
+// Lock uses flock(2), whose lock belongs to the open file. A second Lock in the same process
+// therefore fails too, and the kernel releases the lock however the process dies.
 func (osFS) Lock(name string) (io.Closer, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, permFile)
 	if err != nil {
@@ -166,8 +166,8 @@ func (osFS) Usage(dir string) (Usage, error) {
 	if err := unix.Stat(dir, &stat); err != nil {
 		return Usage{}, &fs.PathError{Op: "stat", Path: dir, Err: err}
 	}
-	// Block counts are in fragments (statfs(2)); a file system that leaves the field 0 means its
-	// block size. The conversions are for the architectures where these fields are 32 bits wide.
+	// Block counts are in units of Frsize (statfs(2)), or of Bsize if the file system leaves Frsize
+	// 0. The conversions are for architectures where these fields are 32 bits wide.
 	unit := uint64(fsStat.Frsize) //nolint:unconvert // int64 or int32 by architecture
 	if unit == 0 {
 		unit = uint64(fsStat.Bsize) //nolint:unconvert // int64 or int32 by architecture
@@ -175,8 +175,8 @@ func (osFS) Usage(dir string) (Usage, error) {
 	return Usage{Total: fsStat.Blocks * unit, Free: fsStat.Bavail * unit, Device: uint64(stat.Dev)}, nil //nolint:unconvert // as above
 }
 
-// osFile holds the *os.File and never a bare descriptor: an *os.File that becomes unreachable is
-// closed by the collector, and its number is given to the next file.
+// osFile keeps the *os.File rather than a bare descriptor, because the garbage collector closes an
+// unreachable *os.File and its descriptor number is then reused.
 type osFile struct {
 	f *os.File
 }
@@ -186,8 +186,8 @@ var (
 	_ Descriptor = (*osFile)(nil)
 )
 
-// Fd is valid while the file is reachable and not closed; whoever uses it keeps the File alive
-// until the call returned.
+// Fd returns the descriptor, which is valid while the file is reachable and open. The caller must
+// keep the File alive until its system call returns.
 func (f *osFile) Fd() uintptr { return f.f.Fd() }
 
 // ReadAt is pread(2) until p is full or the file ends (io.EOF).
@@ -221,8 +221,8 @@ func (f *osFile) Preallocate(offset, length int64) error {
 
 func (f *osFile) Sync() error { return noSpace(f.control("fdatasync", unix.Fdatasync)) }
 
-// control runs one system call on the descriptor, which cannot be closed meanwhile, and again if a
-// signal cut it short.
+// control runs a system call on the descriptor and retries it on EINTR. The descriptor cannot be
+// closed during the call.
 func (f *osFile) control(op string, call func(fd int) error) error {
 	raw, err := f.f.SyscallConn()
 	if err != nil {
@@ -239,7 +239,7 @@ func (f *osFile) control(op string, call func(fd int) error) error {
 	})
 	runtime.KeepAlive(f)
 	if err != nil {
-		// The only reason for which Control does not run its function.
+		// Control fails only if the file is closed.
 		return &fs.PathError{Op: op, Path: f.f.Name(), Err: fs.ErrClosed}
 	}
 	if callErr != nil {
@@ -268,8 +268,8 @@ func (f *osFile) Map(length int64) (Mapping, error) {
 
 func (f *osFile) Close() error { return noSpace(f.f.Close()) }
 
-// checkMapLength refuses what an int cannot hold: on 32-bit systems a mapping ends far below a
-// file's greatest length.
+// checkMapLength rejects a length that does not fit into an int. On 32-bit systems a file can be
+// much larger than a mapping.
 func checkMapLength(name string, length int64) error {
 	if length < 0 || int64(int(length)) != length {
 		return &fs.PathError{Op: "mmap", Path: name, Err: fmt.Errorf("length %d: %w", length, fs.ErrInvalid)}
@@ -277,14 +277,14 @@ func checkMapLength(name string, length int64) error {
 	return nil
 }
 
-// spaceError is an error of the operating system that also is ErrNoSpace. Its text stays the
-// system's.
+// spaceError wraps an operating system error so that it also matches ErrNoSpace. The message is
+// unchanged.
 type spaceError struct{ err error }
 
 func (e *spaceError) Error() string   { return e.err.Error() }
 func (e *spaceError) Unwrap() []error { return []error{e.err, ErrNoSpace} }
 
-// noSpace marks what a full device or quota answers.
+// noSpace makes ENOSPC and EDQUOT errors match ErrNoSpace.
 func noSpace(err error) error {
 	if err != nil && (errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)) {
 		return &spaceError{err: err}

@@ -7,10 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// FoundNoSpace reports whether a write of package os, or the making of a file, failed because the
-// device is full: it may be tried again when there is room. A sync that says so is another matter,
-// since what it was about may be lost. It is for libraries that do their own I/O; FS says
-// ErrNoSpace.
+// FoundNoSpace reports whether a write or open through package os failed because the device is
+// full, in which case it can be retried once space is free. It is false for a failed sync, after
+// which data may be lost. It is for libraries that do their own I/O; an FS returns ErrNoSpace
+// instead.
 func FoundNoSpace(err error) bool {
 	var at *fs.PathError
 	return errors.As(err, &at) && (at.Op == "write" || at.Op == "open") && (errors.Is(at.Err, unix.ENOSPC) || errors.Is(at.Err, unix.EDQUOT))

@@ -7,25 +7,26 @@ import (
 	"time"
 )
 
-// Errors that callers tell apart with errors.Is. Everything else that a file system returns is
-// passed on as it is.
+// Errors that callers test for with errors.Is. All other file system errors are passed through
+// unchanged.
 var (
-	// ErrNotExist is returned for a name that is not there. It is fs.ErrNotExist.
+	// ErrNotExist is returned for a name that does not exist. It is fs.ErrNotExist.
 	ErrNotExist = fs.ErrNotExist
-	// ErrExist is returned by Open with CreateNew for a name that is there. It is fs.ErrExist.
+	// ErrExist is returned by Open with CreateNew if the name already exists. It is fs.ErrExist.
 	ErrExist = fs.ErrExist
-	// ErrNoSpace is what a full device or quota answers to a write or a preallocation (ENOSPC,
-	// EDQUOT). Nothing was promised: the caller cuts its tail back and refuses the append.
+	// ErrNoSpace is returned by a write or a preallocation when the device or quota is full
+	// (ENOSPC, EDQUOT). The error is recoverable: the caller truncates the partial write and
+	// rejects the append.
 	ErrNoSpace = errors.New("no space left on device")
 	// ErrLocked is returned by Lock when another process holds the lock.
 	ErrLocked = errors.New("locked by another process")
-	// ErrFault is what a mapped access returns when the page could not be brought in (SIGBUS): the
-	// file is shorter than the mapping, or the device failed. The log directory that holds the file
-	// has failed.
+	// ErrFault is returned when a mapped page cannot be read (SIGBUS), because the file is shorter
+	// than the mapping or the device has failed. The caller treats the file's log directory as
+	// failed.
 	ErrFault = errors.New("mapped page could not be read")
 )
 
-// Mode says how Open treats the name.
+// Mode selects how Open opens a file.
 type Mode int
 
 const (
@@ -33,9 +34,9 @@ const (
 	ReadOnly Mode = iota
 	// ReadWrite opens a file that must exist for reading and writing.
 	ReadWrite
-	// Create opens for reading and writing and makes an empty file where there is none.
+	// Create opens a file for reading and writing, creating it if it does not exist.
 	Create
-	// CreateNew makes an empty file and fails with ErrExist where there is one.
+	// CreateNew creates an empty file, and fails with ErrExist if the name exists.
 	CreateNew
 )
 
@@ -46,19 +47,19 @@ type Info struct {
 	IsDir bool
 }
 
-// Usage is what a device has and has left, in bytes, for an unprivileged writer.
+// Usage is a device's total size and the space available to an unprivileged user, in bytes.
 type Usage struct {
 	Total, Free uint64
-	// Device tells devices apart: two directories with equal Device share one queue of flushes.
+	// Device identifies the device. Directories with the same Device share one flush queue.
 	Device uint64
 }
 
-// FS is a file system given to a room at construction. Names are slash-separated paths. All methods
-// may be called from any goroutine.
+// FS is a file system that is passed to a package at construction. Names are slash-separated paths.
+// All methods are safe for concurrent use.
 //
-// Durability: bytes written to a file are durable after File.Sync returned nil; a created, renamed
-// or removed name is durable after SyncDir of its directory returned nil. Nothing else is promised,
-// and the crashable memory file system takes away whatever was not promised.
+// Durability: bytes written to a file are durable once File.Sync returns nil. A created, renamed or
+// removed name is durable once SyncDir of its directory returns nil. Nothing else is guaranteed,
+// and a simulated crash of Mem may lose anything else.
 type FS interface {
 	Open(name string, mode Mode) (File, error)
 	// Rename replaces newname atomically if it exists.
@@ -70,8 +71,8 @@ type FS interface {
 	List(dir string) ([]Info, error)
 	Stat(name string) (Info, error)
 	SyncDir(dir string) error
-	// Lock takes an exclusive advisory lock on the file, creating it; ErrLocked when another holds
-	// it. Close releases.
+	// Lock takes an exclusive advisory lock on the file, creating the file if needed. It returns
+	// ErrLocked if the lock is already held. Closing the result releases the lock.
 	Lock(name string) (io.Closer, error)
 	Usage(dir string) (Usage, error)
 }
@@ -87,10 +88,10 @@ type File interface {
 	// Truncate sets the length; preallocated space beyond it is released.
 	Truncate(size int64) error
 	// Preallocate reserves [offset, offset+length) on the device without changing the file's length
-	// (FALLOC_FL_KEEP_SIZE); where the file system cannot, it does nothing.
+	// (FALLOC_FL_KEEP_SIZE). It does nothing if the file system does not support that.
 	Preallocate(offset, length int64) error
-	// Sync makes data and length durable (fdatasync). An error is final: the kernel may have
-	// dropped the dirty pages, so nobody retries.
+	// Sync makes data and length durable (fdatasync). Never retry after an error: the kernel may
+	// have dropped the dirty pages.
 	Sync() error
 	// Map maps the first length bytes read-only. The mapping stays valid after Close and Remove,
 	// until Mapping.Close.
@@ -98,12 +99,12 @@ type File interface {
 	Close() error
 }
 
-// Mapping is a read-only memory mapping behind a fault guard.
+// Mapping is a read-only memory mapping whose access faults are returned as errors.
 type Mapping interface {
 	// Len is the mapped length in bytes.
 	Len() int64
-	// Read calls f with the mapped bytes. The slice must not outlive the call. A page that cannot
-	// be brought in makes Read return ErrFault instead of killing the process.
+	// Read calls f with the mapped bytes. The slice must not outlive the call. If a page cannot be
+	// read, Read returns ErrFault instead of crashing the process.
 	Read(f func(b []byte)) error
 	Close() error
 }
@@ -114,13 +115,13 @@ type Descriptor interface {
 	Fd() uintptr
 }
 
-// Dated is implemented by file systems that know when a file was last written to.
+// Dated is implemented by file systems that record modification times.
 type Dated interface {
 	Modified(name string) (time.Time, error)
 }
 
-// Modified is when a file was last written to by the wall clock, or the zero time where the file
-// system does not know.
+// Modified returns a file's wall-clock modification time, or the zero time if the file system does
+// not record it.
 func Modified(fs FS, name string) (time.Time, error) {
 	if d, ok := fs.(Dated); ok {
 		return d.Modified(name)

@@ -1,20 +1,22 @@
-// Package specimen holds machines for tests: what /proc, /sys and some other files say on them, with
-// the values that Raspberry Pi OS 12 and Debian 12 start with. Only tests import it. Its sources:
+// Package specimen provides fake machines for tests: the contents of /proc, /sys and a few other
+// files, with the default values of Raspberry Pi OS 12 and Debian 12. Only tests import it.
+// Sources:
 //
-//   - what the files mean: ABI/stable/sysfs-block, block/stat.rst, driver-api/mmc/mmc-dev-attrs.rst and
-//     networking/ip-sysctl.rst in the kernel's Documentation
-//   - Raspberry Pi: bcm2711_defconfig and bcm2712_defconfig in github.com/raspberrypi/linux, the kernel's
-//     drivers/hwmon/raspberrypi-hwmon.c, and 98-rpi.conf in github.com/RPi-Distro/raspberrypi-sys-mods
-//   - Debian: what test/tune prints, which starts its kernel
+//   - meaning of the files: ABI/stable/sysfs-block, block/stat.rst,
+//     driver-api/mmc/mmc-dev-attrs.rst and networking/ip-sysctl.rst in the kernel's Documentation
+//   - Raspberry Pi: bcm2711_defconfig and bcm2712_defconfig in github.com/raspberrypi/linux, the
+//     kernel's drivers/hwmon/raspberrypi-hwmon.c, and 98-rpi.conf in
+//     github.com/RPi-Distro/raspberrypi-sys-mods
+//   - Debian: the output of test/tune, which boots Debian's kernel
 //
-// A machine is a file of machines/. Each of its lines is one of these:
+// Each file in machines/ describes one machine. Each line has one of these forms:
 //
 //	/path = text         a file with this text and a newline
-//	/path =              a file with the lines that follow, as long as they begin with a tab
-//	/path -> target      a symbolic link; its target is made as a directory
+//	/path =              a file whose content is the tab-indented lines that follow
+//	/path -> target      a symbolic link; the target is created as a directory
 //	# text               a comment
 //
-// The lines of defaults.txt come first on each machine.
+// defaults.txt is applied to every machine first.
 package specimen
 
 import (
@@ -42,8 +44,8 @@ func Names(t testing.TB) (names []string) {
 	return names
 }
 
-// Tree makes the files of a machine in a temporary directory, and returns it. More lines, in the
-// same form, change or add files.
+// Tree creates a machine's files in a temporary directory and returns its path. The lines in more,
+// which have the same format, override or add files.
 func Tree(t testing.TB, name string, more ...string) string {
 	t.Helper()
 	root := t.TempDir()
@@ -70,7 +72,7 @@ func fill(t testing.TB, root, text string) {
 		}
 		name, content, ok := strings.Cut(lines[i], " =")
 		if !ok || name[0] != '/' {
-			t.Fatalf("a machine has the line %q", lines[i])
+			t.Fatalf("invalid line in machine description: %q", lines[i])
 		}
 		content = strings.TrimPrefix(content, " ")
 		for ; i+1 < len(lines) && strings.HasPrefix(lines[i+1], "\t"); i++ {

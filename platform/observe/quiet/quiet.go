@@ -21,8 +21,7 @@ func install() bool {
 	return true
 }
 
-// filter passes on what the standard logger writes, line by line, except what the metrics library
-// says about PSI.
+// filter forwards the standard logger's output, except for the metrics library's line about PSI.
 type filter struct{ to io.Writer }
 
 // Write implements io.Writer. The logger calls it once for each line.

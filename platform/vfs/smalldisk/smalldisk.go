@@ -13,7 +13,8 @@ import (
 	"testing"
 )
 
-// inside says that the test's process has mounts of its own.
+// inside is the environment variable that marks the child process, which has its own mount
+// namespace.
 const inside = "CAIRN_TEST_SMALLDISK"
 
 // Run calls f with an empty directory on a device of that many bytes. The test must do nothing
@@ -24,7 +25,7 @@ const inside = "CAIRN_TEST_SMALLDISK"
 func Run(t *testing.T, bytes int64, f func(dir string)) {
 	t.Helper()
 	if os.Getenv(inside) == "" {
-		again(t)
+		rerunInNamespace(t)
 		return
 	}
 	dir := t.TempDir()
@@ -36,10 +37,10 @@ func Run(t *testing.T, bytes int64, f func(dir string)) {
 	f(dir)
 }
 
-// refused is what the inner process says when it may not mount.
+// refused is what the child process prints if it is not allowed to mount.
 const refused = "no device can be mounted here:"
 
-func again(t *testing.T) {
+func rerunInNamespace(t *testing.T) {
 	t.Helper()
 	test := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
 	test.Env = append(os.Environ(), inside+"=1")
@@ -51,7 +52,7 @@ func again(t *testing.T) {
 	out, err := test.CombinedOutput()
 	var ended *exec.ExitError
 	if err != nil && !errors.As(err, &ended) {
-		t.Skipf("no process with mounts of its own: %v", err)
+		t.Skipf("cannot start a process in a new mount namespace: %v", err)
 	}
 	if at := string(out); err == nil && strings.Contains(at, refused) {
 		t.Skip(at)

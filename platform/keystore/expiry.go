@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Ends is when the first certificate of the key store ends; zero: there is none.
+// Ends returns the earliest expiry time of the certificates in the key store, or zero if there are
+// none.
 func (k *Keys) Ends() (first time.Time) {
 	for _, c := range k.Certificates() {
 		for _, der := range c.Certificate {

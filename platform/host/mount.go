@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// Place is where the files of a directory are.
+// Place describes the mount and the disks that hold a directory.
 type Place struct {
-	FileSystem string   `json:"file_system"` // its type, as ext4
+	FileSystem string   `json:"file_system"` // type, such as ext4
 	MountPoint string   `json:"mount_point"`
-	Options    []string `json:"-"` // of the mount and of the file system, as noatime
-	// Device is what the file system is on, as sda or dm-0. Its read-ahead counts, not that of the
-	// disks below.
+	Options    []string `json:"-"` // mount and file system options, such as noatime
+	// Device is the block device of the file system, such as sda or dm-0. Its read-ahead setting
+	// applies, not that of the underlying disks.
 	Device string `json:"device,omitempty"`
-	// Disks are the names of the whole disks below, as sda: more than one behind RAID or LVM, none
-	// where they cannot be seen from here.
+	// Disks are the names of the underlying whole disks, such as sda. There are several with RAID
+	// or LVM, and none if they are not visible to this process.
 	Disks []string `json:"disks"`
-	// Unknown says why there are no disks, for a person.
+	// Unknown is a human-readable reason why Disks is empty.
 	Unknown string `json:"unknown,omitempty"`
 }
 
@@ -31,7 +31,7 @@ type mount struct {
 // Place finds the disks under a directory, which need not exist yet.
 func (r Root) Place(dir string) Place { return r.place(r.resolve(dir), 0) }
 
-// loopsMax bounds how many files with file systems may lie in one another.
+// loopsMax is the maximum nesting depth of loop devices and other stacked block devices.
 const loopsMax = 4
 
 func (r Root) place(dir string, loops int) Place {
@@ -42,23 +42,23 @@ func (r Root) place(dir string, loops int) Place {
 	p := Place{FileSystem: m.kind, MountPoint: m.point, Options: m.options}
 	switch {
 	case m.kind == "tmpfs" || m.kind == "ramfs":
-		p.Unknown = m.point + " is in memory (" + m.kind + "), and is lost with it"
+		p.Unknown = m.point + " is in memory (" + m.kind + "), so its contents are lost on reboot"
 		return p
 	case m.kind == "overlay" || m.kind == "aufs":
-		p.Unknown = m.point + " is an overlay, which does not tell its disk"
+		p.Unknown = m.point + " is an overlay file system, whose disk cannot be determined"
 		return p
 	case m.kind == "zfs":
-		p.Unknown = m.point + " is in a pool of ZFS, which does not tell its disks"
+		p.Unknown = m.point + " is in a ZFS pool, whose disks cannot be determined"
 		return p
 	}
 	p.Device = r.deviceOf(m)
 	if p.Device == "" {
-		p.Unknown = m.point + " is no disk of this machine (" + m.kind + " from " + m.from + ")"
+		p.Unknown = m.point + " is not on a local disk (" + m.kind + " from " + m.from + ")"
 		return p
 	}
 	p.Disks = r.below(p.Device, loops)
 	if len(p.Disks) == 0 {
-		p.Unknown = "the disk under " + p.Device + " cannot be seen from here"
+		p.Unknown = "the disk under " + p.Device + " is not visible to this process"
 	}
 	return p
 }
@@ -79,11 +79,11 @@ func (r Root) mounts() (all []mount) {
 	return all
 }
 
-// unescape turns \040 and its like into the characters that would break a line of mountinfo.
+// unescape decodes the octal escapes of mountinfo, such as \040 for a space.
 var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
 
-// mountOf walks down as the kernel does: from the root through each mount that lies on the way. A
-// mount that another one hides is never met.
+// mountOf finds the mount that holds dir. Like the kernel, it walks from the root through each
+// mount on the path, so it never returns a mount that is hidden by another mount.
 func mountOf(all []mount, dir string) (at mount, found bool) {
 	ids := map[string]bool{}
 	for _, m := range all {
@@ -108,13 +108,13 @@ func mountOf(all []mount, dir string) (at mount, found bool) {
 	return at, found
 }
 
-// contains tells whether a path is a directory or in it.
+// contains reports whether name is dir or a path under dir.
 func contains(dir, name string) bool {
 	return dir == "/" || name == dir || strings.HasPrefix(name, dir+"/")
 }
 
-// deviceOf finds the whole device of a mount. File systems such as btrfs give a number of no disk, and
-// the name of one.
+// deviceOf returns the whole block device of a mount. It falls back to the device name, because
+// file systems such as btrfs report a virtual device number.
 func (r Root) deviceOf(m mount) string {
 	for _, disk := range r.list("sys/block", "*") {
 		if r.text("sys/block", disk, "dev") == m.device {
@@ -129,7 +129,7 @@ func (r Root) deviceOf(m mount) string {
 	return r.device(m.from)
 }
 
-// device finds the whole device of a file in /dev, or nothing.
+// device returns the whole block device for a path in /dev, or "" if there is none.
 func (r Root) device(file string) string {
 	name, ok := strings.CutPrefix(file, "/dev/")
 	if !ok {
@@ -146,11 +146,11 @@ func (r Root) device(file string) string {
 
 func (r Root) partitions(disk string) []string {
 	return slices.DeleteFunc(r.list(path.Join("sys/block", disk), "*"), func(name string) bool {
-		return !strings.HasPrefix(name, disk) || !r.there("sys/block", disk, name, "partition")
+		return !strings.HasPrefix(name, disk) || !r.exists("sys/block", disk, name, "partition")
 	})
 }
 
-// below lists the whole disks under a device that is put together from them, or is one.
+// below lists the whole disks that back a block device. For a whole disk, that is the disk itself.
 func (r Root) below(name string, loops int) (disks []string) {
 	if _, ok := r.Disk(name); ok {
 		return []string{name}
@@ -159,7 +159,7 @@ func (r Root) below(name string, loops int) (disks []string) {
 		return nil
 	}
 	if file := r.text("sys/block", name, "loop/backing_file"); file != "" {
-		if r.container() != "" || !r.there(file) { // the name may be one of another root
+		if r.container() != "" || !r.exists(file) { // the path may be relative to another root
 			return nil
 		}
 		return r.place(r.resolve(file), loops).Disks

@@ -5,24 +5,24 @@ import (
 	"strings"
 )
 
-// Card is a network card. Bridges, tunnels and the loopback are none.
+// Card is a physical network interface. Bridges, tunnels and the loopback interface are excluded.
 type Card struct {
-	Name     string `json:"name"`   // as eth0
-	Driver   string `json:"driver"` // as r8169
+	Name     string `json:"name"`   // such as eth0
+	Driver   string `json:"driver"` // such as r8169
 	Wireless bool   `json:"wireless,omitempty"`
-	// Megabits is the speed that it has agreed on, a second; 0 without a cable, and for most wireless
-	// ones.
+	// Megabits is the negotiated link speed in Mbit/s. It is 0 without a cable, and for most
+	// wireless interfaces.
 	Megabits      int64 `json:"megabits,omitempty"`
 	ReceiveQueues int   `json:"receive_queues"`
 	SendQueues    int   `json:"send_queues"`
 }
 
-// Cards lists the network cards.
+// Cards lists the physical network interfaces.
 func (r Root) Cards() []Card {
 	cards := []Card{}
 	for _, name := range r.list("sys/class/net", "*") {
 		at := path.Join("sys/class/net", name)
-		if !r.there(at, "device") {
+		if !r.exists(at, "device") {
 			continue
 		}
 		cards = append(cards, Card{

@@ -10,17 +10,17 @@ import (
 func TestSeldom(t *testing.T) {
 	var s Seldom
 	now := time.Hour
-	said := []int64{}
+	logged := []int64{}
 	for range 5000 {
 		if n, due := s.Due("refused", now); due {
-			said = append(said, n)
+			logged = append(logged, n)
 		}
 	}
 	now += time.Minute
 	if n, due := s.Due("refused", now); due {
-		said = append(said, n)
+		logged = append(logged, n)
 	}
-	if got, want := fmt.Sprint(said), "[1 10 100 1000 5001]"; got != want {
+	if got, want := fmt.Sprint(logged), "[1 10 100 1000 5001]"; got != want {
 		t.Errorf("said at %s, want %s", got, want)
 	}
 	if n, due := s.Due("other", now); !due || n != 1 {
@@ -37,7 +37,7 @@ func TestSeldomIsBounded(t *testing.T) {
 			lines++
 		}
 	}
-	if len(s.kinds) > seldomKindsMax+1 || lines > seldomKindsMax+6 {
+	if len(s.kinds) > kindsMax+1 || lines > kindsMax+6 {
 		t.Errorf("%d kinds, %d lines", len(s.kinds), lines)
 	}
 }

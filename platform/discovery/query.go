@@ -15,10 +15,10 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Bounds of one ask.
+// Limits of one query.
 const (
-	// linksMax is how many interfaces are asked on, each in IPv4 and IPv6. The first ones are those
-	// that a machine was built with; containers' come later.
+	// linksMax is the maximum number of interfaces to query, each over IPv4 and IPv6. The physical
+	// interfaces come first in the kernel's list, and those of containers later.
 	linksMax = 16
 	// packetBytesMax is the largest packet that a responder may send (RFC 6762, section 17).
 	packetBytesMax = 9000
@@ -26,19 +26,20 @@ const (
 	packetsMax = 256
 )
 
-// repeats are the pauses before a question is sent again: packets get lost, above all on Wi-Fi. RFC
-// 6762, section 5.2, allows one a second at first.
+// repeats are the delays before each retransmission of a query. Packets get lost, especially on
+// Wi-Fi. RFC 6762, section 5.2, requires at least one second before the first retransmission.
 var repeats = []time.Duration{time.Second, 2 * time.Second}
 
-// link is a socket that queries on one interface, in one address family. There are two of each:
+// link is a socket that sends queries on one interface, in one address family. Each interface and
+// family has two links:
 //
-//   - One on port 5353 receives multicast responses. These pass a firewall that opens the port,
+//   - A link on port 5353 receives multicast responses. These pass a firewall that opens the port,
 //     whereas a stateful firewall cannot match a unicast response to a multicast query.
-//   - One on an ephemeral port receives unicast responses (RFC 6762, section 5.1). Releases up to
-//     1fd5b15 send no others, and Wi-Fi loses fewer of them.
+//   - A link on an ephemeral port receives unicast responses (RFC 6762, section 5.1). Releases up
+//     to 1fd5b15 respond only by unicast, and Wi-Fi loses fewer unicast packets.
 type link struct {
 	conn  *net.UDPConn
-	group *net.UDPAddr // where questions go
+	group *net.UDPAddr // destination of queries
 	zone  string       // the interface's name, which link-local IPv6 addresses need
 	near  []netip.Prefix
 }
@@ -51,11 +52,12 @@ var (
 
 const port = 5353
 
-// neighbourhoods are the interfaces behind which others may be that speak multicast DNS.
-func neighbourhoods() ([]net.Interface, error) {
+// multicastInterfaces returns up to linksMax interfaces that are up, support multicast and are not
+// loopback interfaces.
+func multicastInterfaces() ([]net.Interface, error) {
 	all, err := net.Interfaces()
 	if err != nil {
-		return nil, fmt.Errorf("list the interfaces: %w", err)
+		return nil, fmt.Errorf("list network interfaces: %w", err)
 	}
 	all = slices.DeleteFunc(all, func(i net.Interface) bool {
 		return i.Flags&net.FlagUp == 0 || i.Flags&net.FlagMulticast == 0 || i.Flags&net.FlagLoopback != 0
@@ -63,10 +65,10 @@ func neighbourhoods() ([]net.Interface, error) {
 	return all[:min(len(all), linksMax)], nil
 }
 
-// openLinks opens a socket for each interface and family. An interface that lacks one of them is
-// asked in the other.
+// openLinks opens the query sockets for each interface and address family. An interface with
+// addresses of only one family is queried in that family.
 func openLinks() ([]*link, error) {
-	interfaces, err := neighbourhoods()
+	interfaces, err := multicastInterfaces()
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +77,7 @@ func openLinks() ([]*link, error) {
 	for _, i := range interfaces {
 		near, err := networks(i)
 		if err != nil {
-			errs = append(errs, err) // the interface has gone
+			errs = append(errs, err) // the interface was removed
 			continue
 		}
 		for _, open := range []func(net.Interface, []netip.Prefix) (*link, error){openLink4, openLink6} {
@@ -94,7 +96,7 @@ func openLinks() ([]*link, error) {
 		}
 	}
 	if len(links) == 0 {
-		return nil, errors.Join(append([]error{errors.New("no interface to ask on by multicast")}, errs...)...)
+		return nil, errors.Join(append([]error{errors.New("no network interface is available for mDNS queries")}, errs...)...)
 	}
 	return links, nil
 }
@@ -102,7 +104,7 @@ func openLinks() ([]*link, error) {
 func networks(i net.Interface) ([]netip.Prefix, error) {
 	addresses, err := i.Addrs()
 	if err != nil {
-		return nil, fmt.Errorf("addresses of %s: %w", i.Name, err)
+		return nil, fmt.Errorf("list addresses of %s: %w", i.Name, err)
 	}
 	var list []netip.Prefix
 	for _, a := range addresses {
@@ -115,24 +117,25 @@ func networks(i net.Interface) ([]netip.Prefix, error) {
 	return list, nil
 }
 
-// openLink4 is nil where the interface has no IPv4 address.
+// openLink4 opens an IPv4 query socket. It returns nil if the interface has no IPv4 address.
 func openLink4(i net.Interface, near []netip.Prefix) (*link, error) {
 	at := slices.IndexFunc(near, func(p netip.Prefix) bool { return p.Addr().Is4() })
 	if at < 0 {
 		return nil, nil
 	}
 	c, err := listen("udp4", netip.AddrPortFrom(near[at].Addr(), 0).String(), func(fd int) error {
-		return errors.Join( // the interface is named, so that no route to the group is needed
+		return errors.Join( // Select the interface explicitly, so that no route to the group is needed.
 			syscall.SetsockoptIPMreqn(fd, syscall.IPPROTO_IP, syscall.IP_MULTICAST_IF, &syscall.IPMreqn{Ifindex: int32(i.Index)}),
 			syscall.SetsockoptInt(fd, syscall.IPPROTO_IP, syscall.IP_MULTICAST_TTL, 255))
 	})
 	if err != nil {
-		return nil, fmt.Errorf("ask on %s: %w", i.Name, err)
+		return nil, fmt.Errorf("open mDNS query socket on %s: %w", i.Name, err)
 	}
 	return &link{conn: c, group: &net.UDPAddr{IP: group4, Port: port}, zone: i.Name, near: near}, nil
 }
 
-// openLink6 is nil where the interface has no link-local IPv6 address.
+// openLink6 opens an IPv6 query socket. It returns nil if the interface has no link-local IPv6
+// address.
 func openLink6(i net.Interface, near []netip.Prefix) (*link, error) {
 	at := slices.IndexFunc(near, func(p netip.Prefix) bool { return p.Addr().Is6() && p.Addr().IsLinkLocalUnicast() })
 	if at < 0 {
@@ -142,7 +145,7 @@ func openLink6(i net.Interface, near []netip.Prefix) (*link, error) {
 		return syscall.SetsockoptInt(fd, syscall.IPPROTO_IPV6, syscall.IPV6_MULTICAST_HOPS, 255)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("ask on %s: %w", i.Name, err)
+		return nil, fmt.Errorf("open mDNS query socket on %s: %w", i.Name, err)
 	}
 	return &link{conn: c, group: &net.UDPAddr{IP: group6, Port: port, Zone: i.Name}, zone: i.Name, near: near}, nil
 }
@@ -162,21 +165,22 @@ func listen(network, address string, set func(fd int) error) (*net.UDPConn, erro
 	return c.(*net.UDPConn), nil
 }
 
-// taker gets one answer after the other: the link that it came by, and the address that it came
-// from.
-type taker func(by *link, from netip.Addr, answer *dns.Msg) (enough bool)
+// responseHandler is called for one response at a time, with the link that received it and its
+// source address. It returns true to end the query.
+type responseHandler func(by *link, from netip.Addr, answer *dns.Msg) (enough bool)
 
-// ask sends a question on all links until ctx is done or take has enough. It closes the links.
-func ask(ctx context.Context, links []*link, name string, types []uint16, take taker) {
+// ask sends a query on all links and passes the responses to take, until ctx is done or take
+// returns true. It closes the links.
+func ask(ctx context.Context, links []*link, name string, types []uint16, take responseHandler) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() {
 		for _, l := range links {
-			_ = l.conn.Close() // ends its reader
+			_ = l.conn.Close() // stops the link's reader goroutine
 		}
 	})
 	var reading sync.WaitGroup
-	var mu sync.Mutex // one answer at a time
+	var mu sync.Mutex // serializes the calls of take
 	for _, l := range links {
 		reading.Go(func() {
 			l.answers(name, func(from netip.Addr, m *dns.Msg) {
@@ -203,8 +207,8 @@ func ask(ctx context.Context, links []*link, name string, types []uint16, take t
 	reading.Wait()
 }
 
-// sender sends a question once on every link. Each type is a packet of its own: small responders
-// answer the first question of a packet alone.
+// sender sends a query once on every link. Each record type gets its own packet, because minimal
+// responders answer only the first question in a packet.
 type sender struct {
 	links []*link
 	name  string
@@ -217,22 +221,23 @@ func (s sender) send() {
 		m.Id, m.RecursionDesired = 0, false // RFC 6762, section 18
 		b, err := m.Pack()
 		if err != nil {
-			return // such a name cannot be asked for; Lookup has checked it
+			return // invalid name; Lookup has already rejected such names
 		}
 		for _, l := range s.links {
-			_, _ = l.conn.WriteToUDP(b, l.group) // an interface that has just gone answers nothing
+			_, _ = l.conn.WriteToUDP(b, l.group) // fails if the interface was just removed
 		}
 	}
 }
 
-// answers gives f the responses that mention a name, until the socket is closed or packetsMax have
-// come. Port 5353 receives the traffic of all hosts, which is neither parsed nor counted.
+// answers calls f for each response that mentions name, until the socket is closed or packetsMax
+// such responses have arrived. Port 5353 also receives the unrelated traffic of all hosts, which is
+// neither parsed nor counted.
 func (l *link) answers(name string, f func(from netip.Addr, m *dns.Msg)) {
 	b := make([]byte, packetBytesMax)
 	if _, err := dns.PackDomainName(name, b, 0, nil, false); err != nil {
 		return
 	}
-	first := lowerASCII(nil, b[:1+b[0]]) // even with compression, a packet has the label once
+	first := lowerASCII(nil, b[:1+b[0]]) // Even with name compression, the first label appears in full once.
 	var lower []byte
 	for count := 0; count < packetsMax; {
 		n, from, err := l.conn.ReadFromUDPAddrPort(b)
@@ -260,8 +265,8 @@ func lowerASCII(to, b []byte) []byte {
 	return to
 }
 
-// answer is the packet if it is an answer from a neighbour. Packets that crossed a router are not:
-// RFC 6762, section 11.
+// answer parses a packet. It returns nil unless the packet is a successful response from a host on
+// the local link (RFC 6762, section 11).
 func (l *link) answer(b []byte, from netip.AddrPort) *dns.Msg {
 	if from.Port() != uint16(l.group.Port) || !onLink(l.near, from.Addr()) {
 		return nil

@@ -9,19 +9,20 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Kept is the file of a data directory that keeps what was measured, by the names of disks:
+// Kept is the name of the file in a data directory that stores probe results, keyed by disk (see
+// Name):
 //
 //	{"version": 1, "disks": {"S3Z9NB0K": {"measured": "…", "flush": …}}}
 //
-// It is there, and not beside the journal of `cairn tune`, because the user that a node runs as may
-// write there and read it. Data that were moved to another disk bring it along, and the name of the
-// disk tells that it does not hold there.
+// The file is in the data directory, rather than next to the journal of `cairn tune`, because the
+// node's user can read and write there. If the data move to another disk the file moves too, but
+// its keys then no longer match.
 const Kept = "disks.json"
 
 const (
 	keptVersion  = 1
 	keptBytesMax = 1 << 20
-	disksMax     = 16 // the one that was measured first goes
+	disksMax     = 16 // beyond this, the oldest result is dropped
 )
 
 type kept struct {
@@ -29,11 +30,11 @@ type kept struct {
 	Disks   map[string]Result `json:"disks"`
 }
 
-// Keep notes what was measured of a disk.
+// Keep stores the probe result of a disk.
 func Keep(files vfs.FS, dir, disk string, r Result) error {
 	held, err := read(files, dir)
 	if err != nil {
-		held.Disks = map[string]Result{} // one that cannot be read is of no use to anybody
+		held.Disks = map[string]Result{} // replace an unreadable file
 	}
 	held.Version, held.Disks[disk] = keptVersion, r
 	for len(held.Disks) > disksMax {
@@ -52,7 +53,7 @@ func Keep(files vfs.FS, dir, disk string, r Result) error {
 	return vfs.WriteFile(files, path.Join(dir, Kept), append(b, '\n'))
 }
 
-// Find returns what was measured of a disk last, or false.
+// Find returns the latest stored result for a disk, or false if there is none.
 func Find(files vfs.FS, dir, disk string) (Result, bool) {
 	held, err := read(files, dir)
 	r, ok := held.Disks[disk]
@@ -69,7 +70,7 @@ func read(files vfs.FS, dir string) (kept, error) {
 		err = json.Unmarshal(b, &held)
 	}
 	if err == nil && (held.Version != keptVersion || held.Disks == nil) {
-		err = fmt.Errorf("%s has version %d, and this cairn knows version %d", Kept, held.Version, keptVersion)
+		err = fmt.Errorf("%s has format version %d, but this cairn supports version %d", Kept, held.Version, keptVersion)
 	}
 	return held, err
 }

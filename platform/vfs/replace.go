@@ -8,7 +8,7 @@ import (
 	"path"
 )
 
-// WriteFile makes a file of these bytes appear whole, as ReplaceFile does.
+// WriteFile atomically and durably replaces a file with b. See ReplaceFile.
 func WriteFile(fs FS, name string, b []byte) error {
 	return ReplaceFile(fs, name, func(w io.Writer) error {
 		_, err := w.Write(b)
@@ -16,8 +16,8 @@ func WriteFile(fs FS, name string, b []byte) error {
 	})
 }
 
-// ReplaceFile makes a file appear under its name whole and durable, or not at all: it is written
-// beside, flushed, renamed, and the directory flushed. A file of that name is replaced.
+// ReplaceFile atomically and durably creates or replaces a file. It writes a temporary file,
+// flushes it, renames it, and flushes the directory.
 func ReplaceFile(fs FS, name string, write func(w io.Writer) error) error {
 	temp := name + ".tmp"
 	f, err := fs.Open(temp, Create)
@@ -29,7 +29,7 @@ func ReplaceFile(fs FS, name string, write func(w io.Writer) error) error {
 		err = fs.Rename(temp, name)
 	}
 	if err != nil {
-		_ = fs.Remove(temp) // what is left of it is not the file
+		_ = fs.Remove(temp) // best effort; a leftover temporary file is harmless
 		return fmt.Errorf("write %s: %w", name, err)
 	}
 	if err := fs.SyncDir(path.Dir(name)); err != nil {
@@ -38,7 +38,7 @@ func ReplaceFile(fs FS, name string, write func(w io.Writer) error) error {
 	return nil
 }
 
-// RemoveAll removes a file, or a directory with all that is in it, if it is there.
+// RemoveAll removes a file, or a directory and its contents. A missing name is not an error.
 func RemoveAll(fs FS, name string) error {
 	info, err := fs.Stat(name)
 	if errors.Is(err, ErrNotExist) {
@@ -72,7 +72,7 @@ func fill(f File, write func(w io.Writer) error) error {
 	return errors.Join(w.Flush(), f.Sync())
 }
 
-// Appender is a writer at the end of a file that is empty.
+// Appender returns a writer that writes sequentially to an empty file.
 func Appender(f File) io.Writer { return &appender{f: f} }
 
 type appender struct {
@@ -98,7 +98,7 @@ func ReadFile(fs FS, name string, bytesMax int64) ([]byte, error) {
 		return nil, err
 	}
 	if size > bytesMax {
-		return nil, fmt.Errorf("%s has %d bytes, at most %d are read", name, size, bytesMax)
+		return nil, fmt.Errorf("%s has %d bytes, more than the limit of %d", name, size, bytesMax)
 	}
 	b := make([]byte, size)
 	if _, err := f.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {

@@ -6,20 +6,21 @@ import (
 	"strings"
 )
 
-// Heat is a temperature in degrees Celsius, with what happens when it rises. A limit of 0 is
-// unknown.
+// Heat is the reading of a temperature sensor and its thresholds, in degrees Celsius. A threshold
+// of 0 is unknown.
 type Heat struct {
-	Sensor   string  `json:"sensor"` // as cpu-thermal or x86_pkg_temp
+	Sensor   string  `json:"sensor"` // such as cpu-thermal or x86_pkg_temp
 	Celsius  float64 `json:"celsius"`
-	Slower   float64 `json:"slower_at_celsius,omitempty"`   // from here on the machine slows down
-	Critical float64 `json:"critical_at_celsius,omitempty"` // here it switches itself off
+	Slower   float64 `json:"slower_at_celsius,omitempty"`   // throttling threshold
+	Critical float64 `json:"critical_at_celsius,omitempty"` // shutdown threshold
 }
 
-// piSlower is where the firmware of a Raspberry Pi begins to slow it down. Its kernel knows nothing
-// of it. https://www.raspberrypi.com/documentation/computers/config_txt.html (temp_limit)
+// piSlower is the temperature at which a Raspberry Pi's firmware starts throttling. The kernel does
+// not report it. See temp_limit in
+// https://www.raspberrypi.com/documentation/computers/config_txt.html
 const piSlower = 80
 
-// Heat lists the temperatures.
+// Heat reads all temperature sensors.
 func (r Root) Heat() []Heat {
 	all := []Heat{}
 	isPi := strings.HasPrefix(r.text("sys/firmware/devicetree/base/model"), "Raspberry Pi")
@@ -44,7 +45,7 @@ func (r Root) Heat() []Heat {
 	if len(all) > 0 {
 		return all
 	}
-	for _, monitor := range r.list("sys/class/hwmon", "hwmon*") { // AMD's processors have no zone
+	for _, monitor := range r.list("sys/class/hwmon", "hwmon*") { // AMD CPUs have no thermal zone
 		at := path.Join("sys/class/hwmon", monitor)
 		if name := r.text(at, "name"); name == "k10temp" || name == "coretemp" {
 			all = append(all, Heat{Sensor: name, Celsius: r.degrees(at, "temp1_input"), Slower: r.degrees(at, "temp1_max"), Critical: r.degrees(at, "temp1_crit")})
@@ -53,21 +54,23 @@ func (r Root) Heat() []Heat {
 	return all
 }
 
-// degrees reads thousandths.
+// degrees reads a file in millidegrees and returns degrees.
 func (r Root) degrees(name ...string) float64 { return float64(r.number(name...)) / 1000 }
 
-// Power is how the machine is supplied.
+// Power is the state of the machine's power supply.
 type Power struct {
-	// UnderVoltage tells that a Raspberry Pi gets too little voltage now: writes may fail.
+	// UnderVoltage means that a Raspberry Pi's supply voltage is currently too low, so writes may
+	// fail.
 	UnderVoltage bool `json:"under_voltage,omitempty"`
-	// Throttled tells that the firmware slows a Raspberry Pi down now. Only older kernels say so.
+	// Throttled means that the firmware is currently throttling a Raspberry Pi. Only older kernels
+	// report this.
 	Throttled bool `json:"throttled,omitempty"`
-	// Battery tells that the machine runs from one, which has BatteryPercent left.
+	// Battery means that the machine is running on battery. BatteryPercent is the remaining charge.
 	Battery        bool `json:"battery,omitempty"`
 	BatteryPercent int  `json:"battery_percent,omitempty"`
 }
 
-// Power reads how the machine is supplied.
+// Power reads the state of the power supply.
 func (r Root) Power() (p Power) {
 	monitored := false
 	for _, monitor := range r.list("sys/class/hwmon", "hwmon*") {
@@ -76,13 +79,14 @@ func (r Root) Power() (p Power) {
 			monitored, p.UnderVoltage = true, r.number(at, "in0_lcrit_alarm") == 1
 		}
 	}
-	if !monitored { // a kernel that has both puts a warning in its log for who reads this one
+	if !monitored { // A kernel that has rpi_volt logs a warning when get_throttled is read.
 		bits, _ := strconv.ParseUint(strings.TrimPrefix(r.text("sys/devices/platform/soc/soc:firmware/get_throttled"), "0x"), 16, 32)
-		p.UnderVoltage, p.Throttled = bits&1 != 0, bits&(2|4|8) != 0 // the frequency is capped, lowered, or lowered for heat
+		// Bits 1 to 3: frequency capped, throttled, soft temperature limit.
+		p.UnderVoltage, p.Throttled = bits&1 != 0, bits&(2|4|8) != 0
 	}
 	for _, supply := range r.list("sys/class/power_supply", "*") {
 		at := path.Join("sys/class/power_supply", supply)
-		if r.text(at, "type") == "Battery" && r.text(at, "scope") != "Device" { // not that of a mouse
+		if r.text(at, "type") == "Battery" && r.text(at, "scope") != "Device" { // skip peripherals such as a mouse
 			p.Battery = p.Battery || r.text(at, "status") == "Discharging"
 			p.BatteryPercent = int(r.number(at, "capacity"))
 		}

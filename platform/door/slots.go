@@ -1,0 +1,123 @@
+package door
+
+import (
+	"container/list"
+	"net/netip"
+	"sync"
+)
+
+// Places limits and counts the connection slots of a server. The zero value has no limits.
+type Places struct {
+	// Max is the maximum number of connections, and PerAddressMax the maximum from one remote
+	// address. Zero means unlimited.
+	Max, PerAddressMax int
+	// StrangersMax, if positive, is a separate limit for unauthenticated connections. A connection
+	// then does not count against Max until Guest.Known is called. When this limit is exceeded, the
+	// oldest unauthenticated connection is closed.
+	StrangersMax int
+
+	// Protects the fields below. The only outside call made under it closes an evicted connection.
+	mu              sync.Mutex
+	authenticated   int
+	unauthenticated list.List // unauthenticated *Guest, oldest first
+	accepted        uint64
+	byAddress       map[netip.Addr]int
+}
+
+// Reason names the limit that caused a connection to be refused.
+type Reason string
+
+// The limits that can refuse a connection.
+const (
+	Full        Reason = "connections"
+	FullAddress Reason = "connections from one address"
+)
+
+// Open returns the number of open connections.
+func (p *Places) Open() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.authenticated + p.unauthenticated.Len()
+}
+
+// enter assigns a slot to a connection. If none is free, it returns which limit was reached and
+// that limit's value. If open is true, the connection counts as authenticated.
+func (p *Places) enter(g *Guest, open bool) (Reason, int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byAddress == nil {
+		p.byAddress = map[netip.Addr]int{}
+	}
+	open = open || p.StrangersMax == 0
+	switch {
+	case open && p.Max > 0 && p.authenticated >= p.Max:
+		return Full, p.Max
+	case p.PerAddressMax > 0 && g.From.IsValid() && p.byAddress[g.From] >= p.PerAddressMax:
+		return FullAddress, p.PerAddressMax
+	}
+	p.byAddress[g.From]++
+	p.accepted++
+	g.Turn, g.known = p.accepted, open
+	if g.known {
+		p.authenticated++
+		return "", 0
+	}
+	if p.unauthenticated.Len() >= p.StrangersMax {
+		p.evictOldest()
+	}
+	g.unauthenticatedEntry = p.unauthenticated.PushBack(g)
+	return "", 0
+}
+
+// evictOldest closes the oldest unauthenticated connection. Its slot is freed immediately, and its
+// goroutine exits on the resulting I/O error. mu must be held.
+func (p *Places) evictOldest() {
+	oldest := p.unauthenticated.Front().Value.(*Guest)
+	p.forget(oldest)
+	_ = oldest.raw.Close()
+}
+
+// forget removes a connection from the unauthenticated list, if it is there. mu must be held.
+func (p *Places) forget(g *Guest) {
+	if g.unauthenticatedEntry != nil {
+		p.unauthenticated.Remove(g.unauthenticatedEntry)
+		g.unauthenticatedEntry = nil
+	}
+}
+
+// wasEvicted reports whether evictOldest closed the connection.
+func (p *Places) wasEvicted(g *Guest) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !g.known && g.unauthenticatedEntry == nil
+}
+
+// Known marks the connection as authenticated, so that it counts against Places.Max. It returns
+// false if no slot is free or the connection has already been evicted.
+func (g *Guest) Known() bool {
+	p := g.places
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if g.known {
+		return true
+	}
+	if g.unauthenticatedEntry == nil || p.Max > 0 && p.authenticated >= p.Max {
+		return false
+	}
+	p.forget(g)
+	g.known = true
+	p.authenticated++
+	return true
+}
+
+func (p *Places) leave(g *Guest) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byAddress[g.From]--; p.byAddress[g.From] == 0 {
+		delete(p.byAddress, g.From)
+	}
+	p.forget(g)
+	if g.known {
+		p.authenticated--
+	}
+}
