@@ -38,7 +38,7 @@ func TestAlive(t *testing.T) {
 				}
 			}
 		}) {
-			s.hear(c.heard[when], when)
+			s.handle(c.heard[when], when)
 		}
 		if s.alive(c.at) != c.alive {
 			t.Errorf("a node that %s: alive is %v after %v", c.name, !c.alive, c.at)
@@ -55,7 +55,7 @@ func TestTrialOfTheVersionThatRuns(t *testing.T) {
 		version string
 		want    bool
 	}{{trial, slot.B, "v2", true}, {trial, 0, "v2", true}, {trial, 0, "v1", false}, {trial, slot.A, "v2", false}, {slot.Trial{}, 0, "", false}} {
-		if got := runs(c.trial, c.booted, c.version); got != c.want {
+		if got := isRunningTrial(c.trial, c.booted, c.version); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}
@@ -75,10 +75,10 @@ func TestOwnDisk(t *testing.T) {
 		{[]disk{one}, "", "/dev/nvme0n1p3", ""},
 		{[]disk{one, stick}, strings.ToUpper(gpt.GUID{2}.String()), "/dev/sda3", ""},
 		{[]disk{one, stick}, "", "", "nvme0n1 and sda hold the same image"},
-		{[]disk{one}, gpt.GUID{2}.String(), "", "is not there"}, // it has not shown up yet
-		{nil, "", "", "is not there"},
+		{[]disk{one}, gpt.GUID{2}.String(), "", "was not found"}, // it has not shown up yet
+		{nil, "", "", "was not found"},
 	} {
-		d, err := own(c.found, c.booted)
+		d, err := selectBootDisk(c.found, c.booted)
 		if c.err != "" {
 			if err == nil || !strings.Contains(err.Error(), c.err) {
 				t.Errorf("%+v: %v", c, err)

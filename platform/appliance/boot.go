@@ -13,45 +13,46 @@ import (
 // bootDir is where the boot partition is mounted.
 const bootDir = "/boot"
 
-// bootPartition has what the firmware starts, and what people leave for the machine. FAT has no
-// journal, so it can only be read, except while somebody changes it.
+// bootPartition is the FAT partition that holds the files that the firmware boots, and the files
+// that operators copy there for the machine. FAT has no journal, so it is mounted read-only except
+// during change.
 type bootPartition struct {
 	device string
-	mu     sync.Mutex // held while it can be written to
+	mu     sync.Mutex // held while the partition is mounted read-write
 }
 
-var errNoBoot = errors.New("the machine's boot partition cannot be used; `cairn-image flash --keep-data` writes it anew")
+var errNoBoot = errors.New("the machine's boot partition is unusable; `cairn-image flash --keep-data` rewrites it")
 
-// openBoot mounts the boot partition of a disk. It returns nil where that does not work.
+// openBoot mounts the boot partition of a disk read-only. It returns nil on error.
 func openBoot(d disk) (*bootPartition, error) {
 	number := d.number(gpt.BootName)
 	if number == 0 {
 		return nil, fmt.Errorf("%s has no partition %s", d.name, gpt.BootName)
 	}
 	b := &bootPartition{device: d.device(number)}
-	if err := mountAll([]mount{{b.device, bootDir, "vfat", quiet | unix.MS_RDONLY, bootOptions}}); err != nil {
+	if err := mountAll([]mount{{b.device, bootDir, "vfat", restrictedFlags | unix.MS_RDONLY, bootOptions}}); err != nil {
 		return nil, err
 	}
 	return b, nil
 }
 
-const bootOptions = "umask=0077" // there may be a secret
+const bootOptions = "umask=0077" // the partition may hold the join secret
 
-// change has f write to the partition.
+// change remounts the partition read-write, calls f, and remounts it read-only.
 func (b *bootPartition) change(f func() error) error {
 	if b == nil {
 		return errNoBoot
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	again := func(flags uintptr) error {
-		if err := unix.Mount(b.device, bootDir, "vfat", quiet|unix.MS_REMOUNT|flags, bootOptions); err != nil {
-			return fmt.Errorf("mount the boot partition anew: %w", err)
+	remount := func(flags uintptr) error {
+		if err := unix.Mount(b.device, bootDir, "vfat", restrictedFlags|unix.MS_REMOUNT|flags, bootOptions); err != nil {
+			return fmt.Errorf("remount the boot partition: %w", err)
 		}
 		return nil
 	}
-	if err := again(0); err != nil {
+	if err := remount(0); err != nil {
 		return err
 	}
-	return errors.Join(f(), again(unix.MS_RDONLY))
+	return errors.Join(f(), remount(unix.MS_RDONLY))
 }

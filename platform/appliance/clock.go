@@ -14,18 +14,18 @@ import (
 	"cairn/platform/clock"
 )
 
-// peerError bounds the error of an offset to another node. The node takes the middle of a round
-// trip that lasts two seconds at most.
+// peerError is the maximum error of a clock offset to another node. The offset is measured at the
+// midpoint of a round trip that takes at most two seconds.
 const peerError = time.Second
 
-// wallClock connects the machine's pages to timekeeping.Run.
+// wallClock connects the machine's HTTP handlers to timekeeping.Run.
 type wallClock struct {
 	requests chan timekeeping.Request
 	source   atomic.Pointer[timekeeping.Source] // nil: the clock was not synchronised
 }
 
-// setClock corrects a clock that cannot be right, and reports whether it did. guessed is the result
-// of an earlier call: the clock then looks plausible, but does not know the time.
+// setClock corrects an implausible clock, and reports whether it did. guessed is the result of an
+// earlier call: if it is true, the clock looks plausible but is only an estimate.
 func (m *machine) setClock(guessed bool) bool {
 	correct := timekeeping.Start
 	if guessed {
@@ -33,9 +33,9 @@ func (m *machine) setClock(guessed bool) bool {
 	}
 	added, err := correct(timekeeping.System(), clock.Built(), filepath.Join(dataDir, timeFile))
 	if err != nil {
-		m.log.Warn("the clock is not known to be right", "error", err)
+		m.log.Warn("cannot check or correct the clock; it may be wrong", "error", err)
 	} else if added != 0 {
-		m.log.Info("the clock cannot be right: it goes on from what is known", "added", added.Round(time.Second))
+		m.log.Info("the clock was implausible and was set to the last known time", "added", added.Round(time.Second))
 	}
 	return added != 0
 }
@@ -51,7 +51,7 @@ func (m *machine) setTime(body io.Reader) error {
 	case m.clock.requests <- timekeeping.Request{Time: q.Time, Received: time.Now(), Done: done}:
 		return <-done
 	case <-m.ending.ctx.Done():
-		return errors.New("the node is stopping: retry when it is back")
+		return errors.New("the node is stopping: retry after it has restarted")
 	}
 }
 

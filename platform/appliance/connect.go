@@ -12,22 +12,22 @@ import (
 	"cairn/platform/clock"
 )
 
-// What the data partition remembers of the network and of time.
+// Files on the data partition that store the DHCP leases and the last known time.
 const (
 	leasesFile = "leases"
 	timeFile   = "time"
 )
 
-// connect has the machine find its place in the network, and the right time there. Both go on for as
-// long as it runs.
+// connect starts network configuration and time synchronisation. Both run for the life of the
+// process.
 func (m *machine) connect() {
 	changed := make(chan struct{}, 1)
 	m.clock.requests = make(chan timekeeping.Request)
 	n := network.New(network.Config{
-		Settings: m.wishes.settings.Network, Etc: "/etc", Leases: filepath.Join(dataDir, leasesFile), Machine: m.disk.table.ID.String(),
+		Settings: m.settingsStore.settings.Network, Etc: "/etc", Leases: filepath.Join(dataDir, leasesFile), Machine: m.disk.table.ID.String(),
 		Named: func(name string) {
 			if err := unix.Sethostname([]byte(name)); err != nil {
-				m.log.Warn("the machine has no name", "error", err)
+				m.log.Warn("cannot set the host name", "error", err)
 			}
 		},
 		Changed: func(s network.State) {
@@ -35,13 +35,13 @@ func (m *machine) connect() {
 			m.network.Store(&s)
 			select {
 			case changed <- struct{}{}:
-			default: // one is enough
+			default: // a signal is already pending
 			}
 		},
 	})
 	go func() {
 		if err := n.Run(context.Background()); err != nil {
-			m.log.Error("the machine has no network", "error", err)
+			m.log.Error("cannot configure the network", "error", err)
 		}
 	}()
 	go timekeeping.Run(context.Background(), timekeeping.Config{

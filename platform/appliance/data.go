@@ -17,77 +17,77 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Where things are on the data partition.
+// Paths on the data partition.
 const (
 	dataDir = "/data"
 	nodeDir = "/data/node" // the node's data
 )
 
 const (
-	// diskPatience is how long the disk may take to show up. A new version whose kernel lacks a module
-	// goes back to the old one then.
-	diskPatience = 2 * time.Minute
-	diskPoll     = 100 * time.Millisecond
-	// bootedVariable has the identifier of the boot partition, for the next process of this start: a
-	// disk has got new ones in the first, which the firmware does not know yet.
+	// diskTimeout is how long to wait for the boot disk to appear. After that the boot fails, which
+	// rolls back a new version whose kernel lacks the disk's driver.
+	diskTimeout = 2 * time.Minute
+	diskPoll    = 100 * time.Millisecond
+	// bootedVariable passes the boot partition's GUID to later processes of the same boot. The
+	// first boot gives the disk new GUIDs, and the firmware still reports the old one.
 	bootedVariable = "APPLIANCE_BOOTED"
 )
 
-// ownDisk waits for the disk that the machine was started from.
+// ownDisk waits for the disk that the machine booted from.
 func (m *machine) ownDisk() (disk, error) {
 	for began := time.Now(); ; m.ending.wait(diskPoll) {
 		d, err := findOwnDisk()
-		if err == nil || time.Since(began) > diskPatience || m.ending.ctx.Err() != nil {
+		if err == nil || time.Since(began) > diskTimeout || m.ending.ctx.Err() != nil {
 			return d, err
 		}
 	}
 }
 
 func findOwnDisk() (disk, error) {
-	return own(disks("/sys", "/dev"), cmp.Or(os.Getenv(bootedVariable), bootedFrom("/sys")))
+	return selectBootDisk(disks("/sys", "/dev"), cmp.Or(os.Getenv(bootedVariable), bootedFrom("/sys")))
 }
 
-// openData mounts the data partition, after it has got all of the disk.
+// openData grows the data partition to fill the disk, and mounts it.
 func (m *machine) openData() error {
 	if grown, err := m.disk.fill(); err != nil {
-		m.log.Warn("the data partition keeps its size", "error", err)
+		m.log.Warn("cannot grow the data partition", "error", err)
 	} else if grown {
-		m.log.Info("the data partition fills the disk now", "disk", m.disk.name)
+		m.log.Info("grew the data partition to fill the disk", "disk", m.disk.name)
 		if err := os.Setenv(bootedVariable, m.disk.table.Partitions[0].ID.String()); err != nil {
 			return err
 		}
 	}
-	number := m.disk.number(gpt.DataName) // own has found it
+	number := m.disk.number(gpt.DataName) // disks returns only disks that have this partition
 	device := m.disk.device(number)
 	if err := m.eraseIfWanted(device); err != nil {
 		return err
 	}
 	if err := identify(device); err != nil {
-		m.log.Warn("the file system keeps the identity of its image", "error", err)
+		m.log.Warn("cannot give the data file system a unique UUID", "error", err)
 	}
-	if err := mountAll([]mount{{device, dataDir, "ext4", quiet | unix.MS_NOATIME, ""}}); err != nil {
+	if err := mountAll([]mount{{device, dataDir, "ext4", restrictedFlags | unix.MS_NOATIME, ""}}); err != nil {
 		return err
 	}
 	if err := m.data.check(); err != nil {
 		return err
 	}
 	size := m.disk.table.Partitions[number-1].Size()
-	go func() { // which takes minutes on a disk of some terabytes, and the node need not wait
+	go func() { // Growing takes minutes on a disk of several terabytes, so do not make the node wait.
 		if err := growFileSystem(dataDir, size); err != nil {
-			m.log.Warn("the data do not use all of the disk", "error", err)
+			m.log.Warn("cannot grow the data file system to fill its partition", "error", err)
 		}
 	}()
 	return nil
 }
 
-// eraseIfWanted is the factory reset. An admin has asked for it, or somebody has put a file onto the
-// boot partition. A power cut in between has it begin again.
+// eraseIfWanted performs a factory reset if an admin has requested one, or if the boot partition
+// has a factory-reset file. After a power failure the reset starts over.
 func (m *machine) eraseIfWanted(device string) error {
 	file := findFile(bootDir, resetNames...)
-	if meta, _ := m.versions.meta(); !meta.Reset && file == "" { // a machine whose META is gone keeps its data
+	if meta, _ := m.versions.meta(); !meta.Reset && file == "" { // If META is unreadable, keep the data.
 		return nil
 	}
-	m.log.Warn("factory reset: the data partition is erased")
+	m.log.Warn("factory reset: erasing the data partition")
 	f, err := os.OpenFile(device, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -101,13 +101,13 @@ func (m *machine) eraseIfWanted(device string) error {
 	return errors.Join(err, m.versions.note(func(meta *slot.Meta) { meta.Reset = false }))
 }
 
-// resetNames are those of the file that asks for a factory reset. Editors add .txt to a name, and
-// some systems hide that.
+// resetNames are the accepted names of the file that requests a factory reset. Editors append .txt
+// to names, and some operating systems hide that extension.
 var resetNames = []string{"factory-reset", "factory-reset.txt"}
 
-// findFile finds a file by its name in a directory, however it is written, or returns "".
+// findFile returns the path of a file in dir that has one of the names, ignoring case, or "".
 func findFile(dir string, names ...string) string {
-	all, _ := os.ReadDir(dir) // a partition that cannot be read has none
+	all, _ := os.ReadDir(dir) // treat an unreadable directory as empty
 	for _, e := range all {
 		for _, name := range names {
 			if strings.EqualFold(e.Name(), name) {

@@ -19,23 +19,23 @@ import (
 	"cairn/platform/appliance/gpt"
 )
 
-// disk is one that holds an image of cairn.
+// disk is a disk that holds a cairn image.
 type disk struct {
-	name    string // as in /dev
+	name    string // device name under /dev
 	sectors int64
 	table   gpt.Table
 }
 
 // disks returns the disks that have a partition for cairn's data. sys is /sys, and dev is /dev.
 func disks(sys, dev string) (found []disk) {
-	names, _ := filepath.Glob(filepath.Join(sys, "block", "*")) // the pattern is right
+	names, _ := filepath.Glob(filepath.Join(sys, "block", "*")) // the pattern is valid
 	for _, dir := range names {
-		text, _ := os.ReadFile(filepath.Join(dir, "size")) // what is not there has no sectors
+		text, _ := os.ReadFile(filepath.Join(dir, "size")) // on error the size is 0
 		d := disk{name: filepath.Base(dir)}
 		d.sectors, _ = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 		f, err := os.Open(filepath.Join(dev, d.name))
 		if err != nil {
-			continue // an empty drive, such as that of a card reader
+			continue // an empty drive, such as an SD card reader
 		}
 		d.table, err = gpt.Read(f, d.sectors)
 		_ = f.Close()
@@ -46,12 +46,13 @@ func disks(sys, dev string) (found []disk) {
 	return found
 }
 
-// number is the number of a partition, from 1 on, or 0 if there is none of that name.
+// number returns the 1-based number of the named partition, or 0 if there is none.
 func (d disk) number(name string) int {
 	return 1 + slices.IndexFunc(d.table.Partitions, func(p gpt.Partition) bool { return p.Name == name })
 }
 
-// device is the file of a partition: the kernel puts a p between a digit and the number.
+// device returns the device file of a partition. The kernel inserts a p if the disk's name ends in
+// a digit.
 func (d disk) device(partition int) string {
 	if last := d.name[len(d.name)-1]; '0' <= last && last <= '9' {
 		return fmt.Sprintf("/dev/%sp%d", d.name, partition)
@@ -59,10 +60,9 @@ func (d disk) device(partition int) string {
 	return fmt.Sprintf("/dev/%s%d", d.name, partition)
 }
 
-// own chooses the disk that the machine was started from. A stick with another image may be plugged
-// in beside it. booted is the identifier of the partition with the boot loader, or "" where that is
-// not known.
-func own(found []disk, booted string) (disk, error) {
+// selectBootDisk picks the disk that the machine booted from, since a USB stick with another image
+// may be plugged in too. booted is the GUID of the boot loader's partition, or "" if it is unknown.
+func selectBootDisk(found []disk, booted string) (disk, error) {
 	if booted != "" {
 		found = slices.DeleteFunc(slices.Clone(found), func(d disk) bool {
 			return !slices.ContainsFunc(d.table.Partitions, func(p gpt.Partition) bool { return strings.EqualFold(p.ID.String(), booted) })
@@ -70,7 +70,7 @@ func own(found []disk, booted string) (disk, error) {
 	}
 	switch len(found) {
 	case 0:
-		return disk{}, errors.New("the disk that this machine was started from is not there")
+		return disk{}, errors.New("the disk that this machine booted from was not found")
 	case 1:
 		return found[0], nil
 	}
@@ -81,12 +81,12 @@ func own(found []disk, booted string) (disk, error) {
 	return disk{}, fmt.Errorf("the disks %s hold the same image: unplug all but one", strings.Join(names, " and "))
 }
 
-// loaderVendor is the name space of the variables that systemd-boot leaves in the firmware
+// loaderVendor is the vendor GUID of the EFI variables that systemd-boot sets
 // (systemd.io/BOOT_LOADER_INTERFACE).
 const loaderVendor = "4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
 
-// efiText reads one of them: four bytes of attributes, and a text in UTF-16 up to a zero. "" where
-// there is none.
+// efiText reads one of systemd-boot's EFI variables, or returns "" if it is not set. The file holds
+// four bytes of attributes and a zero-terminated UTF-16 string.
 func efiText(sys, name string) string {
 	b, err := os.ReadFile(filepath.Join(sys, "firmware/efi/efivars", name+"-"+loaderVendor))
 	if err != nil || len(b) < 4 {
@@ -99,15 +99,16 @@ func efiText(sys, name string) string {
 	return string(utf16.Decode(text))
 }
 
-// bootedFrom is the identifier of the partition with the boot loader, or "".
+// bootedFrom returns the GUID of the boot loader's partition, or "".
 func bootedFrom(sys string) string { return efiText(sys, "LoaderDevicePartUUID") }
 
-// partitionGrain is where partitions end, in sectors: a multiple of what flash erases at once.
+// partitionGrain is the alignment of partition ends, in sectors. It is a multiple of the flash
+// erase block size.
 const partitionGrain = 4 << 20 / gpt.SectorSize
 
-// fill has the data partition reach up to the end of its disk, and the kernel know it. A disk that
-// grows has come from an image, as others have: it gets identifiers of its own, so that two of them
-// in one machine can be told apart.
+// fill extends the data partition to the end of the disk, and informs the kernel. A disk that can
+// grow was just flashed from an image and shares that image's GUIDs. fill therefore also generates
+// new GUIDs, so that two such disks in one machine can be distinguished.
 func (d *disk) fill() (grown bool, err error) {
 	table, grown := d.table.Grow(d.sectors, partitionGrain)
 	if !grown {
@@ -135,15 +136,15 @@ func (d *disk) fill() (grown bool, err error) {
 	return true, nil
 }
 
-// randomGUID draws an identifier (version 4 of RFC 9562). Its third field has the low byte first.
+// randomGUID generates a version 4 UUID (RFC 9562). Its third field is little-endian.
 func randomGUID() (id gpt.GUID) {
-	_, _ = rand.Read(id[:]) // it does not fail
+	_, _ = rand.Read(id[:]) // never fails
 	id[7] = id[7]&0x0f | 0x40
 	id[8] = id[8]&0x3f | 0x80
 	return id
 }
 
-// resize tells the kernel that a partition has another end now (include/uapi/linux/blkpg.h).
+// resize tells the kernel a partition's new size (include/uapi/linux/blkpg.h).
 func resize(f *os.File, p gpt.Partition, number int) error {
 	partition := struct {
 		start, length int64
@@ -162,8 +163,8 @@ func resize(f *os.File, p gpt.Partition, number int) error {
 	return nil
 }
 
-// identify gives the file system of a new machine an identity of its own. That can be done before it
-// is mounted for the first time, and never again.
+// identify gives a new machine's file system a unique UUID and hash seed. That is only possible
+// before the first mount.
 func identify(device string) error {
 	f, err := os.OpenFile(device, os.O_RDWR|unix.O_SYNC, 0)
 	if err != nil {
@@ -176,8 +177,8 @@ func identify(device string) error {
 	return ext4.SetIdentity(f, ext4.Identity{UUID: randomGUID(), HashSeed: randomGUID()})
 }
 
-// growFileSystem has an ext4 file system that is mounted at dir use its whole partition. The kernel
-// does that while it is in use, and a power cut in the middle leaves either size.
+// growFileSystem resizes the ext4 file system mounted at dir to fill its partition. The resize is
+// online, and a power failure leaves either the old or the new size.
 func growFileSystem(dir string, bytes int64) error {
 	const resizeFS = 0x40086610 // EXT4_IOC_RESIZE_FS (fs/ext4/ext4.h)
 	f, err := os.Open(dir)
@@ -191,7 +192,7 @@ func growFileSystem(dir string, bytes int64) error {
 	}
 	blocks := uint64(bytes / int64(now.Bsize))
 	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), resizeFS, uintptr(unsafe.Pointer(&blocks))); errno != 0 {
-		return fmt.Errorf("grow the file system of the data: %w", errno)
+		return fmt.Errorf("grow the data file system: %w", errno)
 	}
 	return nil
 }

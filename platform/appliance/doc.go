@@ -1,27 +1,31 @@
-// Package appliance makes cairn the only program of a machine: the kernel starts it as the first
-// process, and there is no other, no shell and no root file system but the kernel's memory.
+// Package appliance runs cairn as the only program of a machine. The kernel starts it as PID 1.
+// There are no other processes, no shell, and no root file system other than the initramfs.
 //
-//  1. Mount what the kernel gives: /dev, /proc, /sys (mount.go).
-//  2. Load modules for what the machine has, and go on doing so for what is plugged in (hardware.go).
-//  3. Arm a watchdog, which restarts a machine that makes no progress (guard.go, watchdog.go).
-//  4. Find the disk that the machine was started from (disk.go), and end an update that a power cut
-//     has interrupted (boot.go, versions.go).
-//  5. Have the data partition fill the disk, or erase it where somebody asked for that (data.go).
-//  6. Take the settings from the boot partition, or from where they are kept (wishes.go).
-//  7. Fit the kernel's settings (tuning.go). Find an address and the right time (connect.go,
+//  1. Mount /dev, /proc and /sys (mount.go).
+//  2. Load the kernel modules for the machine's devices, including devices plugged in later
+//     (hardware.go).
+//  3. Arm a watchdog, which reboots a machine that makes no progress (guard.go, watchdog.go).
+//  4. Find the boot disk (disk.go), and recover from an update that a power failure interrupted
+//     (boot.go, versions.go).
+//  5. Grow the data partition to fill the disk, or erase it if a factory reset was requested
+//     (data.go).
+//  6. Import settings from the boot partition, or load the stored settings (settings.go).
+//  7. Tune the kernel (tuning.go). Configure the network and synchronise the clock (connect.go,
 //     clock.go).
-//  8. Run the node, as systemd runs the installed service (run.go, service.go), with pages of the
-//     machine's own at its HTTP port (pages.go).
-//  9. Look after what takes time: a version or settings on trial, the first admin (node.go).
-//  10. Once the node has ended, start it anew, or put the disks away and end the machine (power.go).
-//     A failed data partition, or a node that keeps exiting, restarts the machine (recovery.go).
+//  8. Run the node, as systemd runs the packaged service (run.go, service.go), and add the
+//     appliance's endpoints to its HTTP port (pages.go).
+//  9. Supervise the long-running tasks: the trial of a new version or of new settings, and creating
+//     the first admin (node.go).
+//  10. When the node exits, restart it, or unmount the disks and reboot or power off (power.go). A
+//     failed data partition, or a node that keeps exiting, reboots the machine (recovery.go).
 //
-// All that it has to say goes to the kernel's log, which is on the screen and on the serial port
-// (kernellog.go). After a failure, the boot partition has its end. A light says the rest (lights.go).
+// All output goes to the kernel log, which appears on the screen and the serial port
+// (kernellog.go). After a failure, the tail of the log is written to the boot partition. The status
+// LED shows whether the machine is starting, serving or broken (lights.go).
 //
-// The settings change by a new process: it finds the file systems mounted, and all else as the old
-// one has left it.
+// A change of settings re-executes the process. The new process finds the file systems mounted, and
+// all other kernel state as the old process left it.
 //
-// Only the image's binary holds this package (the build tag appliance of cmd/cairn). Its packages
-// settings, status and bundle are other programs' too.
+// Only the image's binary includes this package (build tag appliance in cmd/cairn). Other programs
+// also use its subpackages settings, status and bundle.
 package appliance

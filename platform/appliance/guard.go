@@ -9,22 +9,22 @@ import (
 
 const (
 	feedPause = 3 * time.Second
-	// hardwareWait is how long the driver of a hardware watchdog has to appear before the kernel's
-	// software watchdog is loaded. No device requests that module.
+	// hardwareWait is how long to wait for a hardware watchdog's driver before loading the kernel's
+	// software watchdog. That module must be loaded explicitly, because no device requests it.
 	hardwareWait = 5 * time.Second
 	// watchdogsMax is how many of /dev/watchdog0, /dev/watchdog1, … are tried.
 	watchdogsMax = 4
 )
 
-// watchdogs are those that the machine has armed: the first hardware watchdog that works, and the
-// software watchdog if that was needed first. An armed watchdog cannot be stopped, so both are fed.
+// watchdogs holds the armed watchdogs: the first hardware watchdog that works, and the software
+// watchdog if it was needed before that. An armed watchdog cannot be stopped, so both are fed.
 type watchdogs struct {
 	open         func(device string) (*watchdog, error)
 	loadSoftware func()
 	log          *slog.Logger
 
 	armed    []*watchdog
-	attempts int // to arm a watchdog since the software watchdog was loaded
+	attempts int // calls of arm that found no watchdog after hardwareWait
 }
 
 // arm looks for watchdogs until a hardware watchdog is armed. now is the time since the first call.
@@ -51,15 +51,15 @@ func (w *watchdogs) scan() {
 		if slices.ContainsFunc(w.armed, func(d *watchdog) bool { return d.device == device }) {
 			continue
 		}
-		if dog, err := w.open(device); err == nil { // otherwise its module may come later
+		if dog, err := w.open(device); err == nil { // on error, its driver may still be loaded later
 			w.armed = append(w.armed, dog)
 			w.log.Info("watchdog armed", "driver", dog.identity, "restarts after", dog.Time)
 		}
 	}
 }
 
-// guard feeds the machine's watchdogs for as long as the node makes progress. modules is for the
-// use of this goroutine alone.
+// guard feeds the machine's watchdogs for as long as the node makes progress. Only this goroutine
+// may use modules.
 func (m *machine) guard(modules *hardware) {
 	dogs := watchdogs{open: armWatchdog, loadSoftware: func() { modules.want("softdog") }, log: m.log}
 	starving := false
@@ -69,13 +69,13 @@ func (m *machine) guard(modules *hardware) {
 		alive := m.service.alive(time.Since(m.began))
 		m.mu.Unlock()
 		for _, dog := range dogs.armed {
-			// The file stays open: closed, it is a sign of life, and stops some hardware for good
-			// (drivers/watchdog/watchdog_dev.c, watchdog_release).
+			// Never close the file: closing counts as a keep-alive, and permanently stops some
+			// hardware (drivers/watchdog/watchdog_dev.c, watchdog_release).
 			if !alive && !starving {
-				m.log.Error("the node makes no progress: the watchdog restarts the machine", "within", dog.Time)
+				m.log.Error("the node is making no progress: the watchdog will restart the machine", "within", dog.Time)
 			} else if alive {
 				if err := dog.feed(); err != nil {
-					m.log.Error("the watchdog takes no sign of life", "error", err)
+					m.log.Error("cannot send a keep-alive to the watchdog", "error", err)
 				}
 			}
 		}
@@ -83,8 +83,8 @@ func (m *machine) guard(modules *hardware) {
 	}
 }
 
-// expectProgress lets the watchdog restart the machine unless the step that begins now is followed
-// by another call within limit. A limit of 0 removes the deadline.
+// expectProgress sets a deadline for the step that starts now: unless expectProgress is called
+// again within limit, the watchdog restarts the machine. A limit of 0 removes the deadline.
 func (m *machine) expectProgress(limit time.Duration) {
 	m.updateService(func(s *service, now time.Duration) { s.expect(now, limit) })
 }

@@ -14,16 +14,17 @@ import (
 	"cairn/platform/appliance/kmodule"
 )
 
-// hardware loads the modules of the kernel that the machine's devices need. One goroutine owns it.
+// hardware loads the kernel modules that the machine's devices need. It is not safe for concurrent
+// use.
 type hardware struct {
 	index *kmodule.Index
 	load  func(file string) error
-	done  map[string]bool // modules that need no second attempt
+	done  map[string]bool // modules already attempted
 	log   *slog.Logger
 }
 
-// ofRelease reads the index of the running kernel's modules.
-func ofRelease(log *slog.Logger) (*hardware, error) {
+// newHardware reads the module index of the running kernel.
+func newHardware(log *slog.Logger) (*hardware, error) {
 	var name unix.Utsname
 	if err := unix.Uname(&name); err != nil {
 		return nil, err
@@ -44,8 +45,8 @@ func (h *hardware) clone() *hardware {
 	return &hardware{index: h.index, load: h.load, done: map[string]bool{}, log: h.log}
 }
 
-// want loads modules, each after those that it needs. A module that does not find its device says
-// so, and is no fault.
+// want loads the named modules, each after its dependencies. A module that finds no device (ENODEV)
+// is not an error.
 func (h *hardware) want(names ...string) {
 	for _, name := range names {
 		for _, m := range h.index.Order(name) {
@@ -61,21 +62,21 @@ func (h *hardware) want(names ...string) {
 	}
 }
 
-// device loads what one device needs.
+// device loads the modules that match a device's modalias.
 func (h *hardware) device(modalias string) { h.want(h.index.Match(modalias)...) }
 
-// look goes over all devices that the kernel has found so far.
-func (h *hardware) look(sys string) {
-	all, _ := filepath.Glob(filepath.Join(sys, "bus/*/devices/*/modalias")) // the pattern is right
+// scan loads the modules for all devices that the kernel has found so far.
+func (h *hardware) scan(sys string) {
+	all, _ := filepath.Glob(filepath.Join(sys, "bus/*/devices/*/modalias")) // the pattern is valid
 	for _, name := range all {
-		if text, err := os.ReadFile(name); err == nil { // a device may go while we look
+		if text, err := os.ReadFile(name); err == nil { // the device may have been removed
 			h.device(strings.TrimSpace(string(text)))
 		}
 	}
 }
 
 func loadModule(file string) error {
-	packed, err := os.ReadFile(file)
+	compressed, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
@@ -84,23 +85,24 @@ func loadModule(file string) error {
 		return err
 	}
 	defer r.Close()
-	module, err := r.DecodeAll(packed, nil)
+	module, err := r.DecodeAll(compressed, nil)
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
 	return unix.InitModule(module, "")
 }
 
-// events are the kernel's messages about devices that come and go (lib/kobject_uevent.c).
+// events is a netlink socket that receives the kernel's hotplug events (lib/kobject_uevent.c).
 type events int
 
-// listenForDevices must come before look, so that no device falls between the two.
+// listenForDevices opens the hotplug socket. Call it before hardware.scan, so that no device is
+// missed.
 func listenForDevices() (events, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_KOBJECT_UEVENT)
 	if err != nil {
 		return 0, err
 	}
-	// A machine has hundreds of devices, all of which come at once.
+	// Enlarge the buffer: a machine has hundreds of devices, whose events arrive in a burst.
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 1<<20)
 	if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: 1}); err != nil {
 		_ = unix.Close(fd)
@@ -109,8 +111,8 @@ func listenForDevices() (events, error) {
 	return events(fd), nil
 }
 
-// next waits for a device that comes. missed says that there were more messages than fit, so that
-// all devices have to be looked at again.
+// next waits until a device is added. missed reports that the socket buffer overflowed, so the
+// caller must rescan all devices.
 func (e events) next(buf []byte) (device map[string]string, missed bool, err error) {
 	for {
 		n, from, err := unix.Recvfrom(int(e), buf, 0)
@@ -123,7 +125,7 @@ func (e events) next(buf []byte) (device map[string]string, missed bool, err err
 			return nil, false, err
 		}
 		if sender, ok := from.(*unix.SockaddrNetlink); !ok || sender.Pid != 0 {
-			continue // not the kernel
+			continue // not sent by the kernel
 		}
 		if device := added(buf[:n]); device != nil {
 			return device, false, nil
@@ -131,7 +133,7 @@ func (e events) next(buf []byte) (device map[string]string, missed bool, err err
 	}
 }
 
-// added returns what a message says of a device that has come, or nil.
+// added returns the properties in an "add" event, or nil for other events.
 func added(message []byte) map[string]string {
 	head, rest, _ := strings.Cut(string(message), "\x00")
 	if !strings.HasPrefix(head, "add@") {

@@ -13,20 +13,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// KernelLog writes lines to the kernel's log. The kernel shows them on the screen and the serial
-// port, and keeps the last ones in memory, beside its own.
+// KernelLog writes lines to the kernel log. The kernel prints them on the screen and the serial
+// port, and keeps the latest lines in its ring buffer together with its own messages.
 type KernelLog struct {
-	mu   sync.Mutex // protects rest and the order of lines; a leaf
+	mu   sync.Mutex // protects rest and the order of lines; a leaf lock
 	file *os.File
-	rest []byte // the beginning of a line
+	rest []byte // an incomplete last line
 }
 
-// OpenKernelLog needs /dev and /proc.
+// OpenKernelLog opens the kernel log for writing. /dev and /proc must be mounted.
 func OpenKernelLog() (*KernelLog, error) {
-	// The kernel drops all but ten lines in five seconds otherwise (kernel/printk/printk.c).
+	// By default the kernel allows only ten lines in five seconds (kernel/printk/printk.c).
 	err := os.WriteFile("/proc/sys/kernel/printk_devkmsg", []byte("on\n"), 0)
 	if err != nil {
-		return nil, fmt.Errorf("have the kernel keep every line: %w", err)
+		return nil, fmt.Errorf("disable the kernel log's rate limit: %w", err)
 	}
 	f, err := os.OpenFile("/dev/kmsg", os.O_WRONLY, 0)
 	if err != nil {
@@ -36,15 +36,15 @@ func OpenKernelLog() (*KernelLog, error) {
 }
 
 const (
-	// lineMax is what the kernel takes as one message, with room for the level (kernel/printk/printk.c,
-	// LOG_LINE_MAX). It refuses more.
+	// lineMax is the maximum length of one message, leaving space for the level prefix. The kernel
+	// rejects longer messages (kernel/printk/printk.c, LOG_LINE_MAX).
 	lineMax = 900
-	// level is a notice: the image's command line (loglevel=6) has the kernel show those on every
-	// console, and not what it says about each device.
+	// level is KERN_NOTICE. With the image's loglevel=6, the kernel prints notices on every console
+	// but omits its informational messages about devices.
 	level = "<5>"
 )
 
-// Write takes text in pieces of any size.
+// Write implements io.Writer. It buffers an incomplete line until the rest arrives.
 func (l *KernelLog) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -56,8 +56,8 @@ func (l *KernelLog) Write(p []byte) (int, error) {
 			return len(p), nil
 		}
 		for _, part := range parts(line) {
-			// Without a line end the kernel waits for the rest, and shows the message only when another one
-			// comes (kernel/printk/printk.c, vprintk_store).
+			// Without a newline the kernel expects a continuation, and does not print the message
+			// until the next one arrives (kernel/printk/printk.c, vprintk_store).
 			if _, err := l.file.WriteString(level + part + "\n"); err != nil {
 				return 0, fmt.Errorf("write to the kernel's log: %w", err)
 			}
@@ -66,7 +66,7 @@ func (l *KernelLog) Write(p []byte) (int, error) {
 	}
 }
 
-// parts cuts a line that is too long for one message, and never inside of a letter.
+// parts splits a line that is too long for one message, at UTF-8 character boundaries.
 func parts(line []byte) (all []string) {
 	for len(line) > lineMax {
 		cut := lineMax
@@ -81,21 +81,21 @@ func parts(line []byte) (all []string) {
 	return all
 }
 
-// kernelLog reads all that the kernel still has, a line for each message, with the seconds since the
-// machine's start.
+// kernelLog returns the contents of the kernel's ring buffer, one line per message, each prefixed
+// with the seconds since boot.
 func kernelLog() ([]byte, error) {
 	fd, err := unix.Open("/dev/kmsg", unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("read the kernel's log: %w", err)
 	}
-	defer func() { _ = unix.Close(fd) }() // it was only read
+	defer func() { _ = unix.Close(fd) }() // opened read-only
 	var all []byte
 	for buf := make([]byte, messageMax); ; {
 		n, err := unix.Read(fd, buf)
 		switch {
-		case errors.Is(err, unix.EPIPE), errors.Is(err, unix.EINTR): // the oldest was overwritten meanwhile
+		case errors.Is(err, unix.EPIPE), errors.Is(err, unix.EINTR): // EPIPE: unread messages were overwritten
 			continue
-		case errors.Is(err, unix.EAGAIN): // that was all
+		case errors.Is(err, unix.EAGAIN): // no more messages
 			return all, nil
 		case err != nil:
 			return all, fmt.Errorf("read the kernel's log: %w", err)
@@ -107,8 +107,8 @@ func kernelLog() ([]byte, error) {
 // messageMax is the size of the longest message (kernel/printk/printk.c, CONSOLE_EXT_LOG_MAX).
 const messageMax = 8192
 
-// messageLine writes a message as people know it from dmesg(1). The kernel gives "priority,number,
-// microseconds,flags;text", and then lines about the device, which begin with a blank
+// messageLine formats a /dev/kmsg record like dmesg(1). A record is
+// "priority,number,microseconds,flags;text", followed by device lines that begin with a space
 // (Documentation/ABI/testing/dev-kmsg).
 func messageLine(message string) string {
 	head, text, _ := strings.Cut(message, ";")

@@ -7,24 +7,24 @@ import (
 	"strconv"
 )
 
-// sign is what a machine without a screen shows with its LED.
-type sign int
+// ledState is the state that a headless machine shows on its status LED.
+type ledState int
 
 const (
-	starting sign = iota // it blinks once a second
-	serving              // it is on
-	broken               // it blinks five times a second
+	starting ledState = iota // blinks once a second
+	serving                  // steadily on
+	broken                   // blinks five times a second
 )
 
-// lights are the machine's own LEDs, below /sys/class/leds. Those of keyboards and network cards
-// mean something else.
+// lights controls the board's status LEDs under /sys/class/leds. It leaves the LEDs of keyboards
+// and network interfaces alone.
 type lights struct{ dir string }
 
-// statusLight matches the names that boards give to such a LED: ACT on a Raspberry Pi, and with a
-// color and a function on others (Documentation/leds/leds-class.rst).
+// statusLight matches the names of status LEDs: ACT on a Raspberry Pi, and color:function on other
+// boards (Documentation/leds/leds-class.rst).
 var statusLight = regexp.MustCompile(`(?i)^(act|led0|(.*:)?(status|heartbeat|work|user|sys|power-status))(-?[0-9]+)?$`)
 
-func (l lights) show(s sign) {
+func (l lights) show(s ledState) {
 	all, _ := os.ReadDir(l.dir) // most PCs have none
 	for _, e := range all {
 		if !statusLight.MatchString(e.Name()) {
@@ -38,8 +38,8 @@ func (l lights) show(s sign) {
 			setAttribute(light, "brightness", "255")
 			continue
 		}
-		setAttribute(light, "trigger", "timer") // which creates delay_on and delay_off
-		half := strconv.Itoa(map[sign]int{starting: 500, broken: 100}[s])
+		setAttribute(light, "trigger", "timer") // this creates delay_on and delay_off
+		half := strconv.Itoa(map[ledState]int{starting: 500, broken: 100}[s])
 		setAttribute(light, "delay_on", half)
 		setAttribute(light, "delay_off", half)
 	}

@@ -19,18 +19,18 @@ func TestLights(t *testing.T) {
 		}
 	}
 	for _, step := range []struct {
-		sign sign
-		want map[string]string
+		ledState ledState
+		want     map[string]string
 	}{
 		{starting, map[string]string{"ACT/trigger": "timer", "ACT/delay_on": "500", "ACT/delay_off": "500"}},
 		{broken, map[string]string{"green:status/trigger": "timer", "green:status/delay_on": "100"}},
 		{serving, map[string]string{"ACT/trigger": "none", "ACT/brightness": "255"}},
 	} {
-		lights{dir}.show(step.sign)
+		lights{dir}.show(step.ledState)
 		step.want["input3::capslock/trigger"], step.want["mmc0::/trigger"] = "unchanged", "unchanged"
 		for file, want := range step.want {
 			if got, err := os.ReadFile(filepath.Join(dir, file)); string(got) != want {
-				t.Errorf("sign %d: %s is %q (error %v), want %q", step.sign, file, got, err, want)
+				t.Errorf("sign %d: %s is %q (error %v), want %q", step.ledState, file, got, err, want)
 			}
 		}
 	}

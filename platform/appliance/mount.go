@@ -9,23 +9,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mount is a line of fstab(5).
+// mount describes one mount, like a line of fstab(5).
 type mount struct {
 	what, where, kind string
 	flags             uintptr
 	options           string
 }
 
-const quiet = unix.MS_NOSUID | unix.MS_NOEXEC | unix.MS_NODEV
+const restrictedFlags = unix.MS_NOSUID | unix.MS_NOEXEC | unix.MS_NODEV
 
-// kernels are the file systems that the kernel makes. Without /dev there is not even a way to say
-// what went wrong, so it comes first.
-var kernels = []mount{
+// kernelMounts are the kernel's virtual file systems. /dev comes first, because errors cannot be
+// logged without it.
+var kernelMounts = []mount{
 	{"devtmpfs", "/dev", "devtmpfs", unix.MS_NOSUID | unix.MS_NOEXEC, "mode=0755"},
-	{"proc", "/proc", "proc", quiet, ""},
-	{"sysfs", "/sys", "sysfs", quiet, ""},
-	{"tmpfs", "/run", "tmpfs", quiet, "mode=0755,size=8M"},
-	{"tmpfs", "/tmp", "tmpfs", quiet, "mode=1777,size=16M"},
+	{"proc", "/proc", "proc", restrictedFlags, ""},
+	{"sysfs", "/sys", "sysfs", restrictedFlags, ""},
+	{"tmpfs", "/run", "tmpfs", restrictedFlags, "mode=0755,size=8M"},
+	{"tmpfs", "/tmp", "tmpfs", restrictedFlags, "mode=1777,size=16M"},
 }
 
 // mountAll mounts what is not mounted yet.
@@ -43,8 +43,8 @@ func mountAll(all []mount) error {
 	return errors.Join(errs...)
 }
 
-// mounted reports whether a directory is the root of a file system. The kernel would put a second
-// tmpfs over the one that the process before has left.
+// mounted reports whether a directory is a mount point. Without this check, a new tmpfs would hide
+// the tmpfs that the previous process mounted.
 func mounted(dir string) bool {
 	var here, above unix.Stat_t
 	return unix.Stat(dir, &here) == nil && unix.Stat(filepath.Dir(dir), &above) == nil && here.Dev != above.Dev

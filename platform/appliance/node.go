@@ -21,20 +21,21 @@ import (
 
 const (
 	notifySocket = "/run/notify"
-	// runtimeDir has the node's unix socket, as with systemd.
+	// runtimeDir holds the node's unix socket, as it does under systemd.
 	runtimeDir = "/run/cairn"
-	// nodePause is between two looks at the node while something is to be done, and calmPause
-	// otherwise. nodeTime is how long one may take.
-	nodePause = 5 * time.Second
-	calmPause = time.Minute
-	nodeTime  = 10 * time.Second
-	// lonelyTime is after what time without an address the machine writes down that it has none.
-	lonelyTime = 5 * time.Minute
+	// busyInterval is how often supervise polls the node while it has work pending, and
+	// idleInterval how often it does so otherwise. requestTimeout limits each request.
+	busyInterval   = 5 * time.Second
+	idleInterval   = time.Minute
+	requestTimeout = 10 * time.Second
+	// noAddressTimeout is how long the machine may lack an IP address before it writes a report to
+	// the boot partition.
+	noAddressTimeout = 5 * time.Minute
 )
 
-// manage listens to the node, in place of a service manager.
+// manage stands in for the service manager: it receives the node's sd_notify messages.
 func (m *machine) manage() error {
-	_ = os.Remove(notifySocket) // that of the process before
+	_ = os.Remove(notifySocket) // left by the previous process
 	c, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: notifySocket, Net: "unixgram"})
 	if err != nil {
 		return err
@@ -55,28 +56,29 @@ func (m *machine) manage() error {
 				return
 			}
 			m.mu.Lock()
-			m.service.hear(string(buf[:n]), time.Since(m.began))
+			m.service.handle(string(buf[:n]), time.Since(m.began))
 			m.mu.Unlock()
 		}
 	}()
 	return nil
 }
 
-// local asks the node by its unix socket, where the machine counts as an admin.
+// local is an HTTP client for the node's unix socket, where requests have admin rights.
 type local struct{ client http.Client }
 
 func newLocal() *local {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return unixsocket.Dial(ctx, unixsocket.Path(nodeDir))
 	}
-	return &local{http.Client{Transport: &http.Transport{DialContext: dial}, Timeout: nodeTime}}
+	return &local{http.Client{Transport: &http.Transport{DialContext: dial}, Timeout: requestTimeout}}
 }
 
-// ask sends a command where there is a question, and asks for a page otherwise.
-func (l *local) ask(path string, question, answer any) error {
+// ask POSTs request as JSON to path, or sends a GET if request is nil. It decodes the result into
+// response, unless that is nil.
+func (l *local) ask(path string, request, response any) error {
 	method, body := http.MethodGet, io.Reader(nil)
-	if question != nil {
-		text, err := json.Marshal(question)
+	if request != nil {
+		text, err := json.Marshal(request)
 		if err != nil {
 			return err
 		}
@@ -91,18 +93,18 @@ func (l *local) ask(path string, question, answer any) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = got.Body.Close() }() // it was only read
+	defer func() { _ = got.Body.Close() }() // nothing to lose on a read
 	said, err := io.ReadAll(io.LimitReader(got.Body, 1<<20))
 	if err == nil && got.StatusCode != http.StatusOK {
-		err = fmt.Errorf("the node says %d: %s", got.StatusCode, bytes.TrimSpace(said))
+		err = fmt.Errorf("the node responded with status %d: %s", got.StatusCode, bytes.TrimSpace(said))
 	}
-	if err != nil || answer == nil {
+	if err != nil || response == nil {
 		return err
 	}
-	return json.Unmarshal(said, answer)
+	return json.Unmarshal(said, response)
 }
 
-// health is how the machine does, as its node and its network say.
+// health collects the state of the data partition, the network and the node.
 func (m *machine) health() slot.Health {
 	h := slot.Health{Data: m.data.attached() == nil}
 	if s := m.network.Load(); s != nil {
@@ -131,45 +133,45 @@ func (m *machine) health() slot.Health {
 	return h
 }
 
-// attendNode looks after what takes time: a version on trial, settings on trial, the first admin, and
-// a machine that nobody reaches.
-func (m *machine) attendNode() {
-	shown, lonely, refused := starting, false, ""
+// supervise polls the node and handles the long-running tasks: the trial of a new version, the
+// trial of new settings, creating the first admin, and reporting a missing IP address.
+func (m *machine) supervise() {
+	shown, noAddressReported, refused := starting, false, ""
 	for {
 		h := m.health()
-		if now := map[bool]sign{true: serving, false: starting}[h.Joined]; now != shown {
+		if now := map[bool]ledState{true: serving, false: starting}[h.Joined]; now != shown {
 			shown = now
 			m.lights.show(now)
 		}
-		if m.versions.trial != nil { // only a trial is worth a write every few seconds
+		if m.versions.trial != nil { // Only a trial justifies a test write every few seconds.
 			h.Data = m.data.check() == nil
 		}
-		m.versions.look(uptime(), h)
+		m.versions.checkTrial(uptime(), h)
 		if h.Joined {
 			m.restartIfLogDirFailed(uptime())
 		}
-		if m.wishes.undo() {
-			m.log.Warn("the changed settings were not confirmed, and are undone")
+		if m.settingsStore.undo() {
+			m.log.Warn("the changed settings were not confirmed in time and are rolled back")
 			if h.Joined {
-				m.ending.inTurn(anew)
-			} else { // it may wait for an address that it never gets, and hears no request then
-				m.ending.now(anew)
+				m.ending.whenSafe(restartNode)
+			} else { // it may be stuck waiting for an address, and ignore SIGUSR1
+				m.ending.now(restartNode)
 			}
 			return
 		}
-		if h.Joined && m.wishes.settings.Admin != (settings.Admin{}) && m.wishes.left() == 0 {
+		if h.Joined && m.settingsStore.settings.Admin != (settings.Admin{}) && m.settingsStore.left() == 0 {
 			if err := m.makeAdmin(); err != nil && err.Error() != refused {
 				refused = err.Error()
-				m.log.Warn("the first admin is not made yet", "error", err)
+				m.log.Warn("cannot create the first admin yet", "error", err)
 			}
 		}
-		if h.Network&slot.Address == 0 && !lonely && time.Since(m.began) > lonelyTime {
-			lonely = true
-			m.report(fmt.Sprintf("the machine has had no address for %v", lonelyTime))
+		if h.Network&slot.Address == 0 && !noAddressReported && time.Since(m.began) > noAddressTimeout {
+			noAddressReported = true
+			m.report(fmt.Sprintf("the machine has had no IP address for %v", noAddressTimeout))
 		}
-		pause := nodePause
-		if h.Joined && m.versions.trial == nil && m.wishes.left() == 0 && m.wishes.settings.Admin == (settings.Admin{}) {
-			pause = calmPause
+		pause := busyInterval
+		if h.Joined && m.versions.trial == nil && m.settingsStore.left() == 0 && m.settingsStore.settings.Admin == (settings.Admin{}) {
+			pause = idleInterval
 		}
 		m.ending.wait(pause)
 		if m.ending.ctx.Err() != nil {
@@ -178,35 +180,35 @@ func (m *machine) attendNode() {
 	}
 }
 
-// makeAdmin makes the cluster's first admin. Every machine that was given the same settings tries, also
-// one that comes years later.
+// makeAdmin creates the cluster's first admin, unless an admin exists. Every machine with the same
+// settings tries this, even a machine that is added years later.
 func (m *machine) makeAdmin() error {
 	var users []user
 	if err := m.node.ask("/users", struct{}{}, &users); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(users, func(u user) bool { return u.Role == "admin" }) {
-		admin := m.wishes.settings.Admin
+		admin := m.settingsStore.settings.Admin
 		err := m.node.ask("/users/create", map[string]any{"name": admin.Name, "password": admin.Password, "role": "admin", "zookeeper": true}, nil)
 		if err != nil {
-			return err // another machine was quicker, or no user can have that name or password
+			return err // another machine was first, or the name or password is invalid
 		}
-		m.log.Info("the first admin is made", "name", admin.Name)
+		m.log.Info("created the first admin", "name", admin.Name)
 	}
-	return m.wishes.forgetAdmin()
+	return m.settingsStore.forgetAdmin()
 }
 
-// user is what the node says of one.
+// user is an entry in the node's response to /users.
 type user struct {
 	Name string `json:"name"`
 	Role string `json:"role"`
 }
 
-// report leaves the end of the log on the boot partition, for whoever takes the card to another
-// computer. It is written when something went wrong alone: cards wear out. So a node that ends again
-// and again, for weeks, has it written once an hour.
+// report writes the tail of the log to the boot partition, so that an operator can read it by
+// putting the SD card into another computer. To limit flash wear, it is called only after failures,
+// and writes at most once an hour even if the node keeps crashing.
 func (m *machine) report(why string) {
-	if !lately(m.reported, uptime()) {
+	if !reportedRecently(m.reported, uptime()) {
 		m.writeReport(m.boot, why)
 	}
 }
@@ -216,11 +218,11 @@ func (m *machine) writeReport(boot *bootPartition, why string) {
 		return
 	}
 	if err := os.Setenv(reportedVariable, uptime().String()); err != nil {
-		m.log.Error("the next process does not know of this report", "error", err)
+		m.log.Error("cannot pass the time of this report to the next process", "error", err)
 	}
 	text, err := kernelLog()
 	if err != nil {
-		m.log.Error("the log cannot be read", "error", err)
+		m.log.Error("cannot read the kernel log", "error", err)
 	}
 	text = append([]byte(why+"\n\n"), text[max(len(text)-reportBytes, 0):]...)
 	err = boot.change(func() error {
@@ -232,12 +234,12 @@ func (m *machine) writeReport(boot *bootPartition, why string) {
 		return errors.Join(err, f.Sync(), f.Close())
 	})
 	if err != nil {
-		m.log.Error("no log was left on the boot partition", "error", err)
+		m.log.Error("cannot write the log to the boot partition", "error", err)
 	}
 }
 
-// lately reports whether the process before has left a report less than reportPause ago.
-func lately(reported string, now time.Duration) bool {
+// reportedRecently reports whether the previous process wrote a report less than reportPause ago.
+func reportedRecently(reported string, now time.Duration) bool {
 	before, err := time.ParseDuration(reported)
 	return err == nil && now-before < reportPause
 }
@@ -257,6 +259,6 @@ const (
 	reportName  = "cairn.log"
 	reportBytes = 128 << 10
 	reportPause = time.Hour
-	// reportedVariable says when a process of this start has reported something.
+	// reportedVariable passes the uptime at the last report to later processes of the same boot.
 	reportedVariable = "APPLIANCE_REPORTED"
 )

@@ -14,34 +14,36 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Page is a path of the node's HTTP port that the machine answers.
+// Page is an endpoint that the appliance adds to the node's HTTP server.
 type Page struct {
 	Path, Title string
-	// Viewers may ask too, and not admins alone.
+	// Viewers allows the viewer role as well as admins.
 	Viewers bool
-	// BytesMax is the size of a body that may take its time; 0: bodies are small.
+	// BytesMax, if not 0, is the maximum size of a large request body, which may take long to
+	// upload. 0 allows only small bodies.
 	BytesMax int64
 	Handler  http.Handler
 }
 
-// pages are what the machine answers itself.
+// pages returns the appliance's HTTP endpoints.
 func (m *machine) pages() []Page {
 	return []Page{
 		{Path: status.Machine, Title: "the machine's version, network and updates", Viewers: true, Handler: get(m.serveStatus)},
-		{Path: status.Log, Title: "what the machine's kernel and cairn have said since the start", Handler: get(m.serveLog)},
+		{Path: status.Log, Title: "the log of the kernel and cairn since boot", Handler: get(m.serveLog)},
 		{Path: status.Update, BytesMax: status.UpdateBytesMax + 1<<20, Handler: post(status.UpdateType, func(body io.Reader) error {
 			return m.versions.install(body, m.health())
 		})},
 		{Path: status.Settings, Handler: m.serveSettings()},
-		{Path: status.Confirm, Handler: post("", func(io.Reader) error { return m.wishes.confirm() })},
-		{Path: status.Restart, Handler: post("", func(io.Reader) error { m.ending.inTurn(restart); return nil })},
-		{Path: status.Off, Handler: post("", func(io.Reader) error { m.ending.inTurn(off); return nil })},
+		{Path: status.Confirm, Handler: post("", func(io.Reader) error { return m.settingsStore.confirm() })},
+		{Path: status.Restart, Handler: post("", func(io.Reader) error { m.ending.whenSafe(reboot); return nil })},
+		{Path: status.Off, Handler: post("", func(io.Reader) error { m.ending.whenSafe(powerOff); return nil })},
 		{Path: status.Time, Handler: post("", m.setTime)},
 		{Path: status.Reset, Handler: post("", m.reset)},
 	}
 }
 
-// reset has the data erased at the next start. The settings may stay: they go where people put them.
+// reset schedules a factory reset for the next boot. To keep the settings, it copies them to the
+// boot partition, from which they are imported again.
 func (m *machine) reset(body io.Reader) error {
 	var q status.Erasing
 	if err := json.NewDecoder(body).Decode(&q); err != nil {
@@ -51,7 +53,7 @@ func (m *machine) reset(body io.Reader) error {
 		return errNoUpdates
 	}
 	if q.KeepSettings {
-		text, err := m.wishes.file()
+		text, err := m.settingsStore.file()
 		if err == nil && len(text) > 0 {
 			err = m.boot.change(func() error { return vfs.WriteFile(vfs.OS(), filepath.Join(bootDir, settingsName), text) })
 		}
@@ -61,7 +63,7 @@ func (m *machine) reset(body io.Reader) error {
 	}
 	err := m.versions.note(func(meta *slot.Meta) { meta.Reset = true })
 	if err == nil {
-		m.ending.inTurn(restart)
+		m.ending.whenSafe(reboot)
 	}
 	return err
 }
@@ -69,7 +71,7 @@ func (m *machine) reset(body io.Reader) error {
 func get(show func(http.ResponseWriter) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
-			http.Error(w, "GET is expected", http.StatusMethodNotAllowed)
+			http.Error(w, "this endpoint requires GET", http.StatusMethodNotAllowed)
 			return
 		}
 		if err := show(w); err != nil {
@@ -78,28 +80,30 @@ func get(show func(http.ResponseWriter) error) http.Handler {
 	})
 }
 
-// post is a command. It takes what a program sends, and not a web page: those cannot send its content
-// type (fetch.spec.whatwg.org, CORS-safelisted request-header). "" stands for JSON.
+// post returns the handler of a command that requires the content type kind; "" means JSON. This
+// prevents cross-site request forgery, because a web page cannot send that content type across
+// origins (fetch.spec.whatwg.org, CORS-safelisted request-header).
 func post(kind string, do func(body io.Reader) error) http.Handler {
 	if kind == "" {
 		kind = "application/json"
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		is, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // one that cannot be read is another
+		// a malformed type fails the comparison below
+		is, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 		if r.Method != http.MethodPost || r.Header.Get("Origin") != "" || is != kind {
-			http.Error(w, "POST "+kind+" is expected", http.StatusMethodNotAllowed)
+			http.Error(w, "this endpoint requires POST with Content-Type "+kind+" and no Origin header", http.StatusMethodNotAllowed)
 			return
 		}
-		answer := struct {
+		response := struct {
 			OK    bool   `json:"ok"`
 			Error string `json:"error,omitempty"`
 		}{OK: true}
 		w.Header().Set("Content-Type", "application/json")
 		if err := do(r.Body); err != nil {
-			answer.OK, answer.Error = false, err.Error()
+			response.OK, response.Error = false, err.Error()
 			w.WriteHeader(http.StatusConflict)
 		}
-		_ = json.NewEncoder(w).Encode(answer) // who asked has gone if it fails
+		_ = json.NewEncoder(w).Encode(response) // fails only if the client has disconnected
 	})
 }
 
@@ -107,7 +111,7 @@ func (m *machine) serveStatus(w http.ResponseWriter) error {
 	v := m.versions
 	s := status.Status{
 		Version: v.release.Version, Board: v.release.Board, Slot: v.booted.String(), Kept: true, Failure: v.failed.Load(),
-		Undone: int(m.wishes.left() / time.Second), Up: int(uptime() / time.Second), Time: time.Now().UTC(),
+		Undone: int(m.settingsStore.left() / time.Second), Up: int(uptime() / time.Second), Time: time.Now().UTC(),
 	}
 	if source := m.clock.source.Load(); source != nil {
 		s.TimeSource = string(*source)
@@ -128,28 +132,29 @@ func (m *machine) serveLog(w http.ResponseWriter) error {
 		return err
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_, _ = w.Write(text) // as above
+	_, _ = w.Write(text) // fails only if the client has disconnected
 	return nil
 }
 
-// serveSettings shows the settings to admins, who may see the secret anyway, and takes others.
+// serveSettings returns the settings on GET and replaces them on POST. It is only for admins, who
+// are allowed to see the join secret anyway.
 func (m *machine) serveSettings() http.Handler {
 	show := get(func(w http.ResponseWriter) error {
-		text, err := m.wishes.file()
+		text, err := m.settingsStore.file()
 		if err != nil {
 			return err
 		}
 		w.Header().Set("Content-Type", status.SettingsType)
-		_, _ = w.Write(text) // as above
+		_, _ = w.Write(text) // fails only if the client has disconnected
 		return nil
 	})
 	change := post(status.SettingsType, func(body io.Reader) error {
 		text, err := io.ReadAll(io.LimitReader(body, plaintext.BytesMax))
 		if err == nil {
-			err = m.wishes.try(text)
+			err = m.settingsStore.try(text)
 		}
 		if err == nil {
-			m.ending.inTurn(anew)
+			m.ending.whenSafe(restartNode)
 		}
 		return err
 	})

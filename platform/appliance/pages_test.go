@@ -19,8 +19,8 @@ import (
 
 // someMachine is one without a kernel of its own.
 func someMachine(t *testing.T) *machine {
-	w, _ := someWishes(t)
-	m := &machine{log: slog.New(slog.DiscardHandler), wishes: w, ending: newEnding(), node: newLocal()}
+	w, _ := someSettings(t)
+	m := &machine{log: slog.New(slog.DiscardHandler), settingsStore: w, ending: newEnding(), node: newLocal()}
 	m.versions = &versions{release: bundle.Manifest{Version: "v2", Board: "pi"}, booted: 'b', log: m.log, ending: m.ending}
 	return m
 }
@@ -58,7 +58,7 @@ func TestPages(t *testing.T) {
 			t.Errorf("%s takes what a web page sends: %d %s", p.Path, w.Code, w.Body)
 		}
 	}
-	if w := ask(http.MethodPost, status.Update, status.UpdateType, "no update"); w.Code != http.StatusConflict || !strings.Contains(w.Body.String(), "takes no updates") {
+	if w := ask(http.MethodPost, status.Update, status.UpdateType, "no update"); w.Code != http.StatusConflict || !strings.Contains(w.Body.String(), "cannot be updated") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 	if w := ask(http.MethodPost, status.Reset, "application/json", "{}"); w.Code != http.StatusConflict {
@@ -67,7 +67,7 @@ func TestPages(t *testing.T) {
 	if w := ask(http.MethodPost, status.Settings, status.SettingsType, "wrong"); w.Code != http.StatusConflict || !strings.Contains(w.Body.String(), "line 1") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
-	if how := m.ending.get(); how != again {
+	if how := m.ending.get(); how != restartAfterExit {
 		t.Error("the node ends though nothing was done")
 	}
 }
@@ -75,14 +75,14 @@ func TestPages(t *testing.T) {
 // A node that waits for the address of settings on trial takes no request for a restart.
 func TestSettingsAreUndoneWhereTheNodeWaits(t *testing.T) {
 	m := someMachine(t)
-	w, now := someWishes(t)
-	m.wishes = w
+	w, now := someSettings(t)
+	m.settingsStore = w
 	if err := w.try([]byte("one")); err != nil {
 		t.Fatal(err)
 	}
 	*now += tryTime
-	m.attendNode()
-	if m.ending.get() != anew || m.ending.ctx.Err() == nil {
+	m.supervise()
+	if m.ending.get() != restartNode || m.ending.ctx.Err() == nil {
 		t.Error("the node goes on with settings that are undone")
 	}
 }
@@ -90,7 +90,7 @@ func TestSettingsAreUndoneWhereTheNodeWaits(t *testing.T) {
 // A node that ends again and again does not wear out the card with reports.
 func TestReports(t *testing.T) {
 	for before, want := range map[string]bool{"": false, (3 * time.Hour).String(): true, (2 * time.Hour).String(): false} {
-		if lately(before, 3*time.Hour+time.Minute) != want {
+		if reportedRecently(before, 3*time.Hour+time.Minute) != want {
 			t.Errorf("after one at %q: %v", before, !want)
 		}
 	}
@@ -101,20 +101,20 @@ func TestGoBackWithoutABootPartition(t *testing.T) {
 	v.owner = update.New(update.Config{Partition: slot.Partition{Root: filepath.Join(t.TempDir(), "none")}})
 	v.trial = &slot.Probation{}
 	v.goBack("no card has a link")
-	if v.ending.get() != restart {
+	if v.ending.get() != reboot {
 		t.Error("a version that does not do stays")
 	}
 }
 
 func TestEnding(t *testing.T) {
 	e := newEnding()
-	e.set(tryOther)
-	e.set(anew)
-	if how := e.get(); how != tryOther {
+	e.set(rebootTrial)
+	e.set(restartNode)
+	if how := e.get(); how != rebootTrial {
 		t.Errorf("%v: what ends more counts more", how)
 	}
-	e.now(off)
-	if how := e.get(); how != off || e.ctx.Err() == nil {
+	e.now(powerOff)
+	if how := e.get(); how != powerOff || e.ctx.Err() == nil {
 		t.Error("a machine that is switched off while it waits for its restart")
 	}
 }

@@ -17,24 +17,24 @@ import (
 	"cairn/platform/appliance/timekeeping"
 )
 
-// What the machine does when its node has ended. A later one counts more.
-type end int32
+// exitAction is what the machine does after the node exits. A higher value takes precedence.
+type exitAction int32
 
 const (
-	again    end = iota // start the node anew, which has ended by itself
-	anew                // the same, because somebody asked for it
-	restart             // the whole machine
-	tryOther            // the same, and have the firmware start the other version once
-	off
+	restartAfterExit exitAction = iota // reboot the node after an unplanned exit
+	restartNode                        // reboot the node on request
+	reboot                             // reboot the machine
+	rebootTrial                        // reboot, and have the firmware boot the other slot once
+	powerOff
 )
 
-// ending is how the machine is to end, as soon as somebody wants that.
+// ending records the requested exitAction and signals the node to stop.
 type ending struct {
-	ctx  context.Context // ends when the node is to stop at once
+	ctx  context.Context // cancelled when the node must stop immediately
 	stop context.CancelFunc
 
-	mu  sync.Mutex // protects how; a leaf
-	how end
+	mu  sync.Mutex // protects how; a leaf lock
+	how exitAction
 }
 
 func newEnding() *ending {
@@ -42,32 +42,32 @@ func newEnding() *ending {
 	return &ending{ctx: ctx, stop: stop}
 }
 
-func (e *ending) get() end {
+func (e *ending) get() exitAction {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.how
 }
 
-func (e *ending) set(how end) {
+func (e *ending) set(how exitAction) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.how = max(how, e.how)
 }
 
-// now ends the node at once, and then the machine.
-func (e *ending) now(how end) {
+// now stops the node immediately, to be followed by the action how.
+func (e *ending) now(how exitAction) {
 	e.set(how)
 	e.stop()
 }
 
-// inTurn ends the node when the others of its cluster can do without it, and then the machine. The
-// node knows that signal as the request for a restart (platform/service).
-func (e *ending) inTurn(how end) {
+// whenSafe stops the node once the cluster can spare it, to be followed by the action how. The node
+// treats SIGUSR1 as a request for a graceful restart (platform/service).
+func (e *ending) whenSafe(how exitAction) {
 	e.set(how)
-	_ = unix.Kill(os.Getpid(), unix.SIGUSR1) // to ourselves: it arrives
+	_ = unix.Kill(os.Getpid(), unix.SIGUSR1) // signalling our own process cannot fail
 }
 
-// wait lets time pass, unless the machine is to end.
+// wait sleeps for pause, or until an immediate stop is requested.
 func (e *ending) wait(pause time.Duration) {
 	select {
 	case <-e.ctx.Done():
@@ -75,14 +75,15 @@ func (e *ending) wait(pause time.Duration) {
 	}
 }
 
-// powerKey is the button of a machine, as the kernel numbers keys (input-event-codes.h).
+// The event type, key code and value of a power button press (input-event-codes.h).
 const (
 	eventKey = 1
 	powerKey = 116
 	pressed  = 1
 )
 
-// awaitButton waits for the power button on one input device. It returns when the device is gone.
+// awaitButton calls push whenever the power button of an input device is pressed. It returns when
+// the device is removed.
 func awaitButton(device string, push func()) {
 	f, err := os.Open(device)
 	if err != nil {
@@ -100,7 +101,8 @@ func awaitButton(device string, push func()) {
 	}
 }
 
-// An event is a time, whose size the processor decides, and then type, code and value (input.h).
+// An input event is a timestamp, whose size depends on the architecture, followed by type, code and
+// value (input.h).
 const (
 	inputTimeSize  = 2 * (32 << (^uint(0) >> 63)) / 8
 	inputEventSize = inputTimeSize + 8
@@ -111,40 +113,41 @@ func isButton(event []byte) bool {
 	return binary.NativeEndian.Uint16(e) == eventKey && binary.NativeEndian.Uint16(e[2:]) == powerKey && binary.NativeEndian.Uint32(e[4:]) == pressed
 }
 
-// unmountPatience is how long a disk may take to write what it has in memory.
-const unmountPatience = 30 * time.Second
+// unmountTimeout is how long shutDown waits for the disks to be flushed and unmounted.
+const unmountTimeout = 30 * time.Second
 
-// leave puts the disks away and ends the machine. It does not return.
-func leave(how end, dirs []string, log *slog.Logger) {
+// shutDown unmounts dirs, and then reboots or powers off the machine. It does not return.
+func shutDown(how exitAction, dirs []string, log *slog.Logger) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if err := timekeeping.Remember(timekeeping.System(), filepath.Join(dataDir, timeFile)); err != nil && !errors.Is(err, fs.ErrNotExist) { // without the data's disk
-			log.Warn("a machine without a battery starts at an earlier time", "error", err)
+		// ErrNotExist means that the data partition is not mounted.
+		if err := timekeeping.Remember(timekeeping.System(), filepath.Join(dataDir, timeFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			log.Warn("cannot save the current time; a machine without a clock battery will boot with an older time", "error", err)
 		}
 		unix.Sync()
 		for _, dir := range dirs {
-			if err := unix.Unmount(dir, 0); err != nil && !errors.Is(err, unix.EINVAL) { // which was never mounted
-				// The journal makes the file system whole at the next start.
-				log.Warn("file system not unmounted", "directory", dir, "error", err)
+			if err := unix.Unmount(dir, 0); err != nil && !errors.Is(err, unix.EINVAL) { // EINVAL: not mounted
+				// Journal replay repairs the file system at the next boot.
+				log.Warn("cannot unmount a file system", "directory", dir, "error", err)
 			}
 		}
 	}()
 	select {
 	case <-done:
-	case <-time.After(unmountPatience):
-		log.Warn("a disk does not answer: the machine goes on without it")
+	case <-time.After(unmountTimeout):
+		log.Warn("a disk is not responding: shutting down without unmounting it")
 	}
-	if how == off {
+	if how == powerOff {
 		err := unix.Reboot(unix.LINUX_REBOOT_CMD_POWER_OFF)
-		log.Error("the machine does not switch itself off", "error", err)
+		log.Error("cannot power off the machine", "error", err)
 	}
-	if how == tryOther {
+	if how == rebootTrial {
 		if err := raspberry.SetTryboot(); err != nil {
-			log.Error("the firmware does not try the new version", "error", err)
+			log.Error("cannot tell the firmware to boot the new version", "error", err)
 		}
 	}
 	err := unix.Reboot(unix.LINUX_REBOOT_CMD_RESTART)
-	log.Error("the machine does not restart", "error", err)
-	os.Exit(1) // the kernel restarts a machine whose first process ends (its option panic)
+	log.Error("cannot restart the machine", "error", err)
+	os.Exit(1) // the kernel panics and reboots when PID 1 exits (option panic=)
 }

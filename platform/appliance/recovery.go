@@ -14,16 +14,17 @@ import (
 const (
 	// attachedInterval is how often the machine checks that its disk is still connected.
 	attachedInterval = 2 * time.Second
-	// probeInterval is how often it tests the data partition with a write, which wears flash. It
-	// also does so whenever the node exits, so this only matters to a node that writes nothing.
+	// probeInterval is how often the machine tests the data partition with a write, which wears
+	// flash. It also tests whenever the node exits, so the interval matters only for a node that
+	// writes nothing.
 	probeInterval = 10 * time.Minute
 	// stallMax is how long a disk may complete none of its pending requests before it is tested too,
 	// and stalledProbeTimeout is how long that test may take.
 	stallMax            = time.Minute
 	stalledProbeTimeout = 30 * time.Second
-	// reconnectTimeout is how long the machine waits for a disconnected disk before it restarts.
-	// Most firmware gives up for good when it finds no disk, so waiting comes first. But only a
-	// restart resets a controller that has died.
+	// reconnectTimeout is how long the machine waits for a disconnected disk before it reboots. It
+	// waits first because most firmware stops for good if it finds no boot disk. It reboots
+	// eventually because only that resets a failed disk controller.
 	reconnectTimeout = 10 * time.Minute
 	reconnectPoll    = time.Second
 
@@ -53,7 +54,7 @@ func (m *machine) watchData() {
 		if err != nil {
 			m.log.Error("stopping the node", "error", err)
 			m.expectProgress(stopMax)
-			m.ending.now(restart)
+			m.ending.now(reboot)
 		}
 	}
 }
@@ -66,9 +67,9 @@ func (m *machine) probe(timeout time.Duration) error {
 	return m.data.check()
 }
 
-// restartIfLogDirFailed restarts the machine when the node has lost its log directory. The node does
-// not exit then, and keeps its partitions offline even if the I/O error was temporary. If restarts
-// do not help, they happen once per brokenPause.
+// restartIfLogDirFailed reboots the machine when the node's log directory has failed. In that case
+// the node keeps running with its partitions offline, even if the I/O error was temporary. If
+// reboots do not help, they happen once per brokenPause.
 func (m *machine) restartIfLogDirFailed(up time.Duration) {
 	var nodes []struct { // the first is this node
 		Failed bool `json:"log_dir_failed"`
@@ -79,17 +80,17 @@ func (m *machine) restartIfLogDirFailed(up time.Duration) {
 	m.log.Error("the node's log directory has failed: restarting the machine")
 	m.expectProgress(stopMax)
 	m.report("the node's log directory has failed")
-	m.ending.now(restart)
+	m.ending.now(reboot)
 }
 
-// afterExit decides what follows an exit of the node, and leaves the decision in m.ending.
+// afterExit decides what to do after the node exits, and records the decision in m.ending.
 func (m *machine) afterExit(code int) {
 	m.expectProgress(stopMax)
-	if m.ending.get() == off {
+	if m.ending.get() == powerOff {
 		return
 	}
 	err := m.data.check()
-	if err == nil && m.ending.get() == again {
+	if err == nil && m.ending.get() == restartAfterExit {
 		m.countExit(code)
 		m.ending.wait(startPause)
 		err = m.data.attached()
@@ -108,11 +109,11 @@ func (m *machine) countExit(code int) {
 	}
 	if exitsNeedRestart(exits, uptime(), m.versions.waits.Load() != nil) {
 		m.log.Error("the node keeps exiting: restarting the machine", "exits", exits, "code", code)
-		m.ending.set(restart)
+		m.ending.set(reboot)
 	} else {
-		m.log.Warn("the node has ended and starts again", "code", code)
+		m.log.Warn("the node exited and will be restarted", "code", code)
 	}
-	m.report("the node has ended")
+	m.report("the node exited")
 }
 
 // consecutiveExits counts one more exit, of a node that ran for the given time.
@@ -123,9 +124,9 @@ func consecutiveExits(before int, ran time.Duration) int {
 	return before + 1
 }
 
-// exitsNeedRestart reports whether to restart the machine instead of only the node. If restarts do
-// not help, they happen once per brokenPause. A version on trial is left to its probation, which
-// records why it was rolled back.
+// exitsNeedRestart reports whether to reboot the machine instead of restarting only the node. If
+// reboots do not help, they happen once per brokenPause. For a version on trial, slot.Probation
+// decides instead, and records the reason for a rollback.
 func exitsNeedRestart(exits int, up time.Duration, onTrial bool) bool {
 	return exits >= exitsMax && up >= brokenPause && !onTrial
 }
@@ -134,7 +135,7 @@ func exitsNeedRestart(exits int, up time.Duration, onTrial bool) bool {
 // help: it inherits the dead mount.
 func (m *machine) restartForDisk(cause error) {
 	m.log.Error("the machine restarts to mount its data partition again", "error", cause)
-	m.ending.now(restart)
+	m.ending.now(reboot)
 	m.lights.show(broken)
 	boot := m.boot
 	if errors.Is(cause, errDiskRemoved) {
@@ -142,7 +143,7 @@ func (m *machine) restartForDisk(cause error) {
 		m.expectProgress(reconnectTimeout + stopMax)
 		var err error
 		if boot, err = m.reopenBoot(); err != nil {
-			m.log.Error("cannot leave a log on the boot partition", "error", err)
+			m.log.Error("cannot write the log to the boot partition", "error", err)
 		}
 	}
 	if !repeatsReport(filepath.Join(bootDir, reportName), cause.Error(), time.Now()) {
@@ -154,7 +155,7 @@ func (m *machine) restartForDisk(cause error) {
 func (m *machine) reopenBoot() (*bootPartition, error) {
 	began := time.Now()
 	d, err := findOwnDisk()
-	for err != nil && time.Since(began) < reconnectTimeout && m.ending.get() != off {
+	for err != nil && time.Since(began) < reconnectTimeout && m.ending.get() != powerOff {
 		time.Sleep(reconnectPoll) // m.ending.wait would return at once
 		d, err = findOwnDisk()
 	}

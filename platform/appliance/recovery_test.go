@@ -61,7 +61,7 @@ func TestFullDiskIsNoFailure(t *testing.T) {
 
 // A new process would inherit the dead mount, whatever the reason for the node's exit was.
 func TestFailedDataRestartsTheMachine(t *testing.T) {
-	for before, want := range map[end]end{again: restart, anew: restart, tryOther: tryOther, off: off} {
+	for before, want := range map[exitAction]exitAction{restartAfterExit: reboot, restartNode: reboot, rebootTrial: rebootTrial, powerOff: powerOff} {
 		m := someMachine(t)
 		m.data, _ = someVolume(t)
 		if err := os.Mkdir(filepath.Join(m.data.dir, probeName), 0o755); err != nil {
@@ -74,8 +74,8 @@ func TestFailedDataRestartsTheMachine(t *testing.T) {
 	}
 	m := someMachine(t)
 	m.data, _ = someVolume(t)
-	m.ending.set(anew)
-	if m.afterExit(0); m.ending.get() != anew {
+	m.ending.set(restartNode)
+	if m.afterExit(0); m.ending.get() != restartNode {
 		t.Error("a machine with a working disk restarts for new settings")
 	}
 }
@@ -84,12 +84,12 @@ func TestFailedLogDirRestartsTheMachine(t *testing.T) {
 	for _, c := range []struct {
 		nodes string
 		up    time.Duration
-		want  end
+		want  exitAction
 	}{
-		{`[{"log_dir_failed":true},{}]`, time.Hour, restart},
-		{`[{"log_dir_failed":true},{}]`, time.Minute, again},
-		{`[{},{"log_dir_failed":true}]`, time.Hour, again},
-		{`[]`, time.Hour, again},
+		{`[{"log_dir_failed":true},{}]`, time.Hour, reboot},
+		{`[{"log_dir_failed":true},{}]`, time.Minute, restartAfterExit},
+		{`[{},{"log_dir_failed":true}]`, time.Hour, restartAfterExit},
+		{`[]`, time.Hour, restartAfterExit},
 	} {
 		m := someMachine(t)
 		m.node.client.Transport = fixedResponse(c.nodes)
@@ -150,7 +150,7 @@ func TestRestartLoopWritesOneReportAnHour(t *testing.T) {
 // The watchdog also covers a disk that hangs while the node is not there to notice.
 func TestHungStepStarvesTheWatchdog(t *testing.T) {
 	var s service
-	s.hear("STOPPING=1", time.Minute)
+	s.handle("STOPPING=1", time.Minute)
 	s.expect(2*time.Minute, 15*time.Minute)
 	if !s.alive(16*time.Minute) || s.alive(18*time.Minute) {
 		t.Error("the deadline of a step does not decide")
@@ -161,7 +161,7 @@ func TestHungStepStarvesTheWatchdog(t *testing.T) {
 		t.Error("a removed deadline still counts")
 	}
 	s.probeDeadline = time.Hour + stopMax
-	s.hear("WATCHDOG=1", time.Hour+stopMax)
+	s.handle("WATCHDOG=1", time.Hour+stopMax)
 	if s.alive(time.Hour + stopMax) {
 		t.Error("a write test may hang forever")
 	}

@@ -7,32 +7,33 @@ import (
 )
 
 const (
-	// progressTime is what the node is told of the watchdog (WATCHDOG_USEC in sd_notify(3)). It gives a
-	// sign of life six times as often, until one of its parts has made no progress for half of it
-	// (platform/service): a flush of a bad card may take as long as that.
+	// progressTime is the watchdog timeout passed to the node (WATCHDOG_USEC in sd_notify(3)). The
+	// node sends six keep-alives per timeout, and stops when one of its components has been stalled
+	// for half the timeout (platform/service). A flush on a bad SD card can take that long.
 	progressTime = 120 * time.Second
-	// silenceMax is after what time without a sign of life the machine is restarted.
+	// silenceMax is the time without a keep-alive after which the machine is rebooted.
 	silenceMax = progressTime / 4
-	// stopMax is how long the node may take to stop. A disk that does not answer would hold it for ever.
+	// stopMax is how long the node may take to stop. An unresponsive disk would otherwise block it
+	// forever.
 	stopMax = 5 * time.Minute
 )
 
-// service is what the node says of itself, in the protocol that it speaks with systemd on other
-// machines (sd_notify(3)). It is pure: now is the time since the machine's start.
+// service tracks the node's liveness from its sd_notify(3) messages, the protocol that it uses with
+// systemd on other machines. It is pure: the caller passes a monotonic time as now.
 type service struct {
-	// progress is when the node last said that it makes progress. While it opens its data, or waits
-	// for the others of its cluster, it says nothing of that.
+	// progress is the time of the node's last keep-alive. The node sends none while it opens its
+	// data or waits for the rest of its cluster.
 	progress time.Duration
 	watched  bool
-	stopping time.Duration // since when; 0: it does not stop
+	stopping time.Duration // when the node began to stop; 0 if it is not stopping
 
-	// The machine's own work can hang on a disk too, while the node is not running or is idle.
+	// The appliance's own work can also hang on a disk, while the node is stopped or idle.
 	deadline      time.Duration // of the current step; 0: none
 	probeDeadline time.Duration // of the running write test; 0: none is running
 }
 
-// hear takes one message.
-func (s *service) hear(message string, now time.Duration) {
+// handle processes one sd_notify message.
+func (s *service) handle(message string, now time.Duration) {
 	for line := range strings.Lines(message) {
 		name, _, _ := strings.Cut(strings.TrimSpace(line), "=")
 		switch name {
@@ -44,8 +45,8 @@ func (s *service) hear(message string, now time.Duration) {
 	}
 }
 
-// expect starts a step of the machine's own that must end within limit; 0: there is no such step.
-// Meanwhile the node's messages do not count: it is not running, or was told to stop.
+// expect sets a deadline for one of the appliance's own steps; a limit of 0 clears it. While it is
+// set, the node's messages are ignored, because the node is not running or was told to stop.
 func (s *service) expect(now, limit time.Duration) {
 	s.deadline = 0
 	if limit > 0 {
@@ -53,7 +54,7 @@ func (s *service) expect(now, limit time.Duration) {
 	}
 }
 
-// alive tells whether the machine should go on.
+// alive reports whether to keep feeding the watchdog.
 func (s *service) alive(now time.Duration) bool {
 	if s.deadline != 0 {
 		return now < s.deadline
@@ -62,7 +63,8 @@ func (s *service) alive(now time.Duration) bool {
 		(s.probeDeadline == 0 || now < s.probeDeadline)
 }
 
-// environment is what tells the node that somebody listens, and what they want to hear.
+// environment returns the variables that tell the node where to send sd_notify messages, how often,
+// and where to create its unix socket.
 func environment(socket string) map[string]string {
 	return map[string]string{
 		"NOTIFY_SOCKET":     socket,

@@ -13,36 +13,37 @@ import (
 	"cairn/platform/vfs"
 )
 
-// tune fits the kernel's settings to cairn, and gives a small machine compressed swap.
+// tune adjusts the kernel's settings for cairn, and enables compressed swap on a machine with
+// little memory.
 func (m *machine) tune() {
 	if err := compressMemory(host.This.MemoryNow().Total); err != nil {
-		m.log.Warn("the machine has no compressed swap", "error", err)
+		m.log.Warn("cannot enable compressed swap", "error", err)
 	}
 	changed, err := tune.Apply(tune.Files(host.This), tune.NewJournal(vfs.OS(), "/run/cairn-tune/journal.json"), tune.Look(host.This, dataDir).Plan())
 	for _, c := range changed {
 		if c.Error != "" {
-			m.log.Warn("a setting of the kernel stays", "setting", c.Name(), "error", c.Error)
+			m.log.Warn("cannot change a kernel setting", "setting", c.Name(), "error", c.Error)
 		}
 	}
 	if err != nil {
-		m.log.Warn("the kernel's settings are not fitted", "error", err)
+		m.log.Warn("cannot tune the kernel's settings", "error", err)
 	}
 }
 
 const (
-	// swapBelow is the memory from which on a machine needs no swap.
+	// swapBelow is the memory size below which a machine gets compressed swap.
 	swapBelow = 1 << 30
 	zramSize  = "/sys/block/zram0/disksize"
-	pageSize  = 4096 // of a swap space; all kernels of the images have it
+	pageSize  = 4096 // the page size of all the images' kernels
 )
 
-// compressMemory swaps to half of the memory, compressed.
+// compressMemory enables zram swap with half the size of the memory.
 func compressMemory(total uint64) error {
 	if total == 0 || total >= swapBelow {
 		return nil
 	}
 	if size, err := os.ReadFile(zramSize); err == nil && string(size) != "0\n" {
-		return nil // the process before has done it
+		return nil // already enabled by the previous process
 	}
 	bytes := total / 2 / pageSize * pageSize
 	if err := os.WriteFile(zramSize, fmt.Appendf(nil, "%d", bytes), 0); err != nil {
@@ -69,8 +70,8 @@ func compressMemory(total uint64) error {
 	return nil
 }
 
-// swapHeader is the first page of a swap space, as mkswap(8) writes it (include/linux/swap.h, union
-// swap_header): version, last page, and the magic word at the end.
+// swapHeader returns the first page of a swap area, as mkswap(8) writes it (include/linux/swap.h,
+// union swap_header): the version, the last page's number, and the magic string at the end.
 func swapHeader(pages uint32) []byte {
 	page := make([]byte, pageSize)
 	binary.NativeEndian.PutUint32(page[1024:], 1)

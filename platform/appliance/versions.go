@@ -16,39 +16,39 @@ import (
 	"cairn/platform/appliance/update"
 )
 
-// versions is this machine's part in updates: package update has what is done, and package slot the
-// rules.
+// versions drives this machine's A/B updates. Package update performs the actions, and package slot
+// holds the rules.
 type versions struct {
-	owner   *update.Owner // nil: the machine takes no updates
+	owner   *update.Owner // nil if updates are unavailable
 	release bundle.Manifest
 	booted  slot.Slot
 	log     *slog.Logger
 	ending  *ending
-	// lost says that this version is on trial, and cannot write down how that ends: restarts alone bring the
-	// one before back.
+	// lost means that this version is on trial but cannot record the trial's outcome. Only
+	// rebooting then restores the previous version.
 	lost bool
 
-	trial  *slot.Probation                // of the version that runs; nil: it has proved itself. Of attendNode
-	waits  atomic.Pointer[string]         // for what, while it is on trial
-	failed atomic.Pointer[status.Failure] // of the last update; nil: it was kept
+	trial  *slot.Probation                // nil unless the running version is on trial; owned by supervise
+	waits  atomic.Pointer[string]         // what the trial is still waiting for
+	failed atomic.Pointer[status.Failure] // why the last update was rolled back, or nil
 }
 
-// errNoUpdates is what a machine says that was started in another way than from its slots.
-var errNoUpdates = errors.New("this machine takes no updates: it was not started by its image's boot loader, or its disk is damaged; its log says more")
+// errNoUpdates is returned on a machine that was not booted from one of its slots.
+var errNoUpdates = errors.New("this machine cannot be updated: it was not booted by its image's boot loader, or its disk is damaged; see its log for details")
 
-// openVersions ends what a power cut has interrupted, and finds out whether the version that runs is
-// on trial.
+// openVersions recovers from an update that a power failure interrupted, and determines whether the
+// running version is on trial.
 func (m *machine) openVersions() *versions {
 	v := &versions{log: m.log, ending: m.ending}
 	release, keys, err := bundle.ReadRelease(os.DirFS("/"))
 	if err != nil {
-		m.log.Error("the image does not say what it is", "error", err)
+		m.log.Error("cannot read the image's release information", "error", err)
 		return v
 	}
 	v.release = release
 	meta, err := os.OpenFile(m.disk.device(m.disk.number(gpt.MetaName)), os.O_RDWR, 0)
 	if err != nil {
-		m.log.Error("the machine takes no updates", "error", err)
+		m.log.Error("cannot open the META partition: updates are disabled", "error", err)
 		return v
 	}
 	loader, booted := bootLoader("/sys", "/proc")
@@ -60,22 +60,22 @@ func (m *machine) openVersions() *versions {
 	})
 	if m.boot == nil || booted == 0 {
 		now, _ := v.owner.Meta() // without META there is no trial
-		v.lost = runs(now.Trial, booted, release.Version)
+		v.lost = isRunningTrial(now.Trial, booted, release.Version)
 	}
 	if m.boot == nil {
 		return v
 	}
 	plan, err := v.owner.Recover()
 	if err != nil {
-		m.log.Error("the last update was not ended", "error", err)
+		m.log.Error("cannot recover from the interrupted update", "error", err)
 	}
 	if plan.Restart {
-		leave(restartOf(plan), []string{bootDir}, m.log)
+		shutDown(restartOf(plan), []string{bootDir}, m.log)
 	}
 	now, _ := v.owner.Meta()
 	if f := now.Failure; f.Version != "" || f.Why != "" {
 		v.failed.Store(&status.Failure{Version: f.Version, Why: f.Why})
-		m.log.Warn("the last update was not kept", "version", f.Version, "reason", f.Why)
+		m.log.Warn("the last update was rolled back", "version", f.Version, "reason", f.Why)
 	}
 	if booted != 0 && now.Trial.Slot == booted {
 		v.trial = &slot.Probation{Before: now.Trial.Before}
@@ -85,19 +85,20 @@ func (m *machine) openVersions() *versions {
 	return v
 }
 
-// runs reports whether a trial is that of the version that runs, as far as its slot is known.
-func runs(t slot.Trial, booted slot.Slot, version string) bool {
+// isRunningTrial reports whether t is the trial of the running version. It compares slots, or
+// versions if the booted slot is unknown.
+func isRunningTrial(t slot.Trial, booted slot.Slot, version string) bool {
 	return t.Slot != 0 && (t.Slot == booted || booted == 0 && t.Version == version)
 }
 
-func restartOf(p slot.Plan) end {
+func restartOf(p slot.Plan) exitAction {
 	if p.Once {
-		return tryOther
+		return rebootTrial
 	}
-	return restart
+	return reboot
 }
 
-// bootLoader finds out what has started the machine, and which slot.
+// bootLoader detects which boot loader started the machine, and from which slot.
 func bootLoader(sys, proc string) (slot.Loader, slot.Slot) {
 	if prefix, err := os.ReadFile(filepath.Join(proc, "device-tree/chosen/os_prefix")); err == nil {
 		return slot.Tryboot{}, slot.Prefixed(prefix)
@@ -107,8 +108,8 @@ func bootLoader(sys, proc string) (slot.Loader, slot.Slot) {
 
 func (v *versions) wait(what string) { v.waits.Store(&what) }
 
-// look judges a version on trial by how the machine does.
-func (v *versions) look(up time.Duration, now slot.Health) {
+// checkTrial keeps or rolls back a version on trial, based on the machine's health.
+func (v *versions) checkTrial(up time.Duration, now slot.Health) {
 	if v.trial == nil {
 		return
 	}
@@ -119,35 +120,35 @@ func (v *versions) look(up time.Duration, now slot.Health) {
 	switch verdict {
 	case slot.KeepIt:
 		if err := v.owner.Keep(); err != nil {
-			v.log.Error("the version has proved itself, and that was not written down", "error", err)
-			return // and tried again
+			v.log.Error("this version passed its trial, but the result cannot be recorded; will retry", "error", err)
+			return // the next call retries
 		}
 		v.trial = nil
 		v.waits.Store(nil)
-		v.log.Info("this version has proved itself and stays", "version", v.release.Version)
+		v.log.Info("this version passed its trial and is now permanent", "version", v.release.Version)
 	case slot.ReturnToOld:
 		v.goBack(why)
 	}
 }
 
-// goBack ends the trial of this version, if it is on one, and has the machine restart with the one
-// before.
+// goBack rolls back the running version if it is on trial, and reboots into the previous version.
 func (v *versions) goBack(why string) {
 	if v.trial == nil {
 		return
 	}
 	plan, err := v.owner.GoBack(why)
 	if err != nil {
-		v.log.Error("the machine cannot go back to the version before", "error", err)
+		v.log.Error("cannot roll back to the previous version", "error", err)
 	}
 	v.trial = nil
-	if plan.Restart || err != nil { // a boot loader counts the starts of a version on trial
-		v.log.Warn("this version was not kept: the machine goes back to the one before", "reason", why)
-		v.ending.now(restart)
+	// Reboot even on error: the boot loader limits the boots of a version on trial.
+	if plan.Restart || err != nil {
+		v.log.Warn("this version failed its trial: rolling back to the previous version", "reason", why)
+		v.ending.now(reboot)
 	}
 }
 
-// install writes an update and has the machine start it, when its cluster can do without the machine.
+// install writes an update, and reboots into it once the cluster can spare this node.
 func (v *versions) install(source io.Reader, before slot.Health) error {
 	if v.owner == nil || v.booted == 0 {
 		return errNoUpdates
@@ -157,11 +158,11 @@ func (v *versions) install(source io.Reader, before slot.Health) error {
 		return err
 	}
 	v.failed.Store(nil)
-	v.ending.inTurn(restartOf(plan))
+	v.ending.whenSafe(restartOf(plan))
 	return nil
 }
 
-// meta is what the machine remembers outside of its data partition.
+// meta returns the state stored in the META partition.
 func (v *versions) meta() (slot.Meta, error) {
 	if v.owner == nil {
 		return slot.Meta{}, errNoUpdates
@@ -169,7 +170,7 @@ func (v *versions) meta() (slot.Meta, error) {
 	return v.owner.Meta()
 }
 
-// note changes what the machine remembers there.
+// note updates the state stored in the META partition.
 func (v *versions) note(change func(*slot.Meta)) error {
 	if v.owner == nil {
 		return nil

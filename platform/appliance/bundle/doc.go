@@ -1,8 +1,8 @@
-// Package bundle reads and writes update files: new versions for machines whose only program is
-// cairn. A file is signed, and made for one kind of board. Its manifest comes first. So a machine
-// checks it before it keeps a byte, and then writes what follows straight to its place.
+// Package bundle reads and writes update files, which contain a new version of the appliance image.
+// A file is signed and built for one type of board. Its manifest comes first, so a machine can
+// verify it before storing anything, and can then stream the files straight to their destination.
 //
-// The format, with numbers in big endian:
+// The format, with big-endian numbers:
 //
 //	0    8  "cairnUPD"
 //	8    4  length of the manifest, at most 64 KiB
@@ -11,9 +11,10 @@
 //	     96 each: public key (32), Ed25519 signature (64) of all bytes before the number
 //	     …  the files, one after the other, in the manifest's order
 //
-// Nothing follows. One signature that the machine trusts is enough, so a key is replaced in two
-// steps. An update that is signed by the old key brings the new one, and from then on the new key
-// signs. While some machines still lack that update, both sign.
+// Nothing may follow the last file. One trusted signature is enough, which allows key rotation in
+// two steps: an update signed with the old key installs the new key, and later updates are signed
+// with the new key. While some machines still lack the new key, sign with both.
 //
-// The package starts no goroutine. It neither knows slots nor decides about updates.
+// The package starts no goroutine. It does not know about slots, and does not decide when to
+// update.
 package bundle

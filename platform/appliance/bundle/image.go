@@ -8,13 +8,13 @@ import (
 	"io/fs"
 )
 
-// Files in the initramfs of an image, by which it knows itself and whose updates it takes.
+// Files in an image's initramfs that identify the image and the keys that may sign its updates.
 const (
 	ReleaseFile = "etc/cairn/release.json" // a Manifest without files
-	TrustedFile = "etc/cairn/update.pub"   // public keys, as ParseTrusted reads them
+	TrustedFile = "etc/cairn/update.pub"   // public keys in the format of ParseTrusted
 )
 
-// ReleaseText is the content of ReleaseFile.
+// ReleaseText returns the content of ReleaseFile for a manifest.
 func ReleaseText(m Manifest) ([]byte, error) {
 	m.Files = nil
 	text, err := json.MarshalIndent(m, "", "  ")
@@ -24,8 +24,8 @@ func ReleaseText(m Manifest) ([]byte, error) {
 	return append(text, '\n'), nil
 }
 
-// ReadRelease reads what the running image is and which keys it trusts. An image without keys takes
-// no updates, and that is no error.
+// ReadRelease reads the running image's manifest and trusted keys. A missing key file is not an
+// error: such an image accepts no updates.
 func ReadRelease(root fs.FS) (m Manifest, trusted []ed25519.PublicKey, err error) {
 	text, err := fs.ReadFile(root, ReleaseFile)
 	if err == nil {

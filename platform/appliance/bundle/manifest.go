@@ -16,7 +16,7 @@ const (
 	filesMax      = 500
 )
 
-// Manifest says what an update is.
+// Manifest describes an update.
 type Manifest struct {
 	Version string `json:"version"`
 	Board   string `json:"board"` // as in the image's name: amd64, arm64, pi
@@ -24,14 +24,14 @@ type Manifest struct {
 	Files   []File `json:"files"`
 }
 
-// File is a file of the version.
+// File describes one file of an update.
 type File struct {
 	Name string `json:"name"` // with slashes, relative to the slot
 	Size int64  `json:"size"`
 	Sum  Sum    `json:"sha256"`
 }
 
-// Sum is a SHA-256 checksum, in hexadecimal digits as text.
+// Sum is a SHA-256 checksum. Its text form is hexadecimal.
 type Sum [sha256.Size]byte
 
 // MarshalText implements encoding.TextMarshaler.
@@ -40,13 +40,13 @@ func (s Sum) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, s[:]),
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (s *Sum) UnmarshalText(text []byte) error {
 	if len(text) != hex.EncodedLen(len(s)) {
-		return fmt.Errorf("a SHA-256 checksum has %d digits, this has %d", hex.EncodedLen(len(s)), len(text))
+		return fmt.Errorf("a SHA-256 checksum must have %d digits, got %d", hex.EncodedLen(len(s)), len(text))
 	}
 	_, err := hex.Decode(s[:], text)
 	return err
 }
 
-// Size is that of all files together.
+// Size returns the total size of the files.
 func (m Manifest) Size() (total int64) {
 	for _, f := range m.Files {
 		total += f.Size
@@ -54,7 +54,7 @@ func (m Manifest) Size() (total int64) {
 	return total
 }
 
-// check refuses what cannot be written to a boot partition.
+// check rejects a manifest that is incomplete or whose files cannot be written to a boot partition.
 func (m Manifest) check() error {
 	if m.Version == "" || m.Board == "" {
 		return errors.New("the manifest lacks the version or the board")
@@ -64,14 +64,14 @@ func (m Manifest) check() error {
 	}
 	seen, total := map[string]bool{}, int64(0)
 	for _, f := range m.Files {
-		name := strings.ToLower(f.Name) // as FAT compares names
+		name := strings.ToLower(f.Name) // FAT names are case-insensitive
 		switch {
 		case !fs.ValidPath(f.Name) || f.Name == "." || strings.ContainsAny(f.Name, "\\:*?\"<>|\x00"):
-			return fmt.Errorf("the manifest has the file name %q, which a boot partition cannot have", f.Name)
+			return fmt.Errorf("the manifest lists the file name %q, which is not valid on a boot partition", f.Name)
 		case seen[name]:
 			return fmt.Errorf("the manifest has the file name %q twice", f.Name)
 		case f.Size < 0 || total+f.Size < 0:
-			return fmt.Errorf("the manifest gives the file %q a size of %d", f.Name, f.Size)
+			return fmt.Errorf("the manifest lists the file %q with the invalid size %d", f.Name, f.Size)
 		}
 		seen[name] = true
 		total += f.Size

@@ -15,38 +15,38 @@ import (
 
 // Reasons to refuse an update file.
 var (
-	ErrFormat    = errors.New("this is no update file of cairn")
+	ErrFormat    = errors.New("this is not a valid cairn update file")
 	ErrKey       = errors.New("the update is not signed by a key that this machine trusts")
 	ErrBoard     = errors.New("the update is for another kind of machine")
 	ErrOlder     = errors.New("the update is older than this machine accepts")
 	ErrTooLarge  = errors.New("the update is too large for this machine")
-	ErrTruncated = errors.New("the update file is cut short: fetch it again")
-	ErrTrailing  = errors.New("the update file has bytes after its end: fetch it again")
-	ErrDamaged   = errors.New("the update file is damaged: fetch it again")
+	ErrTruncated = errors.New("the update file is truncated: download it again")
+	ErrTrailing  = errors.New("the update file has unexpected trailing bytes: download it again")
+	ErrDamaged   = errors.New("the update file is corrupt: download it again")
 )
 
-// Policy is what a machine accepts.
+// Policy defines which updates a machine accepts.
 type Policy struct {
-	Keys    []ed25519.PublicKey // one of them must have signed
+	Keys    []ed25519.PublicKey // at least one of these keys must have signed
 	Board   string
-	Index   uint64 // lowest rollback index
-	SizeMax int64  // of all files together
+	Index   uint64 // minimum rollback index
+	SizeMax int64  // maximum total size of the files
 }
 
-// Reader gives the files of an update one after the other. Their bytes come from the source as they
-// are read, so they must not be used before Read has returned io.EOF, or Next the next file.
+// Reader streams the files of an update in order. A file's checksum is verified only at its end, so
+// do not use its content before Read has returned io.EOF or Next has returned the following file.
 type Reader struct {
-	Manifest Manifest // signed, and within the policy
+	Manifest Manifest // already verified against the signature and the Policy
 
 	source io.Reader
 	next   int       // index of the file that Next returns
-	left   int64     // bytes of the file before that
-	hash   hash.Hash // of its bytes so far
-	err    error     // that ended the reader
+	left   int64     // unread bytes of the current file
+	hash   hash.Hash // of the current file's bytes read so far
+	err    error     // sticky error
 }
 
-// Open reads an update up to its first file. It returns an error, one of the above, if the machine
-// must not install it.
+// Open reads and verifies an update's header. If the machine must not install the update, the error
+// wraps one of this package's Err values.
 func Open(source io.Reader, p Policy) (*Reader, error) {
 	head, err := readHead(source)
 	if err != nil {
@@ -73,8 +73,8 @@ func Open(source io.Reader, p Policy) (*Reader, error) {
 	return &Reader{Manifest: m, source: source, hash: sha256.New()}, nil
 }
 
-// Describe reads what an update says of itself, for somebody who only passes it on: nobody has checked
-// its signature.
+// Describe returns an update's manifest without verifying its signature. It is for tools that only
+// forward the update.
 func Describe(source io.Reader) (m Manifest, err error) {
 	head, err := readHead(source)
 	if err != nil {
@@ -90,13 +90,13 @@ func manifestOf(head []byte) (m Manifest, err error) {
 	return m, nil
 }
 
-// readHead returns what is signed.
+// readHead reads the signed part of the file: the magic, the length and the manifest.
 func readHead(source io.Reader) ([]byte, error) {
 	head := make([]byte, len(magic)+4)
 	n, err := io.ReadFull(source, head)
 	start := min(n, len(magic))
 	switch {
-	case string(head[:start]) != magic[:start], errors.Is(err, io.EOF): // which means no byte at all
+	case string(head[:start]) != magic[:start], errors.Is(err, io.EOF): // io.EOF: the file is empty
 		return nil, ErrFormat
 	case err != nil:
 		return nil, short(err)
@@ -138,12 +138,12 @@ func verify(source io.Reader, signed []byte, keys []ed25519.PublicKey) error {
 	case trusted:
 		return nil
 	case wrong:
-		return fmt.Errorf("%w: its signature does not fit its manifest", ErrDamaged)
+		return fmt.Errorf("%w: its signature does not match its manifest", ErrDamaged)
 	}
 	return fmt.Errorf("%w: it is signed by %s", ErrKey, strings.Join(signers, ", "))
 }
 
-// short tells the end of the source from its other errors.
+// short maps an unexpected end of input to ErrTruncated, and wraps other read errors.
 func short(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return ErrTruncated
@@ -151,8 +151,8 @@ func short(err error) error {
 	return fmt.Errorf("read the update: %w", err)
 }
 
-// Next goes to the next file, and checks what was left of the one before. After the last it returns
-// io.EOF, once it has seen that nothing follows.
+// Next verifies the rest of the current file and advances to the next file. After the last file it
+// checks that no bytes follow, and returns io.EOF.
 func (r *Reader) Next() (File, error) {
 	if r.next > 0 {
 		if _, err := io.Copy(io.Discard, r); err != nil {
@@ -176,19 +176,19 @@ func (r *Reader) Next() (File, error) {
 	return f, nil
 }
 
-// Read reads from the file that Next returned last. It returns io.EOF only after all its bytes, if
-// they have the checksum of the manifest.
+// Read reads from the current file. It returns io.EOF only after the whole file has matched the
+// checksum in the manifest.
 func (r *Reader) Read(p []byte) (int, error) {
 	if r.err != nil {
 		return 0, r.err
 	}
 	if r.next == 0 {
-		return 0, errors.New("read an update: Next comes first")
+		return 0, errors.New("read the update: Read was called before Next")
 	}
 	if r.left == 0 {
 		f := r.Manifest.Files[r.next-1]
 		if Sum(r.hash.Sum(nil)) != f.Sum {
-			return 0, r.end(fmt.Errorf("%w: %s has another checksum than its manifest says", ErrDamaged, f.Name))
+			return 0, r.end(fmt.Errorf("%w: the checksum of %s does not match the manifest", ErrDamaged, f.Name))
 		}
 		return 0, io.EOF
 	}

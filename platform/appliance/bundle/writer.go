@@ -16,10 +16,10 @@ type Source struct {
 	Content io.ReadSeeker
 }
 
-// Write writes an update that each of the keys signs. The files of the manifest come from sources.
+// Write writes an update signed by all the keys. It fills in the manifest's file list from sources.
 func Write(w io.Writer, m Manifest, sources []Source, keys ...ed25519.PrivateKey) error {
 	if len(keys) == 0 || len(keys) > signaturesMax {
-		return fmt.Errorf("an update is signed by 1 to %d keys, not %d", signaturesMax, len(keys))
+		return fmt.Errorf("an update must be signed by 1 to %d keys, got %d", signaturesMax, len(keys))
 	}
 	m.Files = nil
 	for _, s := range sources {
@@ -45,7 +45,7 @@ func Write(w io.Writer, m Manifest, sources []Source, keys ...ed25519.PrivateKey
 	for _, key := range keys {
 		public, ok := key.Public().(ed25519.PublicKey)
 		if !ok {
-			return errors.New("sign the update: the key is no Ed25519 key")
+			return errors.New("sign the update: the key is not an Ed25519 key")
 		}
 		head = append(append(head, public...), ed25519.Sign(key, signed)...)
 	}
@@ -58,7 +58,7 @@ func Write(w io.Writer, m Manifest, sources []Source, keys ...ed25519.PrivateKey
 			return err
 		}
 		if size != m.Files[i].Size || sum != m.Files[i].Sum {
-			return fmt.Errorf("%s changed while it was read: start again", s.Name)
+			return fmt.Errorf("%s changed while it was being read: try again", s.Name)
 		}
 	}
 	return nil

@@ -1,12 +1,12 @@
-// Package ext4 holds the data partition's file system as it is before its first use.
+// Package ext4 provides the empty file system of the data partition.
 //
-// PID 1 cannot run mkfs, since cairn is the only program of its disk. So a file system of 64 MiB,
-// made once by mke2fs, lies in the binary as about 2 kB. The image's data partition starts as a copy
-// of it, and a factory reset writes it again. The kernel then grows it while it is mounted
-// (EXT4_IOC_RESIZE_FS): 4 TiB fit into the descriptors set aside, and beyond them the kernel changes
-// the layout by itself.
+// PID 1 cannot run mkfs, because cairn is the only program on the disk. Instead, a 64 MiB file
+// system created once by mke2fs is embedded in the binary, compressed to about 2 kB. The image's
+// data partition starts as a copy of it, and a factory reset writes it again. The kernel then grows
+// it online (EXT4_IOC_RESIZE_FS). The reserved group descriptors cover 4 TiB; beyond that, the
+// kernel changes the layout itself.
 //
-// All copies begin with the same identity. PID 1 gives each machine its own before the first mount
+// All copies start with the same UUID. PID 1 gives each machine its own before the first mount
 // (SetIdentity). The package starts no goroutine. It must not mount anything.
 package ext4
 
@@ -24,7 +24,7 @@ import (
 //go:generate go run template.go
 
 //go:embed template.gz
-var packed []byte
+var compressed []byte
 
 const (
 	Size = 64 << 20 // bytes of the file system before it grows
@@ -45,19 +45,21 @@ const (
 	superMagic   = 0xEF53
 )
 
-// ErrUsed says that a file system was mounted before, so that its identity has to stay.
-var ErrUsed = errors.New("the file system was mounted before")
+// ErrUsed means that a file system has already been mounted, so its identity can no longer be
+// changed.
+var ErrUsed = errors.New("the file system has already been mounted")
 
-// Identity tells one file system from another. Both values are random.
+// Identity holds the values that make a file system unique. Both are random.
 type Identity struct {
 	UUID     [16]byte
-	HashSeed [16]byte // keeps the order of files in a directory from being guessed
+	HashSeed [16]byte // makes the hash order of directory entries unpredictable
 }
 
-// Write writes the empty file system to a partition of at least Size bytes. It writes zeros where
-// old content would harm: in the journal, for one. The space beyond may hold anything.
+// Write writes the empty file system to a partition of at least Size bytes. It zeroes the areas
+// where old content would do harm, such as the journal, and leaves the rest of the partition
+// untouched.
 func Write(w io.WriterAt) error {
-	blocks, err := unpack()
+	blocks, err := decompress()
 	if err != nil {
 		return err
 	}
@@ -74,23 +76,23 @@ func Write(w io.WriterAt) error {
 	return nil
 }
 
-// Fresh reports whether r holds the file system as Write left it: never mounted, and without an
-// identity of its own.
+// Fresh reports whether r holds the file system as Write left it: never mounted, and still with the
+// template's identity.
 func Fresh(r io.ReaderAt) (bool, error) {
 	super, err := readSuper(r)
 	if err != nil {
 		return false, err
 	}
-	blocks, err := unpack()
+	blocks, err := decompress()
 	if err != nil {
 		return false, err
 	}
 	return bytes.Equal(super, blocks[0][superAt:superAt+superSize]), nil
 }
 
-// SetIdentity gives a file system that was never mounted its own identity. It changes the superblock
-// alone, which is one write of 1024 bytes: there are no backups before the file system grows, and
-// the seed of all other checksums is stored apart from the UUID.
+// SetIdentity sets the identity of a file system that has never been mounted. A single 1024-byte
+// write to the superblock is enough: backup superblocks do not exist until the file system grows,
+// and the seed of the other checksums is stored separately from the UUID.
 func SetIdentity(f interface {
 	io.ReaderAt
 	io.WriterAt
@@ -118,34 +120,36 @@ func readSuper(r io.ReaderAt) ([]byte, error) {
 	}
 	le := binary.LittleEndian
 	if magic := le.Uint16(super[magicAt:]); magic != superMagic {
-		return nil, fmt.Errorf("no ext4 file system: magic number %#x, want %#x", magic, superMagic)
+		return nil, fmt.Errorf("not an ext4 file system: magic number %#x, expected %#x", magic, superMagic)
 	}
 	if le.Uint32(super[checksumAt:]) != checksum(super) {
-		return nil, errors.New("the superblock is damaged: wrong checksum")
+		return nil, errors.New("the superblock is corrupt: checksum mismatch")
 	}
 	return super, nil
 }
 
-// checksum is the kernel's crc32c of a superblock: it does not invert the result, as Go does.
+// checksum computes the kernel's crc32c of a superblock. Unlike Go's, the kernel's CRC does not
+// invert the result.
 func checksum(super []byte) uint32 {
 	return ^crc32.Checksum(super[:checksumAt], crc32.MakeTable(crc32.Castagnoli))
 }
 
-// used is the number of blocks in use. They are the first ones: the last of them are the journal.
+// used returns the number of blocks in use. They are contiguous from block 0, and end with the
+// journal.
 func used(blocks map[int64][]byte) int64 {
 	super := blocks[0][superAt:]
 	return int64(binary.LittleEndian.Uint32(super[blocksAt:]) - binary.LittleEndian.Uint32(super[freeBlocksAt:]))
 }
 
-// unpack gives the blocks that are not all zero, by number.
-func unpack() (map[int64][]byte, error) {
-	z, err := gzip.NewReader(bytes.NewReader(packed))
+// decompress returns the template's non-zero blocks, keyed by block number.
+func decompress() (map[int64][]byte, error) {
+	z, err := gzip.NewReader(bytes.NewReader(compressed))
 	if err != nil {
-		return nil, fmt.Errorf("unpack the empty file system: %w", err)
+		return nil, fmt.Errorf("decompress the empty file system: %w", err)
 	}
 	data, err := io.ReadAll(z)
 	if err != nil {
-		return nil, fmt.Errorf("unpack the empty file system: %w", err)
+		return nil, fmt.Errorf("decompress the empty file system: %w", err)
 	}
 	blocks := map[int64][]byte{}
 	for ; len(data) > 0; data = data[4+blockSize:] {

@@ -47,7 +47,7 @@ func run(t *testing.T, name string, args ...string) string {
 // Old content must not show through: not in the journal, the descriptors set aside or the inodes.
 func TestAllBlocksInUseAreWritten(t *testing.T) {
 	f := written(t)
-	blocks, err := unpack()
+	blocks, err := decompress()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestTheFileSystemGrows(t *testing.T) {
 // The kernel changes all descriptor blocks set aside in one transaction, with a few others
 // (ext4_flex_group_add in fs/ext4/resize.c). A transaction has at most a quarter of the journal.
 func TestTheJournalHasRoomToGrow(t *testing.T) {
-	blocks, err := unpack()
+	blocks, err := decompress()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,13 +132,13 @@ func TestSetIdentityRefuses(t *testing.T) {
 	if _, err := f.WriteAt([]byte{0xFF}, superAt+uuidAt); err != nil {
 		t.Fatal(err)
 	}
-	if err := SetIdentity(f, mine); err == nil || !strings.Contains(err.Error(), "damaged") {
+	if err := SetIdentity(f, mine); err == nil || !strings.Contains(err.Error(), "corrupt") {
 		t.Errorf("a damaged superblock: %v", err)
 	}
 	if _, err := f.WriteAt(make([]byte, superSize), superAt); err != nil {
 		t.Fatal(err)
 	}
-	if err := SetIdentity(f, mine); err == nil || !strings.Contains(err.Error(), "no ext4") {
+	if err := SetIdentity(f, mine); err == nil || !strings.Contains(err.Error(), "not an ext4") {
 		t.Errorf("zeros: %v", err)
 	}
 

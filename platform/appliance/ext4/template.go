@@ -25,14 +25,14 @@ func main() {
 	cmd := exec.Command("mke2fs", "-F", "-q", "-t", "ext4", "-b", "4096", "-L", "cairn-data",
 		"-U", "6361726e-0000-4000-8000-00000000da7a",
 		"-e", "remount-ro",
-		"-m", "0", // no blocks for root: cairn is root
-		"-I", "256", "-N", "2048", // 2048 files for each 128 MiB: Kafka's segments are large
+		"-m", "0", // reserve no blocks for root, because cairn runs as root
+		"-I", "256", "-N", "2048", // 2048 inodes per 128 MiB, because log segments are large
 		"-J", "size=16", // MiB
 		// The checksum seed is stored, so that a machine can take a UUID of its own.
 		"-O", "none,has_journal,ext_attr,resize_inode,dir_index,filetype,extent,64bit,flex_bg,sparse_super,"+
 			"large_file,huge_file,dir_nlink,extra_isize,metadata_csum,metadata_csum_seed",
-		// Room for the group descriptors of 4 TiB. With more room, growing would need more than a
-		// quarter of the journal for one transaction, and the kernel refuses that.
+		// Reserve group descriptors for 4 TiB. With more, a resize would need over a quarter of the
+		// journal for one transaction, which the kernel refuses.
 		"-E", "hash_seed=6361726e-0000-4000-8000-00000000da7a,resize=1073741824,"+
 			"lazy_itable_init=0,lazy_journal_init=0,nodiscard,root_owner=0:0",
 		file, "64M")

@@ -1,17 +1,17 @@
-// Package gpt reads, writes and grows the partition table of a disk with cairn's own image.
+// Package gpt reads, writes and grows the partition table of a disk that holds a cairn image.
 //
-// The program that builds images writes the table, and PID 1 grows the last partition when the
-// image wakes up on a larger disk. The format is that of the UEFI specification, chapter 5:
+// The image builder writes the table, and PID 1 grows the last partition when the image first boots
+// on a larger disk. The format is defined in chapter 5 of the UEFI specification:
 //
-//	sector 0            protective MBR, or a hybrid one for firmware that knows no GPT
+//	sector 0            protective MBR, or a hybrid MBR for firmware without GPT support
 //	sector 1            primary header
 //	sectors 2-33        128 entries of 128 bytes
 //	…                   partitions
 //	the last 33 sectors the same entries, then the backup header
 //
-// A power cut while the table is written leaves at least one whole copy (see Table.Write). Linux
-// looks at the backup only with "gpt" on its command line. The package starts no goroutine. It must
-// not look for disks: its caller hands it one.
+// A power failure during a write leaves at least one intact copy (see Table.Write). Linux uses the
+// backup only if "gpt" is on its command line. The package starts no goroutine. It must not search
+// for disks: the caller provides the disk.
 package gpt
 
 import (
@@ -43,15 +43,15 @@ const (
 	DataName = "cairn-data"
 )
 
-// ErrNoTable says that neither copy of the table is whole.
+// ErrNoTable means that neither copy of the table is intact.
 var ErrNoTable = errors.New("no valid partition table (GPT)")
 
-// Partition is one entry. An entry whose Type is zero is unused and keeps the numbers of the
-// entries after it.
+// Partition is one table entry. An entry with a zero Type is unused, and is kept so that later
+// entries keep their numbers.
 type Partition struct {
 	Type, ID    GUID
 	Name        string
-	First, Last int64 // sectors, both included
+	First, Last int64 // sector numbers, inclusive
 	Attributes  uint64
 }
 
@@ -64,20 +64,20 @@ func (p Partition) Size() int64 { return (p.Last - p.First + 1) * SectorSize }
 // Table is the partition table of one disk.
 type Table struct {
 	ID         GUID
-	Sectors    int64 // of the whole disk
+	Sectors    int64 // size of the whole disk
 	Partitions []Partition
 
-	// Hybrid also lists the first partition in the MBR, as FAT32. Older Raspberry Pi firmware
-	// finds its files only there.
+	// Hybrid also lists the first partition in the MBR, as FAT32. Older Raspberry Pi firmware reads
+	// only the MBR.
 	Hybrid bool
 
-	// Damaged says that Read found only one whole copy. Write writes both.
+	// Damaged means that Read found only one intact copy. Write restores both.
 	Damaged bool
 }
 
-// Grow returns the table for a disk of so many sectors, whose last partition reaches to the end of
-// the disk, rounded down to align sectors. It reports whether the table has to be written: because
-// the disk is larger than before, or because a copy is damaged.
+// Grow returns the table for a disk of the given number of sectors, with the last partition
+// extended to the end of the disk and aligned down to align sectors. It reports whether the table
+// must be written, because the disk has grown or a copy is damaged.
 func (t Table) Grow(sectors, align int64) (Table, bool) {
 	damaged := t.Damaged
 	t.Damaged = false
@@ -91,10 +91,10 @@ func (t Table) Grow(sectors, align int64) (Table, bool) {
 	return t, true
 }
 
-// Check reports what is wrong with the table.
+// Check validates the table.
 func (t Table) Check() error {
 	if len(t.Partitions) > entriesMax {
-		return fmt.Errorf("%d partitions, and at most %d are allowed", len(t.Partitions), entriesMax)
+		return fmt.Errorf("the table has %d partitions, but at most %d are allowed", len(t.Partitions), entriesMax)
 	}
 	next := int64(firstUsable)
 	for i, p := range t.Partitions {
@@ -102,9 +102,9 @@ func (t Table) Check() error {
 		case p.Type == GUID{}:
 			continue
 		case p.First < next || p.Last < p.First || p.Last > t.lastUsable():
-			return fmt.Errorf("partition %d has sectors %d to %d, and %d to %d are free", i+1, p.First, p.Last, next, t.lastUsable())
+			return fmt.Errorf("partition %d spans sectors %d to %d, but only %d to %d are available", i+1, p.First, p.Last, next, t.lastUsable())
 		case len(utf16.Encode([]rune(p.Name))) > nameUnitsMax:
-			return fmt.Errorf("partition %d has the name %q, and at most %d characters are allowed", i+1, p.Name, nameUnitsMax)
+			return fmt.Errorf("the name of partition %d, %q, is longer than %d characters", i+1, p.Name, nameUnitsMax)
 		}
 		next = p.Last + 1
 	}
@@ -113,13 +113,13 @@ func (t Table) Check() error {
 
 func (t Table) lastUsable() int64 { return t.Sectors - 2 - entriesSectors }
 
-// Write writes the whole table. It goes so that a power cut leaves a copy that can be read:
+// Write writes the whole table, in an order that leaves a readable copy after a power failure:
 //
-//  1. backup entries and header, at the disk's end, while the primary ones are still the old ones
-//  2. primary header and entries, in one write
+//  1. the backup entries and header at the end of the disk, while the old primary copy is intact
+//  2. the primary header and entries, in one write
 //  3. the MBR, which is one sector
 //
-// When w buffers, each step has to reach the disk before the next: use a file opened with O_SYNC.
+// Each step must reach the disk before the next, so use a file opened with O_SYNC.
 func (t Table) Write(w io.WriterAt) error {
 	if err := t.Check(); err != nil {
 		return err
@@ -138,8 +138,8 @@ func (t Table) Write(w io.WriterAt) error {
 	return nil
 }
 
-// Read reads the table of a disk of so many sectors. It takes the backup where the primary copy is
-// damaged.
+// Read reads the table of a disk with the given number of sectors. It falls back to the backup if
+// the primary copy is damaged.
 func Read(r io.ReaderAt, sectors int64) (Table, error) {
 	t, err := readAt(r, 1)
 	if err == nil {
@@ -158,8 +158,8 @@ func Read(r io.ReaderAt, sectors int64) (Table, error) {
 	return t, nil
 }
 
-// header is a header sector; sector, other and entriesAt are where it, the other header and its
-// own entries lie. Offsets: UEFI specification, table 5.5.
+// header encodes a header sector. sector, other and entriesAt are the sector numbers of this
+// header, the other header and this header's entries. Offsets: UEFI specification, table 5.5.
 func (t Table) header(entries []byte, sector, other, entriesAt int64) []byte {
 	h, le := make([]byte, SectorSize), binary.LittleEndian
 	copy(h, "EFI PART")
@@ -178,7 +178,7 @@ func (t Table) header(entries []byte, sector, other, entriesAt int64) []byte {
 	return h
 }
 
-// entries are all entries. Offsets: UEFI specification, table 5.6.
+// entries encodes the partition entry array. Offsets: UEFI specification, table 5.6.
 func (t Table) entries() []byte {
 	b, le := make([]byte, entriesMax*entrySize), binary.LittleEndian
 	for i, p := range t.Partitions {

@@ -7,17 +7,18 @@ import (
 	"strings"
 )
 
-// GUID names a disk, a partition or a kind of partition. It is held as it lies on the disk: the
-// first three groups are little endian.
+// GUID identifies a disk, a partition or a partition type. It is in on-disk byte order: the first
+// three groups are little-endian.
 type GUID [16]byte
 
-// Kinds of partitions.
+// Partition types.
 var (
-	TypeEFI   = MustGUID("C12A7328-F81F-11D2-BA4B-00A0C93EC93B") // the firmware reads this one
+	TypeEFI   = MustGUID("C12A7328-F81F-11D2-BA4B-00A0C93EC93B") // the EFI system partition
 	TypeLinux = MustGUID("0FC63DAF-8483-4772-8E79-3D69D8477DE4")
 )
 
-// MustGUID reads a GUID as people write it. It panics on any other text: for constants only.
+// MustGUID parses a GUID in its usual text form. It panics on invalid input, so use it only for
+// constants.
 func MustGUID(s string) GUID {
 	b, err := hex.DecodeString(strings.ReplaceAll(s, "-", ""))
 	if err != nil || len(b) != 16 || len(s) != 36 {
@@ -31,7 +32,7 @@ func (g GUID) String() string {
 	return strings.ToUpper(fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:]))
 }
 
-// swap turns the first three groups around.
+// swap reverses the byte order of the first three groups.
 func swap(g GUID) GUID {
 	le, be := binary.LittleEndian, binary.BigEndian
 	be.PutUint32(g[:], le.Uint32(g[:]))

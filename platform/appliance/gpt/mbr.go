@@ -5,12 +5,12 @@ import "encoding/binary"
 const (
 	mbrEntries    = 446
 	mbrProtective = 0xEE
-	mbrFAT32      = 0x0C // FAT32, addressed by sector
+	mbrFAT32      = 0x0C // FAT32 with LBA addressing
 )
 
-// mbr is sector 0. It keeps programs that know no GPT from taking the disk for an empty one. UEFI
-// specification, tables 5.3 and 5.4. Linux takes a disk for GPT only if the protective entry starts
-// at sector 1 (block/partitions/efi.c).
+// mbr encodes sector 0, the protective MBR, which stops tools without GPT support from treating the
+// disk as empty (UEFI specification, tables 5.3 and 5.4). Linux recognizes a GPT disk only if the
+// protective entry starts at sector 1 (block/partitions/efi.c).
 func (t Table) mbr() []byte {
 	b := make([]byte, SectorSize)
 	b[510], b[511] = 0x55, 0xAA
@@ -25,10 +25,10 @@ func (t Table) mbr() []byte {
 }
 
 func mbrEntry(e []byte, kind byte, first, sectors int64) {
-	copy(e[1:], []byte{0xFE, 0xFF, 0xFF}) // an address by cylinder that says: too far to tell
+	copy(e[1:], []byte{0xFE, 0xFF, 0xFF}) // the CHS address that means "out of range"
 	copy(e[5:], []byte{0xFE, 0xFF, 0xFF})
 	if first == 1 {
-		copy(e[1:], []byte{0x00, 0x02, 0x00}) // sector 1 in the old way of counting
+		copy(e[1:], []byte{0x00, 0x02, 0x00}) // sector 1 as a CHS address
 	}
 	if kind == mbrProtective {
 		copy(e[5:], []byte{0xFF, 0xFF, 0xFF})

@@ -1,12 +1,12 @@
-// Package kmodule reads the index of the kernel modules in an appliance's initramfs. It tells which
-// modules serve a device, by the device's modalias, and in what order they load.
+// Package kmodule reads the index of the kernel modules in an appliance's initramfs. The index maps
+// a device's modalias to its modules, and gives their load order.
 //
-// The image builder writes the index with this package too, so that the two sides agree. The
-// package loads nothing itself, owns no goroutine, and imports the standard library alone.
+// The image builder writes the index with this package too, so that writer and reader agree. The
+// package loads no modules itself, starts no goroutine, and imports only the standard library.
 //
-// The index is text. Its first line has the format's version and the kernel's release. Each module
-// has a line with its name and what loads before it, in order. A question mark follows a module
-// whose failure does not matter. The module's aliases follow, each after a space:
+// The index is a text file. Its first line holds the format version and the kernel release. Each
+// module has a line with its name and its dependencies in load order; a question mark marks an
+// optional dependency. The module's aliases follow, one per line, indented by a space:
 //
 //	cairn-modules 1 6.1.0-59-amd64
 //	ext4 crc32c_generic? crc16 mbcache jbd2

@@ -9,23 +9,23 @@ import (
 // header begins an index. The number is the format's version.
 const header = "cairn-modules 1 "
 
-// Index knows the modules of an image, all of one kernel.
+// Index lists the modules of an image, which all belong to one kernel.
 type Index struct {
-	Release string   // the kernel's, as uname gives it
+	Release string   // the kernel release, as reported by uname
 	Modules []Module // sorted by name
 }
 
 // Module is a kernel module of the image.
 type Module struct {
-	Name    string   // as /proc/modules has it: with underscores
-	Before  []Needed // what loads before it, in order; complete, so that nothing else needs a look
-	Aliases []string // patterns of the devices and requests that it serves
+	Name    string   // with underscores, as in /proc/modules
+	Before  []Needed // all transitive dependencies, in load order
+	Aliases []string // patterns of the modaliases that it handles
 }
 
-// Needed is a module that loads on behalf of another.
+// Needed is a dependency of a module.
 type Needed struct {
 	Name     string
-	Optional bool // the other module loads even if this one does not
+	Optional bool // the dependent module loads even if this one fails
 }
 
 // IndexFile is the path of the index in the initramfs.
@@ -39,7 +39,7 @@ func Parse(text string) (*Index, error) {
 	first, rest, _ := strings.Cut(text, "\n")
 	release, ok := strings.CutPrefix(first, header)
 	if !ok || release == "" {
-		return nil, fmt.Errorf("index of kernel modules begins with %.40q, want %q and a release", first, header)
+		return nil, fmt.Errorf("index of kernel modules begins with %.40q, expected %q and a kernel release", first, header)
 	}
 	x := &Index{Release: release}
 	for line := range strings.Lines(rest) {
@@ -63,8 +63,8 @@ func Parse(text string) (*Index, error) {
 	return x, x.check()
 }
 
-// check reports the first thing that would make a load fail later: a module that is missing, or
-// that a search by name would not find.
+// check returns the first problem that would make a load fail later: a missing dependency, or a
+// module that is out of order and would be missed by the binary search.
 func (x *Index) check() error {
 	for i, m := range x.Modules {
 		if m.Name == "" || i > 0 && x.Modules[i-1].Name >= m.Name {
@@ -72,14 +72,14 @@ func (x *Index) check() error {
 		}
 		for _, b := range m.Before {
 			if x.find(b.Name) == nil {
-				return fmt.Errorf("index of kernel modules: %s needs %q, which is not there", m.Name, b.Name)
+				return fmt.Errorf("index of kernel modules: %s depends on %q, which is missing", m.Name, b.Name)
 			}
 		}
 	}
 	return nil
 }
 
-// String is the index as Parse reads it.
+// String returns the index in the format that Parse reads.
 func (x *Index) String() string {
 	var b strings.Builder
 	b.WriteString(header + x.Release + "\n")
@@ -107,8 +107,8 @@ func (x *Index) find(name string) *Module {
 	return &x.Modules[i]
 }
 
-// Match gives the names of the modules that serve wanted. That is a device's modalias from sysfs or
-// a uevent, an alias that the kernel asks for, as fs-ext4, or the name of a module.
+// Match returns the names of the modules that match wanted, which is a device's modalias from sysfs
+// or a uevent, an alias that the kernel requests (such as fs-ext4), or a module name.
 func (x *Index) Match(wanted string) []string {
 	var names []string
 	for _, m := range x.Modules {
@@ -119,8 +119,8 @@ func (x *Index) Match(wanted string) []string {
 	return names
 }
 
-// Order gives what must load for the module to work, in order. The module itself is the last one.
-// It is empty for a module that the image does not have.
+// Order returns a module's dependencies in load order, followed by the module itself. It returns
+// nil if the image does not have the module.
 func (x *Index) Order(name string) []Needed {
 	m := x.find(name)
 	if m == nil {

@@ -2,14 +2,15 @@ package kmodule
 
 import "strings"
 
-// covers reports whether an alias covers all of name. An alias may have * for any text, ? for any
-// character, and [0-9A-F] for one of a set. Minus and underscore are the same, as they are for
+// covers reports whether the pattern alias matches all of name. In a pattern, * matches any text, ?
+// any character, and [0-9A-F] one character of a set. Hyphen and underscore are equivalent, as in
 // modprobe.
 //
-// path.Match does not do: its * stops at a slash, which device trees have in their names.
+// path.Match is unsuitable because its * does not match a slash, and device tree names contain
+// slashes.
 func covers(alias, name string) bool {
 	a, n := 0, 0
-	star, after := -1, 0 // the last * of the alias, and where in name the text after it is tried
+	star, after := -1, 0 // index of the last * in alias, and the index in name to backtrack to
 	for n < len(name) {
 		if a < len(alias) && alias[a] == '*' {
 			star, after = a, n
@@ -30,7 +31,7 @@ func covers(alias, name string) bool {
 	return strings.Trim(alias[a:], "*") == ""
 }
 
-// element is the length of the alias's first element if that covers c, and otherwise 0.
+// element returns the length of the pattern's first element if it matches c, and 0 otherwise.
 func element(alias string, c byte) int {
 	if alias == "" {
 		return 0
@@ -51,7 +52,7 @@ func element(alias string, c byte) int {
 	return 0
 }
 
-// inSet reports whether a set as 0-9A-F has c.
+// inSet reports whether a character set such as 0-9A-F contains c.
 func inSet(set string, c byte) bool {
 	for set != "" {
 		if len(set) >= 3 && set[1] == '-' {

@@ -1,18 +1,18 @@
-// Package network connects a machine whose only program is cairn.
+// Package network configures the network interfaces of the appliance.
 //
-// Without settings, every wired card asks for addresses by DHCP and takes part in IPv6
-// autoconfiguration, which the kernel does. Settings give a card fixed addresses, VLANs or an MTU.
+// By default, every wired interface requests addresses by DHCP and uses the kernel's IPv6
+// autoconfiguration (SLAAC). Settings can give an interface static addresses, VLANs or an MTU.
 //
-// It works in three steps, again whenever something changes:
+// The package is a reconciliation loop. After every change it runs three steps:
 //
-//  1. observe reads what the kernel has;
-//  2. want and plan, which are pure, decide what it is to have, and by which steps;
-//  3. apply carries out the steps. Each prints as the ip command that would do the same.
+//  1. observe reads the kernel's current state;
+//  2. want and plan, which are pure, compute the desired state and the steps to reach it;
+//  3. apply performs the steps. Each step prints as the equivalent ip command.
 //
-// So a card may come later, lose its link or be changed by somebody else. Nothing here is removed
-// because a cable is pulled: addresses stay until their lease ends. Another card in the same
-// network takes over the traffic (failover.go).
+// An interface may therefore appear late, lose carrier or be changed by another program. Pulling a
+// cable removes no addresses: they stay until their lease expires, and another interface in the
+// same network takes over the traffic (failover.go).
 //
-// A Network is driven by the goroutine that calls Run. The goroutines that read sockets hand it what
-// they read. The package must not know what runs on the network.
+// The goroutine that calls Run owns a Network's state. The goroutines that read sockets pass what
+// they read to it. The package must not depend on what runs on the network.
 package network

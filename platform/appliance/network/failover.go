@@ -14,14 +14,16 @@ import (
 	"cairn/platform/appliance/network/lease"
 )
 
-// A machine with two cards in one network stays reachable when either cable is pulled:
+// A machine with two interfaces in one network stays reachable when either cable is pulled:
 //
-//  1. The kernel ignores the routes of a link without carrier, so responses leave through the other.
-//  2. Linux answers ARP requests for all its addresses on every card, so a peer may have cached the
-//     dead card for any of them. The surviving card announces them all (RFC 5227, section 2.3).
+//  1. The kernel ignores the routes of a link without carrier, so responses leave through the other
+//     interface.
+//  2. Linux answers ARP requests for all its addresses on every interface, so a peer may have
+//     cached the dead interface's MAC address for any of them. The surviving interface therefore
+//     announces all addresses (RFC 5227, section 2.3).
 //
-// arp_ignore=1 would tie each address to its card instead. The address of the dead card, which the
-// node may be advertising to clients, would then be unreachable.
+// arp_ignore=1 would tie each address to its interface instead. The dead interface's address, which
+// the node may be advertising to clients, would then be unreachable.
 const (
 	announceCount    = 3
 	announceInterval = 2 * time.Second
@@ -69,13 +71,13 @@ func place(links []found) (all []placement) {
 // announcer decides when placements are announced. It is pure.
 type announcer struct {
 	placements []placement
-	links      int // at the last observation
+	links      int // number of links at the last observation
 	left       int // announcements still to send
 	next       time.Duration
 }
 
-// observe schedules announcements if the placements have changed. A machine with one link needs
-// none, unless it has just lost another.
+// observe schedules announcements if the placements have changed. A machine with one link needs no
+// announcements, unless it has just lost a second link.
 func (a *announcer) observe(now time.Duration, links []found) {
 	placements := place(links)
 	if !slices.Equal(placements, a.placements) && max(len(links), a.links) > 1 {

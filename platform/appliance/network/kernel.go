@@ -18,41 +18,42 @@ import (
 	"cairn/platform/appliance/network/lease"
 )
 
-// found is a link as observe sees it.
+// found is the observed state of a link.
 type found struct {
 	Link
 	index    int
 	mac      net.HardwareAddr
 	carrier  bool
-	random   bool           // the card has no hardware address of its own, and gets one at each start
-	all      []netip.Prefix // addresses of any origin
-	gateways []netip.Addr   // of default routes of any origin
+	random   bool           // no permanent MAC address: it is random at each boot
+	all      []netip.Prefix // all addresses, including those not set by this package
+	gateways []netip.Addr   // gateways of all default routes
 }
 
-// ours marks the routes that this package makes, in the kernel's field for it.
+// ours is the route protocol value that marks the routes created by this package.
 const ours = unix.RTPROT_STATIC
 
-// observe reads the wired cards and their VLANs, cards first, each in the order of names. Cards of a
-// bridge are left out: they have no addresses of their own.
+// observe reads the wired interfaces and then their VLANs, each sorted by name. Bridge ports are
+// skipped, because they have no addresses of their own.
 func observe() ([]found, error) {
 	all, err := netlink.LinkList()
 	if err != nil {
-		return nil, fmt.Errorf("list network cards: %w", err)
+		return nil, fmt.Errorf("list network interfaces: %w", err)
 	}
 	var links []found
-	names := map[int]string{} // of the cards, by index
+	names := map[int]string{} // physical interfaces, by index
 	add := func(l netlink.Link, parent string, vlan int) {
 		a := l.Attrs()
 		links = append(links, found{
-			Link:  Link{Name: a.Name, MAC: a.HardwareAddr.String(), Parent: parent, VLAN: vlan, MTU: a.MTU, Up: a.Flags&net.FlagUp != 0, SLAAC: hearsRouters(a.Name)},
+			Link:  Link{Name: a.Name, MAC: a.HardwareAddr.String(), Parent: parent, VLAN: vlan, MTU: a.MTU, Up: a.Flags&net.FlagUp != 0, SLAAC: usesSLAAC(a.Name)},
 			index: a.Index, mac: a.HardwareAddr, carrier: a.RawFlags&unix.IFF_LOWER_UP != 0 && a.Flags&net.FlagUp != 0,
-			// The kernel notes the address that a driver finds in its card (register_netdevice).
+			// The kernel records a permanent address only if the driver finds one in the hardware
+			// (register_netdevice).
 			random: parent == "" && len(a.PermHWAddr) == 0,
 		})
 	}
 	slices.SortFunc(all, func(a, b netlink.Link) int { return cmp.Compare(a.Attrs().Name, b.Attrs().Name) })
 	for _, l := range all {
-		// Containers and tests have veth for cards.
+		// Containers and tests use veth devices in place of physical interfaces.
 		if a := l.Attrs(); (l.Type() == "device" || l.Type() == "veth") && a.EncapType == "ether" && a.MasterIndex == 0 && !isWireless(a.Name) {
 			names[a.Index] = a.Name
 			add(l, "", 0)
@@ -90,8 +91,8 @@ func observe() ([]found, error) {
 	return links, nil
 }
 
-// addAddress notes an address. The kernel makes some IPv6 addresses itself: link-local ones, and
-// those of routers' announcements, which are not permanent.
+// addAddress records an address. IPv6 addresses that the kernel creates itself (link-local
+// addresses, and non-permanent addresses from router advertisements) are left out of Addresses.
 func (f *found) addAddress(a netlink.Addr) {
 	p := prefixOf(a.IPNet)
 	f.all = append(f.all, p)
@@ -134,9 +135,9 @@ func acceptRouters(name string) string {
 	return filepath.Join("/proc/sys/net/ipv6/conf", name, "accept_ra")
 }
 
-// hearsRouters reports whether a link takes part in autoconfiguration. Without IPv6 there is nothing
-// to switch off, which is the same as taking part.
-func hearsRouters(name string) bool {
+// usesSLAAC reports whether a link accepts IPv6 router advertisements. Without IPv6 it returns
+// true, the default, because there is nothing to disable.
+func usesSLAAC(name string) bool {
 	b, err := os.ReadFile(acceptRouters(name))
 	return err != nil || strings.TrimSpace(string(b)) != "0"
 }
@@ -181,26 +182,26 @@ func (s Step) apply() error {
 	case addAddress:
 		return netlink.AddrReplace(l, &netlink.Addr{IPNet: netOf(s.address)})
 	case deleteAddress:
-		return gone(netlink.AddrDel(l, &netlink.Addr{IPNet: netOf(s.address)}), unix.EADDRNOTAVAIL)
+		return ignoreMissing(netlink.AddrDel(l, &netlink.Addr{IPNet: netOf(s.address)}), unix.EADDRNOTAVAIL)
 	case addRoute:
 		return netlink.RouteReplace(s.route.request(l))
 	case deleteRoute:
-		return gone(netlink.RouteDel(s.route.request(l)), unix.ESRCH)
+		return ignoreMissing(netlink.RouteDel(s.route.request(l)), unix.ESRCH)
 	}
 	return netlink.LinkDel(l)
 }
 
-// gone forgives that what was to be deleted is not there: the kernel deletes routes with their
-// address, and addresses with their card.
-func gone(err, missing error) error {
+// ignoreMissing returns nil if a delete failed because its target no longer exists. The kernel
+// deletes routes along with their address, and addresses along with their interface.
+func ignoreMissing(err, missing error) error {
 	if errors.Is(err, missing) {
 		return nil
 	}
 	return err
 }
 
-// request is the route for the kernel. Some providers give a machine a network of one address, whose
-// gateway then lies outside of it: the kernel is told that the gateway is on the link.
+// request converts the route for netlink. IPv4 gateways are marked as on-link, because some
+// providers assign a /32 address whose gateway is outside the subnet.
 func (r Route) request(l netlink.Link) *netlink.Route {
 	q := &netlink.Route{LinkIndex: l.Attrs().Index, Dst: netOf(r.To), Priority: r.Metric, Protocol: ours, Table: unix.RT_TABLE_MAIN}
 	if r.Via.IsValid() {
@@ -214,12 +215,12 @@ func (r Route) request(l netlink.Link) *netlink.Route {
 	return q
 }
 
-// answers reports whether a gateway answers on its link, by what the kernel knows of the neighbour.
-// It then has the kernel ask, so that the next call knows more. While the kernel asks, the answer is
-// that of before.
-func answers(index int, gateway netip.Addr, before bool) bool {
-	// With this flag the kernel sends a question if it has no address, and changes nothing else
-	// (neigh_event_send).
+// gatewayReachable reports whether the kernel's neighbour table shows a gateway as reachable. It
+// also triggers a new probe, whose result the next call sees. While a probe is pending, it returns
+// before.
+func gatewayReachable(index int, gateway netip.Addr, before bool) bool {
+	// With NTF_USE the kernel sends a probe if it has no MAC address for the neighbour, and changes
+	// nothing else (neigh_event_send).
 	ask := netlink.Neigh{LinkIndex: index, Family: netlink.FAMILY_V4, IP: gateway.AsSlice(), Flags: netlink.NTF_USE}
 	if gateway.Is6() {
 		ask.Family = netlink.FAMILY_V6
@@ -231,13 +232,13 @@ func answers(index int, gateway netip.Addr, before bool) bool {
 				continue
 			}
 			now = verdict(n.State, before)
-			if n.State&(netlink.NUD_STALE|netlink.NUD_DELAY) != 0 { // it would wait 5 s before it asks
-				// A neighbour that loses its flag as a router loses its route too.
+			if n.State&(netlink.NUD_STALE|netlink.NUD_DELAY) != 0 { // the kernel would wait 5 s before probing
+				// Keep NTF_ROUTER: a neighbour that loses this flag loses its routes too.
 				ask.Flags, ask.State, ask.HardwareAddr = n.Flags&netlink.NTF_ROUTER, netlink.NUD_PROBE, n.HardwareAddr
 			}
 		}
 	}
-	// If that fails, the next look at the neighbour says so.
+	// A failure shows up in the neighbour's state at the next call.
 	_ = netlink.NeighSet(&ask)
 	return now
 }

@@ -29,69 +29,75 @@ import (
 )
 
 const (
-	// lookEvery is how often the kernel is looked at though it reported no change: gateways are
-	// asked then, and what was refused is tried again.
-	lookEvery = 10 * time.Second
-	// lookSoon is the same while a gateway does not answer, after first looks that come sooner.
-	lookSoon  = 2 * time.Second
-	lookFirst = 50 * time.Millisecond
-	// saveAfter is how much longer a lease must run before it is stored once more. Short leases
-	// would wear out a card otherwise.
+	// pollInterval is how often the kernel's state is reconciled without a change notification.
+	// Each pass probes the gateways and retries failed steps.
+	pollInterval = 10 * time.Second
+	// While a gateway is unreachable, the interval starts at pollRetryMin and backs off to
+	// pollRetryMax.
+	pollRetryMax = 2 * time.Second
+	pollRetryMin = 50 * time.Millisecond
+	// saveAfter is how far a renewal must extend a lease before the lease is saved again. Otherwise
+	// short leases would wear out an SD card.
 	saveAfter = 10 * time.Minute
-	// savedMax is how many cards' leases are stored. A machine may see many cards in its life.
+	// savedMax is the maximum number of stored leases. A machine may see many different interfaces
+	// over its life.
 	savedMax = 32
-	// eventsMax is how many events are taken before the machine looks at what follows from them.
+	// eventsMax is the maximum number of events handled between two reconciliations.
 	eventsMax = 100
 )
 
-// Config is what a Network needs.
+// Config configures a Network.
 type Config struct {
 	Settings settings.Network
 	// Etc is the directory of resolv.conf and hosts, which is /etc for Go's resolver.
 	Etc string
-	// Leases is a file that remembers leases across restarts. "": nothing does.
+	// Leases is the file that stores DHCP leases across restarts. If it is empty, leases are not
+	// stored.
 	Leases string
-	// Machine is an id that stays the same as long as the machine's data. Cards without a hardware
-	// address of their own get one that follows from it. "": they have another one after each start.
+	// Machine is an ID that is stable for as long as the machine keeps its data. Interfaces without
+	// a permanent MAC address get an address derived from it. If it is empty, their address changes
+	// with each boot.
 	Machine string
-	// Named is told the machine's name, once, when the first card is there. It may be nil.
+	// Named, if not nil, is called once with the machine's host name, when the first interface
+	// appears.
 	Named func(name string)
-	// Changed is told the state whenever it differs from the one before. It may be nil. It must not
-	// wait for the Network.
+	// Changed, if not nil, is called with the new state after each change. It must not block on the
+	// Network.
 	Changed func(State)
 }
 
-// Network is the network of this machine.
+// Network configures this machine's network interfaces.
 type Network struct {
 	config  Config
 	clock   clock.Clock
 	random  *rand.Rand
-	events  chan func() // run by the owner
+	events  chan func() // functions to run on the Run goroutine
 	done    chan struct{}
 	readers sync.WaitGroup
 
-	// What follows belongs to the goroutine of Run.
-	dirty     bool          // the kernel may have something else than it should
-	look      time.Duration // when to look at it anyway
+	// The fields below are owned by the Run goroutine.
+	dirty     bool          // the kernel's state may differ from the desired state
+	nextPoll  time.Duration // when to reconcile even if not dirty
 	name      string
-	first     net.HardwareAddr // of the first card, which names the machine to DHCPv6 servers
+	first     net.HardwareAddr // MAC of the first interface; identifies the machine in DHCPv6
 	ports     map[string]*port // by name
 	saved     map[string]*lease.Lease
-	problems  map[string]string // by what failed
-	written   map[string]string // files, by name
+	problems  map[string]string // error texts, keyed by operation
+	written   map[string]string // last written content, by file name
 	announcer announcer
-	// published is the last state, as text: it has slices, which do not compare.
+	// published is the last published state, as text because State contains slices and cannot be
+	// compared.
 	published string
 }
 
-// New returns a network that Run will drive.
+// New returns a Network. Call Run to start it.
 func New(c Config) *Network {
 	return &Network{config: c, clock: clock.System(), random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		events: make(chan func()), done: make(chan struct{}),
 		ports: map[string]*port{}, saved: map[string]*lease.Lease{}, problems: map[string]string{}, written: map[string]string{}}
 }
 
-// post has the owner run f. It reports whether the owner is still there.
+// post passes f to the Run goroutine. It returns false if Run has returned.
 func (n *Network) post(f func()) bool {
 	select {
 	case n.events <- f:
@@ -101,15 +107,15 @@ func (n *Network) post(f func()) bool {
 	}
 }
 
-// Run connects the machine until ctx ends. What it configured stays. It returns an error only if it
-// cannot begin.
+// Run keeps the network configured until ctx is done, and leaves the configuration in place. It
+// returns an error only if it cannot start.
 func (n *Network) Run(ctx context.Context) error {
 	defer n.readers.Wait()
 	defer close(n.done)
 	changes, err := nl.Subscribe(unix.NETLINK_ROUTE, unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR,
 		unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE, unix.RTNLGRP_IPV6_IFINFO, unix.RTNLGRP_ND_USEROPT)
 	if err != nil {
-		return fmt.Errorf("watch network cards: %w", err)
+		return fmt.Errorf("watch network interfaces: %w", err)
 	}
 	defer changes.Close()
 	if err := prepare(); err != nil {
@@ -126,7 +132,7 @@ func (n *Network) Run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		timer.Reset(n.turn())
+		timer.Reset(n.step())
 		select {
 		case <-ctx.Done():
 			return nil
@@ -138,7 +144,7 @@ func (n *Network) Run(ctx context.Context) error {
 	}
 }
 
-// drain takes the events that wait already: many changes come together.
+// drain handles the events that are already queued, because changes tend to arrive in bursts.
 func (n *Network) drain() {
 	for range eventsMax {
 		select {
@@ -150,8 +156,8 @@ func (n *Network) drain() {
 	}
 }
 
-// prepare makes the loopback interface work. It also has an address stay when an older one of its
-// network is deleted, which the kernel would delete it with.
+// prepare brings up the loopback interface. It also sets promote_secondaries, because otherwise
+// deleting an address would delete the newer addresses in the same subnet too.
 func prepare() error {
 	lo, err := netlink.LinkByName("lo")
 	if err == nil {
@@ -163,18 +169,19 @@ func prepare() error {
 	return errors.Join(os.WriteFile("/proc/sys/net/ipv4/conf/all/promote_secondaries", []byte("1"), 0o644), ignoreDeadRoutes())
 }
 
-// watch tells the owner that the kernel changed something.
+// watch forwards the kernel's change notifications to the Run goroutine.
 func (n *Network) watch(changes *nl.NetlinkSocket) {
 	for {
 		messages, _, err := changes.Receive()
-		if err != nil && !errors.Is(err, unix.ENOBUFS) { // that some were lost is a change too
+		// ENOBUFS: notifications were lost, so assume a change
+		if err != nil && !errors.Is(err, unix.ENOBUFS) {
 			return
 		}
 		changed := err != nil
 		for _, m := range messages {
 			if m.Header.Type != unix.RTM_NEWNDUSEROPT {
 				changed = true
-			} else if a, ok := announcement(m); ok && !n.post(func() { n.hear(a) }) {
+			} else if a, ok := announcement(m); ok && !n.post(func() { n.applyAdvertisement(a) }) {
 				return
 			}
 		}
@@ -184,16 +191,16 @@ func (n *Network) watch(changes *nl.NetlinkSocket) {
 	}
 }
 
-// turn does what is due, and returns how long nothing more is.
-func (n *Network) turn() time.Duration {
+// step does all work that is due, and returns the time until more is due.
+func (n *Network) step() time.Duration {
 	for {
 		now := n.clock.Now()
-		if n.dirty || now.Mono >= n.look {
+		if n.dirty || now.Mono >= n.nextPoll {
 			n.dirty = false
-			n.look = now.Mono + lookEvery
-			n.settle(now)
+			n.nextPoll = now.Mono + pollInterval
+			n.reconcile(now)
 		}
-		next := n.look
+		next := n.nextPoll
 		for _, p := range n.ports {
 			next = min(next, n.tick(p, now))
 		}
@@ -207,11 +214,11 @@ func (n *Network) turn() time.Duration {
 	}
 }
 
-// settle compares what the kernel has with what it is to have, and carries out the difference.
-func (n *Network) settle(now clock.Now) {
+// reconcile compares the kernel's state with the desired state, and applies the difference.
+func (n *Network) reconcile(now clock.Now) {
 	links, err := observe()
 	if n.problem("observe", err); err != nil {
-		n.look = now.Mono + lookSoon
+		n.nextPoll = now.Mono + pollRetryMax
 		return
 	}
 	need, err := needs()
@@ -219,20 +226,20 @@ func (n *Network) settle(now clock.Now) {
 	n.choose(links)
 	var cards []found
 	var have []Link
-	grants := map[string]grant{}
+	grants := map[string]linkFacts{}
 	for _, f := range links {
 		a := n.config.Settings.Of(f.Name, f.mac).Addressing
 		if f.Parent == "" {
 			cards = append(cards, f)
 		} else if a, err = vlanOf(n.config.Settings, links, f); err != nil {
-			continue // plan removes it
+			continue // the VLAN is not configured, so plan removes it
 		}
 		p := n.ports[f.Name]
 		if p == nil || p.index != f.index || p.mac.String() != f.mac.String() {
 			if p != nil {
 				n.close(p)
 			}
-			p = &port{mtu: cameWith(f.Link), answering: map[netip.Addr]bool{}}
+			p = &port{mtu: originalMTU(f.Link), answering: map[netip.Addr]bool{}}
 			n.ports[f.Name] = p
 		}
 		n.follow(p, f, a, need[f.index], now)
@@ -240,7 +247,7 @@ func (n *Network) settle(now clock.Now) {
 			n.remember(p, p.client.Lease().At(now))
 		}
 		p.granted = p.current()
-		grants[f.Name] = grant{leases: p.granted, mac: n.stable(f).String(), mtu: p.mtu, alive: p.alive(now)}
+		grants[f.Name] = linkFacts{leases: p.granted, mac: n.stable(f).String(), mtu: p.mtu, alive: p.alive(now)}
 	}
 	for name, p := range n.ports {
 		if !slices.ContainsFunc(links, func(f found) bool { return f.Name == name }) {
@@ -262,19 +269,22 @@ func (n *Network) settle(now clock.Now) {
 	n.publish(links)
 }
 
-// mtuVariable, with the name of a card behind it, has the MTU that the card came with, for the next
-// process of this start: it finds the one that the settings of this process ask for.
+// mtuVariable, followed by an interface name, is the environment variable that passes the
+// interface's original MTU to later processes of the same boot. They would otherwise see only the
+// MTU that this process configured.
 const mtuVariable = "APPLIANCE_MTU_"
 
-// cameWith returns the MTU that a card had before this package changed it. A VLAN follows its card.
-func cameWith(l Link) int {
+// originalMTU returns the MTU that an interface had before this package changed it. It returns 0
+// for a VLAN, which follows its parent.
+func originalMTU(l Link) int {
 	if l.Parent != "" {
 		return 0
 	}
 	if mtu, err := strconv.Atoi(os.Getenv(mtuVariable + l.Name)); err == nil {
 		return mtu
 	}
-	_ = os.Setenv(mtuVariable+l.Name, strconv.Itoa(l.MTU)) // without it, the MTU stays as it is
+	// on failure, the next process keeps the current MTU
+	_ = os.Setenv(mtuVariable+l.Name, strconv.Itoa(l.MTU))
 	return l.MTU
 }
 
@@ -293,7 +303,7 @@ func vlanOf(s settings.Network, links []found, f found) (settings.Addressing, er
 	return settings.Addressing{}, fmt.Errorf("no settings for %s", f.Name)
 }
 
-// choose names the machine as soon as it has a card.
+// choose sets the machine's host name as soon as it has an interface.
 func (n *Network) choose(links []found) {
 	if n.name != "" || len(links) == 0 && n.config.Settings.HostName == "" {
 		return
@@ -309,8 +319,8 @@ func (n *Network) choose(links []found) {
 	}
 }
 
-// stable returns the hardware address that a card is to have. The bits of the first byte say that it
-// is for one machine, and made up.
+// stable returns the MAC address that an interface should have. A derived address is marked as
+// unicast and locally administered in its first byte.
 func (n *Network) stable(f found) net.HardwareAddr {
 	if !f.random || n.config.Machine == "" {
 		return f.mac
@@ -320,7 +330,8 @@ func (n *Network) stable(f found) net.HardwareAddr {
 	return sum[:6]
 }
 
-// HostName is the name of a machine: that of its settings, or one that follows from its first card.
+// HostName returns the machine's host name: the configured name, or else a name derived from mac,
+// the address of its first interface.
 func HostName(s settings.Network, mac net.HardwareAddr) string {
 	if s.HostName != "" {
 		return s.HostName
@@ -328,12 +339,13 @@ func HostName(s settings.Network, mac net.HardwareAddr) string {
 	return fmt.Sprintf("cairn-%x", []byte(mac[max(len(mac)-3, 0):]))
 }
 
-// hosts is the text of the file hosts. Without it, Go's resolver does not know localhost.
+// hosts returns the content of /etc/hosts. Without that file, Go's resolver cannot resolve
+// localhost.
 func hosts(name string) string {
 	return fmt.Sprintf("127.0.0.1 localhost\n::1 localhost\n127.0.1.1 %s\n", name)
 }
 
-// problem notes an error, or its end.
+// problem records the error of an operation, or clears it if err is nil.
 func (n *Network) problem(what string, err error) {
 	delete(n.problems, what)
 	if err != nil {
@@ -341,7 +353,7 @@ func (n *Network) problem(what string, err error) {
 	}
 }
 
-// write replaces a file of Etc if its text is new.
+// write replaces a file in Config.Etc if its content has changed.
 func (n *Network) write(name, text string) {
 	if n.written[name] == text {
 		return
@@ -352,12 +364,12 @@ func (n *Network) write(name, text string) {
 	}
 }
 
-// key is the name of a link's lease in the file: it belongs to the card, whatever the card is
-// called.
+// key identifies a link's lease in the leases file. It uses the MAC address, so that the lease
+// survives a renamed interface.
 func (p *port) key() string { return fmt.Sprintf("%s %d", p.mac, p.VLAN) }
 
-// restore reads the leases of the time before. A file that is damaged is as good as none: servers
-// give out addresses anyway.
+// restore loads the stored leases. A corrupt file is ignored, because the DHCP server will assign
+// an address anyway.
 func (n *Network) restore() {
 	b, err := os.ReadFile(n.config.Leases)
 	if err == nil {
@@ -400,7 +412,7 @@ func (n *Network) remember(p *port, l *lease.Lease) {
 	n.problem("leases", err)
 }
 
-// publish makes the state, and asks the gateways.
+// publish probes the gateways, builds the State, and reports it if it has changed.
 func (n *Network) publish(links []found) {
 	s := State{HostName: n.name, TimeServers: n.config.Settings.TimeServers}
 	for _, f := range links {
@@ -410,19 +422,19 @@ func (n *Network) publish(links []found) {
 		}
 		l := LinkState{Name: f.Name, MAC: f.mac.String(), Connected: f.carrier, Addresses: f.all, Gateways: f.gateways}
 		for _, g := range f.gateways {
-			p.answering[g] = f.carrier && answers(f.index, g, p.answering[g])
+			p.answering[g] = f.carrier && gatewayReachable(f.index, g, p.answering[g])
 			if p.answering[g] {
 				l.Answering = append(l.Answering, g)
 			}
 		}
 		if f.carrier && len(l.Answering) < len(f.gateways) {
-			n.look = min(n.look, n.clock.Now().Mono+min(lookFirst<<min(p.unanswered, 10), lookSoon))
+			n.nextPoll = min(n.nextPoll, n.clock.Now().Mono+min(pollRetryMin<<min(p.unanswered, 10), pollRetryMax))
 			p.unanswered++
 		} else {
 			p.unanswered = 0
 		}
 		if p.client != nil {
-			l.Waiting = p.client.Silent(n.clock.Now()) >= silence
+			l.Waiting = p.client.Silent(n.clock.Now()) >= dhcpTimeout
 		}
 		for _, given := range p.granted {
 			if len(n.config.Settings.TimeServers) > 0 {
@@ -438,7 +450,7 @@ func (n *Network) publish(links []found) {
 		s.Problems = append(s.Problems, strings.ReplaceAll(text, "\n", "; "))
 	}
 	slices.Sort(s.Problems)
-	type whole State // without String, which leaves things out
+	type whole State // drops the String method, which omits fields
 	if text := fmt.Sprintf("%+v", whole(s)); text != n.published {
 		n.published = text
 		if n.config.Changed != nil {

@@ -10,43 +10,44 @@ import (
 	"cairn/platform/appliance/settings"
 )
 
-// metricMin is the metric of the first card's routes. Those of later cards are higher, so that the
-// first card that works is used.
+// metricMin is the route metric of the first interface. Later interfaces get higher metrics, so
+// that the first working interface is used.
 const metricMin = 100
 
-// Link is a card or a VLAN, as the kernel has it or as it is to be.
+// Link is the current or desired state of a network interface or a VLAN.
 type Link struct {
 	Name      string
-	MAC       string // "": any
-	Parent    string // the card of a VLAN
+	MAC       string // "" leaves the address unchanged
+	Parent    string // a VLAN's parent interface
 	VLAN      int
 	MTU       int
 	Up        bool
 	SLAAC     bool
-	Addresses []netip.Prefix // without those that the kernel makes itself
+	Addresses []netip.Prefix // excludes addresses that the kernel creates itself
 	Routes    []Route
 
-	NameServers []netip.Addr // not the kernel's business
+	NameServers []netip.Addr // for resolv.conf, not for the kernel
 	Search      []string
 }
 
-// Route is a route with its metric: of two to the same network, the lower one is used.
+// Route is a route with its metric. Of two routes to the same network, the kernel uses the one with
+// the lower metric.
 type Route struct {
 	lease.Route
 	Metric int
 }
 
-// grant is what is known about a link apart from its settings.
-type grant struct {
+// linkFacts is what is known about a link apart from its settings.
+type linkFacts struct {
 	leases []*lease.Lease
-	mac    string // that the card is to have; "": the one that it has
-	mtu    int    // that the card came with
-	alive  bool   // it has a link, or had one a moment ago
+	mac    string // desired MAC address; "" keeps the current one
+	mtu    int    // the interface's original MTU
+	alive  bool   // it has carrier, or lost it only a moment ago
 }
 
-// want says what the kernel is to have. The cards are those that it found, in the order of their
-// metrics.
-func want(s settings.Network, cards []found, grants map[string]grant) (links []Link) {
+// want computes the desired state of all links. cards are the observed interfaces, in order of
+// route metric.
+func want(s settings.Network, cards []found, grants map[string]linkFacts) (links []Link) {
 	add := func(l Link, a settings.Addressing) {
 		g := grants[l.Name]
 		l.Up, l.SLAAC, l.MAC = true, a.TakesSLAAC(), g.mac
@@ -66,15 +67,16 @@ func want(s settings.Network, cards []found, grants map[string]grant) (links []L
 	return links
 }
 
-// vlanName is the name of a VLAN's link. A long name of a card is cut: the id tells them apart.
+// vlanName returns the name of a VLAN's link. A long interface name is truncated to make space for
+// the VLAN ID.
 func vlanName(card string, id int) string {
 	end := fmt.Sprintf(".%d", id)
 	return card[:min(len(card), settings.CardNameMax-len(end))] + end
 }
 
-// address adds what the settings and the lease give. A link that is dead has no routes, so that
-// another one is used.
-func (l *Link) address(a settings.Addressing, g grant, metric int) {
+// address adds the addresses, routes and name servers from the settings and the leases. A dead link
+// gets no routes, so that traffic uses another link.
+func (l *Link) address(a settings.Addressing, g linkFacts, metric int) {
 	for _, text := range a.Addresses {
 		if p, err := netip.ParsePrefix(text); err == nil {
 			l.Addresses = append(l.Addresses, p)
@@ -115,7 +117,7 @@ func (l *Link) address(a settings.Addressing, g grant, metric int) {
 	}
 }
 
-// everywhere is the destination of a default route of an address's family.
+// everywhere returns the destination of the default route in a's address family.
 func everywhere(a netip.Addr) netip.Prefix {
 	if a.Is4() {
 		return netip.PrefixFrom(netip.IPv4Unspecified(), 0)
@@ -139,15 +141,15 @@ const (
 	remove
 )
 
-// Step is one change of what the kernel has.
+// Step is one change to the kernel's network configuration.
 type Step struct {
 	do      verb
-	link    Link // the one that is to be, or that is to go
+	link    Link // the desired link, or the link to remove
 	address netip.Prefix
 	route   Route
 }
 
-// String is the ip command that does the same.
+// String returns the equivalent ip command.
 func (s Step) String() string {
 	name := s.link.Name
 	switch s.do {
@@ -188,8 +190,8 @@ func number(b bool) int {
 	return 0
 }
 
-// plan returns the steps that lead from what the kernel has to what it is to have. What is new comes
-// before what goes, so that a machine is never without an address in between.
+// plan returns the steps that turn the current state into the desired state. Additions come before
+// deletions, so that the machine is never without an address in between.
 func plan(have, want []Link) (steps []Step) {
 	for _, w := range want {
 		i := slices.IndexFunc(have, func(h Link) bool { return h.Name == w.Name })
@@ -199,13 +201,14 @@ func plan(have, want []Link) (steps []Step) {
 		} else {
 			steps = append(steps, Step{do: create, link: w})
 		}
-		if w.MAC != "" && w.MAC != h.MAC { // before it is up, as many cards refuse it then
+		// Set the MAC address before the link is up, because many drivers refuse afterwards.
+		if w.MAC != "" && w.MAC != h.MAC {
 			steps = append(steps, Step{do: setMAC, link: w})
 		}
 		if w.MTU != 0 && w.MTU != h.MTU {
 			steps = append(steps, Step{do: setMTU, link: w})
 		}
-		if w.SLAAC != h.SLAAC { // before a router is heard
+		if w.SLAAC != h.SLAAC { // before any router advertisement arrives
 			steps = append(steps, Step{do: setSLAAC, link: w})
 		}
 		if w.Up != h.Up {
@@ -236,8 +239,8 @@ func without[T comparable](all, gone []T) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(t T) bool { return slices.Contains(gone, t) })
 }
 
-// resolver is the text of resolv.conf. Name servers of the first links come first. The time limits
-// are short, as a site's only name server may be off.
+// resolver returns the content of resolv.conf. The name servers of earlier links come first. The
+// timeouts are short, because a site's only name server may be down.
 func resolver(links []Link) string {
 	var servers, search []string
 	for _, l := range links {

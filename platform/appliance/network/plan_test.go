@@ -60,30 +60,30 @@ func carry(have []Link, steps []Step) []Link {
 func TestPlan(t *testing.T) {
 	cards := []found{device("eth0", 1)}
 	have := []Link{cards[0].Link}
-	alive := func(l ...*lease.Lease) grant { return grant{leases: l, mtu: 1500, alive: true} }
+	alive := func(l ...*lease.Lease) linkFacts { return linkFacts{leases: l, mtu: 1500, alive: true} }
 	off := false
 	fixed := settings.Network{Cards: []settings.Card{{Name: "eth0", MTU: 9000, Addressing: settings.Addressing{SLAAC: &off, Addresses: []string{"192.0.2.50/24"}, Gateways: []string{"192.0.2.1"}},
 		VLANs: []settings.VLAN{{ID: 20, Addressing: settings.Addressing{Addresses: []string{"198.51.100.5/24"}}}}}}}
 	for _, c := range []struct {
 		when     string
 		settings settings.Network
-		grants   map[string]grant
+		grants   map[string]linkFacts
 		steps    string
 	}{
-		{"no lease yet", settings.Network{}, map[string]grant{"eth0": {mac: "02:00:00:00:00:07", alive: true}}, `
+		{"no lease yet", settings.Network{}, map[string]linkFacts{"eth0": {mac: "02:00:00:00:00:07", alive: true}}, `
 			ip link set eth0 address 02:00:00:00:00:07
 			ip link set eth0 up`},
-		{"a lease", settings.Network{}, map[string]grant{"eth0": alive(leased("192.0.2.10/24", "192.0.2.1"))}, `
+		{"a lease", settings.Network{}, map[string]linkFacts{"eth0": alive(leased("192.0.2.10/24", "192.0.2.1"))}, `
 			ip address replace 192.0.2.10/24 dev eth0
 			ip route replace 0.0.0.0/0 via 192.0.2.1 metric 100 dev eth0`},
-		{"nothing new", settings.Network{}, map[string]grant{"eth0": alive(leased("192.0.2.10/24", "192.0.2.1"))}, ""},
-		{"the cable is pulled", settings.Network{}, map[string]grant{"eth0": {leases: []*lease.Lease{leased("192.0.2.10/24", "192.0.2.1")}, mtu: 1500}}, `
+		{"nothing new", settings.Network{}, map[string]linkFacts{"eth0": alive(leased("192.0.2.10/24", "192.0.2.1"))}, ""},
+		{"the cable is pulled", settings.Network{}, map[string]linkFacts{"eth0": {leases: []*lease.Lease{leased("192.0.2.10/24", "192.0.2.1")}, mtu: 1500}}, `
 			ip route delete 0.0.0.0/0 via 192.0.2.1 metric 100 dev eth0`},
-		{"another network", settings.Network{}, map[string]grant{"eth0": alive(leased("203.0.113.7/24", "203.0.113.1"))}, `
+		{"another network", settings.Network{}, map[string]linkFacts{"eth0": alive(leased("203.0.113.7/24", "203.0.113.1"))}, `
 			ip address replace 203.0.113.7/24 dev eth0
 			ip route replace 0.0.0.0/0 via 203.0.113.1 metric 100 dev eth0
 			ip address delete 192.0.2.10/24 dev eth0`},
-		{"fixed addresses", fixed, map[string]grant{"eth0": alive(), "eth0.20": alive()}, `
+		{"fixed addresses", fixed, map[string]linkFacts{"eth0": alive(), "eth0.20": alive()}, `
 			ip link set eth0 mtu 9000
 			sysctl net.ipv6.conf.eth0.accept_ra=0
 			ip address replace 192.0.2.50/24 dev eth0
@@ -94,7 +94,7 @@ func TestPlan(t *testing.T) {
 			ip link set eth0.20 mtu 9000
 			ip link set eth0.20 up
 			ip address replace 198.51.100.5/24 dev eth0.20`},
-		{"and undone", settings.Network{}, map[string]grant{"eth0": alive()}, `
+		{"and undone", settings.Network{}, map[string]linkFacts{"eth0": alive()}, `
 			ip link set eth0 mtu 1500
 			sysctl net.ipv6.conf.eth0.accept_ra=1
 			ip route delete 0.0.0.0/0 via 192.0.2.1 metric 100 dev eth0
@@ -125,14 +125,14 @@ func TestPlan(t *testing.T) {
 func TestTwoCards(t *testing.T) {
 	cards := []found{device("eth0", 1), device("eth1", 2)}
 	a, b := leased("192.0.2.10/24", "192.0.2.1"), leased("198.51.100.10/24", "198.51.100.1")
-	both := want(settings.Network{}, cards, map[string]grant{"eth0": {leases: []*lease.Lease{a}, alive: true}, "eth1": {leases: []*lease.Lease{b}, alive: true}})
+	both := want(settings.Network{}, cards, map[string]linkFacts{"eth0": {leases: []*lease.Lease{a}, alive: true}, "eth1": {leases: []*lease.Lease{b}, alive: true}})
 	if both[0].Routes[0].Metric >= both[1].Routes[0].Metric {
 		t.Errorf("routes %v and %v", both[0].Routes, both[1].Routes)
 	}
 	if got, want := resolver(both), "nameserver 192.0.2.1\nnameserver 198.51.100.1\noptions timeout:2 attempts:2\nsearch lan\n"; got != want {
 		t.Errorf("resolv.conf: %s", got)
 	}
-	one := want(settings.Network{}, cards, map[string]grant{"eth0": {leases: []*lease.Lease{a}}, "eth1": {leases: []*lease.Lease{b}, alive: true}})
+	one := want(settings.Network{}, cards, map[string]linkFacts{"eth0": {leases: []*lease.Lease{a}}, "eth1": {leases: []*lease.Lease{b}, alive: true}})
 	if len(one[0].Routes) > 0 || len(one[0].Addresses) != 1 || len(one[1].Routes) != 1 {
 		t.Errorf("%+v", one)
 	}
@@ -152,13 +152,13 @@ func TestSettingsByHardwareAddress(t *testing.T) {
 // Settings that are undone leave the card to a new process, which has to bring the MTU back.
 func TestMTUOfTheProcessBefore(t *testing.T) {
 	t.Setenv(mtuVariable+"eth7", "") // restored afterwards
-	if mtu := cameWith(Link{Name: "eth7", MTU: 1500}); mtu != 1500 {
+	if mtu := originalMTU(Link{Name: "eth7", MTU: 1500}); mtu != 1500 {
 		t.Errorf("a new card: %d", mtu)
 	}
-	if mtu := cameWith(Link{Name: "eth7", MTU: 9000}); mtu != 1500 {
+	if mtu := originalMTU(Link{Name: "eth7", MTU: 9000}); mtu != 1500 {
 		t.Errorf("a card that settings have changed: %d", mtu)
 	}
-	if mtu := cameWith(Link{Name: "eth7.20", Parent: "eth7", MTU: 9000}); mtu != 0 {
+	if mtu := originalMTU(Link{Name: "eth7.20", Parent: "eth7", MTU: 9000}); mtu != 0 {
 		t.Errorf("a VLAN: %d", mtu)
 	}
 }

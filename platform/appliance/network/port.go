@@ -16,40 +16,42 @@ import (
 )
 
 const (
-	// silence is how long the DHCP servers of a link may be silent before the machine looks for an
-	// address of its own.
-	silence = 2 * time.Second
-	// pulled is how long a cable may be pulled before the link's routes are given up.
-	pulled = 5 * time.Second
+	// dhcpTimeout is how long to wait for a DHCP server before the machine claims an address
+	// itself.
+	dhcpTimeout = 2 * time.Second
+	// carrierGrace is how long a link may lack carrier before its routes are removed.
+	carrierGrace = 5 * time.Second
 )
 
-// port is what a Network knows about a link.
+// port is a Network's state for one link.
 type port struct {
 	found
-	mtu     int            // that the link came with
-	lost    time.Duration  // when it lost its connection
-	remains *lease.Lease   // of the time before the machine restarted
-	own     *lease.Lease   // of an address that nobody gave out
-	router  *lease.Lease   // name servers that an IPv6 router announced
-	granted []*lease.Lease // what the link was last given
+	mtu         int            // the link's original MTU
+	lost        time.Duration  // when it lost carrier
+	storedLease *lease.Lease   // the stored lease from before the restart
+	own         *lease.Lease   // a self-assigned link-local address
+	router      *lease.Lease   // name servers from IPv6 router advertisements
+	granted     []*lease.Lease // the leases applied at the last reconciliation
 
 	routerEnds time.Duration
 
-	client  *lease.Client4 // nil: DHCP is off
-	claim   *lease.Claim   // nil: servers answer
-	dhcp    *wire          // open while a question is under way
-	arp     *wire          // open while there is a claim
-	client6 *lease.Client6 // nil: IPv6 autoconfiguration is off
-	dhcp6   *net.UDPConn   // open while a question of it is under way
-	renewal net.Conn       // has the kernel expect the answer of a server that is asked alone
+	client  *lease.Client4 // nil if DHCP is off
+	claim   *lease.Claim   // nil while DHCP servers respond
+	dhcp    *wire          // open during a DHCP exchange
+	arp     *wire          // open while claim is set
+	client6 *lease.Client6 // nil if IPv6 autoconfiguration is off
+	dhcp6   *net.UDPConn   // open during a DHCPv6 exchange
+	renewal net.Conn       // keeps port 68 open for the response to a unicast renewal
 
-	answering  map[netip.Addr]bool // gateways
-	unanswered int                 // looks in a row at which one did not
+	answering  map[netip.Addr]bool // reachability of each gateway
+	unanswered int                 // consecutive passes with an unreachable gateway
 }
 
-func (p *port) alive(now clock.Now) bool { return p.carrier || p.lost != 0 && now.Mono-p.lost < pulled }
+func (p *port) alive(now clock.Now) bool {
+	return p.carrier || p.lost != 0 && now.Mono-p.lost < carrierGrace
+}
 
-// current returns what the link is to have.
+// current returns the leases that the link should have now.
 func (p *port) current() (leases []*lease.Lease) {
 	for _, l := range []*lease.Lease{p.current4(), p.current6(), p.router} {
 		if l != nil {
@@ -66,7 +68,7 @@ func (p *port) current6() *lease.Lease {
 	return p.client6.Lease()
 }
 
-// current4 returns a server's lease, or else what the machine claimed.
+// current4 returns the DHCP lease, or else the address that the machine claimed itself.
 func (p *port) current4() *lease.Lease {
 	if p.client == nil {
 		return nil
@@ -81,22 +83,22 @@ func (p *port) current4() *lease.Lease {
 	switch {
 	case !ok:
 		return nil
-	case p.remains != nil && a == p.remains.Address.Addr():
-		return p.remains
+	case p.storedLease != nil && a == p.storedLease.Address.Addr():
+		return p.storedLease
 	case p.own == nil || p.own.Address.Addr() != a:
 		p.own = &lease.Lease{Address: netip.PrefixFrom(a, lease.LinkLocal.Bits())}
 	}
 	return p.own
 }
 
-// tick sends what is due, and returns when something is next.
+// tick sends the packets that are due, and returns the time of the next action.
 func (n *Network) tick(p *port, now clock.Now) (next time.Duration) {
-	next = now.Mono + lookEvery
+	next = now.Mono + pollInterval
 	if !p.alive(now) && p.lost != 0 {
 		p.lost = 0
 		n.dirty = true
 	} else if !p.carrier && p.lost != 0 {
-		next = min(next, p.lost+pulled)
+		next = min(next, p.lost+carrierGrace)
 	}
 	if p.router != nil && now.Mono >= p.routerEnds {
 		p.router = nil
@@ -118,9 +120,9 @@ func (n *Network) tick(p *port, now clock.Now) (next time.Duration) {
 	return next
 }
 
-// tick4 does the part of tick that concerns IPv4.
+// tick4 is the IPv4 part of tick.
 func (n *Network) tick4(p *port, now clock.Now) (next time.Duration) {
-	next = now.Mono + lookEvery
+	next = now.Mono + pollInterval
 	if m := p.client.Tick(now); m != nil {
 		n.problem(p.Name+": DHCP", n.send(p, m))
 	}
@@ -133,7 +135,7 @@ func (n *Network) tick4(p *port, now clock.Now) (next time.Duration) {
 			next = min(next, at)
 		}
 	} else if p.client.Lease() == nil && p.carrier {
-		next = min(next, now.Mono+silence)
+		next = min(next, now.Mono+dhcpTimeout)
 	}
 	if at, more := p.client.Due(); more {
 		next = min(next, at)
@@ -141,21 +143,21 @@ func (n *Network) tick4(p *port, now clock.Now) (next time.Duration) {
 	return next
 }
 
-// fallBack begins to claim an address where servers are silent, and ends that when one answers. The
-// address of the last lease comes first, as long as the lease runs: after a power cut, machines
-// often start sooner than the router.
+// fallBack starts claiming an address when no DHCP server responds, and stops when a server grants
+// a lease. It first tries the address of the stored lease, if that has not expired, because after a
+// power failure machines often boot faster than the router.
 func (n *Network) fallBack(p *port, now clock.Now) {
-	if p.remains != nil && !now.Wall.Before(p.remains.Ends) {
-		if p.current4() == p.remains {
+	if p.storedLease != nil && !now.Wall.Before(p.storedLease.Ends) {
+		if p.current4() == p.storedLease {
 			n.dropClaim(p)
 		}
-		p.remains = nil
+		p.storedLease = nil
 	}
 	if p.client.Lease() != nil {
 		n.dropClaim(p)
 		return
 	}
-	if p.claim != nil || p.client.Silent(now) < silence {
+	if p.claim != nil || p.client.Silent(now) < dhcpTimeout {
 		return
 	}
 	var err error
@@ -164,12 +166,12 @@ func (n *Network) fallBack(p *port, now clock.Now) {
 		return
 	}
 	var first netip.Addr
-	if p.remains != nil {
-		first = p.remains.Address.Addr()
+	if p.storedLease != nil {
+		first = p.storedLease.Address.Addr()
 	}
 	p.claim = lease.NewClaim(now.Mono, p.mac, first, n.random)
 	n.listen(p.arp.file, func(frame []byte) {
-		a, ok := heard(frame)
+		a, ok := parseARP(frame)
 		if !ok || p.claim == nil {
 			return
 		}
@@ -181,12 +183,12 @@ func (n *Network) fallBack(p *port, now clock.Now) {
 
 func (n *Network) dropClaim(p *port) {
 	if p.claim != nil {
-		_ = p.arp.file.Close() // nothing is kept in it
+		_ = p.arp.file.Close() // nothing is buffered
 		p.claim, p.arp = nil, nil
 	}
 }
 
-// send sends a DHCP message, and listens for the answer.
+// send sends a DHCP message, and listens for the response.
 func (n *Network) send(p *port, m *lease.Message) error {
 	if p.dhcp == nil {
 		w, err := openWire(p.found, unix.ETH_P_IP, toClientPort)
@@ -217,14 +219,14 @@ func (n *Network) send(p *port, m *lease.Message) error {
 	return err
 }
 
-// granted closes the sockets of a question that was answered.
+// granted closes the DHCP sockets once the exchange is complete.
 func (n *Network) granted(p *port) {
 	if !p.client.Asking() {
-		n.hangUp(p)
+		n.closeDHCP(p)
 	}
 }
 
-func (n *Network) hangUp(p *port) {
+func (n *Network) closeDHCP(p *port) {
 	if p.renewal != nil {
 		_ = p.renewal.Close()
 	}
@@ -234,7 +236,7 @@ func (n *Network) hangUp(p *port) {
 	p.renewal, p.dhcp = nil, nil
 }
 
-// servers6 is the group of DHCPv6 servers on a link, and ports of DHCPv6.
+// servers6 is the multicast group of the DHCPv6 servers on a link.
 var servers6 = net.ParseIP("ff02::1:2")
 
 const (
@@ -242,7 +244,7 @@ const (
 	serverPort6 = 547
 )
 
-// send6 sends a DHCPv6 message from the link-local address, and listens for the answer.
+// send6 sends a DHCPv6 message from the link-local address, and listens for the response.
 func (n *Network) send6(p *port, payload []byte) error {
 	if p.dhcp6 == nil {
 		i := slices.IndexFunc(p.all, func(a netip.Prefix) bool { return a.Addr().Is6() && a.Addr().IsLinkLocalUnicast() })
@@ -265,24 +267,24 @@ func (n *Network) receive6(p *port, payload []byte) {
 		return
 	}
 	if p.client6.Receive(n.clock.Now(), payload); !p.client6.Asking() {
-		n.hangUp6(p)
+		n.closeDHCP6(p)
 	}
 }
 
-func (n *Network) hangUp6(p *port) {
+func (n *Network) closeDHCP6(p *port) {
 	if p.dhcp6 != nil {
 		_ = p.dhcp6.Close()
 		p.dhcp6 = nil
 	}
 }
 
-// listen hands the packets of a socket to the owner until the socket is closed.
+// listen passes a socket's packets to take on the Run goroutine, until the socket is closed.
 func (n *Network) listen(socket io.Reader, take func(packet []byte)) {
 	n.readers.Go(func() {
 		for {
 			b := make([]byte, frameMax)
 			size, err := socket.Read(b)
-			if errors.Is(err, unix.ENETDOWN) { // said once, when the card goes down
+			if errors.Is(err, unix.ENETDOWN) { // reported once, when the interface goes down
 				continue
 			}
 			if err != nil || !n.post(func() { take(b[:size]) }) {
@@ -292,7 +294,7 @@ func (n *Network) listen(socket io.Reader, take func(packet []byte)) {
 	})
 }
 
-// follow takes a link as the kernel has it now.
+// follow updates a port from the link's observed state, and starts or stops its DHCP clients.
 func (n *Network) follow(p *port, f found, a settings.Addressing, need lease.Need, now clock.Now) {
 	if p.carrier && !f.carrier {
 		p.lost = now.Mono
@@ -302,8 +304,8 @@ func (n *Network) follow(p *port, f found, a settings.Addressing, need lease.Nee
 		n.close4(p)
 	} else if p.client == nil {
 		last := netip.Addr{}
-		if p.remains = n.saved[p.key()]; p.remains != nil {
-			last = p.remains.Address.Addr()
+		if p.storedLease = n.saved[p.key()]; p.storedLease != nil {
+			last = p.storedLease.Address.Addr()
 		}
 		p.client = lease.NewClient4(p.mac, n.name, last, n.random)
 	}
@@ -324,19 +326,19 @@ func (n *Network) follow(p *port, f found, a settings.Addressing, need lease.Nee
 	}
 }
 
-// close ends what asks for addresses.
+// close stops a port's DHCP clients and closes their sockets.
 func (n *Network) close(p *port) {
 	n.close4(p)
 	n.close6(p)
 }
 
 func (n *Network) close4(p *port) {
-	n.hangUp(p)
+	n.closeDHCP(p)
 	n.dropClaim(p)
 	p.client = nil
 }
 
 func (n *Network) close6(p *port) {
-	n.hangUp6(p)
+	n.closeDHCP6(p)
 	p.client6 = nil
 }

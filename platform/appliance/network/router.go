@@ -15,16 +15,17 @@ import (
 	"cairn/platform/appliance/network/lease"
 )
 
-// IPv6 routers announce themselves. The kernel makes addresses and routes of that by itself, and
-// leaves two things to programs: to ask DHCPv6 servers where the router says so, and name servers.
+// The kernel creates addresses and routes from IPv6 router advertisements itself. It leaves two
+// tasks to user space: running DHCPv6 when the advertisement asks for it, and configuring the
+// advertised name servers.
 
-// Values of the kernel that x/sys lacks.
+// Kernel constants that x/sys lacks.
 const (
 	inet6Flags     = 1    // IFLA_INET6_FLAGS in linux/if_link.h
 	managed        = 0x40 // IF_RA_MANAGED in net/if_inet6.h: addresses come by DHCPv6
-	otherConf      = 0x80 // IF_RA_OTHERCONF: other information does
-	nameServers    = 25   // option of an announcement (RFC 8106): addresses
-	searchList     = 31   // domains
+	otherConf      = 0x80 // IF_RA_OTHERCONF: other settings come by DHCPv6
+	nameServers    = 25   // RDNSS option of an advertisement (RFC 8106)
+	searchList     = 31   // DNSSL option: search domains
 	optionHeader   = 8    // type, length in units of 8 bytes, 2 reserved, lifetime
 	messageHeader  = 16   // struct nduseroptmsg in linux/rtnetlink.h
 	infoHeader     = 16   // struct ifinfomsg
@@ -32,13 +33,13 @@ const (
 	searchNamesMax = 16
 )
 
-// needs returns what the routers of links say that DHCPv6 is there for, by the links' index.
+// needs returns what each link's routers advertise DHCPv6 for, keyed by link index.
 func needs() (map[int]lease.Need, error) {
 	q := nl.NewNetlinkRequest(unix.RTM_GETLINK, unix.NLM_F_DUMP)
 	q.AddData(nl.NewIfInfomsg(unix.AF_INET6))
 	messages, err := q.Execute(unix.NETLINK_ROUTE, unix.RTM_NEWLINK)
 	if err != nil {
-		return nil, fmt.Errorf("read what IPv6 routers said: %w", err)
+		return nil, fmt.Errorf("read the IPv6 router advertisement flags: %w", err)
 	}
 	found := map[int]lease.Need{}
 	for _, m := range messages {
@@ -57,7 +58,7 @@ func needs() (map[int]lease.Need, error) {
 	return found, nil
 }
 
-// attributes returns the values of one type.
+// attributes returns the values of all netlink attributes of one type.
 func attributes(b []byte, kind uint16) (values [][]byte) {
 	all, err := nl.ParseRouteAttr(b)
 	if err != nil {
@@ -81,7 +82,7 @@ func needOf(flags uint32) lease.Need {
 	return lease.Nothing
 }
 
-// announced is an option of a router's announcement that concerns names.
+// announced is a DNS option from a router advertisement.
 type announced struct {
 	index    int // of the link
 	kind     byte
@@ -90,8 +91,8 @@ type announced struct {
 	lifetime time.Duration
 }
 
-// announcement reads the kernel's message about an option. ok is false for what does not concern
-// names.
+// announcement parses the kernel's message about a router advertisement option. ok is false unless
+// it is a DNS option.
 func announcement(m syscall.NetlinkMessage) (a announced, ok bool) {
 	if m.Header.Type != unix.RTM_NEWNDUSEROPT || len(m.Data) < messageHeader+optionHeader {
 		return a, false
@@ -116,7 +117,7 @@ func announcement(m syscall.NetlinkMessage) (a announced, ok bool) {
 	return a, true
 }
 
-// domains reads names as DNS writes them, without compression. Zeros fill the end.
+// domains parses uncompressed domain names in DNS wire format, followed by zero padding.
 func domains(b []byte) (names []string) {
 	var labels []string
 	for len(b) > 0 && len(names) < searchNamesMax {
@@ -135,8 +136,9 @@ func domains(b []byte) (names []string) {
 	return names
 }
 
-// hear takes an announcement. Routers repeat them every few minutes, which changes nothing.
-func (n *Network) hear(a announced) {
+// applyAdvertisement applies a DNS option from a router advertisement. Routers repeat
+// advertisements every few minutes; a repeat only extends the lifetime.
+func (n *Network) applyAdvertisement(a announced) {
 	for _, p := range n.ports {
 		if p.index != a.index {
 			continue

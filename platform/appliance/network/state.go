@@ -7,27 +7,28 @@ import (
 	"strings"
 )
 
-// State is what a person, or the decision about an update, needs to know of the network.
+// State describes the network for operators, and for the health check of an update.
 type State struct {
 	HostName    string
 	Links       []LinkState
-	TimeServers []string // those of the settings, or else of DHCP
-	FromDHCP    bool     // the time servers are
-	Problems    []string // what the kernel refused
+	TimeServers []string // from the settings, or else from DHCP
+	FromDHCP    bool     // TimeServers came from DHCP
+	Problems    []string // errors from configuring the network
 }
 
-// LinkState is the state of a card or a VLAN.
+// LinkState is the state of a network interface or a VLAN.
 type LinkState struct {
 	Name      string
 	MAC       string
-	Connected bool // a cable is plugged in, and the other end is on
+	Connected bool // the link has carrier
 	Addresses []netip.Prefix
 	Gateways  []netip.Addr
-	Answering []netip.Addr // those gateways that answer
-	Waiting   bool         // no DHCP server has answered yet
+	Answering []netip.Addr // the gateways that are reachable
+	Waiting   bool         // no DHCP server has responded yet
 }
 
-// Reaches says what the machine reaches over all its links: what an update may break.
+// Reaches reports whether any link has carrier, a routable address, and a reachable gateway. These
+// are the things that an update could break.
 func (s State) Reaches() (link, address, gateway bool) {
 	for _, l := range s.Links {
 		link = link || l.Connected
@@ -37,7 +38,7 @@ func (s State) Reaches() (link, address, gateway bool) {
 	return link, address, gateway
 }
 
-// String has a line for each link, for a screen without a keyboard.
+// String returns one line for each link, for display on the machine's screen.
 func (s State) String() string {
 	var b strings.Builder
 	for _, l := range s.Links {
@@ -56,17 +57,17 @@ func (s State) String() string {
 			}
 		}
 		if l.Connected && l.Waiting {
-			b.WriteString("; no DHCP server answers")
+			b.WriteString("; no DHCP server responds")
 		}
 		for _, g := range l.Gateways {
 			if l.Connected && !slices.Contains(l.Answering, g) {
-				fmt.Fprintf(&b, "; gateway %s does not answer", g)
+				fmt.Fprintf(&b, "; gateway %s is unreachable", g)
 			}
 		}
 		b.WriteByte('\n')
 	}
 	if len(s.Links) == 0 {
-		b.WriteString("no wired network card\n")
+		b.WriteString("no wired network interface\n")
 	}
 	for _, p := range s.Problems {
 		b.WriteString(p + "\n")

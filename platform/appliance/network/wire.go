@@ -12,7 +12,7 @@ import (
 	"cairn/platform/appliance/network/lease"
 )
 
-// Lengths of headers, and ports of DHCP.
+// Header lengths and DHCP ports.
 const (
 	etherHeader = 14
 	ipHeader    = 20
@@ -23,18 +23,19 @@ const (
 	serverPort  = 67
 )
 
-// wire sends and reads Ethernet frames of one protocol on a card, which needs no address for it.
+// wire is a packet socket that sends and receives Ethernet frames of one protocol on an interface.
+// It works without an IP address.
 type wire struct {
 	file *os.File
 	card net.HardwareAddr
 }
 
-// toClientPort is a filter (BPF) for UDP packets to port 68 that are not later fragments. Without it
-// the kernel would wake this process for each packet that the card receives.
+// toClientPort is a BPF filter that accepts only UDP packets to port 68, excluding non-initial
+// fragments. Without it, every packet that the interface receives would wake this process.
 var toClientPort = []unix.SockFilter{
 	{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: etherHeader + 9}, // the protocol
 	{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.IPPROTO_UDP, Jf: 6},
-	{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_ABS, K: etherHeader + 6}, // the place of a fragment
+	{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_ABS, K: etherHeader + 6}, // the fragment offset
 	{Code: unix.BPF_JMP | unix.BPF_JSET | unix.BPF_K, K: 0x1fff, Jt: 4},
 	{Code: unix.BPF_LDX | unix.BPF_B | unix.BPF_MSH, K: etherHeader}, // the header's length
 	{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_IND, K: etherHeader + 2},
@@ -43,9 +44,10 @@ var toClientPort = []unix.SockFilter{
 	{Code: unix.BPF_RET | unix.BPF_K, K: 0},
 }
 
-// openWire opens a card for a protocol, such as unix.ETH_P_ARP. filter may be nil.
+// openWire opens a packet socket on an interface for a protocol such as unix.ETH_P_ARP. filter may
+// be nil.
 func openWire(f found, protocol uint16, filter []unix.SockFilter) (*wire, error) {
-	// Protocol 0 receives nothing before bind says what, so no packet passes beside the filter.
+	// With protocol 0 the socket receives nothing until bind, so no packet can bypass the filter.
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err == nil && filter != nil {
 		err = unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]})
@@ -57,7 +59,7 @@ func openWire(f found, protocol uint16, filter []unix.SockFilter) (*wire, error)
 		if fd >= 0 {
 			_ = unix.Close(fd) // nothing was written to it
 		}
-		return nil, fmt.Errorf("open %s for packets: %w", f.Name, err)
+		return nil, fmt.Errorf("open a packet socket on %s: %w", f.Name, err)
 	}
 	return &wire{file: os.NewFile(uintptr(fd), f.Name), card: f.mac}, nil
 }
@@ -66,7 +68,7 @@ func bigEndian(v uint16) uint16 {
 	return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, v))
 }
 
-// frame begins a frame to all machines on the link.
+// frame returns the header of a broadcast Ethernet frame.
 func (w *wire) frame(protocol uint16) []byte {
 	b := append([]byte{255, 255, 255, 255, 255, 255}, w.card...)
 	return binary.BigEndian.AppendUint16(b, protocol)
@@ -82,7 +84,7 @@ func (w *wire) broadcast(m *lease.Message) error {
 	return err
 }
 
-// packet wraps a payload into UDP and IP, from port 68 to port 67 of all machines.
+// packet wraps a payload in UDP and IP headers, as a broadcast from port 68 to port 67.
 func packet(from netip.Addr, payload []byte) []byte {
 	b := make([]byte, ipHeader+udpHeader, ipHeader+udpHeader+len(payload))
 	source, length := from.As4(), udpHeader+len(payload)
@@ -94,11 +96,11 @@ func packet(from netip.Addr, payload []byte) []byte {
 	binary.BigEndian.PutUint16(udp[4:], uint16(length))
 	b = append(b, payload...)
 	udp = b[ipHeader:]
-	// UDP's sum covers the addresses, the protocol and the length too.
+	// The UDP checksum also covers the addresses, the protocol and the length.
 	if binary.BigEndian.PutUint16(udp[6:], checksum(unix.IPPROTO_UDP+uint32(length), b[12:])); udp[6] == 0 && udp[7] == 0 {
-		udp[6], udp[7] = 255, 255 // 0 would mean that there is no sum
+		udp[6], udp[7] = 255, 255 // 0 would mean "no checksum"
 	}
-	b[0], b[8], b[9] = 0x45, 64, unix.IPPROTO_UDP // version 4 and five words, time to live
+	b[0], b[8], b[9] = 0x45, 64, unix.IPPROTO_UDP // IPv4 with a 5-word header; TTL 64
 	binary.BigEndian.PutUint16(b[2:], uint16(len(b)))
 	binary.BigEndian.PutUint16(b[10:], checksum(0, b[:ipHeader]))
 	return b
@@ -118,8 +120,9 @@ func checksum(sum uint32, b []byte) uint16 {
 	return ^uint16(sum)
 }
 
-// payload returns what a frame that passed toClientPort holds, or nil. UDP's checksum is not looked
-// at: a packet from a server on the same host has none yet, as its card would add it.
+// payload returns the UDP payload of a frame that passed toClientPort, or nil if the frame is
+// malformed. It does not verify the UDP checksum, because checksum offload leaves that unset in
+// packets from a server on the same host.
 func payload(frame []byte) []byte {
 	if len(frame) < etherHeader+ipHeader {
 		return nil
@@ -147,8 +150,8 @@ func (w *wire) ask(a *lease.ARP) error {
 	return err
 }
 
-// heard reads an ARP packet, request or answer.
-func heard(frame []byte) (a lease.ARP, ok bool) {
+// parseARP parses an ARP request or reply.
+func parseARP(frame []byte) (a lease.ARP, ok bool) {
 	if len(frame) < etherHeader+arpLength {
 		return a, false
 	}

@@ -1,23 +1,24 @@
-// Package raspberry tells the firmware of a Raspberry Pi that the next start, and no later one, is to
-// read tryboot.txt: so a new version is tried (platform/appliance/slot).
+// Package raspberry tells a Raspberry Pi's firmware to use tryboot.txt for the next boot only. This
+// is how a new version is put on trial (platform/appliance/slot).
 //
-// Raspberry Pi's own kernel does that for reboot "0 tryboot". Linux 6.1, which Debian ships, knows no
-// such word (drivers/firmware/raspberrypi.c), and no driver passes messages on. So the package uses the
-// firmware's mailbox through /dev/mem:
+// Raspberry Pi's own kernel does this for reboot "0 tryboot". Debian's Linux 6.1 does not support
+// that argument (drivers/firmware/raspberrypi.c), and has no driver that forwards messages to the
+// firmware. The package therefore uses the firmware's mailbox through /dev/mem:
 //
-//  1. The message lies in a page of memory that the image's device tree keeps from the kernel.
-//     cairn-image adds it to the tree (MessageNode).
-//  2. Its place goes into the mailbox, with the number of the channel for properties.
-//  3. The firmware writes its answer over the message. It also puts a note into the mailbox, which the
-//     kernel's driver takes and drops, as it waits for none.
+//  1. It writes the message to a page of memory that the image's device tree reserves. cairn-image
+//     adds that reservation (MessageNode).
+//  2. It writes the page's address and the number of the property channel to the mailbox.
+//  3. The firmware overwrites the message with its response. It also posts a notification to the
+//     mailbox, which the kernel's driver discards because it has no request pending.
 //
-// /dev/mem gives access to registers that a driver uses if the kernel is started with iomem=relaxed. The
+// /dev/mem allows access to a driver's registers only if the kernel boots with iomem=relaxed. The
 // package starts no goroutine.
 package raspberry
 
-// MessageNode is the node below /reserved-memory in the device tree that has the page for messages. The
-// firmware sees only the first GiB of memory, and it puts the kernel at the beginning and the first file
-// system at the end of what all models have.
+// MessageNode names the device tree node under /reserved-memory that reserves the message page. The
+// address must be in the first GiB, which is all that the firmware sees. It must also avoid the
+// kernel and the initramfs, which the firmware loads at the start and the end of the memory that
+// all models have.
 const (
 	MessageNode = "cairn-message"
 	MessageAt   = 256 << 20

@@ -13,7 +13,8 @@ import (
 	"unsafe"
 )
 
-// The mailbox, in words of 32 bits, and its bits (drivers/mailbox/bcm2835-mailbox.c of Linux).
+// The mailbox's registers, as indexes of 32-bit words, and their bits (Linux,
+// drivers/mailbox/bcm2835-mailbox.c).
 const (
 	mailboxWrite    = 0x20 / 4
 	mailboxStatus   = 0x38 / 4
@@ -22,19 +23,19 @@ const (
 	propertyChannel = 8
 )
 
-// A message asks for one property (drivers/firmware/raspberrypi.c of Raspberry Pi's Linux).
+// Constants of a property message (Raspberry Pi's Linux, drivers/firmware/raspberrypi.c).
 const (
 	setRebootFlags = 0x00038064
 	tryboot        = 1
 	succeeded      = 1 << 31
-	memoryBase     = 0xC0000000 // where the firmware sees the memory's first byte, past all caches
+	memoryBase     = 0xC0000000 // the firmware's uncached address of the start of memory
 )
 
-const patience = time.Second
+const firmwareTimeout = time.Second
 
-var errSilent = errors.New("the Raspberry Pi's firmware does not answer")
+var errNoResponse = errors.New("the Raspberry Pi's firmware is not responding")
 
-// SetTryboot has the next start read tryboot.txt. The restart has to follow at once.
+// SetTryboot makes the next boot use tryboot.txt. The caller must reboot immediately afterwards.
 func SetTryboot() error {
 	mailboxAt, err := address("/sys/bus/platform/devices/*00b880.mailbox")
 	if err != nil {
@@ -48,7 +49,7 @@ func SetTryboot() error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = memory.Close() }() // what is mapped stays
+	defer func() { _ = memory.Close() }() // the mappings stay valid
 	mailbox, err := mapped(memory, mailboxAt, mailboxSize)
 	if err != nil {
 		return err
@@ -60,11 +61,12 @@ func SetTryboot() error {
 	return request(mailbox, message, uint32(messageAt)+memoryBase)
 }
 
-// address reads where a device lies from its name: 3f00b880.mailbox or cairn-message@10000000.
+// address parses a device's physical address from its name, such as 3f00b880.mailbox or
+// cairn-message@10000000.
 func address(pattern string) (int64, error) {
 	found, err := filepath.Glob(pattern)
 	if err != nil || len(found) != 1 {
-		return 0, fmt.Errorf("%d devices are %s, want one: %w", len(found), pattern, errors.Join(err, os.ErrNotExist))
+		return 0, fmt.Errorf("%d devices match %s, expected exactly one: %w", len(found), pattern, errors.Join(err, os.ErrNotExist))
 	}
 	name := filepath.Base(found[0])
 	if _, after, ok := strings.Cut(name, "@"); ok {
@@ -75,39 +77,40 @@ func address(pattern string) (int64, error) {
 	return int64(at), err
 }
 
-// mapped gives access to physical memory until the program ends.
+// mapped maps physical memory for the rest of the process's life.
 func mapped(memory *os.File, at int64, size int) ([]uint32, error) {
 	page := int64(os.Getpagesize())
 	within := int(at % page)
 	b, err := syscall.Mmap(int(memory.Fd()), at-int64(within), within+size, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
 	if err != nil {
-		return nil, fmt.Errorf("use the memory at %#x (is iomem=relaxed on the kernel's command line?): %w", at, err)
+		return nil, fmt.Errorf("map the memory at %#x (is iomem=relaxed on the kernel's command line?): %w", at, err)
 	}
 	return unsafe.Slice((*uint32)(unsafe.Pointer(&b[within])), size/4), nil
 }
 
-// request sends the message, which the firmware sees at messageAt. All accesses are atomic: others would
-// be left to the compiler, and the firmware looks on.
+// request sends the message, which the firmware sees at messageAt, and waits for the response. All
+// accesses are atomic, because the memory is shared with the firmware and the compiler could
+// reorder or omit plain accesses.
 func request(mailbox, message []uint32, messageAt uint32) error {
-	const status = 1 // the word with the answer
+	const status = 1 // index of the response code
 	words := []uint32{7 * 4, 0, setRebootFlags, 4, 0, tryboot, 0}
 	for i, w := range words {
 		atomic.StoreUint32(&message[i], w)
 	}
-	end := time.Now().Add(patience)
+	end := time.Now().Add(firmwareTimeout)
 	for ; atomic.LoadUint32(&mailbox[mailboxStatus])&mailboxFull != 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			return errSilent
+			return errNoResponse
 		}
 	}
 	atomic.StoreUint32(&mailbox[mailboxWrite], messageAt|propertyChannel)
 	for ; atomic.LoadUint32(&message[status]) == 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			return errSilent
+			return errNoResponse
 		}
 	}
 	if answer := atomic.LoadUint32(&message[status]); answer != succeeded {
-		return fmt.Errorf("the Raspberry Pi's firmware refuses to try another version: %#x", answer)
+		return fmt.Errorf("the Raspberry Pi's firmware rejected the tryboot request: %#x", answer)
 	}
 	return nil
 }

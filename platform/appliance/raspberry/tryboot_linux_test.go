@@ -42,7 +42,7 @@ func TestTheFirmwareIsSilent(t *testing.T) {
 		for _, status := range []uint32{0, mailboxFull} {
 			mailbox, message := make([]uint32, mailboxSize/4), make([]uint32, MessageSize/4)
 			mailbox[mailboxStatus] = status
-			if err := request(mailbox, message, MessageAt); !errors.Is(err, errSilent) {
+			if err := request(mailbox, message, MessageAt); !errors.Is(err, errNoResponse) {
 				t.Errorf("status %#x: %v", status, err)
 			}
 		}

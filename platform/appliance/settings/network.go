@@ -10,17 +10,17 @@ import (
 	"strings"
 )
 
-// Limits of settings. Go's resolver asks three name servers at most, as others do.
+// Limits of the settings. Like other resolvers, Go's uses at most three name servers.
 const (
-	mtuMin         = 1280 // IPv6 needs it
+	mtuMin         = 1280 // the minimum for IPv6
 	mtuMax         = 9216
 	vlanMax        = 4094
 	NameServersMax = 3
 	SearchMax      = 6
-	CardNameMax    = 15 // IFNAMSIZ without the zero at the end
+	CardNameMax    = 15 // IFNAMSIZ without the terminating zero
 )
 
-// Network is what a person may say about a machine's network. As TOML:
+// Network holds a machine's network settings. In TOML:
 //
 //	[network]
 //	host-name = "press-3"
@@ -34,50 +34,50 @@ const (
 //	[[network.card.vlan]]
 //	id = 20
 type Network struct {
-	// HostName is made from a card's address if it is empty.
+	// HostName defaults to a name derived from the first interface's MAC address.
 	HostName string `toml:"host-name"`
-	// TimeServers replace those that DHCP names, and the public pool.
+	// TimeServers replace the NTP servers from DHCP and the public pool.
 	TimeServers []string `toml:"time-servers"`
-	// Cards that are not listed use DHCP and autoconfiguration.
+	// Cards configures network interfaces. Interfaces that are not listed use DHCP and SLAAC.
 	Cards []Card `toml:"card"`
 }
 
-// Card is a network card, named by the system's name for it or by its hardware address.
+// Card holds the settings of a network interface, selected by its name or its MAC address.
 type Card struct {
 	Name string `toml:"name"`
 	MAC  string `toml:"mac"`
-	MTU  int    `toml:"mtu"` // 0: as the card has it
+	MTU  int    `toml:"mtu"` // 0 keeps the interface's default
 	Addressing
 	VLANs []VLAN `toml:"vlan"`
 }
 
-// VLAN is a virtual LAN (IEEE 802.1Q) on a card.
+// VLAN is a virtual LAN (IEEE 802.1Q) on an interface.
 type VLAN struct {
 	ID int `toml:"id"`
 	Addressing
 }
 
-// Addressing says how a card or a VLAN comes by its addresses.
+// Addressing says how an interface or a VLAN gets its addresses.
 type Addressing struct {
-	// DHCP is on unless there is a fixed IPv4 address.
+	// DHCP defaults to on, unless there is a static IPv4 address.
 	DHCP *bool `toml:"dhcp"`
-	// SLAAC is IPv6 autoconfiguration, which is on unless it is switched off.
+	// SLAAC is IPv6 autoconfiguration. It defaults to on.
 	SLAAC     *bool    `toml:"slaac"`
-	Addresses []string `toml:"addresses"` // each with the length of its network
-	Gateways  []string `toml:"gateways"`  // one for each of IPv4 and IPv6 at most
-	// NameServers and Search replace what DHCP says.
+	Addresses []string `toml:"addresses"` // static addresses, in CIDR notation
+	Gateways  []string `toml:"gateways"`  // at most one each for IPv4 and IPv6
+	// NameServers and Search override the values from DHCP.
 	NameServers []string `toml:"name-servers"`
 	Search      []string `toml:"search"`
 }
 
 var label = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?$`)
 
-// Check returns everything that is wrong with the settings.
+// Check validates the settings and returns all errors, joined.
 func (s Network) Check() error {
 	var errs []error
 	fault := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if s.HostName != "" && !label.MatchString(s.HostName) {
-		fault("host-name %q must be 1 to 63 letters, digits and hyphens, with no hyphen at an end", s.HostName)
+		fault("host-name %q must be 1 to 63 letters, digits and hyphens, and must not start or end with a hyphen", s.HostName)
 	}
 	for _, server := range s.TimeServers {
 		host, _, err := net.SplitHostPort(server)
@@ -128,7 +128,8 @@ func (s Network) Check() error {
 	return errors.Join(errs...)
 }
 
-// check returns what is wrong with the addresses of a card or VLAN. taken has those of the others.
+// check validates the addressing of an interface or VLAN. taken maps the addresses already in use
+// to their interfaces, and check adds to it.
 func (a Addressing) check(at string, taken map[netip.Addr]string) (errs []error) {
 	fault := func(format string, args ...any) { errs = append(errs, fmt.Errorf(at+": "+format, args...)) }
 	var networks []netip.Prefix
@@ -138,18 +139,18 @@ func (a Addressing) check(at string, taken map[netip.Addr]string) (errs []error)
 			if single.Is6() {
 				length = 64
 			}
-			fault("address %q lacks the length of its network: write \"%s/%d\" if that is the network's", text, text, length)
+			fault("address %q lacks a prefix length: write it as in \"%s/%d\"", text, text, length)
 			continue
 		}
 		p, err := netip.ParsePrefix(text)
 		switch {
 		case err != nil || p.Addr().Zone() != "":
-			fault("address %q must be like \"192.168.1.20/24\" or \"2001:db8::20/64\"", text)
+			fault("address %q must have the form \"192.168.1.20/24\" or \"2001:db8::20/64\"", text)
 			continue
 		case !isHost(p):
-			fault("address %q is not one that a machine can have; the network's own first and last address are not", text)
+			fault("address %q is not a valid host address; a subnet's first and last addresses are reserved", text)
 		case taken[p.Addr()] != "":
-			fault("address %s is also that of %s", p.Addr(), taken[p.Addr()])
+			fault("address %s is already used by %s", p.Addr(), taken[p.Addr()])
 		}
 		taken[p.Addr()] = at
 		networks = append(networks, p)
@@ -162,14 +163,14 @@ func (a Addressing) check(at string, taken map[netip.Addr]string) (errs []error)
 		case err != nil:
 			fault("gateway %q must be an address, such as \"192.168.1.1\"", text)
 		case families[g.Is4()]:
-			fault("gateway %s is the second one; there can be one for IPv4 and one for IPv6", g)
+			fault("gateway %s is a second gateway for its address family; only one each for IPv4 and IPv6 is allowed", g)
 		case !slices.ContainsFunc(networks, within) && !g.IsLinkLocalUnicast():
-			fault("gateway %s must lie in the network of one of the addresses %q", g, a.Addresses)
+			fault("gateway %s must be in the subnet of one of the addresses %q", g, a.Addresses)
 		}
 		families[g.Is4()] = true
 	}
 	if len(a.NameServers) > NameServersMax {
-		fault("%d name servers are given, and %d are the most", len(a.NameServers), NameServersMax)
+		fault("%d name servers are listed, but at most %d are allowed", len(a.NameServers), NameServersMax)
 	}
 	for _, text := range a.NameServers {
 		if _, err := netip.ParseAddr(text); err != nil {
@@ -177,17 +178,17 @@ func (a Addressing) check(at string, taken map[netip.Addr]string) (errs []error)
 		}
 	}
 	if len(a.Search) > SearchMax {
-		fault("%d search domains are given, and %d are the most", len(a.Search), SearchMax)
+		fault("%d search domains are listed, but at most %d are allowed", len(a.Search), SearchMax)
 	}
 	for _, domain := range a.Search {
 		if !IsDomain(domain) {
-			fault("search domain %q must be like \"plant.example\"", domain)
+			fault("search domain %q must be a domain name, such as \"plant.example\"", domain)
 		}
 	}
 	return errs
 }
 
-// isHost reports whether a machine can have an address in its network.
+// isHost reports whether p's address is a valid host address in its subnet.
 func isHost(p netip.Prefix) bool {
 	a := p.Addr()
 	if a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a.Is4In6() || p.Bits() == 0 {
@@ -200,13 +201,13 @@ func isHost(p netip.Prefix) bool {
 	return a != p.Masked().Addr() && p.Contains(last)
 }
 
-// IsDomain reports whether a name can be that of a domain.
+// IsDomain reports whether name is a syntactically valid domain name.
 func IsDomain(name string) bool {
 	name = strings.TrimSuffix(name, ".")
 	return len(name) <= 253 && !slices.ContainsFunc(strings.Split(name, "."), func(l string) bool { return !label.MatchString(l) })
 }
 
-// AsksDHCP reports whether a server is asked for an IPv4 address.
+// AsksDHCP reports whether DHCPv4 is enabled.
 func (a Addressing) AsksDHCP() bool {
 	if a.DHCP != nil {
 		return *a.DHCP
@@ -217,7 +218,7 @@ func (a Addressing) AsksDHCP() bool {
 // TakesSLAAC reports whether IPv6 autoconfiguration is on.
 func (a Addressing) TakesSLAAC() bool { return a.SLAAC == nil || *a.SLAAC }
 
-// Of returns the settings of a card.
+// Of returns the settings of the interface with the given name or MAC address, or the defaults.
 func (s Network) Of(name string, mac net.HardwareAddr) Card {
 	for _, c := range s.Cards {
 		if m, err := net.ParseMAC(c.MAC); c.Name == name || err == nil && m.String() == mac.String() {

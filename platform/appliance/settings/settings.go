@@ -1,9 +1,8 @@
-// Package settings has what a person may say about a machine whose only program is cairn, and checks
-// it. The machine has no shell, so all of it stands in one file, cairn.toml: package configs reads
-// that.
+// Package settings defines and validates the appliance's settings. The appliance has no shell, so
+// all settings are in one file, cairn.toml, which package configs parses.
 //
-// The package does no I/O and builds on every system: cairn-image checks the file before it writes a
-// card.
+// The package does no I/O and builds on every operating system, so that cairn-image can validate
+// the file before it writes an SD card.
 package settings
 
 import (
@@ -15,17 +14,17 @@ import (
 	"cairn/platform/identity"
 )
 
-// Settings are those of a whole machine.
+// Settings holds all settings of an appliance.
 type Settings struct {
-	// Secret is that of the machine's cluster. Without one the machine is alone.
+	// Secret is the cluster's join secret. Without it the machine runs standalone.
 	Secret string
-	// Admin is made once the cluster serves, if it has no admin then.
+	// Admin is created once the cluster is serving, unless the cluster already has an admin.
 	Admin Admin
-	// Network is how the machine comes by its addresses.
+	// Network configures the network interfaces.
 	Network Network
-	// Node are the settings of the node, as a cairn.toml for `cairn start --config`.
+	// Node holds the node's settings, as a cairn.toml for `cairn start --config`.
 	Node []byte
-	// WithoutAdmin is the whole cairn.toml but for the admin.
+	// WithoutAdmin is the whole cairn.toml with the admin removed.
 	WithoutAdmin []byte
 }
 
@@ -35,7 +34,7 @@ type Admin struct {
 	Password string `toml:"password"`
 }
 
-// Check returns everything that is wrong, but for the node's own settings.
+// Check validates everything except the node's own settings, and returns all errors, joined.
 func (s Settings) Check() error {
 	var errs []error
 	if s.Secret != "" {
@@ -45,12 +44,12 @@ func (s Settings) Check() error {
 	}
 	if (s.Admin.Name == "") != (s.Admin.Password == "") {
 		errs = append(errs, errors.New("admin needs both a name and a password"))
-	} else if n := utf8.RuneCountInString(s.Admin.Password); n > 0 && (n < 8 || n > 256 || strings.ContainsFunc(s.Admin.Password, odd)) {
-		errs = append(errs, errors.New("admin: a password has 8 to 256 letters of western Europe, digits, spaces and punctuation"))
+	} else if n := utf8.RuneCountInString(s.Admin.Password); n > 0 && (n < 8 || n > 256 || strings.ContainsFunc(s.Admin.Password, invalidInPassword)) {
+		errs = append(errs, errors.New("admin: the password must be 8 to 256 characters long and contain only Western European letters, digits, spaces and punctuation"))
 	}
 	return errors.Join(append(errs, s.Network.Check())...)
 }
 
-// odd reports whether no password can have a character: the cluster would refuse it (CheckPassword of
-// engine/access), and nobody could log in.
-func odd(r rune) bool { return r < ' ' || r > '~' && r < '\u00c0' || r > '\u00ff' }
+// invalidInPassword reports whether a character is not allowed in a password. The cluster would
+// reject such a password (CheckPassword in engine/access), leaving no way to log in.
+func invalidInPassword(r rune) bool { return r < ' ' || r > '~' && r < '\u00c0' || r > '\u00ff' }

@@ -1,61 +1,64 @@
-// Package slot holds the rules by which a machine whose only program is cairn changes its version.
-// The boot partition has two slots. An update goes to the slot that does not run, is tried, and is
-// kept only once it has proved itself. Otherwise the machine returns to the old one by itself.
+// Package slot implements the appliance's A/B updates. The boot partition has two slots. An update
+// is written to the inactive slot and booted on trial. It is kept only if it passes the trial;
+// otherwise the machine rolls back automatically.
 //
-// The rules are pure: Machine takes facts and returns a Plan. Partition carries a plan out on the
-// boot partition. Load and Store keep the record META. The package starts no goroutine, and one
-// goroutine at a time may use a Partition or store META.
+// The rules are pure: Machine takes the current state and returns a Plan. Partition executes a plan
+// on the boot partition. Load and Store persist the META record. The package starts no goroutine.
+// Partition and Store are not safe for concurrent use.
 //
-// # Standings
+// # Boot states
 //
-// A slot is Proven, Trying, Spare or Empty. A slot that proved itself has no counter, so no number
-// of power cuts uses it up. The one before it becomes the spare: it starts if no other slot can.
-// The file that runs is never written to, only renamed.
+// A slot's boot state (Standing) is Proven, Trying, Spare or Empty. A Proven slot has no boot
+// counter, so repeated power failures cannot exhaust it. The previous version becomes the Spare,
+// which boots if the other slot cannot. The running version's file is never written to, only
+// renamed.
 //
-// # An update, with a running and b the other slot
+// # An update from slot a to slot b
 //
-//  1. Prepare: b is removed. The new version is written to Place(b) and synced, then checked.
-//  2. Start: META records the trial. Then b gets its standing Trying, and the machine restarts.
-//  3. The new version runs. Probation watches it: Keep or GoBack.
-//  4. Keep: b becomes Proven, then a Spare. META records it.
-//     GoBack: META records why. b becomes Spare, and the machine restarts with a.
+//  1. Prepare: b is removed. The new version is written to Place(b), synced and verified.
+//  2. Start: META records the trial. Then b becomes Trying, and the machine reboots.
+//  3. The new version runs, and Probation decides between Keep and GoBack.
+//  4. Keep: b becomes Proven, a becomes Spare, and META records the result. GoBack: META records
+//     the reason, b becomes Spare, and the machine reboots into a.
 //
 // Each step is durable before the next begins. The trial in META is written first and cleared last,
-// so Recover can end what a power cut interrupted, after any step:
+// so Recover can finish the job after a power failure at any step:
 //
-//	META's trial  standing of b   runs  what happened         what Recover does
-//	b             Empty, Spare    a     not started, or       notes the failure
-//	                                    all its tries failed
-//	b             Trying, Spare   b     it is being tried     nothing: Probation goes on
-//	b             Proven          b     cut during Keep       ends Keep
-//	b             Proven          a     cut during Keep       ends Keep, and restarts with b
-//	b, rejected   any             b     cut during GoBack     ends GoBack
-//	b, rejected   any             a     it went back          notes the failure
+//	trial in META  state of b     booted  what happened          what Recover does
+//	b              Empty, Spare   a       b never booted, or     records the failure
+//	                                      used up its attempts
+//	b              Trying, Spare  b       b is on trial          nothing: Probation continues
+//	b              Proven         b       Keep interrupted       finishes Keep
+//	b              Proven         a       Keep interrupted       finishes Keep, reboots into b
+//	b, rejected    any            b       GoBack interrupted     finishes GoBack
+//	b, rejected    any            a       b was rolled back      records the failure
 //
-// # What is relied on of systemd-boot 252 (src/boot/efi/boot.c)
+// # Assumptions about systemd-boot 252 (src/boot/efi/boot.c)
 //
-//   - It takes the entry that matches "default" in loader.conf, and otherwise the first of its list.
-//     LoaderConf has a pattern that matches any slot with tries left. So a new version is tried
-//     also when its version number is not higher.
-//   - Without a match, entries with no tries left come last. The others come by descending version
-//     and then by descending name. That is why the previous version gets +0: else a slot with a
-//     higher version number would start again.
-//   - An entry with no tries left is not excluded. If there is no other, it starts.
-//   - It renames NAME+LEFT-DONE before it starts an entry. So the third try runs as +0-3.
-//   - The variable LoaderEntrySelected has the name from before that, in lower case.
-//   - An image that cannot be loaded ends in the firmware, without a restart. So a slot is checked
-//     before it can start.
+//   - It boots the entry that matches "default" in loader.conf, or else the first entry in its
+//     list. LoaderConf's pattern matches any slot with attempts left, so a new version is tried
+//     even if its version number is not higher.
+//   - Without a match, entries with no attempts left sort last. The other entries sort by
+//     descending version and then by descending name. The previous version therefore gets +0;
+//     otherwise it would boot again if its version number were higher.
+//   - An entry with no attempts left is not excluded. It boots if there is no other entry.
+//   - It updates the counters in NAME+LEFT-DONE before it boots an entry, so the third attempt runs
+//     as +0-3.
+//   - The variable LoaderEntrySelected holds the name from before that rename, in lower case.
+//   - If an image cannot be loaded, control returns to the firmware without a reboot. A slot is
+//     therefore verified before it becomes bootable.
 //
-// # What is relied on of FAT
+// # Assumptions about FAT
 //
-// There is no journal. Linux renames in three changes of the directory: a new entry without
-// content, the content's place in it, the old entry gone. So:
+// FAT has no journal. Linux renames a file in three directory changes: it adds an empty entry,
+// points that entry at the content, and removes the old entry. Therefore:
 //
-//   - Partition syncs the renamed file before all else. The other order could leave an empty file on
-//     disk and no other. Files that are empty count as absent.
-//   - Then it syncs the file system. To sync the directory is not enough: with Linux 6.1, a power
-//     cut after that brought removed files and old names back.
-//   - The names are short enough that all entries of EFI/Linux lie in one sector, which a disk
-//     writes whole.
-//   - On a Raspberry Pi, where the root directory is longer, one letter in config.txt decides.
+//   - Partition syncs the renamed file first. Any other order could leave only an empty file on
+//     disk. Empty files count as absent.
+//   - It then syncs the whole file system. Syncing the directory is not enough: with Linux 6.1, a
+//     power failure after that brought back removed files and old names.
+//   - The names are short enough that all entries of EFI/Linux fit into one sector, which a disk
+//     writes atomically.
+//   - On a Raspberry Pi, whose root directory is longer than a sector, one letter in config.txt
+//     selects the slot instead.
 package slot

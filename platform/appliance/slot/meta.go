@@ -10,24 +10,24 @@ import (
 	"slices"
 )
 
-// META is a partition of 1 MiB without a file system. It has two copies of one record:
+// META is a raw partition of 1 MiB. It holds two copies of one record:
 //
 //	0 KiB   copy 0
 //	64 KiB  copy 1
 //
-// A copy, with numbers in big endian, is padded with zeros to 4096 bytes:
+// Each copy uses big-endian numbers, and is padded with zeros to 4096 bytes:
 //
 //	0   8  "cairnMET"
 //	8   8  sequence number
 //	16  4  length of the fields
 //	20  n  fields: tag (2), length (2), value
-//	+n  4  CRC-32C of all before it
+//	+n  4  CRC-32C of all preceding bytes
 //
-// Crash safety. Store writes over the copy that is not the newest, and syncs. A write that is torn
-// has a wrong checksum, and the newest whole copy before it still counts. Nothing else writes here.
+// Crash safety: Store overwrites the older copy and syncs. A torn write fails its checksum, so the
+// other copy stays in effect. Nothing else writes to the partition.
 //
-// A version keeps fields that it does not know: after a rollback an older version runs. So a tag
-// never gets another meaning, and a field that is zero is left out.
+// Compatibility: unknown fields are preserved, because an older version runs after a rollback. A
+// tag never changes its meaning, and fields with a zero value are omitted.
 const (
 	metaMagic    = "cairnMET"
 	metaCopy     = 4096
@@ -39,31 +39,31 @@ const (
 	MetaSize = 1 << 20
 )
 
-// ErrNoMeta means that neither copy is whole. The zero Meta is right then.
-var ErrNoMeta = errors.New("no copy of META is whole")
+// ErrNoMeta means that neither copy is intact. The caller should then use the zero Meta.
+var ErrNoMeta = errors.New("the META partition has no intact record")
 
-// Meta is what a machine must remember outside of its data partition.
+// Meta is the state that a machine must keep outside its data partition.
 type Meta struct {
-	Good    Slot   // proved itself last
-	Version string // in Good, "" if not known
+	Good    Slot   // the slot that most recently passed its trial
+	Version string // the version in Good, or "" if unknown
 	Index   uint64 // lowest rollback index that may be installed
 	Trial   Trial
-	Failure Failure // of the last update; zero if that one was kept
-	Reset   bool    // erase the data partition at the next start
+	Failure Failure // of the last update; zero if it succeeded
+	Reset   bool    // erase the data partition at the next boot
 
-	others []field // of later versions
+	others []field // unknown fields, written by later versions
 }
 
-// Trial is an update that has not proved itself yet. It is zero if there is none.
+// Trial describes an update that has not passed its trial yet. It is zero if there is none.
 type Trial struct {
 	Slot     Slot
 	Version  string
 	Index    uint64
-	Before   Health // of the machine before the update
-	Rejected string // why it is not to be started again
+	Before   Health // the machine's health before the update
+	Rejected string // if set, why the update is being rolled back
 }
 
-// Failure is why an update was not kept.
+// Failure records why an update was rolled back.
 type Failure struct{ Version, Why string }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -73,7 +73,8 @@ type field struct {
 	value []byte
 }
 
-// fields has where each tag belongs: the first is tag 1. New ones go to the end.
+// fields returns pointers to the fields in tag order, starting with tag 1. Add new fields at the
+// end.
 func (m *Meta) fields() []any {
 	return []any{
 		&m.Good, &m.Version, &m.Index,
@@ -91,7 +92,7 @@ func number(n uint64) []byte {
 	return binary.BigEndian.AppendUint64(nil, n)
 }
 
-// value is empty for a field that is zero.
+// value encodes a field. A zero value encodes as no bytes.
 func value(at any) []byte {
 	switch at := at.(type) {
 	case *string:
@@ -155,7 +156,7 @@ func (m Meta) encode(sequence uint64) ([]byte, error) {
 	return append(b, make([]byte, metaCopy-len(b))...), nil
 }
 
-// decode reports false for a copy that is not whole.
+// decode parses one copy. It returns false if the copy is not intact.
 func decode(b []byte) (m Meta, sequence uint64, ok bool) {
 	if len(b) != metaCopy || string(b[:8]) != metaMagic {
 		return Meta{}, 0, false
@@ -194,14 +195,15 @@ func (m Meta) equal(o Meta) bool {
 	return errA == nil && errB == nil && bytes.Equal(a, b)
 }
 
-// newest finds the whole copy with the highest sequence number. at is -1 if there is none.
+// newest returns the intact copy with the highest sequence number. at is its index, or -1 if there
+// is none.
 func newest(r io.ReaderAt) (m Meta, sequence uint64, at int, err error) {
 	at = -1
 	b := make([]byte, metaCopy)
 	for i := range 2 {
 		if _, readErr := r.ReadAt(b, int64(i)*metaDistance); readErr != nil && !errors.Is(readErr, io.EOF) {
 			err = errors.Join(err, fmt.Errorf("read copy %d of META: %w", i, readErr))
-			continue // the other one may do
+			continue // the other copy may be intact
 		}
 		if c, n, ok := decode(b); ok && (at < 0 || n > sequence) {
 			m, sequence, at = c, n, i
@@ -210,7 +212,7 @@ func newest(r io.ReaderAt) (m Meta, sequence uint64, at int, err error) {
 	return m, sequence, at, err
 }
 
-// Load reads META. The error is ErrNoMeta, with what could not be read, if no copy is whole.
+// Load reads META. If no copy is intact, it returns ErrNoMeta joined with any read errors.
 func Load(r io.ReaderAt) (Meta, error) {
 	m, _, at, err := newest(r)
 	if at < 0 {
@@ -219,14 +221,14 @@ func Load(r io.ReaderAt) (Meta, error) {
 	return m, nil
 }
 
-// MetaFile is the partition.
+// MetaFile is the open META partition.
 type MetaFile interface {
 	io.ReaderAt
 	io.WriterAt
 	Sync() error
 }
 
-// Store writes META. If it fails, what was stored before still counts.
+// Store writes META. If it fails, the previous record stays in effect.
 func Store(f MetaFile, m Meta) error {
 	_, sequence, at, _ := newest(f)
 	b, err := m.encode(sequence + 1)

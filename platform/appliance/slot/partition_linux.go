@@ -12,13 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Partition carries plans out. The boot partition is to be mounted at Root, without the options
+// Partition executes plans on the boot partition, which must be mounted at Root without the options
 // sync and dirsync.
 type Partition struct {
 	Root string
 	Meta MetaFile
-	// Change has f write below Root, as where that is mounted for reading alone. nil: it can always
-	// be written to.
+	// Change makes Root writable while it runs f, for a partition that is normally mounted
+	// read-only. If it is nil, Root must always be writable.
 	Change func(f func() error) error
 }
 
@@ -29,7 +29,7 @@ func (p Partition) change(f func() error) error {
 	return p.Change(f)
 }
 
-// Files lists what the rules look at.
+// Files lists the files that the rules need, for Machine.Files.
 func (p Partition) Files() ([]File, error) {
 	var files []File
 	for _, dir := range []string{"", entryDir} {
@@ -62,7 +62,8 @@ func (p Partition) Files() ([]File, error) {
 	return files, nil
 }
 
-// Run carries out steps. After an error the rest is left out: Recover ends it at the next start.
+// Run executes steps in order, and stops at the first error. Recover finishes the job at the next
+// boot.
 func (p Partition) Run(steps []Step) error {
 	if len(steps) == 0 {
 		return nil
@@ -94,7 +95,7 @@ func (p Partition) run(s Step) error {
 		if err != nil {
 			return err
 		}
-		return errors.Join(f.Sync(), f.Close(), p.syncAll()) // in this order: see the package's comment on FAT
+		return errors.Join(f.Sync(), f.Close(), p.syncAll()) // the order matters: see "Assumptions about FAT"
 	case Patch:
 		f, err := os.OpenFile(filepath.Join(p.Root, s.Name), os.O_WRONLY, 0)
 		if err != nil {
@@ -106,7 +107,8 @@ func (p Partition) run(s Step) error {
 	return fmt.Errorf("unknown step %T", s)
 }
 
-// syncAll makes changes of directories durable. On Linux's FAT, to sync the directory does not.
+// syncAll makes directory changes durable with syncfs(2). On Linux's FAT, an fsync of the directory
+// is not enough.
 func (p Partition) syncAll() error {
 	f, err := os.Open(p.Root)
 	if err != nil {
@@ -115,15 +117,15 @@ func (p Partition) syncAll() error {
 	return errors.Join(unix.Syncfs(int(f.Fd())), f.Close())
 }
 
-// Bytes between two syncs of a file that is being written. The first comes early. It puts the
-// file's first cluster into the directory, so that a power cut leaks no space: removing the rest of
-// the file frees what it had.
+// The number of bytes written between two syncs of a file. The first sync comes early, to record
+// the file's first cluster in its directory entry. A power failure then leaks no space, because
+// removing the partial file frees its clusters.
 const (
 	syncFirst = 64 << 10
 	syncEach  = 4 << 20
 )
 
-// Write writes a file of a new version, and syncs it. The name is Place, or begins with it.
+// Write writes and syncs one file of a new version. name is Loader.Place, or a path under it.
 func (p Partition) Write(name string, r io.Reader) error {
 	return p.change(func() error { return p.write(name, r) })
 }
@@ -156,7 +158,8 @@ func (p Partition) write(name string, r io.Reader) (err error) {
 	}
 }
 
-// Check reads a file back from the disk, past the kernel's cache where the file system allows that.
+// Check reads a file back and verifies its size and checksum. It bypasses the page cache if the
+// file system allows that.
 func (p Partition) Check(name string, size int64, sum [sha256.Size]byte) error {
 	full := filepath.Join(p.Root, name)
 	f, err := os.OpenFile(full, os.O_RDONLY|syscall.O_DIRECT, 0)
@@ -166,9 +169,10 @@ func (p Partition) Check(name string, size int64, sum [sha256.Size]byte) error {
 	if err != nil {
 		return fmt.Errorf("check an update: %w", err)
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // opened read-only
+	// Use mmap for the buffer, because O_DIRECT needs aligned memory.
 	buffer, err := syscall.Mmap(-1, 0, 1<<20, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
-	if err != nil { // pages, since reads past the cache need aligned memory
+	if err != nil {
 		return fmt.Errorf("check an update: %w", err)
 	}
 	defer func() { _ = syscall.Munmap(buffer) }()
@@ -185,7 +189,7 @@ func (p Partition) Check(name string, size int64, sum [sha256.Size]byte) error {
 		}
 	}
 	if total != size || [sha256.Size]byte(hash.Sum(nil)) != sum {
-		return fmt.Errorf("check an update: the disk returned other bytes for %s than were written: it may be failing", name)
+		return fmt.Errorf("check an update: %s reads back differently from what was written: the disk may be failing", name)
 	}
 	return nil
 }

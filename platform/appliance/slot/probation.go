@@ -5,42 +5,43 @@ import (
 	"time"
 )
 
-// How long a new version has to do well before it is kept, and how long it may take to begin.
+// A new version is kept once it has been healthy for SteadyMin. It is rolled back if it is
+// unhealthy TrialMax or more after boot.
 const (
 	SteadyMin = 120 * time.Second
 	TrialMax  = 15 * time.Minute
 )
 
-// Network says what a machine reaches.
+// Network is a bit set that describes a machine's connectivity.
 type Network uint8
 
-// What there is to reach.
+// The levels of connectivity.
 const (
-	Link    Network = 1 << iota // a card has a link
-	Address                     // and an address
-	Router                      // which answers
-	Peer                        // another node of the cluster
+	Link    Network = 1 << iota // an interface has carrier
+	Address                     // an interface has a routable address
+	Router                      // a gateway is reachable
+	Peer                        // another node of the cluster is reachable
 )
 
-// Health is how a machine does.
+// Health is the result of a machine's health check.
 type Health struct {
-	Data    bool // the data partition is mounted and can be written to
+	Data    bool // the data partition is mounted and writable
 	Network Network
 	Joined  bool // the node serves as part of its cluster
 }
 
-// lacks says what is worse than before, or "".
+// lacks describes the first regression from before, or returns "" if there is none.
 func (h Health) lacks(before Health) string {
 	missing := before.Network &^ h.Network
 	switch {
 	case !h.Data:
 		return "the data partition is not mounted"
 	case missing&Link != 0:
-		return "no network card has a link"
+		return "no network interface has a link"
 	case missing&Address != 0:
-		return "the machine has no address"
+		return "the machine has no IP address"
 	case missing&Router != 0:
-		return "the router does not answer"
+		return "the router is unreachable"
 	case missing&Peer != 0:
 		return "no other node can be reached"
 	case before.Joined && !h.Joined:
@@ -49,7 +50,7 @@ func (h Health) lacks(before Health) string {
 	return ""
 }
 
-// Verdict is what is to become of a version on trial.
+// Verdict is the decision about a version on trial.
 type Verdict int
 
 // The verdicts.
@@ -59,21 +60,21 @@ const (
 	ReturnToOld
 )
 
-// Probation watches a version on trial. The zero value of all but Before is its beginning.
+// Probation decides whether a version on trial is kept. To start, set only Before.
 type Probation struct {
 	Before Health // Trial.Before
 	since  time.Duration
 	well   bool
 }
 
-// Look is called every few seconds with the time since the machine started. It says why a version
-// is not kept yet. What was missing before the update as well, as a cluster without quorum, does
-// not count against it.
+// Look evaluates one health check. Call it every few seconds with the time since boot. Unless the
+// verdict is KeepIt, it also returns the reason. A problem that already existed before the update,
+// such as a cluster without quorum, does not count against the new version.
 func (p *Probation) Look(up time.Duration, now Health) (Verdict, string) {
 	if lacks := now.lacks(p.Before); lacks != "" {
 		p.well = false
 		if up >= TrialMax {
-			return ReturnToOld, fmt.Sprintf("%s, %v after the start", lacks, up.Round(time.Second))
+			return ReturnToOld, fmt.Sprintf("%s, %v after boot", lacks, up.Round(time.Second))
 		}
 		return Wait, lacks
 	}
@@ -83,5 +84,5 @@ func (p *Probation) Look(up time.Duration, now Health) (Verdict, string) {
 	if up-p.since >= SteadyMin {
 		return KeepIt, ""
 	}
-	return Wait, fmt.Sprintf("all is well for %v, of %v that are needed", (up - p.since).Round(time.Second), SteadyMin)
+	return Wait, fmt.Sprintf("healthy for %v of the required %v", (up - p.since).Round(time.Second), SteadyMin)
 }

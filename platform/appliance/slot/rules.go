@@ -5,38 +5,38 @@ import (
 	"fmt"
 )
 
-// Machine is what the rules look at.
+// Machine is the input of the update rules.
 type Machine struct {
 	Loader Loader
-	Files  []File // of the boot partition, as they are now
+	Files  []File // the current files on the boot partition
 	Meta   Meta
-	Booted Slot // none if the machine was not started from a slot
+	Booted Slot // zero if the machine did not boot from a slot
 
-	Running Update // what the running image says of itself; zero if it says nothing
+	Running Update // the running image's version; zero if unknown
 }
 
-// Plan is what to do, in this order.
+// Plan lists the actions to take, in order.
 type Plan struct {
 	Steps   []Step
-	Restart bool // afterwards
-	Once    bool // before that, tell the firmware to try the other version once
+	Restart bool // reboot after the steps
+	Once    bool // before rebooting, tell the firmware to try the other slot once
 }
 
-// Update is what the rules need to know of a new version.
+// Update identifies a version.
 type Update struct {
 	Version string
-	Index   uint64 // rollback index: no machine takes a lower one than it has kept
+	Index   uint64 // rollback index: a machine refuses one below that of a version it kept
 }
 
 // Reasons to refuse an update.
 var (
 	ErrOlder  = errors.New("the update is older than this machine accepts")
-	ErrTrial  = errors.New("the running version has not proved itself yet: wait until it has")
-	ErrNoSlot = errors.New("this machine was not started from a slot, so it cannot update itself")
+	ErrTrial  = errors.New("the running version is still on trial: wait until the trial ends")
+	ErrNoSlot = errors.New("this machine did not boot from a slot, so it cannot update itself")
 )
 
-// Recover ends what a power cut interrupted, and notes how a trial ended. It is to be carried out
-// at each start, before all else that concerns slots.
+// Recover finishes any operation that a power failure interrupted, and records the outcome of a
+// finished trial. Execute its plan at every boot, before any other slot operation.
 func (m Machine) Recover() Plan {
 	standing := m.Loader.Standings(m.Files)
 	own, other := standing[m.Booted], standing[m.Booted.Other()]
@@ -48,7 +48,7 @@ func (m Machine) Recover() Plan {
 		next := m.Meta
 		next.Trial = Trial{Slot: m.Booted}
 		return Plan{Steps: []Step{Record{next}}}
-	case trial.Slot == 0 && own == Spare: // nothing else starts, or somebody chose it for once
+	case trial.Slot == 0 && own == Spare: // nothing else boots, or an operator chose this slot once
 		return Plan{}
 	case trial.Slot == 0:
 		return m.settle(m.Booted)
@@ -66,14 +66,14 @@ func (m Machine) Recover() Plan {
 	return m.failed(other)
 }
 
-// failed notes why the version in the other slot, which was to be tried, does not run.
+// failed records why the version on trial in the other slot is not running.
 func (m Machine) failed(standing Standing) Plan {
 	next := m.Meta
 	next.Failure = Failure{Version: m.Meta.Trial.Version, Why: m.Meta.Trial.Rejected}
 	if next.Failure.Why == "" {
-		next.Failure.Why = "it did not prove itself before the machine restarted"
+		next.Failure.Why = "the machine restarted before this version passed its trial"
 		if standing == Empty {
-			next.Failure.Why = "power was lost before its first start"
+			next.Failure.Why = "power was lost before this version first booted"
 		}
 	}
 	next.Trial = Trial{}
@@ -84,7 +84,7 @@ func (m Machine) failed(standing Standing) Plan {
 	return Plan{Steps: append(steps, Record{next})}
 }
 
-// settle makes a slot the one that always starts, and the other its spare.
+// settle makes s the default boot slot, and the other slot the spare.
 func (m Machine) settle(s Slot) Plan {
 	next := m.Meta
 	switch trial := m.Meta.Trial; {
@@ -109,7 +109,8 @@ func (m Machine) settle(s Slot) Plan {
 	return Plan{Steps: steps}
 }
 
-// Prepare makes room for an update. Afterwards it is written to place, synced and checked.
+// Prepare clears the other slot for an update. The caller then writes the update to place, syncs it
+// and verifies it.
 func (m Machine) Prepare(u Update) (place string, p Plan, err error) {
 	own := m.Loader.Standings(m.Files)[m.Booted]
 	switch {
@@ -125,8 +126,8 @@ func (m Machine) Prepare(u Update) (place string, p Plan, err error) {
 	return m.Loader.Place(to), Plan{Steps: steps}, nil
 }
 
-// Start begins the trial of an update that lies whole at its place. before is how the machine is
-// now: the new version has to do as well.
+// Start begins the trial of an update that has been completely written. before is the machine's
+// current health, which the new version must match.
 func (m Machine) Start(u Update, before Health) Plan {
 	next := m.Meta
 	next.Failure = Failure{}
@@ -135,11 +136,11 @@ func (m Machine) Start(u Update, before Health) Plan {
 	return Plan{Steps: steps, Restart: true, Once: m.Loader.Once()}
 }
 
-// Keep ends the trial of the version that runs: it has proved itself.
+// Keep ends the running version's trial successfully, and makes the version permanent.
 func (m Machine) Keep() Plan { return m.settle(m.Booted) }
 
-// GoBack ends the trial of the version that runs, and returns to the other. The plan is empty if
-// there is no other that has proved itself: then this one has to do.
+// GoBack ends the running version's trial, and rolls back to the other slot. If the other slot is
+// not Proven, the plan is empty and the running version stays.
 func (m Machine) GoBack(why string) Plan {
 	if m.Loader.Standings(m.Files)[m.Booted.Other()] != Proven {
 		return Plan{}

@@ -1,15 +1,15 @@
 package slot
 
-// Slot is one of the two places for a version. The zero value is none.
+// Slot is one of the two locations that hold a version. The zero value means no slot.
 type Slot byte
 
-// The slots. An image is made with its version in A.
+// The slots. A fresh image has its version in A.
 const (
 	A Slot = 'a'
 	B Slot = 'b'
 )
 
-// Other is the slot beside s, or none.
+// Other returns the other slot, or zero if s is not a slot.
 func (s Slot) Other() Slot {
 	switch s {
 	case A:
@@ -27,53 +27,55 @@ func (s Slot) String() string {
 	return string(rune(s))
 }
 
-// Standing says when the boot loader starts a slot.
+// Standing is a slot's boot state. It determines when the boot loader boots the slot.
 type Standing int
 
-// The standings.
+// The boot states.
 const (
-	Empty  Standing = iota // never: there is no whole version
-	Spare                  // only if no other slot can start, or if it is named for one start
-	Trying                 // next, for a limited number of starts
-	Proven                 // always, unless the other slot is Trying
+	Empty  Standing = iota // never boots: it holds no complete version
+	Spare                  // boots only if the other slot cannot, or if selected once
+	Trying                 // boots next, for a limited number of attempts
+	Proven                 // boots by default, unless the other slot is Trying
 )
 
 func (s Standing) String() string { return [...]string{"empty", "spare", "trying", "proven"}[s] }
 
 // File is a file or a directory on the boot partition.
 type File struct {
-	Name string // from the partition's root, with slashes
+	Name string // slash-separated path from the partition's root
 	Size int64  // 0 for a directory
-	Text string // of .txt files in the root
+	Text string // content, for config.txt and tryboot.txt only
 }
 
-// Loader is how a board's boot loader is told what to start.
+// Loader abstracts how a board's boot loader is told which slot to boot.
 type Loader interface {
-	// Standings says how each slot stands. The map has both slots.
+	// Standings returns the boot state of both slots.
 	Standings(files []File) map[Slot]Standing
 
-	// Set gives the changes that bring a slot to a standing, or none if it has it. The change to
-	// Trying expects a new version at Place.
+	// Set returns the steps that put a slot into a boot state, or none if it is already in that
+	// state. The change to Trying requires a new version at Place.
 	Set(files []File, s Slot, to Standing) []Step
 
-	// Place is where a new version of a slot is written before it may start. It is a directory if
-	// it ends in a slash.
+	// Place returns the path to which a slot's new version is written before it becomes bootable. A
+	// path that ends in a slash is a directory.
 	Place(s Slot) string
 
-	// Once reports whether the firmware has to be told of a trial before the restart that begins it.
+	// Once reports whether the firmware must be told about a trial before the reboot that starts
+	// it.
 	Once() bool
 }
 
 // Step is one change that is durable before the next begins: Rename, Remove, Patch or Record.
 type Step interface{ step() }
 
-// Rename gives a file another name in the same directory.
+// Rename renames a file within its directory.
 type Rename struct{ From, To string }
 
-// Remove removes a file, or a directory with all in it.
+// Remove removes a file, or a directory and its contents.
 type Remove struct{ Name string }
 
-// Patch replaces a byte of a file in place. A disk writes its sector whole or not at all.
+// Patch overwrites one byte of a file in place. This is atomic because disks write sectors
+// atomically.
 type Patch struct {
 	Name string
 	At   int64

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// LoaderConf is loader/loader.conf of an image that starts with systemd-boot. The rules depend on
-// its second line: see the package's comment.
+// LoaderConf is the loader/loader.conf of an image that boots with systemd-boot. The rules depend
+// on its second line: see the package comment.
 const LoaderConf = `timeout 0
 default cairn-?+[1-9]*.efi
 editor no
@@ -15,13 +15,13 @@ auto-entries no
 auto-firmware no
 `
 
-// SystemdBoot counts tries in the names of the files:
+// SystemdBoot is the Loader for systemd-boot, which counts boot attempts in file names:
 //
-//	EFI/Linux/cairn-b.tmp      being written, not seen by the loader
-//	EFI/Linux/cairn-b+3.efi    Trying: three starts left
-//	EFI/Linux/cairn-b+2-1.efi  Trying: one start done
-//	EFI/Linux/cairn-b+0-3.efi  Spare: all tries used
-//	EFI/Linux/cairn-a+0.efi    Spare: the version before
+//	EFI/Linux/cairn-b.tmp      being written; ignored by the loader
+//	EFI/Linux/cairn-b+3.efi    Trying: three attempts left
+//	EFI/Linux/cairn-b+2-1.efi  Trying: one attempt used
+//	EFI/Linux/cairn-b+0-3.efi  Spare: all attempts used
+//	EFI/Linux/cairn-a+0.efi    Spare: the previous version
 //	EFI/Linux/cairn-b.efi      Proven
 type SystemdBoot struct{}
 
@@ -29,7 +29,7 @@ const entryDir = "EFI/Linux/"
 
 var entryName = regexp.MustCompile(`(?i)^cairn-([ab])(\+[0-9]+)?(-[0-9]+)?\.efi$`)
 
-// entryStanding is what a name in EFI/Linux says.
+// entryStanding parses the slot and its boot state from a file name in EFI/Linux.
 func entryStanding(name string) (Slot, Standing) {
 	m := entryName.FindStringSubmatch(name)
 	if m == nil {
@@ -89,8 +89,8 @@ func (SystemdBoot) Place(s Slot) string { return entryDir + "cairn-" + s.String(
 
 func (SystemdBoot) Once() bool { return false }
 
-// Selected reads the firmware's variable LoaderEntrySelected, in which systemd-boot says what it has
-// started. It returns none if the machine was started from no slot.
+// Selected returns the slot named by the EFI variable LoaderEntrySelected, in which systemd-boot
+// records the entry that it booted. It returns zero if the entry is not a slot.
 func Selected(entry string) Slot {
 	s, _ := entryStanding(entry)
 	return s

@@ -4,20 +4,22 @@ import (
 	"strings"
 )
 
-// Tryboot is the firmware of a Raspberry Pi. A slot is a directory, and two files name one each:
+// Tryboot is the Loader for a Raspberry Pi's firmware. Each slot is a directory, and two files each
+// select a slot:
 //
 //	cairn-a/ cairn-b/  kernel, initramfs, cmdline.txt, device trees
-//	config.txt         has the line os_prefix=cairn-a/ and decides what starts
-//	tryboot.txt        is the same but for that letter, and decides a single start after a restart
-//	                   of which the firmware was told
+//	config.txt         has the line os_prefix=cairn-a/, which selects the default slot
+//	tryboot.txt        is the same except for the slot letter, and applies to one boot
+//	                   after the firmware's tryboot flag was set
 //
-// So a trial has one try: whatever ends it, the next start is the old version's. Only the letter is
-// ever changed, in place. Both files must be at most 512 bytes long, which is one sector.
+// A trial therefore has one attempt: however it ends, the next boot uses the old version. Only the
+// slot letter is ever changed, in place. Both files must fit into one 512-byte sector.
 type Tryboot struct{}
 
 const prefixKey = "os_prefix=cairn-"
 
-// letter finds the slot that a file names, and where.
+// letter returns the slot that the named file selects, and the position of the slot letter in the
+// file.
 func letter(files []File, name string) (s Slot, at int64) {
 	for _, f := range files {
 		if f.Name != name {
@@ -58,7 +60,7 @@ func (l Tryboot) Set(files []File, s Slot, to Standing) []Step {
 			}
 		}
 		return nil
-	case Spare: // the other slot's letter says so
+	case Spare: // implied when config.txt selects the other slot
 		return nil
 	case Trying:
 		name = "tryboot.txt"
@@ -73,7 +75,8 @@ func (Tryboot) Place(s Slot) string { return "cairn-" + s.String() + "/" }
 
 func (Tryboot) Once() bool { return true }
 
-// Prefixed reads /proc/device-tree/chosen/os_prefix, which says what the firmware started.
+// Prefixed returns the slot named by /proc/device-tree/chosen/os_prefix, which records what the
+// firmware booted.
 func Prefixed(property []byte) Slot {
 	for _, s := range []Slot{A, B} {
 		if strings.TrimRight(string(property), "\x00") == (Tryboot{}).Place(s) {

@@ -1,15 +1,16 @@
-// Package status is what a machine whose only program is cairn says of itself over HTTP, and where.
-// Commands on other machines know it too, so it imports nothing of cairn.
+// Package status defines the paths and JSON types of the appliance's HTTP API. Client commands on
+// other machines use it too, so it imports no other cairn package.
 package status
 
 import "time"
 
-// Paths at the node's HTTP port. But for Machine and Log, they take a POST.
+// Paths on the node's HTTP port. All except Machine and Log accept POST.
 const (
-	Machine  = "/machine"          // GET: a Status
-	Log      = "/machine/log"      // GET: what the kernel and cairn have said since the start
-	Update   = "/machine/update"   // the body is an update, of UpdateType
-	Settings = "/machine/settings" // GET: the cairn.toml; POST: another, which is undone unless Confirm follows
+	Machine = "/machine"        // GET: a Status
+	Log     = "/machine/log"    // GET: the log of the kernel and cairn since boot
+	Update  = "/machine/update" // the body is an update file, of type UpdateType
+	// GET: the cairn.toml. POST: a new cairn.toml, which is rolled back unless Confirm follows.
+	Settings = "/machine/settings"
 	Confirm  = "/machine/settings/confirm"
 	Restart  = "/machine/restart"
 	Off      = "/machine/off"
@@ -17,31 +18,33 @@ const (
 	Time     = "/machine/time"  // the body is a TimeRequest
 )
 
-// UpdateType and SettingsType are the content types of the bodies. No web page of another site can
-// send them.
+// UpdateType and SettingsType are the content types of the request bodies. A web page cannot send
+// them across origins.
 const (
 	UpdateType   = "application/octet-stream"
 	SettingsType = "application/toml"
 )
 
-// UpdateBytesMax is the greatest size of an update.
+// UpdateBytesMax is the maximum size of an update.
 const UpdateBytesMax = 100 << 20
 
-// Status is how a machine does.
+// Status is the state of an appliance.
 type Status struct {
 	Version string `json:"version"`
-	Board   string `json:"board"` // the kind of machine that updates are made for
-	Slot    string `json:"slot"`  // where the version lies that runs: a, b, or none
-	// Kept says that the version has proved itself. Otherwise Trial says what it waits for.
+	Board   string `json:"board"` // the board type that an update must match
+	Slot    string `json:"slot"`  // the slot of the running version: a, b or none
+	// Kept means that the running version has passed its trial. Otherwise Trial says what the trial
+	// is waiting for.
 	Kept  bool   `json:"kept"`
 	Trial string `json:"trial,omitempty"`
-	// Failure is why the last update was not kept.
+	// Failure says why the last update was rolled back.
 	Failure *Failure `json:"failure,omitempty"`
-	// Network has a line for each card.
+	// Network has one line for each network interface.
 	Network string `json:"network"`
-	// Undone is in how many seconds the settings on trial are undone; 0: none are.
+	// Undone is the number of seconds until unconfirmed settings are rolled back, or 0 if there are
+	// none.
 	Undone int `json:"undone_seconds,omitempty"`
-	// Up is for how many seconds the machine has run.
+	// Up is the machine's uptime in seconds.
 	Up int `json:"up_seconds"`
 	// Time is what the machine's clock shows. Older versions do not report it.
 	Time time.Time `json:"time,omitzero"`
@@ -50,7 +53,7 @@ type Status struct {
 	TimeSource string `json:"time_source,omitempty"`
 }
 
-// Failure is an update that was not kept.
+// Failure describes an update that was rolled back.
 type Failure struct {
 	Version string `json:"version"`
 	Why     string `json:"why"`
@@ -61,8 +64,8 @@ type TimeRequest struct {
 	Time time.Time `json:"time"`
 }
 
-// Erasing is a wish for a factory reset.
+// Erasing is the request for a factory reset.
 type Erasing struct {
-	// KeepSettings has the machine begin anew with the cairn.toml that it has.
+	// KeepSettings preserves the current cairn.toml across the reset.
 	KeepSettings bool `json:"keep_settings,omitempty"`
 }

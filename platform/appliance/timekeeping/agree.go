@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// errorMin is the least error that an answer is taken to have. Servers on a LAN claim microseconds,
-// and would disagree over the jitter of this machine's own network card. RFC 5905 has MINDISP for
-// it, 5 ms; this one has room for a busy processor.
+// errorMin is the minimum error assumed for an Answer. Servers on a LAN claim errors of
+// microseconds, so the jitter of this machine's network interface would make them disagree. It
+// corresponds to MINDISP (5 ms) in RFC 5905, with a margin for a busy CPU.
 const errorMin = 10 * time.Millisecond
 
-// Answer is what one server said.
+// Answer is the clock offset measured against one server.
 type Answer struct {
 	Server string
-	Offset time.Duration // what is to be added to this machine's clock
-	Error  time.Duration // the most that Offset is off if the server is right: its root distance
+	Offset time.Duration // the amount to add to this machine's clock
+	Error  time.Duration // maximum error of Offset if the server is right (root distance)
 }
 
 func (a Answer) low() time.Duration  { return a.Offset - max(a.Error, errorMin) }
@@ -23,16 +23,16 @@ func (a Answer) high() time.Duration { return a.Offset + max(a.Error, errorMin) 
 
 func (a Answer) allows(offset time.Duration) bool { return a.low() <= offset && offset <= a.high() }
 
-// Agree returns the best of those answers that agree with one another, and the servers that do not
-// agree. ok is false unless more than half of all answers agree.
+// Agree returns the most precise answer among those that agree, and the servers that disagree. ok
+// is false unless more than half of all answers agree.
 //
-// Answers agree if one offset lies within the error of each (RFC 5905, section 11.2.1). Where more
+// Answers agree if their error intervals have a point in common (RFC 5905, section 11.2.1). If more
 // than half of the servers are right, the result is therefore off by at most three times their
-// largest error, whatever the others say.
+// largest error, whatever the other servers report.
 func Agree(answers []Answer) (best Answer, wrong []string, ok bool) {
 	var together []Answer
 	for _, a := range answers {
-		// If some answers agree, they agree on the lower end of one of them.
+		// If intervals overlap, the lower end of one of them lies in all of them.
 		allow := slices.DeleteFunc(slices.Clone(answers), func(b Answer) bool { return !b.allows(a.low()) })
 		if len(allow) > len(together) || len(allow) == len(together) && spread(allow) < spread(together) {
 			together = allow

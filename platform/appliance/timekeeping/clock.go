@@ -11,23 +11,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hardwareClock is where Linux shows the first clock that has a battery.
+// hardwareClock is the device of the first real-time clock (RTC).
 const hardwareClock = "/dev/rtc0"
 
 // Clock is a clock that can be corrected.
 type Clock interface {
 	Now() time.Time
-	// Set sets the time to one that is only a guess: the clock does not count as synchronised.
+	// Set sets the time without marking the clock as synchronised.
 	Set(t time.Time) error
-	// Step adds an offset at once, and Slew little by little. Both say that the clock is
-	// synchronised, and off by at most e.
+	// Step adds an offset immediately, and Slew adds it gradually. Both mark the clock as
+	// synchronised, with a maximum error of e.
 	Step(offset, e time.Duration) error
 	Slew(offset, e, interval time.Duration) error
 	// Keep writes the time to the hardware clock, if there is one.
 	Keep() error
 }
 
-// System returns the clock of this machine. To change it needs CAP_SYS_TIME.
+// System returns this machine's clock. Changing it requires CAP_SYS_TIME.
 func System() Clock { return system{} }
 
 type system struct{}
@@ -35,7 +35,7 @@ type system struct{}
 func (system) Now() time.Time { return time.Now() }
 
 func (system) Set(t time.Time) error {
-	// settimeofday(2) has the kernel forget that the clock was synchronised (ntp_clear).
+	// settimeofday(2) clears the kernel's synchronised state (ntp_clear).
 	tv := unix.NsecToTimeval(t.UnixNano())
 	if err := unix.Settimeofday(&tv); err != nil {
 		return fmt.Errorf("set the clock to %s: %w", t.UTC().Format(time.DateTime), err)
@@ -77,24 +77,24 @@ func (system) Keep() error {
 	return nil
 }
 
-// step is the request to add an offset. STA_UNSYNC is not among the status flags: that is what says
-// that the clock is synchronised.
+// step builds the adjtimex request that adds an offset. It leaves STA_UNSYNC unset, which marks the
+// clock as synchronised.
 func step(offset, e time.Duration) *unix.Timex {
 	t := synchronised(e)
 	t.Modes |= unix.ADJ_SETOFFSET
 	seconds := offset / time.Second
 	rest := offset % time.Second
-	if rest < 0 { // the kernel wants -0.3 s as -1 s and 0.7 s
+	if rest < 0 { // the kernel requires -0.3 s as -1 s + 0.7 s
 		seconds--
 		rest += time.Second
 	}
 	put(&t.Time.Sec, int64(seconds))
-	put(&t.Time.Usec, int64(rest)) // nanoseconds, by ADJ_NANO
+	put(&t.Time.Usec, int64(rest)) // nanoseconds, because of ADJ_NANO
 	return t
 }
 
-// slew is the request to let the clock run faster or slower. The kernel's loop has a time constant,
-// which follows the interval between rounds as ntpd's and systemd-timesyncd's do.
+// slew builds the adjtimex request that speeds up or slows down the clock. The time constant of the
+// kernel's PLL is derived from the poll interval, as in ntpd and systemd-timesyncd.
 func slew(offset, e, interval time.Duration) *unix.Timex {
 	t := synchronised(e)
 	t.Modes |= unix.ADJ_OFFSET | unix.ADJ_TIMECONST
@@ -113,5 +113,5 @@ func synchronised(e time.Duration) *unix.Timex {
 	return t
 }
 
-// put sets a field whose width depends on the processor.
+// put sets a field whose width depends on the architecture.
 func put[T int32 | int64](field *T, v int64) { *field = T(v) }

@@ -4,45 +4,46 @@ import "time"
 
 // Limits of a Discipline.
 const (
-	// stepFrom is the offset from which the first correction is a step.
+	// stepFrom is the smallest offset for which the first correction is a step rather than a slew.
 	stepFrom = 128 * time.Millisecond
-	// slewMax is the most that the kernel slews by (MAXPHASE in linux/timex.h).
+	// slewMax is the largest offset that the kernel slews (MAXPHASE in linux/timex.h).
 	slewMax = 500 * time.Millisecond
-	// farRounds is how many rounds in a row must find a larger offset before the clock is stepped
-	// later on. A machine that was suspended needs that; an attack or a fault for a minute does not.
+	// farRounds is the number of consecutive rounds with an offset above slewMax after which an
+	// already set clock is stepped. This corrects a machine that was suspended, but ignores an
+	// attack or fault that lasts a minute.
 	farRounds = 3
 
-	// A server of pool.ntp.org is asked once a minute at most.
+	// Servers of pool.ntp.org must not be polled more than once a minute.
 	intervalMin = 64 * time.Second
 	intervalMax = 1024 * time.Second
 	retryMin    = time.Second
-	// calm is the offset up to which the next question may wait longer.
-	calm = 10 * time.Millisecond
+	// stableOffset is the largest offset at which the poll interval is increased.
+	stableOffset = 10 * time.Millisecond
 )
 
-// Correction is what is to be done with the clock.
+// Correction is the action to take on the clock.
 type Correction int
 
 // Corrections.
 const (
-	Wait Correction = iota // nothing yet
-	Slew                   // let it run faster or slower until the offset is gone
-	Step                   // set it
+	Wait Correction = iota // do nothing yet
+	Slew                   // adjust its rate until the offset is gone
+	Step                   // set it immediately
 )
 
-// Discipline decides how the clock is corrected, and when the servers are asked next. The zero
-// value has not set the clock yet.
+// Discipline decides how to correct the clock, and when to poll the servers next. The zero value is
+// ready to use.
 type Discipline struct {
 	set      bool
-	far      int           // rounds in a row with more than slewMax
-	failures int           // rounds in a row without agreement
-	interval time.Duration // between rounds that succeed
+	far      int           // consecutive rounds with an offset above slewMax
+	failures int           // consecutive rounds without agreement
+	interval time.Duration // poll interval after a successful round
 }
 
 // Set reports whether the clock was ever corrected.
 func (d *Discipline) Set() bool { return d.set }
 
-// Agreed returns what is to be done about an offset that the servers agree on.
+// Agreed returns the correction for an offset that the servers agree on.
 func (d *Discipline) Agreed(offset time.Duration) Correction {
 	d.failures = 0
 	if !d.set {
@@ -61,7 +62,7 @@ func (d *Discipline) Agreed(offset time.Duration) Correction {
 		return Step
 	}
 	d.far = 0
-	if offset.Abs() <= calm {
+	if offset.Abs() <= stableOffset {
 		d.interval = min(2*d.interval, intervalMax)
 	} else {
 		d.interval = intervalMin
@@ -69,11 +70,11 @@ func (d *Discipline) Agreed(offset time.Duration) Correction {
 	return Slew
 }
 
-// Failed notes a round in which no servers agreed.
+// Failed records a round in which the servers did not agree.
 func (d *Discipline) Failed() { d.failures++ }
 
-// Next returns how long to wait before the next round. A machine whose clock was never set asks
-// again soon.
+// Next returns the delay before the next round. Until the clock has been set once, failed rounds
+// are retried quickly.
 func (d *Discipline) Next() time.Duration {
 	if d.failures == 0 {
 		return max(d.interval, intervalMin)

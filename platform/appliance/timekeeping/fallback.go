@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Source is where a clock got the time.
+// Source identifies where the clock's time came from.
 type Source string
 
 // Sources, in order of precedence.
@@ -18,9 +18,9 @@ const (
 
 // Request sets the clock by hand.
 type Request struct {
-	// Time is the right time at the moment Received, which has a monotonic reading.
+	// Time is the correct time at the moment Received, which must have a monotonic reading.
 	Time, Received time.Time
-	// Done gets the result. It must have a buffer.
+	// Done receives the result. It must be buffered.
 	Done chan<- error
 }
 
@@ -39,11 +39,11 @@ func (k *keeper) setByHand(r Request) error {
 	return nil
 }
 
-// followPeers takes the time from the synchronised nodes of the cluster, if most of them agree. It
+// followPeers takes the time from the cluster's synchronised nodes, if most of them agree. It
 // returns the outcome as a suffix for the round's report.
 //
-// The kernel does not count a clock that was set in this way as synchronised. So this node never
-// becomes a source for others, and no group of nodes can confirm its own wrong time.
+// The kernel does not mark a clock set in this way as synchronised. This node therefore never
+// becomes a time source for others, and a group of nodes cannot confirm its own wrong time.
 func (k *keeper) followPeers() string {
 	if k.Peers == nil {
 		return ""
@@ -56,7 +56,7 @@ func (k *keeper) followPeers() string {
 	if !ok {
 		return "; the clocks of the other nodes disagree"
 	}
-	if best.Offset.Abs() <= 2*best.Error { // stepping by less could chase the error of the measurement
+	if best.Offset.Abs() <= 2*best.Error { // a smaller step could just follow measurement noise
 		k.confirm(Cluster)
 	} else if err := k.set(k.Clock.Now().Add(best.Offset), Cluster); err != nil {
 		return fmt.Sprintf("; cannot follow %s: %v", best.Server, err)
@@ -68,7 +68,7 @@ func (k *keeper) followPeers() string {
 // set steps the clock to a time that does not come from NTP, and stores that time for the next start.
 func (k *keeper) set(t time.Time, source Source) error {
 	if t.Before(k.Built) || tooLate(t, k.Built) || t.Unix() <= 0 {
-		return fmt.Errorf("time %s is out of range: want one from %s, when this version was built, to %s",
+		return fmt.Errorf("time %s is out of range: it must be between %s, when this version was built, and %s",
 			t.UTC().Format(time.RFC3339), k.Built.UTC().Format(time.RFC3339), k.Built.Add(useMax).UTC().Format(time.DateOnly))
 	}
 	if err := k.Clock.Set(t); err != nil {
@@ -77,7 +77,7 @@ func (k *keeper) set(t time.Time, source Source) error {
 	k.confirm(source)
 	k.remember()
 	if err := k.Clock.Keep(); err != nil {
-		return fmt.Errorf("the clock is set, but the hardware clock is not: %w", err)
+		return fmt.Errorf("the system clock was set, but setting the hardware clock failed: %w", err)
 	}
 	return nil
 }

@@ -8,20 +8,21 @@ import (
 	"time"
 )
 
-// useMax is longer than a version is in use. Firmware reads the 70 of a clock without a battery as
-// 2070 (EDK2, PcatRealTimeClockRuntimeDxe), and records would then have times that never get old.
+// useMax is longer than any version stays in use, so a time more than useMax after the build is
+// implausible. Firmware reads the year 70 of an RTC without a battery as 2070 (EDK2,
+// PcatRealTimeClockRuntimeDxe), and records with such timestamps would never expire.
 const useMax = 20 * 365 * 24 * time.Hour
 
-// synchronisedSuffix names the file, next to the one of Remember, that has the last time at which
-// the clock was known to be right.
+// synchronisedSuffix is appended to the name of Remember's file. The resulting file records the
+// last time at which the clock was known to be right.
 const synchronisedSuffix = "-synchronised"
 
-// Start corrects a clock that cannot be right: one that is before the build or before the last
-// synchronised time, or decades after the build. Such a clock continues as Resume says. Start
-// returns what it has added, and 0 if it left the clock alone. A missing file counts as no time.
+// Start corrects an implausible clock: a clock that is earlier than the build time or the last
+// synchronised time, or decades after the build time. It sets such a clock as Resume does. It
+// returns the amount added, or 0 if it left the clock alone. A missing file is ignored.
 //
-// A clock that is merely before the time that Remember left in file is left alone. That time may
-// have come from a hardware clock that was ahead and has been corrected since.
+// A clock that is only earlier than the unsynchronised time in file is left alone. That time may
+// have come from a hardware clock that was ahead and has since been corrected.
 func Start(c Clock, built time.Time, file string) (added time.Duration, err error) {
 	floor, err := latest(built, file+synchronisedSuffix)
 	if now := c.Now(); !now.Before(floor) && !tooLate(now, built) {
@@ -30,11 +31,11 @@ func Start(c Clock, built time.Time, file string) (added time.Duration, err erro
 	return Resume(c, built, file)
 }
 
-// Resume advances a clock that does not know the time to the latest time that is on record: that
-// of the build, or one remembered in file. It returns what it has added.
+// Resume advances a clock that does not know the time to the latest time on record: the build time,
+// or a time saved in file. It returns the amount added.
 //
-// A clock is needed before the data partition is mounted. If Start had to set the clock without the
-// file, call Resume once the file can be read.
+// The machine needs a clock before the data partition is mounted. If Start had to set the clock
+// without the file, call Resume once the file is readable.
 func Resume(c Clock, built time.Time, file string) (added time.Duration, err error) {
 	floor, err := latest(built, file, file+synchronisedSuffix)
 	now := c.Now()
@@ -46,7 +47,7 @@ func Resume(c Clock, built time.Time, file string) (added time.Duration, err err
 
 func tooLate(t, built time.Time) bool { return !built.IsZero() && t.Sub(built) > useMax }
 
-// latest returns the latest of built and the plausible times that Remember left in files.
+// latest returns the latest of built and the plausible times that Remember saved in files.
 func latest(built time.Time, files ...string) (time.Time, error) {
 	last := built
 	var errs []error
@@ -62,16 +63,16 @@ func latest(built time.Time, files ...string) (time.Time, error) {
 	return last, errors.Join(errs...)
 }
 
-// Remember leaves the time in a file, as the time at which it was changed. The file stays empty, so
-// a power cut cannot tear it.
+// Remember saves the current time as the modification time of a file. The file stays empty, so a
+// power failure cannot corrupt it.
 func Remember(c Clock, file string) error {
 	f, err := os.OpenFile(file, os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {
-		return fmt.Errorf("remember the time: %w", err)
+		return fmt.Errorf("save the current time: %w", err)
 	}
 	now := c.Now()
 	if err := errors.Join(os.Chtimes(file, now, now), f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("remember the time: %w", err)
+		return fmt.Errorf("save the current time: %w", err)
 	}
 	return nil
 }

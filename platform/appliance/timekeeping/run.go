@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	askTime       = 3 * time.Second // for all servers of a round, with the look-up of their names
+	askTime       = 3 * time.Second // timeout of a whole round, including DNS lookups
 	serversMax    = 12
-	addressesMax  = 4 // of one name: a pool's name has as many
+	addressesMax  = 4 // per name; a pool name resolves to this many
 	rememberEvery = 10 * time.Minute
 	ntpPort       = "123"
 )
 
-// pool is asked where no servers are set. The second name is the one that has IPv6 addresses too.
+// pool lists the default servers. Only the second name also has IPv6 addresses.
 var pool = []string{"pool.ntp.org", "2.pool.ntp.org"}
 
 // Servers are names or addresses of NTP servers, each with or without a port.
 type Servers struct {
-	Set     []string // by the machine's settings: no others are asked
-	Learned []string // by DHCP: compared with the public pool
+	Set     []string // from the machine's settings; if set, no others are used
+	Learned []string // from DHCP; used together with the public pool
 }
 
 func (s Servers) names() []string {
@@ -39,30 +39,31 @@ func (s Servers) names() []string {
 	return slices.Concat(s.Learned, pool)
 }
 
-// Config is what Run needs.
+// Config configures Run.
 type Config struct {
 	Clock Clock
-	// Built is when this program was built. A server that shows an earlier time is wrong.
+	// Built is this program's build time. A server that reports an earlier time is rejected.
 	Built time.Time
-	// File remembers the time across restarts, see Remember. "": nothing does.
+	// File stores the time across restarts (see Remember). If it is empty, the time is not stored.
 	File string
 	// Servers is called before each round.
 	Servers func() Servers
-	// Changed gets a value when the network has changed. A clock that was never set is then looked
-	// after at once. It may be nil.
+	// Changed receives a value when the network changes, which starts a round immediately if the
+	// clock has never been set. It may be nil.
 	Changed <-chan struct{}
-	// Report is told what became of a round, in one line, whenever that differs from the one before.
+	// Report is called with a one-line summary of a round whenever it differs from the previous
+	// summary.
 	Report func(what string)
-	// Peers returns the offsets to those nodes of the cluster whose clocks are synchronised. It is
-	// called when no NTP server gives the time, and may be nil.
+	// Peers returns the offsets to the cluster's nodes whose clocks are synchronised. It is called
+	// when NTP provides no time, and may be nil.
 	Peers func() []Answer
-	// Requests set the clock by hand. It may be nil.
+	// Requests delivers requests to set the clock manually. It may be nil.
 	Requests <-chan Request
 	// Synchronised is called whenever a source has set or confirmed the clock. It may be nil.
 	Synchronised func(Source)
 }
 
-// Run keeps the clock right until ctx ends.
+// Run keeps the clock synchronised until ctx is done.
 func Run(ctx context.Context, c Config) {
 	k := &keeper{Config: c}
 	next := time.NewTimer(0)
@@ -91,12 +92,12 @@ func Run(ctx context.Context, c Config) {
 	}
 }
 
-// keeper is the state of Run, on whose goroutine all its methods are called.
+// keeper is the state of Run. All its methods run on Run's goroutine.
 type keeper struct {
 	Config
 	discipline Discipline
 	reported   string
-	following  Source // that gave the time in the last round; "": none did
+	following  Source // the source used in the last round, or ""
 	verified   bool   // some source has set or confirmed the clock
 }
 
@@ -107,7 +108,7 @@ func (k *keeper) report(what string) {
 	k.reported = what
 }
 
-// round asks the servers once and corrects the clock.
+// round polls the servers once and corrects the clock.
 func (k *keeper) round(ctx context.Context) {
 	first := !k.discipline.Set()
 	answers, errs := k.ask(ctx, k.Servers().names())
@@ -130,7 +131,7 @@ func (k *keeper) round(ctx context.Context) {
 	case Slew:
 		err = k.Clock.Slew(best.Offset, best.Error, k.discipline.Next())
 	case Wait:
-		k.report(fmt.Sprintf("%s says that the clock is off by more than %v; waiting whether that lasts", best.Server, slewMax))
+		k.report(fmt.Sprintf("%s reports that the clock is off by more than %v; waiting to see whether this persists", best.Server, slewMax))
 		return
 	}
 	if err != nil {
@@ -140,7 +141,7 @@ func (k *keeper) round(ctx context.Context) {
 	what := fmt.Sprintf("the clock follows %d NTP servers", len(answers)-len(wrong))
 	if len(wrong) > 0 {
 		slices.Sort(wrong)
-		what += "; these are wrong: " + strings.Join(wrong, ", ")
+		what += "; ignoring these servers, which disagree: " + strings.Join(wrong, ", ")
 	}
 	k.report(what)
 	k.confirm(NTP)
@@ -149,20 +150,20 @@ func (k *keeper) round(ctx context.Context) {
 	}
 }
 
-// disagreement says why a round failed.
+// disagreement describes why a round failed.
 func disagreement(answers []Answer, errs []error) string {
 	if len(answers) == 0 {
-		return fmt.Sprintf("no NTP server gives the time: %v", errors.Join(errs...))
+		return fmt.Sprintf("no NTP server provided the time: %v", errors.Join(errs...))
 	}
 	var said []string
 	for _, a := range answers {
 		said = append(said, fmt.Sprintf("%s by %v", a.Server, a.Offset.Round(time.Second)))
 	}
 	slices.Sort(said)
-	return "NTP servers disagree how far the clock is off: " + strings.Join(said, ", ")
+	return "NTP servers disagree on how far the clock is off: " + strings.Join(said, ", ")
 }
 
-// remember stores the time, and gives it to the hardware clock if it is known to be right.
+// remember saves the time to the file and, once NTP has set the clock, to the hardware clock.
 func (k *keeper) remember() {
 	var errs []error
 	if k.File != "" {
@@ -179,11 +180,11 @@ func (k *keeper) remember() {
 	}
 }
 
-// ask asks all servers side by side.
+// ask queries all servers concurrently.
 func (k *keeper) ask(ctx context.Context, names []string) (answers []Answer, errs []error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	var mu sync.Mutex // protects answers, errs and asked; nothing is waited for while it is held
+	var mu sync.Mutex // protects answers, errs and asked; never held while blocking
 	var all sync.WaitGroup
 	asked := map[string]bool{}
 	for _, name := range names {
@@ -197,7 +198,7 @@ func (k *keeper) ask(ctx context.Context, names []string) (answers []Answer, err
 			}
 			for _, address := range addresses {
 				mu.Lock()
-				skip := asked[address] || len(asked) >= serversMax // one server has one voice
+				skip := asked[address] || len(asked) >= serversMax // each server gets one vote
 				asked[address] = true
 				mu.Unlock()
 				if skip {
@@ -222,7 +223,7 @@ func (k *keeper) ask(ctx context.Context, names []string) (answers []Answer, err
 	return answers, errs
 }
 
-// lookup finds the addresses of a server, with its port.
+// lookup resolves a server name to host:port addresses.
 func lookup(ctx context.Context, name string) ([]string, error) {
 	host, port, err := net.SplitHostPort(name)
 	if err != nil {
@@ -242,30 +243,30 @@ func lookup(ctx context.Context, name string) ([]string, error) {
 	return addresses, nil
 }
 
-// query asks one server.
+// query sends one NTP request to a server.
 func (k *keeper) query(ctx context.Context, address string) (Answer, error) {
 	until, _ := ctx.Deadline()
 	r, err := ntp.QueryWithOptions(address, ntp.QueryOptions{
-		Timeout:       max(time.Until(until), time.Millisecond), // 0 would be the library's own 5 s
+		Timeout:       max(time.Until(until), time.Millisecond), // 0 would select the library's default of 5 s
 		GetSystemTime: k.Clock.Now,
 	})
 	if err != nil {
 		return Answer{}, err
 	}
-	if err := r.Validate(); err != nil { // not synchronised itself, or asked too often
+	if err := r.Validate(); err != nil { // the server is unsynchronised or rate-limits us
 		return Answer{}, err
 	}
 	if shown := r.Timestamps.ServerXmit; shown.Before(k.Built) {
-		return Answer{}, fmt.Errorf("it shows %s, which is before this program was built", shown.UTC().Format(time.DateTime))
+		return Answer{}, fmt.Errorf("the server reports %s, which is before this program was built", shown.UTC().Format(time.DateTime))
 	}
 	return Answer{address, r.ClockOffset, r.RootDistance}, nil
 }
 
-// cause says why a server gave no time, without our own port. That is another one each time, and the
-// same problem would be reported again and again.
+// cause describes why a server provided no time. It strips the local port from the error, because
+// the port changes with each query and would make the same problem look new.
 func cause(server string, err error) error {
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
-		return fmt.Errorf("%s: no name server gives its address", server)
+		return fmt.Errorf("%s: cannot resolve the name", server)
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		err = op.Err

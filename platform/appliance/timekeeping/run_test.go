@@ -118,7 +118,7 @@ func TestFromServers(t *testing.T) {
 		Run(ctx, Config{Clock: clock, Built: built, File: file, Servers: func() Servers { return Servers{Set: servers} },
 			Report: func(what string) { reports <- what }})
 	}()
-	if got, want := <-reports, "the clock follows 2 NTP servers; these are wrong: "+servers[1]; got != want {
+	if got, want := <-reports, "the clock follows 2 NTP servers; ignoring these servers, which disagree: "+servers[1]; got != want {
 		t.Errorf("report: %s\nwant: %s", got, want)
 	}
 	cancel()
@@ -143,7 +143,7 @@ func TestServersBeforeTheBuild(t *testing.T) {
 	k := &keeper{Config: Config{Clock: clock, Built: built, Report: func(what string) { said = what },
 		Servers: func() Servers { return Servers{Set: []string{serve(t, time.Until(time.Unix(1000, 0)), right)}} }}}
 	k.round(t.Context())
-	if len(clock.steps)+len(clock.slews) > 0 || !strings.Contains(said, "it shows 1970-01-01") {
+	if len(clock.steps)+len(clock.slews) > 0 || !strings.Contains(said, "the server reports 1970-01-01") {
 		t.Errorf("corrected by %v %v: %s", clock.steps, clock.slews, said)
 	}
 	if k.discipline.Next() != retryMin {
@@ -192,7 +192,7 @@ func TestServersOfTheSettingsAreAlone(t *testing.T) {
 // The same problem has the same words, from whichever port a server was asked.
 func TestCauseNamesNoPortOfOurs(t *testing.T) {
 	for want, err := range map[string]func(port int) error{
-		"ntp.lan: no name server gives its address": func(port int) error {
+		"ntp.lan: cannot resolve the name": func(port int) error {
 			return &net.DNSError{Name: "ntp.lan", Err: fmt.Sprintf("read udp [::1]:%d->[::1]:53: connection refused", port)}
 		},
 		"ntp.lan: connection refused": func(port int) error {

@@ -1,7 +1,7 @@
-// Package update installs signed versions on a machine whose only program is cairn, and ends their
-// trials. It joins the file of package bundle with the rules of package slot.
+// Package update installs signed updates on the appliance, and keeps them or rolls them back after
+// their trial. It combines the file format of package bundle with the rules of package slot.
 //
-// An Owner is the only one that changes META and the slots. Its methods may be called from any
-// goroutine, and it starts none. It does not restart the machine: it returns a plan that says so,
-// since the node has to stop first.
+// Only an Owner changes META and the slots. Its methods are safe for concurrent use, and it starts
+// no goroutine. It never reboots the machine itself, because the node must stop first; it returns a
+// plan that asks for the reboot.
 package update

@@ -11,13 +11,13 @@ import (
 	"cairn/platform/appliance/slot"
 )
 
-// Config is what an Owner knows of its machine.
+// Config describes the machine to an Owner.
 type Config struct {
 	Partition slot.Partition
 	Loader    slot.Loader
-	Booted    slot.Slot     // none if the machine was not started from a slot: then it takes no update
-	Running   slot.Update   // what the running image says of itself
-	Policy    bundle.Policy // Index need not be set: META knows it
+	Booted    slot.Slot     // zero if the machine did not boot from a slot; updates are then refused
+	Running   slot.Update   // the running image's version
+	Policy    bundle.Policy // Index may be left zero: it is read from META
 }
 
 // Owner changes META and the slots.
@@ -25,26 +25,26 @@ type Owner struct {
 	cfg Config
 
 	installing sync.Mutex // held while an update is written
-	mu         sync.Mutex // held while META or a slot's standing changes; taken after installing
+	mu         sync.Mutex // held while META or a boot state changes; acquired after installing
 }
 
-// New returns the machine's owner.
+// New returns an Owner. A machine must have only one.
 func New(cfg Config) *Owner { return &Owner{cfg: cfg} }
 
 // ErrBusy means that another update is being written.
-var ErrBusy = errors.New("another update is being written to this machine: wait for its end")
+var ErrBusy = errors.New("another update is being written to this machine: wait for it to finish")
 
-// machine gathers what the rules look at.
+// machine reads the input of the update rules.
 func (o *Owner) machine() (slot.Machine, error) {
 	files, err := o.cfg.Partition.Files()
 	if err != nil {
 		return slot.Machine{}, err
 	}
-	meta, _ := slot.Load(o.cfg.Partition.Meta) // where no copy is whole, nothing is remembered
+	meta, _ := slot.Load(o.cfg.Partition.Meta) // without an intact copy, use the zero Meta
 	return slot.Machine{Loader: o.cfg.Loader, Files: files, Meta: meta, Booted: o.cfg.Booted, Running: o.cfg.Running}, nil
 }
 
-// follow carries out what a rule says.
+// follow computes a plan with rule, and executes its steps.
 func (o *Owner) follow(rule func(slot.Machine) (slot.Plan, error)) (slot.Plan, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -62,45 +62,44 @@ func (o *Owner) follow(rule func(slot.Machine) (slot.Plan, error)) (slot.Plan, e
 	return p, nil
 }
 
-// Recover is called once at each start, before the other methods. The machine must restart if the
-// plan says so.
+// Recover finishes an interrupted operation. Call it once at each boot, before the other methods,
+// and reboot if the plan says so.
 func (o *Owner) Recover() (slot.Plan, error) {
 	return o.follow(func(m slot.Machine) (slot.Plan, error) { return m.Recover(), nil })
 }
 
-// Keep ends the trial of the running version: it stays.
+// Keep ends the running version's trial, and makes the version permanent.
 func (o *Owner) Keep() error {
 	_, err := o.follow(func(m slot.Machine) (slot.Plan, error) { return m.Keep(), nil })
 	return err
 }
 
-// GoBack ends the trial of the running version. If the plan has no restart, there is nothing to go
+// GoBack rolls back the running version. If the plan has no restart, there is no version to roll
 // back to.
 func (o *Owner) GoBack(why string) (slot.Plan, error) {
 	return o.follow(func(m slot.Machine) (slot.Plan, error) { return m.GoBack(why), nil })
 }
 
-// Meta returns what the machine remembers. Where no copy is whole, that is nothing, and the error says
-// why.
+// Meta returns the stored META record. If no copy is intact, it returns the zero Meta and an error.
 func (o *Owner) Meta() (slot.Meta, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slot.Load(o.cfg.Partition.Meta)
 }
 
-// Note changes what the machine remembers, as a wish for a factory reset. It works also where the
-// boot partition does not.
+// Note updates the META record, for example to request a factory reset. It works even if the boot
+// partition is unusable.
 func (o *Owner) Note(change func(*slot.Meta)) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	meta, _ := slot.Load(o.cfg.Partition.Meta) // where no copy is whole, nothing is remembered
+	meta, _ := slot.Load(o.cfg.Partition.Meta) // without an intact copy, use the zero Meta
 	change(&meta)
 	return slot.Store(o.cfg.Partition.Meta, meta)
 }
 
-// Install writes an update to the slot that does not run. before is how the machine is now. The
-// plan has the restart with which the trial begins. After an error nothing has changed but that the
-// other slot may be empty.
+// Install writes an update to the inactive slot. before is the machine's current health. The
+// returned plan contains the reboot that starts the trial. After an error nothing has changed,
+// except that the inactive slot may be empty.
 func (o *Owner) Install(source io.Reader, before slot.Health) (slot.Plan, error) {
 	if !o.installing.TryLock() {
 		return slot.Plan{}, ErrBusy
@@ -123,7 +122,7 @@ func (o *Owner) Install(source io.Reader, before slot.Health) (slot.Plan, error)
 		return slot.Plan{}, err
 	}
 	if err := o.write(place, r); err != nil {
-		_, emptyErr := o.follow(empty) // half an update is of no use
+		_, emptyErr := o.follow(empty) // remove the partial update
 		return slot.Plan{}, errors.Join(err, emptyErr)
 	}
 	return o.follow(func(m slot.Machine) (slot.Plan, error) { return m.Start(u, before), nil })
@@ -132,7 +131,7 @@ func (o *Owner) Install(source io.Reader, before slot.Health) (slot.Plan, error)
 // write writes all files of an update and reads them back.
 func (o *Owner) write(place string, r *bundle.Reader) error {
 	if n := len(r.Manifest.Files); n != 1 && !strings.HasSuffix(place, "/") {
-		return fmt.Errorf("%w: it has %d files, and a machine with UEFI takes one", bundle.ErrFormat, n)
+		return fmt.Errorf("%w: it has %d files, but an update for a UEFI machine must have exactly one", bundle.ErrFormat, n)
 	}
 	for {
 		f, err := r.Next()

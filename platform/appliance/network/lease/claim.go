@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Times of RFC 3927, section 9. RFC 5227 has the same for other addresses.
+// Timing constants from RFC 3927, section 9. RFC 5227 uses the same values for other addresses.
 const (
 	probeWait        = time.Second
 	probes           = 3
@@ -23,30 +23,32 @@ const (
 	linkLocalPerByte = 256
 )
 
-// LinkLocal is the network whose addresses machines take by themselves.
+// LinkLocal is the IPv4 link-local range, from which hosts assign themselves addresses.
 var LinkLocal = netip.MustParsePrefix("169.254.0.0/16")
 
-// Claim takes an address that nobody gave out. It first asks the link whether another machine has
-// it, takes another one if so, and gives it up if two machines turn out to have it.
+// Claim acquires an address without a DHCP server. It probes the link with ARP, and picks another
+// address if the address is in use. It gives up an acquired address if a conflict appears later and
+// persists.
 type Claim struct {
 	card      net.HardwareAddr
 	random    *rand.Rand
 	address   netip.Addr
-	sent      int // probes and announcements of this address
+	sent      int // probes and announcements sent for this address
 	due       time.Duration
 	conflicts int
-	defended  time.Duration // 0: never
+	defended  time.Duration // time of the last defence; 0 if none
 }
 
-// ARP is what an ARP request says: who asks, and for whom.
+// ARP holds the fields of an ARP packet: the sender's MAC and IP addresses, and the target address.
 type ARP struct {
 	Card   net.HardwareAddr
 	Sender netip.Addr // 0.0.0.0 in a probe
 	Target netip.Addr
 }
 
-// NewClaim begins to claim an address: first, or a link-local one if first is invalid. A machine
-// tries the same link-local addresses each time, in an order that follows from its card.
+// NewClaim starts claiming the address first, or a link-local address if first is invalid. The
+// sequence of link-local addresses is derived from the MAC address, so it is the same on every
+// boot.
 func NewClaim(now time.Duration, card net.HardwareAddr, first netip.Addr, random *rand.Rand) *Claim {
 	c := &Claim{card: card, random: random, address: first}
 	if !first.IsValid() {
@@ -60,8 +62,8 @@ func (c *Claim) between(low, high time.Duration) time.Duration {
 	return low + time.Duration(c.random.Int64N(int64(high-low)))
 }
 
-// next is the link-local address to try after so many conflicts. The first and the last 256 are
-// reserved.
+// next returns the link-local address to try, given the number of conflicts so far. The first and
+// last 256 addresses of the range are reserved.
 func (c *Claim) next() netip.Addr {
 	var seed [8]byte
 	copy(seed[:], c.card)
@@ -73,7 +75,7 @@ func (c *Claim) next() netip.Addr {
 	return netip.AddrFrom4([4]byte{169, 254, byte(1 + n/linkLocalPerByte), byte(n % linkLocalPerByte)})
 }
 
-// Address returns the address once it may be used.
+// Address returns the address being claimed, and whether it may be used yet.
 func (c *Claim) Address() (netip.Addr, bool) {
 	return c.address, c.sent > probes
 }
@@ -101,8 +103,8 @@ func (c *Claim) Tick(now time.Duration) *ARP {
 
 func (c *Claim) announce() *ARP { return &ARP{Card: c.card, Sender: c.address, Target: c.address} }
 
-// Receive takes an ARP packet of another machine, request or answer. It returns an announcement if
-// the address is to be defended.
+// Receive handles an ARP request or reply from another machine. It returns an announcement if the
+// address must be defended.
 func (c *Claim) Receive(now time.Duration, a ARP) *ARP {
 	if bytes.Equal(a.Card, c.card) {
 		return nil

@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// state is a state of figure 5 of RFC 2131. INIT and SELECTING are one, and so are INIT-REBOOT and
-// REBOOTING.
+// state is a client state from figure 5 of RFC 2131. INIT is merged with SELECTING, and INIT-REBOOT
+// with REBOOTING.
 type state int
 
 const (
-	stopped    state = iota // the card has no link
-	rebooting               // asks whether it may go on with its address; Client6: whether this is its link
-	selecting               // asks who has an address
-	requesting              // asks for the one of an offer
+	stopped    state = iota // the interface has no carrier
+	rebooting               // confirming the previous address
+	selecting               // looking for a server with an offer
+	requesting              // requesting the offered address
 	bound
-	renewing  // asks the server that gave the address
-	rebinding // asks all servers
+	renewing  // renewing with the server that granted the lease
+	rebinding // renewing with any server
 )
 
 // client is what Client4 and Client6 have in common.
@@ -28,24 +28,24 @@ type client struct {
 	state state
 	lease *Lease
 
-	xid   uint32 // of the exchange under way
+	xid   uint32 // transaction ID of the current exchange
 	began time.Duration
 	sent  time.Duration
 	due   time.Duration
 	tries int
 }
 
-// Disconnected tells the client that the card has no link.
+// Disconnected tells the client that the interface has lost carrier.
 func (c *client) Disconnected() { c.state = stopped }
 
-// Lease returns what the card is to have now, and nil for nothing. It has no address where only
-// information was needed.
+// Lease returns the current lease, or nil. The lease has no address if the client requested only
+// information.
 func (c *client) Lease() *Lease { return c.lease }
 
-// Asking reports whether an answer may come.
+// Asking reports whether the client is waiting for a response.
 func (c *client) Asking() bool { return c.state != stopped && c.state != bound }
 
-// Due returns when Tick is to be called, by the monotonic clock. ok is false if nothing is to come.
+// Due returns the monotonic time at which to call Tick. ok is false if nothing is scheduled.
 func (c *client) Due() (at time.Duration, ok bool) {
 	switch {
 	case c.lease != nil && (c.state == stopped || c.lease.expire < c.due):

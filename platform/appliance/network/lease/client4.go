@@ -15,53 +15,55 @@ import (
 )
 
 const (
-	// The first pause between two questions, and the longest. RFC 2131 begins with 4 s. A switch may
-	// drop the first packets after a cable is plugged in, and a machine should not wait 4 s for that.
+	// The initial and maximum retransmission delays. RFC 2131 starts at 4 s. That is too long here,
+	// because a switch may drop the first packets after a cable is plugged in.
 	pauseMin = time.Second
 	pauseMax = 64 * time.Second
-	// rebootTries is how often a server is asked for the last address before all are asked for any.
+	// rebootTries is how often the client requests its previous address before it falls back to
+	// discovery.
 	rebootTries = 3
-	// requestTries is how often the address of an offer is asked for.
+	// requestTries is how often the client requests an offered address.
 	requestTries = 4
-	// renewPause is the least pause between two questions while there is an address (RFC 2131, 4.4.5).
+	// renewPause is the minimum retransmission delay while renewing or rebinding (RFC 2131, 4.4.5).
 	renewPause = time.Minute
-	// timeMin is the shortest lease that is believed.
+	// timeMin is the minimum lease time. Shorter leases are extended to it.
 	timeMin = 10 * time.Second
 )
 
-// Client4 asks for an IPv4 address. All methods are called by one owner.
+// Client4 is a DHCPv4 client. It is not safe for concurrent use.
 //
-// A lease is held until it expires, a server denies it, or another replaces it. So a cable that is
-// pulled for a while changes nothing, and neither does a server that is silent for a while.
+// The client keeps a lease until it expires, a server rejects it, or a new lease replaces it. A
+// temporarily unplugged cable or unresponsive server therefore changes nothing.
 //
-// The client asks for no MTU, as many servers give out wrong ones. It does not ask the link whether
-// an address is free, as servers do that before they offer it.
+// The client does not request an MTU, because many servers send wrong values. It does not probe an
+// offered address with ARP, because servers check the address before they offer it.
 type Client4 struct {
 	client
 	hostName string
 
-	last   netip.Addr // asked for again; invalid: any
+	last   netip.Addr // previous address to request again, if valid
 	since  time.Duration
 	offer  netip.Addr
 	server netip.Addr
-	denied int // times in a row that a server denied an address
+	denied int // consecutive NAKs
 }
 
-// Message is a DHCP message that is to be sent from port 68 to port 67.
+// Message is a DHCP message to send from port 68 to port 67.
 type Message struct {
 	Payload []byte
-	From    netip.Addr // invalid: this machine has no address yet
-	To      netip.Addr // invalid: all servers on the link
+	From    netip.Addr // invalid if this machine has no address yet
+	To      netip.Addr // invalid for a broadcast
 }
 
-// NewClient4 returns a client for a card that has no link yet. The server learns hostName, which may
-// be empty. last is the address that the machine had before it restarted, or invalid.
+// NewClient4 returns a client for an interface that has no carrier yet. hostName is sent to the
+// server, and may be empty. last is the address from before the restart, or invalid if there is
+// none.
 func NewClient4(card net.HardwareAddr, hostName string, last netip.Addr, random *rand.Rand) *Client4 {
 	return &Client4{client: client{card: card, random: random}, hostName: hostName, last: last}
 }
 
-// Connected tells the client that the card has a link. It asks whether it may go on with its
-// address, as the link may be to another network.
+// Connected tells the client that the interface has carrier. The client then confirms its previous
+// address, because the cable may now lead to a different network.
 func (c *Client4) Connected(now clock.Now) {
 	if c.state != stopped {
 		return
@@ -74,7 +76,7 @@ func (c *Client4) Connected(now clock.Now) {
 	}
 }
 
-// Silent returns for how long no server has given an address, though the card has a link.
+// Silent returns how long the interface has had carrier but no lease.
 func (c *Client4) Silent(now clock.Now) time.Duration {
 	if c.lease != nil || c.state == stopped {
 		return 0
@@ -82,7 +84,7 @@ func (c *Client4) Silent(now clock.Now) time.Duration {
 	return now.Mono - c.since
 }
 
-// enter begins a state. Each but requesting begins an exchange of its own.
+// enter switches to a state. Every state except requesting starts a new transaction.
 func (c *Client4) enter(s state, now clock.Now) {
 	c.state, c.tries, c.due = s, 0, now.Mono
 	if s != requesting {
@@ -116,7 +118,7 @@ func (c *Client4) Tick(now clock.Now) *Message {
 	return m
 }
 
-// pause is the time until the next question if no answer comes.
+// pause returns the delay before the next retransmission.
 func (c *Client4) pause(now time.Duration) time.Duration {
 	until := func(end time.Duration) time.Duration { return min(max((end-now)/2, renewPause), max(end-now, 0)) }
 	switch c.state {
@@ -128,20 +130,20 @@ func (c *Client4) pause(now time.Duration) time.Duration {
 	return c.jitter(min(pauseMin<<min(c.tries, 6), pauseMax))
 }
 
-// jitter keeps machines apart that were switched on together.
+// jitter randomizes a delay, so that machines powered on together do not retransmit in step.
 func (c *Client4) jitter(d time.Duration) time.Duration {
 	return d*3/4 + time.Duration(c.random.Int64N(int64(d/2)))
 }
 
-// message makes the question of the present state, with the fields of table 5 of RFC 2131.
+// message builds the message for the current state, with the fields from table 5 of RFC 2131.
 func (c *Client4) message(now clock.Now) *Message {
 	d := &dhcpv4.DHCPv4{
 		OpCode: dhcpv4.OpcodeBootRequest, HWType: iana.HWTypeEthernet, ClientHWAddr: c.card,
 		NumSeconds: uint16(min((now.Mono-c.began)/time.Second, 1<<16-1)),
 		Options: dhcpv4.OptionsFromList(
 			dhcpv4.OptMessageType(dhcpv4.MessageTypeRequest),
-			// The id is the card's address, so that it stays the same whatever is installed, and
-			// agrees with what routers reserve addresses by.
+			// Use the MAC address as the client ID. It survives a reinstall, and routers key their
+			// address reservations on it.
 			dhcpv4.OptClientIdentifier(append([]byte{byte(iana.HWTypeEthernet)}, c.card...)),
 			dhcpv4.OptMaxMessageSize(1500),
 			dhcpv4.OptParameterRequestList(dhcpv4.OptionSubnetMask, dhcpv4.OptionClasslessStaticRoute, dhcpv4.OptionRouter,
@@ -178,8 +180,8 @@ func (c *Client4) message(now clock.Now) *Message {
 	return m
 }
 
-// Receive takes the payload of a packet that came to port 68. It ignores what is no answer to the
-// question under way.
+// Receive handles the payload of a packet received on port 68. It ignores anything that is not a
+// response in the current exchange.
 func (c *Client4) Receive(now clock.Now, payload []byte) {
 	d, err := dhcpv4.FromBytes(payload)
 	if err != nil || d.OpCode != dhcpv4.OpcodeBootReply || !bytes.Equal(d.ClientHWAddr, c.card) ||
@@ -209,13 +211,13 @@ func (c *Client4) Receive(now clock.Now, payload []byte) {
 		}
 		c.last = netip.Addr{}
 		c.enter(selecting, now)
-		if c.denied++; c.denied > 1 { // a server that denies what it offers
+		if c.denied++; c.denied > 1 { // back off from a server that rejects its own offers
 			c.due += c.jitter(min(pauseMin<<min(c.denied, 6), pauseMax))
 		}
 	}
 }
 
-// granted reads the lease of an ACK. It is nil if the machine could not use it.
+// granted parses the lease in an ACK. It returns nil if the lease is unusable.
 func (c *Client4) granted(now clock.Now, d *dhcpv4.DHCPv4) *Lease {
 	address, total := addressOf(d.YourIPAddr), d.IPAddressLeaseTime(0)
 	if !address.Is4() || total == 0 {
@@ -226,7 +228,7 @@ func (c *Client4) granted(now clock.Now, d *dhcpv4.DHCPv4) *Lease {
 		mask = net.IP(address.AsSlice()).DefaultMask()
 	}
 	ones, size := mask.Size()
-	if size != 32 || ones == 0 { // a network of all addresses would have no gateway
+	if size != 32 || ones == 0 { // a /0 network could have no gateway
 		return nil
 	}
 	total = max(total, timeMin)
@@ -234,7 +236,8 @@ func (c *Client4) granted(now clock.Now, d *dhcpv4.DHCPv4) *Lease {
 		Address: netip.PrefixFrom(address, ones), Routes: routesOf(d),
 		NameServers: addressesOf(d.DNS()), TimeServers: addressesOf(d.NTPServers()),
 		Server: addressOf(d.ServerIdentifier()), Ends: now.Wall.Add(total).Round(0),
-		// It runs from the question on, as nobody knows when the server answered.
+		// Count from when the request was sent, because the time of the server's response is
+		// unknown.
 		expire: c.sent + total,
 	}
 	if !l.Server.IsValid() {
@@ -264,7 +267,7 @@ func routesOf(d *dhcpv4.DHCPv4) (routes []Route) {
 		return routes
 	}
 	for _, router := range addressesOf(d.Router()) {
-		return []Route{{To: netip.PrefixFrom(netip.IPv4Unspecified(), 0), Via: router}} // the first is the preferred one
+		return []Route{{To: netip.PrefixFrom(netip.IPv4Unspecified(), 0), Via: router}} // the first router is preferred
 	}
 	return nil
 }

@@ -13,30 +13,30 @@ import (
 	"cairn/platform/clock"
 )
 
-// Times of RFC 8415, section 7.6. Servers are looked for every two minutes at least, as RFC 3315 had
-// it: with an hour, a machine would be without an address for as long after its router was off.
+// Timing constants from RFC 8415, section 7.6. solicitMax keeps RFC 3315's value of two minutes:
+// with RFC 8415's one hour, a machine could lack an address for that long after a router outage.
 const (
 	solicitMax   = 2 * time.Minute
 	renewMin6    = 10 * time.Second
 	renewMax6    = 10 * time.Minute
 	confirmTime  = 10 * time.Second
 	request6Max  = 30 * time.Second
-	request6Most = 10 // questions
+	request6Most = 10 // maximum number of Request messages
 	refresh      = 24 * time.Hour
 )
 
-// Need is what a link's router says that DHCPv6 is there for. A higher one includes the lower ones.
+// Need is what a link's router advertises DHCPv6 for. Each value includes the lower values.
 type Need int
 
-// Needs.
+// The values of Need.
 const (
 	Nothing     Need = iota
-	Information      // name servers and the like; the addresses come from the router
+	Information      // name servers and similar; addresses come from SLAAC
 	Address          // an address too
 )
 
-// Client6 asks for an IPv6 address, or for name servers alone (RFC 8415). It differs from Client4 in
-// that it asks nothing before a router said so, and in that all servers hear each question.
+// Client6 is a DHCPv6 client (RFC 8415) that requests an address, or only name servers. Unlike
+// Client4, it sends nothing until a router advertises DHCPv6, and it multicasts every message.
 type Client6 struct {
 	client
 	duid dhcpv6.DUID
@@ -46,14 +46,14 @@ type Client6 struct {
 	server dhcpv6.DUID
 }
 
-// NewClient6 returns a client for a card that has no link yet. machine is the hardware address that
-// all cards of the machine name it by.
+// NewClient6 returns a client for an interface that has no carrier yet. card is the interface's MAC
+// address. machine is the MAC address from which all the machine's interfaces derive their DUID.
 func NewClient6(card, machine net.HardwareAddr, random *rand.Rand) *Client6 {
 	return &Client6{client: client{card: card, random: random}, duid: &dhcpv6.DUIDLL{HWType: iana.HWTypeEthernet, LinkLayerAddr: machine}}
 }
 
-// Connected tells the client what its link is for. A router that says less than before changes
-// nothing until the link is lost.
+// Connected tells the client that the link has carrier, and what its router advertises DHCPv6 for.
+// A lower need than before is ignored.
 func (c *Client6) Connected(now clock.Now, need Need) {
 	if need <= c.need && c.state != stopped || max(need, c.need) == Nothing {
 		return
@@ -71,8 +71,8 @@ func (c *Client6) enter(s state, now clock.Now) {
 	c.xid, c.began = c.random.Uint32()>>8, now.Mono
 }
 
-// Tick returns the payload of the message that is due, from port 546 to port 547 of ff02::1:2, or
-// nil.
+// Tick returns the payload of the message that is due, or nil. The caller sends it from port 546 to
+// ff02::1:2, port 547.
 func (c *Client6) Tick(now clock.Now) []byte {
 	if c.lease != nil && now.Mono >= c.lease.expire {
 		c.lease = nil
@@ -92,7 +92,7 @@ func (c *Client6) Tick(now clock.Now) []byte {
 		c.enter(rebinding, now)
 	case c.state == requesting && c.tries == request6Most:
 		c.enter(selecting, now)
-	case c.state == rebooting && now.Mono-c.began >= confirmTime: // nobody objects (section 18.2.3)
+	case c.state == rebooting && now.Mono-c.began >= confirmTime: // no server objected (section 18.2.3)
 		c.state, c.due = bound, max(c.lease.renew, now.Mono)
 		return nil
 	}
@@ -121,7 +121,7 @@ func (c *Client6) pause(now time.Duration) time.Duration {
 	return grow(pauseMin, solicitMax)
 }
 
-// message makes the question of the present state.
+// message builds the message for the current state.
 func (c *Client6) message(now clock.Now) []byte {
 	m := &dhcpv6.Message{}
 	binary.BigEndian.PutUint16(m.TransactionID[:], uint16(c.xid>>8))
@@ -156,14 +156,14 @@ func (c *Client6) message(now clock.Now) []byte {
 	return m.ToBytes()
 }
 
-// association names the card among those of the machine.
+// association returns the IAID, which distinguishes this interface from the machine's others.
 func (c *Client6) association() (id [4]byte) {
 	copy(id[:], c.card[max(len(c.card)-4, 0):])
 	return id
 }
 
-// Receive takes the payload of a packet that came to port 546. It ignores what is no answer to the
-// question under way.
+// Receive handles the payload of a packet received on port 546. It ignores anything that is not a
+// response in the current exchange.
 func (c *Client6) Receive(now clock.Now, payload []byte) {
 	m, err := dhcpv6.MessageFromBytes(payload)
 	if err != nil || !c.Asking() || c.tries == 0 || uint32(m.TransactionID[0])<<16|uint32(m.TransactionID[1])<<8|uint32(m.TransactionID[2]) != c.xid {
@@ -186,7 +186,7 @@ func (c *Client6) Receive(now clock.Now, payload []byte) {
 		if good {
 			c.state, c.due = bound, max(c.lease.renew, now.Mono)
 		} else {
-			c.lease = nil // the link is another one
+			c.lease = nil // the machine is on a different link
 			c.enter(selecting, now)
 		}
 	case c.need == Information && good:
@@ -195,14 +195,14 @@ func (c *Client6) Receive(now clock.Now, payload []byte) {
 		c.server = server
 		c.take(m, netip.PrefixFrom(address, 128), times)
 	case c.need == Address && c.state != selecting:
-		// The server does not know the address any more. It stays until its time is over, or
-		// another one replaces it.
+		// The server no longer knows the address. Keep it until it expires or is replaced.
 		c.enter(selecting, now)
 		c.due += pauseMin
 	}
 }
 
-// take holds what a server granted, for the times until renewal, rebinding and the end.
+// take stores the lease from a reply. times holds the durations until renewal, rebinding and
+// expiry.
 func (c *Client6) take(m *dhcpv6.Message, address netip.Prefix, times [3]time.Duration) {
 	c.lease = &Lease{
 		Address: address, NameServers: addressesOf(m.Options.DNS()), TimeServers: addressesOf(m.Options.NTPServers()),
@@ -214,8 +214,8 @@ func (c *Client6) take(m *dhcpv6.Message, address netip.Prefix, times [3]time.Du
 	c.state, c.due = bound, c.lease.renew
 }
 
-// granted returns the address in an answer, with the times until renewal, rebinding and the end. It
-// is invalid if there is none that the machine could use.
+// granted returns the address in a response, with the durations until renewal, rebinding and
+// expiry. The address is invalid if the response has no usable address.
 func (c *Client6) granted(m *dhcpv6.Message) (a netip.Addr, times [3]time.Duration) {
 	for _, association := range m.Options.IANA() {
 		if s := association.Options.Status(); association.IaId != c.association() || s != nil && s.StatusCode != iana.StatusSuccess {

@@ -1,10 +1,10 @@
-// Package lease holds the rules by which a machine comes by an address.
+// Package lease implements the protocols by which a machine obtains an IP address.
 //
-//   - Client4 asks a DHCP server (RFC 2131), and Client6 one for IPv6 (RFC 8415).
-//   - Claim takes an address that nobody gave out: a link-local one (RFC 3927), or the one of the
-//     last lease while no server answers.
+//   - Client4 is a DHCPv4 client (RFC 2131), and Client6 a DHCPv6 client (RFC 8415).
+//   - Claim acquires an address while no server responds: the address of the last lease, or a
+//     link-local address (RFC 3927).
 //
-// The rules are pure. They are given the time, the packets that came and a source of randomness, and
-// return the packets that are to be sent. So a test runs days in a moment. They start no goroutine
-// and open no socket.
+// All three are pure state machines. They take the time, the received packets and a random source,
+// and return the packets to send, so a test can simulate days in an instant. They start no
+// goroutine and open no socket.
 package lease

@@ -9,34 +9,34 @@ import (
 	"cairn/platform/clock"
 )
 
-// Lease is what a server lets this machine use.
+// Lease is the network configuration granted to this machine.
 type Lease struct {
-	Address     netip.Prefix // invalid: the server gave information alone
+	Address     netip.Prefix // invalid if the server sent only information
 	Routes      []Route
 	NameServers []netip.Addr
-	Search      []string // domains that complete a short name
+	Search      []string // DNS search domains
 	TimeServers []netip.Addr
-	Server      netip.Addr // who gave it
-	Ends        time.Time  // by the wall clock, for a machine that restarts
+	Server      netip.Addr // the server that granted the lease
+	Ends        time.Time  // wall-clock expiry, for use after a restart
 
-	renew, rebind, expire time.Duration // by the monotonic clock
+	renew, rebind, expire time.Duration // monotonic times
 }
 
-// Route is a way to a network.
+// Route is an IP route.
 type Route struct {
-	To  netip.Prefix // 0.0.0.0/0 or ::/0: everywhere
-	Via netip.Addr   // invalid: the network is on this link
+	To  netip.Prefix // 0.0.0.0/0 or ::/0 for the default route
+	Via netip.Addr   // invalid for an on-link route
 }
 
-// At returns a lease as it is to be stored. The wall clock may have been set since the lease was
-// given, so its end is worked out anew.
+// At returns a copy of the lease for storage. It recomputes Ends, because the wall clock may have
+// been set since the lease was granted.
 func (l *Lease) At(now clock.Now) *Lease {
 	stored := *l
 	stored.Ends = now.Wall.Add(l.expire - now.Mono).Round(0)
 	return &stored
 }
 
-// Same reports whether two leases let a machine use the same things, for however long.
+// Same reports whether two leases are equal, ignoring their times.
 func (l *Lease) Same(other *Lease) bool {
 	if l == nil || other == nil {
 		return l == other
@@ -45,7 +45,7 @@ func (l *Lease) Same(other *Lease) bool {
 		slices.Equal(l.NameServers, other.NameServers) && slices.Equal(l.Search, other.Search) && slices.Equal(l.TimeServers, other.TimeServers)
 }
 
-// addressesOf leaves out what is no address that can be asked.
+// addressesOf converts ips, dropping duplicates and unusable addresses.
 func addressesOf(ips []net.IP) (addresses []netip.Addr) {
 	for _, ip := range ips {
 		if a := addressOf(ip); a.IsValid() && !slices.Contains(addresses, a) {
@@ -55,7 +55,8 @@ func addressesOf(ips []net.IP) (addresses []netip.Addr) {
 	return addresses
 }
 
-// addressOf returns an invalid address for one that no machine can have.
+// addressOf converts ip. It returns an invalid address for an unspecified, multicast or broadcast
+// address.
 func addressOf(ip net.IP) netip.Addr {
 	a, _ := netip.AddrFromSlice(ip)
 	a = a.Unmap()

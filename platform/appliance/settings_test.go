@@ -13,8 +13,8 @@ import (
 	"cairn/platform/appliance/settings"
 )
 
-// someWishes are those of a machine whose clock the test moves.
-func someWishes(t *testing.T) (*wishes, *time.Duration) {
+// someSettings are those of a machine whose clock the test moves.
+func someSettings(t *testing.T) (*settingsStore, *time.Duration) {
 	now := time.Minute
 	dir := t.TempDir()
 	read := func(file []byte) (settings.Settings, error) {
@@ -23,13 +23,13 @@ func someWishes(t *testing.T) (*wishes, *time.Duration) {
 		}
 		return settings.Settings{Node: file, Secret: "a secret"}, nil
 	}
-	return &wishes{
+	return &settingsStore{
 		kept: filepath.Join(dir, "cairn.toml"), tried: filepath.Join(dir, "trial"), run: filepath.Join(dir, "run"), read: read,
 		now: func() time.Duration { return now }, log: slog.New(slog.DiscardHandler),
 	}, &now
 }
 
-func (w *wishes) holds(t *testing.T, want string) {
+func (w *settingsStore) holds(t *testing.T, want string) {
 	t.Helper()
 	if got, err := w.file(); err != nil || string(got) != want {
 		t.Fatalf("the settings are %q, %v, want %q", got, err, want)
@@ -39,7 +39,7 @@ func (w *wishes) holds(t *testing.T, want string) {
 func TestSettingsFromTheBootPartition(t *testing.T) {
 	direct := func(f func() error) error { return f() }
 	for _, name := range []string{"cairn.toml", "CAIRN.TOML", "cairn.toml.txt"} {
-		w, _ := someWishes(t)
+		w, _ := someSettings(t)
 		boot := t.TempDir()
 		if taken, err := w.take(boot, direct); taken || err != nil {
 			t.Errorf("nothing is there: %v, %v", taken, err)
@@ -81,7 +81,7 @@ func TestSettingsFromTheBootPartition(t *testing.T) {
 }
 
 func TestSettingsOnTrial(t *testing.T) {
-	w, now := someWishes(t)
+	w, now := someSettings(t)
 	w.holds(t, "")
 	if err := w.try([]byte("one")); err != nil {
 		t.Fatal(err)
@@ -133,7 +133,7 @@ func TestSettingsOnTrial(t *testing.T) {
 }
 
 func TestCommandLine(t *testing.T) {
-	w, _ := someWishes(t)
+	w, _ := someSettings(t)
 	if got := strings.Join(w.commandLine(w.log), " "); got != "start --data /data/node" {
 		t.Error(got)
 	}
