@@ -54,14 +54,14 @@ func (e *ending) set(how exitAction) {
 	e.how = max(how, e.how)
 }
 
-// now stops the node immediately, to be followed by the action how.
+// now records an exit action and stops the node immediately.
 func (e *ending) now(how exitAction) {
 	e.set(how)
 	e.stop()
 }
 
-// whenSafe stops the node once the cluster can spare it, to be followed by the action how. The node
-// treats SIGUSR1 as a request for a graceful restart (platform/service).
+// whenSafe records an exit action and stops the node once the cluster can spare it. The node treats
+// SIGUSR1 as a request for a graceful restart (platform/service).
 func (e *ending) whenSafe(how exitAction) {
 	e.set(how)
 	_ = unix.Kill(os.Getpid(), unix.SIGUSR1) // signalling our own process cannot fail

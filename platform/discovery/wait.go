@@ -135,7 +135,7 @@ func (n *Network) listen(ctx context.Context, network, address string) (l net.Li
 	return nil, fmt.Sprintf("an interface to have the listen address %s; this machine has %s", described(host, addresses), join(OwnAddresses())), nil
 }
 
-// isAddressMissing reports whether listening on a failed because no interface has the address yet.
+// isAddressMissing reports whether a listen error means that no interface has the address yet.
 func isAddressMissing(a netip.Addr, err error) bool {
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return true

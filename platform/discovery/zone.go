@@ -138,8 +138,8 @@ func (s Service) check() error {
 	return nil
 }
 
-// records returns the DNS-SD records of a service on host. The address records come from here, and
-// the TXT record lists the addresses in all. It returns nil if here is empty.
+// records returns the DNS-SD records of a service on host. The first address list becomes the A and
+// AAAA records, and the second goes into the TXT record. It returns nil if the first list is empty.
 func (s Service) records(host string, here, all []netip.Addr) []dns.RR {
 	if len(here) == 0 {
 		return nil // the library would ask DNS for the host's addresses

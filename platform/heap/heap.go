@@ -125,8 +125,8 @@ func (k *Keeper) collected() {
 	runtime.SetFinalizer(&sentinel{k}, func(s *sentinel) { s.keeper.collected() })
 }
 
-// percentFor returns GOGC for a heap with live bytes of live data. A small heap may accumulate up
-// to small bytes of garbage.
+// percentFor returns GOGC for the given size of the live heap. The parameter small is the number of
+// bytes of garbage that even a small heap may accumulate.
 func percentFor(live, garbageMax, small uint64, least int) int {
 	if live == 0 {
 		return percentMax

@@ -82,8 +82,8 @@ type Machine struct {
 	belongs func(Public) bool
 }
 
-// NewMachine returns a Machine that authenticates with k and accepts peers for whose key belongs
-// returns true.
+// NewMachine returns a Machine that authenticates with k. The callback reports whether a peer's key
+// belongs to the cluster.
 func NewMachine(k Key, belongs func(Public) bool) (*Machine, error) {
 	own, err := k.certificate()
 	return &Machine{k.Public(), own, belongs}, err
@@ -92,8 +92,9 @@ func NewMachine(k Key, belongs func(Public) bool) (*Machine, error) {
 // Key is the machine's public key.
 func (m *Machine) Key() Public { return m.key }
 
-// To returns the client configuration for connecting to a machine whose key satisfies is. Any other
-// server is rejected before this machine sends its certificate.
+// To returns the client configuration for connecting to a known machine. The callback reports
+// whether the server's key is the expected key. Any other server is rejected before this machine
+// sends its certificate.
 func (m *Machine) To(is func(Public) bool) *tls.Config {
 	return config(m.own, linkProtocol, func(p Public) error {
 		if !is(p) {

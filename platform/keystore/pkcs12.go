@@ -219,8 +219,8 @@ func (p *pkcs12) contents() (c contents, err error) {
 	return c, nil
 }
 
-// issuer returns the certificate that signed of. It returns nil if of is self-signed or its issuer
-// is not in among.
+// issuer searches a list for the issuer of a certificate. It returns nil if the certificate is
+// self-signed or its issuer is not in the list.
 func issuer(of *x509.Certificate, among []*x509.Certificate) *x509.Certificate {
 	if string(of.RawIssuer) == string(of.RawSubject) {
 		return nil

@@ -136,7 +136,8 @@ func (m *measurement) write() (bytesPerSecond int64, err error) {
 	return bytesPerSecond, nil
 }
 
-// repeat calls do up to times times, or until atMost has elapsed, and returns the latencies.
+// repeat runs an operation until either the count or the time limit is reached, and returns its
+// latencies.
 func (m *measurement) repeat(times int, atMost time.Duration, do func() error) (Times, error) {
 	var all []time.Duration
 	for len(all) < times && atMost > 0 {

@@ -20,7 +20,8 @@ import (
 const lostAndFound = "lost+found"
 
 // Target returns the directory to move the data to. That is dir itself or, if dir is a mount point
-// or is not empty, its subdirectory name. The returned directory is empty or does not exist.
+// or is not empty, a subdirectory with the given name. The returned directory is empty or does not
+// exist.
 func Target(dir, name string) (string, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -62,7 +63,7 @@ func Inside(dir, outer string) bool {
 	return err == nil && rest != ".." && !strings.HasPrefix(rest, "../")
 }
 
-// Fits returns an error unless the disk that holds to has free space for the contents of from plus
+// Fits returns an error unless the destination's disk has free space for the source directory plus
 // 10 %.
 func Fits(from, to string) error {
 	var need int64
@@ -95,7 +96,7 @@ func Fits(from, to string) error {
 	return nil
 }
 
-// Copy copies the contents of from into the directory to, and makes uid and gid their owner. The
+// Copy copies the contents of one directory into another, and makes uid and gid their owner. The
 // copy is durable when Copy returns.
 func Copy(from, to string, uid, gid int) error {
 	const private = 0o750
@@ -136,7 +137,7 @@ func Empty(dir string) error {
 	return err
 }
 
-// SetAside moves the contents of dir into the new directory aside.
+// SetAside moves the contents of dir into a newly created directory.
 func SetAside(dir, aside string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -107,8 +107,8 @@ func (x *Index) find(name string) *Module {
 	return &x.Modules[i]
 }
 
-// Match returns the names of the modules that match wanted, which is a device's modalias from sysfs
-// or a uevent, an alias that the kernel requests (such as fs-ext4), or a module name.
+// Match returns the names of the modules that match a device's modalias from sysfs or a uevent, an
+// alias that the kernel requests (such as fs-ext4), or a module name.
 func (x *Index) Match(wanted string) []string {
 	var names []string
 	for _, m := range x.Modules {

@@ -217,7 +217,7 @@ func (r Route) request(l netlink.Link) *netlink.Route {
 
 // gatewayReachable reports whether the kernel's neighbour table shows a gateway as reachable. It
 // also triggers a new probe, whose result the next call sees. While a probe is pending, it returns
-// before.
+// the previous result, which the caller passes in.
 func gatewayReachable(index int, gateway netip.Addr, before bool) bool {
 	// With NTF_USE the kernel sends a probe if it has no MAC address for the neighbour, and changes
 	// nothing else (neigh_event_send).

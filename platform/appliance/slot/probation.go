@@ -30,7 +30,8 @@ type Health struct {
 	Joined  bool // the node serves as part of its cluster
 }
 
-// lacks describes the first regression from before, or returns "" if there is none.
+// lacks describes the first way in which the machine is less healthy than before the update. It
+// returns "" if there is none.
 func (h Health) lacks(before Health) string {
 	missing := before.Network &^ h.Network
 	switch {

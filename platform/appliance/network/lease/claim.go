@@ -46,9 +46,9 @@ type ARP struct {
 	Target netip.Addr
 }
 
-// NewClaim starts claiming the address first, or a link-local address if first is invalid. The
-// sequence of link-local addresses is derived from the MAC address, so it is the same on every
-// boot.
+// NewClaim starts claiming the given address, or a link-local address if the given address is
+// invalid. The sequence of link-local addresses is derived from the MAC address, so it is the same
+// on every boot.
 func NewClaim(now time.Duration, card net.HardwareAddr, first netip.Addr, random *rand.Rand) *Claim {
 	c := &Claim{card: card, random: random, address: first}
 	if !first.IsValid() {
