@@ -138,7 +138,7 @@ func (k *keeper) round(ctx context.Context) {
 		k.report(err.Error())
 		return
 	}
-	what := fmt.Sprintf("the clock follows %d NTP servers", len(answers)-len(wrong))
+	what := fmt.Sprintf("the clock follows NTP (servers that agree: %d)", len(answers)-len(wrong))
 	if len(wrong) > 0 {
 		slices.Sort(wrong)
 		what += "; ignoring these servers, which disagree: " + strings.Join(wrong, ", ")

@@ -118,7 +118,7 @@ func TestFromServers(t *testing.T) {
 		Run(ctx, Config{Clock: clock, Built: built, File: file, Servers: func() Servers { return Servers{Set: servers} },
 			Report: func(what string) { reports <- what }})
 	}()
-	if got, want := <-reports, "the clock follows 2 NTP servers; ignoring these servers, which disagree: "+servers[1]; got != want {
+	if got, want := <-reports, "the clock follows NTP (servers that agree: 2); ignoring these servers, which disagree: "+servers[1]; got != want {
 		t.Errorf("report: %s\nwant: %s", got, want)
 	}
 	cancel()
