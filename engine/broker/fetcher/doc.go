@@ -1,16 +1,18 @@
-// Package fetcher copies partitions from their leaders to this node. It asks each broker one
-// question about all partitions that this node follows there, and gives the answer to the replicas.
-// When they have taken it, the next question goes out. If another partition needs records while a
-// broker still waits for news, a second question ends that wait. Partitions in which this node is
-// not in sync have questions of their own, so that nobody waits behind their large answers.
+// Package fetcher replicates partitions from their leaders to this node. It sends each leader one
+// fetch request (a Question) for all partitions that this node follows there, and passes the
+// response (Answers) to the replicas. When they have applied it, the next request is sent. If
+// another partition becomes ready while the leader is holding a long poll, a second request ends
+// the poll. Partitions in which this node is outside the ISR use separate requests, so that their
+// large responses do not delay the others.
 //
-// A question names only what has changed since the last one. So a follower in sync costs nothing
-// while its leader has nothing new.
+// Requests are incremental: they list only what has changed since the previous request. So an
+// in-sync follower costs nothing while its leader has no new records.
 //
-// The fetcher also tells each leader up to which offset this node vouches for a partition: that
-// much is on stable storage here. Produce requests with acks=all wait for it.
+// The fetcher also reports to each leader this node's durable offset (a Voucher) for each
+// partition: the offset below which the log is flushed. Produce requests with acks=all wait for
+// these reports.
 //
-// The fetcher is a mailbox and a Step. Package topics says what to follow; Leaders carries
-// questions and vouchers. The package must not decide who leads, touch a log itself, or know
-// Kafka's protocol.
+// The fetcher is a mailbox with a Step function. Package topics tells it what to follow, and the
+// Leaders interface transports its requests and reports. The package must not elect leaders, access
+// a log directly, or depend on the Kafka protocol.
 package fetcher

@@ -12,68 +12,73 @@ import (
 	"cairn/platform/observe"
 )
 
-// NoLeader as the leader of a replica means that it follows nobody.
+// NoLeader, passed to Follow, stops replicating a partition.
 const NoLeader int32 = -1
 
-// Config is how a box follows.
+// Config configures a Fetcher.
 type Config struct {
-	// BrokerID is this box's broker.
+	// BrokerID is this node's broker id.
 	BrokerID int32
-	// BytesMax bounds the records of one answer, in bytes (replica.fetch.response.max.bytes).
+	// BytesMax limits the record bytes in one fetch response (replica.fetch.response.max.bytes).
 	// Default 1 MiB.
 	BytesMax int
-	// WaitMax is how long a leader that has nothing new may keep a question; while something here
-	// is not known to be acknowledged it is WaitPending. Default 5 s, and 500 ms
+	// WaitMax is how long a leader with no new records may hold a fetch; default 5 s. WaitPending
+	// replaces it while a local log has records above its high watermark; default 500 ms
 	// (replica.fetch.wait.max.ms).
 	WaitMax, WaitPending time.Duration
-	// Backoff is the pause after an error (replica.fetch.backoff.ms), and TellInterval the time
-	// after which a voucher is said again that has had no effect, or may have had none. Default 200
-	// ms and 1 s.
+	// Backoff is the delay after an error (replica.fetch.backoff.ms); default 200 ms. TellInterval
+	// is the delay before a durable offset that may have had no effect is reported again; default 1
+	// s.
 	Backoff, TellInterval time.Duration
 }
 
-// Deps is the outside of the room.
+// Deps holds the dependencies of a Fetcher.
 type Deps struct {
 	Runtime  mailbox.Runtime
 	Observer *observe.Observer
 	Leaders  Leaders
-	// Throttled gives the rate in bytes a second at which a partition is copied at most while this
-	// box is not in sync with it; ok is false where nothing bounds it
-	// (follower.replication.throttled.replicas). Nil where nothing is bounded.
+	// Throttled returns the maximum replication rate of a partition, in bytes per second, while
+	// this node is outside its ISR. ok is false if the partition is not throttled
+	// (follower.replication.throttled.replicas). Throttled may be nil.
 	Throttled func(topic string, partition int32) (rate int64, ok bool)
 }
 
-// throttledBytesMin is the least that is asked for in one question with throttled partitions: the
-// others in it must not starve.
+// throttledBytesMin is the minimum size limit of a fetch that includes throttled partitions, so
+// that its other partitions do not starve.
 const throttledBytesMin = 64 << 10
 
-// Leaders carries questions and vouchers to other boxes' brokers.
+// Leaders sends fetch requests and durable offsets to other brokers.
 type Leaders interface {
-	// Fetch asks a broker. done is called exactly once, from any goroutine, and only posts. A
-	// question that is not whole and whose predecessor was not carried is refused. Partitions about
-	// which there is nothing new may be missing in the answer, which has those that the broker
-	// refuses with their Err; its bytes are the caller's. A question that is put while the broker
-	// keeps another has that one answered at once; there are at most two, answered in their order.
-	// All that is said of two questions holds for those with Behind and for the others, each by
-	// itself: neither waits for the other kind.
+	// Fetch sends a fetch request to a broker. done is called exactly once, from any goroutine, and
+	// must not block. The bytes in the response belong to the caller.
+	//
+	// The response may omit partitions that have nothing new. A partition that the broker rejects
+	// is included, with Err set. An incremental request fails if the previous request was not
+	// delivered.
+	//
+	// At most two requests are in flight, and they complete in order. Sending the second makes the
+	// broker respond to the first immediately. Requests with and without Behind form two
+	// independent streams: these rules apply to each separately, and neither waits for the other.
 	Fetch(broker int32, q Question, done func([]Answer, error))
-	// Vouch tells a broker how far this box vouches. It does not block, and may be lost.
+	// Vouch reports this node's durable offsets to a leader. It does not block, and the report may
+	// be lost.
 	Vouch(broker int32, vouchers []Voucher)
 }
 
-// Question is about all partitions that this box follows a broker in and that are ready for more:
-// those that it is in sync in, or with Behind the others. It says what has changed since the one
-// before of its kind, so that its size and its cost do not depend on the partitions that are idle.
+// Question is an incremental fetch request to one leader. It covers the partitions that are ready
+// for more records and have this node in their ISR, or, if Behind is set, those that do not. It
+// lists only the changes since the previous request with the same Behind, so that idle partitions
+// add no cost.
 type Question struct {
-	// Whole says that Parts is everything: what was asked before is forgotten. The first question
-	// is whole, and the one after an error.
+	// Whole marks a full request: Parts lists every partition and replaces all earlier state. The
+	// first request is full, and so is the first after an error.
 	Whole bool
-	// Gone are not asked about any more, and Parts are, from where they say. What is in both is in
-	// Parts.
+	// Gone lists the partitions to stop fetching. Parts lists the partitions to add, or to fetch
+	// from a new position. If a partition is in both, Parts wins.
 	Gone     []Key
 	Parts    []Part
 	Behind   bool
-	Wait     time.Duration // how long the broker may keep it when there is nothing
+	Wait     time.Duration // how long the broker may hold the request if it has no new records
 	BytesMax int
 }
 
@@ -88,27 +93,27 @@ func (k Key) Compare(o Key) int {
 	return cmp.Or(slices.Compare(k.Topic[:], o.Topic[:]), cmp.Compare(k.Partition, o.Partition))
 }
 
-// Part is one partition, and where this box's log of it ends.
+// Part is one partition in a fetch request, with the position at which the local log ends.
 type Part struct {
 	Topic     seglog.ID
 	Partition int32
 	replica.Position
-	// LeadStart is where the leader's log begins, as far as this box was told in this epoch; -1
-	// where it was not. A leader whose log begins elsewhere answers at once.
+	// LeadStart is the leader's log start offset as this node last received it in this epoch, or
+	// -1. If the actual start offset differs, the leader responds immediately.
 	LeadStart int64
 }
 
-// Answer is what a leader has for a Part.
+// Answer is the leader's response for one Part.
 type Answer struct {
 	Part
-	// Err is why the broker refuses, nil where it answers.
+	// Err is the broker's error for this partition, or nil.
 	Err error
 	replica.Answer
 	Batches []byte
 }
 
-// Voucher says that this box has everything before Offset on stable storage, of what the broker
-// leads in Epoch.
+// Voucher is a follower's report of its durable offset: it has flushed everything below Offset of
+// the log that the leader has in Epoch.
 type Voucher struct {
 	Topic     seglog.ID
 	Partition int32
@@ -117,12 +122,12 @@ type Voucher struct {
 	Offset    int64
 }
 
-// Fetcher is the owner.
+// Fetcher replicates the partitions that this node follows.
 type Fetcher struct {
-	box *mailbox.Mailbox[message]
+	inbox *mailbox.Mailbox[message]
 }
 
-// New starts the owner, which follows nothing yet.
+// New starts a Fetcher that follows no partitions yet.
 func New(cfg Config, deps Deps) *Fetcher {
 	set := func(d *time.Duration, to time.Duration) {
 		if *d <= 0 {
@@ -141,25 +146,28 @@ func New(cfg Config, deps Deps) *Fetcher {
 	}
 	f := &Fetcher{}
 	o := newOwner(cfg, deps)
-	f.box = mailbox.New[message](deps.Runtime, "fetcher", 1<<16, o)
-	o.post = f.box.Post
+	f.inbox = mailbox.New[message](deps.Runtime, "fetcher", 1<<16, o)
+	o.post = f.inbox.Post
 	return f
 }
 
-// Registered says under which broker epoch this box is registered now; 0 while it is not. Vouchers
-// go out under it.
+// Registered sets this node's current broker epoch, or 0 while it is unregistered. Durable offsets
+// are reported under this epoch.
 func (f *Fetcher) Registered(brokerEpoch int64) {
-	f.box.Post(message{kind: msgRegistered, brokerEpoch: brokerEpoch})
+	f.inbox.Post(message{kind: msgRegistered, brokerEpoch: brokerEpoch})
 }
 
-// Follow has a replica follow a leader, or nobody. inSync says whether the catalog counts it among
-// those in sync. The replica has been told to resign before.
+// Follow makes a replica follow a leader, or stop following if leader is NoLeader. inSync is true
+// if the catalog lists the replica in the ISR. The caller must have called Resign on the replica
+// first.
 func (f *Fetcher) Follow(r *replica.Replica, leader int32, inSync bool) {
-	f.box.Post(message{kind: msgFollow, replica: r, leader: leader, inSync: inSync})
+	f.inbox.Post(message{kind: msgFollow, replica: r, leader: leader, inSync: inSync})
 }
 
-// Vouched says that a follower may vouch for more: replica.Deps.Vouched.
-func (f *Fetcher) Vouched(r *replica.Replica) { f.box.Post(message{kind: msgVouched, replica: r}) }
+// Vouched signals that a follower's durable offset has changed. It implements replica.Deps.Vouched.
+func (f *Fetcher) Vouched(r *replica.Replica) {
+	f.inbox.Post(message{kind: msgDurableOffset, replica: r})
+}
 
-// Close ends the owner. What is on its way is not waited for.
-func (f *Fetcher) Close() { f.box.Close() }
+// Close stops the Fetcher without waiting for requests in flight.
+func (f *Fetcher) Close() { f.inbox.Close() }

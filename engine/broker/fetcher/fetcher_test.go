@@ -459,7 +459,7 @@ func TestALeaderWithNothingNewIsTold(t *testing.T) {
 	if lag := c.boxes[2].replicas[Key{seglog.ID{7}, 0}].Counts().Lag; lag != 0 {
 		t.Fatalf("%d records, as far as the leader knows, are not on all replicas", lag)
 	}
-	if n := c.vouchers - vouchers; n > 2*(tellsMin+1) {
+	if n := c.vouchers - vouchers; n > 2*(reportsMin+1) {
 		t.Errorf("%d vouchers of two followers", n)
 	}
 	vouchers = c.vouchers

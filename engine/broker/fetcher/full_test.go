@@ -33,7 +33,7 @@ func TestAFullFollowerDoesNotFillTheLog(t *testing.T) {
 			&replica.AppendRequest{Batch: record(t, c), Acks: 1, ExpectedEpoch: replica.Any, Done: func(*replica.AppendRequest) {}})
 	}
 	c.sched.RunFor(5 * time.Minute)
-	if lines := bytes.Count(log.Bytes(), []byte("cannot copy")); lines == 0 || lines > 12 {
+	if lines := bytes.Count(log.Bytes(), []byte("cannot append fetched records")); lines == 0 || lines > 12 {
 		t.Errorf("%d lines in 5 minutes", lines)
 	}
 	b.disk.SetCapacity(1, 0)

@@ -18,8 +18,8 @@ type kind uint8
 const (
 	msgFollow kind = iota
 	msgRegistered
-	msgVouched
-	msgAnswered
+	msgDurableOffset
+	msgResponse
 	msgCopied
 )
 
@@ -37,7 +37,7 @@ type message struct {
 	part        *part
 }
 
-// owner is the Step behind Fetcher.
+// owner holds the state of a Fetcher and processes its mailbox.
 type owner struct {
 	cfg         Config
 	deps        Deps
@@ -46,12 +46,12 @@ type owner struct {
 	brokerEpoch int64
 	parts       map[*replica.Replica]*part
 	sources     map[lane]*source
-	telling     []*part       // may vouch for more
-	unheard     []*part       // have vouched without effect; looked at again at tellAt
-	tellAt      time.Duration // 0: never
+	reportQueue []*part       // parts whose durable offset may have changed
+	unconfirmed []*part       // parts whose report may have had no effect; rechecked at reportAt
+	reportAt    time.Duration // 0: never
 	throttle    replica.Throttle
 	bytes       *observe.Counter
-	failures    observe.Seldom // to copy: a full disk fails all partitions, again and again
+	failures    observe.Seldom // rate-limits error logs: a full disk fails every partition repeatedly
 }
 
 func newOwner(cfg Config, deps Deps) *owner {
@@ -61,7 +61,8 @@ func newOwner(cfg Config, deps Deps) *owner {
 	}
 }
 
-// Step takes what arrived, asks whoever may be asked, and tells what is to be told.
+// Step processes a batch of messages, reports durable offsets, and sends the fetch requests that
+// are due.
 func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	o.now = now.Mono
 	for i := range batch {
@@ -71,33 +72,34 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 			o.follow(m.replica, m.leader, m.inSync)
 		case msgRegistered:
 			o.registered(m.brokerEpoch)
-		case msgVouched:
+		case msgDurableOffset:
 			if p := o.parts[m.replica]; p != nil {
-				o.toTell(p)
+				o.queueReport(p)
 			}
-		case msgAnswered:
-			o.answered(m.lane, m.round, m.answers, m.err)
+		case msgResponse:
+			o.onResponse(m.lane, m.round, m.answers, m.err)
 		case msgCopied:
 			o.copied(m.part, m.copied)
 		}
 	}
-	wake := o.tell()
+	wake := o.report()
 	for _, s := range o.inOrder() {
-		if at := o.ask(s); at > 0 && (wake == 0 || at < wake) {
+		if at := o.fetch(s); at > 0 && (wake == 0 || at < wake) {
 			wake = at
 		}
 	}
 	return wake
 }
 
-// inOrder are the sources by their lanes: one seed gives one trace.
+// inOrder returns the sources sorted by lane, so that simulations are deterministic.
 func (o *owner) inOrder() []*source {
 	return slices.SortedFunc(maps.Values(o.sources), func(a, b *source) int { return compareLanes(a.lane, b.lane) })
 }
 
 func (o *owner) follow(r *replica.Replica, leader int32, inSync bool) {
 	p, from := o.parts[r], lane{leader, !inSync}
-	if p != nil && p.source.lane != from { // what is on its way there is of no use any more
+	// the lane changed, so responses in flight on the old lane are useless
+	if p != nil && p.source.lane != from {
 		o.leave(p)
 		p = nil
 	}
@@ -110,11 +112,11 @@ func (o *owner) follow(r *replica.Replica, leader int32, inSync bool) {
 			s = &source{lane: from, whole: true}
 			o.sources[from] = s
 		}
-		p = &part{key: keyOf(r), replica: r, source: s, since: s.asked + 1}
+		p = &part{key: keyOf(r), replica: r, source: s, since: s.sent + 1}
 		i, there := s.find(p.key)
-		if there { // a topic's old incarnation, of the same id: it is closed, or about to be
+		if there { // an earlier replica of the same partition, which is closed or about to be
 			delete(o.parts, s.order[i].replica)
-			s.unname(s.order[i])
+			s.exclude(s.order[i])
 			s.order[i] = p
 		} else {
 			s.order = slices.Insert(s.order, i, p)
@@ -123,64 +125,66 @@ func (o *owner) follow(r *replica.Replica, leader int32, inSync bool) {
 	}
 	p.inSync, p.retryAt = inSync, 0
 	p.source.change(p)
-	o.toTell(p)
+	o.queueReport(p)
 }
 
-// toTell has a part's voucher looked at.
-func (o *owner) toTell(p *part) {
-	if !p.telling {
-		p.telling = true
-		o.telling = append(o.telling, p)
+// queueReport schedules a check of whether a part's durable offset must be reported.
+func (o *owner) queueReport(p *part) {
+	if !p.queued {
+		p.queued = true
+		o.reportQueue = append(o.reportQueue, p)
 	}
 }
 
-// leave ends the following of a replica. What its source is asked, or copies, comes to its end.
+// leave stops following a replica. Requests and copies in flight run to completion.
 func (o *owner) leave(p *part) {
 	delete(o.parts, p.replica)
-	p.source.unname(p)
+	p.source.exclude(p)
 	if i, there := p.source.find(p.key); there && p.source.order[i] == p {
 		p.source.order = slices.Delete(p.source.order, i, i+1)
 	}
 	o.drop(p.source)
 }
 
-// drop forgets a source that nothing follows any more.
+// drop removes a source that has no partitions and nothing in flight.
 func (o *owner) drop(s *source) {
-	if len(s.order) == 0 && s.asked == s.answered && s.copying == 0 && o.sources[s.lane] == s {
+	if len(s.order) == 0 && s.sent == s.received && s.copying == 0 && o.sources[s.lane] == s {
 		delete(o.sources, s.lane)
 	}
 }
 
-// registered notes the epoch that vouchers go out under. While this box was not registered nobody
-// waited for it, and what its leaders let go of then it has not followed: it vouches again for what
-// it has asked about since. Another registration may be all that it hears of that, and the replicas
-// stay in their leader epochs.
+// registered sets the broker epoch under which durable offsets are reported.
+//
+// While this node was unregistered, DeleteRecords did not wait for it, so it may have missed a
+// change of a leader's log start offset. Each partition therefore reports again only after a new
+// fetch has completed. The new broker epoch may be the only sign of the gap, since the leader
+// epochs need not change.
 func (o *owner) registered(epoch int64) {
 	if epoch == o.brokerEpoch {
 		return
 	}
 	o.brokerEpoch = epoch
 	if epoch == 0 {
-		return // nothing is said now
+		return // nothing is reported while unregistered
 	}
 	for _, s := range o.inOrder() {
 		for _, p := range s.order {
-			p.heard, p.since = false, s.asked+1
-			s.unname(p)
+			p.fetched, p.since = false, s.sent+1
+			s.exclude(p)
 			s.change(p)
 		}
 	}
 }
 
-// retriesTogether is the part of Backoff within which what is to be asked again goes into one
-// question.
+// retriesTogether divides Backoff to give the window within which retries are combined into one
+// request.
 const retriesTogether = 8
 
-// ask puts the next question to a source: when the last one is answered and taken, or when there is
-// a part that the question on its way does not name. It returns when there is something to ask
-// later.
-func (o *owner) ask(s *source) (wake time.Duration) {
-	on := s.asked - s.answered
+// fetch sends the next request to a source, either when the last response has been applied, or when
+// a partition is ready that the request in flight does not include. It returns the time of the next
+// retry, or 0.
+func (o *owner) fetch(s *source) (wake time.Duration) {
+	on := s.sent - s.received
 	switch {
 	case on > 1 || on == 0 && s.copying > 0:
 		return 0
@@ -192,8 +196,8 @@ func (o *owner) ask(s *source) (wake time.Duration) {
 	}
 	s.retryDue(o.now, o.cfg.Backoff/retriesTogether)
 	q := Question{BytesMax: o.cfg.BytesMax, Behind: s.behind}
-	o.name(s, &q)
-	if s.named == 0 || on == 1 && len(q.Parts) == 0 {
+	o.include(s, &q)
+	if s.included == 0 || on == 1 && len(q.Parts) == 0 {
 		return s.retryPartAt
 	}
 	if q.Wait = o.cfg.WaitMax; s.pending > 0 {
@@ -204,20 +208,20 @@ func (o *owner) ask(s *source) (wake time.Duration) {
 		q.Gone = s.gone
 	}
 	s.gone = nil
-	s.asked++
-	from, round, post := s.lane, s.asked, o.post
+	s.sent++
+	from, round, post := s.lane, s.sent, o.post
 	o.deps.Leaders.Fetch(from.broker, q, func(answers []Answer, err error) {
-		post(message{kind: msgAnswered, lane: from, round: round, answers: answers, err: err})
+		post(message{kind: msgResponse, lane: from, round: round, answers: answers, err: err})
 	})
 	return s.retryPartAt
 }
 
-// name looks at the parts that have changed, and puts those into the question that are asked about
-// from elsewhere now.
-func (o *owner) name(s *source, q *Question) {
+// include examines the changed parts, and adds to q those that are new to the fetch session or
+// whose position has moved.
+func (o *owner) include(s *source, q *Question) {
 	if s.whole {
 		for _, p := range s.order {
-			s.unname(p)
+			s.exclude(p)
 			s.change(p)
 		}
 	}
@@ -230,16 +234,16 @@ func (o *owner) name(s *source, q *Question) {
 	for _, p := range s.changed {
 		p.changed = false
 		if o.parts[p.replica] != p || p.source != s {
-			continue // it follows nobody any more, or another
+			continue // it no longer follows this source
 		}
 		v := p.replica.View()
 		switch {
 		case p.copying && !p.moves:
-			continue // it has nothing to come back for: named anew it would be told anew, and so on
+			continue // its position will not move; adding it again would trigger another response, in a loop
 		case p.copying || v.Err != nil:
-			s.unname(p) // it is asked about when it has been copied; the topics room says what becomes of the other
+			s.exclude(p) // a copying part is added again afterwards; package topics handles a failed one
 			continue
-		case v.Leader: // it has not heard yet that it leads no more
+		case v.Leader: // the replica has not processed Resign yet
 			p.retryAt = max(p.retryAt, o.now+o.cfg.Backoff)
 		}
 		if rate, ok := o.throttled(p); ok && p.retryAt <= o.now {
@@ -251,30 +255,30 @@ func (o *owner) name(s *source, q *Question) {
 			}
 		}
 		if p.retryAt > o.now {
-			s.unname(p)
+			s.exclude(p)
 			s.retry(p, p.retryAt)
 			continue
 		}
-		at, known := v.Position(), p.named
-		if known = known && at == p.asked; !known {
+		at, known := v.Position(), p.included
+		if known = known && at == p.position; !known {
 			q.Parts = append(q.Parts, Part{p.key.Topic, p.key.Partition, at, v.LeadStart})
 		}
-		s.name(p, at, v.HighWatermark < v.End)
+		s.include(p, at, v.HighWatermark < v.End)
 	}
 	clear(s.changed)
 	s.changed = s.changed[:0]
 }
 
-// answered hands what a source has said to the replicas.
-func (o *owner) answered(from lane, round int, answers []Answer, err error) {
+// onResponse passes a fetch response on to the replicas.
+func (o *owner) onResponse(from lane, round int, answers []Answer, err error) {
 	s := o.sources[from]
-	if s == nil || round <= s.answered {
+	if s == nil || round <= s.received {
 		return
 	}
-	s.answered = round
+	s.received = round
 	if err != nil {
 		s.retryAt, s.whole = o.now+o.cfg.Backoff, true
-		o.deps.Observer.Log.Debug("a leader was not asked", "broker", from.broker, "error", err)
+		o.deps.Observer.Log.Debug("replica fetch failed", "broker", from.broker, "error", err)
 		o.drop(s)
 		return
 	}
@@ -296,7 +300,7 @@ func (o *owner) answered(from lane, round int, answers []Answer, err error) {
 		}
 		p.retryAt = o.now + o.cfg.Backoff
 		s.change(p)
-		o.deps.Observer.Log.Debug("a leader refuses a follower", "broker", from.broker, "topic", p.replica.TopicPartition().Topic,
+		o.deps.Observer.Log.Debug("leader rejected the replica fetch of a partition", "broker", from.broker, "topic", p.replica.TopicPartition().Topic,
 			"partition", a.Partition, "error", a.Err)
 	}
 	o.drop(s)
@@ -316,7 +320,7 @@ func (o *owner) copy(p *part, a *Answer) {
 	}})
 }
 
-// throttled reports whether a partition is copied no faster than a rate
+// throttled returns the rate limit of a partition, if it has one
 // (ReplicaFetcherThread.shouldFollowerThrottle).
 func (o *owner) throttled(p *part) (rate int64, ok bool) {
 	if o.deps.Throttled == nil || p.inSync {
@@ -325,22 +329,23 @@ func (o *owner) throttled(p *part) (rate int64, ok bool) {
 	return o.deps.Throttled(p.replica.TopicPartition().Topic, p.key.Partition)
 }
 
-// copied goes on after a replica has taken an answer, or refused it.
+// copied handles the result of applying a fetch response to a replica.
 func (o *owner) copied(p *part, c *replica.CopyRequest) {
 	p.copying = false
 	p.source.copying--
-	if p.missed || c.Stale { // the leader believes that this box knows what it has not taken
+	if p.missed || c.Stale { // a response was dropped: re-add the partition so that the leader resends it
 		p.missed = false
-		p.source.unname(p)
+		p.source.exclude(p)
 	}
 	p.source.change(p)
 	tp := p.replica.TopicPartition()
 	switch {
-	case c.Err == nil && !c.Stale && !p.heard && p.round >= p.since:
-		p.heard = true
-		o.toTell(p)
+	case c.Err == nil && !c.Stale && !p.fetched && p.round >= p.since:
+		p.fetched = true
+		o.queueReport(p)
 	case c.Err == nil:
-	case errors.Is(c.Err, partition.ErrFenced), errors.Is(c.Err, replica.ErrClosed): // the topics room says what follows
+	// package topics will call Follow with the new state
+	case errors.Is(c.Err, partition.ErrFenced), errors.Is(c.Err, replica.ErrClosed):
 		p.retryAt = o.now + o.cfg.Backoff
 	case errors.Is(c.Err, partition.ErrOutdated): // package topics replaces the replica
 		p.retryAt = o.now + 5*o.cfg.Backoff
@@ -351,60 +356,61 @@ func (o *owner) copied(p *part, c *replica.CopyRequest) {
 			kind = "full"
 		}
 		if times, due := o.failures.Due(kind, o.now); due {
-			o.deps.Observer.Log.Error("a follower cannot copy", "topic", tp.Topic, "partition", tp.Partition, "error", c.Err, "times", times)
+			o.deps.Observer.Log.Error("follower cannot append fetched records", "topic", tp.Topic, "partition", tp.Partition, "error", c.Err, "times", times)
 		}
 	}
 	o.drop(p.source)
 }
 
-// tellsMin is how often something is said in each leader epoch and registration, at growing
-// distances: 15 s in all where TellInterval is one. A leader that has nothing new to acknowledge
-// shows no effect, and would find this box late.
-const tellsMin = 5
+// reportsMin is the minimum number of reports in each leader epoch and broker epoch. They are sent
+// at doubling intervals, 15 s in total with the default TellInterval. If the leader has nothing new
+// to acknowledge, a lost report cannot be detected, and the leader would consider this node
+// lagging.
+const reportsMin = 5
 
-// tell says the vouchers that are news, and once in a while those that have had no effect: the
-// leader may not have known this box's registration, or the word was lost. It returns when that is
-// due.
-func (o *owner) tell() time.Duration {
-	look := o.telling
-	o.telling = nil
-	if o.tellAt > 0 && o.now >= o.tellAt {
-		for _, p := range o.unheard {
-			if p.unheard = false; !p.telling {
-				look = append(look, p)
+// report sends the durable offsets that have changed. It also periodically repeats reports that had
+// no effect, because they may have been lost, or the leader may not yet have known this node's
+// registration. It returns the time of the next repetition, or 0.
+func (o *owner) report() time.Duration {
+	candidates := o.reportQueue
+	o.reportQueue = nil
+	if o.reportAt > 0 && o.now >= o.reportAt {
+		for _, p := range o.unconfirmed {
+			if p.unconfirmed = false; !p.queued {
+				candidates = append(candidates, p)
 			}
 		}
-		o.unheard, o.tellAt = nil, 0
+		o.unconfirmed, o.reportAt = nil, 0
 	}
 	byBroker := map[int32][]Voucher{}
-	for _, p := range look {
-		p.telling = false
+	for _, p := range candidates {
+		p.queued = false
 		if o.parts[p.replica] != p {
 			continue
 		}
 		v := p.replica.View()
-		if v.Vouches < 0 || v.Err != nil || o.brokerEpoch == 0 || !p.heard {
+		if v.Vouches < 0 || v.Err != nil || o.brokerEpoch == 0 || !p.fetched {
 			continue
 		}
 		voucher := Voucher{p.key.Topic, p.key.Partition, partition.Member{Broker: o.cfg.BrokerID, Epoch: o.brokerEpoch}, v.LeaderEpoch, v.Vouches}
-		if voucher.Epoch != p.told.Epoch || voucher.Member != p.told.Member {
-			p.tells = 0
+		if voucher.Epoch != p.reported.Epoch || voucher.Member != p.reported.Member {
+			p.reports = 0
 		}
-		unheard, pause := !p.inSync || v.HighWatermark < v.Vouches, o.cfg.TellInterval
-		if !unheard && p.tells > 0 {
-			pause <<= min(p.tells, tellsMin) - 1
+		unconfirmed, pause := !p.inSync || v.HighWatermark < v.Vouches, o.cfg.TellInterval
+		if !unconfirmed && p.reports > 0 {
+			pause <<= min(p.reports, reportsMin) - 1
 		}
-		if voucher != p.told || (unheard || p.tells < tellsMin) && o.now-p.toldAt >= pause {
+		if voucher != p.reported || (unconfirmed || p.reports < reportsMin) && o.now-p.reportedAt >= pause {
 			byBroker[p.source.broker] = append(byBroker[p.source.broker], voucher)
-			p.told, p.toldAt, p.tells = voucher, o.now, p.tells+1
+			p.reported, p.reportedAt, p.reports = voucher, o.now, p.reports+1
 		}
-		if (unheard || p.tells < tellsMin) && !p.unheard {
-			p.unheard = true
-			o.unheard = append(o.unheard, p)
+		if (unconfirmed || p.reports < reportsMin) && !p.unconfirmed {
+			p.unconfirmed = true
+			o.unconfirmed = append(o.unconfirmed, p)
 		}
 	}
-	if len(o.unheard) > 0 && o.tellAt == 0 {
-		o.tellAt = o.now + o.cfg.TellInterval
+	if len(o.unconfirmed) > 0 && o.reportAt == 0 {
+		o.reportAt = o.now + o.cfg.TellInterval
 	}
 	for _, broker := range slices.Sorted(maps.Keys(byBroker)) {
 		list := byBroker[broker]
@@ -413,5 +419,5 @@ func (o *owner) tell() time.Duration {
 		})
 		o.deps.Leaders.Vouch(broker, list)
 	}
-	return o.tellAt
+	return o.reportAt
 }

@@ -10,35 +10,35 @@ import (
 
 func keyOf(r *replica.Replica) Key { return Key{r.TopicID(), r.TopicPartition().Partition} }
 
-// part is one replica that follows.
+// part is the fetch state of one follower replica.
 type part struct {
-	key     Key
-	replica *replica.Replica
-	source  *source
-	inSync  bool
-	copying bool
-	missed  bool    // another answer came meanwhile, and was not taken
-	moves   bool    // what is copied moves its end: it is not asked about from where it was
-	told    Voucher // what was said last, at toldAt
-	toldAt  time.Duration
-	tells   int  // how often something was said in its leader epoch and registration
-	telling bool // in owner.telling
-	unheard bool // in owner.unheard
+	key         Key
+	replica     *replica.Replica
+	source      *source
+	inSync      bool
+	copying     bool
+	missed      bool    // another response arrived during the copy and was dropped
+	moves       bool    // the copy in progress changes the log end offset, so the old position is invalid
+	reported    Voucher // the last report, sent at reportedAt
+	reportedAt  time.Duration
+	reports     int  // number of reports in the current leader epoch and broker epoch
+	queued      bool // in owner.reportQueue
+	unconfirmed bool // in owner.unconfirmed
 
-	retryAt time.Duration    // it is asked about no sooner
-	changed bool             // in source.changed
-	retries bool             // in source.retrying
-	round   int              // of the question whose answer is copied
-	since   int              // the first question that is put since it follows here under this registration
-	heard   bool             // and one of those was answered, and taken: it knows where its leader's log begins
-	asked   replica.Position // where it is asked about from
-	named   bool             // it is asked about
-	pending bool             // and is not known to be acknowledged to its end
+	retryAt  time.Duration    // not fetched before this time
+	changed  bool             // in source.changed
+	retries  bool             // in source.retrying
+	round    int              // number of the request whose response is being copied
+	since    int              // number of the first request on this source under the current broker epoch
+	fetched  bool             // such a request has completed, so the replica knows the leader's log start offset
+	position replica.Position // the position in the fetch session
+	included bool             // the partition is in the fetch session
+	pending  bool             // it is in the session and has records above its high watermark
 }
 
-// lane is a broker that leads something here, and whether it is asked about replicas that are not
-// in sync with it. Those have questions of their own: what a replica lacks is much, often on the
-// leader's disk alone, and whoever waits for acks=all would wait behind it.
+// lane identifies a stream of fetch requests: a leader, and whether the stream is for replicas
+// outside the ISR. Those replicas get their own stream because they fetch a lot, often from the
+// leader's disk, and would delay the fetches that acks=all producers wait for.
 type lane struct {
 	broker int32
 	behind bool
@@ -54,32 +54,31 @@ func compareLanes(a, b lane) int {
 	return 1
 }
 
-// source is what is asked in one lane.
+// source is the fetch session of one lane.
 type source struct {
 	lane
-	order    []*part // by key: one seed gives one trace
-	asked    int     // questions so far
-	answered int     // and those that were answered: at most two less
-	copying  int     // parts of answers that are not taken yet
+	order    []*part // sorted by key, so that simulations are deterministic
+	sent     int     // number of requests sent
+	received int     // number of responses received; at least sent-2
+	copying  int     // number of parts whose response is still being applied
 	retryAt  time.Duration
 
-	// What is asked is kept as it changes: nothing is done for a partition at which nothing
-	// happens.
-	whole          bool    // the next question says everything
-	changed        []*part // to be looked at for the next question
-	gone           []Key   // asked about by the questions before
-	throttled      []*part // asked about, and only as much as the throttle leaves
-	named, pending int     // parts
-	retrying       []*part // with a retryAt; the first of them at retryPartAt, 0: none
-	retryPartAt    time.Duration
+	// The session is maintained incrementally, so that idle partitions cost nothing.
+	whole             bool    // the next request must be a full request
+	changed           []*part // parts to examine for the next request
+	gone              []Key   // partitions to remove from the session in the next request
+	throttled         []*part // parts in the session that are subject to the throttle
+	included, pending int     // numbers of parts with these flags set
+	retrying          []*part // parts with a retryAt; retryPartAt is the earliest, or 0
+	retryPartAt       time.Duration
 }
 
-// find is where a key stands in the order.
+// find returns the index of a key in s.order, and whether it is present.
 func (s *source) find(k Key) (int, bool) {
 	return slices.BinarySearchFunc(s.order, k, func(p *part, k Key) int { return p.key.Compare(k) })
 }
 
-// change has a part looked at for the next question.
+// change marks a part to be examined for the next request.
 func (s *source) change(p *part) {
 	if !p.changed {
 		p.changed = true
@@ -87,32 +86,32 @@ func (s *source) change(p *part) {
 	}
 }
 
-// unname takes a part out of what is asked.
-func (s *source) unname(p *part) {
-	if p.named {
-		s.named--
+// exclude removes a part from the fetch session.
+func (s *source) exclude(p *part) {
+	if p.included {
+		s.included--
 		s.gone = append(s.gone, p.key)
 	}
 	if p.pending {
 		s.pending--
 	}
-	p.named, p.pending = false, false
+	p.included, p.pending = false, false
 }
 
-// name has a part asked about from a position.
-func (s *source) name(p *part, at replica.Position, pending bool) {
-	if !p.named {
-		s.named++
+// include adds a part to the fetch session, or updates its position.
+func (s *source) include(p *part, at replica.Position, pending bool) {
+	if !p.included {
+		s.included++
 	}
 	if pending != p.pending {
 		if s.pending++; p.pending {
 			s.pending -= 2
 		}
 	}
-	p.named, p.pending, p.asked = true, pending, at
+	p.included, p.pending, p.position = true, pending, at
 }
 
-// retry has a part looked at again at a time.
+// retry schedules a part to be examined again at the given time.
 func (s *source) retry(p *part, at time.Duration) {
 	p.retryAt = at
 	if !p.retries {
@@ -124,8 +123,8 @@ func (s *source) retry(p *part, at time.Duration) {
 	}
 }
 
-// retryDue has the parts looked at whose time has come. Those that are due within pause are left to
-// one look.
+// retryDue marks the parts whose retry time has come as changed. The next check is at least pause
+// later, which batches retries that are close together.
 func (s *source) retryDue(now, pause time.Duration) {
 	if s.retryPartAt == 0 || now < s.retryPartAt {
 		return

@@ -10,16 +10,16 @@ import (
 	"cairn/engine/internal/budget"
 )
 
-// Evicting a producer costs only the detection of a retry. An unknown producer may start at any
-// sequence (Check), and the coordinator, not the partition, fences a transactional one (Verify). So
-// a client that returns after its eviction sees no error.
+// Evicting a producer loses only the ability to detect its retries. An unknown producer may start
+// at any sequence (see Check), and transactional producers are fenced by the coordinator rather
+// than the partition (see Verify). So a client that returns after its eviction sees no error.
 
 // ErrProducerStateFull means that the node's memory for producer state is used up by state that
 // may not be evicted. The producer should retry.
 var ErrProducerStateFull = errors.New("the node's memory for producer state is full; retry later, and reuse producers instead of creating new ones")
 
-// What the entries take in memory, in bytes, with their share of a map. A producer never takes
-// more bytes in a snapshot than this.
+// Memory use per entry in bytes, including map overhead. A producer never takes more bytes than
+// this in a snapshot.
 const (
 	packedBytes       = 48
 	producerBytes     = 232
@@ -27,14 +27,15 @@ const (
 	verificationBytes = 80
 )
 
-// Bound limits the state that a partition cannot refuse in its own right.
+// Bound connects a partition's producer state to the node's memory budget. It limits the state that
+// does not pass through admission control, such as state replayed from the log.
 type Bound interface {
-	// Replayed is told how many bytes of state were read from the log (ReplayedBytes) whenever they
-	// have grown noticeably. It returns how many may stay.
+	// Replayed is called with ReplayedBytes whenever that has grown noticeably. It returns how many
+	// of those bytes may be kept.
 	Replayed(bytes int64) (keep int64)
 	// Exhausted reports whether the node has no memory left even for bookkeeping.
 	Exhausted() bool
-	// Refused counts a request that was refused for that reason.
+	// Refused counts a request that was rejected because memory was exhausted.
 	Refused(now time.Duration)
 	// ManyRefusals reports whether the partitions of the node remember too many refused batches
 	// (RefusedBytes).
@@ -44,13 +45,13 @@ type Bound interface {
 // SetBound sets the bound. Without one, replay keeps every producer.
 func (s *Producers) SetBound(b Bound) { s.bound = b }
 
-// Bytes is about how much memory the state takes.
+// Bytes estimates the memory that the state uses.
 func (s *Producers) Bytes() int64 {
 	return int64(s.single.capacity)*packedBytes + int64(len(s.byID))*producerBytes +
 		s.RefusedBytes() + int64(len(s.verifying))*verificationBytes
 }
 
-// RefusedBytes is the part of Bytes for first batches that were refused and will come again.
+// RefusedBytes is the part of Bytes that tracks rejected first batches, which producers will retry.
 func (s *Producers) RefusedBytes() int64 { return int64(len(s.refused)) * refusedBytes }
 
 // ReplayedBytes is the part of Bytes for producers that are known only from the log, so that their
@@ -63,35 +64,37 @@ func (s *Producers) Grows(id int64) bool { return s.byID[id] == nil }
 // Known reports whether the partition has state of a producer.
 func (s *Producers) Known(id int64) bool { return s.byID[id] != nil || s.single.get(id) != nil }
 
-// replay describes the producers whose heard is zero.
+// replay describes the producers that are known only from the log, whose lastSeen is zero.
 type replay struct {
 	bytes   int64
-	checkAt int64 // the Bound is asked when bytes reaches this
-	// at stands in for their heard. undated is set while a producer was replayed after at.
+	checkAt int64 // call Bound.Replayed when bytes reaches this value
+	// at substitutes for the lastSeen of these producers. undated is set if a producer has been
+	// replayed since at.
 	at      time.Duration
 	undated bool
 }
 
-// DateReplayed starts the idle time of the producers that were read from the log, if there are new
-// ones. Timestamps in the log are no substitute: they come from the clients' clocks.
+// DateReplayed starts the idle timer of the replayed producers, if any were added since the last
+// call. The timestamps in the log cannot be used for this, because they come from the clients'
+// clocks.
 func (s *Producers) DateReplayed(now time.Duration) {
 	if s.replay.undated {
 		s.replay.at, s.replay.undated = now, false
 	}
 }
 
-// idle is the time since a producer was last heard of.
-func (s *Producers) idle(heard, now time.Duration) time.Duration {
+// idle returns the time since a producer was last active.
+func (s *Producers) idle(lastSeen, now time.Duration) time.Duration {
 	switch {
-	case heard != 0:
-		return now - heard
+	case lastSeen != 0:
+		return now - lastSeen
 	case s.replay.undated:
 		return 0
 	}
 	return now - s.replay.at
 }
 
-// boundReplay is called before replay adds a producer.
+// boundReplay trims the replayed producers to the Bound. It is called before a producer is added.
 func (s *Producers) boundReplay() {
 	if s.bound == nil || s.replay.bytes < s.replay.checkAt {
 		return
@@ -100,19 +103,19 @@ func (s *Producers) boundReplay() {
 	s.replay.checkAt = s.replay.bytes + s.replay.bytes/16 + packedBytes
 }
 
-// candidate is a producer without an open transaction.
+// candidate is a producer that can be evicted, because it has no open transaction.
 type candidate struct {
 	id, lastOffset, bytes int64
-	heard                 time.Duration
+	lastSeen              time.Duration
 	reused                bool
 }
 
 func (e *packed) candidate() candidate {
-	return candidate{e.id, e.lastOffset, packedBytes, e.heard, false}
+	return candidate{e.id, e.lastOffset, packedBytes, e.lastSeen, false}
 }
 
 func (p *Producer) candidate() candidate {
-	return candidate{p.ID, p.LastOffset(), producerBytes, p.heard, true}
+	return candidate{p.ID, p.LastOffset(), producerBytes, p.lastSeen, true}
 }
 
 // candidates calls f for every candidate, in no particular order.
@@ -133,7 +136,7 @@ func (s *Producers) evict(chosen func(candidate) bool) (n int) {
 		if !chosen(c) {
 			return false
 		}
-		if n++; c.heard == 0 {
+		if n++; c.lastSeen == 0 {
 			s.replay.bytes -= c.bytes
 		}
 		return true
@@ -159,10 +162,10 @@ func without[V any](m map[int64]V, remove func(V) bool) map[int64]V {
 }
 
 func (s *Producers) entry(c candidate, now time.Duration) budget.Entry {
-	return budget.Entry{Producer: c.id, Reused: c.reused, Idle: s.idle(c.heard, now), Bytes: c.bytes}
+	return budget.Entry{Producer: c.id, Reused: c.reused, Idle: s.idle(c.lastSeen, now), Bytes: c.bytes}
 }
 
-// Survey shows the selector every producer without an open transaction.
+// Survey adds every producer without an open transaction to the selector.
 func (s *Producers) Survey(now time.Duration, selector *budget.Selector) {
 	s.candidates(func(c candidate) { selector.Add(s.entry(c, now)) })
 }
@@ -173,15 +176,15 @@ func (s *Producers) EvictChosen(now time.Duration, selector *budget.Selector) in
 	return s.evict(func(c candidate) bool { return selector.Chosen(s.entry(c, now)) })
 }
 
-// TrimReplayed evicts replayed producers, in the order of the log, until ReplayedBytes is at most
-// keep. It returns their number. The producers that may still retry wrote last, so they stay.
+// TrimReplayed evicts replayed producers, oldest last batch first, until ReplayedBytes is at most
+// keep. It returns the number evicted. The producers that may still retry wrote last, so they stay.
 func (s *Producers) TrimReplayed(keep int64) int {
-	return s.evictInLogOrder(s.replay.bytes-keep, func(c candidate) bool { return c.heard == 0 })
+	return s.evictInLogOrder(s.replay.bytes-keep, func(c candidate) bool { return c.lastSeen == 0 })
 }
 
-// Trim evicts producers, in the order of the log and whatever their age, until Bytes is about keep.
-// It returns their number. A leader must detect retries, so it evicts only producers that it knows
-// from a transaction marker alone.
+// Trim evicts producers, oldest last batch first and regardless of idle time, until Bytes is about
+// keep. It returns the number evicted. A leader must detect retries, so it evicts only producers
+// that it knows solely from a transaction marker.
 func (s *Producers) Trim(keep int64, leader bool) int {
 	return s.evictInLogOrder(s.Bytes()-keep, func(c candidate) bool { return !leader || c.lastOffset == noOffset })
 }
@@ -212,14 +215,14 @@ func (s *Producers) evictInLogOrder(bytes int64, eligible func(candidate) bool) 
 	return s.evict(func(c candidate) bool { return c.lastOffset <= high && eligible(c) })
 }
 
-// Expire forgets producers that have written nothing for the given time (producer.id.expiration.ms)
-// and have no open transaction. now is the monotonic clock. For those that were read from disk the
-// time begins with the first call, or with DateReplayed. It returns how many.
+// Expire removes producers that have no open transaction and have been idle for the duration after
+// (producer.id.expiration.ms). It returns the number removed. now is a monotonic time. The idle
+// time of replayed producers starts at the first call of Expire or DateReplayed.
 func (s *Producers) Expire(now, after time.Duration) int {
 	s.DateReplayed(now)
 	s.verifying = without(s.verifying, func(v verification) bool { return now-v.at >= after })
 	s.expireGuards(now)
-	return s.evict(func(c candidate) bool { return s.idle(c.heard, now) >= after })
+	return s.evict(func(c candidate) bool { return s.idle(c.lastSeen, now) >= after })
 }
 
 // expireGuards drops the refusals and verifications that no request in flight can refer to.
@@ -228,8 +231,8 @@ func (s *Producers) expireGuards(now time.Duration) {
 	s.verifying = without(s.verifying, func(v verification) bool { return now-v.at >= refusedFor })
 }
 
-// EvictOldest forgets the n producers without open transaction that wrote least recently, whatever
-// their age. It returns how many it could.
+// EvictOldest evicts up to n producers without an open transaction, oldest last batch first and
+// regardless of idle time. It returns the number evicted.
 func (s *Producers) EvictOldest(n int) int {
 	var idle []candidate
 	s.candidates(func(c candidate) { idle = append(idle, c) })

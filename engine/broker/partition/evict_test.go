@@ -95,7 +95,7 @@ func TestTrimReplayedKeepsTheEndOfTheLog(t *testing.T) {
 		}
 		var replayed []candidate
 		s.candidates(func(c candidate) {
-			if c.heard == 0 {
+			if c.lastSeen == 0 {
 				replayed = append(replayed, c)
 			}
 		})

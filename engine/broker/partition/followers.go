@@ -6,76 +6,78 @@ import (
 	"time"
 )
 
-// Member is a replica as the catalog names it: a broker, in one of its registrations. What an
-// earlier registration of the broker has vouched for says nothing about this one (KIP-841,
-// KIP-903).
+// Member identifies a replica by its broker and broker epoch. A durable offset reported under an
+// earlier broker epoch does not count for the current one (KIP-841, KIP-903).
 type Member struct {
 	Broker int32
 	Epoch  int64 // broker epoch; 0 while the broker is not registered
 }
 
-// Membership is what the catalog says of a partition's replicas.
+// Membership describes a partition's replicas and ISR, according to the catalog.
 type Membership struct {
-	// Epoch is the partition epoch: it grows with each change of the state that the controller
-	// writes (KIP-497).
+	// Epoch is the partition epoch. The controller increments it with each change to the
+	// partition's state (KIP-497).
 	Epoch int32
-	// Replicas are all replicas but the leader's own, each in its present registration.
+	// Replicas lists the followers, with their current broker epochs.
 	Replicas []Member
 	// InSync are the brokers of the ISR, the leader included.
 	InSync []int32
-	// InSyncMin is min.insync.replicas, at most as many as there are replicas. With fewer in sync
-	// nothing more is acknowledged to all, and the high watermark rests, so that every in-sync or
-	// eligible replica has all that lies below it (KIP-966).
+	// InSyncMin is min.insync.replicas, capped at the replication factor. With a smaller ISR, no
+	// acks=all append is acknowledged and the high watermark does not advance. This ensures that
+	// every replica in the ISR or ELR has all records below the high watermark (KIP-966).
 	InSyncMin int
 	// Full is how many followers in the ISR have a full log directory.
 	Full int
 }
 
-// Equal compares.
+// Equal reports whether two memberships are identical.
 func (m Membership) Equal(n Membership) bool {
 	return m.Epoch == n.Epoch && m.InSyncMin == n.InSyncMin && m.Full == n.Full && slices.Equal(m.Replicas, n.Replicas) && slices.Equal(m.InSync, n.InSync)
 }
 
-// noBound is the bound of a partition without followers in sync.
+// noBound is the result of followers.bound when no follower is in sync.
 const noBound = math.MaxInt64
 
-// followers is what a leader knows of the other replicas, in its leader epoch. It decides how far
-// all that are in sync vouch, and which of them should leave the ISR or join it. At most one change
-// of the ISR is on its way. The zero value is a partition that has no other replica.
+// followers is a leader's view of the other replicas during one leader epoch. It computes the
+// offset up to which all in-sync followers are durable, and decides which followers should leave or
+// join the ISR. At most one ISR change is in flight. The zero value describes a partition without
+// followers.
 type followers struct {
-	epoch    int32 // the partition epoch that the catalog showed last
+	epoch    int32 // the latest partition epoch from the catalog
 	list     []follower
-	inSync   int // replicas in sync by the catalog, the leader included
+	inSync   int // size of the ISR in the catalog, including the leader
 	full     int // Membership.Full
 	min      int
-	proposed bool // a change of the ISR, from epoch on, is on its way
+	proposed bool // an ISR change based on epoch is in flight
 }
 
-// follower is one of them.
+// follower is the leader's state for one follower.
 type follower struct {
 	Member
-	inSync bool // by the catalog
-	// joining: this box has asked for its joining. It counts like one that is in sync until the
-	// answer is known: the controller may have written it (the maximal ISR of KIP-497).
+	inSync bool // according to the catalog
+	// joining is set while a proposal to add the follower to the ISR is in flight. The follower
+	// already counts as in sync, because the controller may have committed the change (the maximal
+	// ISR of KIP-497).
 	joining bool
-	// vouched is the offset before which it has flushed everything of this leader's log; -1 before
-	// its first word.
-	vouched int64
-	// When it last had all that the leader had: a follower that reaches the end that the log had at
-	// its last word was caught up then (Partition.updateFollowerFetchState).
-	caughtUp time.Duration
-	toldEnd  int64
-	toldAt   time.Duration
+	// durable is the offset below which the follower has flushed all of this leader's log, or -1
+	// before its first report.
+	durable int64
+	// caughtUp is when the follower last had the leader's whole log. reportEnd is the leader's log
+	// end offset at reportAt, the time of the follower's last report. A follower that reaches
+	// reportEnd was caught up as of reportAt (Partition.updateFollowerFetchState).
+	caughtUp  time.Duration
+	reportEnd int64
+	reportAt  time.Duration
 }
 
-// begin forgets what an earlier leadership knew.
+// begin resets the state for a new leader epoch.
 func (f *followers) begin(m Membership, now time.Duration) {
 	*f = followers{epoch: -1}
 	f.set(m, now)
 }
 
-// set takes a newer state of the catalog. What a replica has vouched for stays while its
-// registration does.
+// set applies a newer membership. A follower keeps its durable offset as long as its broker epoch
+// is unchanged.
 func (f *followers) set(m Membership, now time.Duration) {
 	if m.Epoch > f.epoch {
 		f.proposed = false
@@ -84,10 +86,10 @@ func (f *followers) set(m Membership, now time.Duration) {
 	f.epoch, f.min, f.inSync, f.full = m.Epoch, m.InSyncMin, len(m.InSync), m.Full
 	f.list = make([]follower, 0, len(m.Replicas))
 	for _, r := range m.Replicas {
-		next := follower{Member: r, vouched: -1, caughtUp: now, toldAt: now, inSync: slices.Contains(m.InSync, r.Broker)}
+		next := follower{Member: r, durable: -1, caughtUp: now, reportAt: now, inSync: slices.Contains(m.InSync, r.Broker)}
 		if i := slices.IndexFunc(old, func(w follower) bool { return w.Member == r }); i >= 0 {
 			w := old[i]
-			next.vouched, next.toldEnd, next.toldAt = w.vouched, w.toldEnd, w.toldAt
+			next.durable, next.reportEnd, next.reportAt = w.durable, w.reportEnd, w.reportAt
 			next.joining = f.proposed && w.joining && !next.inSync
 			if w.inSync || !next.inSync {
 				next.caughtUp = w.caughtUp
@@ -97,67 +99,70 @@ func (f *followers) set(m Membership, now time.Duration) {
 	}
 }
 
-// grows notes that the log, which ended at end, goes on: who had all of it was caught up until now,
-// however long ago it said so. A follower says nothing while there is nothing new, where Kafka's
-// fetches on; without this the first records after a quiet time would find everybody late.
+// grows is called before the log grows beyond end. Followers that had the whole log count as caught
+// up until now, however old their last report is. Unlike Kafka's followers, which keep fetching,
+// these followers send no reports while the log is idle. Without this step, the first append after
+// an idle period would make all of them look lagging.
 func (f *followers) grows(end int64, now time.Duration) {
 	for i := range f.list {
-		if w := &f.list[i]; w.vouched >= end {
+		if w := &f.list[i]; w.durable >= end {
 			w.caughtUp = now
 		}
 	}
 }
 
-// vouch notes what a follower has on stable storage, where the leader's log ends at end. It reports
-// whether anything is known of such a member.
-func (f *followers) vouch(m Member, offset, end int64, now time.Duration) bool {
+// recordDurable records a follower's durable offset; end is the leader's log end offset. It returns
+// false, and ignores the report, if the member is unknown or unregistered, or if offset is beyond
+// end.
+func (f *followers) recordDurable(m Member, offset, end int64, now time.Duration) bool {
 	i := slices.IndexFunc(f.list, func(w follower) bool { return w.Member == m })
 	if i < 0 || m.Epoch == 0 || offset > end {
 		return false
 	}
 	w := &f.list[i]
-	w.vouched = max(w.vouched, offset)
+	w.durable = max(w.durable, offset)
 	switch {
-	case w.vouched >= end:
+	case w.durable >= end:
 		w.caughtUp = now
-	case w.vouched >= w.toldEnd:
-		w.caughtUp = max(w.caughtUp, w.toldAt)
+	case w.durable >= w.reportEnd:
+		w.caughtUp = max(w.caughtUp, w.reportAt)
 	}
-	w.toldEnd, w.toldAt = end, now
+	w.reportEnd, w.reportAt = end, now
 	return true
 }
 
-// lag is how many records the follower furthest behind has not vouched for, of those that are
-// registered; 0 without any.
+// lag returns the lag of the slowest registered follower, in records that it has not reported as
+// durable. It returns 0 if no follower is registered.
 func (f *followers) lag(start, end int64) (lag int64) {
 	for i := range f.list {
 		if w := &f.list[i]; w.Member.Epoch != 0 {
-			lag = max(lag, end-max(w.vouched, start))
+			lag = max(lag, end-max(w.durable, start))
 		}
 	}
 	return lag
 }
 
-// bound is the offset before which all others that are in sync, or may be by now, vouch for
-// everything.
+// bound returns the lowest durable offset among the followers that are in the ISR or joining it.
 func (f *followers) bound() int64 {
 	bound := int64(noBound)
 	for i := range f.list {
 		if w := &f.list[i]; w.inSync || w.joining {
-			bound = min(bound, w.vouched)
+			bound = min(bound, w.durable)
 		}
 	}
 	return bound
 }
 
-// enough reports whether as many are in sync as must be for the high watermark to move.
+// enough reports whether the ISR is large enough for the high watermark to advance.
 func (f *followers) enough() bool { return f.inSync >= f.min || len(f.list) == 0 }
 
-// propose decides on a change of the ISR: replicas that have been behind for longer than lagMax
-// leave, and those that vouch for everything that is acknowledged, and for the beginning of this
-// leader's epoch, join (Partition.maybeExpandIsr, maybeShrinkIsr). It returns the ISR without the
-// leader. ok is false when nothing is to be changed, or a change is on its way: until settle, or
-// until the catalog shows a newer state.
+// propose computes an ISR change (Partition.maybeExpandIsr, maybeShrinkIsr). A follower leaves if
+// it has lagged for longer than lagMax. A follower joins if its durable offset has reached both the
+// high watermark and the start of this leader's epoch.
+//
+// It returns the new ISR without the leader. ok is false if nothing needs to change, or if a change
+// is in flight. A change stays in flight until settle is called or the catalog shows a newer
+// partition epoch.
 func (f *followers) propose(highWatermark, epochStart, end int64, now, lagMax time.Duration) (isr []Member, ok bool) {
 	if f.proposed {
 		return nil, false
@@ -165,10 +170,10 @@ func (f *followers) propose(highWatermark, epochStart, end int64, now, lagMax ti
 	for i := range f.list {
 		w := &f.list[i]
 		switch {
-		case w.inSync && w.vouched < end && now-w.caughtUp > lagMax:
+		case w.inSync && w.durable < end && now-w.caughtUp > lagMax:
 			ok = true
 			continue
-		case !w.inSync && w.Epoch != 0 && w.vouched >= max(highWatermark, epochStart):
+		case !w.inSync && w.Epoch != 0 && w.durable >= max(highWatermark, epochStart):
 			ok, w.joining = true, true
 		case !w.inSync:
 			continue
@@ -179,14 +184,13 @@ func (f *followers) propose(highWatermark, epochStart, end int64, now, lagMax ti
 	return isr, ok
 }
 
-// waits reports whether one that is in sync has yet to vouch for everything before end, and nothing
-// is on its way that may take it out.
+// waits reports whether an in-sync follower's durable offset is below end while no ISR change is in
+// flight.
 func (f *followers) waits(end int64) bool {
-	return !f.proposed && slices.ContainsFunc(f.list, func(w follower) bool { return w.inSync && w.vouched < end })
+	return !f.proposed && slices.ContainsFunc(f.list, func(w follower) bool { return w.inSync && w.durable < end })
 }
 
-// settle ends a proposal that the controller has refused for good: it is known that nothing was
-// written.
+// settle ends a proposal that the controller has definitely rejected.
 func (f *followers) settle() {
 	f.proposed = false
 	for i := range f.list {

@@ -7,13 +7,14 @@ import (
 	"time"
 )
 
-// packed is a single-use producer: at most one batch, and no open transaction. Short-lived clients
-// leave such producers behind in large numbers, and this form takes a fifth of a Producer's memory.
+// packed is the compact form of a single-use producer: one with at most one batch and no open
+// transaction. Short-lived clients leave such producers behind in large numbers, and this form
+// takes a fifth of the memory of a Producer.
 type packed struct {
 	id               int64
 	lastOffset       int64 // noOffset without a batch
 	timestamp        int64
-	heard            time.Duration
+	lastSeen         time.Duration
 	lastSequence     int32
 	offsetDelta      int32
 	coordinatorEpoch int32
@@ -22,9 +23,10 @@ type packed struct {
 
 func (p *Producer) packable() bool { return !p.reused && p.count <= 1 && p.TxnFirstOffset == noOffset }
 
-// pack keeps one timestamp for the batch and a marker after it, as a snapshot does.
+// pack returns the compact form of p. Like a snapshot, it keeps a single timestamp for both the
+// batch and any marker after it.
 func (p *Producer) pack() packed {
-	e := packed{id: p.ID, lastOffset: noOffset, timestamp: p.LastTimestamp, heard: p.heard, coordinatorEpoch: p.CoordinatorEpoch, epoch: p.Epoch}
+	e := packed{id: p.ID, lastOffset: noOffset, timestamp: p.LastTimestamp, lastSeen: p.lastSeen, coordinatorEpoch: p.CoordinatorEpoch, epoch: p.Epoch}
 	if p.count == 1 {
 		b := &p.batches[0]
 		e.lastOffset, e.lastSequence, e.offsetDelta = b.LastOffset, b.LastSequence, b.OffsetDelta
@@ -33,14 +35,14 @@ func (p *Producer) pack() packed {
 }
 
 func (e *packed) unpack(p *Producer) *Producer {
-	*p = Producer{ID: e.id, Epoch: e.epoch, CoordinatorEpoch: e.coordinatorEpoch, LastTimestamp: e.timestamp, TxnFirstOffset: noOffset, heard: e.heard}
+	*p = Producer{ID: e.id, Epoch: e.epoch, CoordinatorEpoch: e.coordinatorEpoch, LastTimestamp: e.timestamp, TxnFirstOffset: noOffset, lastSeen: e.lastSeen}
 	if e.lastOffset != noOffset {
 		p.add(Batch{LastSequence: e.lastSequence, LastOffset: e.lastOffset, OffsetDelta: e.offsetDelta, Timestamp: e.timestamp})
 	}
 	return p
 }
 
-// chunkMax bounds the entries that one insertion moves.
+// chunkMax is the maximum size of a chunk. It limits how many entries an insertion moves.
 const chunkMax = 128
 
 // packedTable holds packed producers sorted by id. Unlike a map, it has little overhead and shrinks
@@ -50,10 +52,10 @@ const chunkMax = 128
 type packedTable struct {
 	chunks   [][]packed
 	len      int
-	capacity int // of all chunks
+	capacity int // total capacity of all chunks
 }
 
-// search returns where an id is, or where it belongs.
+// search returns the position of an id, or the position at which to insert it.
 func (t *packedTable) search(id int64) (chunk, index int, found bool) {
 	if len(t.chunks) == 0 {
 		return 0, 0, false

@@ -11,28 +11,29 @@ import (
 	"cairn/engine/broker/batch"
 )
 
-// Errors of the rules for producers. The server maps them to Kafka's codes of the same names.
+// Errors from validating a producer's batch. The server maps them to the Kafka error codes of the
+// same names.
 var (
 	// ErrOutOfOrderSequence means that the batch does not follow the producer's last one (KIP-98).
 	ErrOutOfOrderSequence = errors.New("out of order sequence number")
-	// ErrInvalidProducerEpoch means that a newer incarnation of the producer has written here.
+	// ErrInvalidProducerEpoch means that the producer has been fenced by a newer producer epoch.
 	ErrInvalidProducerEpoch = errors.New("invalid producer epoch")
-	// ErrInvalidTxnState means that a plain batch came amid the producer's transaction.
+	// ErrInvalidTxnState means that a batch does not match the producer's transaction state, for
+	// example a non-transactional batch during an open transaction.
 	ErrInvalidTxnState = errors.New("invalid transaction state")
 	// ErrCoordinatorFenced means that a transaction marker came from a coordinator that has been
 	// replaced.
 	ErrCoordinatorFenced = errors.New("transaction coordinator fenced")
 )
 
-// retainedBatches is how many of a producer's last batches are remembered, so that a retry of any
-// of them is known (ProducerStateEntry.NUM_BATCHES_TO_RETAIN). Producers may have five requests in
-// flight.
+// retainedBatches is how many of a producer's latest batches are remembered to detect retries
+// (ProducerStateEntry.NUM_BATCHES_TO_RETAIN). A producer may have five requests in flight.
 const retainedBatches = 5
 
 // noOffset means that there is no such offset.
 const noOffset = int64(-1)
 
-// Batch is what is remembered of an appended batch.
+// Batch is the metadata remembered for an appended batch.
 type Batch struct {
 	LastSequence int32
 	LastOffset   int64
@@ -55,20 +56,21 @@ func subtractSequence(sequence, n int32) int32 {
 	return sequence - n
 }
 
-// Producer is what a partition knows of one producer id.
+// Producer is a partition's state for one producer id.
 type Producer struct {
 	ID               int64
 	Epoch            int16
 	reused           bool  // it has written more than one batch
-	CoordinatorEpoch int32 // of the last transaction marker, -1 before any
-	LastTimestamp    int64 // milliseconds; of the last batch or marker
-	TxnFirstOffset   int64 // of the open transaction, -1 when there is none
+	CoordinatorEpoch int32 // from the last transaction marker; -1 if there was none
+	LastTimestamp    int64 // timestamp of the last batch or marker, in milliseconds
+	TxnFirstOffset   int64 // first offset of the open transaction; -1 if there is none
 	batches          [retainedBatches]Batch
-	count            int // how many of batches are set, the oldest first
-	// heard is when this box last heard of it, by the monotonic clock, and decides expiry; 0 where
-	// it was read from disk since. The producer's clock may be wrong, and ours may have been set: a
-	// retry must be known all the same.
-	heard time.Duration
+	count            int // number of entries used in batches, oldest first
+	// lastSeen is the monotonic time of the producer's last activity on this node, or 0 if its
+	// state was since loaded from disk. It decides expiry. Wall-clock times are not used, because
+	// retries must be detected even if the producer's clock is wrong or the node's clock was
+	// changed.
+	lastSeen time.Duration
 }
 
 // Batches are the remembered batches, the oldest first. The slice is borrowed until the producer
@@ -100,8 +102,8 @@ func (p *Producer) add(b Batch) {
 	p.count++
 }
 
-// find finds a remembered batch, the latest where there are two: a snapshot that a released build wrote
-// may have that (see Appended).
+// find returns the remembered batch that h duplicates. If two match it returns the later one;
+// snapshots written by older releases can contain such pairs (see AppendedAt).
 func (p *Producer) find(h *batch.Header) (Batch, bool) {
 	if h.ProducerEpoch != p.Epoch {
 		return Batch{}, false
@@ -114,24 +116,24 @@ func (p *Producer) find(h *batch.Header) (Batch, bool) {
 	return Batch{}, false
 }
 
-// Producers are the producers of one partition. The zero value is empty and ready.
+// Producers is the producer state of one partition. The zero value is empty and ready to use.
 type Producers struct {
 	// A producer is in single while it is packable, and in byID otherwise.
 	byID   map[int64]*Producer
 	single packedTable
 	replay replay
 	bound  Bound // may be nil
-	// refused are first batches that will come again, by producer, and refusals counts them; see
-	// Refused.
+	// refused holds the rejected first batches that will be retried, by producer id. refusals
+	// counts all such rejections. See Refused.
 	refused  map[int64]refused
 	refusals uint64
 	// open are the transactions that have no marker yet, by first offset, ascending.
 	open []openTxn
-	// undecided are transactions whose marker is in the log but not below the high watermark:
-	// readers of committed data must not pass them yet.
+	// undecided are the transactions whose marker is in the log but not yet below the high
+	// watermark. They still hold back the last stable offset.
 	undecided []completedTxn
-	// verifying are transactions whose coordinator is asked about this partition, by producer, and
-	// verified counts them.
+	// verifying holds the transactions that are being verified with their coordinator, by producer
+	// id. verified counts all verifications started.
 	verifying map[int64]verification
 	verified  uint64
 }
@@ -149,11 +151,11 @@ type completedTxn struct {
 type Aborted struct {
 	ProducerID       int64
 	FirstOffset      int64
-	LastOffset       int64 // of the marker
-	LastStableOffset int64 // after the abort
+	LastOffset       int64 // offset of the abort marker
+	LastStableOffset int64 // last stable offset after the abort
 }
 
-// Forget forgets what the log tells anew.
+// Forget clears all state that can be rebuilt from the log.
 func (s *Producers) Forget() {
 	*s = Producers{refused: s.refused, refusals: s.refusals, verified: s.verified, bound: s.bound}
 }
@@ -161,7 +163,7 @@ func (s *Producers) Forget() {
 // Len is the number of producers that are remembered.
 func (s *Producers) Len() int { return len(s.byID) + s.single.len }
 
-// Get is the producer of that id, nil when unknown. It is borrowed until the next change.
+// Get returns the producer with the given id, or nil. The result is valid until the next change.
 func (s *Producers) Get(id int64) *Producer {
 	if p := s.byID[id]; p != nil {
 		return p
@@ -188,11 +190,12 @@ func (s *Producers) All(f func(*Producer)) {
 	}
 }
 
-// Check decides on a batch that a client wants to append. A batch without producer id always
-// passes. A batch that is one of the remembered ones is a retry: it is returned with true, and must
-// be answered with its first offset and not appended. Otherwise the errors of this room say why not
-// (ProducerAppendInfo.maybeValidateDataBatch). Unknown producers may begin at any sequence: their
-// earlier state may have expired.
+// Check validates a batch that a client wants to append
+// (ProducerAppendInfo.maybeValidateDataBatch). A batch without a producer id always passes.
+//
+// If the batch duplicates a remembered batch, Check returns that batch and true. The caller must
+// then respond with the original offset instead of appending. An unknown producer may start at any
+// sequence, because its earlier state may have expired.
 func (s *Producers) Check(h *batch.Header) (Batch, bool, error) {
 	if !h.HasProducerID() {
 		return Batch{}, false, nil
@@ -210,10 +213,10 @@ func (s *Producers) Check(h *batch.Header) (Batch, bool, error) {
 	switch {
 	case h.ProducerEpoch > p.Epoch:
 		if h.BaseSequence != 0 {
-			return Batch{}, false, fmt.Errorf("%w: producer %d begins epoch %d with sequence %d instead of 0", ErrOutOfOrderSequence, p.ID, h.ProducerEpoch, h.BaseSequence)
+			return Batch{}, false, fmt.Errorf("%w: producer %d started epoch %d with sequence %d instead of 0", ErrOutOfOrderSequence, p.ID, h.ProducerEpoch, h.BaseSequence)
 		}
 	case p.count > 0 && h.BaseSequence != batch.AddSequence(p.LastSequence(), 1):
-		return Batch{}, false, fmt.Errorf("%w: producer %d sends sequence %d after %d", ErrOutOfOrderSequence, p.ID, h.BaseSequence, p.LastSequence())
+		return Batch{}, false, fmt.Errorf("%w: producer %d sent sequence %d after %d", ErrOutOfOrderSequence, p.ID, h.BaseSequence, p.LastSequence())
 	}
 	if p.TxnFirstOffset != noOffset && !h.Attributes.Transactional() {
 		return Batch{}, false, fmt.Errorf("%w: producer %d has an open transaction from offset %d", ErrInvalidTxnState, p.ID, p.TxnFirstOffset)
@@ -221,17 +224,18 @@ func (s *Producers) Check(h *batch.Header) (Batch, bool, error) {
 	return Batch{}, false, nil
 }
 
-// CheckEpoch decides on a batch that a coordinator of this broker appends for a producer. Its sequence
-// says nothing: all offsets that one transaction commits come with sequence 0 (ProducerAppendInfo.
-// maybeValidateDataBatch, CoordinatorRuntime).
+// CheckEpoch validates a batch that a coordinator on this broker appends on behalf of a producer.
+// It checks only the epoch, because all offset commits of a transaction have sequence 0
+// (ProducerAppendInfo.maybeValidateDataBatch, CoordinatorRuntime).
 func (s *Producers) CheckEpoch(h *batch.Header) error {
 	if p := s.Get(h.ProducerID); p != nil && h.ProducerEpoch < p.Epoch {
-		return fmt.Errorf("%w: producer %d has epoch %d here, the batch %d", ErrInvalidProducerEpoch, p.ID, p.Epoch, h.ProducerEpoch)
+		return fmt.Errorf("%w: producer %d has current epoch %d, but the batch has epoch %d", ErrInvalidProducerEpoch, p.ID, p.Epoch, h.ProducerEpoch)
 	}
 	return nil
 }
 
-// refused is the first batch of an unknown producer that was not taken.
+// refused records the rejected first batch of an unknown producer.
+// @744
 type refused struct {
 	epoch    int16
 	sequence int32
@@ -239,31 +243,34 @@ type refused struct {
 	at       time.Duration
 }
 
-// precedes reports whether the refused batch must come before another of its producer. Nothing
-// precedes sequence 0: its own refusal may have been dropped before a later batch was refused.
+// precedes reports whether the rejected batch must be appended before h, another batch of the same
+// producer. A batch with sequence 0 is never blocked: the record of its own rejection may have been
+// dropped before a later batch was rejected.
 func (r refused) precedes(h *batch.Header) bool {
 	return r.epoch == h.ProducerEpoch && r.sequence != h.BaseSequence && h.BaseSequence != 0
 }
 
 const (
-	// refusedMax is how many are remembered, and refusedFor how long: producers give a batch up after
-	// two minutes (delivery.timeout.ms), and begin a new epoch then.
+	// refusedMax limits how many rejections are remembered, and refusedFor for how long. Producers
+	// give up on a batch after two minutes (delivery.timeout.ms) and then start a new epoch.
 	refusedMax = 1000
 	refusedFor = 5 * time.Minute
 	// refusedMin replaces refusedMax while the node remembers many refusals.
 	refusedMin = 32
 )
 
-// Refused notes that a batch was not taken for now, as while too few replicas are in sync. The
-// producer sends it again, and those behind it may be on their way already. Where the producer is
-// known its sequences keep the order. One that is not may begin anywhere, so that a later batch would
-// take the place of this one, which could then never come in. (Kafka's brokers let that happen.)
+// Refused records that a batch was rejected with a retriable error, for example because the ISR is
+// too small. The producer will retry it, but its later batches may already be in flight.
+//
+// For a known producer, the sequence check preserves the order. An unknown producer may start at
+// any sequence, so without this record a later batch would be accepted first, and the rejected
+// batch could never be appended. (Kafka's brokers allow that to happen.)
 func (s *Producers) Refused(h *batch.Header, now time.Duration) {
 	if !h.HasProducerID() || s.Known(h.ProducerID) {
 		return
 	}
 	if r, ok := s.refused[h.ProducerID]; ok && r.precedes(h) && now-r.at < refusedFor {
-		return // it is behind that one
+		return // keep the record of the earlier batch
 	}
 	if n := len(s.refused); n >= refusedMax || n >= refusedMin && s.bound != nil && s.bound.ManyRefusals() {
 		s.dropOlderRefusals()
@@ -277,26 +284,26 @@ func (s *Producers) Refused(h *batch.Header, now time.Duration) {
 
 func (s *Producers) exhausted() bool { return s.bound != nil && s.bound.Exhausted() }
 
-// dropOlderRefusals keeps the newer half. The batches in flight behind a refused one arrive right
-// after it, so the newest refusals are the ones that matter.
+// dropOlderRefusals keeps the newer half of the recorded rejections. The batches in flight after a
+// rejected batch arrive soon after it, so the newest records matter most.
 func (s *Producers) dropOlderRefusals() {
 	keep := uint64(len(s.refused) / 2)
 	s.refused = without(s.refused, func(r refused) bool { return s.refusals-r.number >= keep })
 }
 
-// checkFirst decides on the first batch of a producer.
+// checkFirst validates the first batch of an unknown producer.
 func (s *Producers) checkFirst(h *batch.Header) error {
 	if r, ok := s.refused[h.ProducerID]; ok && r.precedes(h) {
-		return fmt.Errorf("%w: producer %d sends sequence %d, and %d is to come again", ErrOutOfOrderSequence, h.ProducerID, h.BaseSequence, r.sequence)
+		return fmt.Errorf("%w: producer %d sent sequence %d before retrying the rejected sequence %d", ErrOutOfOrderSequence, h.ProducerID, h.BaseSequence, r.sequence)
 	}
 	return nil
 }
 
-// Appended notes a data batch that is in the log and whose age is unknown: found at recovery, or
-// fetched by a follower that is catching up.
+// Appended records a data batch in the log whose age is unknown, because it was found during
+// recovery or fetched by a follower that is catching up.
 func (s *Producers) Appended(h *batch.Header) { s.AppendedAt(h, 0) }
 
-// AppendedAt is Appended for a batch that came just now, by the monotonic clock.
+// AppendedAt is like Appended, for a batch that arrived at the monotonic time now.
 func (s *Producers) AppendedAt(h *batch.Header, now time.Duration) {
 	if !h.HasProducerID() || h.Attributes.Control() {
 		return
@@ -307,8 +314,9 @@ func (s *Producers) AppendedAt(h *batch.Header, now time.Duration) {
 	defer s.put(p)
 	p.reused = p.reused || known
 	if h.BaseSequence >= 0 {
-		// A leader that knew nothing of the producer, because its records were deleted, has taken a retry
-		// for new. What the producer sent behind it comes again too.
+		// The sequence went backwards: a leader that had lost the producer's state, because its
+		// records were deleted, accepted a retry as new. The producer will resend its later batches
+		// too, so forget them.
 		if p.count > 0 && subtractSequence(p.LastSequence(), h.BaseSequence) < math.MaxInt32/2 {
 			p.count = 0
 		}
@@ -329,9 +337,9 @@ func (s *Producers) Heard(id int64, now time.Duration) {
 	}
 }
 
-// take returns a producer for a change, created or moved to the epoch where needed. heard is zero
-// during replay. The caller must pass the producer to put afterwards.
-func (s *Producers) take(id int64, epoch int16, heard time.Duration) (p *Producer, known bool) {
+// take returns a producer for modification, creating it or moving it to the given epoch as needed.
+// lastSeen is zero during replay. The caller must pass the producer to put afterwards.
+func (s *Producers) take(id int64, epoch int16, lastSeen time.Duration) (p *Producer, known bool) {
 	bytes := int64(producerBytes)
 	if p = s.byID[id]; p == nil {
 		p, bytes = s.Get(id), packedBytes
@@ -340,16 +348,16 @@ func (s *Producers) take(id int64, epoch int16, heard time.Duration) (p *Produce
 	if known = p != nil; !known {
 		s.boundReplay()
 		p = &Producer{ID: id, Epoch: epoch, CoordinatorEpoch: -1, TxnFirstOffset: noOffset}
-	} else if p.heard == 0 {
+	} else if p.lastSeen == 0 {
 		s.replay.bytes -= bytes
 	}
-	if p.heard = heard; p.Epoch != epoch {
+	if p.lastSeen = lastSeen; p.Epoch != epoch {
 		p.Epoch, p.count = epoch, 0
 	}
 	return p, known
 }
 
-// put stores a producer in the form that fits it.
+// put stores a producer, in packed form if possible.
 func (s *Producers) put(p *Producer) {
 	bytes := int64(producerBytes)
 	if p.packable() {
@@ -362,38 +370,40 @@ func (s *Producers) put(p *Producer) {
 		}
 		s.byID[p.ID] = p
 	}
-	if p.heard == 0 {
+	if p.lastSeen == 0 {
 		s.replay.bytes += bytes
 		s.replay.undated = true
 	}
 }
 
-// CheckMarker decides on a transaction marker that a coordinator wants to append.
+// CheckMarker validates a transaction marker that a coordinator wants to append
+// (ProducerAppendInfo.checkProducerEpoch).
 //
-// bumps says that epochs rise with each transaction. A marker's is then higher than that of the records,
-// or equal where nothing is open: it comes once more. An equal one amid a transaction is late, and that
-// of the transaction before. Epoch 32767 is the last there is (ProducerAppendInfo.checkProducerEpoch).
+// bumps is true if the producer epoch is incremented with each transaction. A marker then has a
+// higher epoch than its transaction's records. A marker with the producer's current epoch is
+// accepted as a retry if no transaction is open. If one is open, the marker is a late marker of the
+// previous transaction and is rejected, unless the epoch is 32767, which cannot be incremented.
 func (s *Producers) CheckMarker(h *batch.Header, coordinatorEpoch int32, bumps bool) error {
 	p := s.Get(h.ProducerID)
 	switch {
 	case p == nil:
 	case bumps && h.ProducerEpoch == p.Epoch && p.TxnFirstOffset != noOffset && p.Epoch != math.MaxInt16:
-		return fmt.Errorf("%w: producer %d has begun another transaction in epoch %d", ErrInvalidProducerEpoch, p.ID, p.Epoch)
+		return fmt.Errorf("%w: producer %d has already started another transaction in epoch %d", ErrInvalidProducerEpoch, p.ID, p.Epoch)
 	case h.ProducerEpoch < p.Epoch:
-		return fmt.Errorf("%w: producer %d has epoch %d here, the marker %d", ErrInvalidProducerEpoch, p.ID, p.Epoch, h.ProducerEpoch)
+		return fmt.Errorf("%w: producer %d has current epoch %d, but the marker has epoch %d", ErrInvalidProducerEpoch, p.ID, p.Epoch, h.ProducerEpoch)
 	case coordinatorEpoch < p.CoordinatorEpoch:
-		return fmt.Errorf("%w: epoch %d, the last marker had %d", ErrCoordinatorFenced, coordinatorEpoch, p.CoordinatorEpoch)
+		return fmt.Errorf("%w: coordinator epoch %d is older than epoch %d of the last marker", ErrCoordinatorFenced, coordinatorEpoch, p.CoordinatorEpoch)
 	}
 	return nil
 }
 
-// Marked notes a transaction marker that is in the log, and returns the entry for the transaction
-// index when the marker aborted records.
+// Marked records a transaction marker that is in the log. If the marker aborts records, Marked
+// returns the entry for the transaction index.
 func (s *Producers) Marked(h *batch.Header, commit bool, coordinatorEpoch int32) (Aborted, bool) {
 	return s.MarkedAt(h, commit, coordinatorEpoch, 0)
 }
 
-// MarkedAt is Marked for a marker that came just now, by the monotonic clock.
+// MarkedAt is like Marked, for a marker that arrived at the monotonic time now.
 func (s *Producers) MarkedAt(h *batch.Header, commit bool, coordinatorEpoch int32, now time.Duration) (Aborted, bool) {
 	p, _ := s.take(h.ProducerID, h.ProducerEpoch, now)
 	defer s.put(p)
@@ -416,8 +426,8 @@ func (s *Producers) MarkedAt(h *batch.Header, commit bool, coordinatorEpoch int3
 	return Aborted{ProducerID: p.ID, FirstOffset: first, LastOffset: h.LastOffset(), LastStableOffset: stable}, true
 }
 
-// FirstUnstable is the first offset that may yet turn out aborted, or -1: readers of committed data
-// stop before it.
+// FirstUnstable returns the first offset that may still be aborted, or -1. read_committed consumers
+// must stop before it.
 func (s *Producers) FirstUnstable() int64 {
 	first := noOffset
 	if len(s.open) > 0 {
@@ -431,12 +441,12 @@ func (s *Producers) FirstUnstable() int64 {
 	return first
 }
 
-// Late reports whether a transaction is open whose producer has written nothing here for that long.
-// now is the monotonic clock.
+// Late reports whether any open transaction's producer has written nothing to this partition for
+// longer than after. now is a monotonic time.
 func (s *Producers) Late(now, after time.Duration) bool {
 	return slices.ContainsFunc(s.open, func(t openTxn) bool {
 		p := s.byID[t.producer]
-		return p != nil && s.idle(p.heard, now) > after
+		return p != nil && s.idle(p.lastSeen, now) > after
 	})
 }
 
@@ -448,8 +458,8 @@ func (s *Producers) PassedHighWatermark(highWatermark int64) {
 	}
 }
 
-// StartMoved forgets the transactions that lie wholly before the log's new start, as after
-// DeleteRecords. Producers stay until they expire: their sequences go on.
+// StartMoved forgets the transactions that lie entirely below the new log start offset, as after
+// DeleteRecords. Producers are kept until they expire, because their sequences continue.
 func (s *Producers) StartMoved(start int64) {
 	s.undecided = slices.DeleteFunc(s.undecided, func(t completedTxn) bool { return t.markerOffset < start })
 }

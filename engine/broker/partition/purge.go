@@ -16,48 +16,49 @@ var ErrOutdated = errors.New("replica is outdated by compaction and must be copi
 // a transaction marker. Removing any other record is harmless to a follower that is behind, because
 // the record that replaced it is still there to be copied.
 type Purges struct {
-	// Known is false where the leader says nothing, as older builds do.
+	// Known is false if the leader sent no purge information, as with older releases.
 	Known bool
-	// End is an offset from which on nothing was purged. It may be higher than necessary.
+	// End is an offset at and above which nothing was purged. It may be higher than necessary.
 	End int64
 	// Generation changes with each purge within a leader epoch. It is negative for records that were
 	// read during a purge.
 	Generation int64
 }
 
-// Lineage tells whether a follower may append what its leader has sent. It may if
+// Lineage decides whether a follower may append the batches that its leader sent. It may if either
 //
 //   - no record is missing from the batches below Purges.End, or
-//   - its whole log comes from this leader, in this epoch and this generation: what a purged
-//     tombstone or marker applied to was gone before the copy began.
+//   - the follower's whole log was copied from this leader, in this epoch and this generation. The
+//     records that a purged tombstone or marker applied to were then removed before the copy began.
 //
-// The zero value knows nothing of where the log comes from. It is kept in memory only: after a
-// restart, a copy that was under way may have to begin again.
+// The zero value means that the origin of the log is unknown. A Lineage is not persisted, so a copy
+// in progress may have to start over after a restart.
 type Lineage struct {
-	copying    bool // the log was empty when a copy began in epoch and generation
+	copying    bool // the log was empty when the copy began, in the epoch and generation below
 	epoch      int32
 	generation int64
 }
 
-// Copy is a leader's response, and the follower that is to append it.
+// Copy describes a leader's fetch response and the follower that is about to append it.
 type Copy struct {
-	// End is the follower's log end offset. Empty says that it has no record and no open transaction.
+	// End is the follower's log end offset. Empty is true if the follower has no records and no
+	// open transaction.
 	End   int64
 	Empty bool
-	// Compacted says whether the topic is.
+	// Compacted is true if the topic is compacted.
 	Compacted bool
-	// Batches are whole batches that reach beyond End, from the leader of Epoch.
+	// Batches are complete batches that extend beyond End, sent by the leader of Epoch.
 	Batches []byte
 	Epoch   int32
 	Purges  Purges
 }
 
-// CaughtUp ends a copy. A leader of an older build does not tell its generation, and is relied on
-// no longer than necessary.
+// CaughtUp resets the lineage when the follower has caught up. Leaders running older releases do
+// not send their generation, so the lineage is trusted no longer than necessary.
 func (l *Lineage) CaughtUp() { *l = Lineage{} }
 
-// Check returns ErrOutdated, or the offset below which the follower's log will lack what the leader
-// has purged; 0 if it lacks nothing more than before.
+// Check returns ErrOutdated if the follower must not append the batches. Otherwise it returns the
+// offset below which the follower's log will lack purged records, or 0 if the batches have no gaps.
 func (l *Lineage) Check(c Copy) (purged int64, err error) {
 	source := Lineage{true, c.Epoch, c.Purges.Generation}
 	if c.Empty {

@@ -33,9 +33,8 @@ const (
 	snapshotEntrySize  = 8 + 2 + 4 + 8 + 4 + 8 + 4 + 8
 )
 
-// ErrSnapshot means that the bytes are no producer snapshot: the state is then rebuilt from the
-// log.
-var ErrSnapshot = errors.New("damaged producer snapshot")
+// ErrSnapshot means that a producer snapshot is invalid. The state is then rebuilt from the log.
+var ErrSnapshot = errors.New("corrupt producer snapshot")
 
 // MarshalSnapshot appends the snapshot of the producers to b.
 func (s *Producers) MarshalSnapshot(b []byte) []byte {
@@ -46,7 +45,7 @@ func (s *Producers) MarshalSnapshot(b []byte) []byte {
 	s.All(func(p *Producer) {
 		batches := p.Batches()
 		if len(batches) == 0 {
-			// A producer that only has a marker: no batch, but an epoch that must not be forgotten.
+			// The producer has only a marker and no batch, but its epoch must be preserved.
 			batches = []Batch{{LastSequence: -1, LastOffset: -1, OffsetDelta: 0, Timestamp: p.LastTimestamp}}
 		}
 		for i, e := range batches {
@@ -72,21 +71,22 @@ func (s *Producers) MarshalSnapshot(b []byte) []byte {
 	return b
 }
 
-// UnmarshalSnapshot replaces the producers by those of a snapshot. On ErrSnapshot they are empty.
+// UnmarshalSnapshot replaces the producer state with a snapshot's. After ErrSnapshot the state is
+// empty.
 func (s *Producers) UnmarshalSnapshot(b []byte) error {
 	s.Forget()
 	if len(b) < snapshotHeaderSize {
-		return fmt.Errorf("%w: %d bytes", ErrSnapshot, len(b))
+		return fmt.Errorf("%w: size %d is too small for the header", ErrSnapshot, len(b))
 	}
 	if v := binary.BigEndian.Uint16(b); v != snapshotVersion {
-		return fmt.Errorf("%w: version %d", ErrSnapshot, v)
+		return fmt.Errorf("%w: unsupported version %d", ErrSnapshot, v)
 	}
 	if want, got := binary.BigEndian.Uint32(b[2:]), crc32.Checksum(b[6:], crc32.MakeTable(crc32.Castagnoli)); want != got {
-		return fmt.Errorf("%w: CRC %08x, computed %08x", ErrSnapshot, want, got)
+		return fmt.Errorf("%w: stored CRC %08x, computed %08x", ErrSnapshot, want, got)
 	}
 	count, entries := binary.BigEndian.Uint32(b[6:]), b[snapshotHeaderSize:]
 	if uint64(count)*snapshotEntrySize != uint64(len(entries)) {
-		return fmt.Errorf("%w: %d entries in %d bytes", ErrSnapshot, count, len(entries))
+		return fmt.Errorf("%w: entry count %d does not match data size %d", ErrSnapshot, count, len(entries))
 	}
 	for ; len(entries) > 0; entries = entries[snapshotEntrySize:] {
 		s.load(entries[:snapshotEntrySize])

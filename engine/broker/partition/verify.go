@@ -7,29 +7,30 @@ import (
 	"cairn/engine/broker/batch"
 )
 
-// A transaction's first records in a partition are taken only if the transaction's coordinator knows
-// that the partition takes part (KIP-890). Otherwise nobody would ever write a marker for them, and
-// readers of committed data would wait for ever.
+// A partition accepts the first records of a transaction only if the transaction coordinator knows
+// that the partition is part of it (KIP-890). Otherwise no marker would ever be written for the
+// records, and read_committed consumers would be blocked forever.
 //
-// The leader asks the coordinator between Verify and Check. Meanwhile the transaction may end, and the
-// next one begin, without this partition. So Verify gives out a number, which the append must show and
-// which a marker makes worthless.
+// The leader asks the coordinator between Verify and CheckVerified. In that interval the
+// transaction may end, and the next may begin without this partition. So Verify returns a token,
+// which the append must present and which a marker invalidates.
 
-// verification is that of a producer whose transaction is not open here.
+// verification is a pending verification for a producer with no open transaction in this partition.
 type verification struct {
 	number uint64
 	epoch  int16
-	// bumps says that the producer's epoch rises with each transaction: then a marker of this very
-	// epoch belongs to the transaction before.
+	// bumps is true if the producer epoch is incremented with each transaction. A marker with this
+	// same epoch then belongs to the previous transaction.
 	bumps bool
-	// sequence is the lowest that was asked about: nothing above it may come first.
+	// sequence is the lowest sequence being verified. No higher sequence may be appended first.
 	sequence int32
 	at       time.Duration
 }
 
-// Verify returns the number with which a transactional batch may be appended once the coordinator
-// has agreed, or 0 where the transaction is open here already. Offsets that a coordinator is to
-// append have no sequence.
+// Verify returns the token with which a transactional batch may be appended once the coordinator
+// has confirmed the partition. It returns 0 if no verification is needed, because the transaction
+// is already open here or the batch is a duplicate. Offset commits appended by a coordinator have
+// no sequence.
 func (s *Producers) Verify(h *batch.Header, bumps bool, now time.Duration) (uint64, error) {
 	if err := s.CheckEpoch(h); err != nil {
 		return 0, err
@@ -37,11 +38,11 @@ func (s *Producers) Verify(h *batch.Header, bumps bool, now time.Duration) (uint
 	if s.inTransaction(h) {
 		return 0, nil
 	}
-	if _, again := s.find(h); again { // it is answered from memory
+	if _, again := s.find(h); again { // a duplicate gets the original batch's result
 		return 0, nil
 	}
 	if bumps && !s.Known(h.ProducerID) && h.BaseSequence > 0 {
-		return 0, fmt.Errorf("%w: producer %d begins a transaction with sequence %d", ErrOutOfOrderSequence, h.ProducerID, h.BaseSequence)
+		return 0, fmt.Errorf("%w: producer %d started a transaction with sequence %d instead of 0", ErrOutOfOrderSequence, h.ProducerID, h.BaseSequence)
 	}
 	v, known := s.verifying[h.ProducerID]
 	if !known && s.Grows(h.ProducerID) && s.exhausted() {
@@ -61,7 +62,7 @@ func (s *Producers) Verify(h *batch.Header, bumps bool, now time.Duration) (uint
 	return v.number, nil
 }
 
-// find finds a batch that was appended before.
+// find returns the remembered batch that h duplicates, if any.
 func (s *Producers) find(h *batch.Header) (Batch, bool) {
 	if p := s.Get(h.ProducerID); p != nil {
 		return p.find(h)
@@ -74,7 +75,7 @@ func (s *Producers) inTransaction(h *batch.Header) bool {
 	return p != nil && p.TxnFirstOffset != noOffset && p.Epoch == h.ProducerEpoch
 }
 
-// CheckVerified decides on a transactional batch. number is what Verify has said.
+// CheckVerified checks that a transactional batch was verified. number is the token from Verify.
 func (s *Producers) CheckVerified(h *batch.Header, number uint64) error {
 	if s.inTransaction(h) {
 		return nil
@@ -82,14 +83,14 @@ func (s *Producers) CheckVerified(h *batch.Header, number uint64) error {
 	v, known := s.verifying[h.ProducerID]
 	switch {
 	case !known || v.number != number:
-		return fmt.Errorf("%w: the partition takes no part in the transaction of producer %d", ErrInvalidTxnState, h.ProducerID)
+		return fmt.Errorf("%w: the partition is not part of the transaction of producer %d", ErrInvalidTxnState, h.ProducerID)
 	case h.BaseSequence > v.sequence && v.sequence != batch.NoSequence:
-		return fmt.Errorf("%w: producer %d sends sequence %d first, and %d is on its way", ErrOutOfOrderSequence, h.ProducerID, h.BaseSequence, v.sequence)
+		return fmt.Errorf("%w: producer %d sent sequence %d while the earlier sequence %d is still being verified", ErrOutOfOrderSequence, h.ProducerID, h.BaseSequence, v.sequence)
 	}
 	return nil
 }
 
-// marked ends a verification whose transaction a marker has ended.
+// marked invalidates the producer's pending verification if a marker has ended its transaction.
 func (s *Producers) marked(producer int64, epoch int16) {
 	if v, known := s.verifying[producer]; known && !(v.bumps && v.epoch == epoch) {
 		delete(s.verifying, producer)

@@ -11,9 +11,9 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// write takes the gathered appends of a replica in order: each is checked and stamped, neighbours
-// are joined into one write of at most StageBytesMax bytes. What was written is parked, and
-// answered by settle.
+// write processes a replica's queued appends in order. It validates and stamps each append, and
+// coalesces consecutive appends into writes of at most StageBytesMax bytes. Written appends are
+// parked until settle completes them.
 func (s *shard) write(r *Replica) {
 	o := &r.own
 	if len(o.incoming) == 0 {
@@ -21,7 +21,7 @@ func (s *shard) write(r *Replica) {
 	}
 	incoming := o.incoming
 	o.incoming = o.incoming[:0]
-	var staged []*AppendRequest // a run of incoming, in place
+	var staged []*AppendRequest // a subslice of incoming
 	first := 0
 	at := o.state.End()
 	s.scratch = s.scratch[:0]
@@ -34,23 +34,24 @@ func (s *shard) write(r *Replica) {
 		s.scratch = s.scratch[:0]
 	}
 	for i, a := range incoming {
-		// The producers' state hears of data as they are staged, and of markers once they are written. So
-		// a marker is written alone: else it would end what the producer began behind it.
+		// The producer state is updated for data batches when they are staged, but for markers only
+		// after they are written. So a marker is written on its own: otherwise it would end a
+		// transaction that the producer started after it.
 		marker := a.Internal && isMarker(a)
 		if marker {
 			flush(i)
 		}
-		if len(staged) > 0 && (len(s.scratch)+len(a.Batch) > s.cfg.StageBytesMax || s.begins(r, a, at)) {
+		if len(staged) > 0 && (len(s.scratch)+len(a.Batch) > s.cfg.StageBytesMax || s.startsSegment(r, a, at)) {
 			flush(i)
 		}
-		begins := len(staged) == 0 && s.begins(r, a, at)
-		if begins {
+		rolls := len(staged) == 0 && s.startsSegment(r, a, at)
+		if rolls {
 			o.before = o.state.Producers.MarshalSnapshot(nil)
 		}
 		retry, err := s.prepare(r, a, at)
 		if retry && len(staged) > 0 {
-			// The original may be among the staged, and their write may fail: what is in the log
-			// decides.
+			// The original of this retry may be staged, and its write may fail. Write it first,
+			// then check the retry against the log.
 			flush(i)
 			retry, err = s.prepare(r, a, at)
 		}
@@ -62,7 +63,7 @@ func (s *shard) write(r *Replica) {
 		s.scratch = append(s.scratch, a.Batch...)
 		staged = incoming[first : i+1]
 		at = a.end
-		if begins || marker {
+		if rolls || marker {
 			flush(i + 1)
 		}
 	}
@@ -75,15 +76,15 @@ func (s *shard) write(r *Replica) {
 
 func isMarker(a *AppendRequest) bool {
 	h, err := batch.Parse(a.Batch)
-	return err == nil && h.Attributes.Control() // what cannot be read will be refused
+	return err == nil && h.Attributes.Control() // prepare rejects a batch that cannot be parsed
 }
 
-// begins reports whether the log begins a segment for an append at offset at, behind what is
-// staged.
-func (s *shard) begins(r *Replica, a *AppendRequest, at int64) bool {
+// startsSegment reports whether the log would roll a new segment for an append at offset at,
+// following the staged appends.
+func (s *shard) startsSegment(r *Replica, a *AppendRequest, at int64) bool {
 	h, err := batch.Parse(a.Batch)
 	if err != nil {
-		return false // it will be refused
+		return false // prepare will reject it
 	}
 	h.BaseOffset, h.Length = at, int32(len(a.Batch)-batch.PrefixSize)
 	if r.own.config.LogAppendTime {
@@ -92,20 +93,21 @@ func (s *shard) begins(r *Replica, a *AppendRequest, at int64) bool {
 	return !r.own.log.Takes(&h, len(s.scratch), s.now)
 }
 
-// producersAt is the producers' state at the log's end (seglog.Log.KeepState). While an append is
-// written, it is known where that was to begin a segment; else that is nil.
+// producersAt returns a snapshot of the producer state at the log end offset, for
+// seglog.Log.KeepState. During a write the snapshot exists only if the append was expected to roll
+// a segment; otherwise the result is nil.
 func (o *owned) producersAt(end int64) []byte {
 	switch {
 	case end != o.state.End():
-		return nil // a part of the append is in the log
+		return nil // the append is partly written
 	case o.writing:
 		return o.before
 	}
 	return o.state.Producers.MarshalSnapshot(nil)
 }
 
-// refuseOrRepeat answers an append that will not be written: an error at once, a retry with its
-// first outcome, which may itself still wait for its flush.
+// refuseOrRepeat handles an append that will not be written. If err is set, the append fails at
+// once. Otherwise it is a retry, and is parked until the original batch is acknowledged.
 func (s *shard) refuseOrRepeat(r *Replica, a *AppendRequest, err error) {
 	if err != nil {
 		s.refused.Inc()
@@ -113,12 +115,13 @@ func (s *shard) refuseOrRepeat(r *Replica, a *AppendRequest, err error) {
 		a.finish(err)
 		return
 	}
-	s.activate(r) // a partition at rest would never see its time pass
+	s.activate(r) // an idle partition has no ticks, so the append would never time out
 	s.park(r, a)
 }
 
-// prepare decides on one append and stamps its batches from offset at on. It reports true for a
-// retry of a batch that is in the log already; then a.BaseOffset and a.end are the original's.
+// prepare validates one append and assigns offsets to its batches, starting from offset at. It
+// reports true for a retry of a batch that is already in the log; a.BaseOffset and a.end are then
+// those of the original batch.
 func (s *shard) prepare(r *Replica, a *AppendRequest, at int64) (retry bool, err error) {
 	o := &r.own
 	a.LogAppendTime, a.BaseOffset = -1, at
@@ -130,11 +133,11 @@ func (s *shard) prepare(r *Replica, a *AppendRequest, at int64) (retry bool, err
 		return false, err
 	}
 	inSync := o.state.InSync()
-	if !a.Internal { // replicas on full disks take only markers and the coordinators' records
+	if !a.Internal { // replicas on full disks accept only markers and coordinator records
 		inSync = o.state.InSyncWithSpace()
 	}
 	if enough := max(o.config.InSyncMin, o.state.InSyncMin()); a.Acks == -1 && inSync < enough {
-		s.comesAgain(r, a)
+		s.expectRetry(r, a)
 		return false, fmt.Errorf("%w: %d in sync, min.insync.replicas is %d", partition.ErrNotEnoughReplicas, inSync, enough)
 	}
 	if a.Behind != nil {
@@ -144,12 +147,13 @@ func (s *shard) prepare(r *Replica, a *AppendRequest, at int64) (retry bool, err
 	for n := 0; scan.Next(); n++ {
 		h, b := scan.Header(), scan.Bytes()
 		if h.HasProducerID() && !h.Attributes.Control() && h.Size() != len(a.Batch) {
-			// Its sequences are noted as each batch is looked at, and a later batch may be refused
-			// (LogValidator asks for the same of every producer).
-			return false, fmt.Errorf("%w: a batch of producer %d is not alone in its append", batch.ErrCorrupt, h.ProducerID)
+			// Sequence numbers are recorded batch by batch, and could not be undone if a later
+			// batch were rejected. Kafka's LogValidator requires a single batch from every
+			// producer.
+			return false, fmt.Errorf("%w: a batch of idempotent producer %d must be the only batch for its partition in the request", batch.ErrCorrupt, h.ProducerID)
 		}
 		if !a.Internal && h.Size() > o.config.BatchBytesMax {
-			return false, fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, h.Size(), o.config.BatchBytesMax)
+			return false, fmt.Errorf("%w: the batch has %d bytes, the limit is %d", ErrTooLarge, h.Size(), o.config.BatchBytesMax)
 		}
 		if h.Attributes.Control() {
 			if err := s.checkMarker(r, a, h, b); err != nil {
@@ -188,13 +192,13 @@ func (s *shard) prepare(r *Replica, a *AppendRequest, at int64) (retry bool, err
 		}
 	}
 	if scan.Err() != nil || scan.Tail() != 0 || at == a.BaseOffset {
-		return false, fmt.Errorf("%w: not a sequence of whole batches", batch.ErrCorrupt)
+		return false, fmt.Errorf("%w: the data is not a sequence of complete batches", batch.ErrCorrupt)
 	}
 	a.end = at
 	return false, nil
 }
 
-// checkNew decides on a client's batch that is in sequence and not a retry.
+// checkNew runs the remaining checks on a client batch that is in sequence and not a retry.
 func (s *shard) checkNew(r *Replica, a *AppendRequest, h *batch.Header) error {
 	if h.Attributes.Transactional() {
 		if err := r.own.state.Producers.CheckVerified(h, a.Verified); err != nil {
@@ -204,17 +208,17 @@ func (s *shard) checkNew(r *Replica, a *AppendRequest, h *batch.Header) error {
 	return s.evictor.admit(r, h, s.now.Mono)
 }
 
-// heard is the time at which a batch that is appended now was produced. It is zero, for unknown, on
-// a follower that is catching up.
-func (s *shard) heard(r *Replica) time.Duration {
+// producedAt returns the time to record as the producer's last activity for a batch appended now.
+// It returns zero (unknown) on a follower that is catching up.
+func (s *shard) producedAt(r *Replica) time.Duration {
 	if r.own.behind {
 		return 0
 	}
 	return s.now.Mono
 }
 
-// comesAgain notes that a producer will send an append once more.
-func (s *shard) comesAgain(r *Replica, a *AppendRequest) {
+// expectRetry records that an append was rejected and that its producer will retry it.
+func (s *shard) expectRetry(r *Replica, a *AppendRequest) {
 	if h, err := batch.Parse(a.Batch); err == nil {
 		r.own.state.Producers.Refused(&h, s.now.Mono)
 	}
@@ -231,7 +235,7 @@ func (s *shard) checkMarker(r *Replica, a *AppendRequest, h *batch.Header, b []b
 	return r.own.state.Producers.CheckMarker(h, marker.CoordinatorEpoch, a.Bumps)
 }
 
-// commit writes the staged appends, which lie end to end in scratch, and parks them.
+// commit writes the staged appends, which are concatenated in scratch, and parks them.
 func (s *shard) commit(r *Replica, staged []*AppendRequest) {
 	o := &r.own
 	b := s.scratch
@@ -266,23 +270,23 @@ func (s *shard) commit(r *Replica, staged []*AppendRequest) {
 	}
 }
 
-// saveStateIfDue writes the producers' state once much was appended since the last time.
+// saveStateIfDue writes a producer snapshot if enough data was appended since the last snapshot.
 func (s *shard) saveStateIfDue(r *Replica, info seglog.AppendInfo) {
 	if info.StateDue {
 		s.saveState(r)
 	}
 }
 
-// saveState writes it, as it is at the log's end.
+// saveState writes a producer snapshot at the log end offset.
 func (s *shard) saveState(r *Replica) {
 	o := &r.own
 	if err := o.log.SaveProducerState(o.state.End(), o.state.Producers.MarshalSnapshot(nil)); err != nil {
-		s.deps.Observer.Log.Warn("producer snapshot not written; a start will read more of the log",
+		s.deps.Observer.Log.Warn("cannot write the producer snapshot; the next start will replay more of the log",
 			"topic", r.tp.Topic, "partition", r.tp.Partition, "error", err)
 	}
 }
 
-// activate has the ticks look at a partition.
+// activate adds a partition to the set that onTick processes.
 func (s *shard) activate(r *Replica) {
 	r.own.idle = 0
 	if !r.own.active {
@@ -291,8 +295,8 @@ func (s *shard) activate(r *Replica) {
 	}
 }
 
-// noteMarkers tells the producers' state of control batches, which it was not told of before they
-// were written.
+// noteMarkers applies the control batches in b to the producer state. Unlike data batches, they are
+// applied only after they are written.
 func (s *shard) noteMarkers(r *Replica, b []byte) {
 	for scan := batch.Scan(b); scan.Next(); {
 		if h := scan.Header(); h.Attributes.Control() {
@@ -301,22 +305,24 @@ func (s *shard) noteMarkers(r *Replica, b []byte) {
 	}
 }
 
-// noteMarker tells it of one, and the transaction index of what that aborted.
+// noteMarker applies one marker to the producer state. If the marker aborts a transaction, it adds
+// that transaction to the transaction index.
 func (s *shard) noteMarker(r *Replica, h *batch.Header, b []byte) {
 	o := &r.own
-	if aborted, ok := noteAt(&o.state.Producers, h, b, s.heard(r)); ok {
+	if aborted, ok := noteAt(&o.state.Producers, h, b, s.producedAt(r)); ok {
 		if err := o.log.AppendAborted(seglog.AbortedTxn(aborted)); err != nil {
 			s.fail(r, err)
 		}
 	}
 }
 
-// commitFailed puts the state back to what the log holds, and refuses what is not in it.
+// commitFailed handles a failed write. It reloads the state from the log, and fails the appends
+// that did not reach the log.
 func (s *shard) commitFailed(r *Replica, staged []*AppendRequest, cause error) {
 	o := &r.own
 	was, end := o.state.End(), o.log.View().EndOffset()
 	if end > was {
-		o.state.Appended(end, s.now.Mono) // an earlier segment took some of it
+		o.state.Appended(end, s.now.Mono) // part of the data was written before a segment roll
 		o.changed = true
 	}
 	if err := loadProducers(&o.state.Producers, o.log, was); err != nil {
@@ -329,7 +335,7 @@ func (s *shard) commitFailed(r *Replica, staged []*AppendRequest, cause error) {
 			continue
 		}
 		s.refused.Inc()
-		s.comesAgain(r, a)
+		s.expectRetry(r, a)
 		a.finish(cause)
 	}
 	if errors.Is(cause, seglog.ErrFailed) {
@@ -337,9 +343,9 @@ func (s *shard) commitFailed(r *Replica, staged []*AppendRequest, cause error) {
 	}
 }
 
-// park queues a written append: until the high watermark has passed it, or, with acks=1, until this
-// box has it on stable storage. acks=0 is answered at once: nobody waits. In a partition that has
-// failed since the write, nothing will be acknowledged any more.
+// park queues a written append until it can be acknowledged: with acks=all until the high watermark
+// passes it, and with acks=1 until it is durable on this node. An append with acks=0 completes
+// immediately. If the partition has failed since the write, the append fails.
 func (s *shard) park(r *Replica, a *AppendRequest) {
 	o := &r.own
 	if o.err != nil {

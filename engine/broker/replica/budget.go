@@ -11,25 +11,26 @@ import (
 	"cairn/engine/internal/budget"
 )
 
-// The producer state of all partitions counts against one account of the node's budget. Three
-// mechanisms keep it there:
+// The producer state of all partitions counts against one account of the node's memory budget.
+// Three mechanisms keep it within the limit:
 //
-//  1. Eviction. When the account is nearly full, every shard evicts idle producers in proportion
-//     to its use. Producers within the retry window, connected ones and open transactions stay.
-//  2. Admission. If that frees too little, a leader refuses batches that would add state.
-//  3. Trimming. Replay and replication cannot refuse anything. They drop the producers that wrote
-//     first, from the partitions that have the most: replay above budget.Target, which leaves space
-//     for newcomers after a restart, and replication above budget.Ceiling.
+//  1. Eviction. When the account is nearly full, every shard evicts idle producers in proportion to
+//     its usage. Producers that are within the retry window, are connected or have an open
+//     transaction are kept.
+//  2. Admission. If eviction frees too little, a leader rejects batches that would add state.
+//  3. Trimming. Log replay and replication cannot reject batches, so they drop the least recently
+//     written producers from the partitions with the most state. Replay trims above budget.Target,
+//     which leaves space for new producers after a restart. Replication trims above budget.Ceiling.
 
-// producerAccount is a replica's part of the budget. It is the partition.Bound of its producers.
+// producerAccount is a replica's share of the budget. It implements partition.Bound.
 type producerAccount struct {
 	evictor                 *evictor
 	all, replayed, refusals *budget.Holder
-	reported                int64 // bytes, at the last update
+	reported                int64 // size in bytes at the last update
 	listed                  bool  // in evictor.replicas
 }
 
-// Replayed implements partition.Bound. During Shards.Open it runs off the shard.
+// Replayed implements partition.Bound. During Shards.Open it runs outside the shard's goroutine.
 func (a *producerAccount) Replayed(bytes int64) (keep int64) {
 	b := a.evictor.budget
 	a.replayed.Set(bytes)
@@ -48,8 +49,9 @@ func (a *producerAccount) Exhausted() bool { return !a.evictor.budget.Producers.
 // Refused implements partition.Bound.
 func (a *producerAccount) Refused(now time.Duration) { a.evictor.budget.Producers.Refused(now, 1) }
 
-// ManyRefusals implements partition.Bound. Refusals take at most about a quarter of the account, or
-// waiting producers could fill it and keep each other out for good.
+// ManyRefusals implements partition.Bound. Records of rejected batches may use about a quarter of
+// the account. Without that limit, waiting producers could fill the account and lock each other out
+// permanently.
 func (a *producerAccount) ManyRefusals() bool {
 	b := a.evictor.budget
 	return b.Refusals.Used() >= b.Producers.Bytes(budget.Newcomers)/4
@@ -65,15 +67,15 @@ func (a *producerAccount) release() {
 type evictor struct {
 	budget *budget.Budget
 	shards *Shards
-	woken  atomic.Bool // a msgEvict is on its way
+	woken  atomic.Bool // a msgEvict is already queued
 
-	replicas []*Replica // that have had producer state; closed ones leave at the next pass
-	closed   int        // of replicas
+	replicas []*Replica // replicas that have had producer state; the next pass drops closed ones
+	closed   int        // number of closed entries in replicas
 	grown    int64      // bytes added above budget.Ceiling since the last pass
 }
 
-// loadProducers reads the producer state of a replica that is being opened, within the budget. It
-// runs off the shard.
+// loadProducers loads the producer state of a replica that is being opened, within the budget. It
+// runs outside the shard's goroutine.
 func (e *evictor) loadProducers(r *Replica) error {
 	o := &r.own
 	o.account = producerAccount{
@@ -90,11 +92,12 @@ func (e *evictor) loadProducers(r *Replica) error {
 // opened hands a replica's loaded state to its shard. The caller may not touch r.own afterwards.
 func (e *evictor) opened(r *Replica) {
 	if r.own.state.Producers.Len() > 0 {
-		r.shard.box.Post(message{kind: msgEvict, replica: r})
+		r.shard.inbox.Post(message{kind: msgEvict, replica: r})
 	}
 }
 
-// handle takes a msgEvict: a replica was opened, or a shard has asked all for a pass.
+// handle processes a msgEvict. If r is set, that replica was just opened. Otherwise a shard has
+// requested an eviction pass on all shards.
 func (e *evictor) handle(r *Replica, now time.Duration) {
 	if r != nil {
 		e.update(r, now)
@@ -107,12 +110,13 @@ func (e *evictor) handle(r *Replica, now time.Duration) {
 func (e *evictor) wakeAll() {
 	for _, s := range e.shards.shards {
 		if !s.evictor.woken.Swap(true) {
-			s.box.Post(message{kind: msgEvict})
+			s.inbox.Post(message{kind: msgEvict})
 		}
 	}
 }
 
-// update reports a replica's state to the budget, and starts a pass if the state has grown too far.
+// update reports the size of a replica's producer state to the budget, and starts an eviction pass
+// if the state has grown too large.
 func (e *evictor) update(r *Replica, now time.Duration) {
 	o, account := &r.own, e.budget.Producers
 	if errors.Is(o.err, ErrClosed) {
@@ -128,12 +132,14 @@ func (e *evictor) update(r *Replica, now time.Duration) {
 			e.wakeAll()
 		}
 	case growth > 0 && (account.Excess() > 0 || surplus(r) > 0),
-		!account.Below(budget.Newcomers): // refused requests add nothing, and must not wait for growth
+		// rejected requests add no state, so growth cannot be the only trigger
+		!account.Below(budget.Newcomers):
 		e.passIfDue(now)
 	}
 }
 
-// report sets a replica's holders, and returns by how many bytes its state has grown.
+// report updates a replica's usage in the budget, and returns its growth in bytes since the last
+// report.
 func (e *evictor) report(r *Replica) (growth int64) {
 	a, p := &r.own.account, &r.own.state.Producers
 	bytes := p.Bytes()
@@ -166,17 +172,20 @@ func (e *evictor) dropClosed() {
 	e.replicas, e.closed = slices.DeleteFunc(e.replicas, func(r *Replica) bool { return !r.own.account.listed }), 0
 }
 
-// admit decides whether a client's batch may add producer state. Producers that are already at work
-// may use a reserve: those that the partition knows or has evicted, those that are connected and
-// write to another partition of the node, and those in a transaction, which their coordinator has
-// admitted.
+// admit decides whether a client's batch may add producer state. Producers that are already active
+// may use a reserve that new producers cannot. A producer counts as active if:
+//
+//   - the partition knows it or has evicted it;
+//   - it is connected and writes to another partition of this node; or
+//   - it is in a transaction, so its coordinator has already admitted it.
 func (e *evictor) admit(r *Replica, h *batch.Header, now time.Duration) error {
 	p, account := &r.own.state.Producers, e.budget.Producers
 	if !h.HasProducerID() {
 		return nil
 	}
 	if !p.Grows(h.ProducerID) {
-		if !account.Below(budget.Evicting) { // it may have reconnected; with space to spare, nothing asks
+		// it may have reconnected; admission is tracked only when memory is short
+		if !account.Below(budget.Evicting) {
 			e.budget.Connections.Admit(h.ProducerID)
 		}
 		return nil
@@ -204,7 +213,7 @@ func (e *evictor) passIfDue(now time.Duration) {
 	}
 }
 
-// pass evicts and trims the state of the shard's replicas, as far as the budget calls for.
+// pass evicts and trims the producer state of the shard's replicas as far as the budget requires.
 func (e *evictor) pass(now time.Duration) {
 	e.dropClosed()
 	e.grown = 0
@@ -237,7 +246,7 @@ func (e *evictor) replayShare() int64 {
 	return e.budget.Replayed.FairShare(e.budget.Producers.Bytes(budget.Target) / 8 * 7)
 }
 
-// each calls evict for every replica, and returns the sum of evicted producers.
+// each calls evict for every replica, and returns the total number of evicted producers.
 func (e *evictor) each(evict func(*Replica) int) (total int) {
 	for _, r := range e.replicas {
 		if n := evict(r); n > 0 {
@@ -248,7 +257,8 @@ func (e *evictor) each(evict func(*Replica) int) (total int) {
 	return total
 }
 
-// evict frees bytes from the idle producers of some replicas, and returns their number.
+// evict frees about the given number of bytes by evicting idle producers from replicas. It returns
+// the number of producers evicted.
 func (e *evictor) evict(now time.Duration, bytes int64, replicas ...*Replica) (n int) {
 	if bytes <= 0 {
 		return 0

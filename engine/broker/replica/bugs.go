@@ -1,30 +1,31 @@
 package replica
 
-// Bug is a mistake on purpose. A simulation that does not notice it is worth nothing.
+// Bug is a deliberately injected bug, used to check that the simulation detects it.
 type Bug uint8
 
-// The bugs.
+// The bugs that can be injected.
 const (
-	// VouchByPosition has followers vouch for what they have fetched, flushed or not.
+	// VouchByPosition makes followers report their log end offset as durable, even if it is not
+	// flushed.
 	VouchByPosition Bug = iota
-	// LeadOldEpochs lets a box lead in an epoch that its log holds already.
+	// LeadOldEpochs lets a node lead in an epoch that its log already contains.
 	LeadOldEpochs
-	// NoteMarkersLate takes note of the end of a transaction behind what is written next.
+	// NoteMarkersLate applies a transaction marker to the producer state only after the next write.
 	NoteMarkersLate
-	// RecallCommits takes the offsets that a transaction commits for those that its producer committed
-	// before.
+	// RecallCommits mistakes a transactional offset commit for a retry of the producer's previous
+	// commit.
 	RecallCommits
-	// RefuseMarkers refuses an end that comes once more (KAFKA-19999).
+	// RefuseMarkers rejects a retried transaction marker (KAFKA-19999).
 	RefuseMarkers
-	// IgnorePurges has followers copy on, whatever tombstones and markers they have missed.
+	// IgnorePurges makes followers keep replicating even if they missed tombstones or markers.
 	IgnorePurges
 )
 
-// bugs are those that were asked for.
+// bugs is the set of injected bugs.
 type bugs [IgnorePurges + 1]bool
 
-// WithBug returns the configuration with a bug. It wants a test to be given, so that nothing else
-// can ask for it.
+// WithBug returns the configuration with a bug injected. It takes a testing.TB so that only tests
+// can call it.
 func (c ShardsConfig) WithBug(t interface{ Helper() }, b Bug) ShardsConfig {
 	t.Helper()
 	c.bugs[b] = true

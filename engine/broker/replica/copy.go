@@ -9,17 +9,18 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// Position is where a follower's log ends: what it asks its leader with (KIP-320, KIP-595).
+// Position is the end of a follower's log, which the follower sends in its fetch requests (KIP-320,
+// KIP-595).
 type Position struct {
-	// Epoch is the leader epoch that the follower is in.
+	// Epoch is the follower's current leader epoch.
 	Epoch int32
-	// Offset is its end, and LastEpoch the leader epoch of its last record, -1 for a log without
-	// records.
+	// Offset is the log end offset. LastEpoch is the leader epoch of the last record, or -1 if the
+	// log is empty.
 	Offset    int64
 	LastEpoch int32
 }
 
-// Position is this replica's, as a follower.
+// Position returns the position from which this replica fetches as a follower.
 func (v *View) Position() Position {
 	p := Position{Epoch: v.LeaderEpoch, Offset: v.End, LastEpoch: -1}
 	if v.End > v.Log.StartOffset() {
@@ -28,34 +29,34 @@ func (v *View) Position() Position {
 	return p
 }
 
-// Answer is what a leader answers a follower.
+// Answer is a leader's response to a follower's fetch of one partition.
 type Answer struct {
 	HighWatermark, LogStart int64
-	// Diverging says where the logs part: the follower cuts its own, and asks again.
+	// Diverging is set if the logs diverge. The follower then truncates its log and fetches again.
 	Diverging *partition.EpochEnd
-	// Beyond says that the follower asked for what is not there any more: it starts anew at
-	// LogStart.
+	// Beyond is set if the fetch offset is outside the leader's log. The follower then empties its
+	// log and restarts at LogStart.
 	Beyond bool
-	// Span is what comes next, up to the log's end; it may end inside a batch. The caller releases
-	// it.
+	// Span holds the next bytes of the log, at most up to the log end. It may end inside a batch.
+	// The caller must release it.
 	Span seglog.Span
-	// Purges says which tombstones and markers the span may lack.
+	// Purges describes the tombstones and markers that compaction may have removed from the span.
 	Purges partition.Purges
 }
 
-// Answer answers a follower, as the leader, with at most bytesMax bytes; atLeastOne lets a first
-// batch through that is longer (KIP-74). Errors: partition.ErrNotLeader, ErrFenced, ErrUnknownEpoch
-// and ErrNoCommonEpoch, those of seglog, and Err.
+// Answer serves a follower's fetch on the leader, returning at most bytesMax bytes. With
+// atLeastOne, the first batch is returned even if it is larger (KIP-74). The error is
+// partition.ErrNotLeader, ErrFenced, ErrUnknownEpoch or ErrNoCommonEpoch, a seglog error, or v.Err.
 func (v *View) Answer(p Position, bytesMax int, atLeastOne bool) (a Answer, err error) {
 	if v.Err != nil {
 		return a, v.Err
 	}
 	err = v.CheckEpoch(p.Epoch)
-	if p.Epoch < 0 { // a follower that has heard of no leader yet could not take what it is given
+	if p.Epoch < 0 { // a follower that knows no leader epoch yet could not append the response
 		err = partition.ErrFenced
 	}
 	if err != nil {
-		return a, fmt.Errorf("%w: %d, the partition is in %d", err, p.Epoch, v.LeaderEpoch)
+		return a, fmt.Errorf("%w: the request has epoch %d, the current epoch is %d", err, p.Epoch, v.LeaderEpoch)
 	}
 	if !v.Leader {
 		return a, partition.ErrNotLeader
@@ -67,7 +68,7 @@ func (v *View) Answer(p Position, bytesMax int, atLeastOne bool) (a Answer, err 
 	}
 	if p.LastEpoch >= 0 {
 		if a.Diverging, err = v.Diverging(p.LastEpoch, p.Offset); err != nil {
-			return a, fmt.Errorf("%w: a follower's last record has epoch %d", err, p.LastEpoch)
+			return a, fmt.Errorf("%w: the follower's last record has epoch %d", err, p.LastEpoch)
 		}
 		if a.Diverging != nil {
 			return a, nil
@@ -77,23 +78,25 @@ func (v *View) Answer(p Position, bytesMax int, atLeastOne bool) (a Answer, err 
 	return a, err
 }
 
-// CopyRequest is a leader's answer on its way into a follower's log. It belongs to the replica from
-// Copy until Done.
+// CopyRequest asks a follower to apply its leader's fetch response. The replica owns the request
+// from Copy until Done.
 type CopyRequest struct {
-	// Asked is the position that the answer is for. An answer to an older one changes nothing.
+	// Asked is the position from which the follower fetched. If the log has changed since, the
+	// response is ignored.
 	Asked Position
 	Answer
-	// Batches are the span's bytes, as they came; half a batch at their end is left out. The memory
-	// must stay untouched until Done.
+	// Batches are the fetched bytes. A partial batch at the end is ignored. The caller must not
+	// modify the bytes until Done.
 	Batches []byte
-	// Behind says that the replica is not in sync: nobody waits until it has this on its disk.
+	// Behind is true if the replica is not in the ISR, so that no producer waits for its flush.
 	Behind bool
-	// Done is called exactly once, on the owner's goroutine; it must not block. Err is nil when the
-	// answer was taken or was too old; partition.ErrFenced when this box does not follow in that
-	// epoch any more; batch.ErrCorrupt and others leave the log as it was.
+	// Done is called exactly once, on the shard's goroutine, and must not block. Err is nil if the
+	// response was applied or was stale. It is partition.ErrFenced if this node no longer follows
+	// in that epoch. After batch.ErrCorrupt and other errors the log is unchanged.
 	Done func(*CopyRequest)
 	Err  error
-	// Stale says that the answer was too old: what it tells is to be told again.
+	// Stale is set if the response was ignored because Asked is out of date. The leader must send
+	// its information again.
 	Stale bool
 }
 
@@ -103,10 +106,10 @@ func (s *shard) onCopy(r *Replica, c *CopyRequest) {
 	if errors.Is(c.Err, seglog.ErrFailed) {
 		s.fail(r, c.Err)
 	}
-	s.tellVouched(r)
+	s.reportDurable(r)
 	s.check(r)
 	if r.own.changed {
-		r.publish() // before the answer: who asks for the position next sees it
+		r.publish() // before Done, so that the next fetch uses the new position
 	}
 	c.Done(c)
 }
@@ -118,13 +121,13 @@ func (s *shard) takeCopy(r *Replica, c *CopyRequest) error {
 	case o.err != nil:
 		return o.err
 	case leader || c.Asked.Epoch != epoch:
-		return fmt.Errorf("%w: an answer of epoch %d, the partition is in %d", partition.ErrFenced, c.Asked.Epoch, epoch)
+		return fmt.Errorf("%w: the fetch response is for epoch %d, the current epoch is %d", partition.ErrFenced, c.Asked.Epoch, epoch)
 	case c.Asked != s.position(r):
 		c.Stale = true
 		return nil
 	case c.Beyond:
 		o.leadStart = c.LogStart
-		return s.startAnew(r, c.LogStart)
+		return s.resetLog(r, c.LogStart)
 	case c.Diverging != nil:
 		return s.truncate(r, *c.Diverging)
 	}
@@ -144,15 +147,15 @@ func (s *shard) takeCopy(r *Replica, c *CopyRequest) error {
 	return s.followStart(r)
 }
 
-// position is the replica's, now.
+// position returns the replica's current fetch position.
 func (s *shard) position(r *Replica) Position {
 	_, epoch := r.own.state.Leader()
 	v := View{LeaderEpoch: epoch, End: r.own.state.End(), Log: r.own.log.View()}
 	return v.Position()
 }
 
-// copyBatches appends whole batches as they are. Their CRC is computed: the leader may have served
-// a page that was being cut.
+// copyBatches validates the complete batches of a response and appends them unchanged. It verifies
+// their CRCs, because the leader may have sent a page that was being truncated.
 func (s *shard) copyBatches(r *Replica, c *CopyRequest) error {
 	o := &r.own
 	at, last, size := o.state.End(), c.Asked.LastEpoch, 0
@@ -161,23 +164,23 @@ func (s *shard) copyBatches(r *Replica, c *CopyRequest) error {
 	for scan.Next() {
 		h := scan.Header()
 		if err := batch.VerifyCRC(scan.Bytes()); err != nil {
-			return fmt.Errorf("copy %s-%d at offset %d: %w", r.tp.Topic, r.tp.Partition, at, err)
+			return fmt.Errorf("replicate %s-%d at offset %d: %w", r.tp.Topic, r.tp.Partition, at, err)
 		}
 		if size == 0 && h.BaseOffset < at && h.NextOffset() > at && (c.LogStart >= at || o.state.Start() == at) {
 			inside, at, last = true, h.BaseOffset, -1
 		}
 		if h.BaseOffset < at || h.LeaderEpoch < last || h.LeaderEpoch > c.Asked.Epoch {
-			return fmt.Errorf("copy %s-%d at offset %d: %w: a batch at offset %d of epoch %d behind epoch %d, the leader's is %d",
+			return fmt.Errorf("replicate %s-%d at offset %d: %w: batch at offset %d with leader epoch %d is out of order (previous epoch %d, current epoch %d)",
 				r.tp.Topic, r.tp.Partition, at, batch.ErrCorrupt, h.BaseOffset, h.LeaderEpoch, last, c.Asked.Epoch)
 		}
 		if h.BaseOffset > at && !c.mayFollowGap(h, o.config.Compact) {
-			return fmt.Errorf("copy %v at offset %d: %w: the next batch is at offset %d, beyond the high watermark %d",
+			return fmt.Errorf("replicate %v at offset %d: %w: the next batch starts after a gap at offset %d, beyond the high watermark %d",
 				r.tp, at, batch.ErrCorrupt, h.BaseOffset, c.HighWatermark)
 		}
 		at, last, size = h.NextOffset(), h.LeaderEpoch, size+h.Size()
 	}
 	if err := scan.Err(); err != nil {
-		return fmt.Errorf("copy %s-%d at offset %d: %w", r.tp.Topic, r.tp.Partition, at, err)
+		return fmt.Errorf("replicate %s-%d at offset %d: %w", r.tp.Topic, r.tp.Partition, at, err)
 	}
 	if size == 0 {
 		return nil
@@ -189,7 +192,9 @@ func (s *shard) copyBatches(r *Replica, c *CopyRequest) error {
 		return s.startInside(r, c.Batches[:size])
 	}
 	for rest := c.Batches[:size]; len(rest) > 0; {
-		n := o.log.Portion(rest, s.now) // what a new segment's snapshot describes is what was written before
+		// split at segment rolls, so that each segment's producer snapshot covers all earlier
+		// batches
+		n := o.log.Portion(rest, s.now)
 		if err := s.copyPortion(r, rest[:n], o.state.End() >= c.HighWatermark); err != nil {
 			return err
 		}
@@ -199,8 +204,8 @@ func (s *shard) copyBatches(r *Replica, c *CopyRequest) error {
 	return nil
 }
 
-// copyPortion appends batches that one segment takes. inSync says that the replica has all that is
-// acknowledged.
+// copyPortion appends batches that fit in one segment. inSync is true if the replica has caught up
+// with the leader's high watermark.
 func (s *shard) copyPortion(r *Replica, b []byte, inSync bool) error {
 	o := &r.own
 	write := o.log.Append
@@ -212,12 +217,12 @@ func (s *shard) copyPortion(r *Replica, b []byte, inSync bool) error {
 		return errors.Join(err, s.reload(r))
 	}
 	end, epoch := int64(0), int32(0)
-	for scan := batch.Scan(b); scan.Next(); { // in the log's order: a transaction may end and the next begin
+	for scan := batch.Scan(b); scan.Next(); { // in log order: one transaction may end and the next begin
 		h := scan.Header()
 		if h.Attributes.Control() {
 			s.noteMarker(r, h, scan.Bytes())
 		} else {
-			o.state.Producers.AppendedAt(h, s.heard(r))
+			o.state.Producers.AppendedAt(h, s.producedAt(r))
 		}
 		end, epoch = h.NextOffset(), h.LeaderEpoch
 	}
@@ -227,7 +232,7 @@ func (s *shard) copyPortion(r *Replica, b []byte, inSync bool) error {
 	return nil
 }
 
-// truncate cuts the log where the leader says that the two part.
+// truncate truncates the log to the point at which it diverges from the leader's log.
 func (s *shard) truncate(r *Replica, leader partition.EpochEnd) error {
 	o := &r.own
 	view := o.log.View()
@@ -239,11 +244,12 @@ func (s *shard) truncate(r *Replica, leader partition.EpochEnd) error {
 		return err
 	}
 	if o.behind && to > o.state.Start() && to < o.log.Cleaned() && s.deps.Outdated != nil {
-		// An unclean election: records before the cut have given way to records behind it.
-		return s.outdated(r, fmt.Errorf("%w: the log is compacted beyond offset %d, where the leader's differs", partition.ErrOutdated, to))
+		// After an unclean election: compaction has removed records below the truncation point in
+		// favour of newer records that would now be truncated.
+		return s.outdated(r, fmt.Errorf("%w: the log is compacted beyond offset %d, where it diverges from the leader's log", partition.ErrOutdated, to))
 	}
 	if to < o.state.HighWatermark() {
-		s.deps.Observer.Log.Error("records that were acknowledged are cut: the leader was elected without them",
+		s.deps.Observer.Log.Error("truncating acknowledged records because the elected leader does not have them",
 			"topic", r.tp.Topic, "partition", r.tp.Partition, "from", to, "high_watermark", o.state.HighWatermark())
 	}
 	if err := o.log.Truncate(to); err != nil {
@@ -252,16 +258,17 @@ func (s *shard) truncate(r *Replica, leader partition.EpochEnd) error {
 	if err := s.reload(r); err != nil {
 		return err
 	}
-	// A segment begins here, and those before may go. A snapshot that stands here is not written
-	// over: a power cut would tear it.
+	// A new segment starts here and the earlier segments may be deleted, so a producer snapshot is
+	// needed. An existing snapshot at this offset is not overwritten, because a power failure could
+	// tear it.
 	if at, _, ok, err := o.log.ProducerState(o.state.End()); err == nil && (!ok || at < o.state.End()) {
 		s.saveState(r)
 	}
 	return nil
 }
 
-// startAnew empties the log, for the leader's begins beyond its end.
-func (s *shard) startAnew(r *Replica, offset int64) error {
+// resetLog empties the log and restarts it at offset, the leader's log start offset.
+func (s *shard) resetLog(r *Replica, offset int64) error {
 	o := &r.own
 	if err := o.log.TruncateFullyAndStartAt(offset); err != nil {
 		return err
@@ -270,19 +277,21 @@ func (s *shard) startAnew(r *Replica, offset int64) error {
 	return s.reload(r)
 }
 
-// startInside puts batches in the place of everything that the log has, which lies before the
-// leader's start, or is nothing: the leader's log begins at this one's end, in the middle of the
-// first batch. (Kafka: Partition.appendRecordsToFollowerOrFutureReplica, on
-// UnexpectedAppendOffsetException. There the start comes after the batch.)
+// startInside replaces the whole log with batches. It handles the case in which the leader's log
+// starts at this log's end offset, in the middle of the first batch. Any records in this log are
+// then below the leader's log start offset.
+//
+// Kafka handles this case in Partition.appendRecordsToFollowerOrFutureReplica, on
+// UnexpectedAppendOffsetException, but moves the log start offset after appending the batch.
 func (s *shard) startInside(r *Replica, batches []byte) error {
 	o := &r.own
 	at := o.state.End()
 	info, err := o.log.StartInside(s.now, at, batches)
-	if o.log.View().StartOffset() == at { // else nothing has changed
+	if o.log.View().StartOffset() == at { // otherwise the log is unchanged
 		o.state.StartedAnew(at)
 	}
 	if errors.Is(err, seglog.ErrFailed) {
-		return err // it may have stopped half-way; only a recovery reads that
+		return err // the change may be half done, which only recovery can handle
 	}
 	if err := errors.Join(err, s.reload(r)); err != nil {
 		return err
@@ -293,7 +302,7 @@ func (s *shard) startInside(r *Replica, batches []byte) error {
 	return nil
 }
 
-// reload brings the state to what the log holds, after it was cut, or took a part.
+// reload rebuilds the in-memory state from the log, after a truncation or a partial append.
 func (s *shard) reload(r *Replica) error {
 	o := &r.own
 	view := o.log.View()
@@ -312,8 +321,8 @@ func (s *shard) reload(r *Replica) error {
 	return nil
 }
 
-// followStart lets go of what the leader has let go of, as far as it is acknowledged here: the rest
-// follows when that is.
+// followStart advances the log start offset to the leader's, but not beyond the local high
+// watermark. It is called again when the high watermark advances.
 func (s *shard) followStart(r *Replica) error {
 	o := &r.own
 	start := max(min(o.leadStart, o.state.HighWatermark()), o.state.Start())
@@ -321,7 +330,7 @@ func (s *shard) followStart(r *Replica) error {
 		return nil
 	}
 	err := o.log.AdvanceStart(start, func(err error) {
-		s.box.Post(message{kind: msgStartFollowed, replica: r, err: err})
+		s.inbox.Post(message{kind: msgStartFollowed, replica: r, err: err})
 	})
 	if err != nil {
 		return err
@@ -331,8 +340,8 @@ func (s *shard) followStart(r *Replica) error {
 	return nil
 }
 
-// onStartFollowed notes that the checkpoint is durable which a start of the leader's was to be in,
-// or that there was no room for it.
+// onStartFollowed handles the result of the checkpoint that followStart requested: either the new
+// log start offset is durable, or the write failed, as on a full disk.
 func (s *shard) onStartFollowed(r *Replica, err error) {
 	o := &r.own
 	o.following--
@@ -342,17 +351,19 @@ func (s *shard) onStartFollowed(r *Replica, err error) {
 		s.fail(r, err)
 	case err != nil:
 		o.startDue = true
-		s.activate(r) // the ticks try again
+		s.activate(r) // onTick retries
 	case o.following == 0 && !o.startDue:
-		o.changed, o.vouchedIn = true, noEpoch // what was told before was not repeated meanwhile
-		s.tellVouched(r)
+		o.changed, o.reportedEpoch = true, noEpoch // reports were suspended in the meantime, so report again
+		s.reportDurable(r)
 	}
 }
 
-// vouches is how far the follower vouches for its leader's log. One that is not in sync does not
-// before the leader's start is durable here too: a deletion waits for those alone that are in sync
-// or there, and who joins later must not bring back what it has deleted.
-func (s *shard) vouches(o *owned) (offset int64, ok bool) {
+// durableOffset returns the durable offset that the follower may report to its leader.
+//
+// A follower outside the ISR reports nothing until it has durably adopted the leader's log start
+// offset. DeleteRecords waits only for replicas that are in sync or online, so a replica that joins
+// the ISR later must not bring deleted records back.
+func (s *shard) durableOffset(o *owned) (offset int64, ok bool) {
 	offset, ok = o.state.Vouches()
 	if o.behind && (o.following > 0 || o.startDue || o.leadStart > o.state.Start()) {
 		ok = false
@@ -363,24 +374,25 @@ func (s *shard) vouches(o *owned) (offset int64, ok bool) {
 	return offset, ok
 }
 
-// tellVouched says that this follower vouches for more than it said last.
-func (s *shard) tellVouched(r *Replica) {
+// reportDurable notifies Deps.Vouched if the follower's durable offset or leader epoch has changed
+// since the last report.
+func (s *shard) reportDurable(r *Replica) {
 	o := &r.own
-	offset, ok := s.vouches(o)
+	offset, ok := s.durableOffset(o)
 	_, epoch := o.state.Leader()
-	if !ok || o.err != nil || offset == o.vouched && epoch == o.vouchedIn {
+	if !ok || o.err != nil || offset == o.reportedOffset && epoch == o.reportedEpoch {
 		return
 	}
-	o.vouched, o.vouchedIn, o.changed = offset, epoch, true
-	r.publish() // before it is told: whoever hears of it looks at the view
+	o.reportedOffset, o.reportedEpoch, o.changed = offset, epoch, true
+	r.publish() // first, because the callback's receiver reads the view
 	if s.deps.Vouched != nil {
 		s.deps.Vouched(r)
 	}
 }
 
-// onVouch takes a follower's word. One that is behind, or of an epoch that is not this leader's, is
-// not heard.
-func (s *shard) onVouch(r *Replica, m partition.Member, epoch int32, offset int64) {
+// onDurableOffset processes a follower's report of its durable offset. A report that is lower than
+// an earlier one, or is for another leader epoch, has no effect.
+func (s *shard) onDurableOffset(r *Replica, m partition.Member, epoch int32, offset int64) {
 	if r.own.err != nil {
 		return
 	}
@@ -388,12 +400,12 @@ func (s *shard) onVouch(r *Replica, m partition.Member, epoch int32, offset int6
 		s.acknowledged(r)
 	}
 	r.counts.lag.Store(r.own.state.Lag())
-	s.watchInSync(r) // a follower that is behind is looked at again, and one that says the same once more wakes nobody
+	s.watchInSync(r) // tick only if a follower lags; a repeated report must not wake an idle partition
 	s.propose(r)
 	s.check(r)
 }
 
-// propose asks for another ISR when one is due.
+// propose asks the controller to change the ISR if a change is due.
 func (s *shard) propose(r *Replica) {
 	o := &r.own
 	if s.deps.Propose == nil || o.err != nil {
@@ -405,11 +417,12 @@ func (s *shard) propose(r *Replica) {
 	}
 	_, epoch := o.state.Leader()
 	s.deps.Propose(r, epoch, o.state.PartitionEpoch(), isr, func(written bool) {
-		s.box.Post(message{kind: msgProposed, replica: r, epoch: epoch, good: written})
+		s.inbox.Post(message{kind: msgProposed, replica: r, epoch: epoch, good: written})
 	})
 }
 
-// onProposed takes the controller's answer. What was written comes with the catalog.
+// onProposed handles the controller's response to an ISR change. Only a rejection needs handling
+// here: an accepted change arrives through the catalog.
 func (s *shard) onProposed(r *Replica, epoch int32, written bool) {
 	if leader, now := r.own.state.Leader(); leader && now == epoch && !written {
 		r.own.state.InSyncRefused()
@@ -418,16 +431,16 @@ func (s *shard) onProposed(r *Replica, epoch int32, written bool) {
 	}
 }
 
-// waits reports whether the partition's leader waits for a replica in sync, and has somebody to
-// tell that it is late.
+// waits reports whether the leader is waiting for an in-sync follower, and can propose removing it
+// from the ISR.
 func (s *shard) waits(r *Replica) bool {
 	return s.deps.Propose != nil && r.own.err == nil && r.own.state.Waits()
 }
 
-// watchInSync has the ticks look at a partition where a replica in sync is waited for, also where
-// nobody writes: one that says nothing leaves the ISR in time, as with Kafka's, and holds up
-// neither the high watermark nor who would have to follow it. When all have vouched, or a change is
-// on its way, the partition rests.
+// watchInSync keeps a partition ticking while its leader waits for an in-sync follower, even
+// without writes. As in Kafka, a silent follower is then removed from the ISR in time, and blocks
+// neither the high watermark nor the requests that wait for it. The partition goes idle once all
+// followers have reported, or an ISR change is in flight.
 func (s *shard) watchInSync(r *Replica) {
 	if s.waits(r) {
 		s.activate(r)

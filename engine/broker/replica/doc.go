@@ -1,35 +1,37 @@
-// Package replica owns the partitions of a node. A shard is a mailbox and a Step that owns the
-// rules (partition.State) and the log (seglog.Log) of many partitions. There is one shard for each
-// CPU, and none per partition, so that an idle partition costs no goroutine and no timer. After
-// each change the shard publishes an immutable View, which fetches read without asking the shard.
+// Package replica owns the partitions of a node. A shard is a mailbox with a Step function that
+// owns the state (partition.State) and the log (seglog.Log) of many partitions. There is one shard
+// per CPU rather than one per partition, so that an idle partition needs no goroutine and no timer.
+// After each change the shard publishes an immutable View, which fetches read without involving the
+// shard.
 //
-// How an append goes:
+// An append takes these steps:
 //
-//  1. The shard validates and stamps the batch, and writes it together with its neighbours.
+//  1. The shard validates and stamps the batch, and writes it together with other queued batches.
 //  2. It parks the request and asks the syncer for a flush.
-//  3. It answers when the flush has ended and, with acks=all, when every in-sync replica vouches
-//     for the batch.
+//  3. It completes the request when the flush has finished and, with acks=all, when every in-sync
+//     replica has reported the batch as durable.
 //
 // A fetch that finds no records is parked as a Waiter until the View changes.
 //
-// How a follower copies (copy.go):
+// A follower replicates in these steps (copy.go):
 //
-//  1. It asks its leader for records from its Position.
-//  2. The leader's View answers with the next records, or says where the two logs part.
-//  3. The follower appends the records or cuts its log, and flushes.
-//  4. Its View says up to which offset it vouches for its log, because that much is on stable
-//     storage. The leader is told.
+//  1. It fetches from its leader, starting at its Position.
+//  2. The leader's View returns the next records, or the point at which the two logs diverge.
+//  3. The follower appends the records or truncates its log, and flushes.
+//  4. It publishes its new durable offset in its View, and the offset is reported to the leader.
+//     Exported names call such a report "vouching".
 //
-// A follower refuses records if its leader has meanwhile removed tombstones or markers that the
-// follower never received (purge.go). Package topics then has it copied again.
+// A follower rejects records if the leader has since purged tombstones or markers that the follower
+// never received (purge.go). Package topics then has the replica copied again from scratch.
 //
-// The leader's high watermark depends only on what followers vouch for, never on the offset from
-// which they fetch. Other packages carry the questions and the answers.
+// The leader's high watermark depends only on the durable offsets that followers report, never on
+// their fetch offsets. Other packages transport the requests and responses.
 //
-// At every tick, a leader checks the partitions for whose end some in-sync replica has not vouched
-// in the current epoch. If the replica stays silent too long, the leader proposes an ISR without
-// it. After that, or when all have vouched, the partition costs nothing.
+// On every tick, a leader checks the partitions in which an in-sync follower has not reported the
+// log end offset as durable in the current epoch. If the follower lags for too long, the leader
+// proposes an ISR without it. After that, or once all followers have caught up, the partition needs
+// no more ticks.
 //
-// The package starts no goroutine of its own; package mailbox does. It must not know topic settings
-// or the catalog: package topics tells it what to open and when to lead.
+// The package starts no goroutines itself; package mailbox does. It must not depend on topic
+// settings or the catalog: package topics tells it what to open and when to lead.
 package replica

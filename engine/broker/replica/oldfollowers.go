@@ -7,16 +7,16 @@ import (
 	"cairn/engine/broker/partition"
 )
 
-// oldFollowers is what a leader keeps for followers of builds that do not check for purges
-// themselves: see partition.Lineage.
+// oldFollowers is the leader's state for followers running older releases, which do not check for
+// purges themselves. See partition.Lineage.
 type oldFollowers struct {
-	mu       sync.Mutex // protects lineages; a leaf
+	mu       sync.Mutex // protects lineages; no other lock is taken while it is held
 	lineages map[int32]partition.Lineage
 }
 
-// CheckOldFollower decides, in place of a follower of an older build, whether it may append the span
-// of a. It returns partition.ErrOutdated if not. Such a follower keeps its log and stays out of the
-// ISR until it is upgraded.
+// CheckOldFollower runs the purge check on behalf of a follower running an older release. It
+// returns partition.ErrOutdated if the follower must not append a.Span. Such a follower keeps its
+// log and stays out of the ISR until it is upgraded.
 func (v *View) CheckOldFollower(broker int32, at Position, a *Answer) error {
 	if !a.Purges.Known {
 		return nil

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// parked are appends that are written and wait to be acknowledged, ascending by end.
+// parked holds written appends that wait to be acknowledged, in ascending order of end offset.
 type parked []*AppendRequest
 
-// put takes one up. A retry may belong before others.
+// put inserts an append in order. A retry may have a lower end offset than appends already parked.
 func (p *parked) put(a *AppendRequest) {
 	i := len(*p)
 	for i > 0 && (*p)[i-1].end > a.end {
@@ -17,21 +17,22 @@ func (p *parked) put(a *AppendRequest) {
 	*p = slices.Insert(*p, i, a)
 }
 
-// keep notes when this node had those that end at offset or before.
-func (p parked) keep(offset int64, now time.Duration) {
+// markDurable sets Kept, the time at which an append became durable on this node, for the appends
+// that end at or before offset.
+func (p parked) markDurable(offset int64, now time.Duration) {
 	for _, a := range slices.Backward(p) {
 		switch {
 		case a.end > offset:
 		case a.Kept != 0:
-			return // and so it had those before
+			return // all earlier appends are marked already
 		default:
 			a.Kept = now
 		}
 	}
 }
 
-// answer finishes those that end at offset or before.
-func (p *parked) answer(offset, logStart int64, now time.Duration) {
+// complete acknowledges the appends that end at or before offset.
+func (p *parked) complete(offset, logStart int64, now time.Duration) {
 	list, n := *p, 0
 	for n < len(list) && list[n].end <= offset {
 		a := list[n]
@@ -44,13 +45,13 @@ func (p *parked) answer(offset, logStart int64, now time.Duration) {
 	case n < len(list):
 		*p = list[n:]
 	case cap(list) > 1024:
-		*p = nil // a burst's memory is given back
+		*p = nil // release the memory after a burst
 	default:
 		*p = list[:0]
 	}
 }
 
-// refuse finishes all of them with err.
+// refuse fails all parked appends with err.
 func (p *parked) refuse(err error) {
 	for _, a := range *p {
 		a.finish(err)
@@ -58,7 +59,7 @@ func (p *parked) refuse(err error) {
 	*p = nil
 }
 
-// timeOut finishes those whose time is over.
+// timeOut fails the appends whose deadline has passed.
 func (p *parked) timeOut(now time.Duration) {
 	*p = slices.DeleteFunc(*p, func(a *AppendRequest) bool {
 		if a.deadline > now {

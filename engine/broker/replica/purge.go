@@ -9,14 +9,14 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// purges is what compaction has purged from a replica's log: see partition.Purges. The shard writes
-// it, and fetches read it. Nothing of it is stored: a compacted log that is opened counts as purged
-// up to its end.
+// purges tracks what compaction has purged from a replica's log; see partition.Purges. The shard
+// writes it, and fetches read it. It is not persisted: when a compacted log is opened, it is
+// assumed to be purged up to its end offset.
 type purges struct {
 	end atomic.Int64
-	// sequence rises before and after each purge, so it is odd during one.
+	// sequence is incremented before and after each purge, so it is odd during a purge.
 	sequence atomic.Int64
-	// copied is set when a follower fetches from where a purge could overtake it.
+	// copied is set when a follower fetches from an offset that a purge could affect.
 	copied atomic.Bool
 	old    oldFollowers
 }
@@ -29,8 +29,8 @@ func (p *purges) open(log *seglog.Log, cfg *Config) {
 
 func (p *purges) raise(end int64) { p.end.Store(max(p.end.Load(), end)) }
 
-// replace puts a compacted segment in place. It lacks tombstones or markers below end, if end is
-// not 0.
+// replace swaps in a compacted segment. A nonzero end means that tombstones or markers below end
+// were removed from it.
 func (p *purges) replace(log *seglog.Log, w *seglog.Rewrite, end int64) error {
 	if end > 0 {
 		p.raise(end)
@@ -40,17 +40,18 @@ func (p *purges) replace(log *seglog.Log, w *seglog.Rewrite, end int64) error {
 	return log.Replace(w)
 }
 
-// ReplacePurged is Replace for a segment from which tombstones or markers below end were removed;
-// end is 0 if none was.
+// ReplacePurged is like Replace, for a segment from which tombstones or markers below offset end
+// were removed. end is 0 if none were removed.
 func (r *Replica) ReplacePurged(w *seglog.Rewrite, end int64, done func(error)) {
-	r.shard.box.Post(message{kind: msgReplace, replica: r, rewrite: w, offset: end, closed: done})
+	r.shard.inbox.Post(message{kind: msgReplace, replica: r, rewrite: w, offset: end, closed: done})
 }
 
-// BeingCopied reports whether, since the last call, a follower has fetched from the compacted part
-// of the log. A purge would make that follower begin again.
+// BeingCopied reports whether a follower has fetched from the compacted part of the log since the
+// last call. A purge would force that follower to start over.
 func (r *Replica) BeingCopied() bool { return r.purges.copied.Swap(false) }
 
-// readForFollower reads up to the log's end, and says what was purged from the records read.
+// readForFollower reads up to the log end offset, and returns the purge information for the records
+// read.
 func (v *View) readForFollower(offset int64, bytesMax int, atLeastOne bool) (seglog.Span, partition.Purges, error) {
 	if v.purges == nil {
 		span, err := v.Log.ReadVerified(seglog.Replica, offset, bytesMax, v.End, atLeastOne)
@@ -66,20 +67,23 @@ func (v *View) readForFollower(offset int64, bytesMax int, atLeastOne bool) (seg
 		v.purges.copied.Store(true)
 	}
 	if span.Length == 0 || !v.Config.Compact && p == (partition.Purges{Known: true}) {
-		p = partition.Purges{} // nothing to tell
+		p = partition.Purges{} // omit the purge information
 	}
 	return span, p, err
 }
 
-// mayFollowGap reports whether compaction can explain a gap before a batch. If not, its base offset,
-// which no CRC covers, is damaged. Only acknowledged records are compacted. After a restart the
-// leader's high watermark may be too low, but Purges.End is not; older builds do not send that.
+// mayFollowGap reports whether compaction can explain an offset gap before a batch. If not, the
+// batch's base offset, which the CRC does not cover, is corrupt.
+//
+// Only records below the high watermark are compacted. After a restart the leader's high watermark
+// may be too low, but Purges.End is not. Older releases do not send Purges.End.
 func (c *CopyRequest) mayFollowGap(h *batch.Header, compacted bool) bool {
 	return h.BaseOffset <= max(c.HighWatermark, c.Purges.End) || compacted && !c.Purges.Known
 }
 
-// checkLineage refuses batches that would leave the log with records whose tombstone or marker it
-// never gets. The batches were verified. replaces says that they take the place of the whole log.
+// checkLineage rejects batches if appending them could leave the log with records whose tombstone
+// or marker it will never receive. The batches must already be verified. replaces is true if they
+// replace the whole log.
 func (s *shard) checkLineage(r *Replica, c *CopyRequest, batches []byte, replaces bool) error {
 	o := &r.own
 	if s.cfg.bugs[IgnorePurges] {
@@ -96,10 +100,10 @@ func (s *shard) checkLineage(r *Replica, c *CopyRequest, batches []byte, replace
 	return nil
 }
 
-// outdated asks for the replica to be copied again, and leaves its log as it is.
+// outdated requests that the replica be copied again from scratch. It does not change the log.
 func (s *shard) outdated(r *Replica, cause error) error {
 	if s.deps.Outdated != nil {
 		s.deps.Outdated(r)
 	}
-	return fmt.Errorf("copy %v at offset %d: %w", r.tp, r.own.state.End(), cause)
+	return fmt.Errorf("replicate %v at offset %d: %w", r.tp, r.own.state.End(), cause)
 }

@@ -5,17 +5,19 @@ import (
 	"time"
 )
 
-// ageInterval is how long appended records count as recent, at least; it is twice as long at most.
-// Fetches of recent records are not verified (seglog.Recent).
+// ageInterval is the minimum time for which appended records count as recent; the maximum is twice
+// that. Fetches do not verify the checksums of recent records (seglog.Recent).
 const ageInterval = 200 * time.Millisecond
 
-// aging are the replicas of a shard that have recent records. Without any it needs no timer.
+// aging tracks the replicas of a shard that have recent records. It needs no timer while there are
+// none.
 type aging struct {
 	replicas []*Replica
 	due      time.Duration
 }
 
-// watch is called after each step that has touched a replica.
+// watch starts tracking a replica if it has recent records. It is called after each step that
+// touched the replica.
 func (a *aging) watch(r *Replica, now time.Duration) {
 	o := &r.own
 	if o.aging || o.log.Recent.From() == o.state.End() {
@@ -27,8 +29,8 @@ func (a *aging) watch(r *Replica, now time.Duration) {
 	o.aging, a.replicas = true, append(a.replicas, r)
 }
 
-// step ages the logs when that is due. It returns the earlier of its next turn and wake, where 0
-// means never.
+// step ages the tracked logs if that is due. It returns the earlier of wake and its own next
+// deadline; 0 means never.
 func (a *aging) step(now, wake time.Duration) time.Duration {
 	if now >= a.due {
 		a.due = now + ageInterval

@@ -13,7 +13,7 @@ import (
 	"cairn/platform/observe"
 )
 
-// kind tells messages apart.
+// kind is the type of a message.
 type kind uint8
 
 const (
@@ -29,7 +29,7 @@ const (
 	msgLead
 	msgResign
 	msgCopy
-	msgVouch
+	msgDurableOffset
 	msgProposed
 	msgConfig
 	msgRetain
@@ -39,8 +39,8 @@ const (
 	msgClose
 )
 
-// message is everything that can be asked of a shard. Few fields are set for each kind; it is a
-// value, so that sending one allocates nothing.
+// message is a request to a shard. Each kind uses only a few of the fields. Messages are passed by
+// value, so sending does not allocate.
 type message struct {
 	kind      kind
 	good      bool
@@ -66,27 +66,28 @@ type message struct {
 	start      *startWaiter
 }
 
-// tickInterval is how often a shard looks at the partitions that were written to, or whose leader
-// waits for a replica in sync: to let go of what idle ones hold, to time out parked appends, and to
-// find who is late. A shard with no such partition has no timer.
+// tickInterval is how often a shard checks its active partitions: those that were written recently,
+// or whose leader waits for an in-sync follower. A tick releases the resources of idle partitions,
+// times out parked appends, and detects lagging followers. A shard without active partitions has no
+// timer.
 const tickInterval = 5 * time.Second
 
-// idleTicks without an append make a partition let go of its files.
+// idleTicks is the number of ticks without an append after which a partition closes its files.
 const idleTicks = 6
 
-// acksTimeoutDefault answers a parked append whose producer gave no time.
+// acksTimeoutDefault is the timeout of a parked append whose request has none.
 const acksTimeoutDefault = time.Minute
 
-// shard owns the partitions that were given to it.
+// shard owns a subset of the node's partitions.
 type shard struct {
-	cfg  ShardsConfig
-	deps Deps
-	box  *mailbox.Mailbox[message]
-	now  clock.Now
+	cfg   ShardsConfig
+	deps  Deps
+	inbox *mailbox.Mailbox[message]
+	now   clock.Now
 
-	touched []*Replica // of the present step
-	active  []*Replica // written to lately, or waiting for a replica in sync
-	scratch []byte     // gathers one write
+	touched []*Replica // replicas touched in the current step
+	active  []*Replica // recently written, or waiting for an in-sync follower
+	scratch []byte     // buffer for coalescing appends into one write
 	tick    time.Duration
 	aging   aging
 	evictor *evictor
@@ -105,12 +106,12 @@ func newShard(n int, cfg ShardsConfig, deps Deps) *shard {
 		bytes:   m.Counter("cairn_partition_append_bytes_total"),
 		refused: m.Counter("cairn_partition_append_refused_total"),
 	}
-	s.box = mailbox.New(deps.Runtime, fmt.Sprint("shard ", n), max(cfg.QueueMax, 64), s)
+	s.inbox = mailbox.New(deps.Runtime, fmt.Sprint("shard ", n), max(cfg.QueueMax, 64), s)
 	return s
 }
 
-// Step handles what has arrived, writes what was gathered, asks for flushes and publishes what
-// changed.
+// Step handles a batch of messages, writes the queued appends, requests flushes and publishes the
+// changed views.
 func (s *shard) Step(now clock.Now, batch []message) time.Duration {
 	s.now = now
 	for i := range batch {
@@ -147,7 +148,7 @@ func (s *shard) handle(m *message) {
 		r.own.incoming = append(r.own.incoming, m.append)
 		return
 	}
-	s.write(r) // keep the order of arrival
+	s.write(r) // markDurable the order of arrival
 	switch m.kind {
 	case msgFlushed:
 		s.onFlushed(r, m.offset, m.err)
@@ -173,8 +174,8 @@ func (s *shard) handle(m *message) {
 		s.onResign(r, m.epoch)
 	case msgCopy:
 		s.onCopy(r, m.copy)
-	case msgVouch:
-		s.onVouch(r, m.member, m.epoch, m.offset)
+	case msgDurableOffset:
+		s.onDurableOffset(r, m.member, m.epoch, m.offset)
 	case msgProposed:
 		s.onProposed(r, m.epoch, m.good)
 	case msgConfig:
@@ -195,9 +196,9 @@ func (s *shard) touch(r *Replica) {
 	}
 }
 
-// settle ends a step for one replica: gathered appends are written, a flush is asked for, the view
-// is published, and what the new high watermark acknowledges is answered. Answers come after the
-// view: who reads it next sees them.
+// settle finishes a step for one replica. It writes the queued appends, requests a flush, publishes
+// the view, and completes the appends that are now acknowledged. The view is published first, so
+// that a client can read its records as soon as it has the response.
 func (s *shard) settle(r *Replica) {
 	r.own.touched = false
 	s.write(r)
@@ -208,14 +209,15 @@ func (s *shard) settle(r *Replica) {
 	if o.changed {
 		r.publish()
 	}
-	s.answer(r)
+	s.complete(r)
 	s.evictor.update(r, s.now.Mono)
 	if cap(o.incoming) > 64 {
-		o.incoming = nil // a burst's memory is given back
+		o.incoming = nil // release the memory after a burst
 	}
 }
 
-// flush asks for a flush unless one is under way; its end looks whether another is due.
+// flush requests a flush unless one is in flight. When that flush completes, settle requests
+// another if needed.
 func (s *shard) flush(r *Replica) {
 	o := &r.own
 	if o.err != nil || o.flushing {
@@ -223,11 +225,11 @@ func (s *shard) flush(r *Replica) {
 	}
 	o.flushing = true
 	o.log.Flush(o.behind, func(end int64, err error) {
-		s.box.Post(message{kind: msgFlushed, replica: r, offset: end, err: err})
+		s.inbox.Post(message{kind: msgFlushed, replica: r, offset: end, err: err})
 	})
 }
 
-// publish makes the owner's state visible and wakes who waits for it.
+// publish publishes a new View and wakes the waiters that it concerns.
 func (r *Replica) publish() {
 	o := &r.own
 	o.changed = false
@@ -239,7 +241,7 @@ func (r *Replica) publish() {
 		Start: o.state.Start(), LastStable: o.state.LastStable(), HighWatermark: o.state.HighWatermark(), End: o.state.End(),
 		Log: o.log.View(), Config: o.config, Vouches: -1, LeadStart: o.leadStart, purges: &r.purges,
 	}
-	if offset, ok := r.shard.vouches(o); ok {
+	if offset, ok := r.shard.durableOffset(o); ok {
 		v.Vouches = offset
 	}
 	r.view.Store(v)
@@ -250,22 +252,22 @@ func (r *Replica) publish() {
 		r.shard.startMoved(r)
 	}
 	o.waiters = slices.DeleteFunc(o.waiters, func(w *Waiter) bool {
-		news := w.news(v, old)
-		if news {
+		wake := w.shouldWake(v, old)
+		if wake {
 			w.fire()
 		}
-		return news || w.over.Load()
+		return wake || w.over.Load()
 	})
 }
 
-// answer finishes the parked appends that are acknowledged now.
-func (s *shard) answer(r *Replica) {
+// complete finishes the parked appends that are now acknowledged.
+func (s *shard) complete(r *Replica) {
 	o := &r.own
 	own := o.state.Own()
-	o.written.keep(own, s.now.Mono)
-	o.parked.keep(own, s.now.Mono)
-	o.written.answer(own, o.state.Start(), s.now.Mono)
-	o.parked.answer(o.state.HighWatermark(), o.state.Start(), s.now.Mono)
+	o.written.markDurable(own, s.now.Mono)
+	o.parked.markDurable(own, s.now.Mono)
+	o.written.complete(own, o.state.Start(), s.now.Mono)
+	o.parked.complete(o.state.HighWatermark(), o.state.Start(), s.now.Mono)
 }
 
 func (s *shard) onFlushed(r *Replica, end int64, err error) {
@@ -278,8 +280,8 @@ func (s *shard) onFlushed(r *Replica, end int64, err error) {
 		s.fail(r, err)
 		return
 	}
-	// A flush may come back after a truncation, and what was copied since lies where it says: the
-	// log knows.
+	// A flush may complete after a truncation. Its end offset may then cover new, unflushed
+	// records, so cap it with the log's own flushed offset.
 	if o.state.FlushedTo(min(end, o.log.FlushedEnd())) {
 		s.acknowledged(r)
 		if err := s.followStart(r); err != nil {
@@ -287,26 +289,26 @@ func (s *shard) onFlushed(r *Replica, end int64, err error) {
 			return
 		}
 	}
-	s.tellVouched(r)
+	s.reportDurable(r)
 	s.check(r)
 }
 
-// acknowledged notes that the high watermark has moved.
+// acknowledged records that the high watermark has advanced.
 func (s *shard) acknowledged(r *Replica) {
 	o := &r.own
-	o.changed, o.unnamed = true, true
+	o.changed, o.checkpointDue = true, true
 	o.log.SetHighWatermark(o.state.HighWatermark())
 }
 
-// fail makes a replica unusable: its directory has failed, or the state contradicts itself. Nothing
-// that was not acknowledged will be.
+// fail marks a replica as unusable, because its log directory has failed or an invariant is
+// violated. All unacknowledged appends fail.
 func (s *shard) fail(r *Replica, err error) {
 	o := &r.own
 	if o.err != nil {
 		return
 	}
 	o.err, o.changed = err, true
-	s.deps.Observer.Log.Error("partition stopped", "topic", r.tp.Topic, "partition", r.tp.Partition, "error", err)
+	s.deps.Observer.Log.Error("partition stopped after an error", "topic", r.tp.Topic, "partition", r.tp.Partition, "error", err)
 	s.refuse(r, err)
 	s.refuseStarts(r, err)
 	if s.deps.Failed != nil {
@@ -314,7 +316,7 @@ func (s *shard) fail(r *Replica, err error) {
 	}
 }
 
-// refuse answers everything that waits with err.
+// refuse fails all queued and parked appends with err.
 func (s *shard) refuse(r *Replica, err error) {
 	o := &r.own
 	for _, a := range o.incoming {
@@ -333,12 +335,12 @@ func (s *shard) check(r *Replica) {
 
 func (s *shard) onAwait(r *Replica, seen *View, w *Waiter) {
 	o := &r.own
-	if o.changed || o.err != nil || w.news(r.View(), seen) {
+	if o.changed || o.err != nil || w.shouldWake(r.View(), seen) {
 		w.fire()
 		return
 	}
 	if len(o.waiters) > 0 && len(o.waiters) == cap(o.waiters) {
-		live := o.waiters[:0] // those that were cancelled meanwhile go before the list grows
+		live := o.waiters[:0] // drop canceled waiters before growing the slice
 		for _, x := range o.waiters {
 			if !x.over.Load() {
 				live = append(live, x)
@@ -369,14 +371,14 @@ func (s *shard) onLead(r *Replica, epoch int32, m partition.Membership, done fun
 		return
 	}
 	o.changed, o.behind, o.leadStart = true, false, -1
-	if o.state.HighWatermark() > highWatermark { // whom it waited for is not in sync any more
+	if o.state.HighWatermark() > highWatermark { // a follower that held it back has left the ISR
 		s.acknowledged(r)
 	}
 	s.watchInSync(r)
 	if err := o.log.AssignLeaderEpoch(epoch, o.state.End()); err != nil {
 		s.fail(r, err)
 	}
-	r.publish() // before the answer: the coordinator looks at once
+	r.publish() // before done, because the coordinator reads the view immediately
 	done(o.state.LogEpoch(), o.err)
 }
 
@@ -396,19 +398,18 @@ func (s *shard) onConfig(r *Replica, c *Config) {
 	o.config, o.changed = c, true
 	before := o.state.HighWatermark()
 	o.state.SetDurability(c.Durability)
-	if o.err == nil && o.state.HighWatermark() > before { // less is asked of what is acknowledged
+	if o.err == nil && o.state.HighWatermark() > before { // the durability requirement was relaxed
 		s.acknowledged(r)
 		if err := s.followStart(r); err != nil {
 			s.fail(r, err)
 		}
 	}
 	if err := o.log.SetConfig(c.Log); err != nil {
-		s.deps.Observer.Log.Error("settings refused by the log", "topic", r.tp.Topic, "partition", r.tp.Partition, "error", err)
+		s.deps.Observer.Log.Error("cannot apply the new settings to the log", "topic", r.tp.Topic, "partition", r.tp.Partition, "error", err)
 	}
 }
 
-// onRemove applies retention or the device's budget, never beyond what readers of committed data
-// have been given.
+// onRemove applies retention or the disk budget. It never deletes beyond the last stable offset.
 func (s *shard) onRemove(r *Replica, m *message) {
 	o := &r.own
 	if o.err != nil {
@@ -437,7 +438,7 @@ func (s *shard) onRemove(r *Replica, m *message) {
 	m.removed(removed, err)
 }
 
-// onCompaction puts a compacted segment in its place, or notes how far the log is compacted.
+// onCompaction swaps in a compacted segment, or records how far the log is compacted.
 func (s *shard) onCompaction(r *Replica, m *message) {
 	o := &r.own
 	if o.err != nil {
@@ -451,7 +452,7 @@ func (s *shard) onCompaction(r *Replica, m *message) {
 		err = r.purges.replace(o.log, m.rewrite, m.offset)
 	}
 	if err == nil {
-		o.changed = true // older views read on in the new segment, and keep the old ones in memory
+		o.changed = true // older views work with the new segment, but keep the old segments in memory
 	}
 	if errors.Is(err, seglog.ErrFailed) {
 		s.fail(r, err)
@@ -471,7 +472,7 @@ func (s *shard) onClose(r *Replica, remove bool, until time.Duration, done func(
 	case remove:
 		o.log.Delete(done)
 	case errors.Is(failed, seglog.ErrCorrupt):
-		done(o.log.Close()) // for its repair; the producers' state is incomplete and is not saved
+		done(o.log.Close()) // closed for repair; the producer state is incomplete and is not saved
 	case failed != nil:
 		done(nil) // the directory has failed: there is nothing to save
 	case until > 0 && s.deps.Runtime.Clock().Now().Mono >= until:
@@ -499,15 +500,15 @@ func (s *shard) forget(r *Replica) {
 	}
 }
 
-// onTick lets idle partitions go, answers parked appends whose time is over, and asks for a
-// checkpoint.
+// onTick checks the ISRs of the active partitions, times out parked appends, deactivates idle
+// partitions, and requests a checkpoint if a high watermark has advanced.
 func (s *shard) onTick() {
 	moved := false
 	kept := s.active[:0]
 	for _, r := range s.active {
 		o := &r.own
-		moved = moved || o.unnamed
-		o.unnamed = false
+		moved = moved || o.checkpointDue
+		o.checkpointDue = false
 		s.propose(r)
 		o.written.timeOut(s.now.Mono)
 		o.parked.timeOut(s.now.Mono)
@@ -526,7 +527,7 @@ func (s *shard) onTick() {
 		if o.err == nil {
 			err = o.log.Rest()
 		}
-		if errors.Is(err, seglog.ErrFull) { // it is all there, and rests when there is space again
+		if errors.Is(err, seglog.ErrFull) { // no data is lost; retry when the disk has space
 			kept = append(kept, r)
 			continue
 		}

@@ -22,14 +22,14 @@ type ShardsConfig struct {
 	QueueMax int
 	// StageBytesMax bounds the bytes of appends that are gathered into one write.
 	StageBytesMax int
-	// WaitersMax bounds the long polls that wait at one partition. Above it, the oldest is woken
+	// WaitersMax limits the long polls parked on one partition. At the limit, the oldest is woken
 	// early.
 	WaitersMax int
 
 	bugs bugs // see WithBug
 }
 
-// Deps is the outside of the shards.
+// Deps holds the dependencies and callbacks of the shards.
 type Deps struct {
 	Runtime  mailbox.Runtime
 	Observer *observe.Observer
@@ -40,12 +40,12 @@ type Deps struct {
 	Failed func(r *Replica)
 	// Outdated is called when a follower has to be copied again (partition.ErrOutdated). It may be nil.
 	Outdated func(r *Replica)
-	// Vouched is called when a follower may vouch for more of its log (View.Vouches). It may be
-	// nil.
+	// Vouched is called when a follower's durable offset (View.Vouches) has changed. It may be nil.
 	Vouched func(r *Replica)
-	// Propose asks the controller for a new ISR. isr leaves out the leader; partitionEpoch is the
-	// epoch that the change is based on. written is false if the controller has refused. If nobody
-	// knows the outcome, done is not called, and the catalog will show it. Propose may be nil.
+	// Propose asks the controller for a new ISR. isr excludes the leader, and partitionEpoch is the
+	// epoch on which the change is based. written is false if the controller rejected the change.
+	// If the outcome is unknown, done is not called and the catalog will show the result. Propose
+	// may be nil.
 	Propose func(r *Replica, epoch, partitionEpoch int32, isr []partition.Member, done func(written bool))
 	// LagMax is replica.lag.time.max.ms: how long a follower may lag behind and still be in sync.
 	// Default 30 s.
@@ -75,19 +75,19 @@ func NewShards(cfg ShardsConfig, deps Deps) *Shards {
 	return s
 }
 
-// Close ends the shards. Package topics has closed every replica before.
+// Close stops the shards. All replicas must already be closed.
 func (s *Shards) Close() {
 	for _, sh := range s.shards {
-		sh.box.Close()
+		sh.inbox.Close()
 	}
 }
 
-// Open makes a replica of an open log. It reads the state of the producers and brings it up to the
-// log's end. That may block on the disk, so no owner may call it. The replica leads nothing yet.
+// Open creates a replica from an open log, and loads its producer state up to the log end offset.
+// It may block on the disk, so mailbox owners must not call it. The new replica is not a leader.
 func (s *Shards) Open(log *seglog.Log, highWatermark int64, cfg *Config) (*Replica, error) {
 	r := &Replica{tp: log.TopicPartition(), topicID: log.TopicID()}
 	r.shard = s.shards[s.pick(r.tp)]
-	r.own.log, r.own.config, r.own.vouchedIn = log, cfg, noEpoch
+	r.own.log, r.own.config, r.own.reportedEpoch = log, cfg, noEpoch
 	view := log.View()
 	r.own.leadStart = -1
 	r.own.state.Open(view.StartOffset(), view.EndOffset(), view.LatestEpoch(), highWatermark)
@@ -98,40 +98,42 @@ func (s *Shards) Open(log *seglog.Log, highWatermark int64, cfg *Config) (*Repli
 		return nil, fmt.Errorf("open %s-%d: %w", r.tp.Topic, r.tp.Partition, err)
 	}
 	log.ReserveMarkers(r.own.state.Producers.OpenTransactions)
-	// What ended below the high watermark is decided; the next append may be long in coming.
+	// Settle the transactions that ended below the high watermark now, since the next append may be
+	// far off.
 	r.own.state.Producers.PassedHighWatermark(r.own.state.HighWatermark())
 	r.publish()
 	r.shard.evictor.opened(r)
 	return r, nil
 }
 
-// pick spreads partitions over the shards; those of one topic go to different ones. A partition
-// gets the same shard in every run, so that a simulation can be replayed.
+// pick assigns a partition to a shard. Consecutive partitions of a topic go to different shards.
+// The assignment is the same in every run, so that simulations are reproducible.
 func (s *Shards) pick(tp seglog.TopicPartition) int {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(tp.Topic)) // never fails
 	return int((uint64(h.Sum32()) + uint64(tp.Partition)) % uint64(len(s.shards)))
 }
 
-// anyRow means that any row of the transaction index may be missing.
+// anyRow, passed to loadProducers, means that any entry of the transaction index may be missing.
 const anyRow int64 = -1
 
-// loadProducers rebuilds the state of the producers: it reads the newest usable snapshot, then the
+// loadProducers rebuilds the producer state: it reads the newest usable snapshot, then replays the
 // batches after it.
 //
-// A snapshot from before the log's first segment is useless: a deleted batch may have continued a
-// sequence or ended a transaction. Without it, a producer is unknown and may begin anywhere (Kafka:
-// ProducerStateManager.truncateAndReload).
+// A snapshot from before the log's first segment is unusable, because a deleted batch may have
+// continued a sequence or ended a transaction. Without it, a producer is unknown and may start at
+// any sequence (Kafka: ProducerStateManager.truncateAndReload).
 //
-// The function also completes the transaction index, which a crash or a cut may have damaged. lacks
-// says from which offset on the index lacks rows; only those are added. With anyRow, all rows of
-// the scanned part are written anew, and readers miss them meanwhile.
+// loadProducers also completes the transaction index, which a crash or a truncation may have left
+// incomplete. It adds only the entries from offset lacks onwards. If lacks is anyRow, it rewrites
+// all entries for the replayed range, and readers do not see them in the meantime.
 //
-// Where a segment begins, a crash or a cut may have taken the snapshot that it begins with, and only
-// the segments before still tell what was in it: it is saved again before they go.
+// A crash or a truncation may also have removed the snapshot at the base offset of a segment. Only
+// the earlier segments can reproduce that snapshot, so loadProducers saves it again before they are
+// deleted.
 func loadProducers(p *partition.Producers, log *seglog.Log, lacks int64) error {
 	view := log.View()
-	from := view.FirstOffset() // a transaction that begins before the start may end there, too
+	from := view.FirstOffset() // a transaction may both begin and end below the log start offset
 	atMost := view.EndOffset()
 	for {
 		offset, blob, ok, err := log.ProducerState(atMost)
@@ -151,9 +153,9 @@ func loadProducers(p *partition.Producers, log *seglog.Log, lacks int64) error {
 			return err
 		}
 		if offset == 0 {
-			break // torn by a crash; there is nothing before it, the log alone gives the state
+			break // torn by a crash, and there is no older snapshot: replay the whole log
 		}
-		atMost = offset - 1 // an older snapshot and more of the log give the same state
+		atMost = offset - 1 // fall back to an older snapshot and replay more of the log
 	}
 	if lacks == anyRow {
 		if err := log.ResetAborted(from); err != nil {
@@ -176,21 +178,22 @@ func loadProducers(p *partition.Producers, log *seglog.Log, lacks int64) error {
 	})
 }
 
-// note updates the producers' state with a batch of the log. If the batch is a marker that aborted
-// something, it returns the row for the transaction index.
+// note applies a batch from the log to the producer state. If the batch is a marker that aborts a
+// transaction, note returns the entry for the transaction index.
 func note(p *partition.Producers, h *batch.Header, control []byte) (partition.Aborted, bool) {
 	return noteAt(p, h, control, 0)
 }
 
-// noteAt is note for a batch that was produced at a known time of the monotonic clock.
-func noteAt(p *partition.Producers, h *batch.Header, control []byte, heard time.Duration) (partition.Aborted, bool) {
+// noteAt is like note, for a batch whose monotonic production time is known.
+func noteAt(p *partition.Producers, h *batch.Header, control []byte, producedAt time.Duration) (partition.Aborted, bool) {
 	if control == nil {
-		p.AppendedAt(h, heard)
+		p.AppendedAt(h, producedAt)
 		return partition.Aborted{}, false
 	}
 	marker, err := batch.ReadMarker(h, control)
 	if err != nil || marker.Type != batch.Commit && marker.Type != batch.Abort {
-		return partition.Aborted{}, false // another control record, such as a leader change: no producer's
+		// another control record, such as a leader change; it belongs to no producer
+		return partition.Aborted{}, false
 	}
-	return p.MarkedAt(h, marker.Type == batch.Commit, marker.CoordinatorEpoch, heard)
+	return p.MarkedAt(h, marker.Type == batch.Commit, marker.CoordinatorEpoch, producedAt)
 }

@@ -25,19 +25,19 @@ func (s *shard) onDeleteRecords(r *Replica, offset int64, done func(int64, error
 		offset = hw
 	}
 	if offset < 0 || offset > hw {
-		done(-1, fmt.Errorf("%w: delete records before %d, the high watermark is %d", seglog.ErrOutOfRange, offset, hw))
+		done(-1, fmt.Errorf("%w: cannot delete records before offset %d, the high watermark is %d", seglog.ErrOutOfRange, offset, hw))
 		return
 	}
 	offset = max(offset, o.state.Start())
 	err := o.log.AdvanceStart(offset, func(err error) {
-		s.box.Post(message{kind: msgStartDurable, replica: r, offset: offset, err: err, deleted: done})
+		s.inbox.Post(message{kind: msgStartDurable, replica: r, offset: offset, err: err, deleted: done})
 	})
 	if err != nil {
 		done(-1, err)
 		return
 	}
-	// Nobody is given the records from here on, and the log has forgotten their epochs: everybody
-	// is told so at once.
+	// The log no longer serves these records and has dropped their epochs, so publish the new start
+	// offset without waiting for the checkpoint.
 	o.state.StartMoved(offset)
 	o.changed = true
 	s.check(r)
@@ -50,24 +50,25 @@ func (s *shard) onStartDurable(r *Replica, offset int64, err error, done func(in
 	}
 	switch {
 	case err != nil:
-		o.startDue = o.err == nil // the log has let go nevertheless
+		o.startDue = o.err == nil // the start offset has advanced in memory and still needs a checkpoint
 		s.activate(r)
-		done(-1, err) // a device without room for the checkpoint says so, and is asked again
-	case o.state.Start() < offset: // cut meanwhile, by another leader's word
-		done(-1, partition.ErrNotLeader) // who leads now, or this box anew, has not deleted them
+		done(-1, err) // for example, the disk is full; the client retries
+	case o.state.Start() < offset: // truncated in the meantime to match another leader
+		// the current leader, possibly this node again, has not deleted the records
+		done(-1, partition.ErrNotLeader)
 	default:
 		done(offset, nil)
 	}
 }
 
-// startWaiter waits for a log's start to come to an offset.
+// startWaiter waits for the log start offset to reach an offset.
 type startWaiter struct {
 	ctx    context.Context
 	offset int64
 	done   func(error)
 }
 
-// startWaitersMax bounds them, for each partition.
+// startWaitersMax limits the startWaiters per partition.
 const startWaitersMax = 64
 
 func (s *shard) onAwaitStart(r *Replica, w *startWaiter) {
@@ -91,8 +92,8 @@ func (s *shard) refuseStarts(r *Replica, err error) {
 	r.own.starts = nil
 }
 
-// startMoved has those answered that wait for the start: when the checkpoint that it is in is
-// durable. Those that nobody asks for any more go.
+// startMoved handles the waiters whose offset the log start has reached: each completes once a
+// checkpoint with the new start offset is durable. Canceled waiters are dropped.
 func (s *shard) startMoved(r *Replica) {
 	o := &r.own
 	o.starts = slices.DeleteFunc(o.starts, func(w *startWaiter) bool {

@@ -36,7 +36,7 @@ func TestThrottle(t *testing.T) {
 			for len(pieces) > 0 && pieces[0].at <= now-window {
 				inWindow, pieces = inWindow-pieces[0].bytes, pieces[1:]
 			}
-			if most := max(float64(c.rate)*window.Seconds(), float64(c.rate)*(throttlePart*window.Seconds()+throttleSaves.Seconds())+float64(c.answer)); float64(inWindow) > most {
+			if most := max(float64(c.rate)*window.Seconds(), float64(c.rate)*(throttleRefillFactor*window.Seconds()+throttleBurst.Seconds())+float64(c.answer)); float64(inWindow) > most {
 				t.Fatalf("rate %d: %d bytes in the five seconds before %v, at most %.0f", c.rate, inWindow, now, most)
 			}
 			if c.polls > 0 {

@@ -8,27 +8,26 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// Config are the settings of one partition, as its topic has them now. A Config is immutable once
-// given.
+// Config holds the settings of one partition, derived from its topic's settings. It must not be
+// modified after it is passed to a replica.
 type Config struct {
 	Log seglog.Config
 	// Durability says when a record counts as acknowledged (cairn.durability).
 	Durability partition.Durability
-	// InSyncMin is min.insync.replicas; appends with acks=all are refused with fewer replicas in
-	// sync, and with fewer than the partition's membership says.
+	// InSyncMin is min.insync.replicas. Appends with acks=all are rejected if the ISR is smaller
+	// than this value or than partition.Membership.InSyncMin.
 	InSyncMin int
-	// BatchBytesMax is max.message.bytes, the greatest batch in bytes, as compressed by its
-	// producer.
+	// BatchBytesMax is max.message.bytes: the maximum size of a batch, after compression.
 	BatchBytesMax int
-	// Compact says that cleanup.policy has compact: records without a key are refused.
+	// Compact is true if cleanup.policy includes compact. Records without a key are then rejected.
 	Compact bool
-	// LogAppendTime says that the leader's clock, not the producer's, gives the timestamps.
+	// LogAppendTime is true if the leader sets the timestamps, rather than the producer.
 	LogAppendTime bool
 	// TimestampBefore and TimestampAfter bound how far a producer's timestamps may lie from the
 	// leader's clock (message.timestamp.before.max.ms, message.timestamp.after.max.ms); negative
 	// means no bound.
 	TimestampBefore, TimestampAfter time.Duration
-	// ProducerExpiration is how long a silent producer id is remembered
+	// ProducerExpiration is how long an inactive producer id is remembered
 	// (producer.id.expiration.ms).
 	ProducerExpiration time.Duration
 	// ProducersMax is the number of producer ids above which the partition evicts idle ones, even
@@ -38,41 +37,42 @@ type Config struct {
 	Internal bool
 }
 
-// View is what a partition's owner has published: immutable, one instant.
+// View is an immutable snapshot of a partition's state, published by its shard.
 type View struct {
 	// Err, when set, says why the partition cannot be used: its log directory has failed, or it was
 	// closed.
 	Err error
-	// Leader says whether this box leads; LeaderEpoch is the present epoch, -1 before the first.
+	// Leader is true if this node leads. LeaderEpoch is the current epoch, or -1 before the first.
 	Leader      bool
 	LeaderEpoch int32
-	// PartitionEpoch is that of the catalog's state which this leader has seen.
+	// PartitionEpoch is the partition epoch of the latest membership that this leader received.
 	PartitionEpoch int32
 	// InSync is the number of replicas in sync, this one included.
 	InSync int
-	// Vouches is the offset before which this follower has everything of its leader's log, of
-	// LeaderEpoch, on stable storage; -1 while the logs are not known to agree, and of a leader.
+	// Vouches is a follower's durable offset: below it, the follower has flushed every record of
+	// the leader's log in LeaderEpoch. It is -1 on a leader, and on a follower whose log is not yet
+	// known to match the leader's.
 	Vouches int64
-	// LeadStart is where the leader's log begins, as this follower was told last in LeaderEpoch; -1
-	// where it was not.
+	// LeadStart is the leader's log start offset, as this follower last received it in LeaderEpoch,
+	// or -1 if unknown.
 	LeadStart int64
 	// Start <= LastStable <= HighWatermark <= End.
 	Start, LastStable, HighWatermark, End int64
-	// Log reads the bytes.
+	// Log gives read access to the records.
 	Log    seglog.View
 	Config *Config
 
 	purges *purges
 }
 
-// moved reports whether somebody who has seen old has something new to look at.
+// moved reports whether v differs from old in a way that is visible to consumers.
 func (v *View) moved(old *View) bool {
 	return v.HighWatermark != old.HighWatermark || v.LastStable != old.LastStable || v.LeaderEpoch != old.LeaderEpoch ||
 		v.Leader != old.Leader || v.Err != old.Err || v.Start != old.Start
 }
 
-// CheckEpoch compares the leader epoch that somebody knows, -1 for any, with the present one
-// (KIP-320): partition.ErrFenced, partition.ErrUnknownEpoch.
+// CheckEpoch compares a request's leader epoch (-1 for any) with the current epoch (KIP-320). It
+// returns partition.ErrFenced for an older epoch, and partition.ErrUnknownEpoch for a newer one.
 func (v *View) CheckEpoch(known int32) error {
 	switch {
 	case known < 0 || known == v.LeaderEpoch:
@@ -83,9 +83,9 @@ func (v *View) CheckEpoch(known int32) error {
 	return partition.ErrUnknownEpoch
 }
 
-// Diverging says where this log and one part that goes to offset with a last record of epoch last;
-// nil where it is a beginning of this one (KIP-595). partition.ErrNoCommonEpoch: this log knows no
-// such epoch.
+// Diverging compares this log with another log that ends at offset and whose last record has epoch
+// last. It returns the point at which they diverge, or nil if the other log is a prefix of this log
+// (KIP-595). It returns partition.ErrNoCommonEpoch if this log cannot resolve the epoch.
 func (v *View) Diverging(last int32, offset int64) (*partition.EpochEnd, error) {
 	epoch, end := v.Log.EpochEnd(last)
 	switch {
@@ -97,8 +97,8 @@ func (v *View) Diverging(last int32, offset int64) (*partition.EpochEnd, error) 
 	return nil, nil
 }
 
-// news reports whether somebody who waits has something new to look at.
-func (w *Waiter) news(v, old *View) bool {
+// shouldWake reports whether the change from old to v should wake the waiter.
+func (w *Waiter) shouldWake(v, old *View) bool {
 	if !w.follower {
 		return v.moved(old)
 	}
@@ -111,31 +111,30 @@ func (w *Waiter) news(v, old *View) bool {
 	return false
 }
 
-// Waiter is one long poll, parked at one or more partitions. The first of them that moves wakes it,
-// once.
+// Waiter is one long poll, parked on one or more partitions. It is woken once, by the first
+// partition that changes.
 type Waiter struct {
 	over     atomic.Bool
-	follower bool // waits for the log's end, and not for the high watermark
+	follower bool // waits for the log end offset instead of the high watermark
 	wake     func()
-	heard    func() // of a watcher: something else has moved
+	heard    func() // see NewFollowerWatcher
 }
 
 // NewWaiter returns a waiter that calls wake at most once, from any goroutine; wake must not block.
 func NewWaiter(wake func()) *Waiter { return &Waiter{wake: wake} }
 
-// NewFollowerWaiter returns one for a follower, which is woken by whatever is appended,
-// acknowledged or not, and when the log's start moves: whoever has asked for a deletion waits for
-// it.
+// NewFollowerWaiter returns a waiter for a follower's fetch. It is woken by any append,
+// acknowledged or not. It is also woken when the log start offset moves, because a DeleteRecords
+// request waits for the followers.
 func NewFollowerWaiter(wake func()) *Waiter { return &Waiter{wake: wake, follower: true} }
 
-// NewFollowerWatcher returns a follower's waiter that also calls heard, as often as it happens and
-// without being woken by it, when something else moves that a follower is told: the high watermark.
-// Neither may block.
+// NewFollowerWatcher is like NewFollowerWaiter, but also calls heard each time the high watermark
+// moves, without waking the waiter. Neither function may block.
 func NewFollowerWatcher(wake, heard func()) *Waiter {
 	return &Waiter{wake: wake, heard: heard, follower: true}
 }
 
-// Cancel ends the wait. It reports false when wake has been or is being called.
+// Cancel cancels the wait. It returns false if wake has been or is being called.
 func (w *Waiter) Cancel() bool { return w.over.CompareAndSwap(false, true) }
 
 func (w *Waiter) fire() {
