@@ -69,7 +69,7 @@ func (c clientState) usage() (all []budget.Usage) {
 }
 
 // ClientState returns the use of the budget for client state on all brokers, ordered by node.
-// Brokers that do not respond in time, or run an older build, are left out.
+// Brokers that do not respond in time, or run an older release, are left out.
 func (b *Broker) ClientState() []budget.Usage {
 	all := b.clientState.usage()
 	var others []int32

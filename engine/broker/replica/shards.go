@@ -34,7 +34,7 @@ type Deps struct {
 	Runtime  mailbox.Runtime
 	Observer *observe.Observer
 	// Moved is called when high watermarks have moved since the last checkpoint. This and the other
-	// callbacks run on a shard's goroutine and must only post a message.
+	// callbacks run on a shard's goroutine and must not block.
 	Moved func()
 	// Failed is called when a replica has become unusable. It may be nil.
 	Failed func(r *Replica)

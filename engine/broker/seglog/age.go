@@ -12,43 +12,46 @@ import (
 	"cairn/platform/vfs"
 )
 
-// FutureTolerance is how far beyond our clock a record's timestamp may lie and still be believed:
-// two nodes' clocks differ.
+// FutureTolerance is how far a record's timestamp may be ahead of the local clock and still be
+// trusted. It allows for clock skew between machines.
 const FutureTolerance = time.Hour
 
-// TimestampDoubt is how much younger than its header says a compressed batch may be. A leader that
-// gets such a batch looks at its records only where the header is older than this.
+// TimestampDoubt is how much newer the records of a compressed batch may be than the max timestamp
+// in its header. A leader decompresses a batch to check its timestamps only if the header's
+// timestamp is older than this.
 const TimestampDoubt = 10 * time.Second
 
-// lateMax is how long before its segment was last written to a record may have been made without
-// anybody wondering: clients gather records and send them again.
+// lateMax is how much older than its segment's last write a record may be without counting as
+// backdated. Clients batch and retry records, so some delay is normal.
 const lateMax = 5 * time.Minute
 
-// verdict is what retention by time says of a segment.
+// verdict is the result of time-based retention for a segment.
 type verdict uint8
 
 const (
-	young    verdict = iota // it stays, and so does all that is behind it
-	ageless                 // it goes when one behind it does
-	old                     // it goes
-	doubtful                // its records have to be looked at
+	young    verdict = iota // keep it and all later segments
+	ageless                 // age unknown: delete it only together with a later segment
+	old                     // delete it
+	doubtful                // its records must be scanned first
 )
 
-// judge decides on a segment. newest is the greatest timestamp that its headers name, or, if known,
-// that its records have; written is when its file was last written to, 0 if nobody knows. All are
-// milliseconds since 1970.
+// classifyAge applies time-based retention to a segment. newest is the highest timestamp in its
+// batch headers or, if known is true, in its records. written is the file's modification time, or 0
+// if unknown. All times are Unix milliseconds.
 //
-// No record goes before its time, whatever the header says: a producer may have written an old time
-// above young records. A record is no younger than the last write. So a segment that was written to
-// longer ago than retention is old in any case, and one that was not is looked at. So is one whose
-// headers name a time well after the last write: this node's clock was behind then.
-func judge(newest, written, now int64, known bool, retention time.Duration) verdict {
+// No record is deleted early, even if a producer put an old timestamp in the header of a batch of
+// newer records. A record cannot be newer than the segment's last write. So a segment with old
+// headers is old if its last write is also past the retention time; otherwise its records are
+// scanned. They are also scanned if the headers' timestamp is well after the last write, which
+// means that this node's clock was behind at the time.
+func classifyAge(newest, written, now int64, known bool, retention time.Duration) verdict {
 	keep, future := retention.Milliseconds(), now+FutureTolerance.Milliseconds()
 	if newest == batch.NoTimestamp || newest > future {
-		if written <= 0 || written > future { // or this node's clock was ahead
+		if written <= 0 || written > future { // a write in the future: this node's clock was ahead
 			return ageless
 		}
-		newest, known = written, true // as Kafka does for records without a time (LogSegment.largestTimestamp)
+		// as Kafka does for records without a timestamp (LogSegment.largestTimestamp)
+		newest, known = written, true
 	}
 	switch {
 	case now-newest <= keep:
@@ -60,20 +63,21 @@ func judge(newest, written, now int64, known bool, retention time.Duration) verd
 	case now-written > keep:
 		return old
 	case written-newest <= lateMax.Milliseconds():
-		return young // until the last write is old too
+		return young // keep it until the last write has expired too
 	}
 	return doubtful
 }
 
-// Backdated tells of records that were old by their timestamps when they were written.
+// Backdated describes records whose timestamps were already past the retention time when they were
+// written.
 type Backdated struct {
-	Newest, Written time.Time // the greatest timestamp, and the last write
+	Newest, Written time.Time // the highest timestamp, and the time of the last write
 }
 
-// aged is what retention by time says of a log.
+// aged is the result of time-based retention for a log.
 type aged struct {
-	segments  int // that go, from the oldest on
-	doubtful  int // the segment that has to be looked at, or -1
+	segments  int // number of segments to delete, starting with the oldest
+	doubtful  int // index of the segment whose records must be scanned, or -1
 	backdated *Backdated
 }
 
@@ -91,11 +95,11 @@ func (l *Log) aged(now clock.Now) (aged, error) {
 		written := int64(0)
 		if newest.timestamp == batch.NoTimestamp || nowMs-newest.timestamp > l.cfg.Retention.Milliseconds() || newest.timestamp > nowMs {
 			if written, err = s.written(); err != nil {
-				return out, l.dir.check("ask for the age of a segment", err)
+				return out, l.dir.check("read the modification time of a segment", err)
 			}
 		}
 		known := s.dated.Load()
-		switch judge(newest.timestamp, written, nowMs, known, l.cfg.Retention) {
+		switch classifyAge(newest.timestamp, written, nowMs, known, l.cfg.Retention) {
 		case young:
 			return out, nil
 		case doubtful:
@@ -111,8 +115,8 @@ func (l *Log) aged(now clock.Now) (aged, error) {
 	return out, nil
 }
 
-// written is when the segment's file was last written to, in milliseconds since 1970; 0 if nobody
-// knows.
+// written returns the modification time of the segment's file in Unix milliseconds, or 0 if it is
+// unknown.
 func (s *segment) written() (int64, error) {
 	at, err := vfs.Modified(s.files.dir.fs, s.files.logName)
 	if err != nil || at.IsZero() {
@@ -124,15 +128,16 @@ func (s *segment) written() (int64, error) {
 	return at.UnixMilli(), nil
 }
 
-// Doubt is a segment whose headers say that it is old, though it was written to lately.
+// Doubt is a segment whose headers say that it has expired, although it was written recently. Its
+// record timestamps must be scanned (Settle) before retention can decide.
 type Doubt struct {
 	view    View
 	segment int
 	over    atomic.Bool
 }
 
-// doubt is the doubt about segment i, if it is not among the n that go anyway. The active segment
-// is sealed first: what comes later is not to wait for this.
+// doubt returns a Doubt for segment i, or nil if it is among the n segments that are deleted
+// anyway. An active segment is rolled first, so that later appends do not wait for the scan.
 func (l *Log) doubt(now clock.Now, i, n int) (*Doubt, error) {
 	if i < n {
 		return nil, nil
@@ -140,7 +145,7 @@ func (l *Log) doubt(now clock.Now, i, n int) (*Doubt, error) {
 	if i == len(l.view.segs)-1 {
 		if err := l.roll(now, l.tail.next); err != nil {
 			if errors.Is(err, ErrFull) {
-				err = nil // it stays
+				err = nil // keep the segment for now
 			}
 			return nil, err
 		}
@@ -148,14 +153,14 @@ func (l *Log) doubt(now clock.Now, i, n int) (*Doubt, error) {
 	return &Doubt{view: l.View(), segment: i}, nil
 }
 
-// Settle looks at the times of the segment's records, which may take long, on any goroutine.
-// Retention knows them from then on. Damage and records that cannot be unpacked are reported, and
-// the segment counts as young as its last write.
+// Settle scans the timestamps of the segment's records and stores the result for retention. It may
+// take long, and may be called from any goroutine. If a batch is corrupt or cannot be decompressed,
+// Settle returns the error, and the segment's age is counted from its last write.
 func (d *Doubt) Settle() error {
 	s := d.view.segs[d.segment]
-	newest, err := d.look()
+	newest, err := d.scan()
 	if errors.Is(err, ErrOutOfRange) || d.over.Load() {
-		return nil // it is gone, or nobody waits any more
+		return nil // the segment was deleted, or the scan was stopped
 	}
 	if err != nil {
 		written, statErr := s.written()
@@ -169,11 +174,12 @@ func (d *Doubt) Settle() error {
 	return err
 }
 
-// Stop ends a Settle that is under way.
+// Stop cancels a running Settle.
 func (d *Doubt) Stop() { d.over.Store(true) }
 
-// look finds the greatest timestamp of the segment's records, and the last offset of its batch.
-func (d *Doubt) look() (timeEntry, error) {
+// scan returns the highest timestamp of the segment's records, and the last offset of that record's
+// batch.
+func (d *Doubt) scan() (timeEntry, error) {
 	newest := timeEntry{batch.NoTimestamp, d.view.segs[d.segment].base}
 	b, err := d.view.Batches(d.segment)
 	if err != nil {
@@ -188,7 +194,7 @@ func (d *Doubt) look() (timeEntry, error) {
 		}
 		at, err := youngest(&opener, h, whole, d.view.log.dir.cfg.Limits.OpenBatchBytesMax)
 		if err != nil {
-			return newest, fmt.Errorf("times of the batch at offset %d of %v: %w", h.BaseOffset, d.view.log.tp, err)
+			return newest, fmt.Errorf("read the timestamps of the batch at offset %d of %v: %w", h.BaseOffset, d.view.log.tp, err)
 		}
 		if at > newest.timestamp {
 			newest = timeEntry{at, h.LastOffset()}
@@ -197,8 +203,8 @@ func (d *Doubt) look() (timeEntry, error) {
 	return newest, nil
 }
 
-// youngest is the greatest timestamp of a batch's records, by the header where the leader has set
-// it.
+// youngest returns the highest timestamp of a batch's records. It uses the header if the broker set
+// the timestamp.
 func youngest(o *batch.Opener, h *batch.Header, whole []byte, bytesMax int) (int64, error) {
 	if h.Attributes.LogAppendTime() || h.Attributes.Control() || h.Count == 0 {
 		return h.MaxTimestamp, nil

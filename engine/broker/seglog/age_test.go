@@ -40,7 +40,7 @@ func TestJudge(t *testing.T) {
 		{"of the future, and written long ago", now + 2*keep.Milliseconds(), ago(2 * time.Hour), false, old},
 		{"of the future, and nobody knows when it was written", math.MaxInt64, 0, false, ageless},
 	} {
-		if got := judge(c.newest, c.written, now, c.known, keep); got != c.want {
+		if got := classifyAge(c.newest, c.written, now, c.known, keep); got != c.want {
 			t.Errorf("%s: verdict %d, want %d", c.name, got, c.want)
 		}
 	}
@@ -52,7 +52,7 @@ func TestJudgeNeverTrustsAHeaderAlone(t *testing.T) {
 		now := rapid.Int64Range(1, 1<<42).Draw(t, "now")
 		keep := time.Duration(rapid.Int64Range(0, 1<<31).Draw(t, "retention")) * time.Millisecond
 		written := rapid.Int64Range(max(now-keep.Milliseconds(), 1), now).Draw(t, "written")
-		if got := judge(rapid.Int64().Draw(t, "newest"), written, now, false, keep); got == old || got == ageless {
+		if got := classifyAge(rapid.Int64().Draw(t, "newest"), written, now, false, keep); got == old || got == ageless {
 			t.Fatalf("verdict %d", got)
 		}
 	})

@@ -8,24 +8,24 @@ import (
 	"slices"
 )
 
-// Usage is how full the device of a log directory is, in bytes.
+// Usage is the disk usage of a log directory, in bytes.
 type Usage struct {
-	Total, Free uint64 // of the device
-	Logs        int64  // in the segments of open logs
-	Budget      int64  // that logs may fill
+	Total, Free uint64 // size and free space of the device
+	Logs        int64  // total size of the segments of open logs
+	Budget      int64  // the most that logs may use
 }
 
-// Trim is a part of a log that the device's budget wants removed by that log's owner.
+// Trim asks a log's owner to delete its oldest segments, to enforce the disk budget.
 type Trim struct {
 	Log *Log
-	// Before: whole segments below this offset go, by Log.TrimTo.
+	// Before is the offset below which whole segments should be deleted with Log.TrimTo.
 	Before int64
-	// Bytes that it frees.
+	// Bytes is the space that the deletion frees.
 	Bytes int64
 }
 
-// Over says that the log's owner has done it, or will not. Until then PlanBudget counts on it. Any
-// goroutine.
+// Over reports that the log's owner has performed or abandoned the trim. Until then, PlanBudget
+// assumes that its space will be freed. It may be called from any goroutine.
 func (t Trim) Over() {
 	d := t.Log.dir
 	d.mu.Lock()
@@ -35,9 +35,9 @@ func (t Trim) Over() {
 	}
 }
 
-// underWay are the trims that were planned, and the bytes of segments that are removed and not
+// pendingTrims returns the planned trims, and the size of the segments that are removed but not yet
 // unlinked.
-func (d *Dir) underWay() (planned map[*Log]int64, bytes int64) {
+func (d *Dir) pendingTrims() (planned map[*Log]int64, bytes int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, list := range [][]doomed{d.doomed, d.ready} {
@@ -48,7 +48,7 @@ func (d *Dir) underWay() (planned map[*Log]int64, bytes int64) {
 	return maps.Clone(d.planned), bytes
 }
 
-// Usage reads how full the device is.
+// Usage returns the directory's current disk usage.
 func (d *Dir) Usage() (Usage, error) {
 	if err := d.Failed(); err != nil {
 		return Usage{}, err
@@ -74,16 +74,16 @@ func (d *Dir) views() []View {
 	return out
 }
 
-// PlanBudget names the oldest sealed segments of logs that may be deleted, until the logs fit their
-// budget and the device has twice its reserve free. It is empty when they do, with the trims that
-// are under way, or when nothing more may go. Age is the records' own time; a segment is never
-// younger than one in front of it.
+// PlanBudget selects the oldest sealed segments to delete, from the logs that allow it, until the
+// logs fit their budget and the device has twice its reserve free. The plan is empty if pending
+// trims already achieve that, or if nothing more may be deleted. Age is based on record timestamps,
+// but a segment never counts as older than an earlier segment of the same log.
 func (d *Dir) PlanBudget() ([]Trim, error) {
 	u, err := d.Usage()
 	if err != nil {
 		return nil, err
 	}
-	planned, going := d.underWay()
+	planned, going := d.pendingTrims()
 	need := max(u.Logs-u.Budget, d.kept(u.Total)+d.reserve(u.Total)-int64(min(u.Free, 1<<62))-going)
 	if need <= 0 {
 		return nil, nil
@@ -108,7 +108,7 @@ func (d *Dir) PlanBudget() ([]Trim, error) {
 			}
 			newest, err := v.newestOf(s)
 			if err != nil {
-				break // being removed by somebody else
+				break // the segment is already being removed
 			}
 			age = max(age, newest.timestamp)
 			all = append(all, candidate{age, i, v.segs[j+1].base, s.size})

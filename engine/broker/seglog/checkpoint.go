@@ -10,17 +10,18 @@ import (
 	"cairn/platform/vfs"
 )
 
-// checkpointSizeMax bounds what is read of a checkpoint file, in bytes: a million partitions.
+// checkpointSizeMax is the maximum size of a checkpoint file in bytes, enough for a million
+// partitions.
 const checkpointSizeMax = 64 << 20
 
-// The same for partition.metadata and meta.properties.
+// Maximum sizes of partition.metadata and meta.properties, in bytes.
 const (
 	topicIDSizeMax = 4096
 	metaSizeMax    = 64 << 10
 )
 
-// writeFile replaces a small file: written beside, synced, renamed. The name is durable after
-// SyncDir of its directory.
+// writeFile replaces a small file atomically: it writes a temporary file, syncs it and renames it.
+// The rename is durable only after the directory is synced.
 func writeFile(fs vfs.FS, name string, content []byte) error {
 	temporary := name + suffixTemporary
 	f, err := fs.Open(temporary, vfs.Create)
@@ -59,7 +60,7 @@ func readFile(fs vfs.FS, name string, bytesMax int64) ([]byte, error) {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
 	if size > bytesMax {
-		return nil, &CorruptionError{name, bytesMax, fmt.Errorf("%d bytes, at most %d", size, bytesMax)}
+		return nil, &CorruptionError{name, bytesMax, fmt.Errorf("the file has %d bytes, the limit is %d", size, bytesMax)}
 	}
 	b := make([]byte, size)
 	if err := readFull(f, b, 0); err != nil {
@@ -68,9 +69,9 @@ func readFile(fs vfs.FS, name string, bytesMax int64) ([]byte, error) {
 	return b, nil
 }
 
-// checkpointLines splits a checkpoint in Kafka's format (server.common.CheckpointFile): a line with
-// version 0, one with the number of entries, and as many lines. An empty file has no entries, as in
-// Kafka.
+// checkpointLines returns the entry lines of a checkpoint in Kafka's format
+// (server.common.CheckpointFile): a line with version 0, a line with the number of entries, and one
+// line per entry. An empty file has no entries, as in Kafka.
 func checkpointLines(name string, b []byte) ([]string, error) {
 	if len(b) == 0 {
 		return nil, nil
@@ -80,20 +81,20 @@ func checkpointLines(name string, b []byte) ([]string, error) {
 	}
 	lines := strings.Split(strings.TrimSuffix(strings.ReplaceAll(string(b), "\r\n", "\n"), "\n"), "\n")
 	if lines[0] != "0" {
-		return nil, bad(0, fmt.Errorf("version %q, want 0", lines[0]))
+		return nil, bad(0, fmt.Errorf("unsupported version %q, want 0", lines[0]))
 	}
 	if len(lines) < 2 {
 		return nil, nil
 	}
 	n, err := strconv.Atoi(lines[1])
 	if err != nil || n != len(lines)-2 {
-		return nil, bad(1, fmt.Errorf("%d entries, %q expected", len(lines)-2, lines[1]))
+		return nil, bad(1, fmt.Errorf("the entry count is %d, but the header says %q", len(lines)-2, lines[1]))
 	}
 	return lines[2:], nil
 }
 
-// offsets is the content of a checkpoint of the log directory: "topic partition offset" in each
-// line.
+// offsets is the content of a log directory's checkpoint file, whose lines have the form "topic
+// partition offset".
 type offsets map[TopicPartition]int64
 
 func parseOffsets(name string, b []byte) (offsets, error) {
@@ -105,7 +106,7 @@ func parseOffsets(name string, b []byte) (offsets, error) {
 	for i, line := range lines {
 		parts := strings.Fields(line)
 		if len(parts) != 3 {
-			return nil, &CorruptionError{name, int64(i), fmt.Errorf("entry %d: %q", i, line)}
+			return nil, &CorruptionError{name, int64(i), fmt.Errorf("invalid entry %d: %q", i, line)}
 		}
 		if parts[0] == trailerName {
 			continue
@@ -113,7 +114,7 @@ func parseOffsets(name string, b []byte) (offsets, error) {
 		p, perr := strconv.ParseInt(parts[1], 10, 32)
 		o, oerr := strconv.ParseInt(parts[2], 10, 64)
 		if perr != nil || oerr != nil || p < 0 || o < 0 {
-			return nil, &CorruptionError{name, int64(i), fmt.Errorf("entry %d: %q", i, line)}
+			return nil, &CorruptionError{name, int64(i), fmt.Errorf("invalid entry %d: %q", i, line)}
 		}
 		out[TopicPartition{parts[0], int32(p)}] = o
 	}
@@ -142,7 +143,7 @@ func parseEpochs(name string, b []byte) (epochs, error) {
 		offset, oerr := strconv.ParseInt(o, 10, 64)
 		if !ok || eerr != nil || oerr != nil || epoch < 0 || offset < 0 ||
 			i > 0 && (int32(epoch) <= out[i-1].Epoch || offset < out[i-1].StartOffset) {
-			return nil, &CorruptionError{name, int64(i), fmt.Errorf("entry %d: %q", i, line)}
+			return nil, &CorruptionError{name, int64(i), fmt.Errorf("invalid entry %d: %q", i, line)}
 		}
 		out = append(out, EpochEntry{int32(epoch), offset})
 	}
@@ -173,7 +174,7 @@ func parseTopicID(name string, b []byte) (ID, error) {
 		switch key {
 		case "version":
 			if value != "0" {
-				return ID{}, &CorruptionError{name, 0, fmt.Errorf("version %q", value)}
+				return ID{}, &CorruptionError{name, 0, fmt.Errorf("unsupported version %q", value)}
 			}
 		case "topic_id":
 			id, err := ParseID(strings.TrimSpace(value))
@@ -183,13 +184,13 @@ func parseTopicID(name string, b []byte) (ID, error) {
 			return id, nil
 		}
 	}
-	return ID{}, &CorruptionError{name, 0, fmt.Errorf("no topic_id")}
+	return ID{}, &CorruptionError{name, 0, fmt.Errorf("topic_id is missing")}
 }
 
 func encodeTopicID(id ID) []byte { return []byte("version: 0\ntopic_id: " + id.String()) }
 
-// properties is a file of Java's java.util.Properties, as far as meta.properties needs it:
-// key=value, comments.
+// properties is a java.util.Properties file. Only what meta.properties needs is supported:
+// key=value lines and comments.
 type properties map[string]string
 
 func parseProperties(name string, b []byte) (properties, error) {
@@ -204,7 +205,7 @@ func parseProperties(name string, b []byte) (properties, error) {
 			key, value, ok = strings.Cut(line, ":")
 		}
 		if !ok {
-			return nil, &CorruptionError{name, 0, fmt.Errorf("line %.20q", line)}
+			return nil, &CorruptionError{name, 0, fmt.Errorf("line %.20q is not of the form key=value", line)}
 		}
 		out[strings.TrimSpace(key)] = strings.ReplaceAll(strings.TrimSpace(value), `\`, "")
 	}

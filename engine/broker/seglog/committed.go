@@ -7,9 +7,9 @@ import (
 	"cairn/engine/broker/batch"
 )
 
-// ReadCommitted is ReadVerified for a consumer of committed records. It also lists the aborted transactions
-// that overlap the whole batches in the span. Where those are more than Limits.AbortedMax, the span
-// is shorter than maxBytes allows.
+// ReadCommitted is ReadVerified for a read_committed consumer. It also lists the aborted
+// transactions that overlap the complete batches in the span. If there are more than
+// Limits.AbortedMax of them, it returns a shorter span than maxBytes allows.
 func (v View) ReadCommitted(offset int64, maxBytes int, limitOffset int64, atLeastOne bool) (Span, []AbortedTxn, error) {
 	for {
 		span, err := v.ReadVerified(Consumer, offset, maxBytes, limitOffset, atLeastOne)
@@ -18,7 +18,7 @@ func (v View) ReadCommitted(offset int64, maxBytes int, limitOffset int64, atLea
 		}
 		rows, err := v.abortedOf(&span, offset, min(limitOffset, v.end), span.Length >= maxBytes)
 		if err == nil && span.segment.files.gone.Load() {
-			err = ErrOutOfRange // the rows may be those of a segment that no longer has these records
+			err = ErrOutOfRange // the rows may come from a replacement segment that lacks these records
 		}
 		if err == nil {
 			return span, rows, nil
@@ -30,13 +30,14 @@ func (v View) ReadCommitted(offset int64, maxBytes int, limitOffset int64, atLea
 	}
 }
 
-// abortedOf lists the aborted transactions of a span, and halves the span until they are few
-// enough. filled says that the span may end before both its segment's end and limit.
+// abortedOf lists the aborted transactions of a span, halving the span until their number is within
+// the limit. filled is true if maxBytes may have ended the span before the segment's end and before
+// limit.
 func (v View) abortedOf(span *Span, from, limit int64, filled bool) ([]AbortedTxn, error) {
 	_, end := v.extent(span.segment)
 	to, rowsMax := min(limit, end), v.log.dir.cfg.Limits.AbortedMax
 	for ; ; span.Length, filled = span.Length/2, true {
-		var only *batch.Header // the batch of a span that has just one
+		var only *batch.Header // set if the span has only one batch
 		if filled {
 			last, position, err := v.lastBatch(*span)
 			if err != nil {
@@ -62,10 +63,10 @@ func (v View) abortedOf(span *Span, from, limit int64, filled bool) ([]AbortedTx
 // lastBatch finds the last whole batch of a span, or the first batch if none is whole.
 func (v View) lastBatch(span Span) (last batch.Header, position int64, err error) {
 	buf := v.log.dir.buffer()
-	defer v.log.dir.giveBack(buf)
+	defer v.log.dir.putBuffer(buf)
 	s, end := span.segment, span.Position+int64(span.Length)
 	size, _ := v.extent(s)
-	// An index entry is used only if it names the batch that is at its position.
+	// Use an index entry only if it matches the batch at its position.
 	if e, ok := v.entryBefore(span, end); ok {
 		r := newBatchReader(span.File, int64(e.position), size, *buf)
 		if ok, _ := r.next(); ok && r.h.LastOffset() == s.base+int64(e.relative) && r.pos+r.size <= end {
@@ -87,7 +88,7 @@ func (v View) walkError(s *segment, position int64, err error) error {
 	return v.readError(s, position, err)
 }
 
-// walkTo moves on from the reader's present batch to the last one that ends at or before end.
+// walkTo advances from the reader's current batch to the last batch that ends at or before end.
 func walkTo(r *batchReader, end int64) (last batch.Header, position int64, err error) {
 	for {
 		last, position = r.h, r.pos
@@ -100,8 +101,9 @@ func walkTo(r *batchReader, end int64) (last batch.Header, position int64, err e
 	}
 }
 
-// entryBefore finds an offset index entry inside a span whose batch ends before position end: the
-// last but one that begins before it. Without one, as for a short span, the caller walks the span.
+// entryBefore finds an offset index entry inside a span whose batch ends before position end. It
+// uses the second-to-last entry that starts before end. If there is none, or the span is short, ok
+// is false and the caller walks the whole span.
 func (v View) entryBefore(span Span, end int64) (e indexEntry, ok bool) {
 	if span.Length <= 4*chunkSize {
 		return e, false

@@ -6,55 +6,56 @@ import (
 	"time"
 )
 
-// Config are the settings of one partition's log. The names of Kafka's topic settings are given
-// with each.
+// Config holds the settings of one partition's log. The corresponding Kafka topic settings are in
+// parentheses.
 type Config struct {
-	// SegmentBytes (segment.bytes) is the size in bytes at which a segment is closed and a new one
-	// begun.
+	// SegmentBytes (segment.bytes) is the size in bytes at which the active segment is rolled.
 	SegmentBytes int64
-	// SegmentAge (segment.ms) closes a segment at the next append when its first record is that
-	// old. 0 means never.
+	// SegmentAge (segment.ms) makes the next append roll the active segment once its first record
+	// is this old. 0 means never.
 	SegmentAge time.Duration
-	// SegmentJitter (segment.jitter.ms) is taken off SegmentAge, a random part of it for each
-	// segment, so that the partitions of a topic do not all roll at once.
+	// SegmentJitter (segment.jitter.ms) is the maximum random amount subtracted from SegmentAge for
+	// each segment, so that the partitions of a topic do not all roll at once.
 	SegmentJitter time.Duration
-	// IndexBytes (segment.index.bytes) is the size in bytes at which a full index closes its
-	// segment.
+	// IndexBytes (segment.index.bytes) is the maximum size of an index in bytes. A full index rolls
+	// the segment.
 	IndexBytes int64
-	// IndexInterval (index.interval.bytes) is the least number of log bytes between two index
+	// IndexInterval (index.interval.bytes) is the minimum number of log bytes between two index
 	// entries.
 	IndexInterval int
-	// PreallocateStep is how many bytes at a time are reserved beyond the end of the active
-	// segment; 0 reserves none.
+	// PreallocateStep is how many bytes at a time are preallocated beyond the end of the active
+	// segment. 0 disables preallocation.
 	PreallocateStep int64
-	// DeleteOld (cleanup.policy has delete) lets retention and the device's budget remove segments.
+	// DeleteOld (cleanup.policy includes delete) lets retention and the disk budget delete
+	// segments.
 	DeleteOld bool
-	// Compact (cleanup.policy has compact) says that gaps between offsets are no sign of damage.
+	// Compact (cleanup.policy includes compact) means that gaps between offsets are not corruption.
 	Compact bool
 	// Retention (retention.ms) is the age at which a segment is removed; negative means never.
 	Retention time.Duration
 	// RetentionBytes (retention.bytes) is the size in bytes beyond which oldest segments are
 	// removed; negative means never.
 	RetentionBytes int64
-	// RefuseWhenFull (cairn.full=refuse) keeps the device's budget from removing this log's
+	// RefuseWhenFull (cairn.full=refuse) prevents the disk budget from deleting this log's
 	// segments.
 	RefuseWhenFull bool
-	// EpochsBelow is a leader epoch that the partition has not reached yet, or 0 if none is known. With
-	// it, Open and Salvage find a flipped bit in the epoch of the last batch, which no other confirms.
+	// EpochsBelow is a leader epoch that the partition has not reached yet, or 0 if none is known.
+	// It lets Open and Salvage detect a flipped bit in the epoch of the last batch, which has no
+	// later batch to check against.
 	EpochsBelow int32
-	// Vital lets appends and compaction use the space that those to other logs leave alone: nobody
-	// can read in a group whose offsets cannot be written.
+	// Vital lets appends and compaction use the reserved disk space. It is for internal topics: a
+	// consumer group cannot make progress if its offsets cannot be committed.
 	Vital bool
-	// TransactionState gives appends the space of transaction markers: no transaction ends unless
-	// its coordinator can write to this log.
+	// TransactionState lets appends use the space reserved for transaction markers, because no
+	// transaction can end unless its coordinator can write to this log.
 	TransactionState bool
-	// UnflushedBytesMax is how much may be appended before the log asks for a flush by itself. It
-	// bounds what a start after a crash has to read on topics whose producers do not wait for
-	// flushes.
+	// UnflushedBytesMax is how many bytes may be appended before the log requests a flush by
+	// itself. It limits how much crash recovery must read for topics whose producers do not wait
+	// for flushes.
 	UnflushedBytesMax int64
 }
 
-// DefaultConfig is Kafka's defaults, and ours where Kafka has none.
+// DefaultConfig returns Kafka's defaults, and cairn's for the settings that Kafka lacks.
 func DefaultConfig() Config {
 	return Config{
 		SegmentBytes:      1 << 30,
@@ -69,21 +70,21 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate reports the first setting that cannot be used.
+// Validate returns an error for the first invalid setting.
 func (c Config) Validate() error {
 	switch {
 	case c.SegmentBytes < 1 || c.SegmentBytes > math.MaxInt32:
-		return fmt.Errorf("segment.bytes %d is not in 1..%d", c.SegmentBytes, math.MaxInt32)
+		return fmt.Errorf("segment.bytes is %d, must be between 1 and %d", c.SegmentBytes, math.MaxInt32)
 	case c.IndexBytes < timeEntrySize:
-		return fmt.Errorf("segment.index.bytes %d is less than one entry of %d", c.IndexBytes, timeEntrySize)
+		return fmt.Errorf("segment.index.bytes is %d, must be at least %d", c.IndexBytes, timeEntrySize)
 	case c.IndexInterval < 0:
 		return fmt.Errorf("index.interval.bytes %d is negative", c.IndexInterval)
 	case c.SegmentAge < 0 || c.SegmentJitter < 0:
-		return fmt.Errorf("segment.ms %v with jitter %v is negative", c.SegmentAge, c.SegmentJitter)
+		return fmt.Errorf("segment.ms (%v) and segment.jitter.ms (%v) must not be negative", c.SegmentAge, c.SegmentJitter)
 	case c.PreallocateStep < 0:
 		return fmt.Errorf("preallocation step %d is negative", c.PreallocateStep)
 	case c.UnflushedBytesMax < 1:
-		return fmt.Errorf("unflushed bytes %d is less than 1", c.UnflushedBytesMax)
+		return fmt.Errorf("the limit of unflushed bytes is %d, must be at least 1", c.UnflushedBytesMax)
 	}
 	return nil
 }

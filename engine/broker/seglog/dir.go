@@ -19,51 +19,51 @@ import (
 	"cairn/platform/vfs"
 )
 
-// DirConfig says which log directory to open and how far it may fill its device.
+// DirConfig configures a log directory.
 type DirConfig struct {
-	// Path of the directory; it is made if it is missing.
+	// Path is the directory's path. It is created if it is missing.
 	Path string
-	// ClusterID and NodeID are compared with meta.properties, and written there in a new directory.
-	// A directory that names others is refused with ErrForeign. An empty ClusterID accepts any and
-	// writes none.
+	// ClusterID and NodeID are checked against meta.properties, or written to it in a new
+	// directory. A mismatch is ErrForeign. An empty ClusterID matches any cluster and is not
+	// written.
 	ClusterID string
 	NodeID    int32
-	// BudgetFraction of the device's size is what logs may fill before PlanBudget names segments to
-	// remove. Default BudgetFraction.
+	// BudgetFraction is the share of the device that logs may fill before PlanBudget selects
+	// segments to delete. It defaults to the constant BudgetFraction.
 	BudgetFraction float64
-	// Limits bound open files, dirty bytes, the reserve, and what is read into memory.
+	// Limits bounds open files, dirty bytes, the reserved disk space, and the size of reads into
+	// memory.
 	Limits limits.Storage
-	// OnFailed, if set, is called once when the directory fails, from any goroutine; it must only
-	// post.
+	// OnFailed, if set, is called once when the directory fails. Like the other callbacks, it may
+	// be called from any goroutine and must not block.
 	OnFailed func(error)
-	// OnFull, if set, is called when appends begin to be refused for want of space, or are taken
-	// again, from any goroutine; it must only post. Full says which.
+	// OnFull, if set, is called when the result of Full changes, that is, when appends start or
+	// stop being rejected for lack of space. It must not block.
 	OnFull func()
-	// OnSweep, if set, is called when there is something to unlink, or when appends have filled the
-	// device further than logs may, from any goroutine; it must only post. Sweep and PlanBudget are
-	// due.
+	// OnSweep, if set, asks the owner to call Sweep and PlanBudget. It is called when there are
+	// files to unlink, or when disk usage exceeds the budget. It must not block.
 	OnSweep func()
-	// OnCorrupt, if set, is called when a read finds damage in a file of an open log, from any
-	// goroutine; it must only post. It also says that the owner repairs logs (see Salvage): Open then
-	// refuses a flipped bit beyond the recovery point with ErrCorrupt instead of cutting there.
+	// OnCorrupt, if set, is called when a read finds corruption in a file of an open log. It must
+	// not block. Setting it also declares that the owner repairs logs (see Salvage): for a flipped
+	// bit beyond the recovery point, Open then returns ErrCorrupt instead of truncating the log.
 	OnCorrupt func(TopicPartition, *CorruptionError)
 }
 
-// Deps is the outside of a log directory.
+// Deps holds the dependencies of a log directory.
 type Deps struct {
 	FS vfs.FS
-	// Files are the box's open files; nil makes a cache of Limits.OpenFilesMax for this directory
-	// alone.
+	// Files is the node's cache of open files. If nil, the directory creates its own cache of
+	// Limits.OpenFilesMax files.
 	Files *vfs.Cache
-	// Syncer is that of the device that holds the directory.
+	// Syncer flushes the device that holds the directory.
 	Syncer *syncer.Syncer
 	// Random is for directory ids, jitter, and names of deleted directories.
 	Random io.Reader
-	// Observer takes log lines and metrics; nil discards them.
+	// Observer receives logs and metrics. If nil, they are discarded.
 	Observer *observe.Observer
 }
 
-// Found is a partition directory that is there.
+// Found is a partition directory that exists on disk.
 type Found struct {
 	TopicPartition
 	TopicID ID // zero where partition.metadata is missing
@@ -77,50 +77,49 @@ type Dir struct {
 	cfg       DirConfig
 	fs        vfs.FS
 	files     *vfs.Cache
-	own       bool // files is ours to close
+	own       bool // the directory created files and must close it
 	syncer    *syncer.Syncer
 	lock      io.Closer
 	id        ID
-	clean     bool // the last stop was clean
+	clean     bool // the last shutdown was clean
 	job       checkpointJob
 	startsJob checkpointJob
 	retireJob retireJob
 	ballast   *vfs.Ballast
-	budget    int64     // that logs may fill, when the directory was opened
+	budget    int64     // bytes that logs may use, computed when the directory was opened
 	pool      sync.Pool // of *[]byte, chunkSize long
 
 	failed atomic.Pointer[error]
-	// room is how many bytes may be appended before free space is looked at again.
-	room    atomic.Int64
-	leeway  atomic.Int64 // bytes of the reserve that takeLeeway has given
-	refuses atomic.Bool  // appends, for want of space
-	// segmentBytesMax is the share of a log's active segment. It is set by shareOut.
+	// allowance is how many bytes may be appended before free space is checked again.
+	allowance atomic.Int64
+	leeway    atomic.Int64 // bytes of the reserve that takeLeeway has granted
+	refuses   atomic.Bool  // appends are being rejected for lack of space
+	// segmentBytesMax caps the size of each log's active segment. shareOut sets it.
 	segmentBytesMax atomic.Int64
-	// dirtyBytes were flushed and not yet vouched for by a checkpoint; asked says that one is under
-	// way because of them.
+	// dirtyBytes counts bytes that are flushed but still beyond the recovery points. requested is
+	// set while a checkpoint that they triggered is in flight.
 	dirtyBytes atomic.Int64
-	asked      atomic.Bool
+	requested  atomic.Bool
 
-	// checkpointing is held while the checkpoint files are decided upon and written, which is
-	// short. A log's indexing is taken before it; mu and a log's mu may be taken while it is held.
+	// checkpointing is held briefly, while the checkpoint files are computed and written. Lock
+	// order: Log.indexing, then checkpointing, then Dir.mu or Log.mu.
 	checkpointing sync.Mutex
 	// sweeping is held while files of removed segments are unlinked by name, so that the name is
 	// not given to a new file meanwhile. mu may be taken while it is held.
 	sweeping sync.Mutex
-	// mu protects everything below. A log's mu may be taken while it is held, never the other way
-	// round.
+	// mu protects the fields below. Lock order: Dir.mu before Log.mu.
 	mu      sync.Mutex
 	entropy io.Reader
 	logs    map[TopicPartition]*Log
-	// What the checkpoint files say.
-	says    checkpoints
-	finals  map[TopicPartition]final // of logs that were closed since
+	// stored is the current content of the checkpoint files.
+	stored  checkpoints
+	finals  map[TopicPartition]final // final state of the logs closed since OpenDir
 	unclean bool                     // some log was not closed cleanly
-	doomed  []doomed                 // segments that a checkpoint has to come before
+	doomed  []doomed                 // removed segments that must wait for a checkpoint before they are unlinked
 	ready   []doomed                 // segments that may be unlinked
 	retired []string                 // partition directories that may be unlinked
 	leaving []leaving                // deleted partitions whose directories are to be renamed
-	planned map[*Log]int64           // offsets of trims that are under way
+	planned map[*Log]int64           // Trim.Before of the trims in progress
 
 	log *slog.Logger
 	counters
@@ -132,28 +131,28 @@ type counters struct {
 	checkpoints, full, misleading *observe.Counter
 }
 
-// final is what a closed log leaves for the next checkpoint.
+// final is the state of a closed log, kept for the next checkpoint.
 type final struct {
 	point, start, high, cleaned int64
 	epochSum                    int64
-	empty                       bool // it never had a record: there is nothing to say
+	empty                       bool // the log never had a record, so it is left out of checkpoints
 }
 
-// doomed is a removed segment whose files are still there.
+// doomed is a removed segment whose files have not been unlinked yet.
 type doomed struct {
 	log   *Log
 	files *segmentFiles
-	end   int64 // offset behind its records: it goes once the log's start on disk is there or beyond
-	bytes int64 // that are free when it is unlinked
-	// suffix is what its names end in besides: .deleted where it was replaced.
+	end   int64 // end offset; the files may be unlinked once the checkpointed log start offset reaches it
+	bytes int64 // space that unlinking frees
+	// suffix is an extra suffix of the file names: .deleted if compaction replaced the segment.
 	suffix string
 }
 
-// BudgetFraction is the part of a device's size that logs may fill where nobody says another.
+// BudgetFraction is the default share of a device that logs may fill.
 const BudgetFraction = 0.8
 
-// OpenDir locks a log directory, reads its meta.properties and checkpoints, and takes away the mark
-// of a clean stop. Errors: ErrForeign, vfs.ErrLocked, ErrFull, and those of the file system.
+// OpenDir locks a log directory, reads its meta.properties and checkpoints, and removes the clean
+// shutdown marker. Errors: ErrForeign, vfs.ErrLocked, ErrFull, and file system errors.
 func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 	if cfg.BudgetFraction <= 0 || cfg.BudgetFraction > 1 {
 		cfg.BudgetFraction = BudgetFraction
@@ -211,13 +210,13 @@ func (d *Dir) lockAndRead() error {
 		return err
 	}
 	if spare, _ := readFile(d.fs, d.cfg.Path+"/"+nameMetaCopy, metaSizeMax); !bytes.Equal(spare, d.Integrity.meta) {
-		var final *syncError // without space, the scrub writes it later
+		var final *syncError // if the disk is full, the scrub writes the copy later
 		if err := writeFile(d.fs, d.cfg.Path+"/"+nameMetaCopy, d.Integrity.meta); errors.As(err, &final) {
 			return err
 		}
 	}
 	for i, name := range checkpointNames {
-		if d.says[i], err = d.readCheckpoint(name); err != nil {
+		if d.stored[i], err = d.readCheckpoint(name); err != nil {
 			return err
 		}
 	}
@@ -232,7 +231,7 @@ func (d *Dir) lockAndRead() error {
 		d.clean = d.clean || info.Name == nameClean
 	}
 	if d.clean {
-		// A crash from here on must not look like a clean stop.
+		// A crash from here on must not look like a clean shutdown.
 		if err := d.fs.Remove(d.cfg.Path + "/" + nameClean); err != nil {
 			return err
 		}
@@ -240,7 +239,7 @@ func (d *Dir) lockAndRead() error {
 	return syncDir(d.fs, d.cfg.Path)
 }
 
-// makePath makes a directory and what is missing above it, durably.
+// makePath durably creates a directory and any missing parents.
 func (d *Dir) makePath(name string) error {
 	var parents []string
 	for at := path.Clean(name); ; at = path.Dir(at) {
@@ -262,8 +261,8 @@ func (d *Dir) makePath(name string) error {
 	return nil
 }
 
-// readCheckpoint reads a checkpoint file. A damaged one is taken for empty: everything is verified,
-// nothing is deleted.
+// readCheckpoint reads a checkpoint file. A corrupt file is treated as empty, which is safe:
+// recovery then verifies everything and deletes nothing.
 func (d *Dir) readCheckpoint(name string) (offsets, error) {
 	b, state, err := readText(d.fs, d.cfg.Path+"/"+name, checkpointSizeMax)
 	if state == trailerWrong {
@@ -283,7 +282,7 @@ func (d *Dir) readCheckpoint(name string) (offsets, error) {
 	case err == nil:
 		return out, nil
 	case errors.Is(err, ErrCorrupt) || isShort(err):
-		d.log.Warn("damaged checkpoint ignored", "cause", err)
+		d.log.Warn("ignoring a corrupt checkpoint file", "cause", err)
 		return offsets{}, nil
 	case errors.Is(err, vfs.ErrNotExist):
 		return offsets{}, nil
@@ -291,7 +290,7 @@ func (d *Dir) readCheckpoint(name string) (offsets, error) {
 	return nil, err
 }
 
-// random is a number from 0 to below n; 0 if n is not positive.
+// random returns a random number in [0, n), or 0 if n is not positive.
 func (d *Dir) random(n int64) int64 {
 	if n <= 0 {
 		return 0
@@ -311,10 +310,10 @@ func (d *Dir) ID() ID { return d.id }
 // Path is the directory's path.
 func (d *Dir) Path() string { return d.cfg.Path }
 
-// WasClean reports whether the last stop was a clean one.
+// WasClean reports whether the last shutdown was clean.
 func (d *Dir) WasClean() bool { return d.clean }
 
-// Failed is nil, or the ErrFailed that ended the use of this directory.
+// Failed returns the error, wrapping ErrFailed, with which the directory failed, or nil.
 func (d *Dir) Failed() error {
 	if err := d.failed.Load(); err != nil {
 		return *err
@@ -322,7 +321,7 @@ func (d *Dir) Failed() error {
 	return nil
 }
 
-// fail ends the use of the directory.
+// fail marks the directory as failed.
 func (d *Dir) fail(what string, cause error) error {
 	err := fmt.Errorf("%w: %s: %w", ErrFailed, what, cause)
 	if d.failed.CompareAndSwap(nil, &err) {
@@ -334,9 +333,13 @@ func (d *Dir) fail(what string, cause error) error {
 	return err
 }
 
-// check sorts an error of the file system: a sync's ends the directory, any other lack of space is
-// ErrFull, a segment that a newer view no longer has is ErrOutOfRange, a name that is missing is
-// damage, too many open files are passed on; all else ends the directory.
+// check classifies a file system error:
+//
+//   - A failed sync fails the directory.
+//   - Any other lack of space is ErrFull.
+//   - This package's errors, such as ErrOutOfRange, and vfs.ErrCacheFull are returned unchanged.
+//   - A missing file is corruption.
+//   - Everything else fails the directory.
 func (d *Dir) check(what string, err error) error {
 	var final *syncError
 	switch {
@@ -346,8 +349,9 @@ func (d *Dir) check(what string, err error) error {
 		return d.fail(what, err)
 	case errors.Is(err, vfs.ErrNoSpace):
 		d.full.Inc()
-		d.room.Store(0)
-		d.ballast.Release(ballastPieces / 2) // for the next try: a new segment, a group's offsets
+		d.allowance.Store(0)
+		// frees space for a retry, such as a new segment or an offset commit
+		d.ballast.Release(ballastPieces / 2)
 		return fmt.Errorf("%w: %s: %w", ErrFull, what, err)
 	case errors.Is(err, ErrOutOfRange) || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrFailed) || errors.Is(err, ErrFull) ||
 		errors.Is(err, vfs.ErrCacheFull):
@@ -360,10 +364,10 @@ func (d *Dir) check(what string, err error) error {
 
 func (d *Dir) buffer() *[]byte { return d.pool.Get().(*[]byte) }
 
-func (d *Dir) giveBack(b *[]byte) { d.pool.Put(b) }
+func (d *Dir) putBuffer(b *[]byte) { d.pool.Put(b) }
 
-// Partitions lists the partition directories, sorted by name; those marked for deletion and strays
-// are not among them.
+// Partitions lists the partition directories, sorted by name. It omits stray directories and
+// directories marked for deletion.
 func (d *Dir) Partitions() ([]Found, error) {
 	if err := d.Failed(); err != nil {
 		return nil, err
@@ -387,8 +391,8 @@ func (d *Dir) Partitions() ([]Found, error) {
 	return out, nil
 }
 
-// TopicID reads the topic's id from one partition's directory, without a look at the others.
-// Errors: one that wraps vfs.ErrNotExist where there is none, ErrCorrupt.
+// TopicID reads the topic id from one partition's directory. The error wraps vfs.ErrNotExist if
+// there is no id, or is ErrCorrupt.
 func (d *Dir) TopicID(tp TopicPartition) (ID, error) {
 	if err := d.Failed(); err != nil {
 		return ID{}, err
@@ -396,12 +400,12 @@ func (d *Dir) TopicID(tp TopicPartition) (ID, error) {
 	return readTopicID(d.fs, d.cfg.Path+"/"+tp.String()+"/"+namePartition)
 }
 
-// register makes a log known to checkpoints.
+// register adds a log to the set that checkpoints cover.
 func (d *Dir) register(l *Log) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.logs[l.tp] != nil {
-		return fmt.Errorf("open %v: it is open: %w", l.tp, ErrExist)
+		return fmt.Errorf("open %v: the log is already open: %w", l.tp, ErrExist)
 	}
 	delete(d.finals, l.tp)
 	d.logs[l.tp] = l
@@ -409,8 +413,8 @@ func (d *Dir) register(l *Log) error {
 	return nil
 }
 
-// forget is called when a log is closed or deleted. What a cleanly closed one has flushed, its
-// start and its high watermark are what the next checkpoint says of it.
+// forget unregisters a log that was closed or deleted. For a cleanly closed log it keeps the
+// flushed offset, the log start offset and the high watermark for the next checkpoint.
 func (d *Dir) forget(l *Log, clean, keep bool) {
 	l.indexing.Lock()
 	sum := l.saved.sum(l.hasEpochs)
@@ -431,14 +435,14 @@ func (d *Dir) forget(l *Log, clean, keep bool) {
 	}
 }
 
-// SetAside renames the directory of a partition that is not open to <topic>-<partition>.<id>-stray
-// and keeps it. Errors: ErrNotExist, ErrExist if it is open.
+// SetAside renames the directory of a closed partition to <topic>-<partition>.<id>-stray, and keeps
+// its data. Errors: ErrNotExist, or ErrExist if the log is open.
 func (d *Dir) SetAside(tp TopicPartition) error {
 	return d.retireClosed("set aside", tp, suffixDirStray)
 }
 
-// Delete is Log.Delete for a partition that is not open, and perhaps cannot be. It waits for the
-// device. The errors are those of SetAside.
+// Delete is like Log.Delete, for a partition that is not open and may be impossible to open. It
+// blocks on disk I/O. It returns the same errors as SetAside.
 func (d *Dir) Delete(tp TopicPartition) error { return d.retireClosed("delete", tp, suffixDirDelete) }
 
 func (d *Dir) retireClosed(what string, tp TopicPartition, suffix string) error {
@@ -449,7 +453,7 @@ func (d *Dir) retireClosed(what string, tp TopicPartition, suffix string) error 
 	open := d.logs[tp] != nil
 	d.mu.Unlock()
 	if open {
-		return fmt.Errorf("%s %v: it is open: %w", what, tp, ErrExist)
+		return fmt.Errorf("%s %v: the log is still open: %w", what, tp, ErrExist)
 	}
 	if err := d.retire(suffix, tp)[0]; err != nil {
 		return fmt.Errorf("%s %v: %w", what, tp, err)
@@ -457,8 +461,8 @@ func (d *Dir) retireClosed(what string, tp TopicPartition, suffix string) error 
 	return nil
 }
 
-// allVerified reports whether every partition is known to be whole: after an unclean stop, those
-// that were opened since.
+// allVerified reports whether every partition is known to be intact. After an unclean shutdown,
+// that requires each partition to have been recovered and closed cleanly since.
 func (d *Dir) allVerified() bool {
 	if d.clean {
 		return true
@@ -477,9 +481,8 @@ func (d *Dir) allVerified() bool {
 	return true
 }
 
-// Close closes the directory. Its logs must have been closed by their owners; if every one was
-// closed cleanly, the directory is marked as Kafka marks a clean stop, and the next start verifies
-// nothing.
+// Close closes the directory. Its logs must already be closed. If all of them were closed cleanly,
+// Close writes Kafka's clean shutdown marker, and the next start skips recovery.
 func (d *Dir) Close() error {
 	d.mu.Lock()
 	clean := !d.unclean && len(d.logs) == 0 && d.Failed() == nil
@@ -487,11 +490,11 @@ func (d *Dir) Close() error {
 	clean = clean && d.allVerified()
 	var err error
 	if d.Failed() == nil {
-		err = d.checkpoint(nil) // of the logs that were closed cleanly, also where others were not
+		err = d.checkpoint(nil) // covers the cleanly closed logs, even if others were not closed cleanly
 	}
 	if clean {
 		if err == nil {
-			err = d.insist(func() error {
+			err = d.retryWithBallast(func() error {
 				return writeFile(d.fs, d.cfg.Path+"/"+nameClean, []byte(`{"version":0,"brokerEpoch":-1}`))
 			})
 		}

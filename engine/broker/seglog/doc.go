@@ -1,22 +1,22 @@
-// Package seglog is the log of a partition: record batches in segment files of Apache Kafka's
-// formats. Each partition has a directory of its own. A log directory holds many of them, on one
-// device.
+// Package seglog stores a partition's log as record batches in segment files, in Apache Kafka's
+// formats. Each partition has its own directory. A log directory holds many partition directories
+// on one device.
 //
-// It exists to keep what was acknowledged:
+// Its purpose is to preserve acknowledged records:
 //
-//   - What a Flush has reported is on stable storage.
-//   - After a crash, recovery cuts the log at the first batch that is not whole.
-//   - Corruption is detected before a reader gets it (verify.go), and reported for repair.
-//   - If a device fails or is full, the caller gets the error; nothing hides it.
+//   - Data is on stable storage once Flush has reported it.
+//   - After a crash, recovery truncates the log at the first incomplete or invalid batch.
+//   - Corruption is detected before it reaches a reader (verify.go), and is reported for repair.
+//   - If a device fails or is full, the error is always returned to the caller.
 //
-// FORMAT.md beside this file has the byte diagrams, the order of writes and the recovery.
+// FORMAT.md in this directory describes the file formats, the order of writes, and recovery.
 //
-// A Log has one writer, its owner. The owner's goroutine calls all methods that change the Log.
-// Readers on any goroutine use a View, which is an immutable snapshot, and Spans, which keep their
-// bytes readable. Flushes run on the syncer's goroutines. The package starts no goroutine and no
-// timer, and reads no clock.
+// A Log has a single writer, its owner, whose goroutine calls all methods that modify the Log.
+// Readers on any goroutine use a View, which is an immutable snapshot, and Spans, which keep a byte
+// range readable. Flushes run on the syncer's goroutines. The package starts no goroutines or
+// timers, and reads no clock.
 //
-// It must not know what a producer, a transaction or a replica is. It stores producer state as an
-// opaque blob, and aborted transactions as rows that the caller gives it. The caller also says up
-// to where the log may be deleted.
+// It must not depend on the concepts of producers, transactions or replicas. It stores producer
+// state as an opaque blob, and aborted transactions as rows that the caller supplies. The caller
+// also decides up to which offset the log may be deleted.
 package seglog

@@ -7,9 +7,9 @@ import (
 	"cairn/platform/vfs"
 )
 
-// DumpLog calls f for each batch of a .log file: its position, its header, and what is wrong with
-// its CRC (nil if nothing). It returns the position at which whole batches end, which is the file's
-// size if nothing is damaged. It needs no Dir and changes nothing.
+// DumpLog calls f for each batch of a .log file, with its position, its header, and its CRC error,
+// if any. It returns the position after the last complete batch, which is the file's size if the
+// file is intact. It needs no Dir and changes nothing.
 func DumpLog(file vfs.File, f func(position int64, h *batch.Header, invalid error) error) (end int64, err error) {
 	size, err := file.Size()
 	if err != nil {

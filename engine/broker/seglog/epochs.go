@@ -19,8 +19,8 @@ func (e epochs) latest() int32 {
 	return e[len(e)-1].Epoch
 }
 
-// assign notes that epoch begins at offset. Epochs that are not above the latest change nothing;
-// entries at or beyond the offset gave way to the new epoch.
+// assign records that epoch starts at offset. An epoch that is not above the latest is ignored.
+// Entries that start at or beyond offset are replaced by the new epoch.
 func (e epochs) assign(epoch int32, offset int64) epochs {
 	if epoch < 0 || epoch <= e.latest() {
 		return e
@@ -43,7 +43,8 @@ func (e epochs) cutEnd(offset int64) epochs {
 	return e[:n:n]
 }
 
-// cutStart forgets epochs that end before offset; the one that holds it begins there.
+// cutStart drops the epochs that end before offset, and makes the epoch that contains offset start
+// there.
 func (e epochs) cutStart(offset int64) epochs {
 	i := sort.Search(len(e), func(i int) bool { return e[i].StartOffset > offset }) - 1
 	if i < 0 || e[i].StartOffset == offset && i == 0 {
@@ -54,8 +55,8 @@ func (e epochs) cutStart(offset int64) epochs {
 	return out
 }
 
-// before puts what was found in batches before the known epochs in front of them. The first of them
-// may begin there.
+// before prepends e, the epochs found by scanning batches, to known. If e ends with the first epoch
+// of known, the earlier start offset from e is used.
 func (e epochs) before(known epochs) epochs {
 	if len(known) == 0 {
 		return e
@@ -68,8 +69,8 @@ func (e epochs) before(known epochs) epochs {
 	return append(out, known...)
 }
 
-// end answers OffsetForLeaderEpoch: the greatest epoch at or below the asked one and the offset at
-// which it ends (LeaderEpochFileCache.endOffsetFor, KIP-279).
+// end implements OffsetForLeaderEpoch: it returns the highest epoch at or below the requested
+// epoch, and its end offset (LeaderEpochFileCache.endOffsetFor, KIP-279).
 func (e epochs) end(epoch int32, logStart, logEnd int64) (int32, int64) {
 	if epoch < 0 || len(e) == 0 {
 		return -1, -1
@@ -81,7 +82,7 @@ func (e epochs) end(epoch int32, logStart, logEnd int64) (int32, int64) {
 	switch {
 	case i == len(e): // above every epoch that is known
 		return -1, -1
-	case i == 0: // below: its end is where the first known one begins
+	case i == 0: // below every known epoch: it ends where the first known epoch starts
 		return epoch, e[0].StartOffset
 	default:
 		return e[i-1].Epoch, e[i].StartOffset

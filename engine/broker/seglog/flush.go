@@ -8,19 +8,21 @@ import (
 	"cairn/platform/vfs"
 )
 
-// flushJob is what the syncer runs for a log. Its address identifies the log's flushes, so that
-// many ask for one.
+// flushJob is the syncer job of a log. The syncer identifies jobs by address, so concurrent flush
+// requests for a log are coalesced.
 type flushJob struct{ l *Log }
 
-// Flush makes durable what was appended before it was called.
+// Flush makes everything appended before the call durable.
 func (j *flushJob) Flush() error {
 	_, err := j.flush()
 	return err
 }
 
-// Flush makes durable what was appended before the call; behind says that nobody waits for it
-// (syncer.Behind). done is called once, on a goroutine of the syncer or on the caller's if there is
-// nothing to do, and must only post; it gets the offset before which everything is durable.
+// Flush asynchronously makes everything appended before the call durable. behind is true if no
+// producer waits for the flush (syncer.Behind).
+//
+// done is called once with the offset below which the log is durable, and must not block. It runs
+// on a syncer goroutine, or on the caller's if there is nothing to flush.
 func (l *Log) Flush(behind bool, done func(flushedEnd int64, err error)) {
 	if err := l.usable(); err != nil {
 		done(l.FlushedEnd(), err)
@@ -45,14 +47,14 @@ func (l *Log) needsFlush() bool {
 	return l.flushedEnd.Load() < l.view.end || len(l.dirty) > 0 || len(l.dirtyNames) > 0 || l.dirtyDir || l.dirtyRoot
 }
 
-// askFlush asks for a flush once too much is unflushed or a segment was sealed, on topics whose
-// producers do not wait for one.
-func (l *Log) askFlush(sealed bool) {
+// requestFlush starts a flush if too much data is unflushed or a segment was rolled. It matters for
+// topics whose producers do not wait for flushes.
+func (l *Log) requestFlush(sealed bool) {
 	l.mu.Lock()
 	due := sealed || l.unflushed >= l.cfg.UnflushedBytesMax
 	l.mu.Unlock()
-	if due && l.asked.CompareAndSwap(false, true) {
-		l.dir.syncer.Submit(syncer.Log, &l.job, func(error) { l.asked.Store(false) })
+	if due && l.requested.CompareAndSwap(false, true) {
+		l.dir.syncer.Submit(syncer.Log, &l.job, func(error) { l.requested.Store(false) })
 	}
 }
 
@@ -123,7 +125,7 @@ func (l *Log) syncAll(segments []dirtySegment, names []string, dir, root bool) e
 	return nil
 }
 
-// syncName syncs a file by name; one that is gone needs none.
+// syncName syncs a file by name. A missing file is not an error.
 func (l *Log) syncName(name string) error {
 	f, err := l.dir.fs.Open(name, vfs.ReadWrite)
 	if isGone(err) {
@@ -139,35 +141,37 @@ func (l *Log) syncName(name string) error {
 	return err
 }
 
-// syncIndexes syncs the index files that were written since the last time and the leader-epoch
-// checkpoint, so that the recovery point may pass up to end. An epoch that no record has yet is not
-// written: after each start every partition has one. A checkpoint that could not be written for
-// lack of space is written again; a sync is not. l.indexing is held.
+// syncIndexes syncs the index files written since the last call, and the leader-epoch checkpoint,
+// so that the recovery point may advance to end. The caller holds l.indexing.
+//
+// Epochs without records are not written, because every partition has such an epoch after each
+// restart. A write that fails for lack of space is retried by the next call; a failed sync is never
+// retried.
 func (l *Log) syncIndexes(end int64) error {
 	l.mu.Lock()
 	files, known := l.unindexed, l.view.epochs.cutEnd(end)
 	unsaved, more := l.unsaved && !(l.hasEpochs && slices.Equal(known, l.saved)), l.unsaved && len(known) < len(l.view.epochs)
-	unnamed, unkept := l.unnamed, l.unkept
-	l.unindexed, l.unsaved, l.unnamed, l.unkept = nil, more, false, ""
+	unsyncedTopicID, unsyncedSnapshot := l.unsyncedTopicID, l.unsyncedSnapshot
+	l.unindexed, l.unsaved, l.unsyncedTopicID, l.unsyncedSnapshot = nil, more, false, ""
 	deleted := l.deleted
 	l.mu.Unlock()
 	if deleted {
 		return nil
 	}
 	err := l.syncIndexFiles(files)
-	if err == nil && unnamed {
+	if err == nil && unsyncedTopicID {
 		err = l.syncName(l.path + "/" + namePartition)
 	}
-	if err == nil && unkept != "" {
-		err = l.syncName(unkept)
+	if err == nil && unsyncedSnapshot != "" {
+		err = l.syncName(unsyncedSnapshot)
 	}
 	if err == nil && unsaved {
-		err = l.dir.insist(func() error { return writeFile(l.dir.fs, l.path+"/"+nameEpochs, known.encode()) })
+		err = l.dir.retryWithBallast(func() error { return writeFile(l.dir.fs, l.path+"/"+nameEpochs, known.encode()) })
 		if isGone(err) && l.isDeleted() {
 			err = nil
 		}
 	}
-	if err == nil && (len(files) > 0 || unsaved || unnamed || unkept != "") {
+	if err == nil && (len(files) > 0 || unsaved || unsyncedTopicID || unsyncedSnapshot != "") {
 		err = syncDir(l.dir.fs, l.path)
 		if isGone(err) && l.isDeleted() {
 			err = nil
@@ -176,9 +180,9 @@ func (l *Log) syncIndexes(end int64) error {
 	if err != nil {
 		l.mu.Lock()
 		l.unindexed = append(files, l.unindexed...)
-		l.unsaved, l.unnamed = l.unsaved || unsaved, l.unnamed || unnamed
-		if l.unkept == "" {
-			l.unkept = unkept // a later one stands for these segments too
+		l.unsaved, l.unsyncedTopicID = l.unsaved || unsaved, l.unsyncedTopicID || unsyncedTopicID
+		if l.unsyncedSnapshot == "" {
+			l.unsyncedSnapshot = unsyncedSnapshot // a later snapshot, if set, covers these segments too
 		}
 		l.mu.Unlock()
 		return l.dir.check(fmt.Sprintf("sync indexes of %v", l.tp), err)

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// ID is Kafka's Uuid: of a topic (KIP-516) or of a log directory (KIP-858). Its text is base64 for
-// URLs without padding.
+// ID is a Kafka Uuid that identifies a topic (KIP-516) or a log directory (KIP-858). Its text form
+// is URL-safe base64 without padding.
 type ID [16]byte
 
 // IsZero reports whether the ID is Kafka's Uuid.ZERO_UUID, which stands for "none".
@@ -15,7 +15,7 @@ func (id ID) IsZero() bool { return id == ID{} }
 // String is the ID as Kafka writes it, 22 characters.
 func (id ID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// ParseID reads what String wrote.
+// ParseID parses the text form of an ID.
 func ParseID(s string) (ID, error) {
 	var id ID
 	if len(s) != 22 {

@@ -59,9 +59,9 @@ func readFull(f vfs.File, b []byte, at int64) error {
 }
 
 // floorIndex finds the last of n entries whose offset is below before; ok is false if there is
-// none. Entries of zeros behind the first are what a crash left of entries that were never written,
-// and count as beyond. It reads the first entry of a few blocks, and then one block, through buf,
-// which has room for at least one entry.
+// none. An all-zero entry other than the first is left over from a crash, and counts as beyond
+// every offset. The search reads the first entry of a few blocks and then one whole block, using
+// buf, which must hold at least one entry.
 func floorIndex(f vfs.File, n, base, before int64, buf []byte) (e indexEntry, i int64, ok bool, err error) {
 	parse := func(b []byte) indexEntry {
 		return indexEntry{binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:])}
@@ -70,7 +70,8 @@ func floorIndex(f vfs.File, n, base, before int64, buf []byte) (e indexEntry, i 
 		return i > 0 && e == (indexEntry{}) || base+int64(e.relative) >= before
 	}
 	perBlock := int64(min(len(buf), chunkSize) / indexEntrySize)
-	low, high := int64(0), (n+perBlock-1)/perBlock // the first block that begins beyond
+	// search for the first block that starts at or beyond before
+	low, high := int64(0), (n+perBlock-1)/perBlock
 	for low < high {
 		mid := (low + high) / 2
 		if err := readFull(f, buf[:indexEntrySize], mid*perBlock*indexEntrySize); err != nil {
@@ -112,7 +113,7 @@ func floorTime(f vfs.File, n, base int64, beyond func(timeEntry) bool) (e timeEn
 	return e, i - 1, err == nil, err
 }
 
-// search is sort.Search with errors over int64.
+// search is sort.Search for int64 indexes and a predicate that can fail.
 func search(n int64, f func(i int64) (bool, error)) (int64, error) {
 	var failed error
 	i := sort.Search(int(n), func(i int) bool {
@@ -126,7 +127,7 @@ func search(n int64, f func(i int64) (bool, error)) (int64, error) {
 	return int64(i), failed
 }
 
-// entries is how many whole entries a file of that size holds.
+// entries returns the number of complete entries in a file.
 func entries(f vfs.File, entrySize int64) (int64, error) {
 	size, err := f.Size()
 	return size / entrySize, err
@@ -135,8 +136,8 @@ func entries(f vfs.File, entrySize int64) (int64, error) {
 // AbortedTxn is a row of the transaction index (org.apache.kafka.storage.internals.log.AbortedTxn).
 type AbortedTxn struct {
 	ProducerID  int64
-	FirstOffset int64 // of the transaction's records
-	LastOffset  int64 // of its abort marker
+	FirstOffset int64 // offset of the transaction's first record
+	LastOffset  int64 // offset of its abort marker
 	// LastStableOffset is the last stable offset after the marker was appended.
 	LastStableOffset int64
 }
@@ -155,12 +156,12 @@ func (a AbortedTxn) append(b []byte) []byte {
 
 func parseAborted(b []byte) (AbortedTxn, error) {
 	if v := int16(binary.BigEndian.Uint16(b)); v != 0 {
-		return AbortedTxn{}, fmt.Errorf("transaction index row of version %d", v)
+		return AbortedTxn{}, fmt.Errorf("transaction index entry has unsupported version %d", v)
 	}
 	at := func(i int) int64 { return int64(binary.BigEndian.Uint64(b[2+8*i:])) }
 	a := AbortedTxn{at(0), at(1), at(2), at(3)}
 	if a.FirstOffset < 0 || a.LastOffset <= a.FirstOffset {
-		return a, fmt.Errorf("transaction index row from offset %d to %d", a.FirstOffset, a.LastOffset)
+		return a, fmt.Errorf("transaction index entry has invalid offset range %d to %d", a.FirstOffset, a.LastOffset)
 	}
 	return a, nil
 }

@@ -11,26 +11,29 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Intact is what a log has of the offsets that another replica asks for.
+// Intact is a log's response to another replica's request for verified batches at an offset.
 type Intact struct {
-	// Batches are verified batches without a hole between them. The first is the first of the log
-	// that reaches the offset asked for.
+	// Batches are consecutive verified batches. The first is the first batch in the log that
+	// reaches the requested offset.
 	Batches []byte
-	// Resume is set if there are none because this log is damaged there too, or begins later: it is
-	// the next offset worth asking for.
+	// Resume is set if there are no batches because this log is also corrupt at the requested
+	// offset, or starts after it. It is the next offset worth requesting.
 	Resume int64
-	// Epoch is the leader epoch of the offset asked for, or -1, and EpochEnd the offset at which it
-	// ends. They show whether offsets that compaction has removed were the asking replica's.
+	// Epoch is the leader epoch of the requested offset, or -1, and EpochEnd is that epoch's end
+	// offset. The requesting replica uses them to check that offsets removed by compaction belong
+	// to the same history as its own.
 	Epoch    int32
 	EpochEnd int64
 	// Start is the log start offset, and Cleaned is Log.Cleaned.
 	Start, Cleaned int64
 }
 
-// ReadIntact reads verified batches of a partition for the repair of another replica, from the one
-// that holds offset on: at least one, and more while they fit bytesMax. The log may be open, or
-// closed because it is damaged elsewhere. It waits for the device. Errors: ErrNotExist, ErrFailed;
-// after any other, a later call may succeed.
+// ReadIntact reads verified batches of a partition, for the repair of another replica. It starts at
+// the batch that contains offset, and returns at least one batch and more while they fit in
+// bytesMax. The log may be open, or closed because of corruption elsewhere in it.
+//
+// ReadIntact blocks on disk I/O. ErrNotExist and ErrFailed are permanent; after any other error a
+// retry may succeed.
 func (g *Integrity) ReadIntact(tp TopicPartition, id ID, offset int64, bytesMax int) (Intact, error) {
 	v, err := g.inspect(tp, id)
 	if err != nil {
@@ -89,7 +92,7 @@ func (v View) intactIn(s *segment, offset int64, bytesMax int, out *Intact) erro
 	return err
 }
 
-// inspect is the view of an open log, or one made from the files of a closed log.
+// inspect returns the view of an open log, or builds a view from the files of a closed log.
 func (g *Integrity) inspect(tp TopicPartition, id ID) (View, error) {
 	d := g.dir
 	if err := d.Failed(); err != nil {
@@ -109,8 +112,8 @@ func (g *Integrity) inspect(tp TopicPartition, id ID) (View, error) {
 	return g.closedView(tp, Config{Compact: true})
 }
 
-// closedView describes a log that is not open by the names and sizes of its files. The end of its
-// last segment is unknown.
+// closedView builds a view of a closed log from the names and sizes of its files. The end offset of
+// its last segment is unknown.
 func (g *Integrity) closedView(tp TopicPartition, cfg Config) (View, error) {
 	d := g.dir
 	l := d.newLog(tp, ID{}, cfg)
@@ -125,7 +128,7 @@ func (g *Integrity) closedView(tp TopicPartition, cfg Config) (View, error) {
 	}
 	v := &l.view
 	v.epochsBelow = cfg.EpochsBelow
-	l.deleted = true // damage in a closed log is known, and is not reported again
+	l.deleted = true // suppresses corruption reports: the closed log is already known to be corrupt
 	v.start, v.settled = d.pointsOf(tp)
 	l.cleaned.Store(d.cleanedOf(tp))
 	l.recovery.AbortedUnchecked = found.staleAborts
@@ -142,18 +145,18 @@ func (g *Integrity) closedView(tp TopicPartition, cfg Config) (View, error) {
 	}
 	last := v.segs[len(v.segs)-1]
 	if v.settled <= v.start {
-		v.settled = min(v.settled, last.base) // all before it was deleted, and need not be there
+		v.settled = min(v.settled, last.base) // everything below it was deleted and need not exist
 	}
 	v.end, v.tail = math.MaxInt64, tail{base: last.base, next: math.MaxInt64, size: last.size}
 	if info, err := d.fs.Stat(last.files.name(suffixIndex)); err == nil {
 		v.tail.indexOnDisk = info.Size / indexEntrySize
 	}
-	v.epochs, _ = g.readCheckedEpochs(tp) // without them, batches are judged by their neighbours
+	v.epochs, _ = g.readCheckedEpochs(tp) // without epochs, batches are checked against their neighbours
 	return *v, nil
 }
 
-// AppendFiller appends a batch without records that stands for lost offsets, from inclusive to
-// exclusive. Clients skip it as they skip a batch that compaction has emptied.
+// AppendFiller appends to dst an empty batch that covers the lost offsets [from, to). Clients skip
+// it as they skip a batch that compaction has emptied.
 func AppendFiller(dst []byte, from, to int64, epoch int32) []byte {
 	return batch.AppendEmpty(dst, &batch.Header{
 		BaseOffset: from, LeaderEpoch: epoch, LastOffsetDelta: int32(to - from - 1), MaxTimestamp: batch.NoTimestamp,
@@ -161,10 +164,12 @@ func AppendFiller(dst []byte, from, to int64, epoch int32) []byte {
 	})
 }
 
-// fillerProducerEpoch tells a filler from an emptied batch, which without a producer id has -1.
+// fillerProducerEpoch distinguishes a filler from a batch emptied by compaction, whose producer
+// epoch is -1 if it has no producer id.
 const fillerProducerEpoch = -2
 
-// IsFiller reports whether a batch was made by AppendFiller. It is no copy of the lost records.
+// IsFiller reports whether a batch was created by AppendFiller. A filler must not be used as a copy
+// of the lost records.
 func IsFiller(h *batch.Header) bool {
 	return h.Count == 0 && !h.HasProducerID() && h.ProducerEpoch == fillerProducerEpoch
 }

@@ -11,12 +11,12 @@ import (
 	"cairn/platform/vfs"
 )
 
-// pendingEntriesMax is how many index entries wait in memory before they are written to the files
-// in one go.
+// pendingEntriesMax is how many index entries are buffered in memory before they are written
+// together.
 const pendingEntriesMax = 64
 
-// Log is one partition's log. Methods that change it belong to its owner's goroutine; those that
-// say "any goroutine" do not.
+// Log is one partition's log. Its methods must be called on its owner's goroutine, unless they are
+// documented as safe for concurrent use.
 type Log struct {
 	dir  *Dir
 	tp   TopicPartition
@@ -25,58 +25,60 @@ type Log struct {
 	cfg  Config
 	job  flushJob
 
-	// The owner's.
+	// Accessed only by the owner.
 	tail     tail
 	active   *segmentFiles
-	writer   *vfs.Handle // on the active .log file; nil at rest
-	reserved int64       // bytes of the active .log file up to which space is preallocated
-	created  int64       // wall time in ms at which the active segment was begun, 0 if not known
-	jitter   int64       // ms taken off segment.ms for the active segment
+	writer   *vfs.Handle // handle of the active .log file; nil while the log is idle
+	reserved int64       // position in the active .log file up to which space is preallocated
+	created  int64       // creation time of the active segment in Unix milliseconds; 0 if unknown
+	jitter   int64       // milliseconds subtracted from segment.ms for the active segment
 	recovery Recovery
 	markers  markerSpace
 	snapshotFiles
 	closed bool
 
-	// Recent tells the records that are served without verification from older ones.
+	// Recent tracks the recently appended records, which are served without verification.
 	Recent Recent
 
-	// highWatermark is what the next checkpoint writes; -1 means nothing yet.
+	// highWatermark is the value for the next checkpoint, or -1 if it is not set yet.
 	highWatermark atomic.Int64
 	flushedEnd    atomic.Int64
-	cleaned       atomic.Int64 // offset from which on the log was never compacted
-	asked         atomic.Bool  // a flush of our own is under way
+	cleaned       atomic.Int64 // first offset that was never compacted
+	requested     atomic.Bool  // a flush started by requestFlush is in flight
 
-	// indexing is held while what a checkpoint vouches for is synced: index files, epochs, the
-	// topic's id. It protects saved and hasEpochs: what the leader-epoch checkpoint says, and
-	// whether there is one. mu may be taken while it is held.
+	// indexing is held while the files that a checkpoint depends on are synced: indexes, leader
+	// epochs and the topic id. It protects saved, the content of the leader-epoch checkpoint, and
+	// hasEpochs, whether that file exists. mu may be taken while it is held.
 	indexing  sync.Mutex
 	saved     epochs
 	hasEpochs bool
 
-	// flushing is held across a flush, so that what a flush took upon itself is durable when the
-	// next one begins. Nobody but flush takes it, and mu may be taken while it is held.
+	// flushing serializes flushes, so that the data which one flush has claimed is durable before
+	// the next flush starts. Only flush takes it. mu may be taken while it is held.
 	flushing sync.Mutex
 
-	// mu protects what the owner shares with readers and flushes: everything below. Nothing is
-	// called while it is held but the open-file cache.
+	// mu protects the fields below, which the owner shares with readers and flushes. Only the
+	// open-file cache is called while it is held.
 	mu   sync.Mutex
-	view View // changed by the owner alone, who may read it without mu
-	hint hint // View.hint, which flushes change
-	// dirty are segments with bytes that no finished flush has covered, oldest first, each with a
-	// handle that keeps the kernel's report of a failed write-back.
+	view View // only the owner changes it, and the owner may read it without mu
+	hint hint // the value for View.hint; flushes update it
+	// dirty lists the segments with unflushed data, oldest first. Each keeps a handle open, so that
+	// the kernel's report of a failed write-back is not lost.
 	dirty      []dirtySegment
-	dirtyNames []string // other files in the same state
+	dirtyNames []string // other files with unflushed data
 	dirtyDir   bool     // names were created or removed in the partition's directory
 	dirtyRoot  bool     // the partition's directory itself is new
-	// unindexed are segments whose index files were written since they were last synced. The
-	// recovery point does not pass them before that.
-	unindexed []*segmentFiles
-	unsaved   bool   // leader epochs have changed since their checkpoint was written
-	unnamed   bool   // partition.metadata was written since: no checkpoint may know the log before that is synced
-	unkept    string // the snapshot that stands for segments that went: no checkpoint may hold the start behind them before it is synced
-	unflushed int64  // bytes appended and not flushed
-	vouched   int64  // recovery point that is on disk
-	deleted   bool
+	// unindexed lists the segments whose index files have unsynced writes. The recovery point
+	// cannot pass them until they are synced.
+	unindexed       []*segmentFiles
+	unsaved         bool // leader epochs have changed since their checkpoint was written
+	unsyncedTopicID bool // partition.metadata must be synced before a checkpoint lists the log
+	// producer snapshot that covers deleted segments; it must be synced before the new log start
+	// offset is checkpointed
+	unsyncedSnapshot string
+	unflushed        int64 // bytes appended and not flushed
+	recoveryPoint    int64 // the recovery point as stored on disk
+	deleted          bool
 }
 
 type dirtySegment struct {
@@ -84,24 +86,25 @@ type dirtySegment struct {
 	handle *vfs.Handle
 }
 
-// AppendInfo says what an append did.
+// AppendInfo describes the result of an append.
 type AppendInfo struct {
 	FirstOffset, LastOffset int64
-	MaxTimestamp            int64 // greatest of the batches, ms since 1970
+	MaxTimestamp            int64 // highest timestamp of the batches, in Unix milliseconds
 	Bytes                   int
-	Rolled                  bool // a new segment was begun
-	// StateDue asks for SaveProducerState at the log's end: much was appended since the last one,
-	// or a segment was begun without it.
+	Rolled                  bool // a new segment was started
+	// StateDue asks the caller to call SaveProducerState at the log end offset, because much was
+	// appended since the last snapshot, or a segment was rolled without a snapshot.
 	StateDue bool
 }
 
-// TopicPartition is the log's name. Any goroutine.
+// TopicPartition returns the log's name. It is safe for concurrent use.
 func (l *Log) TopicPartition() TopicPartition { return l.tp }
 
-// TopicID is what partition.metadata says; zero if the file is missing. Any goroutine.
+// TopicID returns the id in partition.metadata, or zero if that file is missing. It is safe for
+// concurrent use.
 func (l *Log) TopicID() ID { return l.id }
 
-// Config are the present settings.
+// Config returns the current settings.
 func (l *Log) Config() Config { return l.cfg }
 
 // SetConfig changes the settings from the next append on.
@@ -116,7 +119,7 @@ func (l *Log) SetConfig(cfg Config) error {
 	return nil
 }
 
-// View is the present snapshot. Any goroutine.
+// View returns a snapshot of the log. It is safe for concurrent use.
 func (l *Log) View() View {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -125,23 +128,23 @@ func (l *Log) View() View {
 	return v
 }
 
-// FlushedEnd is the offset before which everything is on stable storage. Any goroutine.
+// FlushedEnd returns the offset below which the log is durable. It is safe for concurrent use.
 func (l *Log) FlushedEnd() int64 { return l.flushedEnd.Load() }
 
-// SetHighWatermark says what the next checkpoint writes to replication-offset-checkpoint. Any
-// goroutine.
+// SetHighWatermark sets the value that the next checkpoint writes to replication-offset-checkpoint.
+// It is safe for concurrent use.
 func (l *Log) SetHighWatermark(offset int64) { l.highWatermark.Store(offset) }
 
-// Cleaned is the offset before which the log has been compacted, 0 where it never was. It may lie
-// below the start. Any goroutine.
+// Cleaned returns the offset below which the log has been compacted, or 0 if it never was. The
+// offset may be below the log start offset. It is safe for concurrent use.
 func (l *Log) Cleaned() int64 { return l.cleaned.Load() }
 
-// SetCleaned says what the next checkpoint writes to cleaner-offset-checkpoint: that the log is
-// compacted before offset, as v shows it. The owner calls it. ErrOutOfRange says that the log was
-// cut since v was taken: what lies there now may be other records, and nothing was changed.
+// SetCleaned records that the log in view v is compacted below offset. The next checkpoint writes
+// the offset to cleaner-offset-checkpoint. If the log was truncated after v was taken, it may now
+// hold different records, so SetCleaned changes nothing and returns ErrOutOfRange.
 func (l *Log) SetCleaned(v View, offset int64) error {
 	if v.Cut() {
-		return fmt.Errorf("compacted %v before offset %d: %w", l.tp, offset, ErrOutOfRange)
+		return fmt.Errorf("mark %v as compacted below offset %d: %w", l.tp, offset, ErrOutOfRange)
 	}
 	l.cleaned.Store(offset)
 	return nil
@@ -154,11 +157,14 @@ func (l *Log) usable() error {
 	return l.dir.Failed()
 }
 
-// Append writes one or more whole batches, already stamped, with ascending offsets at or beyond the
-// log's end (gaps are a follower's of a compacted log). b is borrowed until return. It is one
-// pwrite, unless it crosses into a new segment. After an error nothing of the failing segment's
-// part is visible or in the file; the info tells what an earlier segment took. Nothing is durable
-// before a Flush. Errors: ErrFull, ErrInvalid, ErrFailed, ErrClosed.
+// Append writes one or more complete batches whose offsets are already assigned. The offsets must
+// ascend and start at or beyond the log end offset; gaps occur when a follower replicates a
+// compacted log. b is not retained.
+//
+// The append is a single pwrite unless it crosses into a new segment. After an error, nothing of
+// the failed write is visible or left in the file, and the AppendInfo describes what was written to
+// earlier segments. Nothing is durable before a Flush. Errors: ErrFull, ErrInvalid, ErrFailed,
+// ErrClosed.
 func (l *Log) Append(now clock.Now, b []byte) (AppendInfo, error) { return l.append(now, b, false) }
 
 func (l *Log) append(now clock.Now, b []byte, inSync bool) (AppendInfo, error) {
@@ -189,18 +195,18 @@ func (l *Log) append(now clock.Now, b []byte, inSync bool) (AppendInfo, error) {
 		}
 	}
 	info.StateDue = info.StateDue || l.sinceSave >= l.dir.cfg.Limits.DirtyBytesMax/2
-	l.askFlush(info.Rolled)
+	l.requestFlush(info.Rolled)
 	return info, nil
 }
 
-// checkAppend refuses what no log may hold.
+// checkAppend rejects incomplete or out-of-order batches.
 func (l *Log) checkAppend(b []byte) error {
 	next := l.tail.next
 	s := batch.Scan(b)
 	for s.Next() {
 		h := s.Header()
 		if h.BaseOffset < next {
-			return fmt.Errorf("%w: batch at offset %d, log ends at %d", ErrInvalid, h.BaseOffset, next)
+			return fmt.Errorf("%w: the batch at offset %d starts below the log end offset %d", ErrInvalid, h.BaseOffset, next)
 		}
 		next = h.NextOffset()
 	}
@@ -208,13 +214,13 @@ func (l *Log) checkAppend(b []byte) error {
 		return fmt.Errorf("%w: %w", ErrInvalid, s.Err())
 	}
 	if s.Tail() != 0 || len(b) == 0 {
-		return fmt.Errorf("%w: %d of %d bytes are no whole batch", ErrInvalid, s.Tail(), len(b))
+		return fmt.Errorf("%w: the last %d of %d bytes are not a complete batch", ErrInvalid, s.Tail(), len(b))
 	}
 	return nil
 }
 
-// fitting is how many bytes of b, in whole batches, go into the active segment before it has to be
-// sealed (LogSegment.shouldRoll).
+// fitting returns how many bytes of b, in whole batches, fit in the active segment before it must
+// be rolled (LogSegment.shouldRoll).
 func (l *Log) fitting(b []byte, now clock.Now) int {
 	s := batch.Scan(b)
 	n := 0
@@ -228,29 +234,29 @@ func (l *Log) fitting(b []byte, now clock.Now) int {
 	return n
 }
 
-// Takes reports whether a batch goes into the active segment, behind so many bytes that are still
-// to be written there. For one that does not, Append begins a segment.
+// Takes reports whether a batch fits in the active segment, given that behind bytes will be written
+// before it. If not, Append rolls a new segment for it.
 func (l *Log) Takes(h *batch.Header, behind int, now clock.Now) bool {
 	size := l.tail.size + int64(behind)
 	return l.tail.fits(h.LastOffset()) && (size == 0 || size+int64(h.Size()) <= l.dir.share(l.cfg.SegmentBytes) &&
 		!l.tail.full(l.cfg.IndexBytes) && (behind > 0 || !l.old(h.MaxTimestamp, now)))
 }
 
-// Portion is how many bytes of b, whole batches, one segment takes: those that go into the active
-// one, or the first batch alone, for which Append begins another.
+// Portion returns the length of the prefix of b that goes into a single segment: the whole batches
+// that fit in the active segment or, if none does, just the first batch, for which Append rolls.
 func (l *Log) Portion(b []byte, now clock.Now) int {
 	n := l.fitting(b, now)
 	if s := batch.Scan(b); n == 0 && s.Next() {
 		n = s.Header().Size()
 	}
 	if markers := leadingMarkers(b[:n]); markers > 0 && l.dir.refuses.Load() {
-		return markers // they have space where the records behind them have none
+		return markers // markers can use reserved space; the records after them cannot
 	}
 	return n
 }
 
-// old reports whether the active segment is past segment.ms: by the records' own time, and by ours
-// where they have none.
+// old reports whether the active segment is older than segment.ms. It compares record timestamps,
+// or uses the local clock if the records have none.
 func (l *Log) old(timestamp int64, now clock.Now) bool {
 	if l.cfg.SegmentAge <= 0 {
 		return false
@@ -279,14 +285,15 @@ func (l *Log) write(b []byte, info *AppendInfo) error {
 		return l.dir.check("reserve space for transaction markers", err)
 	}
 	if _, err := f.WriteAt(b, l.tail.size); err != nil {
-		return l.takeBack(f, err)
+		return l.undoAppend(f, err)
 	}
 	newEpochs := l.view.epochs
 	s := batch.Scan(b)
 	for s.Next() {
 		h := s.Header()
 		l.tail.add(h, l.cfg.IndexInterval)
-		newEpochs = newEpochs.assign(h.LeaderEpoch, max(h.BaseOffset, l.view.start)) // the start may lie in the first batch
+		// the log start offset may be inside the first batch
+		newEpochs = newEpochs.assign(h.LeaderEpoch, max(h.BaseOffset, l.view.start))
 		if info.FirstOffset < 0 {
 			info.FirstOffset = h.BaseOffset
 		}
@@ -306,10 +313,10 @@ func (l *Log) write(b []byte, info *AppendInfo) error {
 	return l.markDirty(l.active)
 }
 
-// takeBack makes a failed append undone: what the file took of it is cut off, durably before
-// anything else is written there. A power cut could bring it back else, and followers may have
-// others' bytes by then at the same offsets, in the same epoch.
-func (l *Log) takeBack(f vfs.File, cause error) error {
+// undoAppend truncates whatever a failed append wrote, and syncs the truncation before anything
+// else is written there. Otherwise a power failure could bring the data back, while followers have
+// different data at the same offsets in the same epoch.
+func (l *Log) undoAppend(f vfs.File, cause error) error {
 	err := l.dir.check("append", cause)
 	if l.dir.Failed() != nil {
 		return err
@@ -322,21 +329,21 @@ func (l *Log) takeBack(f vfs.File, cause error) error {
 		}
 	}
 	if cutErr != nil {
-		return l.dir.fail("cut back a failed append", cutErr)
+		return l.dir.fail("truncate after a failed append", cutErr)
 	}
 	return err
 }
 
-// preallocate reserves the next step beyond the end. A device that has no room for a step may still
-// have room for the append, so nothing is refused here.
+// preallocate preallocates the next step beyond the end of the file. It ignores errors, because a
+// device without space for a whole step may still have space for the append.
 func (l *Log) preallocate(f vfs.File, end int64) {
 	if l.cfg.PreallocateStep <= 0 || end <= l.reserved {
 		return
 	}
 	from := max(l.reserved, l.tail.size)
 	upTo := max(end, min(end+l.cfg.PreallocateStep, max(l.dir.share(l.cfg.SegmentBytes), end)))
-	if l.dir.room.Add(from-upTo) < 0 {
-		return // near the reserve, which is not for this
+	if l.dir.allowance.Add(from-upTo) < 0 {
+		return // too close to the reserve, which preallocation must not use
 	}
 	l.reserved = upTo
 	_ = f.Preallocate(from, upTo-from)
@@ -354,15 +361,15 @@ func (l *Log) openWriter() error {
 	return nil
 }
 
-// publishTail makes the tail's state visible. l.mu is held.
+// publishTail makes the tail's state visible to new views. The caller holds l.mu.
 func (l *Log) publishTail() {
 	l.view.tail = l.tail
 	l.view.end = l.tail.next
 }
 
-// markDirty notes that a segment has bytes to be flushed. They are there already: where it cannot
-// be noted, the next flush would vouch for them without knowing of them, and the directory ends.
-// l.mu is held.
+// markDirty records that a segment has data to flush. The data is already written, so a failure
+// here fails the directory: the next flush would report the data as durable without syncing it. The
+// caller holds l.mu.
 func (l *Log) markDirty(files *segmentFiles) error {
 	for i := range l.dirty {
 		if l.dirty[i].files == files {
@@ -389,17 +396,18 @@ func (l *Log) markUnindexed(files *segmentFiles) {
 	l.unindexed = append(l.unindexed, files)
 }
 
-// writeIndexes moves the pending index entries, and rows of aborted transactions, to the files. The
-// time index goes first: an offset index entry on disk means that the time entries up to it are
-// there. On ErrFull the entries stay pending.
+// writeIndexes writes the buffered index entries and aborted transactions to their files. The time
+// index is written first, so that an offset index entry on disk implies that the time entries up to
+// it are written. After ErrFull the entries stay buffered.
 func (l *Log) writeIndexes() error {
-	if err := l.writeAborted(); err != nil && !errors.Is(err, ErrCorrupt) { // its repair rebuilds the rows
+	// the repair rebuilds a corrupt transaction index
+	if err := l.writeAborted(); err != nil && !errors.Is(err, ErrCorrupt) {
 		return err
 	}
 	if len(l.tail.index) == 0 && len(l.tail.times) == 0 {
 		return nil
 	}
-	if err := l.dir.insist(func() error { return writeTail(l.active, &l.tail) }); err != nil {
+	if err := l.dir.retryWithBallast(func() error { return writeTail(l.active, &l.tail) }); err != nil {
 		return l.dir.check("write index", err)
 	}
 	l.markUnindexed(l.active)
@@ -409,7 +417,7 @@ func (l *Log) writeIndexes() error {
 	return nil
 }
 
-// writeTail writes a tail's pending entries behind those on disk.
+// writeTail appends a tail's buffered entries to the index files.
 func writeTail(files *segmentFiles, t *tail) error {
 	if n := len(t.times); n > 0 {
 		if err := writeEntries(files, suffixTime, t.pendingTimes(), t.timesOnDisk*timeEntrySize); err != nil {
@@ -428,7 +436,8 @@ func writeTail(files *segmentFiles, t *tail) error {
 	return nil
 }
 
-// writeEntries writes at a position of an index file; after an error the file ends there.
+// writeEntries writes b to an index file at position at. After an error it truncates the file to
+// at.
 func writeEntries(files *segmentFiles, suffix string, b []byte, at int64) error {
 	h, err := files.open(suffix)
 	if err != nil {
@@ -457,8 +466,9 @@ func (l *Log) AssignLeaderEpoch(epoch int32, offset int64) error {
 	return nil
 }
 
-// DropEmptyEpochs forgets leader epochs that no record has: those that begin at the end. A box that
-// led and follows now calls it, for the records that it copies next may be of an older epoch.
+// DropEmptyEpochs drops the leader epochs that have no records, because they start at the log end
+// offset. A leader that becomes a follower calls it, since the records it replicates next may have
+// an older epoch.
 func (l *Log) DropEmptyEpochs() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Loss records offsets of which no replica had a good copy. It is kept in <From>.lost, and the
-// damaged bytes in <From>.quarantine, until the log start offset has passed To.
+// Loss records a range of offsets of which no replica had an intact copy. It is stored in
+// <From>.lost, and the corrupt bytes in <From>.quarantine, until the log start offset passes To.
 type Loss struct {
 	// From and To are the offsets whose records are lost. To is exclusive.
 	From int64 `json:"from"`
@@ -19,11 +19,11 @@ type Loss struct {
 	// Aborted are transactions whose marker may have been among the lost records. They count as
 	// aborted, which hides their records before From too.
 	Aborted []LostTxn `json:"aborted,omitempty"`
-	// Incomplete says that the record was itself destroyed, and only From is known.
+	// Incomplete is true if the .lost file is itself corrupt, so that only From is known.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Acknowledged says that an admin has seen the report.
 	Acknowledged bool `json:"acknowledged,omitempty"`
-	// Path is the file with the damaged bytes. Losses sets it.
+	// Path is the quarantine file with the corrupt bytes. Losses sets it.
 	Path string `json:"-"`
 }
 
@@ -37,11 +37,11 @@ type LostTxn struct {
 const lossSizeMax = 1 << 20
 
 func (l Loss) encode() []byte {
-	b, _ := json.Marshal(l) // numbers only
+	b, _ := json.Marshal(l) // cannot fail: the struct has only numbers and booleans
 	return withTrailer(append(b, '\n'))
 }
 
-// readLoss reads a .lost file. Of one that cannot be understood only the first offset is known.
+// readLoss reads a .lost file. If the file cannot be parsed, the result has only the first offset.
 func (g *Integrity) readLoss(path string, from int64) (loss Loss, intact bool) {
 	d := g.dir
 	b, state, err := readText(d.fs, path+"/"+offsetName(from)+suffixLost, lossSizeMax)
@@ -51,7 +51,7 @@ func (g *Integrity) readLoss(path string, from int64) (loss Loss, intact bool) {
 	return loss, state == trailerIntact
 }
 
-// Losses are the recorded losses of a partition, by offset. It waits for the device.
+// Losses returns the recorded losses of a partition, sorted by offset. It blocks on disk I/O.
 func (g *Integrity) Losses(tp TopicPartition) ([]Loss, error) {
 	d := g.dir
 	path := d.cfg.Path + "/" + tp.String()
@@ -68,18 +68,18 @@ func (g *Integrity) Losses(tp TopicPartition) ([]Loss, error) {
 	return all, nil
 }
 
-// RecordLoss writes the record of a loss durably, or replaces it.
+// RecordLoss durably writes or replaces the .lost file of a loss.
 func (g *Integrity) RecordLoss(tp TopicPartition, loss Loss) error {
 	d := g.dir
 	path := d.cfg.Path + "/" + tp.String()
-	err := d.insist(func() error { return writeFile(d.fs, path+"/"+offsetName(loss.From)+suffixLost, loss.encode()) })
+	err := d.retryWithBallast(func() error { return writeFile(d.fs, path+"/"+offsetName(loss.From)+suffixLost, loss.encode()) })
 	if err == nil {
 		err = syncDir(d.fs, path)
 	}
 	return d.check("record a loss of "+tp.String(), err)
 }
 
-// Quarantine copies the bytes of a hole of segment i to a file of their own, and records the loss.
+// Quarantine copies a corrupt range (a hole) of segment i to a separate file, and records the loss.
 func (s *Salvage) Quarantine(i int, hole Piece, loss Loss) error {
 	l := s.view.log
 	h, err := s.view.segs[i].files.open(suffixLog)
@@ -97,7 +97,7 @@ func (s *Salvage) Quarantine(i int, hole Piece, loss Loss) error {
 	return l.dir.Integrity.RecordLoss(l.tp, loss)
 }
 
-// verifyLosses writes damaged .lost files again, and removes the files of losses before start.
+// verifyLosses rewrites corrupt .lost files, and removes the files of losses below start.
 func (g *Integrity) verifyLosses(path string, found foundFiles, start int64, all *Rewritten) error {
 	d := g.dir
 	for _, from := range found.losses {

@@ -9,37 +9,39 @@ import (
 	"cairn/platform/vfs"
 )
 
-// A transaction must be able to end on a full device, or consumers of committed records wait for
-// ever. Its marker has two sources of space:
+// A transaction must be able to end on a full disk, or read_committed consumers are blocked
+// forever. Its marker has two sources of space:
 //
-//  1. The active segment keeps space preallocated for one marker of each open transaction. No other
-//     log or process can take it. An append that would leave too little of it is refused.
-//  2. Where that fails, as on a copy-on-write file system, markers may use the reserve, and more of
-//     the ballast than vital logs may.
+//  1. The active segment keeps space preallocated for the marker of each open transaction. No other
+//     log or process can take that space. An append that would leave too little of it is rejected.
+//  2. If preallocation does not guarantee space, as on a copy-on-write file system, markers may use
+//     the reserve, and more of the ballast than vital logs may.
 
 const (
 	// markerBytes is what is preallocated for each open transaction. A marker has 78 bytes, and its
 	// coordinator may send it more than once.
 	markerBytes = 256
-	// blockBytes is the unit in which that space is taken.
+	// blockBytes is the granularity of preallocation for markers.
 	blockBytes = 4 << 10
-	// ballastKeptFromMarkers is how many pieces are left for checkpoints and deletions.
+	// ballastKeptFromMarkers is how many ballast pieces markers must leave for checkpoints and
+	// deletions.
 	ballastKeptFromMarkers = 2
 )
 
-// markerSpace decides which appends a nearly full device still takes. It is the owner's.
+// markerSpace decides which appends are still accepted on a nearly full disk. Only the log's owner
+// uses it.
 type markerSpace struct {
 	log  *Log
 	open func() int // see ReserveMarkers
 	end  int64      // position in the active .log file up to which preallocation has succeeded
 }
 
-// ReserveMarkers has the log keep space for the markers of open transactions from now on. open
-// counts them, on the owner's goroutine.
+// ReserveMarkers makes the log keep space preallocated for the markers of open transactions. open
+// returns their number, and is called on the owner's goroutine.
 func (l *Log) ReserveMarkers(open func() int) {
 	l.markers.open = open
 	if l.markers.openTransactions() > 0 && l.openWriter() == nil {
-		_ = l.markers.hold(nil) // the ballast remains
+		_ = l.markers.hold(nil) // on failure, markers can still use the ballast
 		l.closeWriter()
 	}
 }
@@ -51,8 +53,8 @@ func (m *markerSpace) openTransactions() int {
 	return m.open()
 }
 
-// hold preallocates space for b, and behind it for the markers of the transactions that
-// are open or may begin in b. The writer is open. The only error is vfs.ErrNoSpace.
+// hold preallocates space for b, and for the markers of the transactions that are open or may start
+// in b. The writer must be open. The only error is vfs.ErrNoSpace.
 func (m *markerSpace) hold(b []byte) error {
 	l := m.log
 	n := m.openTransactions()
@@ -67,16 +69,17 @@ func (m *markerSpace) hold(b []byte) error {
 	}
 	need = (need + blockBytes - 1) / blockBytes * blockBytes
 	var err error
-	for _, end := range [...]int64{max(need, l.reserved), need} { // preallocate may have done it, or failed
+	// Log.preallocate may have failed to reserve up to l.reserved
+	for _, end := range [...]int64{max(need, l.reserved), need} {
 		if err = l.writer.File().Preallocate(l.tail.size, end-l.tail.size); !errors.Is(err, vfs.ErrNoSpace) {
 			m.end, l.reserved = end, max(l.reserved, end)
-			return nil // other errors show in the write, if they matter
+			return nil // any other error that matters also fails the write
 		}
 	}
 	return err
 }
 
-// leadingMarkers is how many bytes of b are control batches at its start.
+// leadingMarkers returns the total size of the control batches at the start of b.
 func leadingMarkers(b []byte) (n int) {
 	for s := batch.Scan(b); s.Next() && s.Header().Attributes.Control(); {
 		n += s.Header().Size()
@@ -84,13 +87,15 @@ func leadingMarkers(b []byte) (n int) {
 	return n
 }
 
-// endsTransactions reports whether b is what transactions need to end.
+// endsTransactions reports whether b is needed to end transactions: it holds only markers, or this
+// log is __transaction_state.
 func (m *markerSpace) endsTransactions(b []byte) bool {
 	l := m.log
 	return l.cfg.TransactionState || leadingMarkers(b) == len(b)
 }
 
-// admit decides whether the device has space for an append. leeway says that it is in the reserve.
+// admit checks whether the device has space for an append. leeway is true if the append uses the
+// reserve through takeLeeway.
 func (m *markerSpace) admit(b []byte, inSync bool) (leeway bool, err error) {
 	l := m.log
 	n := int64(len(b))
@@ -112,16 +117,16 @@ func (m *markerSpace) inTransaction(b []byte) bool {
 	return m.openTransactions() > 0 || s.Next() && s.Header().Attributes.Transactional()
 }
 
-// AppendInSync is Append for a follower that has all acknowledged records. Its leader may have taken
-// more after this device was full, and markers come behind those. While a transaction is open, the
-// records may therefore use a part of the reserve.
+// AppendInSync is Append for a follower that has all acknowledged records. Its leader may have
+// accepted more records after this disk filled up, and markers can only follow those records. So
+// while a transaction is open, the records may use part of the reserve.
 func (l *Log) AppendInSync(now clock.Now, b []byte) (AppendInfo, error) {
 	return l.append(now, b, true)
 }
 
-// rollOrStay begins the segment that is due for b, and returns how many bytes of b go into it. On a
-// full device markers stay in the active segment: a roll needs space, and gives up what was
-// preallocated.
+// rollOrStay rolls the segment for b, and returns how many bytes of b to write next. On a full
+// disk, markers stay in the active segment instead, because a roll needs space and releases the
+// preallocated space.
 func (m *markerSpace) rollOrStay(b []byte, now clock.Now, info *AppendInfo) (int, error) {
 	l := m.log
 	stays := m.mayStay(b)
@@ -138,7 +143,7 @@ func (m *markerSpace) rollOrStay(b []byte, now clock.Now, info *AppendInfo) (int
 	return l.fitting(b, now), nil
 }
 
-// mayStay reports whether b is markers that the active segment can address.
+// mayStay reports whether b holds only markers whose offsets and positions fit the active segment.
 func (m *markerSpace) mayStay(b []byte) bool {
 	l := m.log
 	if leadingMarkers(b) != len(b) || l.tail.size+int64(len(b)) > math.MaxInt32 {
@@ -152,7 +157,8 @@ func (m *markerSpace) mayStay(b []byte) bool {
 	return true
 }
 
-// writeWithBallast is write. What ends transactions gets ballast until it has space.
+// writeWithBallast is like write, but releases ballast and retries if a write that ends
+// transactions finds the disk full.
 func (m *markerSpace) writeWithBallast(b []byte, info *AppendInfo) error {
 	l := m.log
 	for {

@@ -99,7 +99,7 @@ func TestMarkersHaveSpaceOnAFullDevice(t *testing.T) {
 			for x.dir.ballast.Release(0) {
 			}
 			stuff(t, x.mem)
-			x.dir.room.Store(1 << 20) // the directory has not noticed yet
+			x.dir.allowance.Store(1 << 20) // the directory has not noticed yet
 			var err error
 			for i := 0; err == nil && i < 1000; i++ {
 				_, err = x.l.Append(x.clk.Now(), makeBatch(x.end(), 1, 1, 100, x.clk.Now().UnixMilli(), 1))
@@ -155,7 +155,7 @@ func TestAFullFollowerReachesTheMarker(t *testing.T) {
 	x := newTxnLog(t)
 	x.begin(1)
 	stuff(t, x.mem)
-	x.dir.room.Store(0)
+	x.dir.allowance.Store(0)
 	if _, err := x.l.Append(x.clk.Now(), x.record(x.end(), 10_000)); !errors.Is(err, ErrFull) {
 		t.Fatalf("a follower that is not in sync: %v", err)
 	}

@@ -26,19 +26,19 @@ func (d *Dir) readMeta() error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%w; restore the file from a backup, or empty the log directory and let the other nodes fill it again", err)
+		return fmt.Errorf("%w; restore the file from a backup, or empty the log directory so that its replicas are copied from the other nodes", err)
 	}
 	before := len(meta)
 	if v := meta["version"]; before > 0 && v != "0" && v != "1" {
-		return fmt.Errorf("%w: meta.properties of version %q", ErrForeign, v)
+		return fmt.Errorf("%w: meta.properties has version %q, want 0 or 1", ErrForeign, v)
 	}
 	if had := meta["cluster.id"]; had != "" && d.cfg.ClusterID != "" && had != d.cfg.ClusterID {
-		return fmt.Errorf("%w: cluster %s, not %s", ErrForeign, had, d.cfg.ClusterID)
+		return fmt.Errorf("%w: meta.properties has cluster id %s, not %s", ErrForeign, had, d.cfg.ClusterID)
 	}
 	node := strconv.Itoa(int(d.cfg.NodeID))
 	for _, key := range [...]string{"node.id", "broker.id"} {
 		if had := meta[key]; had != "" && had != node {
-			return fmt.Errorf("%w: node %s, not %s", ErrForeign, had, node)
+			return fmt.Errorf("%w: meta.properties has node id %s, not %s", ErrForeign, had, node)
 		}
 	}
 	if text := meta["directory.id"]; text != "" {
@@ -51,7 +51,8 @@ func (d *Dir) readMeta() error {
 		switch d.Integrity.meta = text; state {
 		case trailerCorrected:
 			d.Integrity.correct(nameMeta, text)
-		case trailerMissing, trailerWrong: // by an earlier build or an editor; without space it stays so
+		// written by an older release or edited by hand; left as is if the disk is full
+		case trailerMissing, trailerWrong:
 			if writeFile(d.fs, name, meta.encode()) == nil {
 				d.Integrity.meta = meta.encode()
 			}
@@ -75,13 +76,13 @@ func (d *Dir) readMeta() error {
 	return syncDir(d.fs, d.cfg.Path)
 }
 
-// newID makes a random UUID of version 4, as Kafka's Uuid.randomUuid: never one that Kafka
-// reserves, never one whose text begins with a dash.
+// newID generates a random version 4 UUID, like Kafka's Uuid.randomUuid. It is never an id that
+// Kafka reserves, and its text form never starts with a dash.
 func (d *Dir) newID() (ID, error) {
 	for {
 		var id ID
 		if _, err := io.ReadFull(d.entropy, id[:]); err != nil {
-			return id, fmt.Errorf("random directory id: %w", err)
+			return id, fmt.Errorf("generate a directory id: %w", err)
 		}
 		id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
 		if !strings.HasPrefix(id.String(), "-") {

@@ -8,13 +8,14 @@ import (
 	"cairn/platform/vfs"
 )
 
-// missingSegments are the base offsets of segments whose .log file is gone without having been
-// deleted. Two things show that:
+// missingSegments returns the base offsets of segments whose .log file has disappeared although the
+// segment was never deleted. There are two signs of that:
 //
-//   - A time index with entries and without a log. A segment's log is always unlinked last. A power
-//     cut can only leave this of the newest segment, beyond the recovery point.
-//   - A first segment that begins after the log start offset. The checkpoint gets a new start before
-//     segments are unlinked. start is -1 if the checkpoint cannot be relied on for that.
+//   - A non-empty time index without a .log file. The .log file is always unlinked last, so a power
+//     failure can cause this only for the newest segment, beyond the recovery point.
+//   - A first segment that starts above the log start offset. A new start offset is checkpointed
+//     before segments are unlinked. start is -1 if the checkpoint is not reliable enough for this
+//     check.
 func (f foundFiles) missingSegments(start, point int64) (bases []int64) {
 	logs := slices.Sorted(maps.Keys(f.logs))
 	for _, base := range slices.Sorted(maps.Keys(f.timed)) {
@@ -28,8 +29,9 @@ func (f foundFiles) missingSegments(start, point int64) (bases []int64) {
 	return bases
 }
 
-// restoreNames makes an empty .log file, marked as damaged, for each missing segment. Its offsets are
-// then repaired. They would otherwise count as deleted, and followers would delete their copies.
+// restoreNames creates an empty .log file and a .damaged marker for each missing segment, so that
+// its offsets are repaired. Otherwise they would count as deleted, and followers would delete their
+// copies.
 func (g *Integrity) restoreNames(dir string, found foundFiles) (restored bool, err error) {
 	d := g.dir
 	if d.cfg.OnCorrupt == nil {

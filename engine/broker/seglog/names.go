@@ -18,7 +18,7 @@ const (
 	suffixCleaned  = ".cleaned"
 	suffixSwap     = ".swap"
 
-	// cairn's own files, which Kafka and earlier builds ignore.
+	// cairn's own files, which Kafka and older releases ignore.
 	suffixTxnSum     = ".txnsum"
 	suffixOffsetSum  = ".offsetsum"
 	suffixDamaged    = ".damaged"
@@ -41,7 +41,7 @@ const (
 	nameCleaned        = "cleaner-offset-checkpoint"
 	nameClean          = ".kafka_cleanshutdown"
 	nameLock           = ".lock"
-	nameBallast        = ".ballast." // and the number of a piece
+	nameBallast        = ".ballast." // followed by the number of the piece
 
 	suffixTemporary = ".tmp"
 )
@@ -68,15 +68,16 @@ func (tp TopicPartition) check() error {
 		strings.ContainsFunc(tp.Topic, func(r rune) bool {
 			return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-')
 		}) {
-		return fmt.Errorf("%w: topic name %q", ErrInvalid, tp.Topic)
+		return fmt.Errorf("%w: illegal topic name %q", ErrInvalid, tp.Topic)
 	}
 	if tp.Partition < 0 {
-		return fmt.Errorf("%w: partition %d", ErrInvalid, tp.Partition)
+		return fmt.Errorf("%w: negative partition index %d", ErrInvalid, tp.Partition)
 	}
 	return nil
 }
 
-// parseTopicPartition reads the name of a partition directory; false for any other name.
+// parseTopicPartition parses the name of a partition directory. It returns false for any other
+// name.
 func parseTopicPartition(name string) (TopicPartition, bool) {
 	if strings.HasSuffix(name, suffixDirDelete) || strings.HasSuffix(name, suffixDirStray) || strings.HasSuffix(name, "-future") {
 		return TopicPartition{}, false
@@ -93,12 +94,12 @@ func parseTopicPartition(name string) (TopicPartition, bool) {
 	return tp, tp.check() == nil
 }
 
-// offsetName is an offset as Kafka names files after it: 20 digits.
+// offsetName formats an offset as in Kafka's file names: 20 digits.
 func offsetName(offset int64) string { return fmt.Sprintf("%020d", offset) }
 
 // parseOffsetName splits <20 digits><suffix>; false for a name that is not of that form.
 func parseOffsetName(name string) (offset int64, suffix string, ok bool) {
-	if len(name) < 21 || name[20] != '.' || name[0] < '0' || name[0] > '9' { // a sign is no digit
+	if len(name) < 21 || name[20] != '.' || name[0] < '0' || name[0] > '9' { // ParseInt would accept a sign
 		return 0, "", false
 	}
 	offset, err := strconv.ParseInt(name[:20], 10, 64)

@@ -10,12 +10,13 @@ import (
 	"cairn/platform/vfs"
 )
 
-// offsetSums protect the base offsets of a compacted segment. A base offset lies outside the batch
-// CRC, and where compaction has left a gap its neighbours do not determine it either. If one base
-// offset is off by d, plain is off by d and weighted by d times the batch's number, which locates it.
+// offsetSums protects the base offsets of a compacted segment. The batch CRC does not cover the
+// base offset, and after compaction has left gaps, the neighbouring batches do not determine it
+// either. If one base offset is off by d, then plain is off by d and weighted by d times the
+// batch's number, which identifies the batch.
 type offsetSums struct {
 	batches  uint64
-	crcs     uint64 // with batches: identifies the segment that the sums were made for
+	crcs     uint64 // together with batches, identifies the segment contents that the sums describe
 	plain    uint64
 	weighted uint64
 }
@@ -49,19 +50,20 @@ func (f *segmentFiles) storedSums() (s offsetSums, ok bool, err error) {
 		return s, false, err
 	}
 	if len(b) != offsetSumsSize || bitflip.Checksum(b[:32]) != binary.BigEndian.Uint32(b[32:]) {
-		return s, false, &CorruptionError{name, 0, errors.New("wrong checksum")}
+		return s, false, &CorruptionError{name, 0, errors.New("checksum mismatch")}
 	}
 	at := func(i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
 	return offsetSums{at(0), at(1), at(2), at(3)}, true, nil
 }
 
-// describes reports whether both sums are of the same batches. A truncation, a repair or a build
-// that does not know the file may have changed the segment since the file was written.
+// describes reports whether s and found cover the same batches. They may not, if a truncation, a
+// repair or an older release changed the segment after the sums file was written.
 func (s offsetSums) describes(found offsetSums) bool {
 	return s.batches == found.batches && s.crcs == found.crcs
 }
 
-// checkSums is called after all batches of a sealed segment have passed q.
+// checkSums compares the stored sums of a sealed segment with those in q, which must have seen all
+// of the segment's batches.
 func (v View) checkSums(s *segment, q *sequence) error {
 	stored, ok, err := s.files.storedSums()
 	var damage *CorruptionError
@@ -73,13 +75,13 @@ func (v View) checkSums(s *segment, q *sequence) error {
 	case err != nil:
 		return v.readError(s, 0, err)
 	case ok && stored.describes(q.sums) && stored != q.sums:
-		return v.corrupt(s.files.logName, 0, fmt.Errorf("the base offsets do not add up to their sum in %s", suffixOffsetSum))
+		return v.corrupt(s.files.logName, 0, fmt.Errorf("the base offsets do not match their checksum in the %s file", suffixOffsetSum))
 	}
 	return nil
 }
 
-// restoreBaseOffset corrects the one base offset of a segment that its sums show to be wrong, and
-// writes a damaged sums file again. The log is closed. Any other damage is left as it is.
+// restoreBaseOffset corrects a single wrong base offset that the segment's sums identify, or
+// rewrites a corrupt sums file. It repairs nothing else. The log must be closed.
 func (f *segmentFiles) restoreBaseOffset(size int64) error {
 	stored, ok, err := f.storedSums()
 	damaged := errors.Is(err, ErrCorrupt)
@@ -110,7 +112,8 @@ func (f *segmentFiles) restoreBaseOffset(size int64) error {
 	if !stored.describes(found) || off == 0 {
 		return nil
 	}
-	var matches [][2]int64 // position and right base offset; a high bit matches many numbers
+	// position and corrected base offset; an error in a high bit can match several batches
+	var matches [][2]int64
 	walk(func(r *batchReader) bool {
 		number++
 		if base := r.h.BaseOffset - int64(off); number*off == found.weighted-stored.weighted && base >= 0 {
@@ -119,7 +122,8 @@ func (f *segmentFiles) restoreBaseOffset(size int64) error {
 		return len(matches) < 2
 	})
 	if len(matches) != 1 {
-		return f.dir.fs.Remove(f.name(suffixOffsetSum)) // they cannot help, and would fail every later check
+		// the sums cannot locate the error, and would fail every later check
+		return f.dir.fs.Remove(f.name(suffixOffsetSum))
 	}
 	if _, err := h.File().WriteAt(binary.BigEndian.AppendUint64(nil, uint64(matches[0][1])), matches[0][0]); err != nil {
 		return err

@@ -10,8 +10,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Create makes an empty log that starts at offset 0. It is durable once a Flush of the log has
-// completed. Errors: ErrExist, ErrFull, ErrInvalid for a name or settings that cannot be.
+// Create creates an empty log that starts at offset 0. The log is durable after its first Flush.
+// Errors: ErrExist, ErrFull, or ErrInvalid for an invalid name or settings.
 func (d *Dir) Create(tp TopicPartition, topicID ID, cfg Config) (*Log, error) {
 	if err := d.Failed(); err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func (d *Dir) Create(tp TopicPartition, topicID ID, cfg Config) (*Log, error) {
 	if err := d.take(0, cfg.Vital); err != nil {
 		return nil, fmt.Errorf("create %v: %w", tp, err)
 	}
-	// What an older partition of this name left in the checkpoints must not vouch for the new one.
+	// Checkpoint entries left by an earlier partition with this name must not apply to the new log.
 	if err := d.forgetPoints(tp); err != nil {
 		return nil, fmt.Errorf("create %v: %w", tp, err)
 	}
@@ -47,10 +47,10 @@ func (d *Dir) Create(tp TopicPartition, topicID ID, cfg Config) (*Log, error) {
 	return l, d.register(l)
 }
 
-// AssignTopicID gives the log of a directory without partition.metadata its topic's id, durable
-// with the next flush (Kafka: LogManager's assignTopicId). Such a directory is an empty log's whose
-// creation a power cut has cut, or was written before topics had ids. It comes before anything else
-// is done with the log.
+// AssignTopicID writes partition.metadata for a log that has none (Kafka: LogManager's
+// assignTopicId). The file is durable after the next flush. It can be missing because a power
+// failure interrupted the creation of an empty log, or because the log predates topic ids.
+// AssignTopicID must be called before any other use of the log.
 func (l *Log) AssignTopicID(id ID) error {
 	name := l.path + "/" + namePartition
 	f, err := l.dir.fs.Open(name, vfs.Create)
@@ -59,15 +59,15 @@ func (l *Log) AssignTopicID(id ID) error {
 		_ = f.Close()
 	}
 	if err != nil {
-		return l.dir.check("name the topic's id", err)
+		return l.dir.check("write the topic id", err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.id, l.unnamed, l.dirtyRoot, l.dirtyDir, l.dirtyNames = id, true, true, true, append(l.dirtyNames, name)
+	l.id, l.unsyncedTopicID, l.dirtyRoot, l.dirtyDir, l.dirtyNames = id, true, true, true, append(l.dirtyNames, name)
 	return nil
 }
 
-// undoCreate removes a directory whose creation ended with err, which it returns.
+// undoCreate removes a partition directory whose creation failed with err, and returns err.
 func (d *Dir) undoCreate(path string, err error) error {
 	if d.Failed() == nil {
 		if infos, listErr := d.fs.List(path); listErr == nil {
@@ -89,34 +89,35 @@ func (d *Dir) newLog(tp TopicPartition, id ID, cfg Config) *Log {
 	return l
 }
 
-// Recovery is what opening a log found and did.
+// Recovery describes what was found and repaired when a log was opened.
 type Recovery struct {
-	// Cut says that bytes were removed: CutFile names the file, CutPosition where, CutBytes how
-	// many (later segments included), CutCause why.
+	// Cut is true if the log was truncated. CutFile and CutPosition say where, CutBytes how many
+	// bytes were removed (including later segments), and CutCause why.
 	Cut         bool
 	CutFile     string
 	CutPosition int64
 	CutBytes    int64
 	CutCause    error
-	// Rebuilt counts segments whose indexes were made anew; Verified the bytes of log that were
-	// read with their CRC.
+	// Rebuilt is the number of segments whose indexes were rebuilt. Verified is the number of log
+	// bytes whose CRC was checked.
 	Rebuilt  int
 	Verified int64
-	// AbortedUnchecked says that the transaction indexes have to be rebuilt from the log before they
-	// are used (Salvage.RewriteAborted): they were written without checksums, by Kafka or by an
-	// earlier build, or a repair has changed the log and was interrupted.
+	// AbortedUnchecked is true if the transaction indexes must be rebuilt from the log before use
+	// (Salvage.RewriteAborted). Either Kafka or an older release wrote them without checksums, or a
+	// repair changed the log and was interrupted.
 	AbortedUnchecked bool
-	// Damaged is a segment whose repair was begun and not finished, or empty.
+	// Damaged is the path of a segment whose repair was started but not finished, or empty.
 	Damaged string
-	// HasLosses says that Integrity.Losses lists something.
+	// HasLosses is true if Integrity.Losses is not empty for this log.
 	HasLosses bool
 }
 
-// Open opens and recovers a log. After a clean stop it reads the end of the newest segment alone;
-// otherwise also what the recovery point does not vouch for, and cuts it at the first batch that is
-// not whole. Errors: ErrNotExist; ErrCorrupt, naming file and position, for damage in what is
-// vouched for; ErrFull if there is no room to repair an index; ErrExist if it is open. It may be
-// called from several goroutines for different logs.
+// Open opens and recovers a log. After a clean shutdown it reads only the end of the newest
+// segment. Otherwise it also verifies everything beyond the recovery point, and truncates the log
+// at the first invalid batch. Different logs may be opened concurrently.
+//
+// Errors: ErrNotExist; ErrCorrupt, with file and position, for corruption below the recovery point;
+// ErrFull if there is no space to rebuild an index; ErrExist if the log is already open.
 func (d *Dir) Open(tp TopicPartition, cfg Config) (*Log, error) {
 	if err := d.Failed(); err != nil {
 		return nil, err
@@ -127,8 +128,8 @@ func (d *Dir) Open(tp TopicPartition, cfg Config) (*Log, error) {
 	d.mu.Lock()
 	again := d.logs[tp] != nil
 	d.mu.Unlock()
-	if again { // its recovery would cut what the first one is writing
-		return nil, fmt.Errorf("open %v: it is open: %w", tp, ErrExist)
+	if again { // a second recovery would truncate what the open log is writing
+		return nil, fmt.Errorf("open %v: the log is already open: %w", tp, ErrExist)
 	}
 	l := d.newLog(tp, ID{}, cfg)
 	o := opening{d: d, l: l, read: map[*segmentFiles]bool{}}
@@ -138,7 +139,7 @@ func (d *Dir) Open(tp TopicPartition, cfg Config) (*Log, error) {
 	l.recovery = o.report
 	if o.report.Cut {
 		d.cutBytes.Add(int(o.report.CutBytes))
-		d.log.Warn("log cut after an unclean stop", "partition", tp.String(), "file", o.report.CutFile,
+		d.log.Warn("log truncated during recovery from an unclean shutdown", "partition", tp.String(), "file", o.report.CutFile,
 			"position", o.report.CutPosition, "bytes", o.report.CutBytes, "cause", o.report.CutCause)
 	}
 	if err := d.register(l); err != nil {
@@ -148,7 +149,7 @@ func (d *Dir) Open(tp TopicPartition, cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// explain turns an error of a run into one of the package's.
+// explain maps an error from run to one of this package's errors.
 func (o *opening) explain(err error) error {
 	if errors.Is(err, ErrCorrupt) || errors.Is(err, ErrFull) || errors.Is(err, ErrFailed) {
 		return err
@@ -161,24 +162,26 @@ func (o *opening) explain(err error) error {
 	return o.d.check("read the log", err)
 }
 
-// Recovery is what opening this log found and did.
+// Recovery returns what was found and repaired when this log was opened.
 func (l *Log) Recovery() Recovery { return l.recovery }
 
-// opening is one run of the recovery.
+// opening holds the state of one log's recovery.
 type opening struct {
 	d      *Dir
 	l      *Log
 	report Recovery
 
-	start, point int64 // log start and recovery point of the checkpoints
-	must         int64 // offset before which nothing may be missing: the point, unless all before it was deleted
-	known        epochs
-	saved        epochs  // as the checkpoint has them
-	collect      *epochs // where batches' epochs go; nil while they need not be read
-	segs         []*segment
-	read         map[*segmentFiles]bool // those that the point does not vouch for as a whole, and those that were cut
-	last         loaded
-	changed      bool // something was written or is not vouched for
+	start, point int64 // checkpointed log start offset and recovery point
+	// no record below this offset may be missing: the recovery point, or 0 if all below it was
+	// deleted
+	must    int64
+	known   epochs
+	saved   epochs  // the epochs in the checkpoint file
+	collect *epochs // receives the epochs of scanned batches; nil if they are not needed
+	segs    []*segment
+	read    map[*segmentFiles]bool // segments that extend beyond the recovery point or were truncated
+	last    loaded
+	changed bool // something was written, or may not be durable yet
 }
 
 func (o *opening) run() error {
@@ -205,7 +208,7 @@ func (o *opening) run() error {
 		bases = bases[1:]
 	}
 	if len(bases) == 0 && o.must > 0 {
-		return &CorruptionError{l.path, 0, fmt.Errorf("no segments, records up to offset %d are vouched for", o.point)}
+		return &CorruptionError{l.path, 0, fmt.Errorf("no segments found, but the recovery point is offset %d", o.point)}
 	}
 	if err := o.readEpochs(len(bases)); err != nil {
 		return err
@@ -222,7 +225,7 @@ func (o *opening) readEpochs(segments int) error {
 	known, err := o.d.Integrity.readCheckedEpochs(o.l.tp)
 	switch {
 	case err == nil:
-		// Epochs beyond the recovery point come from the batches again.
+		// Epochs beyond the recovery point are read from the batches instead.
 		o.known, o.saved, o.l.saved, o.l.hasEpochs = known, known, known, true
 		if o.d.clean {
 			break
@@ -232,8 +235,8 @@ func (o *opening) readEpochs(segments int) error {
 			until = min(until, known[0].StartOffset)
 		}
 		if until > o.start && segments > 0 {
-			// They were cut for a start that did not become durable: of what lies before it the
-			// batches know alone.
+			// The epochs were trimmed for a new log start offset that never became durable. Only
+			// the batches have the earlier epochs.
 			o.known = nil
 			if err := o.scanEpochs(until); err != nil {
 				return err
@@ -244,7 +247,7 @@ func (o *opening) readEpochs(segments int) error {
 	case errors.Is(err, vfs.ErrNotExist) || errors.Is(err, ErrCorrupt) || isShort(err):
 		if segments > 0 && o.point > 0 {
 			o.d.rebuilt.Inc()
-			o.d.log.Warn("leader epochs are rebuilt from the batches", "partition", o.l.tp.String(), "cause", err)
+			o.d.log.Warn("rebuilding the leader epochs from the log", "partition", o.l.tp.String(), "cause", err)
 			if err := o.scanEpochs(o.point); err != nil {
 				return err
 			}
@@ -257,15 +260,15 @@ func (o *opening) readEpochs(segments int) error {
 	return nil
 }
 
-// scanEpochs collects epochs from the headers of all batches before an offset, up to which the log
-// is vouched for.
+// scanEpochs collects epochs from the headers of all batches below until, which must not exceed the
+// recovery point.
 func (o *opening) scanEpochs(until int64) error {
 	files, err := listPartition(o.d.fs, o.l.path)
 	if err != nil {
 		return err
 	}
-	// A batch's epoch counts once the next one does not contradict it: a flipped bit that has raised
-	// it would otherwise hide all later epochs.
+	// Accept a batch's epoch only if the next batch does not contradict it. Otherwise an epoch
+	// raised by a flipped bit would hide all later epochs.
 	last := EpochEntry{Epoch: -1}
 	defer func() { o.known = o.known.assign(last.Epoch, last.StartOffset) }()
 	for _, base := range slices.Sorted(maps.Keys(files.logs)) {
@@ -296,7 +299,7 @@ func (o *opening) scanEpochs(until int64) error {
 	return nil
 }
 
-// readSegments goes through the segments in order and stops where the log ends.
+// readSegments loads the segments in order, and stops where the valid log ends.
 func (o *opening) readSegments(bases []int64, found foundFiles) error {
 	d, l := o.d, o.l
 	for i, base := range bases {
@@ -306,8 +309,8 @@ func (o *opening) readSegments(bases []int64, found foundFiles) error {
 			next = bases[i+1]
 		}
 		size := found.logs[base]
-		// A segment that ends at the recovery point itself may have been cut there, and the cut not
-		// be durable.
+		// A segment that ends exactly at the recovery point is not trusted: it may have been
+		// truncated there, and the truncation may not be durable.
 		whole := next < o.point || d.clean && next != math.MaxInt64
 		if size == 0 && d.cfg.OnCorrupt != nil && (whole && found.timed[base] || next != math.MaxInt64 && slices.Contains(found.damaged, base)) {
 			return &CorruptionError{files.logName, 0, errors.New("the segment is missing or empty")}
@@ -320,9 +323,9 @@ func (o *opening) readSegments(bases []int64, found foundFiles) error {
 		if err != nil {
 			return err
 		}
-		// A vouched segment that ends early was compacted; otherwise the rest of the log was never
-		// written.
-		if end != next && !whole && next != math.MaxInt64 && !farBehind(base, next) {
+		// A trusted segment that ends early was compacted. If any other segment ends early, the
+		// crash lost its end, and the later segments must be dropped.
+		if end != next && !whole && next != math.MaxInt64 && !isWideGap(base, next) {
 			return o.drop(bases[i+1:], found, next)
 		}
 	}
@@ -333,7 +336,7 @@ func (o *opening) readSegments(bases []int64, found foundFiles) error {
 // offset at which it ends.
 func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole, indexed bool) (int64, error) {
 	d, l := o.d, o.l
-	p := loadPlan{base: base, size: size, verify: o.point, vouched: min(o.must, next), before: next, epochs: o.collect}
+	p := loadPlan{base: base, size: size, verify: o.point, durable: min(o.must, next), before: next, epochs: o.collect}
 	p.epochsBelow = l.cfg.EpochsBelow
 	p.opens, p.point, p.gaps = true, o.must, l.cfg.Compact || l.Cleaned() > 0
 	if d.clean {
@@ -345,19 +348,19 @@ func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole
 	if !indexed {
 		o.report.Rebuilt++
 		d.rebuilt.Inc()
-		d.log.Warn("index missing, rebuilt", "file", files.logName)
+		d.log.Warn("rebuilding a missing index", "file", files.logName)
 	}
 	got, err := d.load(files, l.cfg.IndexInterval, p)
 	if err != nil {
 		return 0, err
 	}
-	if !whole && base < o.must && got.tail.next < p.vouched {
+	if !whole && base < o.must && got.tail.next < p.durable {
 		return 0, &CorruptionError{files.logName, got.tail.size,
-			fmt.Errorf("the log ends at offset %d, records up to %d are vouched for", got.tail.next, p.vouched)}
+			fmt.Errorf("the log ends at offset %d, but was durable up to offset %d", got.tail.next, p.durable)}
 	}
 	if d.clean && next == math.MaxInt64 && o.must > 0 && got.tail.next > o.must && d.cfg.OnCorrupt != nil {
-		// A clean stop leaves the end at the recovery point. One of the headers just read is wrong,
-		// or the checkpoint is older than the log; the checksums tell which.
+		// After a clean shutdown the log ends at the recovery point. So either one of the headers
+		// just read is wrong, or the checkpoint is older than the log. The checksums tell which.
 		p.verify = o.must
 		if got, err = d.load(files, l.cfg.IndexInterval, p); err != nil {
 			return 0, err
@@ -368,7 +371,7 @@ func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole
 		o.noteCut(files.logName, got.tail.size, size-got.tail.size, got.cut)
 	}
 	sealed := next != math.MaxInt64
-	// An active segment that is as its checkpoint left it needs no write and no sync.
+	// An active segment that is unchanged since the checkpoint needs no write and no sync.
 	if got.cut != nil || got.tail.next != o.point || sealed || !indexed {
 		o.changed = true
 	}
@@ -376,7 +379,7 @@ func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole
 	if sealed && !indexed {
 		commit = func() error { return d.commitRebuilt(files, &got.tail, size) }
 	}
-	if err := d.insist(commit); err != nil {
+	if err := d.retryWithBallast(commit); err != nil {
 		if errors.Is(err, vfs.ErrNoSpace) {
 			err = fmt.Errorf("%w: repair indexes of %s: %w", ErrFull, files.logName, err)
 		}
@@ -401,15 +404,15 @@ func (o *opening) noteCut(file string, position, bytes int64, cause error) {
 	o.report.CutBytes += bytes
 }
 
-// drop removes the segments behind the end of the log.
+// drop removes the segments after the end of the valid log.
 func (o *opening) drop(bases []int64, found foundFiles, next int64) error {
 	last := o.segs[len(o.segs)-1]
 	if next <= o.point {
-		return &CorruptionError{last.files.logName, last.size, fmt.Errorf("the log ends at offset %d, records up to %d are vouched for", last.end, o.point)}
+		return &CorruptionError{last.files.logName, last.size, fmt.Errorf("the log ends at offset %d, but was durable up to offset %d", last.end, o.point)}
 	}
 	for i := len(bases) - 1; i >= 0; i-- {
 		files := newSegmentFiles(o.d, o.l.path, bases[i])
-		o.noteCut(last.files.logName, last.size, found.logs[bases[i]], fmt.Errorf("segment %d does not follow offset %d", bases[i], last.end))
+		o.noteCut(last.files.logName, last.size, found.logs[bases[i]], fmt.Errorf("segment %d does not continue the log, which ends at offset %d", bases[i], last.end))
 		if err := files.unlink(); err != nil {
 			return err
 		}
@@ -418,12 +421,12 @@ func (o *opening) drop(bases []int64, found foundFiles, next int64) error {
 	return syncDir(o.d.fs, o.l.path)
 }
 
-// finish makes the last segment the active one, settles start and epochs, and makes durable what
-// was found.
+// finish makes the last segment the active segment, determines the log start offset and the epochs,
+// and makes the recovered state durable.
 func (o *opening) finish(files foundFiles) error {
 	d, l := o.d, o.l
 	if n := len(o.segs); n > 0 && o.last.tail.next < o.start {
-		// Records were deleted beyond what the log still has.
+		// The log start offset is beyond all remaining records.
 		for i := n - 1; i >= 0; i-- {
 			if err := o.segs[i].files.unlink(); err != nil {
 				return err
@@ -431,12 +434,12 @@ func (o *opening) finish(files foundFiles) error {
 		}
 		o.segs = nil
 	}
-	anew := len(o.segs) == 0
-	if anew {
+	recreated := len(o.segs) == 0
+	if recreated {
 		if err := syncDir(d.fs, l.path); err != nil {
 			return err
 		}
-		created, err := l.insistFiles(o.start)
+		created, err := l.createRequiredFiles(o.start)
 		if err != nil {
 			return err
 		}
@@ -456,13 +459,14 @@ func (o *opening) finish(files foundFiles) error {
 	v := &l.view
 	v.segs, v.start, v.end, v.tail = o.segs, start, end, l.tail
 	v.sealedBytes = sealedBytes(o.segs)
-	// An epoch that begins at the end has no records; after a crash they may have been cut.
+	// An epoch that starts at the log end has no records; recovery may have truncated them.
 	v.epochs = o.known.cutEnd(end + 1).cutStart(start)
 	if o.report.Cut && end > 0 {
 		v.epochs = v.epochs.cutEnd(end)
 	}
 	if !slices.Equal(v.epochs, o.saved) {
-		l.unsaved = true // also those that come from the batches: the next start trusts what lies below the recovery point
+		// includes epochs read from batches: the next start does not scan below the recovery point
+		l.unsaved = true
 	}
 	l.jitter = d.random(l.cfg.SegmentJitter.Milliseconds())
 	if o.changed || o.report.Cut {
@@ -471,9 +475,10 @@ func (o *opening) finish(files foundFiles) error {
 		}
 	}
 	if o.point == 0 {
-		// The process that made it may have ended before any flush: its names need not be durable.
-		l.unnamed, l.dirtyRoot, l.dirtyDir, l.dirtyNames = true, true, true, append(l.dirtyNames, l.path+"/"+namePartition)
-		if end > 0 { // and its records are served
+		// The process that created the log may have died before its first flush, so its directory
+		// entries may not be durable.
+		l.unsyncedTopicID, l.dirtyRoot, l.dirtyDir, l.dirtyNames = true, true, true, append(l.dirtyNames, l.path+"/"+namePartition)
+		if end > 0 { // flush now, because the records are about to be served
 			if _, err := l.job.flush(); err != nil {
 				return err
 			}
@@ -493,14 +498,14 @@ func (o *opening) finish(files foundFiles) error {
 	l.Recent.from.Store(end)
 	l.Recent.next = end
 	l.flushedEnd.Store(end)
-	l.vouched = min(o.point, end)
+	l.recoveryPoint = min(o.point, end)
 	l.hint = hint{files: l.active, offset: end, position: l.tail.size}
-	// A snapshot stands for the rows of the transaction index before it, and those are durable as
-	// far as the recovery point goes; a marker just before the point may have come to the log
-	// before its row came to the index.
+	// A producer snapshot implies that the transaction index is complete below it. That index is
+	// durable only below the recovery point, and a marker just below the point may have reached the
+	// log before its entry reached the index. So later snapshots are dropped.
 	last := end
 	switch {
-	case anew:
+	case recreated:
 		last = -1
 	case !d.clean && !d.closedCleanly(l.tp):
 		last = min(end, max(o.point-1, start))
@@ -509,7 +514,7 @@ func (o *opening) finish(files foundFiles) error {
 		return err
 	}
 	if hw, ok := d.HighWatermark(l.tp); ok {
-		if hw > end { // records that are to come there are not acknowledged by it
+		if hw > end { // the old high watermark must not cover records appended later
 			if err := d.lowerPoint(l, end, -1); err != nil {
 				return err
 			}
@@ -519,7 +524,8 @@ func (o *opening) finish(files foundFiles) error {
 	return nil
 }
 
-// firstTimestamp reads the time of the first batch, by which the active segment rolls.
+// firstTimestamp reads the timestamp of the first batch, which determines when the active segment
+// rolls.
 func (o *opening) firstTimestamp(files *segmentFiles) error {
 	t := &o.last.tail
 	if t.size == 0 || t.first >= 0 {
@@ -538,9 +544,9 @@ func (o *opening) firstTimestamp(files *segmentFiles) error {
 	return nil
 }
 
-// makeDurable syncs the segments that were not vouched for: what was found after a kill may be in
-// the page cache alone, and must not be served and then lost by a power cut; and what was cut must
-// not come back with one.
+// makeDurable syncs the segments that extend beyond the recovery point. After a process kill, their
+// data may be only in the page cache, and must not be served and then lost in a power failure.
+// Truncated data must not reappear after a power failure either.
 func (o *opening) makeDurable() error {
 	l := o.l
 	for _, s := range o.segs {

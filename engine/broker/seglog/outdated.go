@@ -8,12 +8,12 @@ import (
 	"cairn/platform/vfs"
 )
 
-// suffixDirOutdated ends the name of a log that is kept while its replacement is being copied. To
-// Kafka and to older builds it is a stray directory.
+// suffixDirOutdated is the directory suffix of an outdated log, which is kept while its replacement
+// is being copied. Kafka and older releases treat it as a stray directory.
 const suffixDirOutdated = ".outdated" + suffixDirStray
 
-// outdatedPath is where the outdated log of a partition is kept. The digits stand for the topic's
-// name, which may have to be shortened.
+// outdatedPath returns the path of a partition's outdated log. It includes a hash of the topic
+// name, because the name may have to be shortened.
 func (d *Dir) outdatedPath(tp TopicPartition) string {
 	sum := sha256.Sum256([]byte(tp.Topic))
 	tail := fmt.Sprintf("-%d.%x%s", tp.Partition, sum[:16], suffixDirOutdated)
@@ -26,8 +26,9 @@ func (d *Dir) HasOutdated(tp TopicPartition) bool {
 	return err == nil
 }
 
-// SetAsideOutdated moves a closed log out of the way, durably, and keeps it until DropOutdated or
-// KeepOutdated. If one is kept already, this log is an unfinished copy and is deleted.
+// SetAsideOutdated durably renames a closed log, and keeps it until DropOutdated or KeepOutdated.
+// If the partition already has an outdated log, this log is an unfinished copy and is deleted
+// instead.
 func (d *Dir) SetAsideOutdated(tp TopicPartition) error {
 	if d.HasOutdated(tp) {
 		return d.Delete(tp)
@@ -35,7 +36,8 @@ func (d *Dir) SetAsideOutdated(tp TopicPartition) error {
 	return d.retireClosed("set aside", tp, suffixDirOutdated)
 }
 
-// DropOutdated hands the partition's outdated log to Sweep. After a crash it may be back.
+// DropOutdated schedules the partition's outdated log for deletion by Sweep. The log may reappear
+// after a crash.
 func (d *Dir) DropOutdated(tp TopicPartition) error {
 	d.sweeping.Lock()
 	defer d.sweeping.Unlock()
@@ -46,12 +48,12 @@ func (d *Dir) DropOutdated(tp TopicPartition) error {
 	d.mu.Lock()
 	d.retired = append(d.retired, path)
 	d.mu.Unlock()
-	d.askSweep()
+	d.requestSweep()
 	return nil
 }
 
-// KeepOutdated makes the partition's outdated log an ordinary stray directory, durably, and returns
-// its path. Nothing deletes it any more.
+// KeepOutdated durably turns the partition's outdated log into an ordinary stray directory, which
+// is never deleted, and returns its path.
 func (d *Dir) KeepOutdated(tp TopicPartition) (string, error) {
 	path, err := d.renameOutdated(tp, suffixDirStray)
 	if err != nil {
@@ -63,7 +65,7 @@ func (d *Dir) KeepOutdated(tp TopicPartition) (string, error) {
 func (d *Dir) renameOutdated(tp TopicPartition, suffix string) (string, error) {
 	_, to, err := d.retiredName(tp, suffix)
 	if err == nil {
-		err = d.insist(func() error { return d.fs.Rename(d.outdatedPath(tp), to) })
+		err = d.retryWithBallast(func() error { return d.fs.Rename(d.outdatedPath(tp), to) })
 	}
 	if errors.Is(err, vfs.ErrNotExist) {
 		return "", ErrNotExist

@@ -7,25 +7,25 @@ import (
 	"cairn/platform/vfs"
 )
 
-// FlushedEnd is the offset before which the log is on stable storage now, which may be more than
-// when the view was taken.
+// FlushedEnd returns the offset below which the log is durable now, which may be higher than when
+// the view was taken.
 func (v View) FlushedEnd() int64 { return v.log.FlushedEnd() }
 
 // Dir is the log directory that the log is in.
 func (v View) Dir() *Dir { return v.log.dir }
 
-// Cleaned is Log.Cleaned now.
+// Cleaned returns the current value of Log.Cleaned.
 func (v View) Cleaned() int64 { return v.log.Cleaned() }
 
-// Cut reports whether the log was cut, or begun anew, since the view was taken: what was concluded
-// from all of its records does not hold for those that are left. What went from the log's start
-// since does not count.
+// Cut reports whether the log was truncated or reset after the view was taken. If so, conclusions
+// drawn from the view's records may no longer hold. Deletion at the start of the log does not
+// count.
 func (v View) Cut() bool { return v.log.View().cuts != v.cuts }
 
-// Part describes a sealed segment of a view, for whoever decides about segments: compaction.
+// Part describes a sealed segment of a view. Compaction uses it to select segments.
 type Part struct {
-	Base, End int64 // offsets: of the segment's name, and where the next one begins
-	Size      int64 // bytes of log
+	Base, End int64 // base offset of this segment and of the next
+	Size      int64 // size of the .log file
 }
 
 // Parts are the sealed segments, oldest first. The active one is not among them.
@@ -46,8 +46,8 @@ func (v View) PartNewest(i int) (int64, error) {
 	return newest.timestamp, nil
 }
 
-// PartOldest is the greatest timestamp of the first batch in sealed segment i, or
-// batch.NoTimestamp: how long something has lain there. It reads the disk.
+// PartOldest returns the max timestamp of the first batch in sealed segment i, or
+// batch.NoTimestamp. It indicates the age of the segment's oldest data. It reads from disk.
 func (v View) PartOldest(i int) (int64, error) {
 	b, err := v.Batches(i)
 	if err != nil {
@@ -69,7 +69,7 @@ func (v View) PartIndexes(i int) (offsets, times int64, err error) {
 	}{{suffixIndex, &offsets}, {suffixTime, &times}} {
 		h, err := v.segs[i].files.open(x.suffix)
 		if isGone(err) && !v.segs[i].files.gone.Load() {
-			continue // it is rebuilt at the next start
+			continue // a missing index is rebuilt at the next start
 		}
 		if err == nil {
 			*x.size, err = h.File().Size()
@@ -82,7 +82,7 @@ func (v View) PartIndexes(i int) (offsets, times int64, err error) {
 	return offsets, times, nil
 }
 
-// Batches walks the batches of one segment with their bytes, and keeps the file open meanwhile.
+// Batches iterates over the batches of one segment. It keeps the file open until Close.
 type Batches struct {
 	v     View
 	s     *segment
@@ -92,8 +92,8 @@ type Batches struct {
 	whole []byte
 }
 
-// Batches begins at the start of sealed segment i. ErrOutOfRange says that the segment has been
-// removed or replaced since.
+// Batches returns an iterator over sealed segment i. It returns ErrOutOfRange if the segment was
+// removed or replaced after the view was taken.
 func (v View) Batches(i int) (*Batches, error) {
 	s := v.segs[i]
 	h, err := s.files.open(suffixLog)
@@ -140,5 +140,5 @@ func (b *Batches) explain(err error) error {
 	return fmt.Errorf("read segment %d of %v: %w", b.s.base, b.v.log.tp, b.v.readError(b.s, b.r.pos, err))
 }
 
-// Close lets go of the file.
+// Close releases the file.
 func (b *Batches) Close() { b.h.Release() }

@@ -9,19 +9,20 @@ import (
 	"cairn/platform/vfs"
 )
 
-// What the checkpoint files of a log directory say, each with its Kafka name.
+// The kinds of checkpoint files in a log directory. checkpointNames has their file names.
 const (
 	points     = iota // recovery points
-	starts            // log starts; 0 is left out
+	starts            // log start offsets; 0 is omitted
 	highs             // high watermarks
-	cleaned           // where the part begins that was never compacted; 0 is left out
-	epochSums         // checksums of the leader-epoch checkpoints; not one of Kafka's
-	kindsCount        // of checkpoint files
+	cleaned           // first offsets that were never compacted; 0 is omitted
+	epochSums         // checksums of the leader-epoch checkpoints; specific to cairn
+	kindsCount        // number of kinds
 )
 
 var checkpointNames = [kindsCount]string{nameRecoveryPoints, nameLogStarts, nameHighWatermarks, nameCleaned, nameEpochSums}
 
-// checkpoints are the contents of all of them. A map that others may read is not changed.
+// checkpoints holds the contents of all checkpoint files. Its maps are not modified once they are
+// shared.
 type checkpoints [kindsCount]offsets
 
 func (c checkpoints) clone() checkpoints {
@@ -31,13 +32,13 @@ func (c checkpoints) clone() checkpoints {
 	return c
 }
 
-// know reports whether any of them says something of a partition.
+// know reports whether any checkpoint has an entry for the partition.
 func (c checkpoints) know(tp TopicPartition) bool {
 	return slices.ContainsFunc(c[:], func(o offsets) bool { _, ok := o[tp]; return ok })
 }
 
-// checkpointJob is what the syncer runs for a directory: a checkpoint of all logs, or of those
-// alone whose start has moved.
+// checkpointJob is the syncer job that checkpoints a directory: all logs or, if starts is set, only
+// the logs whose start offset has moved.
 type checkpointJob struct {
 	d      *Dir
 	starts bool
@@ -52,10 +53,11 @@ func (j *checkpointJob) Flush() error {
 	return j.d.checkpoint(j.d.openLogs())
 }
 
-// Checkpoint moves the recovery points of all logs to what is flushed, and writes the
-// recovery-point, log-start and replication-offset checkpoints where they changed, by the syncer.
-// done, which may be nil, is called once and must only post. The directory asks for it by itself
-// when enough log is dirty; nothing is written while nothing changes. Errors: ErrFull, ErrFailed,
+// Checkpoint asynchronously advances the recovery points of all logs to their flushed offsets, and
+// writes the checkpoint files that have changed. The directory also calls it by itself once enough
+// data has been flushed.
+//
+// done may be nil. It is called once and must not block. Errors: ErrFull, ErrFailed,
 // syncer.ErrClosed.
 func (d *Dir) Checkpoint(done func(error)) {
 	if done == nil {
@@ -64,20 +66,21 @@ func (d *Dir) Checkpoint(done func(error)) {
 	d.syncer.Submit(syncer.Checkpoint, &d.job, done)
 }
 
-// checkpointStarts is Checkpoint for the logs whose start has moved: it waits for no others.
+// checkpointStarts is Checkpoint for only the logs whose start offset has moved, so that it does
+// not wait for the other logs to be synced.
 func (d *Dir) checkpointStarts(done func(error)) {
 	d.syncer.Submit(syncer.Directory, &d.startsJob, done)
 }
 
-// flushed counts bytes that are durable and not yet vouched for, and asks for a checkpoint when
-// they are many.
+// flushed counts bytes that are durable but beyond the recovery points, and requests a checkpoint
+// once they reach Limits.DirtyBytesMax.
 func (d *Dir) flushed(bytes int64) {
-	if d.dirtyBytes.Add(bytes) >= d.cfg.Limits.DirtyBytesMax && d.asked.CompareAndSwap(false, true) {
-		d.Checkpoint(func(error) { d.asked.Store(false) })
+	if d.dirtyBytes.Add(bytes) >= d.cfg.Limits.DirtyBytesMax && d.requested.CompareAndSwap(false, true) {
+		d.Checkpoint(func(error) { d.requested.Store(false) })
 	}
 }
 
-// openLogs are the logs that are open, by name: one seed of the simulation is one trace.
+// openLogs returns the open logs sorted by name, so that simulations are deterministic.
 func (d *Dir) openLogs() []*Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -89,28 +92,29 @@ func (d *Dir) openLogs() []*Log {
 	return logs
 }
 
-// startsMoved are the open logs whose start is not in the checkpoint.
+// startsMoved returns the open logs whose start offset differs from the checkpoint.
 func (d *Dir) startsMoved() []*Log {
 	d.mu.Lock()
-	says := d.says[starts]
+	stored := d.stored[starts]
 	d.mu.Unlock()
 	return slices.DeleteFunc(d.openLogs(), func(l *Log) bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return l.view.start == says[l.tp]
+		return l.view.start == stored[l.tp]
 	})
 }
 
-// checkpoint decides what the files shall say of these logs and writes those that change. Order:
-// first a log's flushed end is read, then its indexes are synced, then the point is written:
-// whatever the point vouches for, log and index, is durable. The syncs take long where many logs
-// were written to. Truncations and deletions wait for the writing of the files alone, and what they
-// did meanwhile stands.
+// checkpoint computes the checkpoint entries of the given logs, and writes the files that change.
+// For each log it reads the flushed offset, then syncs the indexes, and only then writes the
+// recovery point. So both the log and its indexes are durable below the recovery point.
+//
+// The syncs are slow if many logs were written. Truncations and deletions wait only for the final
+// writing of the files, and changes that they made during the syncs are preserved.
 func (d *Dir) checkpoint(logs []*Log) error {
 	err := d.tryCheckpoint(logs)
 	if errors.Is(err, ErrFull) {
-		// Space comes before order: what was to go after the new start is durable goes now, oldest
-		// first.
+		// Freeing space takes priority over the write order. Unlink now, oldest first, the segments
+		// that were waiting for the new start offset to be durable.
 		d.release(func(doomed) bool { return true })
 	}
 	return err
@@ -120,20 +124,20 @@ func (d *Dir) tryCheckpoint(logs []*Log) error {
 	if err := d.Failed(); err != nil {
 		return err
 	}
-	vouched := make([]voucher, 0, len(logs))
+	states := make([]durableState, 0, len(logs))
 	for _, l := range logs {
-		v, ok, err := l.vouch()
+		v, ok, err := l.prepareCheckpoint()
 		if err != nil {
 			return err
 		}
 		if ok {
-			vouched = append(vouched, v)
+			states = append(states, v)
 		}
 	}
 	d.checkpointing.Lock()
 	defer d.checkpointing.Unlock()
 	d.mu.Lock()
-	now := d.says.clone()
+	now := d.stored.clone()
 	for tp, f := range d.finals {
 		if f.empty {
 			continue
@@ -147,15 +151,15 @@ func (d *Dir) tryCheckpoint(logs []*Log) error {
 		set(now[epochSums], tp, f.epochSum)
 	}
 	d.mu.Unlock()
-	for _, v := range vouched {
+	for _, v := range states {
 		v.enter(now)
 	}
 	if err := d.writePoints(now); err != nil {
 		return err
 	}
-	for _, v := range vouched {
+	for _, v := range states {
 		v.log.mu.Lock()
-		v.log.vouched = now[points][v.log.tp]
+		v.log.recoveryPoint = now[points][v.log.tp]
 		v.log.mu.Unlock()
 	}
 	d.release(func(x doomed) bool { return now[starts][x.log.tp] >= x.end })
@@ -164,24 +168,26 @@ func (d *Dir) tryCheckpoint(logs []*Log) error {
 	return nil
 }
 
-// voucher is what a log's files hold durably: records before end, with indexes and epochs, as long
-// as the log is not cut.
-type voucher struct {
+// durableState describes what is durable in a log's files: the records below end, with their
+// indexes and epochs. It is valid until the log is truncated.
+type durableState struct {
 	log        *Log
 	cuts       int
 	end, start int64
 	epochSum   int64
 }
 
-// vouch makes that so. Of a log without records there is nothing to vouch for: it costs nothing,
-// and one that a power cut takes is made anew.
-func (l *Log) vouch() (v voucher, ok bool, err error) {
+// prepareCheckpoint syncs a log's indexes and epochs, and returns its durable state. ok is false
+// for a log that never had a record. Such a log is not checkpointed, and is simply recreated if a
+// power failure loses it.
+func (l *Log) prepareCheckpoint() (v durableState, ok bool, err error) {
 	l.indexing.Lock()
 	defer l.indexing.Unlock()
 	l.mu.Lock()
-	v = voucher{log: l, cuts: l.view.cuts, end: l.flushedEnd.Load(), start: l.view.start}
+	v = durableState{log: l, cuts: l.view.cuts, end: l.flushedEnd.Load(), start: l.view.start}
 	if late := l.view.late; len(late) > 0 {
-		v.end = min(v.end, max(late[0].LastOffset, v.start)) // the recovery is to make its row
+		// its index entry is unwritten, so recovery must replay this marker
+		v.end = min(v.end, max(late[0].LastOffset, v.start))
 	}
 	ok = !l.deleted && (v.end > 0 || v.start > 0)
 	l.mu.Unlock()
@@ -193,10 +199,10 @@ func (l *Log) vouch() (v voucher, ok bool, err error) {
 	return v, true, err
 }
 
-// enter adds it to the checkpoints. What has happened to the log since counts: a point or a start
-// that was lowered stays low, and one that another checkpoint has raised stays high.
-// d.checkpointing is held.
-func (v voucher) enter(now checkpoints) {
+// enter adds the durable state to the checkpoints. It respects later changes to the log: a recovery
+// point or start offset that was lowered stays low, and one that another checkpoint raised stays
+// high. The caller holds d.checkpointing.
+func (v durableState) enter(now checkpoints) {
 	l := v.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -204,7 +210,7 @@ func (v voucher) enter(now checkpoints) {
 		return
 	}
 	if l.view.cuts == v.cuts {
-		now[points][l.tp] = max(v.end, l.vouched)
+		now[points][l.tp] = max(v.end, l.recoveryPoint)
 		set(now[cleaned], l.tp, l.cleaned.Load())
 		set(now[epochSums], l.tp, v.epochSum)
 	}
@@ -216,7 +222,7 @@ func (v voucher) enter(now checkpoints) {
 	}
 }
 
-// set stores an offset; 0 is what a missing entry says.
+// set stores an offset. A missing entry means 0, so 0 deletes the entry.
 func set(o offsets, tp TopicPartition, offset int64) {
 	if offset == 0 {
 		delete(o, tp)
@@ -229,14 +235,14 @@ func set(o offsets, tp TopicPartition, offset int64) {
 // held.
 func (d *Dir) writePoints(now checkpoints) error {
 	d.mu.Lock()
-	was := d.says
+	was := d.stored
 	d.mu.Unlock()
 	wrote := false
 	for i, name := range checkpointNames {
 		if maps.Equal(was[i], now[i]) && !d.Integrity.unwritten {
 			continue
 		}
-		if err := d.insist(func() error { return writeFile(d.fs, d.cfg.Path+"/"+name, now[i].encode()) }); err != nil {
+		if err := d.retryWithBallast(func() error { return writeFile(d.fs, d.cfg.Path+"/"+name, now[i].encode()) }); err != nil {
 			d.Integrity.unwritten = d.Integrity.unwritten || wrote
 			return d.check("write checkpoint", err)
 		}
@@ -250,19 +256,19 @@ func (d *Dir) writePoints(now checkpoints) error {
 		return d.fail("sync "+d.cfg.Path, err)
 	}
 	d.mu.Lock()
-	d.says = now
+	d.stored = now
 	d.mu.Unlock()
 	return nil
 }
 
-// pointsOf is what the checkpoints say of a log: its start and its recovery point.
+// pointsOf returns the checkpointed log start offset and recovery point of a log.
 func (d *Dir) pointsOf(tp TopicPartition) (start, point int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if f, ok := d.finals[tp]; ok {
 		return f.start, f.point
 	}
-	return d.says[starts][tp], d.says[points][tp]
+	return d.stored[starts][tp], d.stored[points][tp]
 }
 
 // closedCleanly reports whether a log was closed cleanly since the directory was opened.
@@ -273,34 +279,34 @@ func (d *Dir) closedCleanly(tp TopicPartition) bool {
 	return ok
 }
 
-// cleanedOf is what the checkpoint says about how far a log was compacted.
+// cleanedOf returns the checkpointed offset below which a log is compacted.
 func (d *Dir) cleanedOf(tp TopicPartition) int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if f, ok := d.finals[tp]; ok {
 		return f.cleaned
 	}
-	return d.says[cleaned][tp]
+	return d.stored[cleaned][tp]
 }
 
-// HighWatermark is what replication-offset-checkpoint says of a partition.
+// HighWatermark returns a partition's entry in replication-offset-checkpoint, if it has one.
 func (d *Dir) HighWatermark(tp TopicPartition) (int64, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	offset, ok := d.says[highs][tp]
+	offset, ok := d.stored[highs][tp]
 	return offset, ok
 }
 
-// lowerPoint makes a log end at end, for readers and flushes at once and in the recovery-point
-// checkpoint durably, before anything of it is cut. A start of 0 or more becomes the log's start as
-// well. The owner calls it.
+// lowerPoint prepares a truncation to end. It durably lowers the recovery point, and immediately
+// lowers the end offset that readers and flushes see. If start is not negative, it also becomes the
+// log start offset. The owner calls it before truncating any file.
 func (d *Dir) lowerPoint(l *Log, end, start int64) error {
-	l.indexing.Lock() // what a checkpoint writes of the log's epochs is written before them, or after
+	l.indexing.Lock() // excludes a concurrent checkpoint's write of the leader epochs
 	defer l.indexing.Unlock()
 	d.checkpointing.Lock()
 	defer d.checkpointing.Unlock()
 	d.mu.Lock()
-	now := d.says.clone()
+	now := d.stored.clone()
 	d.mu.Unlock()
 	now[points][l.tp] = min(now[points][l.tp], end)
 	if start >= 0 {
@@ -309,7 +315,7 @@ func (d *Dir) lowerPoint(l *Log, end, start int64) error {
 	if high, ok := now[highs][l.tp]; ok {
 		now[highs][l.tp] = min(high, end)
 	}
-	clean := min(l.cleaned.Load(), end) // what comes there next was never compacted
+	clean := min(l.cleaned.Load(), end) // records appended after end will be uncompacted
 	set(now[cleaned], l.tp, min(now[cleaned][l.tp], end))
 	if err := d.writePoints(now); err != nil {
 		return err
@@ -319,7 +325,7 @@ func (d *Dir) lowerPoint(l *Log, end, start int64) error {
 	l.view.cuts++
 	l.cleaned.Store(clean)
 	l.highWatermark.Store(min(l.highWatermark.Load(), end))
-	l.vouched = now[points][l.tp]
+	l.recoveryPoint = now[points][l.tp]
 	l.flushedEnd.Store(min(l.flushedEnd.Load(), end))
 	l.view.end = min(l.view.end, end)
 	if start >= 0 {
@@ -331,22 +337,22 @@ func (d *Dir) lowerPoint(l *Log, end, start int64) error {
 	return nil
 }
 
-// forgetPoints removes partitions from the checkpoints, durably if they vouched for something: a
-// new partition of that name must not inherit it.
+// forgetPoints durably removes partitions from the checkpoints, so that a new partition with the
+// same name does not inherit their entries.
 func (d *Dir) forgetPoints(tps ...TopicPartition) error {
 	d.checkpointing.Lock()
 	defer d.checkpointing.Unlock()
 	d.mu.Lock()
-	says, known := d.says, false
+	stored, known := d.stored, false
 	for _, tp := range tps {
 		delete(d.finals, tp)
-		known = known || says.know(tp)
+		known = known || stored.know(tp)
 	}
 	d.mu.Unlock()
-	if !known { // as of most new partitions
+	if !known { // true for most new partitions
 		return nil
 	}
-	now := says.clone()
+	now := stored.clone()
 	for i := range now {
 		for _, tp := range tps {
 			delete(now[i], tp)
@@ -355,8 +361,9 @@ func (d *Dir) forgetPoints(tps ...TopicPartition) error {
 	return d.writePoints(now)
 }
 
-// doom notes removed segments, to be unlinked once a checkpoint holds the start behind them: were
-// they unlinked before, a crash could leave a hole, with an older one back and a newer one gone.
+// doom queues removed segments, to be unlinked once a checkpoint has the new log start offset. If
+// they were unlinked earlier, a crash could leave a hole: an older segment could reappear while a
+// newer one stays deleted.
 func (d *Dir) doom(segments []doomed) {
 	d.mu.Lock()
 	d.doomed = append(d.doomed, segments...)
@@ -364,7 +371,7 @@ func (d *Dir) doom(segments []doomed) {
 	d.checkpointStarts(func(error) {})
 }
 
-// release lets Sweep unlink the doomed segments that may go. Those of one log stay in their order.
+// release passes the doomed segments for which may is true to Sweep, preserving their order.
 func (d *Dir) release(may func(doomed) bool) {
 	d.mu.Lock()
 	var kept []doomed
@@ -379,17 +386,18 @@ func (d *Dir) release(may func(doomed) bool) {
 	d.doomed = kept
 	d.mu.Unlock()
 	if released {
-		d.askSweep()
+		d.requestSweep()
 	}
 }
 
-func (d *Dir) askSweep() {
+func (d *Dir) requestSweep() {
 	if d.cfg.OnSweep != nil {
 		d.cfg.OnSweep()
 	}
 }
 
-// dropDoomed forgets doomed segments whose names go with their directory. d.sweeping is held.
+// dropDoomed removes the selected segments from the unlink queues and returns them. The caller
+// holds d.sweeping.
 func (d *Dir) dropDoomed(which func(doomed) bool) (dropped []doomed) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -407,7 +415,7 @@ func (d *Dir) dropDoomed(which func(doomed) bool) (dropped []doomed) {
 	return dropped
 }
 
-// unlinkDoomed unlinks a log's removed segments at once, because their names may be used again.
+// unlinkDoomed unlinks a log's removed segments immediately, because their names may be reused.
 func (d *Dir) unlinkDoomed(l *Log) error {
 	d.sweeping.Lock()
 	defer d.sweeping.Unlock()
@@ -419,9 +427,9 @@ func (d *Dir) unlinkDoomed(l *Log) error {
 	return nil
 }
 
-// Sweep unlinks what removed segments and deleted partitions left behind, at most filesMax files.
-// It reports whether more is left. It waits for the device: Spawn it, when OnSweep says so and at
-// the start.
+// Sweep unlinks up to filesMax files of removed segments and deleted partitions, and reports
+// whether more remain. Call it at startup and after DirConfig.OnSweep. It blocks on disk I/O, so a
+// mailbox owner must spawn it.
 func (d *Dir) Sweep(filesMax int) (more bool, err error) {
 	if err := d.Failed(); err != nil {
 		return false, err
@@ -443,7 +451,7 @@ func (d *Dir) Sweep(filesMax int) (more bool, err error) {
 		d.ready = d.ready[1:]
 		d.mu.Unlock()
 		filesMax -= 3
-		d.room.Store(0) // look at the free space again
+		d.allowance.Store(0) // makes the next append check free space again
 	}
 	for filesMax > 0 {
 		d.mu.Lock()
@@ -458,15 +466,15 @@ func (d *Dir) Sweep(filesMax int) (more bool, err error) {
 			return true, err
 		}
 		filesMax -= n
-		d.room.Store(0)
+		d.allowance.Store(0)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.ready) > 0 || len(d.retired) > 0, nil
 }
 
-// sweepDirectory unlinks up to filesMax files of a retired directory, and the directory after the
-// last.
+// sweepDirectory unlinks up to filesMax files of a deleted partition's directory, and removes the
+// directory once it is empty.
 func (d *Dir) sweepDirectory(path string, filesMax int) (int, error) {
 	infos, err := d.fs.List(path)
 	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
@@ -484,7 +492,7 @@ func (d *Dir) sweepDirectory(path string, filesMax int) (int, error) {
 		return n, nil
 	}
 	if len(infos) < all {
-		d.log.Warn("a directory of a deleted partition stays: it holds directories, and none of ours does", "path", path)
+		d.log.Warn("the directory of a deleted partition is kept because it contains subdirectories that cairn did not create", "path", path)
 	} else if err := d.fs.Remove(path); err != nil && !errors.Is(err, vfs.ErrNotExist) {
 		return 0, d.check("unlink "+path, err)
 	}

@@ -10,8 +10,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// chunkSize is how many bytes of log a look-up reads at a time: about one index interval. scanSize
-// is for long walks.
+// chunkSize is the read size for look-ups, about one index interval. scanSize is the read size for
+// long scans.
 const (
 	chunkSize = 4 << 10
 	scanSize  = 64 << 10
@@ -21,8 +21,8 @@ const (
 // skips the records of a batch that is longer than a chunk.
 type batchReader struct {
 	f        vfs.File
-	pos, end int64 // of the present batch before next, and of the range
-	size     int64 // of the present batch
+	pos, end int64 // position of the current batch, and end of the range
+	size     int64 // size of the current batch
 	h        batch.Header
 	buf      []byte
 	bufAt    int64 // position of buf[0] in the file
@@ -33,11 +33,11 @@ func newBatchReader(f vfs.File, pos, end int64, buf []byte) batchReader {
 	return batchReader{f: f, pos: pos, end: end, buf: buf}
 }
 
-// errDamaged wraps what is wrong with the bytes, as against what the file system says.
+// errDamaged marks errors in the data, as opposed to I/O errors.
 var errDamaged = errors.New("damaged")
 
-// next moves to the next batch. It returns false at the end of the range. An error that is
-// errDamaged means that the bytes at pos are no whole batch.
+// next advances to the next batch. It returns false at the end of the range. An error that wraps
+// errDamaged means that the bytes at pos are not a complete batch.
 func (r *batchReader) next() (bool, error) {
 	r.pos += r.size
 	r.size = 0
@@ -45,7 +45,7 @@ func (r *batchReader) next() (bool, error) {
 		return false, nil
 	}
 	if r.end-r.pos < batch.HeaderSize {
-		return false, fmt.Errorf("%w: %d bytes are no header", errDamaged, r.end-r.pos)
+		return false, fmt.Errorf("%w: remaining size %d is too small for a batch header", errDamaged, r.end-r.pos)
 	}
 	b, err := r.bytes(batch.HeaderSize)
 	if err != nil {
@@ -56,14 +56,14 @@ func (r *batchReader) next() (bool, error) {
 		return false, fmt.Errorf("%w: %w", errDamaged, err)
 	}
 	if int64(r.h.Size()) > r.end-r.pos {
-		return false, fmt.Errorf("%w: batch of %d bytes, %d left", errDamaged, r.h.Size(), r.end-r.pos)
+		return false, fmt.Errorf("%w: the batch has %d bytes, but only %d remain", errDamaged, r.h.Size(), r.end-r.pos)
 	}
 	r.size = int64(r.h.Size())
 	return true, nil
 }
 
-// nextBaseOffset is the base offset in the header after the present batch, unverified. It leaves
-// the buffer as it is.
+// nextBaseOffset returns the unverified base offset of the batch after the current one. It does not
+// change the buffer.
 func (r *batchReader) nextBaseOffset() (offset int64, ok bool) {
 	const size = 8
 	position := r.pos + r.size
@@ -96,13 +96,13 @@ func (r *batchReader) bytes(n int) ([]byte, error) {
 	return nil, err
 }
 
-// verify computes the present batch's CRC, reading it in pieces: a length that lies costs no
-// memory.
+// verify checks the current batch's CRC. It reads the batch in pieces, so that a corrupt length
+// cannot cause a large allocation.
 func (r *batchReader) verify() error {
 	pos, size := r.pos, r.size
 	crc := uint32(0)
 	end := pos + size
-	// The pieces go through the buffer by moving pos; it is put back.
+	// Reading the pieces advances pos, so restore it afterwards.
 	defer func() { r.pos = pos }()
 	for r.pos = pos + batch.ChecksumStart; r.pos < end; {
 		b, err := r.piece(end)
@@ -113,12 +113,12 @@ func (r *batchReader) verify() error {
 		r.pos += int64(len(b))
 	}
 	if crc != r.h.CRC {
-		return fmt.Errorf("%w: CRC %08x, computed %08x", errDamaged, r.h.CRC, crc)
+		return fmt.Errorf("%w: stored CRC %08x, computed %08x", errDamaged, r.h.CRC, crc)
 	}
 	return nil
 }
 
-// piece returns as many bytes from pos on as the buffer has or can take, before end.
+// piece returns the buffered bytes from pos up to at most end, refilling the buffer if it has none.
 func (r *batchReader) piece(end int64) ([]byte, error) {
 	at := r.pos - r.bufAt
 	if at < 0 || at >= int64(r.bufLen) {
@@ -130,8 +130,8 @@ func (r *batchReader) piece(end int64) ([]byte, error) {
 	return r.buf[at : at+min(int64(r.bufLen)-at, end-r.pos)], nil
 }
 
-// whole reads the whole present batch into dst, which is grown if needed; size is bounded by what
-// the file holds.
+// whole reads the entire current batch into dst, growing dst if needed. The allocation is bounded
+// by the file's size.
 func (r *batchReader) whole(dst []byte) ([]byte, error) {
 	if int64(cap(dst)) < r.size {
 		dst = make([]byte, r.size)

@@ -11,23 +11,23 @@ import (
 	"cairn/platform/vfs"
 )
 
-// loadPlan says how a segment is read when its tail state is not known: at the start, and before a
+// loadPlan describes how to read a segment whose tail state is unknown: at startup, and before a
 // truncation.
 type loadPlan struct {
 	base int64
-	size int64 // bytes of log that the file has
-	// verify is the offset from which batches are checked against their CRC: everything before is
-	// vouched for.
+	size int64 // size of the .log file
+	// verify is the offset from which batch CRCs are checked. Everything below it is trusted.
 	verify int64
-	// vouched is the offset up to which damage is ErrCorrupt; beyond, it is where the log ends.
-	vouched int64
-	// before ends the segment in front of the first batch that reaches this offset.
+	// durable is the offset below which an invalid batch is ErrCorrupt. At or beyond it, an invalid
+	// batch marks the end of the log.
+	durable int64
+	// before ends the segment just before the first batch that reaches this offset.
 	before int64
-	// epochs are collected if set.
+	// epochs, if set, receives the leader epochs of the batches.
 	epochs *epochs
-	// opens says that the log is being opened: before is where the next segment begins, if there is
-	// one. The recovery point and gaps (the log is compacted) then show a wrong offset in the log's
-	// last batch, which no other confirms.
+	// opens is true when the log is being opened; before is then the base offset of the next
+	// segment, if any. point (the recovery point) and gaps (the log is compacted) help to detect a
+	// wrong base offset in the log's last batch, which has no later batch to check against.
 	opens       bool
 	point       int64
 	gaps        bool
@@ -37,14 +37,14 @@ type loadPlan struct {
 // loaded is a segment whose tail is known.
 type loaded struct {
 	tail tail
-	// why the segment ends before the file does; nil if it does not.
+	// cut is the reason why the segment ends before the end of the file, or nil.
 	cut error
-	// verified is the bytes of batches whose CRC was computed.
+	// verified is the total size of the batches whose CRC was checked.
 	verified int64
 }
 
-// load finds the end of a segment and rebuilds the part of its indexes that is not vouched for. It
-// reads from the last trusted index entry on, and changes nothing.
+// load finds the end of a segment, and rebuilds the untrusted part of its indexes in memory. It
+// reads from the last trusted index entry onwards, and changes no file.
 func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error) {
 	h, err := files.open(suffixLog)
 	if err != nil {
@@ -58,7 +58,8 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 	}
 	r := newBatchReader(h.File(), t.size, p.size, buf)
 	verified, repairs := int64(0), d.cfg.OnCorrupt != nil
-	epoch, moved := int32(-1), int64(-1) // of the batch before; moved is its position if its offset or epoch looks too high
+	// the previous batch's epoch, and its position if its offset or epoch looks too high
+	epoch, moved := int32(-1), int64(-1)
 	for {
 		ok, err := r.next()
 		if err == nil && ok {
@@ -66,21 +67,21 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 		}
 		if err == nil && ok && r.h.LastOffset() >= p.before {
 			if repairs && p.opens && t.next < p.before && isFlipped(h.File(), r.pos, p.size) {
-				return loaded{}, &CorruptionError{files.logName, r.pos, errors.New("the batch reaches into the next segment")}
+				return loaded{}, &CorruptionError{files.logName, r.pos, errors.New("the batch's offsets overlap the next segment")}
 			}
-			return loaded{t, fmt.Errorf("offset %d is cut away", r.h.LastOffset()), verified}, nil
+			return loaded{t, fmt.Errorf("offset %d is beyond the truncation point", r.h.LastOffset()), verified}, nil
 		}
 		if err == nil && ok && r.h.LastOffset() >= p.verify {
 			err = r.verify()
 			verified += r.size
 		}
 		if err == nil && ok && repairs && r.h.LeaderEpoch < epoch {
-			err = fmt.Errorf("%w: leader epoch %d after %d", errDamaged, r.h.LeaderEpoch, epoch)
+			err = fmt.Errorf("%w: leader epoch decreases to %d from %d", errDamaged, r.h.LeaderEpoch, epoch)
 		}
 		switch {
 		case err != nil && !errors.Is(err, errDamaged):
 			return loaded{}, err
-		case err != nil && (t.next < p.vouched || repairs && isFlipped(h.File(), r.pos, p.size)):
+		case err != nil && (t.next < p.durable || repairs && isFlipped(h.File(), r.pos, p.size)):
 			return loaded{}, &CorruptionError{files.logName, r.pos, err}
 		case (err != nil || !ok) && repairs && moved >= 0:
 			return loaded{}, &CorruptionError{files.logName, moved, errors.New("the last batch has a wrong base offset or leader epoch")}
@@ -96,8 +97,8 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 		}
 		epoch = r.h.LeaderEpoch
 		t.add(&r.h, interval)
-		// Below the recovery point the checkpoint has the epochs, and a header may be damaged.
-		if p.epochs != nil && (!repairs || r.h.LastOffset() >= p.vouched) {
+		// Below the recovery point, use the checkpointed epochs, because a header may be corrupt.
+		if p.epochs != nil && (!repairs || r.h.LastOffset() >= p.durable) {
 			*p.epochs = p.epochs.assign(r.h.LeaderEpoch, r.h.BaseOffset)
 		}
 	}
@@ -116,11 +117,12 @@ func isFlipped(f vfs.File, position, size int64) bool {
 	return flipped
 }
 
-// trustedTail is the state of a segment as far as its two indexes are trusted.
+// trustedTail returns the state of a segment as far as its two indexes can be trusted.
 //
-// Entries wait in memory, so those of batches below the recovery point may have been written after
-// it was set. A power cut may then keep the offset index and take the time index. The tail therefore
-// resumes no later than the last time entry; without that, the segment would seem older than it is.
+// Index entries are buffered, so entries for batches below the recovery point may have been written
+// after the point was set. A power failure may then keep the offset index entries but lose the time
+// index entries. The tail therefore resumes no later than the last time entry. Otherwise the
+// segment would seem older than it is.
 func (p loadPlan) trustedTail(files *segmentFiles, log vfs.File, buf []byte) (tail, error) {
 	d, all := files.dir, p.verify == math.MaxInt64 && p.before == math.MaxInt64
 	for mayBeTorn := p.opens && p.verify != math.MaxInt64; ; mayBeTorn = false {
@@ -132,8 +134,8 @@ func (p loadPlan) trustedTail(files *segmentFiles, log vfs.File, buf []byte) (ta
 		switch {
 		case err != nil:
 			return t, err
-		case !ok || mayBeTorn && t.lastTime.timestamp <= 0: // none, or zeros
-			return newTail(p.base), nil // the greatest timestamp is known to the batches alone
+		case !ok || mayBeTorn && t.lastTime.timestamp <= 0: // the time index is missing or zeroed
+			return newTail(p.base), nil // the highest timestamp must be read from the batches
 		case !mayBeTorn || t.lastTime.offset == t.next-1:
 			return t, nil
 		}
@@ -141,17 +143,17 @@ func (p loadPlan) trustedTail(files *segmentFiles, log vfs.File, buf []byte) (ta
 	}
 }
 
-// checkNext refuses a batch that cannot follow what is there.
+// checkNext rejects a batch whose offsets cannot follow the tail.
 func checkNext(t *tail, h *batch.Header) error {
 	if h.BaseOffset < t.next || !t.fits(h.LastOffset()) {
-		return fmt.Errorf("%w: batch at offset %d after offset %d in segment %d", errDamaged, h.BaseOffset, t.next, t.base)
+		return fmt.Errorf("%w: a batch at offset %d cannot follow offset %d in segment %d", errDamaged, h.BaseOffset, t.next, t.base)
 	}
 	return nil
 }
 
-// trustedIndex starts a tail at the last index entry below the offset from which nothing is vouched
-// for. An entry that does not lead to its batch makes the whole index worthless, and the tail
-// starts at the beginning.
+// trustedIndex starts a tail at the last index entry in the trusted range. If that entry does not
+// match its batch, the whole index is discarded, and the tail starts at the beginning of the
+// segment.
 func (d *Dir) trustedIndex(files *segmentFiles, log vfs.File, p loadPlan, buf []byte) (tail, error) {
 	t := newTail(p.base)
 	index, err := files.open(suffixIndex)
@@ -177,17 +179,17 @@ func (d *Dir) trustedIndex(files *segmentFiles, log vfs.File, p loadPlan, buf []
 	}
 	if err != nil || !found || r.h.LastOffset() != p.base+int64(e.relative) {
 		d.rebuilt.Inc()
-		d.log.Warn("index does not lead to its batch and is rebuilt", "file", files.name(suffixIndex), "entry", i)
+		d.log.Warn("rebuilding an index whose entry does not match the log", "file", files.name(suffixIndex), "entry", i)
 		return t, nil
 	}
-	// The tail's state behind the entry's batch, as add left it.
+	// Reconstruct the state that tail.add had after the entry's batch.
 	at := newTail(p.base)
 	at.next, at.size, at.indexOnDisk, at.sinceIndex = r.h.NextOffset(), r.pos+r.size, i+1, int(r.size)
 	return at, nil
 }
 
-// trustedTimes gives a tail the time index entries up to its end, or all of them if everything is
-// vouched for. It reports false if the time index is missing or of no use.
+// trustedTimes adds to a tail the time index entries up to its end, or all entries if all is set.
+// It returns false if the time index is missing or unusable.
 func (d *Dir) trustedTimes(files *segmentFiles, t *tail, all bool) (bool, error) {
 	times, err := files.open(suffixTime)
 	if isGone(err) {
@@ -214,9 +216,9 @@ func (d *Dir) trustedTimes(files *segmentFiles, t *tail, all bool) (bool, error)
 	return true, nil
 }
 
-// commitTail makes the files of a segment say what its loaded tail says: the log is cut at its end,
-// index entries beyond the trusted ones go. The entries to come are written if the segment is
-// sealed, and wait in the tail otherwise.
+// commitTail makes a segment's files match its loaded tail: it truncates the log at the tail's end,
+// and removes the untrusted index entries. The rebuilt entries are written if the segment is
+// sealed, and stay buffered in the tail otherwise.
 func (d *Dir) commitTail(files *segmentFiles, t *tail, logSize int64, sealed bool) error {
 	if err := cutLog(files, t, logSize); err != nil {
 		return err
@@ -236,9 +238,9 @@ func (d *Dir) commitTail(files *segmentFiles, t *tail, logSize int64, sealed boo
 	return writeTail(files, t)
 }
 
-// commitRebuilt is commitTail for a sealed segment without one of its indexes. A segment that has
-// both may be trusted unread by the next start, so both are there, and durable, before the offset
-// index has its name.
+// commitRebuilt is commitTail for a sealed segment that lacks an index. The next start may trust a
+// segment that has both indexes without reading it, so both are made durable before the offset
+// index gets its final name.
 func (d *Dir) commitRebuilt(files *segmentFiles, t *tail, logSize int64) error {
 	if err := cutLog(files, t, logSize); err != nil {
 		return err
@@ -274,7 +276,7 @@ func cutLog(files *segmentFiles, t *tail, logSize int64) error {
 	return h.File().Truncate(t.size)
 }
 
-// truncateIndex cuts an index file, making it if it is missing.
+// truncateIndex truncates an index file, creating it if it is missing.
 func (d *Dir) truncateIndex(name string, size int64) error {
 	h, err := d.files.Acquire(d.fs, name, vfs.Create)
 	if err != nil {
@@ -288,25 +290,24 @@ func (d *Dir) truncateIndex(name string, size int64) error {
 	return h.File().Truncate(size)
 }
 
-// found is what a partition's directory holds.
+// foundFiles lists the files in a partition's directory.
 type foundFiles struct {
 	logs      map[int64]int64 // base offset → size of the .log file
 	index     map[int64]bool  // base offsets with both index files
 	snapshots []int64
-	deletable []string       // leftovers
+	deletable []string       // leftovers of interrupted operations
 	swaps     []int64        // base offsets of .log.swap files
 	swapped   []string       // all files with .swap
 	orphans   []string       // index files without a log
 	damaged   []int64        // base offsets of .damaged files
 	timed     map[int64]bool // base offsets whose time index has an entry
 	losses    []int64        // offsets of .lost files
-	// Sizes by offset: of .txnindex, .txnsum and .snapshot files.
+	// Sizes of the .txnindex, .txnsum and .snapshot files, by offset.
 	rowBytes, sumBytes, snapshotBytes map[int64]int64
 	staleAborts                       bool // see Salvage.Commit
 }
 
-// listPartition sorts out the names in a partition's directory. What it does not know it leaves
-// alone.
+// listPartition classifies the files in a partition's directory. It ignores unknown names.
 func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 	infos, err := fs.List(path)
 	if err != nil {
@@ -314,7 +315,7 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 	}
 	f := foundFiles{logs: map[int64]int64{}, index: map[int64]bool{}, timed: map[int64]bool{}}
 	f.rowBytes, f.sumBytes, f.snapshotBytes = map[int64]int64{}, map[int64]int64{}, map[int64]int64{}
-	cleaned := int64(math.MaxInt64) // the least offset of a .cleaned file
+	cleaned := int64(math.MaxInt64) // the lowest offset of a .cleaned file
 	indexes, times, others := map[int64]bool{}, map[int64]bool{}, map[string]int64{}
 	for _, info := range infos {
 		f.staleAborts = f.staleAborts || info.Name == nameStaleAborts
@@ -369,9 +370,9 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 	return f, nil
 }
 
-// sortSwapped tells the .swap files of a replacement that holds from those of one that was not
-// whole yet: as long as a .cleaned file is there, what was to be replaced at or behind it is there
-// too (LogLoader.removeTempFilesAndCollectSwapFiles).
+// sortSwapped separates the .swap files of a committed replacement from those of an incomplete one.
+// While a .cleaned file exists, the original segments at or beyond its offset still exist too
+// (LogLoader.removeTempFilesAndCollectSwapFiles).
 func (f *foundFiles) sortSwapped(cleaned int64) {
 	var holds, undone []string
 	for _, name := range f.swapped {
@@ -386,23 +387,24 @@ func (f *foundFiles) sortSwapped(cleaned int64) {
 		holds = append(holds, name)
 	}
 	f.swapped = holds
-	f.deletable = append(undone, f.deletable...) // before the .cleaned files, without which they would be taken for whole
+	// delete these first: without the .cleaned files they would look committed
+	f.deletable = append(undone, f.deletable...)
 }
 
 func hasSuffix(s, suffix string) bool {
 	return len(s) > len(suffix) && s[len(s)-len(suffix):] == suffix
 }
 
-// tidy deals with what an interrupted deletion, compaction or segment replacement left (LogLoader):
-// .deleted and .cleaned files go; .swap files without a .cleaned one at or before them are whole,
-// and replace the segments whose offsets they cover.
+// tidy cleans up after an interrupted deletion, compaction or segment replacement (LogLoader). It
+// removes .deleted and .cleaned files. A .swap file with no .cleaned file at or below its offset is
+// complete, and replaces the segments whose offsets it covers.
 func (d *Dir) tidy(path string) (foundFiles, error) {
 	f, err := listPartition(d.fs, path)
 	if err != nil {
 		return f, err
 	}
 	for _, name := range f.deletable {
-		d.log.Info("leftover removed", "file", path+"/"+name)
+		d.log.Info("removing a leftover file", "file", path+"/"+name)
 		if err := d.fs.Remove(path + "/" + name); err != nil {
 			return f, err
 		}
@@ -449,7 +451,7 @@ func (d *Dir) finishSwap(path string, f foundFiles) error {
 		if base < low || base >= high {
 			continue
 		}
-		// A segment that reaches beyond what was swapped in is not covered by it.
+		// Keep a segment that extends beyond the swapped-in range.
 		if end, err := d.endOf(path+"/"+offsetName(base)+suffixLog, base); err != nil || end > high {
 			if err != nil {
 				return err
@@ -460,14 +462,14 @@ func (d *Dir) finishSwap(path string, f foundFiles) error {
 			return err
 		}
 	}
-	// The log last, as Replace does: another crash in between finds it, and goes on.
+	// Rename the .log files last, as Replace does, so that recovery can resume after another crash.
 	for _, last := range [...]bool{false, true} {
 		for _, swapped := range f.swapped {
 			if hasSuffix(swapped, suffixLog+suffixSwap) != last {
 				continue
 			}
 			name := path + "/" + swapped
-			d.log.Info("interrupted replacement finished", "file", name)
+			d.log.Info("finishing an interrupted segment replacement", "file", name)
 			if err := d.fs.Rename(name, name[:len(name)-len(suffixSwap)]); err != nil {
 				return err
 			}

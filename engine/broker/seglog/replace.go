@@ -8,21 +8,21 @@ import (
 	"cairn/platform/vfs"
 )
 
-// swapOrder is the order in which a segment's files change their names. The log is last: where its
-// name has changed, so have the others.
+// swapOrder is the order in which a segment's files are renamed. The .log file is last, so if it
+// has been renamed, so have the others.
 var swapOrder = [...]string{suffixOffsetSum, suffixTxnSum, suffixTxn, suffixTime, suffixIndex, suffixLog}
 
-// Replace puts a sealed Rewrite in the place of the segments that it was made from
-// (LocalLog.replaceSegments). Views from before read on, in the new one. ErrOutOfRange says that
-// those segments are not all there any more, or that the log was cut since the view of which it was
-// made, and nothing was changed: the caller discards it. After any other error the directory has
+// Replace swaps in a sealed Rewrite for the segments from which it was built
+// (LocalLog.replaceSegments). Older views continue to work, and read from the new segment.
+//
+// ErrOutOfRange means that some of those segments are gone, or that the log was truncated after the
+// Rewrite's view was taken. Nothing was changed, and the caller discards the Rewrite. Any
+// truncation counts, however far beyond the replaced segments, because it may have removed the
+// newer records that made compaction drop older ones. After any other error the directory has
 // failed.
 //
-// A cut may have taken the records for whose sake others were left out, however far behind the
-// replaced segments it is.
-//
-// Once the names with .swap are durable the replacement holds; the old files then get out of the
-// way under the name .deleted, for Sweep.
+// The replacement is committed once the .swap names are durable. The old files are then renamed to
+// .deleted, for Sweep.
 func (l *Log) Replace(w *Rewrite) error {
 	if err := l.usable(); err != nil {
 		return err
@@ -74,12 +74,13 @@ func (l *Log) swapIn(w *Rewrite, i int) error {
 	return nil
 }
 
-// renameAll changes the endings of a segment's files; one that is not there is passed over.
+// renameAll changes the extra suffix of a segment's files, skipping index files that do not exist.
 func (l *Log) renameAll(files *segmentFiles, from, to string) error {
 	for _, suffix := range swapOrder {
 		name := files.name(suffix)
-		l.dir.files.Forget(l.dir.fs, name+to) // what an earlier replacement may have left open
-		err := l.dir.insist(func() error { return l.dir.fs.Rename(name+from, name+to) })
+		// an earlier replacement may have left this name in the file cache
+		l.dir.files.Forget(l.dir.fs, name+to)
+		err := l.dir.retryWithBallast(func() error { return l.dir.fs.Rename(name+from, name+to) })
 		l.dir.files.Forget(l.dir.fs, name+from)
 		l.dir.files.Forget(l.dir.fs, name+to)
 		if err != nil && (suffix == suffixLog || !errors.Is(err, vfs.ErrNotExist)) {
@@ -89,25 +90,25 @@ func (l *Log) renameAll(files *segmentFiles, from, to string) error {
 	return nil
 }
 
-// doomRenamed lets Sweep unlink replaced segments. Nothing has to be durable before: the new one
-// is.
+// doomRenamed passes replaced segments to Sweep. No checkpoint is needed first, because the new
+// segment is already durable.
 func (d *Dir) doomRenamed(l *Log, segs []*segment) {
 	d.mu.Lock()
 	for _, s := range segs {
 		d.ready = append(d.ready, doomed{log: l, files: s.files, suffix: suffixDeleted})
 	}
 	d.mu.Unlock()
-	d.askSweep()
+	d.requestSweep()
 }
 
-// moved reports whether err came of a replacement that was made meanwhile: the records are in
-// latest.
+// moved reports whether err was caused by a concurrent replacement of the segment. The records are
+// then in s.latest().
 func (s *segment) moved(err error) bool {
 	return errors.Is(err, ErrOutOfRange) && s.files.successor.Load() != nil
 }
 
-// latest is the segment that holds this one's records now: itself, unless compaction has replaced
-// it.
+// latest returns the segment that now holds the records of s. That is s itself, unless compaction
+// has replaced it.
 func (s *segment) latest() *segment {
 	for {
 		next := s.files.successor.Load()

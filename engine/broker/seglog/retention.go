@@ -10,23 +10,24 @@ import (
 type Removed struct {
 	Segments    int
 	Bytes       int64
-	StartOffset int64 // the log's start afterwards
-	// Backdated tells of records that went by their own timestamps soon after they were written;
-	// nil where none did.
+	StartOffset int64 // the log start offset after the removal
+	// Backdated is set if records were deleted soon after they were written, because their
+	// timestamps were old.
 	Backdated *Backdated
-	// Doubt is a segment whose records have to be looked at before retention can decide; nil where
-	// there is none.
+	// Doubt is set if a segment's records must be scanned before retention can decide on it.
 	Doubt *Doubt
 }
 
-// Retention removes oldest segments: those below the start offset always, and with DeleteOld those
-// past Retention (only with a good clock) and those beyond RetentionBytes. Nothing at or beyond
-// bound goes, the lesser of high watermark and last stable offset. An active segment is rolled
-// before it goes. The files are unlinked by Dir.Sweep once the checkpoint that holds the new start
-// is durable.
+// Retention removes the oldest segments. Segments below the log start offset are always removed.
+// With DeleteOld, so are segments older than Retention (only if goodClock is true) and segments in
+// excess of RetentionBytes.
 //
-// What the age of a segment is, and whose word counts, is said at judge. A segment that it cannot
-// judge is returned as a Doubt.
+// Nothing at or beyond bound is removed; the caller passes the lower of the high watermark and the
+// last stable offset. The active segment is rolled before it is removed. Dir.Sweep unlinks the
+// files once the new start offset is checkpointed.
+//
+// classifyAge describes how a segment's age is determined. A segment whose age is uncertain is
+// returned as a Doubt.
 func (l *Log) Retention(now clock.Now, goodClock bool, bound int64) (Removed, error) {
 	if err := l.usable(); err != nil {
 		return Removed{}, err
@@ -66,8 +67,8 @@ func (l *Log) Retention(now clock.Now, goodClock bool, bound int64) (Removed, er
 	return out, err
 }
 
-// TrimTo removes whole segments that end at or before offset, none that ends beyond bound: what
-// PlanBudget asked for.
+// TrimTo carries out a Trim from PlanBudget: it removes the whole segments that end at or below
+// both offset and bound.
 func (l *Log) TrimTo(now clock.Now, offset, bound int64) (Removed, error) {
 	if err := l.usable(); err != nil {
 		return Removed{}, err
@@ -93,7 +94,7 @@ func (v *View) sizeOf(i int) int64 {
 	return v.tail.size
 }
 
-// remove takes n segments off the front, as far as bound allows.
+// remove removes the n oldest segments, or fewer if bound requires it.
 func (l *Log) remove(now clock.Now, n int, bound int64) (Removed, error) {
 	for n > 0 && l.view.endOf(n-1) > bound {
 		n--
@@ -105,7 +106,7 @@ func (l *Log) remove(now clock.Now, n int, bound int64) (Removed, error) {
 			if !errors.Is(err, ErrFull) {
 				return Removed{StartOffset: l.view.start}, err
 			}
-			n-- // no room for a new segment's files before an old one is gone
+			n-- // no space to roll: keep the active segment until older ones are unlinked
 		}
 	}
 	out := Removed{StartOffset: l.view.start}

@@ -18,11 +18,11 @@ type leaving struct {
 	done func(error)
 }
 
-// retireJob is what the syncer runs for the partitions that were deleted since it ran last: the
-// checkpoint files are written, and the directory is synced, once for all of them.
+// retireJob is the syncer job that handles the partitions deleted since its last run. It writes the
+// checkpoint files and syncs the log directory once for all of them.
 type retireJob struct{ d *Dir }
 
-// Flush renames their directories.
+// Flush renames the directories of the deleted partitions.
 func (j *retireJob) Flush() error {
 	d := j.d
 	d.mu.Lock()
@@ -46,9 +46,9 @@ func (j *retireJob) Flush() error {
 	return nil
 }
 
-// Delete closes the log and renames its directory to <topic>-<partition>.<id>-delete, durably,
-// together with others that are deleted now; Dir.Sweep unlinks it. Spans keep what they have. done
-// is called once, on a goroutine of the syncer or on the caller's, and must only post.
+// Delete closes the log and durably renames its directory to <topic>-<partition>.<id>-delete,
+// batched with other concurrent deletions. Dir.Sweep unlinks the files later. Existing spans stay
+// readable. done is called once, on a syncer goroutine or the caller's, and must not block.
 func (l *Log) Delete(done func(error)) {
 	if err := l.usable(); err != nil {
 		done(err)
@@ -58,20 +58,20 @@ func (l *Log) Delete(done func(error)) {
 		s.files.gone.Store(true)
 	}
 	l.closed = true
-	l.letGo()
+	l.releaseHandles()
 	d := l.dir
 	d.forget(l, true, false)
 	d.mu.Lock()
 	d.leaving = append(d.leaving, leaving{l.tp, done})
 	d.mu.Unlock()
 	d.syncer.Submit(syncer.Directory, &d.retireJob, func(err error) {
-		if err != nil { // refused: the syncer is closed, or has too much to do
+		if err != nil { // the syncer is closed or its queue is full
 			d.refuseLeaving(l.tp, err)
 		}
 	})
 }
 
-// refuseLeaving answers for a partition whose turn will not come.
+// refuseLeaving fails the pending deletion of a partition, after the syncer has rejected the job.
 func (d *Dir) refuseLeaving(tp TopicPartition, err error) {
 	d.mu.Lock()
 	var refused []leaving
@@ -109,8 +109,9 @@ func (d *Dir) retire(suffix string, tps ...TopicPartition) []error {
 	d.sweeping.Lock()
 	defer d.sweeping.Unlock()
 	d.dropDoomed(func(x doomed) bool { return gone[x.log.tp] })
-	// Before the renames: a crash between the two leaves a directory that is retired again, and not
-	// an entry that makes a new partition of that name look lost.
+	// Update the checkpoints before renaming. A crash in between then leaves a directory that is
+	// retired again, rather than a checkpoint entry that makes a new partition with that name look
+	// lost.
 	err := d.forgetPoints(tps...)
 	full := errors.Is(err, ErrFull) && suffix == suffixDirDelete
 	if err != nil && !full {
@@ -120,7 +121,7 @@ func (d *Dir) retire(suffix string, tps ...TopicPartition) []error {
 	for i, tp := range tps {
 		from, to, err := d.retiredName(tp, suffix)
 		if err == nil {
-			err = d.insist(func() error { return d.fs.Rename(from, to) })
+			err = d.retryWithBallast(func() error { return d.fs.Rename(from, to) })
 		}
 		switch {
 		case errors.Is(err, vfs.ErrNotExist):
@@ -139,26 +140,26 @@ func (d *Dir) retire(suffix string, tps ...TopicPartition) []error {
 	if full {
 		d.empty(retired)
 		if err := d.forgetPoints(tps...); err != nil {
-			return all(err) // the next start says it
+			return all(err) // the next start updates the checkpoints
 		}
 	}
 	if suffix == suffixDirDelete && len(retired) > 0 {
 		d.mu.Lock()
 		d.retired = append(d.retired, retired...)
 		d.mu.Unlock()
-		d.askSweep()
+		d.requestSweep()
 	}
 	return errs
 }
 
-// empty unlinks the files of deleted partitions where there is no room to say that they are
-// deleted. Their directories are renamed before, durably: a crash could bring some segments back, and
-// they would pass for a log that begins there. d.sweeping is held.
+// empty unlinks the files of deleted partitions when there is no space to update the checkpoints
+// first. Their directories must already be durably renamed: a crash could bring back some segments,
+// which would look like a valid log with a later start. The caller holds d.sweeping.
 func (d *Dir) empty(retired []string) {
 	for _, path := range retired {
 		infos, err := d.fs.List(path)
 		if err != nil {
-			continue // the checkpoint says whether there is room
+			continue // the next checkpoint write shows whether enough was freed
 		}
 		for _, info := range infos {
 			if !info.IsDir {
@@ -168,8 +169,9 @@ func (d *Dir) empty(retired []string) {
 	}
 }
 
-// forgetRetired removes from the checkpoints what a crash between the two has left there of deleted
-// partitions: a new one of that name would look lost.
+// forgetRetired removes the checkpoint entries of deleted partitions that remain after a crash
+// between the rename and the checkpoint. Otherwise a new partition with the same name would look
+// lost.
 func (d *Dir) forgetRetired() error {
 	var tps []TopicPartition
 	for _, path := range d.retired {
@@ -188,24 +190,24 @@ func (d *Dir) forgetRetired() error {
 		err = d.forgetPoints(tps...)
 	}
 	if errors.Is(err, ErrFull) {
-		d.log.Warn("no room to forget deleted partitions; the next start does", "cause", err)
+		d.log.Warn("not enough disk space to remove deleted partitions from the checkpoints; will retry at the next start", "cause", err)
 		d.retired, err = nil, nil
 	}
 	return err
 }
 
-// knownAs are the partitions in the checkpoints whose directory got a name when it was retired.
+// knownAs returns the checkpointed partitions to which the name of a retired directory may belong.
 func (d *Dir) knownAs(retired string) (tps []TopicPartition) {
 	dot := strings.LastIndexByte(retired, '.')
 	tp, ok := parseTopicPartition(retired[:max(dot, 0)])
 	switch {
 	case !ok:
 	case len(retired) < directoryNameMax:
-		if d.says.know(tp) {
+		if d.stored.know(tp) {
 			tps = append(tps, tp)
 		}
-	default: // it was cut
-		for known := range d.says[points] {
+	default: // the topic name may have been shortened
+		for known := range d.stored[points] {
 			if known.Partition == tp.Partition && strings.HasPrefix(known.Topic, tp.Topic) {
 				tps = append(tps, known)
 			}

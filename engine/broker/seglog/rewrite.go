@@ -9,12 +9,12 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Rewrite is a segment in the making that is to take the place of some sealed ones: the files
-// <base>.*.cleaned. It is made off the log's owner, by one goroutine at a time, and one at a time
-// for each log; Log.Replace then puts it in their place.
+// Rewrite is a new segment being built, in files named <base>.*.cleaned, to replace some sealed
+// segments. Log.Replace swaps it in. It is built outside the owner's goroutine and is not safe for
+// concurrent use. A log has at most one Rewrite at a time.
 type Rewrite struct {
 	log      *Log
-	of       View // that it is made from
+	of       View // the view from which it is built
 	old      []*segment
 	end      int64
 	interval int
@@ -22,19 +22,19 @@ type Rewrite struct {
 	tail     tail
 	out      map[string]vfs.File
 	sums     offsetSums
-	gaps     bool // some batch does not follow the one before it
+	gaps     bool // there is an offset gap between two batches
 	sealed   bool
 }
 
 // rewriteEntriesMax is how many index entries of a Rewrite wait in memory.
 const rewriteEntriesMax = 4096
 
-// Rewrite begins a segment that is to replace sealed segments from to to-1 of the view. interval is
+// Rewrite starts a segment that will replace the view's sealed segments [from, to). interval is
 // index.interval.bytes. Errors: ErrFull, ErrFailed, ErrClosed.
 func (v View) Rewrite(from, to, interval int) (*Rewrite, error) {
 	l := v.log
 	if from < 0 || from >= to || to >= len(v.segs) {
-		return nil, fmt.Errorf("rewrite segments %d to %d of %v, which has %d: %w", from, to, l.tp, len(v.segs), ErrInvalid)
+		return nil, fmt.Errorf("rewrite segments %d to %d of %v, whose segment count is %d: %w", from, to, l.tp, len(v.segs), ErrInvalid)
 	}
 	w := &Rewrite{
 		log: l, of: v, old: v.segs[from:to:to], end: v.segs[to].base, interval: interval,
@@ -42,8 +42,8 @@ func (v View) Rewrite(from, to, interval int) (*Rewrite, error) {
 	}
 	err := l.dir.Failed()
 	if err == nil {
-		// A .cleaned file says that no replacement at or behind it was begun: an earlier one must
-		// be over for good.
+		// Recovery takes a .cleaned file to mean that no replacement at or beyond its offset was
+		// committed. So the renames of any earlier replacement must be durable first.
 		err = l.checkGone(syncDir(l.dir.fs, l.path))
 	}
 	for _, suffix := range [...]string{suffixLog, suffixIndex, suffixTime} {
@@ -57,7 +57,7 @@ func (v View) Rewrite(from, to, interval int) (*Rewrite, error) {
 	return w, nil
 }
 
-// checkGone is Dir.check for work that may go on while its partition is deleted.
+// checkGone is Dir.check for work that may run while its partition is being deleted.
 func (l *Log) checkGone(err error) error {
 	switch {
 	case err == nil:
@@ -68,7 +68,7 @@ func (l *Log) checkGone(err error) error {
 	return l.dir.check("rewrite segment", err)
 }
 
-// file is one of the files, made empty at first use.
+// file returns the output file with the given suffix, creating it empty on first use.
 func (w *Rewrite) file(suffix string) (vfs.File, error) {
 	if f := w.out[suffix]; f != nil {
 		return f, nil
@@ -86,18 +86,19 @@ func (w *Rewrite) file(suffix string) (vfs.File, error) {
 	return f, nil
 }
 
-// Append adds one whole batch, whose offsets lie behind those before and within the segments that
-// are replaced. b is borrowed until return.
+// Append adds one complete batch. Its offsets must follow the previous batch and lie within the
+// segments being replaced. b is not retained.
 func (w *Rewrite) Append(b []byte) error {
 	h, err := batch.Parse(b)
 	if err == nil && h.Size() != len(b) {
 		err = batch.ErrTruncated
 	}
 	if err == nil && (h.BaseOffset < w.tail.next || h.NextOffset() > w.end || !w.tail.fits(h.LastOffset()) || w.tail.size+int64(len(b)) > math.MaxInt32) {
-		err = fmt.Errorf("%w: batch at offset %d behind %d, with %d bytes", ErrInvalid, h.BaseOffset, w.tail.next, w.tail.size)
+		err = fmt.Errorf("%w: the batch at offset %d does not fit the segment, which ends at offset %d and has size %d", ErrInvalid, h.BaseOffset, w.tail.next, w.tail.size)
 	}
 	if err == nil {
-		err = w.log.dir.take(int64(len(b)), w.of.vital) // a vital log that is not compacted would use up what is left
+		// a vital log may use the reserve, since without compaction it would fill the disk
+		err = w.log.dir.take(int64(len(b)), w.of.vital)
 	}
 	if err == nil {
 		_, err = w.out[suffixLog].WriteAt(b, w.tail.size)
@@ -153,13 +154,13 @@ func (w *Rewrite) writeIndexes() error {
 	return w.log.checkGone(err)
 }
 
-// Size is the bytes of log so far.
+// Size returns the number of log bytes written so far.
 func (w *Rewrite) Size() int64 { return w.tail.size }
 
 // End is the offset after the last batch so far.
 func (w *Rewrite) End() int64 { return w.tail.next }
 
-// Seal makes the files durable. It waits for the device.
+// Seal makes the files durable. It blocks on disk I/O.
 func (w *Rewrite) Seal() error {
 	w.tail.addTime()
 	if err := w.writeIndexes(); err != nil {
@@ -191,7 +192,7 @@ func (w *Rewrite) close() {
 	}
 }
 
-// Discard removes what there is of a segment that is not to replace anything.
+// Discard removes the files of a Rewrite that will not be used.
 func (w *Rewrite) Discard() error {
 	w.close()
 	for suffix := range w.out {

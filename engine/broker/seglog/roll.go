@@ -26,10 +26,10 @@ func (l *Log) Roll(now clock.Now) error {
 	return nil
 }
 
-// rollFor begins the segment that the first batch of b goes to, which was checked. It begins at the
-// log's end, unless no relative offset reaches from there to the batch. Then it begins at the
-// batch, and what is before is flushed first, so that after a crash such a gap between two segments
-// is never one that the crash made.
+// rollFor rolls a new segment for the first batch of b, which is already validated. The segment
+// starts at the log end offset, unless the batch is too far beyond that for a 32-bit relative
+// offset. In that case the segment starts at the batch, and the log is flushed first, so that
+// recovery can assume that such a gap was not caused by a crash.
 func (l *Log) rollFor(b []byte, now clock.Now) error {
 	h, err := batch.Parse(b)
 	if err != nil {
@@ -45,15 +45,15 @@ func (l *Log) rollFor(b []byte, now clock.Now) error {
 	return l.roll(now, base)
 }
 
-// farBehind reports whether a segment that begins at next can only have been begun by rollFor
-// behind a gap.
-func farBehind(base, next int64) bool { return next-base > math.MaxInt32 }
+// isWideGap reports whether next is so far beyond base that only rollFor can have started a segment
+// there, after an offset gap.
+func isWideGap(base, next int64) bool { return next-base > math.MaxInt32 }
 
 func (l *Log) roll(now clock.Now, base int64) error {
 	if len(l.view.segs) >= l.dir.cfg.Limits.SegmentsMax {
-		return fmt.Errorf("%w: %d segments", ErrFull, len(l.view.segs))
+		return fmt.Errorf("%w: the log has reached the segment limit of %d", ErrFull, len(l.view.segs))
 	}
-	// The new files first: if there is no room for them the log goes on as it was.
+	// Create the new files first. If there is no space for them, the log stays unchanged.
 	files := newSegmentFiles(l.dir, l.path, base)
 	if err := l.createFiles(files); err != nil {
 		return err
@@ -61,7 +61,8 @@ func (l *Log) roll(now clock.Now, base int64) error {
 	end := l.tail.next
 	sealed, err := l.seal()
 	if err != nil {
-		// The log goes on behind the new segment's base: after a crash it must not be there.
+		// The old segment will grow past the new segment's base offset, so the new files must not
+		// survive a crash.
 		if unlinkErr := files.unlink(); unlinkErr != nil {
 			return l.dir.fail("unlink "+files.logName, unlinkErr)
 		}
@@ -77,8 +78,8 @@ func (l *Log) roll(now clock.Now, base int64) error {
 	return l.saveStateAt(end)
 }
 
-// seal writes what is pending of the active segment's indexes with the last time entry, and gives
-// preallocated space back.
+// seal writes the active segment's buffered index entries and its final time entry, and releases
+// its preallocated space.
 func (l *Log) seal() (*segment, error) {
 	l.tail.addTime()
 	if err := l.writeIndexes(); err != nil {
@@ -93,7 +94,7 @@ func (l *Log) seal() (*segment, error) {
 	return s, nil
 }
 
-// release cuts preallocated space and lets go of the writer's handle.
+// release frees the preallocated space and closes the writer's handle.
 func (l *Log) release() error {
 	if l.reserved > l.tail.size {
 		if err := l.openWriter(); err != nil {
@@ -115,7 +116,7 @@ func (l *Log) closeWriter() {
 	}
 }
 
-// createFiles makes the three empty files of a segment. Leftovers of index files are emptied.
+// createFiles creates the three empty files of a segment. Leftover index files are truncated.
 func (l *Log) createFiles(files *segmentFiles) error {
 	for _, suffix := range [...]string{suffixIndex, suffixTime, suffixLog} {
 		mode := vfs.Create
@@ -144,17 +145,18 @@ func (l *Log) createFiles(files *segmentFiles) error {
 	return nil
 }
 
-// insistFiles is createFiles for a log that cannot go on without them.
-func (l *Log) insistFiles(base int64) (files *segmentFiles, err error) {
-	err = l.dir.insist(func() error {
-		files = newSegmentFiles(l.dir, l.path, base) // those of a try that found no room count as gone
+// createRequiredFiles is createFiles for a log that cannot continue without them. It releases
+// ballast if the disk is full.
+func (l *Log) createRequiredFiles(base int64) (files *segmentFiles, err error) {
+	err = l.dir.retryWithBallast(func() error {
+		files = newSegmentFiles(l.dir, l.path, base) // a failed attempt marks its segmentFiles as gone
 		return l.createFiles(files)
 	})
 	return files, err
 }
 
-// begin makes files the active segment, which is empty, and publishes it behind what change leaves
-// of the segments.
+// begin makes files the new, empty active segment. It publishes the segment list that change
+// returns, followed by the new segment.
 func (l *Log) begin(files *segmentFiles, base, created int64, change func([]*segment) []*segment) {
 	l.active, l.tail = files, newTail(base)
 	l.created = created
@@ -175,15 +177,15 @@ func sealedBytes(segs []*segment) (n int64) {
 	return n
 }
 
-// unlink removes a segment's files for good; files that are not there are no error. Spans keep the
-// inode.
+// unlink removes a segment's files. Missing files are not an error. Existing spans stay readable,
+// because they hold the file open.
 func (f *segmentFiles) unlink() error { return f.unlinkAs("") }
 
-// unlinkAs is unlink for names that end in ending besides.
+// unlinkAs is like unlink, for file names that have the extra suffix ending.
 func (f *segmentFiles) unlinkAs(ending string) error {
 	f.gone.Store(true)
-	// The log last: an index without a log is removed at the next start, a log without an index is
-	// rebuilt.
+	// Unlink the .log file last. At the next start, an index without a log is removed, and a log
+	// without an index gets its index rebuilt.
 	for _, suffix := range [...]string{suffixIndex, suffixTime, suffixTxn, suffixTxnSum, suffixOffsetSum, suffixDamaged, suffixLog} {
 		name := f.name(suffix) + ending
 		err := f.dir.fs.Remove(name)
@@ -195,20 +197,20 @@ func (f *segmentFiles) unlinkAs(ending string) error {
 	return nil
 }
 
-// Rest lets go of everything that an unused log does not need: pending index entries are written,
-// preallocated space is given back, files are closed. The next append takes it again. A log in use
-// may be rested at any time.
+// Rest releases the resources of an idle log: it writes the buffered index entries, frees the
+// preallocated space and closes the files. The next append acquires them again, so Rest may be
+// called at any time.
 func (l *Log) Rest() error {
 	if err := l.usable(); err != nil {
 		return err
 	}
 	if err := l.writeIndexes(); err != nil {
-		return fmt.Errorf("rest %v: %w", l.tp, err)
+		return fmt.Errorf("release the files of idle log %v: %w", l.tp, err)
 	}
 	if l.markers.openTransactions() > 0 {
-		l.closeWriter() // the space for their markers stays
+		l.closeWriter() // keep the space preallocated for the markers
 	} else if err := l.release(); err != nil {
-		return fmt.Errorf("rest %v: %w", l.tp, err)
+		return fmt.Errorf("release the files of idle log %v: %w", l.tp, err)
 	}
 	for _, suffix := range [...]string{suffixLog, suffixIndex, suffixTime} {
 		l.dir.files.Forget(l.dir.fs, l.active.name(suffix))
@@ -216,9 +218,9 @@ func (l *Log) Rest() error {
 	return nil
 }
 
-// Close flushes, gives back what is preallocated and closes the log cleanly. It waits for the
-// device. The log is closed whatever it returns; after an error the directory does not count as
-// cleanly shut down.
+// Close flushes the log, frees its preallocated space and closes it cleanly. It blocks on disk I/O.
+// The log is closed even if Close fails, but the directory then does not count as cleanly shut
+// down.
 func (l *Log) Close() error {
 	if l.closed {
 		return nil
@@ -231,14 +233,15 @@ func (l *Log) Close() error {
 	if err == nil {
 		err = l.release()
 	}
-	// Of a log that never had a record there is nothing that a power cut could take, or bring back.
+	// A log that never had a record needs no flush: a power failure can neither lose nor restore
+	// anything.
 	if err == nil && (l.tail.next > 0 || l.view.start > 0 || l.view.cuts > 0) {
 		if _, err = l.job.flush(); err == nil {
-			_, _, err = l.vouch()
+			_, _, err = l.prepareCheckpoint()
 		}
 	}
 	l.closed = true
-	l.letGo()
+	l.releaseHandles()
 	l.dir.forget(l, err == nil, true)
 	if err != nil {
 		return fmt.Errorf("close %v: %w", l.tp, err)
@@ -246,19 +249,19 @@ func (l *Log) Close() error {
 	return nil
 }
 
-// Abandon closes the log and leaves its files as they are, as a crash does: a slow device has no
-// time for more. The directory does not count as cleanly shut down.
+// Abandon closes the log without flushing, as if the process had crashed. It is for shutdowns that
+// run out of time on a slow device. The directory does not count as cleanly shut down.
 func (l *Log) Abandon() {
 	if l.closed {
 		return
 	}
 	l.closed = true
-	l.letGo()
+	l.releaseHandles()
 	l.dir.forget(l, false, false)
 }
 
-// letGo releases handles without looking back.
-func (l *Log) letGo() {
+// releaseHandles releases the log's file handles without flushing, and marks it as deleted.
+func (l *Log) releaseHandles() {
 	if l.writer != nil {
 		l.writer.Release()
 		l.writer = nil
@@ -272,7 +275,7 @@ func (l *Log) letGo() {
 	l.deleted = true
 }
 
-// isGone reports whether a file is not there although its name was right a moment ago.
+// isGone reports whether err means that a file was removed or replaced.
 func isGone(err error) bool { return errors.Is(err, vfs.ErrNotExist) || errors.Is(err, ErrOutOfRange) }
 
 // isShort reports whether a read found the end of the file.

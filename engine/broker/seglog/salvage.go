@@ -12,8 +12,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Salvage gives a repair access to the files of a log that is closed. It belongs to one goroutine,
-// and all its methods wait for the device. FORMAT.md, "Repair", has the order of writes.
+// Salvage gives a repair access to the files of a closed log. It is not safe for concurrent use,
+// and all its methods block on disk I/O. FORMAT.md, "Repair", describes the order of writes.
 type Salvage struct {
 	view    View
 	pending []pendingSegment // written by Rewrite, by base offset
@@ -39,7 +39,7 @@ func (g *Integrity) Salvage(tp TopicPartition, cfg Config) (*Salvage, error) {
 	if err == nil {
 		if _, err = d.tidy(d.cfg.Path + "/" + tp.String()); errors.Is(err, vfs.ErrNotExist) {
 			err = ErrNotExist
-		} else if err = d.check("remove leftovers", err); err == nil {
+		} else if err = d.check("remove leftover files", err); err == nil {
 			s.view, err = g.closedView(tp, cfg)
 		}
 	}
@@ -64,7 +64,8 @@ func (s *Salvage) File(i int) string { return s.view.segs[i].files.logName }
 // StartOffset is the log start offset.
 func (s *Salvage) StartOffset() int64 { return s.view.start }
 
-// EpochFor is the leader epoch of an offset, or -1 if the leader-epoch checkpoint does not say.
+// EpochFor returns the leader epoch of an offset, or -1 if the leader-epoch checkpoint does not
+// cover it.
 func (s *Salvage) EpochFor(offset int64) int32 {
 	if offset >= s.view.settled {
 		return -1
@@ -72,14 +73,14 @@ func (s *Salvage) EpochFor(offset int64) int32 {
 	return s.view.epochs.at(offset)
 }
 
-// Snapshot is the snapshot of producers at an offset, unverified, or nil.
+// Snapshot returns the unverified producer snapshot at an offset, or nil.
 func (s *Salvage) Snapshot(offset int64) []byte {
 	l := s.view.log
 	b, _ := readFile(l.dir.fs, l.snapshotName(offset), int64(l.dir.cfg.Limits.ProducerStateBytesMax))
 	return b
 }
 
-// DropSnapshots removes the snapshots of producers beyond an offset, durably.
+// DropSnapshots durably removes the producer snapshots beyond an offset.
 func (s *Salvage) DropSnapshots(offset int64) error {
 	l := s.view.log
 	found, err := listPartition(l.dir.fs, l.path)
@@ -99,7 +100,7 @@ func (s *Salvage) Aborted(from, to int64) (rows []AbortedTxn, ok bool) {
 	return rows, err == nil
 }
 
-// Blame says what damage in a file of the log means.
+// Blame says what must be checked or rebuilt because of a corrupt file.
 type Blame struct {
 	// Segment is the segment to verify, or -1.
 	Segment int
@@ -107,9 +108,9 @@ type Blame struct {
 	Aborted bool
 }
 
-// Begin takes the first step for a damaged file: it removes a snapshot of producers, which the
-// log's owner makes again, or restores a base offset that the segment's sums show to be wrong. ok
-// is false if the file is none that a repair can deal with.
+// Begin takes the first repair step for a corrupt file. It removes a corrupt producer snapshot,
+// which the log's owner recreates, or restores a base offset that the segment's sums show to be
+// wrong. ok is false if this kind of file cannot be repaired.
 func (s *Salvage) Begin(file string) (blame Blame, ok bool, err error) {
 	l := s.view.log
 	offset, suffix, ok := parseOffsetName(path.Base(file))
@@ -124,7 +125,7 @@ func (s *Salvage) Begin(file string) (blame Blame, ok bool, err error) {
 	default:
 		blame.Segment = i
 		if f, err := l.dir.fs.Open(s.view.segs[i].files.name(suffixDamaged), vfs.Create); err == nil {
-			_ = f.Close() // without it, a restart forgets the damage until it is read again
+			_ = f.Close() // without this marker, a restart forgets the corruption until it is read again
 		}
 		blame.Aborted = blame.Aborted || s.view.segs[i].size == 0 // its transaction index may be gone too
 		err = s.view.segs[i].files.restoreBaseOffset(s.view.segs[i].size)
@@ -155,9 +156,9 @@ func (s *Salvage) removeFile(name string) error {
 	return err
 }
 
-// Survey calls visit for the pieces of segment i in order, until it returns an error. file reads
-// the segment during the call. If the batches contradict the leader-epoch checkpoint, the
-// checkpoint is removed, and Open rebuilds it.
+// Survey calls visit for each piece of segment i in order, until visit returns an error. file reads
+// the segment and is valid only during the call. If the batches contradict the leader-epoch
+// checkpoint, Survey removes the checkpoint, and Open rebuilds it.
 func (s *Salvage) Survey(i int, visit func(p Piece, file io.ReaderAt) error) error {
 	l := s.view.log
 	h, err := s.view.segs[i].files.open(suffixLog)
@@ -200,7 +201,7 @@ func (s *Salvage) Rewrite(i int, write func(w io.Writer) error) error {
 	return l.dir.check("sync rewritten segment", synced(f.Sync()))
 }
 
-// segmentWriter bounds a segment's size and sorts the errors of the device.
+// segmentWriter limits a segment's size, and classifies write errors with Dir.check.
 type segmentWriter struct {
 	dir  *Dir
 	to   io.Writer
@@ -209,18 +210,18 @@ type segmentWriter struct {
 
 func (w *segmentWriter) Write(p []byte) (int, error) {
 	if w.size += int64(len(p)); w.size > math.MaxInt32 {
-		return 0, fmt.Errorf("%w: a segment of more than %d bytes", ErrInvalid, math.MaxInt32)
+		return 0, fmt.Errorf("%w: the segment would exceed %d bytes", ErrInvalid, math.MaxInt32)
 	}
 	n, err := w.to.Write(p)
 	return n, w.dir.check("rewrite segment", err)
 }
 
-// Commit puts the rewritten segments in the place of the old ones: all or none, also across a
-// crash. same says that they have the very batches that the old ones had; otherwise RewriteAborted
-// must follow, on a new Salvage.
+// Commit replaces the old segments with the rewritten ones, atomically even across a crash. same is
+// true if they hold exactly the batches that the old segments had. Otherwise the caller must call
+// RewriteAborted afterwards, on a new Salvage.
 func (s *Salvage) Commit(same bool) error {
 	l := s.view.log
-	err := l.dir.insist(func() error {
+	err := l.dir.retryWithBallast(func() error {
 		if same && len(s.pending) == 1 {
 			return nil
 		}
@@ -240,8 +241,9 @@ func (s *Salvage) swap() error {
 			return err
 		}
 	}
-	// While the lowest one is named .cleaned, a start removes all of them: see sortSwapped. A single
-	// segment needs no .swap name, which would cost it its transaction index.
+	// While the lowest segment is still named .cleaned, recovery discards all of them; see
+	// sortSwapped. A single segment skips the .swap name, because the swap would delete its
+	// transaction index.
 	ending := suffixSwap
 	if len(pending) == 1 {
 		ending = ""
@@ -261,7 +263,7 @@ func (s *Salvage) swap() error {
 
 func (s *Salvage) closePending() {
 	for _, p := range s.pending {
-		_ = p.file.Close() // it was synced, or is given up
+		_ = p.file.Close() // already synced, or being discarded
 	}
 	s.pending = nil
 }
@@ -270,18 +272,18 @@ func (s *Salvage) closePending() {
 func (s *Salvage) Close() {
 	if l := s.view.log; len(s.pending) > 0 {
 		s.closePending()
-		_, _ = l.dir.tidy(l.path) // else the next start removes them
+		_, _ = l.dir.tidy(l.path) // on an error, the next start removes them
 	}
 }
 
-// ResetCleaned has the log compacted from its start again, after its segments were replaced by
+// ResetCleaned marks the whole log as uncompacted. It is called after segments were replaced with
 // another replica's.
 func (s *Salvage) ResetCleaned() error {
 	d, tp := s.view.log.dir, s.view.log.tp
 	d.checkpointing.Lock()
 	defer d.checkpointing.Unlock()
 	d.mu.Lock()
-	now := d.says.clone()
+	now := d.stored.clone()
 	if f, ok := d.finals[tp]; ok {
 		f.cleaned = 0
 		d.finals[tp] = f
@@ -303,7 +305,7 @@ func (s *Salvage) markAbortsStale() error {
 // in order, and adds the aborted transactions whose markers are in it.
 func (s *Salvage) RewriteAborted(rows func(segment int, add func(AbortedTxn) error) error) error {
 	l := s.view.log
-	if err := l.dir.insist(s.markAbortsStale); err != nil {
+	if err := l.dir.retryWithBallast(s.markAbortsStale); err != nil {
 		return l.dir.check("rebuild transaction indexes", err)
 	}
 	for i, seg := range s.view.segs {
@@ -323,7 +325,7 @@ func (s *Salvage) RewriteAborted(rows func(segment int, add func(AbortedTxn) err
 	return l.dir.check("rebuild transaction indexes", err)
 }
 
-// rowWriter writes a new transaction index. Its files are made with the first row.
+// rowWriter writes a new transaction index. It creates the files when the first row is written.
 type rowWriter struct {
 	log         *Log
 	files       *segmentFiles

@@ -11,8 +11,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// SegmentCheck verifies one segment and its indexes against the device, in steps. It keeps the
-// files open until Close, and belongs to one goroutine at a time.
+// SegmentCheck verifies one segment and its indexes in steps, reading from the device rather than
+// the page cache. It keeps the files open until Close, and is not safe for concurrent use.
 type SegmentCheck struct {
 	v       View
 	s       *segment
@@ -23,19 +23,19 @@ type SegmentCheck struct {
 	index   entryReader
 	times   entryReader
 	evicted int64     // position up to which the log was dropped from the page cache
-	newest  timeEntry // of the batches so far
+	newest  timeEntry // highest timestamp of the batches so far
 	timed   timeEntry // last entry of the time index so far
 }
 
-// A check evicts the log from the page cache this far ahead of its reads, in these units. One batch
-// may be longer than a step.
+// A check evicts the log from the page cache evictAhead bytes ahead of its reads, in units of
+// evictUnit. The margin is needed because a single batch may be longer than a step.
 const (
 	evictAhead = 8 << 20
 	evictUnit  = 2 << 20
 )
 
-// SegmentEnd is the offset after the segment that holds offset, or after the first one. last says
-// that it is the active segment.
+// SegmentEnd returns the end offset of the segment that contains offset, or of the first segment if
+// offset is below it. last is true for the active segment.
 func (v View) SegmentEnd(offset int64) (end int64, last bool) {
 	if i := max(segmentFor(v.segs, offset), 0) + 1; i < len(v.segs) {
 		return v.segs[i].base, false
@@ -43,8 +43,9 @@ func (v View) SegmentEnd(offset int64) (end int64, last bool) {
 	return v.end, true
 }
 
-// CheckSegment starts to verify the segment that holds offset, or the first one. ErrOutOfRange says
-// that it was removed or replaced since the view was taken.
+// CheckSegment starts verifying the segment that contains offset, or the first segment if offset is
+// below it. It returns ErrOutOfRange if the segment was removed or replaced after the view was
+// taken.
 func (v View) CheckSegment(offset int64) (*SegmentCheck, error) {
 	s := v.segs[max(segmentFor(v.segs, offset), 0)]
 	none := timeEntry{batch.NoTimestamp, s.base}
@@ -68,7 +69,8 @@ func (v View) CheckSegment(offset int64) (*SegmentCheck, error) {
 	return c, nil
 }
 
-// checkNames looks for a segment's files by name: one that is open stays readable without its name.
+// checkNames checks that a segment's files still exist by name, since an open file stays readable
+// after it is unlinked.
 func (v View) checkNames(s *segment) error {
 	suffixes := []string{suffixLog, suffixIndex, suffixTime}
 	if s.files.rows.Load() > 0 && !v.log.recovery.AbortedUnchecked {
@@ -93,7 +95,7 @@ func (c *SegmentCheck) entries(handle int, suffix string, size int, active int64
 	vfs.DropCache(f, 0, 0)
 	length := active * int64(size)
 	if c.sealed() {
-		length, _ = f.Size() // an error shows as an index without entries
+		length, _ = f.Size() // an error is then reported as an empty index
 	}
 	return entryReader{name: c.s.files.name(suffix), size: size, left: length, from: bufio.NewReader(io.NewSectionReader(tolerant{File: f}, 0, length))}
 }
@@ -102,7 +104,8 @@ func (c *SegmentCheck) entries(handle int, suffix string, size int, active int64
 // and is reported to DirConfig.OnCorrupt. Other errors: ErrOutOfRange, ErrFailed.
 func (c *SegmentCheck) Step(bytesMax int64) (read int64, done bool, err error) {
 	from := c.r.pos + c.r.size
-	// The device is to be read, and afterwards the page cache is left to the data that clients use.
+	// Drop the cached pages before reading, to verify what is on the device. Drop them again
+	// afterwards, to leave the page cache to the data that clients use.
 	if until := min(from+evictAhead, c.r.end) &^ (evictUnit - 1); until >= c.evicted {
 		vfs.DropCache(c.log, c.evicted, until+evictUnit-c.evicted)
 		c.evicted = until + evictUnit
@@ -125,7 +128,7 @@ func (c *SegmentCheck) Step(bytesMax int64) (read int64, done bool, err error) {
 	return read, false, nil
 }
 
-// checkEntries compares the index entries that name the present batch, or an earlier one, with it.
+// checkEntries checks the index entries that point at or before the current batch.
 func (c *SegmentCheck) checkEntries() error {
 	h := &c.r.h
 	if h.MaxTimestamp > c.newest.timestamp {
@@ -187,7 +190,7 @@ type entryReader struct {
 	from           *bufio.Reader
 }
 
-// peek is the next entry, or nil if there is no whole one.
+// peek returns the next entry, or nil if no complete entry remains.
 func (e *entryReader) peek() []byte {
 	b, err := e.from.Peek(e.size)
 	if err != nil {
@@ -197,10 +200,10 @@ func (e *entryReader) peek() []byte {
 }
 
 func (e *entryReader) skip() {
-	n, _ := e.from.Discard(e.size) // it was peeked
+	n, _ := e.from.Discard(e.size) // cannot fail after peek
 	e.position, e.left = e.position+int64(n), e.left-int64(n)
 }
 
 func (e *entryReader) wrong() error {
-	return &CorruptionError{e.name, e.position, errors.New("the entry does not match the log")}
+	return &CorruptionError{e.name, e.position, errors.New("the index entry does not match the log")}
 }

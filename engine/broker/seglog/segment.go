@@ -10,25 +10,26 @@ import (
 	"cairn/platform/vfs"
 )
 
-// segmentFiles are the files of one segment on disk. A name may be used again after a truncation;
-// the object is not, so that a view from before knows that its files are not those of that name.
+// segmentFiles represents the files of one segment on disk. A file name may be reused after a
+// truncation, but the object is not. That is how an older view detects that the name now refers to
+// different files.
 type segmentFiles struct {
 	dir     *Dir
 	logName string // path of the .log file
 	// gone is set before the files are unlinked or replaced.
 	gone atomic.Bool
-	// swapping is set while the names of a segment that replaces others still end in .swap, or have
-	// just lost it.
+	// swapping is set while a replacement segment's files may still have the .swap suffix.
 	swapping atomic.Bool
-	// successor holds the records since compaction has replaced the segment; nil before. It is set
-	// before gone is.
+	// successor is the segment that compaction replaced this one with, or nil. It is set before
+	// gone.
 	successor atomic.Pointer[segment]
-	// cut is the length of the .log file that is still valid for older views: they may have seen a
-	// longer one.
+	// cut is the length to which the .log file was truncated. Older views may have seen a longer
+	// file, and must not read beyond this length.
 	cut atomic.Int64
-	// verified are the bytes of the .log file that a read has verified lately.
+	// verified holds the byte ranges of the .log file that reads have verified recently.
 	verified ranges
-	// rows is how many rows the transaction index has at least. It shows a file that has lost its end.
+	// rows is a lower bound on the number of rows in the transaction index. It is used to detect a
+	// truncated file.
 	rows atomic.Int64
 	// aborts summarizes the transaction index; nil until a look-up has needed it.
 	aborts atomic.Pointer[abortSummary]
@@ -70,16 +71,16 @@ func (f *segmentFiles) open(suffix string) (*vfs.Handle, error) {
 	return h, err
 }
 
-// segment is an immutable description of a segment. A sealed one never changes; of the active one
-// the view carries what grows.
+// segment is an immutable description of a segment. For the active segment, the values that grow
+// are in the view's tail.
 type segment struct {
 	base  int64
-	end   int64 // offset after the last record; of a sealed segment
-	size  int64 // bytes of log; of a sealed segment
+	end   int64 // offset after the last record; sealed segments only
+	size  int64 // size of the .log file; sealed segments only
 	files *segmentFiles
-	// newest is the greatest timestamp and its offset, once somebody asked; nil before.
+	// newest caches the highest timestamp and its offset. It is nil until first needed.
 	newest atomic.Pointer[timeEntry]
-	// dated says that newest is what the records say, and not their headers. It is set after
+	// dated is true if newest comes from the records rather than the batch headers. It is set after
 	// newest.
 	dated atomic.Bool
 }
@@ -89,14 +90,14 @@ func segmentFor(segs []*segment, offset int64) int {
 	return sort.Search(len(segs), func(i int) bool { return segs[i].base > offset }) - 1
 }
 
-// tail is the state of a segment that grows: of the active one, and of one that is being recovered.
+// tail is the state of a growing segment: the active segment, or one being recovered.
 type tail struct {
-	base int64 // of the segment
+	base int64 // the segment's base offset
 	next int64 // offset after the last record
-	size int64 // bytes of log
+	size int64 // size of the .log file
 
-	// Index entries in the files, and those that are not there yet. The slices are shared with
-	// views and only appended to; after they were written to the files new ones are begun.
+	// The numbers of index entries on disk, and the buffered entries. Views share the slices, so
+	// they are only appended to, and are replaced by new slices once written.
 	indexOnDisk, timesOnDisk int64
 	index                    []indexEntry
 	times                    []timeEntry
@@ -141,8 +142,8 @@ func (t *tail) addTime() {
 	}
 }
 
-// pendingTimes are the time index entries that are not in the file yet, as they are there;
-// pendingIndex those of the offset index.
+// pendingTimes encodes the buffered time index entries in their file format. pendingIndex does the
+// same for the offset index.
 func (t *tail) pendingTimes() []byte {
 	b := make([]byte, 0, len(t.times)*timeEntrySize)
 	for _, e := range t.times {
@@ -159,12 +160,12 @@ func (t *tail) pendingIndex() []byte {
 	return b
 }
 
-// full reports whether an index has no room for another entry within indexBytes. One entry of the
-// time index is kept for the one that is made when the segment is sealed.
+// full reports whether either index would exceed indexBytes with another entry. One time index
+// entry is reserved for sealing the segment.
 func (t *tail) full(indexBytes int64) bool {
 	return t.indexOnDisk+int64(len(t.index)) >= indexBytes/indexEntrySize ||
 		t.timesOnDisk+int64(len(t.times)) >= indexBytes/timeEntrySize-1 && t.timesOnDisk+int64(len(t.times)) > 0
 }
 
-// fits reports whether an offset can be a relative offset of the segment.
+// fits reports whether an offset can be stored as a 32-bit offset relative to the segment's base.
 func (t *tail) fits(last int64) bool { return last-t.base <= math.MaxInt32 }

@@ -11,40 +11,42 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Integrity is the part of a Dir that verifies its small files, keeps the record of losses, and opens
-// logs for repairs. Its methods may be called from any goroutine.
+// Integrity is the part of a Dir that verifies its metadata files, records data losses, and opens
+// logs for repair. It is safe for concurrent use.
 type Integrity struct {
 	dir  *Dir
-	meta []byte // what meta.properties holds
-	// startsDoubtful says that the log start offsets on disk may be too low: their checkpoint was
-	// damaged, or Kafka has written it, which leaves out a start at the beginning of a segment.
+	meta []byte // the content of meta.properties
+	// startsDoubtful is true if the checkpointed log start offsets may be too low. Either the
+	// checkpoint was corrupt, or it was written by Kafka, which omits a start offset equal to a
+	// segment's base.
 	startsDoubtful bool
 
-	// Dir.checkpointing protects these.
-	corrected Rewritten // by OpenDir, and not reported yet
+	// Dir.checkpointing protects the fields below.
+	corrected Rewritten // files that OpenDir corrected and that are not reported yet
 	unwritten bool      // the last checkpoint failed half-way
 }
 
-// Rewritten are damaged files that were written again from what is in memory.
+// Rewritten lists corrupt files that were rewritten from their contents in memory.
 type Rewritten []*CorruptionError
 
 var errDiffers = errors.New("the file differs from what was written to it")
 
-// readStored reads a small file from the device. A file that is missing or cannot be read is nil.
+// readStored reads a small file from the device, bypassing the page cache. It returns nil if the
+// file is missing or unreadable.
 func (g *Integrity) readStored(name string, bytesMax int64) []byte {
 	d := g.dir
 	if f, err := d.fs.Open(name, vfs.ReadOnly); err == nil {
 		vfs.DropCache(f, 0, 0)
 		_ = f.Close()
 	}
-	b, _ := readFile(d.fs, name, bytesMax) // the caller writes it again, which shows a failed device
+	b, _ := readFile(d.fs, name, bytesMax) // the caller then rewrites the file, which detects a failed device
 	return b
 }
 
-// rewrite replaces a damaged file in directory dir, durably.
+// rewrite durably replaces a corrupt file in directory dir, and adds it to all.
 func (g *Integrity) rewrite(dir, name string, content []byte, all *Rewritten) error {
 	d := g.dir
-	err := d.insist(func() error { return writeFile(d.fs, dir+"/"+name, content) })
+	err := d.retryWithBallast(func() error { return writeFile(d.fs, dir+"/"+name, content) })
 	if err == nil {
 		err = syncDir(d.fs, dir)
 	}
@@ -54,17 +56,17 @@ func (g *Integrity) rewrite(dir, name string, content []byte, all *Rewritten) er
 	return err
 }
 
-// correct writes back a file in which OpenDir has undone a flipped bit. If that fails, the scrub
-// finds the file again.
+// correct writes back a file in which OpenDir has corrected a flipped bit. If the write fails, the
+// scrub finds the corruption again.
 func (g *Integrity) correct(name string, content []byte) {
 	d := g.dir
 	err := g.rewrite(d.cfg.Path, name, content, &g.corrected)
-	d.log.Warn("a corrupt file was restored by its checksum or its copy", "file", name, "written", err == nil)
+	d.log.Warn("a corrupt file was restored from its checksum or its backup copy", "file", name, "written", err == nil)
 }
 
-// VerifyFiles verifies the log directory's own files, meta.properties and the checkpoints, and
-// writes damaged ones again. The result includes those that OpenDir has corrected. It waits for the
-// device. Errors: ErrFull, ErrFailed.
+// VerifyFiles verifies the log directory's meta.properties and checkpoint files, and rewrites those
+// that are corrupt. The result also includes the files that OpenDir corrected. It blocks on disk
+// I/O. Errors: ErrFull, ErrFailed.
 func (g *Integrity) VerifyFiles() (Rewritten, error) {
 	d := g.dir
 	if err := d.Failed(); err != nil {
@@ -75,19 +77,19 @@ func (g *Integrity) VerifyFiles() (Rewritten, error) {
 	all := g.corrected
 	g.corrected = nil
 	d.mu.Lock()
-	says := d.says
+	stored := d.stored
 	d.mu.Unlock()
 	for i, name := range checkpointNames {
 		b := g.readStored(d.cfg.Path+"/"+name, checkpointSizeMax)
 		state := checkTrailer(b)
 		found, err := parseOffsets(name, b)
-		if err == nil && (state == trailerIntact || state == trailerMissing) && maps.Equal(found, says[i]) {
+		if err == nil && (state == trailerIntact || state == trailerMissing) && maps.Equal(found, stored[i]) {
 			continue
 		}
 		if g.unwritten {
 			continue // some files are newer than what is in memory; the next checkpoint writes them
 		}
-		if err := g.rewrite(d.cfg.Path, name, says[i].encode(), &all); err != nil {
+		if err := g.rewrite(d.cfg.Path, name, stored[i].encode(), &all); err != nil {
 			return all, d.check("write checkpoint", err)
 		}
 	}
@@ -102,10 +104,10 @@ func (g *Integrity) VerifyFiles() (Rewritten, error) {
 	return all, nil
 }
 
-// VerifyFiles verifies the log's files that belong to no segment. It writes partition.metadata and
-// the leader epochs again if they are damaged. valid judges a snapshot of producers; a damaged one
-// is ErrCorrupt, and is reported to DirConfig.OnCorrupt. It waits for the device, and returns the
-// bytes read.
+// VerifyFiles verifies the log's files that belong to no segment. It rewrites partition.metadata
+// and the leader-epoch checkpoint if they are corrupt. valid checks a producer snapshot; an invalid
+// snapshot is ErrCorrupt, and is reported to DirConfig.OnCorrupt. VerifyFiles blocks on disk I/O,
+// and also returns the number of bytes read.
 func (v View) VerifyFiles(valid func(snapshot []byte) bool) (all Rewritten, read int64, err error) {
 	l, d := v.log, v.log.dir
 	if err := v.verifyMetadata(&all); err != nil {
@@ -123,7 +125,7 @@ func (v View) VerifyFiles(valid func(snapshot []byte) bool) (all Rewritten, read
 		_, statErr := d.fs.Stat(name)
 		l.saving.Unlock()
 		if read += int64(len(b)); statErr == nil && b != nil && !valid(b) {
-			return all, read, v.corrupt(name, 0, errors.New("wrong checksum"))
+			return all, read, v.corrupt(name, 0, errors.New("checksum mismatch"))
 		}
 	}
 	return all, read, l.checkGone(d.Integrity.verifyLosses(l.path, found, v.start, &all))
@@ -144,7 +146,7 @@ func (v View) verifyMetadata(all *Rewritten) error {
 		}
 	}
 	l.mu.Lock()
-	changing := l.unsaved && len(l.view.epochs) == 0 // startAnew removes the file
+	changing := l.unsaved && len(l.view.epochs) == 0 // resetLog is removing the file
 	l.mu.Unlock()
 	if !l.hasEpochs || changing {
 		return nil
@@ -155,17 +157,18 @@ func (v View) verifyMetadata(all *Rewritten) error {
 	return nil
 }
 
-// flippedTopicID reports whether a partition's partition.metadata is one bit away from naming id.
+// flippedTopicID reports whether a partition's partition.metadata differs by exactly one bit from
+// the file for id.
 func (g *Integrity) flippedTopicID(tp TopicPartition, id ID) bool {
 	d := g.dir
 	b, err := readFile(d.fs, d.cfg.Path+"/"+tp.String()+"/"+namePartition, topicIDSizeMax)
 	return err == nil && bitflip.OneApart(b, encodeTopicID(id))
 }
 
-// RestoreTopicID writes partition.metadata of a partition that is not open again if it is one
-// flipped bit away from naming id. The directory would otherwise count as another topic's. certain
-// says that the cluster counts on this replica: a file that names no topic at all is then written
-// again too. It returns the damage that it has repaired, or nil.
+// RestoreTopicID rewrites the partition.metadata of a closed partition if it differs by one flipped
+// bit from the file for id. The directory would otherwise be mistaken for another topic's. If
+// certain is true, meaning that the cluster counts on this replica, an unparsable file is rewritten
+// too. It returns the corruption that it repaired, or nil.
 func (g *Integrity) RestoreTopicID(tp TopicPartition, id ID, certain bool) (*CorruptionError, error) {
 	d := g.dir
 	_, err := d.TopicID(tp)
@@ -189,9 +192,9 @@ func (e epochs) sum(written bool) int64 {
 	return int64(bitflip.Checksum(e.encode())) + 1
 }
 
-// readCheckedEpochs reads a log's leader-epoch checkpoint. A file that is one bit away from its
-// recorded checksum is ErrCorrupt. Any other mismatch means that the file was written after the
-// checksum was.
+// readCheckedEpochs reads a log's leader-epoch checkpoint. It returns ErrCorrupt if a single
+// flipped bit explains a mismatch with the recorded checksum. Any other mismatch means that the
+// file is newer than the checksum.
 func (g *Integrity) readCheckedEpochs(tp TopicPartition) (epochs, error) {
 	d := g.dir
 	name := d.cfg.Path + "/" + tp.String() + "/" + nameEpochs
@@ -200,13 +203,13 @@ func (g *Integrity) readCheckedEpochs(tp TopicPartition) (epochs, error) {
 		return nil, err
 	}
 	d.mu.Lock()
-	sum := d.says[epochSums][tp]
+	sum := d.stored[epochSums][tp]
 	if f, ok := d.finals[tp]; ok {
 		sum = f.epochSum
 	}
 	d.mu.Unlock()
 	if at, _, flipped := bitflip.Locate(bitflip.Checksum(b), uint32(sum-1), int64(len(b))); sum > 0 && flipped {
-		return nil, &CorruptionError{name, max(at, 0), errors.New("wrong checksum")}
+		return nil, &CorruptionError{name, max(at, 0), errors.New("checksum mismatch")}
 	}
 	return parseEpochs(name, b)
 }

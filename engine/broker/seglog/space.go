@@ -7,15 +7,16 @@ import (
 	"cairn/platform/vfs"
 )
 
-// ballastPieces is how many pieces the ballast is held in.
+// ballastPieces is the number of ballast files. The ballast is preallocated space that is released
+// piece by piece when the disk is full.
 const ballastPieces = 8
 
-// reserve is how many bytes of the device appends leave alone. Half of it is held as a ballast,
-// which nobody else can take.
+// reserve returns how many bytes of the device ordinary appends must leave unused. Half of that is
+// held as ballast, which other processes cannot take either.
 func (d *Dir) reserve(total uint64) int64 { return min(d.cfg.Limits.ReserveBytes, int64(total/64)) }
 
-// openBallast holds space for what has to be written when the device is full, so that topics can be
-// deleted and logs closed.
+// openBallast allocates the ballast, so that topics can still be deleted and logs closed when the
+// disk is full.
 func (d *Dir) openBallast() {
 	u, err := d.fs.Usage(d.cfg.Path)
 	if err != nil {
@@ -27,20 +28,20 @@ func (d *Dir) openBallast() {
 	}
 }
 
-// segmentBytesLeast is what a segment may hold however small the device is.
+// segmentBytesLeast is the lower bound of the cap that shareOut computes.
 const segmentBytesLeast = 1 << 20
 
-// shareOut has logs begin new segments before segment.bytes where they are many or the device is
-// small: all active segments together may fill half of the budget. Only whole segments are removed to
-// make room, and never the active one. mu is held.
+// shareOut caps the segment size so that all active segments together fill at most half of the disk
+// budget. With many logs or a small device, segments then roll before segment.bytes. This is needed
+// because the budget deletes only sealed segments. The caller holds d.mu.
 func (d *Dir) shareOut() {
 	d.segmentBytesMax.Store(max(d.budget/2/int64(max(len(d.logs), 1)), segmentBytesLeast))
 }
 
-// share is how large the active segment of a log may become, of what its settings allow.
+// share returns the effective size limit of an active segment, given the log's segment.bytes.
 func (d *Dir) share(segmentBytes int64) int64 { return min(segmentBytes, d.segmentBytesMax.Load()) }
 
-// refill holds the ballast again that was used, where there is room for it.
+// refill reallocates released ballast if there is space for it.
 func (d *Dir) refill() {
 	if d.ballast.Lacks() == 0 {
 		return
@@ -50,9 +51,9 @@ func (d *Dir) refill() {
 	}
 }
 
-// insist does what has to be possible on a full device too: it gives up the ballast, piece by
-// piece, until there is room. do is one write of a file beside, or one that can be repeated.
-func (d *Dir) insist(do func() error) error {
+// retryWithBallast runs an operation that must succeed even on a full disk. While do fails for lack
+// of space, it releases one piece of ballast and retries. do must be safe to repeat.
+func (d *Dir) retryWithBallast(do func() error) error {
 	for {
 		err := do()
 		var final *syncError
@@ -62,8 +63,8 @@ func (d *Dir) insist(do func() error) error {
 	}
 }
 
-// kept is how much free space appends leave: what the ballast holds is not free, and what it lacks
-// is its own.
+// kept returns how much free space appends must leave: the half of the reserve that is not ballast,
+// plus the space needed to refill the ballast.
 func (d *Dir) kept(total uint64) int64 {
 	if d.ballast == nil {
 		return d.reserve(total)
@@ -71,24 +72,25 @@ func (d *Dir) kept(total uint64) int64 {
 	return d.reserve(total)/2 + d.ballast.Lacks()
 }
 
-// Full reports whether appends are refused for want of space.
+// Full reports whether appends are being rejected for lack of space.
 func (d *Dir) Full() bool {
 	if !d.refuses.Load() {
 		return false
 	}
 	u, err := d.fs.Usage(d.cfg.Path)
 	if err == nil && int64(min(u.Free, 1<<62)) > d.kept(u.Total)+d.reserve(u.Total)/2 {
-		d.refuses.Store(false) // nobody may have tried since
+		d.refuses.Store(false) // space was freed, but no append has noticed yet
 	}
 	return d.refuses.Load()
 }
 
-// roomStep is how many bytes are appended between two looks at the free space.
-const roomStep = 16 << 20
+// allowanceMax is the most that may be appended between two checks of the free space, in bytes.
+const allowanceMax = 16 << 20
 
-// take asks for n bytes of the device above the reserve; for a vital log, for any.
+// take checks that n bytes can be written without using the reserve, and returns ErrFull otherwise.
+// If vital is set, the reserve may be used.
 func (d *Dir) take(n int64, vital bool) error {
-	if d.room.Add(-n) >= 0 {
+	if d.allowance.Add(-n) >= 0 {
 		return nil
 	}
 	u, err := d.fs.Usage(d.cfg.Path)
@@ -98,31 +100,31 @@ func (d *Dir) take(n int64, vital bool) error {
 	kept := d.kept(u.Total)
 	left := int64(min(u.Free, 1<<62)) - kept - n
 	if left < 0 && vital {
-		d.room.Store(0)
-		return nil // where nothing is free, the write says so, and the ballast gives something for the next
+		d.allowance.Store(0)
+		return nil // if the disk is completely full, the write fails and ballast is released for the retry
 	}
 	if d.refuses.CompareAndSwap(left >= 0, left < 0) && d.cfg.OnFull != nil {
 		d.cfg.OnFull()
 	}
 	if left < 0 {
 		d.full.Inc()
-		d.room.Store(0)
+		d.allowance.Store(0)
 		return fmt.Errorf("%w: %d bytes free, %d reserved", ErrFull, u.Free, kept)
 	}
 	if left > d.reserve(u.Total)/2 {
 		d.leeway.Store(0)
 	}
-	d.room.Store(min(left, roomStep, int64(u.Total/128)))
+	d.allowance.Store(min(left, allowanceMax, int64(u.Total/128)))
 	if float64(u.Total-min(u.Free, u.Total)) > d.cfg.BudgetFraction*float64(u.Total) {
-		d.askSweep()
+		d.requestSweep()
 	}
 	return nil
 }
 
-// takeVital is take for an append to a vital log. It leaves alone what the second half of the
-// ballast has released: that is for markers, checkpoints and deletions.
+// takeVital is take for an append to a vital log. It does not use the space released from the
+// second half of the ballast, which is for markers, checkpoints and deletions.
 func (d *Dir) takeVital(n int64) error {
-	if err := d.take(n, true); err != nil || d.ballast.Lacks() == 0 || d.room.Load() > 0 {
+	if err := d.take(n, true); err != nil || d.ballast.Lacks() == 0 || d.allowance.Load() > 0 {
 		return err
 	}
 	u, err := d.fs.Usage(d.cfg.Path)
@@ -136,8 +138,8 @@ func (d *Dir) takeVital(n int64) error {
 	return nil
 }
 
-// takeLeeway is take for records that a marker may be waiting behind, after take has refused them.
-// From one time that the device is full to the next they get an eighth of the reserve.
+// takeLeeway grants reserve space to records that take has rejected but that may precede a
+// transaction marker. Each time the disk fills up, such records get up to an eighth of the reserve.
 func (d *Dir) takeLeeway(n int64) bool {
 	u, err := d.fs.Usage(d.cfg.Path)
 	if err != nil || d.leeway.Load()+n > d.reserve(u.Total)/8 {

@@ -73,7 +73,7 @@ func TestAFullDeviceStillTakesWhatIsVital(t *testing.T) {
 	if u, err := mem.Usage("/data"); err != nil || u.Free != 0 {
 		t.Fatalf("%+v, %v", u, err)
 	}
-	r.dir.room.Store(0)
+	r.dir.allowance.Store(0)
 	if _, err := l.Append(r.clk.Now(), makeBatch(l.View().EndOffset(), 1, 1, 500, 1, 1)); !errors.Is(err, ErrFull) {
 		t.Fatalf("an append to a full device: %v", err)
 	}
@@ -140,7 +140,7 @@ func TestADeletionMakesItsOwnRoom(t *testing.T) {
 		for seed := range uint64(40) {
 			crashed := restartOn(t, mem.Crash(rand.New(rand.NewPCG(seed, uint64(at)))), seed)
 			left, err := crashed.dir.Open(testTP, r.cfg)
-			known := crashed.dir.says.know(testTP)
+			known := crashed.dir.stored.know(testTP)
 			switch {
 			case err == nil && left.View().start == 0 && left.View().end == 20:
 				whole++

@@ -9,30 +9,31 @@ import (
 	"cairn/platform/vfs"
 )
 
-// snapshotFiles is what a Log knows of its snapshots of producers. It is the owner's.
+// snapshotFiles tracks a Log's producer snapshots. Only the log's owner changes it.
 type snapshotFiles struct {
-	snapshots []int64                // their offsets, ascending
-	sinceSave int64                  // bytes appended since the last of them
+	snapshots []int64                // offsets of the snapshots, ascending
+	sinceSave int64                  // bytes appended since the last snapshot
 	state     func(end int64) []byte // see KeepState
 	// saving is held while a snapshot is written, or read by the scrub on its goroutine. Log.mu may
 	// be taken while it is held.
 	saving sync.Mutex
 }
 
-// SaveProducerState stores a blob that describes the producers before offset, in <offset>.snapshot.
-// It becomes durable with the next Flush, and may be torn by a crash before: the blob carries its
-// own checksum. One is kept for each segment, and the newest two. ErrFull leaves nothing behind.
+// SaveProducerState writes blob, the producer state as of offset, to <offset>.snapshot. The file is
+// durable after the next Flush. A crash before that may tear it, so the blob must have its own
+// checksum. The log keeps one snapshot per segment, plus the newest two. After ErrFull no file is
+// left behind.
 func (l *Log) SaveProducerState(offset int64, blob []byte) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
 	if offset < 0 || offset > l.tail.next || len(blob) > l.dir.cfg.Limits.ProducerStateBytesMax {
-		return fmt.Errorf("producer state of %v at offset %d of %d, %d bytes: %w", l.tp, offset, l.tail.next, len(blob), ErrInvalid)
+		return fmt.Errorf("save the producer state of %v at offset %d (log end offset %d, size %d): %w", l.tp, offset, l.tail.next, len(blob), ErrInvalid)
 	}
 	name := l.snapshotName(offset)
 	l.saving.Lock()
 	defer l.saving.Unlock()
-	err := l.dir.insist(func() error {
+	err := l.dir.retryWithBallast(func() error {
 		f, err := l.dir.fs.Open(name, vfs.Create)
 		if err == nil {
 			if err = f.Truncate(0); err == nil {
@@ -58,14 +59,16 @@ func (l *Log) SaveProducerState(offset int64, blob []byte) error {
 	return nil
 }
 
-// KeepState says who knows the producers' state at the log's end, as a blob for SaveProducerState;
-// nil where it does not know that of an append under way. It is asked on the owner's goroutine,
-// where a segment begins: once those before are gone, only a snapshot that stands there outlives
-// any power cut and any truncation, for both may take all that is behind. (Kafka: UnifiedLog.roll.)
+// KeepState registers the function that supplies the producer state at the log end offset, as a
+// blob for SaveProducerState. The function may return nil if an append is in progress.
+//
+// The log calls it on the owner's goroutine whenever it rolls a segment (Kafka: UnifiedLog.roll).
+// Once the earlier segments are deleted, only a snapshot at the segment's base is sure to survive,
+// because a power failure or a truncation may remove everything after it.
 func (l *Log) KeepState(state func(end int64) []byte) { l.state = state }
 
-// saveStateAt saves the producers' state at the log's end, where a segment begins. Without room for
-// it, the log goes on.
+// saveStateAt saves the producer state at end, the log end offset. A lack of space is logged but is
+// not an error.
 func (l *Log) saveStateAt(end int64) error {
 	if l.state == nil || l.HasProducerState(end) {
 		return nil
@@ -78,13 +81,13 @@ func (l *Log) saveStateAt(end int64) error {
 	if err == nil || errors.Is(err, ErrFailed) {
 		return err
 	}
-	l.dir.log.Warn("producer snapshot not written; an unclean start may forget producers", "partition", l.tp.String(), "error", err)
+	l.dir.log.Warn("cannot write the producer snapshot; producer state may be lost after an unclean shutdown", "partition", l.tp.String(), "error", err)
 	return nil
 }
 
-// saveStateBefore looks for a snapshot when what is before base is about to go. It is the one at
-// base, else the newest behind, else one that is made now. It is durable before a checkpoint holds
-// the new start.
+// saveStateBefore ensures that a producer snapshot covers the segments below base, which are about
+// to be deleted. It uses the snapshot at base, or else the newest one above it, or else writes one
+// now. That snapshot is synced before the new log start offset is checkpointed.
 func (l *Log) saveStateBefore(base int64) error {
 	i, found := slices.BinarySearch(l.snapshots, base)
 	if !found && i == len(l.snapshots) {
@@ -100,12 +103,13 @@ func (l *Log) saveStateBefore(base int64) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.unkept = l.snapshotName(l.snapshots[i])
+	l.unsyncedSnapshot = l.snapshotName(l.snapshots[i])
 	return nil
 }
 
-// ProducerState returns the newest blob at or below offset; ok is false if there is none. The blob
-// is the caller's. It may be torn: the caller checks it and asks again below its offset.
+// ProducerState returns the newest snapshot at or below atMost; ok is false if there is none. The
+// caller owns the blob. It may be torn, so the caller must validate it and, if it is invalid, retry
+// below its offset.
 func (l *Log) ProducerState(atMost int64) (offset int64, blob []byte, ok bool, err error) {
 	if err := l.usable(); err != nil {
 		return 0, nil, false, err
@@ -127,8 +131,8 @@ func (l *Log) ProducerState(atMost int64) (offset int64, blob []byte, ok bool, e
 	return 0, nil, false, nil
 }
 
-// HasProducerState reports whether nothing needs to be saved at an offset: there is a snapshot, or
-// no record was ever before it.
+// HasProducerState reports whether no snapshot needs to be saved at an offset, because one exists
+// or the offset is 0.
 func (l *Log) HasProducerState(offset int64) bool {
 	_, found := slices.BinarySearch(l.snapshots, offset)
 	return found || offset == 0
@@ -138,9 +142,9 @@ func (l *Log) snapshotName(offset int64) string {
 	return l.path + "/" + offsetName(offset) + suffixSnapshot
 }
 
-// keepSnapshots takes over a list of snapshots and removes those beyond offset, durably: after a
-// crash they would be taken for the state of the records that are there by then, which may survive
-// a power cut that nothing was flushed before.
+// keepSnapshots sets the list of snapshots to found, and durably removes those beyond offset.
+// Otherwise, after a crash, they could be mistaken for the state of new records at the same
+// offsets, which may reach the disk before any flush.
 func (l *Log) keepSnapshots(found []int64, offset int64) error {
 	slices.Sort(found)
 	n, _ := slices.BinarySearch(found, offset+1)
@@ -156,13 +160,13 @@ func (l *Log) keepSnapshots(found []int64, offset int64) error {
 	return syncDir(l.dir.fs, l.path)
 }
 
-// thinSnapshots removes snapshots that neither stand at the beginning of a segment nor are among
-// the newest two, and those below the first segment: what lay between is gone, and with it what it
-// did to the producers. The newest that a start after a crash would take stays, for such a start
-// may find segments that went, too.
+// thinSnapshots removes the snapshots that are neither at a segment's base nor among the newest
+// two. It also removes those below the first segment, because the batches that follow them are
+// gone. It always keeps the newest snapshot below the recovery point: crash recovery would use that
+// one, and may also find the deleted segments again.
 func (l *Log) thinSnapshots() {
 	l.mu.Lock()
-	trusted, _ := slices.BinarySearch(l.snapshots, l.vouched)
+	trusted, _ := slices.BinarySearch(l.snapshots, l.recoveryPoint)
 	l.mu.Unlock()
 	kept := l.snapshots[:0]
 	for i, offset := range l.snapshots {

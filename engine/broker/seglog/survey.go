@@ -15,25 +15,25 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Piece is a part of a segment file: one verified batch, or a hole. A hole is all that lies between
-// two verified batches.
+// Piece is a range of a segment file: either one verified batch or a hole. A hole is all the
+// corrupt data between two verified batches.
 type Piece struct {
-	Position, Size int64 // bytes in the file; a hole at the end of a file that is too short has none
+	Position, Size int64 // byte range in the file; Size is 0 for a hole at the end of a truncated file
 	// From and To are the batch's offsets, or those that the hole may have held. To is exclusive.
 	From, To int64
 	// Header is that of a verified batch.
 	Header batch.Header
-	// Damage is nil for a verified batch. For a hole it says what is wrong at its first byte.
+	// Damage is nil for a verified batch. For a hole it is the error found at its first byte.
 	Damage error
-	// EpochMin and EpochMax are the leader epochs of the batches before and after a hole, or
-	// bounds (-1 and math.MaxInt32 at worst) where the segment has none.
+	// EpochMin and EpochMax are the leader epochs of the batches before and after a hole. If the
+	// segment has no such batch they are bounds, at worst -1 and math.MaxInt32.
 	EpochMin, EpochMax int32
-	// Torn marks a hole that an interrupted write explains: it lies beyond the recovery point and
-	// is no flipped bit. It is the last piece, and recovery cuts the log there.
+	// Torn marks a hole that an interrupted write explains: it is beyond the recovery point and is
+	// not a single flipped bit. It is the last piece, and recovery truncates the log there.
 	Torn bool
 }
 
-// survey walks a segment file and goes on after damage.
+// survey scans a segment file, and continues past corruption.
 type survey struct {
 	file        vfs.File
 	size        int64
@@ -46,15 +46,15 @@ type survey struct {
 	epochs      epochs
 	epochsEnd   int64 // offset up to which epochs is complete
 	epochsBelow int32 // Config.EpochsBelow
-	// epochsWrong is set once two batches in a row agree with each other against epochs.
+	// epochsWrong is set once two consecutive batches agree with each other but contradict epochs.
 	epochsWrong bool
 
 	position int64
 	next     int64 // offset after the last verified batch
-	epoch    int32 // of the last verified batch
+	epoch    int32 // leader epoch of the last verified batch
 }
 
-// survey starts at a position at which a batch begins.
+// survey returns a survey that starts at position, which must be the start of a batch.
 func (v View) survey(s *segment, f vfs.File, position int64) *survey {
 	size, end := v.extent(s)
 	return &survey{
@@ -86,7 +86,7 @@ func (s *survey) each(visit func(Piece) bool) {
 	}
 }
 
-// mustReach is the offset before which the segment must not end.
+// mustReach returns the lowest valid end offset of the segment.
 func (s *survey) mustReach() int64 {
 	switch {
 	case s.end == math.MaxInt64:
@@ -105,7 +105,7 @@ func (s *survey) examine(r *batchReader, position int64) Piece {
 		err = r.verify()
 	}
 	if err == nil {
-		err = s.judge(&r.h, r.pos+r.size)
+		err = s.checkHeader(&r.h, r.pos+r.size)
 	}
 	if err != nil {
 		return Piece{Position: position, Damage: err}
@@ -113,9 +113,9 @@ func (s *survey) examine(r *batchReader, position int64) Piece {
 	return Piece{Position: position, Size: r.size, From: r.h.BaseOffset, To: r.h.NextOffset(), Header: r.h}
 }
 
-// judge checks the base offset and the leader epoch of a batch against those of its neighbours. Of
-// two batches that overlap, the first is wrong only if there is a gap before it.
-func (s *survey) judge(h *batch.Header, after int64) error {
+// checkHeader checks the base offset and the leader epoch of a batch against its neighbours. If two
+// batches overlap, the first is blamed only if there is a gap before it.
+func (s *survey) checkHeader(h *batch.Header, after int64) error {
 	gap, afterHole := h.BaseOffset > s.next, after-int64(h.Size()) > s.position
 	var following batch.Header
 	follows := false
@@ -130,20 +130,20 @@ func (s *survey) judge(h *batch.Header, after int64) error {
 	case h.BaseOffset < s.next || h.NextOffset() > s.end || h.LastOffset()-s.base > math.MaxInt32,
 		gap && follows && following.BaseOffset >= s.next && following.BaseOffset < h.NextOffset(),
 		s.end == math.MaxInt64 && !follows && movedUp(h, s.next, s.point, s.endsEarly || afterHole):
-		return fmt.Errorf("%w: batch at offset %d after offset %d", errDamaged, h.BaseOffset, s.next)
+		return fmt.Errorf("%w: a batch at offset %d cannot follow offset %d", errDamaged, h.BaseOffset, s.next)
 	case want >= 0 && h.LeaderEpoch != want && follows && following.LeaderEpoch == h.LeaderEpoch && s.epochs.at(following.LastOffset()) != h.LeaderEpoch:
 		s.epochsWrong = true
 	case want >= 0 && h.LeaderEpoch != want,
 		want < 0 && h.LeaderEpoch < s.epoch,
 		want < 0 && !follows && epochRaised(h.LeaderEpoch, s.epoch, s.epochsBelow),
 		want < 0 && follows && s.standsOut(h, &following, after):
-		return fmt.Errorf("%w: batch at offset %d has leader epoch %d", errDamaged, h.BaseOffset, h.LeaderEpoch)
+		return fmt.Errorf("%w: the batch at offset %d has unexpected leader epoch %d", errDamaged, h.BaseOffset, h.LeaderEpoch)
 	}
 	return nil
 }
 
-// standsOut reports whether a batch's leader epoch is too high, and not that of the following batch
-// too low: the batch after both does not go back to it.
+// standsOut decides which batch is wrong when the leader epoch decreases from h to following. It
+// reports true, blaming h, unless the batch after following returns to h's epoch.
 func (s *survey) standsOut(h, following *batch.Header, after int64) bool {
 	if following.LeaderEpoch < max(s.epoch, 0) || following.LeaderEpoch >= h.LeaderEpoch {
 		return false
@@ -152,8 +152,8 @@ func (s *survey) standsOut(h, following *batch.Header, after int64) bool {
 	return !ok || third.LeaderEpoch < h.LeaderEpoch
 }
 
-// epochRaised reports whether one flipped bit explains why a batch's leader epoch is at or above
-// below, which the partition has not reached, while that of the batch before it is not.
+// epochRaised reports whether a single flipped bit explains an impossible leader epoch. below is an
+// epoch that the partition has not reached yet, and before is the previous batch's epoch.
 func epochRaised(epoch, before, below int32) bool {
 	for bit := 0; bit < 31 && below > 0 && epoch >= below; bit++ {
 		if e := epoch &^ (1 << bit); before <= e && e < below {
@@ -163,9 +163,10 @@ func epochRaised(epoch, before, below int32) bool {
 	return false
 }
 
-// movedUp reports whether the last batch of a log, which no other confirms, has a base offset that
-// is too high: it reaches across the recovery point, which lies between two batches, or it is one
-// bit away from next in a log without gaps.
+// movedUp reports whether the last batch of a log, which has no later batch to check against, has a
+// base offset that is too high. That is the case if the batch straddles the recovery point, which
+// always lies between batches, or if the log has no gaps and the offset differs from next by one
+// bit.
 func movedUp(h *batch.Header, next, point int64, gaps bool) bool {
 	return h.BaseOffset > next && (next < point && point < h.NextOffset() || !gaps && bits.OnesCount64(uint64(h.BaseOffset^next)) == 1)
 }
@@ -204,8 +205,9 @@ func (s *survey) hole(r *batchReader, p Piece) Piece {
 	return p
 }
 
-// skip finds the next position at which a batch may begin, after a damaged one. A record's value
-// may itself hold a batch, so the bytes are searched only if the damaged batch's length is lost.
+// skip returns the next position after a corrupt batch at which a batch may start. A record's value
+// may itself contain a batch, so skip searches byte by byte only if the corrupt batch's length is
+// unusable.
 func (s *survey) skip(r *batchReader, position int64) int64 {
 	if h, ok := flippedBatch(s.file, position, s.size); ok {
 		return position + int64(h.Size())
@@ -241,9 +243,12 @@ const (
 // flippedBytesMax bounds the batches that flippedBatch recognises.
 const flippedBytesMax = 16 << 20
 
-// flippedBatch reports whether the bytes at a position are a whole batch whose only damage is one
-// flipped bit, or lies outside its CRC. It returns the header with the length and the fields inside
-// the CRC corrected, and with base offset 0 if that may be the damage. A torn write changes whole sectors and does not look like that.
+// flippedBatch reports whether the bytes at a position are a complete batch whose only corruption
+// is one flipped bit, or lies outside the range that the CRC covers. A torn write changes whole
+// sectors, so it does not look like that.
+//
+// In the returned header, the length and the fields covered by the CRC are corrected. The base
+// offset is 0 if it may be the corrupt field.
 func flippedBatch(f vfs.File, position, size int64) (batch.Header, bool) {
 	head := make([]byte, batch.HeaderSize)
 	if readFull(f, head, position) != nil {
@@ -296,8 +301,8 @@ func flippedBatch(f vfs.File, position, size int64) (batch.Header, bool) {
 	return batch.Header{}, false
 }
 
-// tolerant reads zeros in place of blocks that the device cannot read. A bad sector is then damage
-// in one file, to be repaired, and not a failure of the log directory.
+// tolerant is a file that returns zeros for blocks that the device cannot read. A bad sector then
+// appears as repairable corruption in one file, instead of failing the whole log directory.
 type tolerant struct{ vfs.File }
 
 // readAttempts is how often an unreadable block is tried.

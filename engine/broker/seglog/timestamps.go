@@ -14,8 +14,8 @@ type TimestampOffset struct {
 	LeaderEpoch       int32
 }
 
-// newestOf is the greatest timestamp of a segment and the last offset of its batch. For a sealed
-// one it is the last entry of its time index, which is read once.
+// newestOf returns the highest timestamp of a segment, and the last offset of the batch that has
+// it. For a sealed segment that is the last entry of the time index, which is read once and cached.
 func (v View) newestOf(s *segment) (timeEntry, error) {
 	if s == v.segs[len(v.segs)-1] {
 		return v.tail.newest, nil
@@ -56,14 +56,16 @@ func (v View) newestOnDisk(s *segment) (timeEntry, error) {
 	return e, nil
 }
 
-// OffsetForTimestamp finds the first record at or above the start and below limit whose timestamp
-// is at least ts (LogSegment.findOffsetByTimestamp). A compressed batch is opened within limits;
-// where that is not possible the answer is its first offset with its greatest timestamp. One whose
-// header is a little too old is opened as well: see TimestampDoubt.
+// OffsetForTimestamp finds the first record between the log start offset and limit whose timestamp
+// is at least ts (LogSegment.findOffsetByTimestamp).
+//
+// Compressed batches are decompressed up to a size limit. If that fails, the result is the batch's
+// first offset and max timestamp. A batch whose header timestamp is slightly below ts is searched
+// too; see TimestampDoubt.
 func (v View) OffsetForTimestamp(ts, limit int64) (TimestampOffset, bool, error) {
 	limit = min(limit, v.end)
 	if err := v.checkActiveTime(); err != nil {
-		return TimestampOffset{}, false, fmt.Errorf("look up time %d in %v: %w", ts, v.log.tp, err)
+		return TimestampOffset{}, false, fmt.Errorf("look up timestamp %d in %v: %w", ts, v.log.tp, err)
 	}
 	for _, s := range v.segs {
 		if s.base >= limit {
@@ -71,7 +73,7 @@ func (v View) OffsetForTimestamp(ts, limit int64) (TimestampOffset, bool, error)
 		}
 		newest, err := v.newestOf(s)
 		if err != nil {
-			return TimestampOffset{}, false, fmt.Errorf("look up time %d in %v: %w", ts, v.log.tp, v.readError(s, 0, err))
+			return TimestampOffset{}, false, fmt.Errorf("look up timestamp %d in %v: %w", ts, v.log.tp, v.readError(s, 0, err))
 		}
 		if newest.timestamp < ts-TimestampDoubt.Milliseconds() {
 			continue
@@ -84,7 +86,7 @@ func (v View) OffsetForTimestamp(ts, limit int64) (TimestampOffset, bool, error)
 		}
 		if err != nil || ok {
 			if err != nil {
-				err = fmt.Errorf("look up time %d in %v: %w", ts, v.log.tp, err)
+				err = fmt.Errorf("look up timestamp %d in %v: %w", ts, v.log.tp, err)
 			}
 			return found, ok, err
 		}
@@ -163,8 +165,8 @@ func (v View) timeFloor(s *segment, ts int64) (int64, error) {
 	return e.offset, err
 }
 
-// recordAt finds the first record of the reader's batch for which match is true. A batch that
-// cannot be opened matches as a whole.
+// recordAt finds the first record in the reader's current batch for which match is true. A batch
+// that cannot be decompressed matches as a whole.
 func (v View) recordAt(s *segment, r *batchReader, match func(timestamp, offset int64) bool) (TimestampOffset, bool, error) {
 	h := &r.h
 	whole := TimestampOffset{h.MaxTimestamp, h.BaseOffset, h.LeaderEpoch}
@@ -182,7 +184,7 @@ func (v View) recordAt(s *segment, r *batchReader, match func(timestamp, offset 
 	var opener batch.Opener
 	records, err := opener.Records(h, b, bytesMax)
 	if err != nil {
-		return whole, true, nil //nolint:nilerr // what cannot be opened is answered by its batch
+		return whole, true, nil //nolint:nilerr // fall back to the batch header if decompression fails
 	}
 	var out TimestampOffset
 	found := false
@@ -206,7 +208,7 @@ var errFound = errors.New("found")
 func (v View) MaxTimestamp(limit int64) (TimestampOffset, bool, error) {
 	limit = min(limit, v.end)
 	if err := v.checkActiveTime(); err != nil {
-		return TimestampOffset{}, false, fmt.Errorf("greatest timestamp of %v: %w", v.log.tp, err)
+		return TimestampOffset{}, false, fmt.Errorf("find the max timestamp of %v: %w", v.log.tp, err)
 	}
 	var best timeEntry
 	var in *segment
@@ -221,7 +223,7 @@ func (v View) MaxTimestamp(limit int64) (TimestampOffset, bool, error) {
 			newest, err = v.newestWithin(at, limit)
 		}
 		if err != nil {
-			return TimestampOffset{}, false, fmt.Errorf("greatest timestamp of %v: %w", v.log.tp, err)
+			return TimestampOffset{}, false, fmt.Errorf("find the max timestamp of %v: %w", v.log.tp, err)
 		}
 		if newest.timestamp > batch.NoTimestamp && newest.offset >= v.start && (in == nil || newest.timestamp > best.timestamp) {
 			best, in = newest, s
@@ -237,7 +239,7 @@ func (v View) MaxTimestamp(limit int64) (TimestampOffset, bool, error) {
 		found, ok, err = v.maxIn(in, best)
 	}
 	if err != nil {
-		err = fmt.Errorf("greatest timestamp of %v: %w", v.log.tp, err)
+		err = fmt.Errorf("find the max timestamp of %v: %w", v.log.tp, err)
 	}
 	return found, ok, err
 }
@@ -258,7 +260,7 @@ func (v View) maxIn(s *segment, best timeEntry) (TimestampOffset, bool, error) {
 	if ok, err := q.nextVerified(&r); err != nil || !ok {
 		return TimestampOffset{}, false, v.readError(s, position, err)
 	}
-	greatest := int64(math.MinInt64) // the header's may be a little too old
+	greatest := int64(math.MinInt64) // the header's max timestamp may be slightly too low
 	found, ok, err := v.recordAt(s, &r, func(at, offset int64) bool {
 		if offset >= v.start {
 			greatest = max(greatest, at)

@@ -15,9 +15,9 @@ import (
 //
 //	#crc32c<TAB>0<TAB><CRC-32C of all lines before, 10 decimal digits>
 //
-// In meta.properties it is a comment. In a checkpoint it is the entry of a partition that cannot
-// exist. Kafka drops that entry. Earlier builds of cairn keep it, but write it back with spaces,
-// which tells a stale checksum from a wrong one.
+// In meta.properties the line is a comment. In a checkpoint it is an entry for a partition that
+// cannot exist, which Kafka drops. Older cairn releases keep the entry but write it back with
+// spaces instead of tabs, so a stale checksum can be told from a wrong one.
 const (
 	trailerName   = "#crc32c"
 	trailerPrefix = trailerName + "\t0\t"
@@ -29,12 +29,12 @@ func withTrailer(body []byte) []byte {
 	return fmt.Appendf(body, "%s%010d\n", trailerPrefix, bitflip.Checksum(body))
 }
 
-// trailerState is what a file's checksum line says about it.
+// trailerState is the result of checking a file against its checksum line.
 type trailerState uint8
 
 const (
-	trailerMissing   trailerState = iota // written by Kafka or by an earlier build
-	trailerIntact                        //
+	trailerMissing   trailerState = iota // written by Kafka or by an older release
+	trailerIntact                        // the checksum matches
 	trailerCorrected                     // one bit was flipped
 	trailerWrong                         // damaged beyond one bit, or edited
 )
@@ -65,7 +65,7 @@ func checkTrailer(b []byte) trailerState {
 // errWrongTrailer is the cause of a CorruptionError about a text file.
 var errWrongTrailer = errors.New("the text does not match its checksum line")
 
-// readText reads a text file that may have a checksum line, with one flipped bit undone.
+// readText reads a text file that may have a checksum line, and corrects a single flipped bit.
 func readText(fs vfs.FS, name string, bytesMax int64) ([]byte, trailerState, error) {
 	b, err := readFile(fs, name, bytesMax)
 	if err != nil {

@@ -11,13 +11,14 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Truncate removes everything from the batch that holds offset on; the end may come to lie below
-// offset if that is inside a batch. The file is cut, never rewritten, and closed for append: a new
-// segment begins. Spans keep what was not cut. Below the start it is TruncateFullyAndStartAt. An
-// offset at or beyond the end changes nothing.
+// Truncate removes the batch that contains offset and all later batches. If offset is inside a
+// batch, the log then ends below offset. The file is truncated in place and sealed, and a new
+// segment is started. Existing spans can still read the bytes that remain. An offset below the log
+// start offset is handled by TruncateFullyAndStartAt. An offset at or beyond the log end offset
+// changes nothing.
 //
-// The recovery point is lowered durably before anything is cut, and names that go are gone durably
-// before a new one is made: after a crash there is either the old log or a prefix of the new one.
+// The recovery point is lowered durably before anything is truncated, and files are removed durably
+// before new ones are created. So a crash leaves either the old log or a prefix of the new one.
 func (l *Log) Truncate(offset int64) error {
 	if err := l.usable(); err != nil {
 		return err
@@ -41,7 +42,7 @@ func (l *Log) truncate(offset int64) error {
 	if at.files == l.active {
 		size = l.tail.size
 	}
-	// Damage must show before anything is cut: a wrong header would cut too much.
+	// Verify before truncating, because a corrupt header could cause too much to be removed.
 	if _, err := l.View().verifyRange(at, offset, 0); err != nil {
 		return err
 	}
@@ -49,14 +50,16 @@ func (l *Log) truncate(offset int64) error {
 		return err
 	}
 	got, err := l.dir.load(at.files, l.cfg.IndexInterval, loadPlan{
-		base: at.base, size: size, verify: math.MaxInt64, vouched: math.MaxInt64, before: offset})
+		base: at.base, size: size, verify: math.MaxInt64, durable: math.MaxInt64, before: offset})
 	if err != nil {
 		return l.dir.check("read the log", err)
 	}
 	end := got.tail.next
 	start := int64(-1)
 	if end < l.view.start {
-		start = end // the start lay inside a batch that goes; a start beyond the end would cost what comes next
+		// the start offset was inside a removed batch; left beyond the end, it would hide the next
+		// records
+		start = end
 	}
 	if err := l.dir.lowerPoint(l, end, start); err != nil {
 		return err
@@ -77,8 +80,8 @@ func (l *Log) truncate(offset int64) error {
 	return l.forgetBeyond(end)
 }
 
-// hide tells older views that a part goes before it goes, and lets go of the writer. (Flushes that
-// run vouch for nothing beyond it since the recovery point was lowered.)
+// hide marks data as gone for older views before it is removed, and closes the writer. Running
+// flushes cannot report that data as durable, because lowerPoint has already invalidated them.
 func (l *Log) hide(cut *segmentFiles, size int64, gone []*segment) {
 	cut.cut.Store(size)
 	for _, s := range gone {
@@ -91,13 +94,13 @@ func (l *Log) hide(cut *segmentFiles, size int64, gone []*segment) {
 	l.reserved, l.markers.end = 0, 0
 }
 
-// removeNow unlinks segments, newest first, and makes that durable.
+// removeNow durably unlinks segments, newest first.
 func (l *Log) removeNow(segs []*segment) error {
 	if len(segs) == 0 {
 		return nil
 	}
 	for i := len(segs) - 1; i >= 0; i-- {
-		if err := l.dir.insist(segs[i].files.unlink); err != nil {
+		if err := l.dir.retryWithBallast(segs[i].files.unlink); err != nil {
 			return l.dir.fail("unlink "+segs[i].files.logName, err)
 		}
 	}
@@ -107,18 +110,17 @@ func (l *Log) removeNow(segs []*segment) error {
 	return nil
 }
 
-// cut shortens the files of segment i, which becomes a sealed one, and begins a new segment at its
-// end.
+// cut truncates the files of segment i, seals it, and starts a new segment at its end.
 func (l *Log) cut(at *segment, i int, t tail, size int64) error {
-	if err := l.dir.insist(func() error { return l.dir.commitTail(at.files, &t, size, true) }); err != nil {
-		return l.unfinished("cut "+at.files.logName, err)
+	if err := l.dir.retryWithBallast(func() error { return l.dir.commitTail(at.files, &t, size, true) }); err != nil {
+		return l.unfinished("truncate "+at.files.logName, err)
 	}
-	if err := l.dir.insist(func() error { _, err := at.files.cutAborted(t.next, !l.recovery.AbortedUnchecked); return err }); err != nil {
-		return l.unfinished("cut "+at.files.name(suffixTxn), err)
+	if err := l.dir.retryWithBallast(func() error { _, err := at.files.cutAborted(t.next, !l.recovery.AbortedUnchecked); return err }); err != nil {
+		return l.unfinished("truncate "+at.files.name(suffixTxn), err)
 	}
-	files, err := l.insistFiles(t.next)
+	files, err := l.createRequiredFiles(t.next)
 	if err != nil {
-		return l.unfinished("begin a segment after a cut", err)
+		return l.unfinished("create a segment after a truncation", err)
 	}
 	sealed := &segment{base: at.base, end: t.next, size: t.size, files: at.files}
 	newest := t.newest
@@ -130,13 +132,14 @@ func (l *Log) cut(at *segment, i int, t tail, size int64) error {
 	return l.markDirty(at.files)
 }
 
-// replace puts an empty file in the place of a segment that is cut to nothing. It is a new inode:
-// spans of the old one keep theirs.
+// replace replaces a segment that is truncated to zero length with an empty file. The file is a new
+// inode, so spans of the old file stay readable.
 func (l *Log) replace(at *segment, i int) error {
 	at.files.gone.Store(true)
 	files := newSegmentFiles(l.dir, l.path, at.base)
-	err := l.dir.insist(func() error {
-		temporary := files.logName + suffixTemporary // .cleaned is compaction's, which may be at work on this segment
+	err := l.dir.retryWithBallast(func() error {
+		// not .cleaned: compaction may be using that name for this segment
+		temporary := files.logName + suffixTemporary
 		f, err := l.dir.fs.Open(temporary, vfs.Create)
 		if err == nil {
 			err = f.Close()
@@ -166,11 +169,11 @@ func (l *Log) replace(at *segment, i int) error {
 	return l.markDirty(files)
 }
 
-// unfinished is the end of the directory: a truncation that stops half-way leaves a log that only
-// the recovery can read.
+// unfinished fails the directory, because a half-finished truncation leaves a log that only
+// recovery can read.
 func (l *Log) unfinished(what string, err error) error { return l.dir.fail(what, err) }
 
-// forgetBeyond removes what describes offsets beyond the end.
+// forgetBeyond removes the snapshots, epochs and pending aborted transactions beyond end.
 func (l *Log) forgetBeyond(end int64) error {
 	if err := l.keepSnapshots(l.snapshots, end); err != nil {
 		return l.unfinished("remove snapshots of "+l.path, err)
@@ -185,9 +188,9 @@ func (l *Log) forgetBeyond(end int64) error {
 	return nil
 }
 
-// TruncateFullyAndStartAt removes everything and starts anew at offset, as a follower does whose
-// leader's log begins beyond its own. It waits for the device: the log is durable as it is then,
-// empty at its start.
+// TruncateFullyAndStartAt removes all records and restarts the log at offset. A follower uses it
+// when the leader's log starts beyond its own end. It blocks on disk I/O, and the empty log is
+// durable when it returns.
 func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	if err := l.usable(); err != nil {
 		return err
@@ -195,16 +198,18 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	if offset < 0 {
 		return fmt.Errorf("truncate %v to offset %d: %w", l.tp, offset, ErrOutOfRange)
 	}
-	if err := l.startAnew(offset, offset); err != nil {
+	if err := l.resetLog(offset, offset); err != nil {
 		return fmt.Errorf("truncate %v and start at offset %d: %w", l.tp, offset, err)
 	}
 	return nil
 }
 
-// StartInside removes everything and starts anew at start with b, whole batches the first of which
-// begins before start and holds it, as a follower does whose leader's log begins inside a batch,
-// after DeleteRecords. The start is durable before the batch is there: no power cut brings back
-// what lies before it. After an error the log is as it was, or empty and begins at start; the
+// StartInside removes all records, restarts the log at start and appends b. The first batch of b
+// must begin below start and contain it. A follower uses this when DeleteRecords has left the
+// leader's log start offset inside a batch.
+//
+// The start offset is durable before the batch is written, so a power failure cannot expose the
+// records below it. After an error the log is either unchanged, or empty and starting at start. The
 // errors are those of Append.
 func (l *Log) StartInside(now clock.Now, start int64, b []byte) (AppendInfo, error) {
 	info, err := l.startInside(now, start, b)
@@ -223,25 +228,25 @@ func (l *Log) startInside(now clock.Now, start int64, b []byte) (AppendInfo, err
 		return AppendInfo{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if h.BaseOffset >= start || h.NextOffset() <= start {
-		return AppendInfo{}, fmt.Errorf("%w: a batch at offsets %d..%d", ErrInvalid, h.BaseOffset, h.LastOffset())
+		return AppendInfo{}, fmt.Errorf("%w: the start offset is not inside the batch at offsets %d..%d", ErrInvalid, h.BaseOffset, h.LastOffset())
 	}
-	if err := l.dir.take(int64(len(b)), l.cfg.Vital); err != nil { // before anything goes
+	if err := l.dir.take(int64(len(b)), l.cfg.Vital); err != nil { // check for space before removing anything
 		return AppendInfo{}, err
 	}
-	if err := l.startAnew(h.BaseOffset, start); err != nil {
+	if err := l.resetLog(h.BaseOffset, start); err != nil {
 		return AppendInfo{}, err
 	}
 	info, err := l.Append(now, b)
 	if l.tail.next < start && l.dir.Failed() == nil {
-		err = errors.Join(err, l.startAnew(start, start)) // as a start after a crash would leave it
+		err = errors.Join(err, l.resetLog(start, start)) // the state that crash recovery would produce
 	}
 	return info, err
 }
 
-// startAnew makes the log empty, with a segment that begins at base and the start at start, which
-// is base or lies in the batch that comes there. The flush makes a log durable that was just made:
-// else its start would be, and the log not, and the start is vouched for from here on.
-func (l *Log) startAnew(base, start int64) error {
+// resetLog empties the log. The new segment starts at base, and the log start offset becomes start,
+// which is either base or inside the batch to be written there. The log is flushed first because it
+// may be newly created: its checkpoint entry must not become durable before the log itself.
+func (l *Log) resetLog(base, start int64) error {
 	if _, err := l.job.flush(); err != nil {
 		return err
 	}
@@ -252,19 +257,19 @@ func (l *Log) startAnew(base, start int64) error {
 	if err := l.dir.unlinkDoomed(l); err != nil {
 		return err
 	}
-	err := l.dir.insist(func() error { return l.dir.fs.Remove(l.path + "/" + nameEpochs) })
+	err := l.dir.retryWithBallast(func() error { return l.dir.fs.Remove(l.path + "/" + nameEpochs) })
 	if err != nil && !isGone(err) {
 		return l.unfinished("remove the epochs of "+l.path, err)
 	}
-	if err := l.dir.insist(func() error { return l.keepSnapshots(l.snapshots, -1) }); err != nil {
+	if err := l.dir.retryWithBallast(func() error { return l.keepSnapshots(l.snapshots, -1) }); err != nil {
 		return l.unfinished("remove snapshots of "+l.path, err)
 	}
 	if err := l.removeNow(l.view.segs); err != nil {
 		return err
 	}
-	files, err := l.insistFiles(base)
+	files, err := l.createRequiredFiles(base)
 	if err != nil {
-		return l.unfinished("begin a log anew", err)
+		return l.unfinished("create the first segment of an emptied log", err)
 	}
 	l.begin(files, base, 0, func([]*segment) []*segment { return nil })
 	l.indexing.Lock()
@@ -273,21 +278,22 @@ func (l *Log) startAnew(base, start int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.view.late = nil
-	l.unsaved = true // a checkpoint since may have written the epochs before their file was removed
+	l.unsaved = true // a concurrent checkpoint may have saved the epochs just before their file was removed
 	return nil
 }
 
-// AdvanceStart raises the start offset (DeleteRecords, or a leader's start on a follower). done is
-// called once, when the checkpoint that holds the new start is durable, and must only post. It
-// returns ErrOutOfRange for an offset beyond the end; an offset at or below the start waits for the
-// checkpoint alone. done is told ErrClosed where the log was closed meanwhile and its start is in
-// no checkpoint.
+// AdvanceStart raises the log start offset, for DeleteRecords or to follow the leader's. It returns
+// ErrOutOfRange if offset is beyond the log end offset. If offset is not above the current start,
+// it only waits for a checkpoint.
+//
+// done is called once, when the new start offset is durable, and must not block. It receives
+// ErrClosed if the log was closed before the offset was checkpointed.
 func (l *Log) AdvanceStart(offset int64, done func(error)) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
 	if offset > l.tail.next {
-		return fmt.Errorf("advance start of %v to offset %d beyond %d: %w", l.tp, offset, l.tail.next, ErrOutOfRange)
+		return fmt.Errorf("advance the start of %v to offset %d, beyond the log end offset %d: %w", l.tp, offset, l.tail.next, ErrOutOfRange)
 	}
 	l.raiseStart(offset)
 	l.dir.checkpointStarts(func(err error) {
@@ -299,8 +305,8 @@ func (l *Log) AdvanceStart(offset int64, done func(error)) error {
 	return nil
 }
 
-// startKept reports whether a start is in the checkpoint that has just been written. A log that was
-// closed meanwhile may have had no part in it.
+// startKept reports whether the checkpoint just written has a log start offset of at least offset.
+// It may not, if the log was closed in the meantime.
 func (l *Log) startKept(offset int64) bool {
 	l.mu.Lock()
 	closed := l.deleted
@@ -311,7 +317,7 @@ func (l *Log) startKept(offset int64) bool {
 	d := l.dir
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.says[starts][l.tp] >= offset
+	return d.stored[starts][l.tp] >= offset
 }
 
 func (l *Log) raiseStart(offset int64) {

@@ -9,9 +9,9 @@ import (
 	"cairn/platform/vfs"
 )
 
-// AppendAborted adds a row to the active segment's transaction index. Rows come in the order of
-// their markers, which are in the log already: where there is no space, the rows wait in the view,
-// and the recovery point with them.
+// AppendAborted adds a row to the active segment's transaction index. Rows must be added in the
+// order of their markers, which must already be in the log. If the disk is full, the rows are kept
+// in the view, and the recovery point does not advance past them.
 func (l *Log) AppendAborted(txn AbortedTxn) error {
 	if err := l.usable(); err != nil {
 		return err
@@ -20,12 +20,12 @@ func (l *Log) AppendAborted(txn AbortedTxn) error {
 	l.view.late = append(slices.Clip(l.view.late), txn)
 	l.mu.Unlock()
 	if err := l.writeAborted(); err != nil && !errors.Is(err, ErrFull) && !errors.Is(err, ErrCorrupt) {
-		return fmt.Errorf("aborted transaction of %v: %w", l.tp, err)
+		return fmt.Errorf("record an aborted transaction of %v: %w", l.tp, err)
 	}
 	return nil
 }
 
-// writeAborted writes the rows that wait.
+// writeAborted writes the pending rows to the transaction index.
 func (l *Log) writeAborted() error {
 	late := l.View().late
 	if len(late) == 0 {
@@ -52,15 +52,15 @@ func (l *Log) writeAborted() error {
 		return l.dir.check("write transaction index", err)
 	}
 	l.active.rows.Add(int64(len(late)))
-	l.markUnindexed(l.active) // before they are gone from the view: see vouch
+	l.markUnindexed(l.active) // before clearing view.late; see prepareCheckpoint
 	l.mu.Lock()
 	l.view.late = nil
 	l.mu.Unlock()
 	return nil
 }
 
-// cutAborted removes the rows of transactions that end at or beyond offset, and what a crash has
-// torn behind them. It reports whether there is an index.
+// cutAborted removes the rows of transactions that end at or beyond offset, and any torn rows after
+// them. It reports whether the index file exists.
 func (f *segmentFiles) cutAborted(offset int64, checked bool) (there bool, err error) {
 	h, err := f.dir.files.Acquire(f.dir.fs, f.name(suffixTxn), vfs.ReadWrite)
 	if isGone(err) {
@@ -86,12 +86,13 @@ func readAborted(f vfs.File, i int64) (AbortedTxn, error) {
 	return parseAborted(b[:])
 }
 
-// verifyBeforeReset verifies the batches from an offset to the recovery point, if there are rows to
-// be made from them. Should a marker be lost, its row is all that tells which transaction it ended.
+// verifyBeforeReset verifies the batches between from and the recovery point, if their rows are
+// about to be rebuilt. If a marker is corrupt, its row is the only record of which transaction it
+// ended.
 func (v View) verifyBeforeReset(from int64) error {
 	l := v.log
 	l.mu.Lock()
-	point := l.vouched
+	point := l.recoveryPoint
 	l.mu.Unlock()
 	from = max(from, v.FirstOffset())
 	for _, s := range v.segs[segmentFor(v.segs, from):] {
@@ -102,10 +103,10 @@ func (v View) verifyBeforeReset(from int64) error {
 	return nil
 }
 
-// ResetAborted removes the rows of transactions that end at or beyond from, before the caller walks
-// the batches from there again and appends the aborted ones anew: after an unclean stop, rows
-// beyond the recovery point may be missing or torn. The new rows go to the active segment's index,
-// where look-ups for any offset find them as well.
+// ResetAborted removes the rows of transactions that end at or beyond from. The caller then replays
+// the batches from there and appends the rows again. This is needed after an unclean shutdown, when
+// rows beyond the recovery point may be missing or torn. The new rows go to the active segment's
+// index, where look-ups for any offset also find them.
 func (l *Log) ResetAborted(from int64) error {
 	if err := l.usable(); err != nil {
 		return err
@@ -117,10 +118,10 @@ func (l *Log) ResetAborted(from int64) error {
 		files := l.view.segs[i].files
 		there, err := files.cutAborted(from, !l.recovery.AbortedUnchecked)
 		if err != nil {
-			err = l.View().indexError(l.view.segs[i], l.dir.check("cut transaction index", err))
+			err = l.View().indexError(l.view.segs[i], l.dir.check("truncate transaction index", err))
 			return fmt.Errorf("reset aborted transactions of %v from offset %d: %w", l.tp, from, err)
 		}
-		if there { // most logs never had one, and every start comes here
+		if there { // most logs have no transaction index, and this runs at every start
 			l.markUnindexed(files)
 		}
 	}

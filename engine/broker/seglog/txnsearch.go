@@ -12,7 +12,8 @@ import (
 const abortedPerBlock = chunkSize / abortedSize
 
 // Aborted lists the aborted transactions whose records overlap [from, to), in the order of their
-// markers. Where they are more than limits allow it is ErrInvalid: see EachAborted.
+// markers. It returns ErrInvalid if there are more than Limits.AbortedMax; EachAborted has no such
+// limit.
 func (v View) Aborted(from, to int64) ([]AbortedTxn, error) {
 	var out []AbortedTxn
 	limit := v.log.dir.cfg.Limits.AbortedMax
@@ -41,7 +42,7 @@ func (v View) Aborted(from, to int64) ([]AbortedTxn, error) {
 //     only the blocks in which the segment's abortSummary shows a transaction that began before to.
 func (v View) EachAborted(from, to int64, f func(AbortedTxn) bool) error {
 	buf := v.log.dir.buffer()
-	defer v.log.dir.giveBack(buf)
+	defer v.log.dir.putBuffer(buf)
 	q := abortQuery{next: from, to: to, yield: f, buf: *buf}
 	for i := max(segmentFor(v.segs, from), 0); i < len(v.segs) && !q.done; i++ {
 		s, sealed := v.segs[i].latest(), i < len(v.segs)-1
@@ -60,7 +61,7 @@ func (v View) EachAborted(from, to int64, f func(AbortedTxn) bool) error {
 	return nil
 }
 
-// abortQuery is a look-up under way.
+// abortQuery is the state of one EachAborted call.
 type abortQuery struct {
 	// next is the lowest marker offset still wanted. It rises with each row, so a row that is met
 	// twice (in a file and in View.late, or in a segment that replaces several) is listed once.
@@ -101,7 +102,7 @@ func (v View) abortedIn(s *segment, sealed bool, q *abortQuery) error {
 		return v.log.dir.check("open transaction index", err)
 	}
 	defer h.Release()
-	// The summary is taken before anything is read: see forgetAborted.
+	// Get the summary before reading any row; see forgetAborted.
 	x := txnIndex{dir: v.log.dir, files: s.files, file: h.File(), summary: s.files.abortSummary(), sealed: sealed, buf: q.buf}
 	x.checked = !v.log.recovery.AbortedUnchecked
 	if x.rows, err = s.files.countRows(x.file, expected); err != nil {
@@ -133,7 +134,7 @@ type txnIndex struct {
 
 func (x *txnIndex) blocks() int64 { return (x.rows + abortedPerBlock - 1) / abortedPerBlock }
 
-// blockOf is the block at which the rows with a marker at or beyond offset begin.
+// blockOf returns the block that holds the first row with a marker at or beyond offset.
 func (x *txnIndex) blockOf(offset int64) (int64, error) {
 	return search(max(x.blocks()-1, 0), func(block int64) (beyond bool, err error) {
 		err = x.read((block+1)*abortedPerBlock-1, 1, func(last AbortedTxn) { beyond = last.LastOffset >= offset })

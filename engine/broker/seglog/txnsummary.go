@@ -10,16 +10,16 @@ import (
 const summaryFanout = 64
 
 // abortSummary tells which blocks of a transaction index have a transaction that began before a
-// given offset. It is kept in memory only, at 8 bytes for 120 aborts, and filled by the first
-// look-up that meets a long transaction.
+// given offset. It is kept only in memory, takes 8 bytes per 120 rows, and is filled by the first
+// look-up that encounters a long transaction.
 type abortSummary struct {
-	// first is the lowest first offset of all rows, plus one, once the segment is sealed and all of
-	// them were read; 0 before.
+	// first is one more than the lowest first offset of all rows. It is 0 until the segment is
+	// sealed and all rows have been read.
 	first atomic.Uint64
 
 	mu     sync.Mutex // protects blocks and groups; held while rows are read to extend them
-	blocks []int64    // lowest first offset in each block; of an active segment, in the full ones
-	groups []int64    // lowest of each summaryFanout blocks
+	blocks []int64    // lowest first offset in each block; for the active segment, only full blocks
+	groups []int64    // lowest first offset in each group of summaryFanout blocks
 }
 
 // abortSummary returns the summary of the transaction index, which may still be empty.
@@ -32,9 +32,9 @@ func (f *segmentFiles) abortSummary() *abortSummary {
 	}
 }
 
-// forgetAborted drops the summary. It is called after any change to the transaction index other
-// than an append to that of the active segment. A look-up that is under way fills the old summary,
-// which no later one uses.
+// forgetAborted drops the summary. It is called after any change to the transaction index except an
+// append to the active segment's. A running look-up keeps filling the old summary, which later
+// look-ups do not use.
 func (f *segmentFiles) forgetAborted() { f.aborts.Store(nil) }
 
 func (s *abortSummary) seal(first int64) { s.first.Store(uint64(first) + 1) }
@@ -61,7 +61,7 @@ func (x *txnIndex) nextBefore(block, offset int64) (int64, error) {
 	return block, nil
 }
 
-// summarize reads the blocks that the summary lacks. Its mutex is held.
+// summarize adds the missing blocks to the summary. The caller holds the summary's mutex.
 func (x *txnIndex) summarize() error {
 	s, n := x.summary, x.rows/abortedPerBlock
 	if x.sealed {

@@ -9,26 +9,27 @@ import (
 	"cairn/platform/vfs"
 )
 
-// The transaction index decides which records a consumer discards, and Kafka's format has no
-// checksum. A .txnsum file beside it holds the CRC-32C of each row, in the same order. Sums are
-// written before their rows and cut after them, so a reader never finds a row without its sum.
+// The transaction index decides which records a consumer discards, but Kafka's format has no
+// checksum. So a .txnsum file next to it holds the CRC-32C of each row, in the same order. Sums are
+// written before their rows and truncated after them, so a reader never finds a row without its
+// sum.
 const txnSumSize = 4
 
 // Causes of a CorruptionError about the transaction index.
 var (
-	errWrongRow    = errors.New("the row does not match its checksum")
-	errRowsMissing = errors.New("rows are missing")
+	errWrongRow    = errors.New("the transaction index entry does not match its checksum")
+	errRowsMissing = errors.New("transaction index entries are missing")
 )
 
-// countRows is the number of rows in a segment's transaction index, which is nil if there is no
-// such file. Fewer than were written are ErrCorrupt.
+// countRows returns the number of rows in a segment's transaction index. index is nil if the file
+// does not exist. It returns ErrCorrupt if there are fewer rows than were written.
 func (f *segmentFiles) countRows(index vfs.File, expected int64) (n int64, err error) {
 	if index != nil {
 		if n, err = entries(index, abortedSize); err != nil {
 			return 0, f.dir.check("read transaction index", err)
 		}
 	}
-	if n < min(expected, f.rows.Load()) { // rows may have been added or cut since expected was read
+	if n < min(expected, f.rows.Load()) { // rows may have been added or truncated since expected was read
 		return n, &CorruptionError{f.name(suffixTxn), n * abortedSize, errRowsMissing}
 	}
 	return n, nil
@@ -42,8 +43,8 @@ func appendRowSums(sums, rows []byte) []byte {
 	return sums
 }
 
-// appendRows adds encoded rows to a transaction index and their sums to its .txnsum file. After an
-// error both are as they were.
+// appendRows appends encoded rows to a transaction index, and their sums to its .txnsum file. After
+// an error both files are unchanged.
 func appendRows(index, sums vfs.File, rows []byte) error {
 	n, err := entries(index, abortedSize)
 	if err != nil {
@@ -59,7 +60,7 @@ func appendRows(index, sums vfs.File, rows []byte) error {
 	return err
 }
 
-// cutRows keeps the first n rows of a segment's transaction index, which is open, and their sums.
+// cutRows truncates a segment's open transaction index, and its sums, to n rows.
 func (f *segmentFiles) cutRows(index vfs.File, n int64) error {
 	f.rows.Store(n)
 	if err := index.Truncate(n * abortedSize); err != nil {
@@ -79,9 +80,9 @@ func (f *segmentFiles) cutRows(index vfs.File, n int64) error {
 	return h.File().Truncate(n * txnSumSize)
 }
 
-// checkRows compares encoded rows, of which the first has that number, with their sums. It returns
-// how many of them match before the first that does not, and whether that one is a single flipped
-// bit away from its sum. There are at most abortedPerBlock rows.
+// checkRows compares up to abortedPerBlock encoded rows, starting at row number first, with their
+// sums. It returns the number of leading rows that match, and whether a single flipped bit explains
+// the first mismatch.
 func (f *segmentFiles) checkRows(first int64, rows []byte) (good int64, flipped bool, err error) {
 	h, err := f.open(suffixTxnSum)
 	if errors.Is(err, vfs.ErrNotExist) {
@@ -110,8 +111,8 @@ func (f *segmentFiles) checkRows(first int64, rows []byte) (good int64, flipped 
 	return good, flipped, nil
 }
 
-// rowsBefore counts the leading rows of a transaction index that end below from. What follows them
-// may be torn by a crash. A bad row that a crash does not explain is ErrCorrupt.
+// rowsBefore counts the leading rows of a transaction index whose markers are below from. The rows
+// after them may have been torn by a crash. A bad row that a crash cannot explain is ErrCorrupt.
 func (f *segmentFiles) rowsBefore(index vfs.File, from int64, checked bool) (int64, error) {
 	n, err := entries(index, abortedSize)
 	if err != nil {
@@ -151,8 +152,9 @@ func (f *segmentFiles) rowsBefore(index vfs.File, from int64, checked bool) (int
 	return keep, nil
 }
 
-// uncheckedAborts finds Recovery.AbortedUnchecked from the sizes of the files. Rows of a segment that reaches
-// offset torn or beyond may be incomplete after a crash; ResetAborted deals with those.
+// uncheckedAborts computes Recovery.AbortedUnchecked from the file sizes. It tolerates mismatched
+// sizes in segments that reach offset torn, because a crash may have left their rows incomplete;
+// ResetAborted rebuilds those.
 func (f foundFiles) uncheckedAborts(segs []*segment, torn int64) bool {
 	for i, s := range segs {
 		rows, hasRows := f.rowBytes[s.base]
@@ -193,7 +195,8 @@ func (v View) verifyAborted(s *segment) (int64, error) {
 	return x.rows * (abortedSize + txnSumSize), nil
 }
 
-// indexError tells a view that is too old from damage in a segment's index, which it reports.
+// indexError classifies an error from reading a segment's index. It returns ErrOutOfRange if the
+// view is stale, and reports real corruption to the owner.
 func (v View) indexError(s *segment, err error) error {
 	var damage *CorruptionError
 	switch {

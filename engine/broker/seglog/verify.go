@@ -13,9 +13,9 @@ import (
 )
 
 // sequence checks the header fields that the batch CRC does not cover. The length and the magic
-// byte need no rule here: a wrong one fails the parser or the CRC.
+// byte need no check here, because a wrong value fails the parser or the CRC.
 type sequence struct {
-	next, end int64 // offsets: after the last batch checked, and after the segment
+	next, end int64 // end offsets of the last batch checked and of the segment
 	epochs    epochs
 	sums      offsetSums
 }
@@ -25,17 +25,17 @@ func (v View) sequence(s *segment) sequence {
 	return sequence{next: s.base, end: end, epochs: v.epochs}
 }
 
-// check takes the batch that r is at.
+// check checks the current batch of r.
 func (q *sequence) check(r *batchReader) error {
 	h := &r.h
 	// A base offset that is too high leaves a gap, and overlaps the next batch.
 	if h.BaseOffset > q.next {
 		if base, ok := r.nextBaseOffset(); ok && base >= q.next && base < h.NextOffset() {
-			return fmt.Errorf("%w: batch at offset %d before one at offset %d", errDamaged, h.BaseOffset, base)
+			return fmt.Errorf("%w: the batch at offset %d overlaps the next batch, at offset %d", errDamaged, h.BaseOffset, base)
 		}
 	}
 	if h.BaseOffset < q.next || h.NextOffset() > q.end {
-		return fmt.Errorf("%w: batch at offsets %d..%d where %d..%d are left", errDamaged, h.BaseOffset, h.LastOffset(), q.next, q.end-1)
+		return fmt.Errorf("%w: batch offsets %d..%d are outside the expected range %d..%d", errDamaged, h.BaseOffset, h.LastOffset(), q.next, q.end-1)
 	}
 	if want := q.epochs.at(h.LastOffset()); want >= 0 && want != h.LeaderEpoch {
 		return fmt.Errorf("%w: batch at offset %d has leader epoch %d instead of %d", errDamaged, h.BaseOffset, h.LeaderEpoch, want)
@@ -61,10 +61,10 @@ func (q *sequence) nextVerified(r *batchReader) (bool, error) {
 // Kafka's compaction leaves such segments.
 func (v View) mayEndEarly(s *segment) bool {
 	_, end := v.extent(s)
-	return (v.compact || v.Cleaned() > 0) && !v.emptied(s) || end < math.MaxInt64 && farBehind(s.base, end)
+	return (v.compact || v.Cleaned() > 0) && !v.emptied(s) || end < math.MaxInt64 && isWideGap(s.base, end)
 }
 
-// checkEnd is called after the last batch of a segment.
+// checkEnd checks that a segment does not end early. It is called after the last batch.
 func (v View) checkEnd(s *segment, q *sequence) error {
 	if q.next < q.end && !v.mayEndEarly(s) {
 		return fmt.Errorf("%w: the segment ends at offset %d instead of %d", errDamaged, q.next, q.end)
@@ -72,20 +72,21 @@ func (v View) checkEnd(s *segment, q *sequence) error {
 	return nil
 }
 
-// Reader says whom a read is for, and so what is verified before the bytes are handed out. Recent
-// appends (see Recent) are never verified: they are served from the page cache.
+// Reader is the kind of reader, which determines what is verified before the bytes are returned.
+// Recent appends (see Recent) are never verified, because they are served from the page cache.
 type Reader uint8
 
 const (
-	// Consumer reads verify older data once between two calls of Log.Retention.
+	// Consumer reads verify each range of older data once per interval between calls of
+	// Log.Retention.
 	Consumer Reader = iota
-	// Replica reads verify older data every time. A follower or a coordinator that has found a bad
-	// checksum asks again, and the log then finds the damage itself.
+	// Replica reads verify older data every time. A follower or coordinator that finds a bad
+	// checksum retries, and the log then detects the corruption itself.
 	Replica
 )
 
-// ReadVerified is Read of batches whose checksums, offsets and leader epochs were verified. Damage
-// is ErrCorrupt, and is reported to DirConfig.OnCorrupt.
+// ReadVerified is like Read, but verifies the checksums, offsets and leader epochs of the batches.
+// Corruption is returned as ErrCorrupt, and reported to DirConfig.OnCorrupt.
 func (v View) ReadVerified(reader Reader, offset int64, maxBytes int, limitOffset int64, atLeastOne bool) (Span, error) {
 	for {
 		span, err := v.Read(offset, maxBytes, limitOffset, atLeastOne)
@@ -103,9 +104,9 @@ func (v View) ReadVerified(reader Reader, offset int64, maxBytes int, limitOffse
 	}
 }
 
-// verifyRead verifies a span, and the batches that the look-up has passed over on its way there: a
-// damaged header could have hidden the batch that was asked for. A span that reaches damage is cut
-// before it.
+// verifyRead verifies a span, and also the batches that the look-up skipped to reach it, because a
+// corrupt header could have hidden the requested batch. A span that contains corruption is
+// shortened to end before it.
 func (v View) verifyRead(reader Reader, offset int64, span *Span) (*segment, error) {
 	s := v.segs[max(segmentFor(v.segs, offset), 0)].latest()
 	end := span.Position + int64(span.Length)
@@ -157,9 +158,9 @@ func (v View) verifyRange(s *segment, offset, end int64) (verified int64, err er
 	return verified, nil
 }
 
-// checkedFloor is the position of a batch before the one that holds offset, if the index knows one
-// and is right about it, and otherwise 0. The batch before is needed to check the offset of the
-// next.
+// checkedFloor returns the position of a batch before the batch that contains offset, if the index
+// has a correct entry for one, and otherwise 0. Starting earlier is necessary to check the base
+// offset of the requested batch.
 func (v View) checkedFloor(s *segment, f vfs.File, offset int64, buf []byte) (int64, error) {
 	position, last, err := v.floor(s, offset-1, buf)
 	if err != nil || last < 0 {
@@ -179,20 +180,20 @@ func (v View) checkedFloor(s *segment, f vfs.File, offset int64, buf []byte) (in
 
 var scanBuffers = sync.Pool{New: func() any { b := make([]byte, scanSize); return &b }}
 
-// Recent is the part of a log that was appended a moment ago.
+// Recent tracks the most recently appended part of a log.
 type Recent struct {
-	from atomic.Int64 // offset at which it begins
+	from atomic.Int64 // first recent offset
 	next int64        // the log's end at the last call of Age
 }
 
-// From is the offset of the first recent record. Any goroutine.
+// From returns the offset of the first recent record. It is safe for concurrent use.
 func (r *Recent) From() int64 { return r.from.Load() }
 
-// RecentFrom is Recent.From of the view's log, now.
+// RecentFrom returns the current Recent.From of the view's log.
 func (v View) RecentFrom() int64 { return v.log.Recent.From() }
 
-// Age is called by the log's owner with its end offset, at intervals, until From has reached it.
-// Records from before the previous call no longer count as recent.
+// Age ends the recent status of the records appended before the previous call. The log's owner
+// calls it periodically with the log end offset, until From reaches that offset.
 func (r *Recent) Age(end int64) {
 	r.from.Store(r.next)
 	r.next = end
@@ -204,16 +205,16 @@ func (v View) Verified(offset, position int64) bool {
 	return v.segs[max(segmentFor(v.segs, offset), 0)].latest().files.verified.covers(position, position+1)
 }
 
-// forgetVerified makes consumers' reads verify older data again. The page cache may have dropped it
-// by now, and what the device returns instead was never checked.
+// forgetVerified makes consumer reads verify older data again. The data may have left the page
+// cache by now, and the copy on the device was never checked.
 func (v View) forgetVerified() {
 	for _, s := range v.segs {
 		s.files.verified.clear()
 	}
 }
 
-// rangesMax is how many separate verified ranges a segment remembers: one for each consumer that
-// reads it at another place.
+// rangesMax is how many separate verified ranges a segment remembers. Each consumer at a different
+// position needs one.
 const rangesMax = 8
 
 // ranges is a set of byte ranges. Its methods may be called from any goroutine.
@@ -251,7 +252,8 @@ func (r *ranges) clear() {
 	r.list = nil
 }
 
-// corrupt reports damage in a file of the log to the directory's owner, and returns it.
+// corrupt reports corruption in one of the log's files to DirConfig.OnCorrupt, and returns the
+// error.
 func (v View) corrupt(file string, position int64, cause error) error {
 	err := &CorruptionError{file, position, cause}
 	if report := v.log.dir.cfg.OnCorrupt; report != nil && !v.log.isDeleted() {
@@ -260,11 +262,12 @@ func (v View) corrupt(file string, position int64, cause error) error {
 	return err
 }
 
-// misled notes an offset index that did not lead to its batch. The read goes on without the index.
-func (v View) misled(s *segment) {
+// reportBadIndex reports an offset index that is missing or does not match the log. The read
+// continues without the index.
+func (v View) reportBadIndex(s *segment) {
 	v.log.dir.misleading.Inc()
 	if !s.files.gone.Load() && s.files.cut.Load() == math.MaxInt64 {
-		_ = v.corrupt(s.files.name(suffixIndex), 0, errors.New("the index is missing, or an entry does not lead to its batch"))
+		_ = v.corrupt(s.files.name(suffixIndex), 0, errors.New("the index is missing, or an entry does not match the log"))
 	}
 }
 
@@ -273,7 +276,7 @@ func (v View) checkActiveTime() error {
 	if err := v.checkTime(v.segs[len(v.segs)-1], v.tail.lastTime); !errors.Is(err, ErrOutOfRange) {
 		return err
 	}
-	return nil // the segment was replaced since; its successor has an index of its own
+	return nil // the segment has been replaced, and its successor has its own index
 }
 
 // checkTime compares an entry of the time index with the batch that it names.
@@ -287,7 +290,7 @@ func (v View) checkTime(s *segment, e timeEntry) error {
 	}
 	defer h.Release()
 	buf := v.log.dir.buffer()
-	defer v.log.dir.giveBack(buf)
+	defer v.log.dir.putBuffer(buf)
 	_, found, err := v.locate(s, h.File(), e.offset, *buf)
 	switch {
 	case err != nil:

@@ -9,32 +9,34 @@ import (
 	"cairn/platform/vfs"
 )
 
-// View is an immutable snapshot of a log: a small value, copied freely, usable from any goroutine.
-// Its methods answer ErrOutOfRange for what was truncated or deleted after it was taken: a newer
-// view decides.
+// View is an immutable snapshot of a log. It is a small value that may be copied and used from any
+// goroutine. Its methods return ErrOutOfRange for data that was truncated or deleted after the view
+// was taken; the caller then retries with a newer view.
 type View struct {
-	log         *Log
-	segs        []*segment // the last is the active one
-	epochs      epochs
-	start, end  int64
-	cuts        int // truncations before it: what was begun before one vouches for nothing after it, neither flushes nor compactions
+	log        *Log
+	segs       []*segment // the last is the active one
+	epochs     epochs
+	start, end int64
+	// number of truncations so far; a truncation invalidates flushes and compactions started before
+	// it
+	cuts        int
 	sealedBytes int64
-	tail        tail         // of the active segment
-	late        []AbortedTxn // whose rows of the transaction index wait for space
+	tail        tail         // state of the active segment
+	late        []AbortedTxn // transaction index rows not yet written, as on a full disk
 	hint        hint
-	removable   bool  // the device's budget may remove segments
+	removable   bool  // the disk budget may delete segments
 	vital       bool  // Config.Vital
 	compact     bool  // Config.Compact
-	epochsBelow int32 // of a closed log: Config.EpochsBelow
-	settled     int64 // of a view that a repair reads: no write before this offset can be torn
+	epochsBelow int32 // Config.EpochsBelow; set only for closed logs
+	settled     int64 // for repairs only: no write below this offset can be torn
 }
 
 func (v *View) configure(cfg Config) {
 	v.removable, v.vital, v.compact = cfg.DeleteOld && !cfg.RefuseWhenFull, cfg.Vital, cfg.Compact
 }
 
-// hint is an offset of the active segment whose position is known: where the last flush ended,
-// which is where most reads do.
+// hint caches the file position of one offset in the active segment: the end of the last flush,
+// which is also where most reads end.
 type hint struct {
 	files            *segmentFiles
 	offset, position int64
@@ -43,8 +45,8 @@ type hint struct {
 // StartOffset is the first offset that may be read.
 func (v View) StartOffset() int64 { return v.start }
 
-// FirstOffset is where the oldest segment begins, at or before the start: what is between can be
-// scanned, for what it says about the rest.
+// FirstOffset returns the base offset of the oldest segment, which may be below the log start
+// offset. Scan can still read the batches in between, for example to rebuild producer state.
 func (v View) FirstOffset() int64 { return v.segs[0].base }
 
 // EndOffset is the offset after the last record: the log end offset, LEO.
@@ -62,15 +64,15 @@ func (v View) LatestEpoch() int32 { return v.epochs.latest() }
 // EpochFor is the leader epoch of an offset, or -1.
 func (v View) EpochFor(offset int64) int32 { return v.epochs.at(offset) }
 
-// EpochEnd answers OffsetForLeaderEpoch: the greatest epoch at or below epoch and the offset at
-// which it ends; -1, -1 when unknown (KIP-101, KIP-279).
+// EpochEnd implements OffsetForLeaderEpoch: it returns the highest epoch at or below epoch and its
+// end offset, or -1, -1 if unknown (KIP-101, KIP-279).
 func (v View) EpochEnd(epoch int32) (int32, int64) { return v.epochs.end(epoch, v.start, v.end) }
 
 // Epochs are all leader epochs. The slice is shared: do not change it.
 func (v View) Epochs() []EpochEntry { return v.epochs }
 
-// Span is a range of bytes of a segment file, readable until Release: unlinking and replacing the
-// file leave it alone. Only truncation can cut it, and then the file ends early.
+// Span is a byte range of a segment file. It stays readable until Release, even if the file is
+// unlinked or replaced. Only a truncation can shorten it; reads then hit the end of the file early.
 type Span struct {
 	File     vfs.File // nil when Length is 0
 	Position int64    // byte in the file
@@ -79,28 +81,30 @@ type Span struct {
 	segment  *segment
 }
 
-// Release gives the span back. It is called exactly once; on an empty span it does nothing.
+// Release releases the span's file. It must be called exactly once, and does nothing for an empty
+// span.
 func (s Span) Release() {
 	if s.handle != nil {
 		s.handle.Release()
 	}
 }
 
-// Read finds the bytes from the batch that holds offset on: at most maxBytes, none of a batch that
-// reaches limitOffset, from one segment. With atLeastOne the first batch is whole even if it is
-// longer than maxBytes; without it a first batch that does not fit gives an empty span (KIP-74).
-// The span may end inside a batch. An offset at the end, or at or beyond limitOffset, gives an
-// empty span.
+// Read returns a span that starts at the batch containing offset. The span lies in one segment, has
+// at most maxBytes, and excludes any batch that reaches limitOffset. It may end inside a batch.
+//
+// If the first batch is larger than maxBytes, atLeastOne returns it in full; otherwise the span is
+// empty (KIP-74). The span is also empty if offset is at the log end offset, or at or beyond
+// limitOffset.
 func (v View) Read(offset int64, maxBytes int, limitOffset int64, atLeastOne bool) (Span, error) {
 	if offset < v.start || offset > v.end {
-		return Span{}, fmt.Errorf("read %v at offset %d of %d..%d: %w", v.log.tp, offset, v.start, v.end, ErrOutOfRange)
+		return Span{}, fmt.Errorf("read %v at offset %d, valid range %d..%d: %w", v.log.tp, offset, v.start, v.end, ErrOutOfRange)
 	}
 	limitOffset = min(limitOffset, v.end)
 	if offset >= limitOffset {
 		return Span{}, nil
 	}
 	buf := v.log.dir.buffer()
-	defer v.log.dir.giveBack(buf)
+	defer v.log.dir.putBuffer(buf)
 	for i := segmentFor(v.segs, offset); i >= 0 && i < len(v.segs); i++ {
 		s := v.segs[i].latest()
 		span, ok, err := v.readIn(s, offset, maxBytes, limitOffset, atLeastOne, *buf)
@@ -118,7 +122,8 @@ func (v View) Read(offset int64, maxBytes int, limitOffset int64, atLeastOne boo
 	return Span{}, nil
 }
 
-// readIn reads from one segment; false means that the offset lies in a gap behind its last batch.
+// readIn reads from one segment. It returns false if offset is in a gap after the segment's last
+// batch.
 func (v View) readIn(s *segment, offset int64, maxBytes int, limit int64, atLeastOne bool, buf []byte) (Span, bool, error) {
 	h, err := s.files.open(suffixLog)
 	if err != nil {
@@ -142,8 +147,8 @@ func (v View) readIn(s *segment, offset int64, maxBytes int, limit int64, atLeas
 	return Span{File: h.File(), Position: from, Length: int(length), handle: h, segment: s}, true, nil
 }
 
-// limitPosition is the position at which the first batch begins that reaches limit, or the
-// segment's end.
+// limitPosition returns the position of the first batch that reaches limit, or the segment's size
+// if there is none.
 func (v View) limitPosition(s *segment, f vfs.File, limit int64, buf []byte) (int64, error) {
 	size, end := v.extent(s)
 	if limit >= end {
@@ -182,8 +187,8 @@ func (v View) locate(s *segment, f vfs.File, offset int64, buf []byte) (int64, *
 			err = errDamaged
 		}
 		if errors.Is(err, errDamaged) && check >= 0 {
-			// The index is wrong, or the log is. Without the index it will show.
-			v.misled(s)
+			// Either the index or the log is corrupt. Rescanning without the index shows which.
+			v.reportBadIndex(s)
 			r, check = newBatchReader(f, 0, size, buf), -1
 			continue
 		}
@@ -201,7 +206,8 @@ func (v View) locate(s *segment, f vfs.File, offset int64, buf []byte) (int64, *
 	}
 }
 
-// readError tells a view that is too old from damage and from a failing device.
+// readError classifies a read error as a stale view (ErrOutOfRange), corruption, or a device
+// failure.
 func (v View) readError(s *segment, position int64, err error) error {
 	switch {
 	case s.files.gone.Load() || position >= s.files.cut.Load() || errors.Is(err, ErrOutOfRange):
@@ -212,9 +218,9 @@ func (v View) readError(s *segment, position int64, err error) error {
 	return v.log.dir.check("read the log", err)
 }
 
-// floor is a position at or in front of the first batch that reaches offset, from the index, and
-// the last offset of the batch there (-1 where the position is the beginning and nothing is known
-// of it).
+// floor uses the index to find a position at or before the first batch that reaches offset. It also
+// returns the last offset of the batch at that position, or -1 if the index has no suitable entry
+// and the position is 0.
 func (v View) floor(s *segment, offset int64, buf []byte) (position, lastOffset int64, err error) {
 	if s == v.segs[len(v.segs)-1] {
 		if i := sort.Search(len(v.tail.index), func(i int) bool { return s.base+int64(v.tail.index[i].relative) > offset }); i > 0 {
@@ -224,7 +230,7 @@ func (v View) floor(s *segment, offset int64, buf []byte) (position, lastOffset 
 	}
 	h, err := s.files.open(suffixIndex)
 	if isGone(err) && !s.files.gone.Load() {
-		v.misled(s)
+		v.reportBadIndex(s)
 		return 0, -1, nil
 	}
 	if err != nil {
@@ -250,16 +256,18 @@ func (v View) floor(s *segment, offset int64, buf []byte) (position, lastOffset 
 	return int64(e.position), s.base + int64(e.relative), nil
 }
 
-// Scan calls f for each batch from the one that holds from on, while they begin before to. control
-// is the whole batch for control batches and nil otherwise; both arguments are valid during the
-// call only. Each batch is verified. An error of f ends the scan and is returned. from is at or above the first offset.
+// Scan verifies each batch and calls f for it, starting with the batch that contains from and
+// stopping before the first batch that starts at or beyond to. from must be at least FirstOffset.
+//
+// control is the whole batch for control batches, and nil otherwise. Both arguments are valid only
+// during the call. An error from f ends the scan and is returned.
 func (v View) Scan(from, to int64, f func(h *batch.Header, control []byte) error) error {
 	if from < min(v.start, v.FirstOffset()) || from > v.end {
-		return fmt.Errorf("scan %v from offset %d of %d..%d: %w", v.log.tp, from, v.start, v.end, ErrOutOfRange)
+		return fmt.Errorf("scan %v from offset %d, valid range %d..%d: %w", v.log.tp, from, v.start, v.end, ErrOutOfRange)
 	}
 	buf := make([]byte, scanSize)
 	var whole []byte
-	next := from // a segment that replaces several is met as often, and may begin before what was seen already
+	next := from // a segment that replaced several is visited once for each, so skip what was already seen
 	seen := func(h *batch.Header, control []byte) error {
 		next = h.NextOffset()
 		return f(h, control)

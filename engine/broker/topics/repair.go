@@ -14,15 +14,15 @@ import (
 	"cairn/engine/internal/logrepair"
 )
 
-// How damage in a log is handled:
+// Corruption in a log is handled in these steps:
 //
 //  1. A read or the opening of the log finds it (seglog.DirConfig.OnCorrupt).
 //  2. The replica is closed and reported offline, so that the controller elects another leader.
-//  3. logrepair runs off the owner, for one replica of the node at a time.
+//  3. logrepair runs on its own goroutine, for one replica of the node at a time.
 //  4. The replica is opened again, once it no longer leads in the epoch in which it was closed.
 //
 // If the repair has to wait for another replica, the log is opened as it is, and serves all but the
-// damaged batches. It is closed again when that replica is back.
+// corrupt batches. It is closed again when that replica is back.
 
 // incident is unrepaired corruption in one file of a log.
 type incident struct {
@@ -61,7 +61,7 @@ const (
 	repairBackoffMax = time.Hour
 )
 
-// repairing reports whether the damage that keeps a partition offline is being repaired in place.
+// repairing reports whether the corruption that keeps a partition offline is being repaired in place.
 func (p *part) repairing() bool {
 	return len(p.damage.incidents) > 0 && !p.damage.unrepairable || p.damage.reopen
 }

@@ -22,7 +22,7 @@ var (
 	// ErrOpening means that the partition is being opened and will be available shortly.
 	ErrOpening = errors.New("partition is being opened")
 	// ErrOffline means that the partition's log directory is missing or has failed, or its log is
-	// damaged.
+	// corrupt.
 	ErrOffline = errors.New("partition is offline on this node")
 )
 
