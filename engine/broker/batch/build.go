@@ -22,19 +22,19 @@ type Options struct {
 	BaseSequence  int32
 	Transactional bool
 	Codec         Codec
-	// LogAppendTime makes the max timestamp that of every record.
+	// LogAppendTime makes the batch's max timestamp apply to every record.
 	LogAppendTime bool
 
 	control bool
 }
 
-// NewOptions are those of a batch that no idempotent producer made and that has not been appended.
+// NewOptions returns the options for a batch that has no producer id and no leader epoch.
 func NewOptions() Options {
 	return Options{LeaderEpoch: NoLeaderEpoch, ProducerID: NoProducerID, ProducerEpoch: NoProducerEpoch, BaseSequence: NoSequence}
 }
 
-// Builder makes batches: for __consumer_offsets, control batches, tools and tests. It keeps its
-// buffer between batches and is not for concurrent use.
+// Builder builds batches for __consumer_offsets, control batches, tools and tests. It reuses its
+// buffer between batches and is not safe for concurrent use.
 type Builder struct {
 	opts    Options
 	records []byte
@@ -114,12 +114,11 @@ func appendBytes(dst, p []byte) []byte {
 	return append(binary.AppendVarint(dst, int64(len(p))), p...)
 }
 
-// Build appends the finished batch to dst, which the caller owns, and returns the extended slice.
-// It returns ErrInvalid for a batch without records and ErrTooLarge for one that no length field
-// can hold.
+// Build appends the finished batch to dst and returns the extended slice. It returns ErrInvalid if
+// the batch has no records, and ErrTooLarge if its size overflows the length field.
 func (b *Builder) Build(dst []byte) ([]byte, error) {
 	if b.count == 0 {
-		return dst, fmt.Errorf("%w: no records", ErrInvalid)
+		return dst, fmt.Errorf("%w: the batch has no records", ErrInvalid)
 	}
 	start := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
@@ -154,10 +153,10 @@ func (b *Builder) putHeader(out []byte) {
 	h.put(out)
 }
 
-// xerialBlockSize is snappy-java's block in bytes of uncompressed input.
+// xerialBlockSize is snappy-java's block size, in uncompressed bytes.
 const xerialBlockSize = 32 << 10
 
-// compress appends the records to dst as the codec packs them.
+// compress appends the records to dst, compressed with codec.
 func compress(dst []byte, codec Codec, records []byte) ([]byte, error) {
 	w := bytes.NewBuffer(dst)
 	switch codec {
@@ -198,7 +197,7 @@ func compress(dst []byte, codec Codec, records []byte) ([]byte, error) {
 		}
 		return z.EncodeAll(records, dst), nil
 	}
-	return dst, fmt.Errorf("%w: codec %d", ErrCodec, codec)
+	return dst, fmt.Errorf("%w: unknown codec %d", ErrCodec, codec)
 }
 
 func newZstd() (*zstd.Encoder, error) {

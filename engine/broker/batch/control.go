@@ -5,11 +5,11 @@ import (
 	"fmt"
 )
 
-// ControlType is what a control record says.
+// ControlType is the type of a control record.
 type ControlType int16
 
-// The control records of transactions (org.apache.kafka.common.record.ControlRecordType). Others
-// exist in Kafka's own metadata log; they are passed on by number.
+// The control record types of transactions (org.apache.kafka.common.record.ControlRecordType).
+// Kafka's metadata log has other types, whose numbers are passed through unchanged.
 const (
 	Abort  ControlType = 0
 	Commit ControlType = 1
@@ -21,8 +21,8 @@ type Marker struct {
 	CoordinatorEpoch int32
 }
 
-// BuildMarker appends a control batch of one record that ends the transaction of producer
-// opts.ProducerID, to dst. Timestamp is in milliseconds since 1970. Markers are never compressed.
+// BuildMarker appends to dst a control batch with one record, which ends the transaction of
+// producer opts.ProducerID. timestamp is in Unix milliseconds. Markers are never compressed.
 func BuildMarker(dst []byte, opts Options, timestamp int64, m Marker) ([]byte, error) {
 	opts.control, opts.Transactional, opts.Codec, opts.BaseSequence = true, true, None, NoSequence
 	b := NewBuilder(opts)
@@ -32,27 +32,27 @@ func BuildMarker(dst []byte, opts Options, timestamp int64, m Marker) ([]byte, e
 	return b.Build(dst)
 }
 
-// ReadMarker reads the marker of a whole control batch. Version 0 and any later version are read
-// alike, as Kafka does: later ones only add fields. For a control type that is not a marker the
-// coordinator epoch is -1. It returns ErrInvalid for a batch that is no control batch or whose
-// record is malformed.
+// ReadMarker reads the marker from a complete control batch. As in Kafka, later versions are read
+// like version 0, because they only add fields. For a control type other than a marker, the
+// coordinator epoch is -1. It returns ErrInvalid if b is not a control batch or its record is
+// malformed.
 func ReadMarker(h *Header, b []byte) (Marker, error) {
 	if !h.Attributes.Control() || h.Attributes.Codec() != None || h.Count != 1 || len(b) < h.Size() {
-		return Marker{}, fmt.Errorf("%w: not a control batch of one record", ErrInvalid)
+		return Marker{}, fmt.Errorf("%w: not an uncompressed control batch with exactly one record", ErrInvalid)
 	}
 	var r Record
 	if _, err := ReadRecord(b[HeaderSize:h.Size()], &r); err != nil {
 		return Marker{}, fmt.Errorf("control record: %w", err)
 	}
 	if len(r.Key) < 4 || int16(binary.BigEndian.Uint16(r.Key)) < 0 {
-		return Marker{}, fmt.Errorf("%w: control record with a key of %d bytes", ErrInvalid, len(r.Key))
+		return Marker{}, fmt.Errorf("%w: malformed control record key (size %d)", ErrInvalid, len(r.Key))
 	}
 	m := Marker{Type: ControlType(binary.BigEndian.Uint16(r.Key[2:])), CoordinatorEpoch: -1}
 	if m.Type != Abort && m.Type != Commit {
 		return m, nil
 	}
 	if len(r.Value) < 6 || int16(binary.BigEndian.Uint16(r.Value)) < 0 {
-		return Marker{}, fmt.Errorf("%w: end of transaction with a value of %d bytes", ErrInvalid, len(r.Value))
+		return Marker{}, fmt.Errorf("%w: malformed transaction marker value (size %d)", ErrInvalid, len(r.Value))
 	}
 	m.CoordinatorEpoch = int32(binary.BigEndian.Uint32(r.Value[2:]))
 	return m, nil

@@ -27,10 +27,10 @@ import (
 const (
 	// HeaderSize is the length in bytes of a batch with no records.
 	HeaderSize = 61
-	// PrefixSize is the length in bytes of base offset and length, which the length field does not
+	// PrefixSize is the size of the base offset and length fields, which the length field does not
 	// count.
 	PrefixSize = 12
-	// Magic is the only format that is stored. KIP-896 ended the older ones.
+	// Magic is the only supported format version. KIP-896 removed the older versions.
 	Magic = 2
 
 	atLength        = 8
@@ -60,9 +60,9 @@ const (
 
 // Errors that callers tell apart with errors.Is. The server maps them to protocol codes.
 var (
-	// ErrTruncated means that the bytes end before the batch does. In a fetched or produced tail
-	// that is no damage.
-	ErrTruncated = errors.New("batch is cut off")
+	// ErrTruncated means that the data ends in the middle of a batch. At the end of fetched or
+	// produced data, this does not indicate corruption.
+	ErrTruncated = errors.New("batch is truncated")
 	// ErrMagic means a format other than v2 (Kafka: UNSUPPORTED_FOR_MESSAGE_FORMAT, or corrupt
 	// data).
 	ErrMagic = errors.New("unsupported batch format")
@@ -72,8 +72,8 @@ var (
 	// ErrInvalid means that the batch is intact but breaks a rule for records (Kafka:
 	// INVALID_RECORD).
 	ErrInvalid = errors.New("invalid record")
-	// ErrTooLarge means that a batch, or what it unpacks to, is over the bound that the caller
-	// gave.
+	// ErrTooLarge means that a batch's size, compressed or decompressed, exceeds the caller's
+	// limit.
 	ErrTooLarge = errors.New("batch too large")
 	// ErrCodec means an unknown codec, or compressed bytes that the codec cannot read.
 	ErrCodec = errors.New("cannot read compressed batch")
@@ -116,11 +116,11 @@ type Header struct {
 	Attributes      Attributes
 	LastOffsetDelta int32
 	BaseTimestamp   int64 // milliseconds since 1970
-	MaxTimestamp    int64 // milliseconds since 1970; what a producer writes there may be wrong
+	MaxTimestamp    int64 // milliseconds since 1970; a producer may set it incorrectly
 	ProducerID      int64
 	ProducerEpoch   int16
 	BaseSequence    int32
-	Count           int32 // records; at most LastOffsetDelta+1, less after compaction
+	Count           int32 // number of records; LastOffsetDelta+1, or fewer after compaction
 }
 
 // Size is the length in bytes of the whole batch.
@@ -153,18 +153,18 @@ func AddSequence(sequence, n int32) int32 {
 	return sequence + n
 }
 
-// Parse reads and checks a header. b starts at a batch and need not hold more of it than the
-// header. It returns ErrTruncated for fewer than HeaderSize bytes, ErrMagic for another format,
-// ErrCorrupt for lengths and counts that no batch has. It does not look at the CRC or at the
-// records, and allows any base offset: what a producer sends there is overwritten.
+// Parse reads and validates the header at the start of b, which need not hold the rest of the
+// batch. It returns ErrTruncated for fewer than HeaderSize bytes, ErrMagic for another format, and
+// ErrCorrupt for impossible lengths and counts. It checks neither the CRC nor the records. It
+// allows any base offset, because the broker overwrites the producer's value.
 func Parse(b []byte) (Header, error) {
 	var h Header
 	if len(b) < HeaderSize {
-		return h, fmt.Errorf("%w: %d of %d header bytes", ErrTruncated, len(b), HeaderSize)
+		return h, fmt.Errorf("%w: only %d of %d header bytes", ErrTruncated, len(b), HeaderSize)
 	}
 	b = b[:HeaderSize]
 	if b[atMagic] != Magic {
-		return h, fmt.Errorf("%w: magic %d", ErrMagic, int8(b[atMagic]))
+		return h, fmt.Errorf("%w: magic byte %d, want 2", ErrMagic, int8(b[atMagic]))
 	}
 	h = Header{
 		BaseOffset:      int64(binary.BigEndian.Uint64(b)),
@@ -186,37 +186,37 @@ func Parse(b []byte) (Header, error) {
 func (h *Header) check() error {
 	switch {
 	case h.Length < lengthMin || h.Length > math.MaxInt32-PrefixSize:
-		return fmt.Errorf("%w: length %d", ErrCorrupt, h.Length)
+		return fmt.Errorf("%w: invalid batch length %d", ErrCorrupt, h.Length)
 	case h.LastOffsetDelta < 0:
-		return fmt.Errorf("%w: last offset delta %d", ErrCorrupt, h.LastOffsetDelta)
+		return fmt.Errorf("%w: negative last offset delta %d", ErrCorrupt, h.LastOffsetDelta)
 	case h.BaseOffset > math.MaxInt64-int64(h.LastOffsetDelta)-1:
-		return fmt.Errorf("%w: base offset %d with last offset delta %d", ErrCorrupt, h.BaseOffset, h.LastOffsetDelta)
+		return fmt.Errorf("%w: base offset %d plus last offset delta %d overflows", ErrCorrupt, h.BaseOffset, h.LastOffsetDelta)
 	case h.Count < 0 || int64(h.Count) > int64(h.LastOffsetDelta)+1:
-		return fmt.Errorf("%w: %d records with last offset delta %d", ErrCorrupt, h.Count, h.LastOffsetDelta)
+		return fmt.Errorf("%w: record count %d does not match last offset delta %d", ErrCorrupt, h.Count, h.LastOffsetDelta)
 	case !h.Attributes.Codec().Known():
-		return fmt.Errorf("%w: codec %d", ErrCodec, h.Attributes.Codec())
+		return fmt.Errorf("%w: unknown codec %d", ErrCodec, h.Attributes.Codec())
 	}
 	return nil
 }
 
-// CheckProduced applies the rules for a batch that a client produces (LogValidator.validateBatch):
-// a whole, uncompacted batch of at least one record, not a control batch, no delete horizon,
-// sequence and producer id given together, and not longer than sizeMax bytes. It returns
-// ErrTooLarge, ErrInvalid or ErrCorrupt.
+// CheckProduced validates the header of a batch from a client (LogValidator.validateBatch). The
+// batch must have at least one record and no offset gaps, and be at most sizeMax bytes. It must not
+// be a control batch or have a delete horizon. A producer id requires a sequence, and a
+// transactional batch requires a producer id. It returns ErrTooLarge or ErrInvalid.
 func (h *Header) CheckProduced(sizeMax int) error {
 	switch {
 	case h.Size() > sizeMax:
-		return fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, h.Size(), sizeMax)
+		return fmt.Errorf("%w: the batch has %d bytes, the limit is %d", ErrTooLarge, h.Size(), sizeMax)
 	case h.Count == 0:
-		return fmt.Errorf("%w: no records", ErrInvalid)
+		return fmt.Errorf("%w: the batch has no records", ErrInvalid)
 	case int64(h.Count) != int64(h.LastOffsetDelta)+1:
-		return fmt.Errorf("%w: %d records with last offset delta %d", ErrInvalid, h.Count, h.LastOffsetDelta)
+		return fmt.Errorf("%w: record count %d does not match last offset delta %d", ErrInvalid, h.Count, h.LastOffsetDelta)
 	case h.Attributes.Control():
-		return fmt.Errorf("%w: control batch from a client", ErrInvalid)
+		return fmt.Errorf("%w: clients may not produce control batches", ErrInvalid)
 	case h.Attributes.DeleteHorizon():
-		return fmt.Errorf("%w: delete horizon from a client", ErrInvalid)
+		return fmt.Errorf("%w: clients may not set a delete horizon", ErrInvalid)
 	case h.HasProducerID() && h.BaseSequence < 0:
-		return fmt.Errorf("%w: sequence %d of producer %d", ErrInvalid, h.BaseSequence, h.ProducerID)
+		return fmt.Errorf("%w: negative sequence %d from producer %d", ErrInvalid, h.BaseSequence, h.ProducerID)
 	case h.Attributes.Transactional() && !h.HasProducerID():
 		return fmt.Errorf("%w: transactional batch without producer id", ErrInvalid)
 	}
@@ -228,21 +228,21 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Checksum computes the CRC-32C of one whole batch.
 func Checksum(b []byte) uint32 { return crc32.Checksum(b[atAttributes:], castagnoli) }
 
-// ChecksumStart is the position in a batch from which on the CRC counts.
+// ChecksumStart is the position in a batch at which the range covered by the CRC starts.
 const ChecksumStart = atAttributes
 
 // UpdateChecksum adds p to a CRC-32C that began with 0 at ChecksumStart, for a batch that is read
 // in pieces.
 func UpdateChecksum(crc uint32, p []byte) uint32 { return crc32.Update(crc, castagnoli, p) }
 
-// VerifyCRC compares the stored CRC with the bytes of one whole batch: exactly Header.Size() of
-// them. It returns ErrCorrupt, or ErrTruncated for fewer bytes than a header.
+// VerifyCRC checks the CRC of one batch. b must hold exactly Header.Size() bytes. It returns
+// ErrCorrupt for a mismatch, or ErrTruncated if b is shorter than a header.
 func VerifyCRC(b []byte) error {
 	if len(b) < HeaderSize {
-		return fmt.Errorf("%w: %d of %d header bytes", ErrTruncated, len(b), HeaderSize)
+		return fmt.Errorf("%w: only %d of %d header bytes", ErrTruncated, len(b), HeaderSize)
 	}
 	if want, got := binary.BigEndian.Uint32(b[atCRC:]), Checksum(b); want != got {
-		return fmt.Errorf("%w: CRC %08x, computed %08x", ErrCorrupt, want, got)
+		return fmt.Errorf("%w: stored CRC %08x, computed %08x", ErrCorrupt, want, got)
 	}
 	return nil
 }
@@ -255,10 +255,10 @@ func Stamp(b []byte, baseOffset int64, leaderEpoch int32) {
 	binary.BigEndian.PutUint32(b[atLeaderEpoch:], uint32(leaderEpoch))
 }
 
-// StampLogAppendTime makes timestamp (milliseconds since 1970) the time of every record of the
-// batch, as the topic setting message.timestamp.type=LogAppendTime asks: the attribute bit and the
-// max timestamp are set and the CRC is computed anew. The records are not opened: readers take the
-// max timestamp for each of them. b is one whole batch.
+// StampLogAppendTime sets the timestamp of every record in the batch b, for
+// message.timestamp.type=LogAppendTime. It sets the attribute bit and the max timestamp (Unix
+// milliseconds), and recomputes the CRC. The records are not modified, because readers use the max
+// timestamp for all of them.
 func StampLogAppendTime(b []byte, timestamp int64) {
 	_ = b[HeaderSize-1]
 	a := Attributes(binary.BigEndian.Uint16(b[atAttributes:])) | logAppendTimeBit
@@ -267,9 +267,9 @@ func StampLogAppendTime(b []byte, timestamp int64) {
 	binary.BigEndian.PutUint32(b[atCRC:], Checksum(b))
 }
 
-// StampMaxTimestamp sets the max timestamp (milliseconds since 1970) and computes the CRC anew. The
-// records keep times of their own: the bit that says otherwise is cleared
-// (DefaultRecordBatch.setMaxTimestamp). b is one whole batch.
+// StampMaxTimestamp sets the max timestamp (Unix milliseconds) of the batch b, clears the
+// LogAppendTime bit so that the records keep their own timestamps, and recomputes the CRC
+// (DefaultRecordBatch.setMaxTimestamp).
 func StampMaxTimestamp(b []byte, timestamp int64) {
 	_ = b[HeaderSize-1]
 	a := Attributes(binary.BigEndian.Uint16(b[atAttributes:])) &^ logAppendTimeBit
@@ -278,8 +278,8 @@ func StampMaxTimestamp(b []byte, timestamp int64) {
 	binary.BigEndian.PutUint32(b[atCRC:], Checksum(b))
 }
 
-// OwnTimestamps is a copy of the header by which each record has its own time, whatever the batch
-// says.
+// OwnTimestamps returns a copy of the header with the LogAppendTime bit cleared, so that
+// Record.Timestamp returns each record's own timestamp.
 func (h *Header) OwnTimestamps() Header {
 	own := *h
 	own.Attributes &^= logAppendTimeBit

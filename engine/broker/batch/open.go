@@ -13,52 +13,54 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// Opener unpacks the records of compressed batches. It keeps its decoders and one buffer between
-// calls, so whoever opens many batches keeps an Opener. It is not for concurrent use. The zero
-// value is ready.
+// Opener decompresses the records of batches. It reuses its decoders and one buffer between calls,
+// so use one Opener for many batches. It is not safe for concurrent use. The zero value is ready to
+// use.
 type Opener struct {
 	buf  []byte
 	src  bytes.Reader
 	gzip *gzip.Reader
 	lz4  *lz4.Reader
 	zstd *zstd.Decoder
-	// zstdMax is the bound that the zstd decoder was made with.
+	// zstdMax is the size limit with which the zstd decoder was created.
 	zstdMax int
 }
 
 // keepMax is the largest buffer, in bytes, that an Opener keeps for the next batch.
 const keepMax = 1 << 20
 
-// Records returns the uncompressed records of one whole batch with header h: the batch's own bytes
-// if it is not compressed, otherwise the Opener's buffer, valid until its next call. At most
-// bytesMax are unpacked, whatever the compressed bytes claim: memory grows with what has really
-// been unpacked. Errors: ErrTooLarge, ErrCodec, ErrTruncated.
+// Records returns the uncompressed records of the complete batch b, whose header is h. The result
+// points into b if the batch is not compressed. Otherwise it is the Opener's buffer, valid until
+// the next call.
+//
+// At most bytesMax bytes are decompressed. Memory grows with the actual output, not with the size
+// that the compressed data claims. Errors: ErrTooLarge, ErrCodec, ErrTruncated.
 func (o *Opener) Records(h *Header, b []byte, bytesMax int) ([]byte, error) {
 	if len(b) < h.Size() {
-		return nil, fmt.Errorf("%w: %d of %d bytes", ErrTruncated, len(b), h.Size())
+		return nil, fmt.Errorf("%w: only %d of %d bytes", ErrTruncated, len(b), h.Size())
 	}
-	packed := b[HeaderSize:h.Size()]
+	compressed := b[HeaderSize:h.Size()]
 	codec := h.Attributes.Codec()
 	if codec == None {
-		return packed, nil
+		return compressed, nil
 	}
 	if cap(o.buf) > keepMax {
 		o.buf = nil
 	}
-	o.src.Reset(packed)
+	o.src.Reset(compressed)
 	var out []byte
 	var err error
 	switch codec {
 	case Gzip:
 		out, err = o.openGzip(bytesMax)
 	case Snappy:
-		out, err = o.openSnappy(packed, bytesMax)
+		out, err = o.openSnappy(compressed, bytesMax)
 	case LZ4:
 		out, err = o.openLZ4(bytesMax)
 	case Zstd:
 		out, err = o.openZstd(bytesMax)
 	default:
-		err = fmt.Errorf("codec %d", codec)
+		err = fmt.Errorf("unknown codec %d", codec)
 	}
 	o.src.Reset(nil)
 	if err != nil {
@@ -74,7 +76,7 @@ func (o *Opener) Records(h *Header, b []byte, bytesMax int) ([]byte, error) {
 	return out, nil
 }
 
-// drain reads r to its end into the Opener's buffer, growing it by what has arrived.
+// drain reads r to its end into the Opener's buffer, growing the buffer as data arrives.
 func (o *Opener) drain(r io.Reader, bytesMax int) ([]byte, error) {
 	out := o.buf[:0]
 	if cap(out) == 0 {
@@ -102,7 +104,7 @@ func (o *Opener) drain(r io.Reader, bytesMax int) ([]byte, error) {
 }
 
 func tooLarge(bytesMax int) error {
-	return fmt.Errorf("%w: unpacks to more than %d bytes", ErrTooLarge, bytesMax)
+	return fmt.Errorf("%w: decompresses to more than %d bytes", ErrTooLarge, bytesMax)
 }
 
 func (o *Opener) openGzip(bytesMax int) ([]byte, error) {
@@ -127,8 +129,8 @@ func (o *Opener) openLZ4(bytesMax int) ([]byte, error) {
 	return o.drain(o.lz4, bytesMax)
 }
 
-// zstdWindowMax is the largest window, in bytes, for which the zstd decoder may be made to
-// allocate: the 8 MiB that the format asks of every decoder.
+// zstdWindowMax is the largest window that the zstd decoder may allocate, in bytes. The format
+// recommends that every decoder support 8 MiB.
 const zstdWindowMax = 8 << 20
 
 // zstdTooLarge reports whether a decoder would have needed more memory than it was given.
@@ -155,42 +157,42 @@ func (o *Opener) openZstd(bytesMax int) ([]byte, error) {
 	return out, err
 }
 
-// xerialMagic begins the framing of snappy-java, which Kafka's Java clients write: the magic,
-// version and lowest compatible version as int32, then blocks, each with its length as int32. Other
-// clients write one bare block; readers take both.
+// xerialMagic starts the snappy-java framing, which Kafka's Java clients write: the magic, the
+// version and the lowest compatible version as int32, and then blocks, each prefixed with its
+// length as int32. Other clients write a single unframed block. Both forms are accepted.
 var xerialMagic = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0}
 
 const xerialHeaderSize = 16
 
-func (o *Opener) openSnappy(packed []byte, bytesMax int) ([]byte, error) {
+func (o *Opener) openSnappy(compressed []byte, bytesMax int) ([]byte, error) {
 	out := o.buf[:0]
-	if !bytes.HasPrefix(packed, xerialMagic) {
-		return appendSnappy(out, packed, bytesMax)
+	if !bytes.HasPrefix(compressed, xerialMagic) {
+		return appendSnappy(out, compressed, bytesMax)
 	}
-	if len(packed) < xerialHeaderSize {
-		return nil, fmt.Errorf("%w: xerial header", ErrTruncated)
+	if len(compressed) < xerialHeaderSize {
+		return nil, fmt.Errorf("%w: incomplete xerial header", ErrTruncated)
 	}
-	packed = packed[xerialHeaderSize:]
-	for len(packed) > 0 {
-		if len(packed) < 4 {
-			return nil, fmt.Errorf("%w: xerial block length", ErrTruncated)
+	compressed = compressed[xerialHeaderSize:]
+	for len(compressed) > 0 {
+		if len(compressed) < 4 {
+			return nil, fmt.Errorf("%w: incomplete xerial block length", ErrTruncated)
 		}
-		n := binary.BigEndian.Uint32(packed)
-		packed = packed[4:]
-		if uint64(n) > uint64(len(packed)) {
-			return nil, fmt.Errorf("%w: xerial block of %d bytes in %d", ErrTruncated, n, len(packed))
+		n := binary.BigEndian.Uint32(compressed)
+		compressed = compressed[4:]
+		if uint64(n) > uint64(len(compressed)) {
+			return nil, fmt.Errorf("%w: xerial block length %d exceeds the remaining size %d", ErrTruncated, n, len(compressed))
 		}
 		var err error
-		if out, err = appendSnappy(out, packed[:n], bytesMax); err != nil {
+		if out, err = appendSnappy(out, compressed[:n], bytesMax); err != nil {
 			return nil, err
 		}
-		packed = packed[n:]
+		compressed = compressed[n:]
 	}
 	return out, nil
 }
 
-// snappyRatioMax is more than the format can shrink anything: a copy of 64 bytes takes 3. A block
-// that claims more lies, and is not given the memory that it asks for.
+// snappyRatioMax exceeds snappy's best possible compression ratio: a copy of 64 bytes takes 3. A
+// block that claims a higher ratio is invalid, and is rejected before memory is allocated for it.
 const snappyRatioMax = 64
 
 func appendSnappy(out, block []byte, bytesMax int) ([]byte, error) {
@@ -202,7 +204,7 @@ func appendSnappy(out, block []byte, bytesMax int) ([]byte, error) {
 		return nil, tooLarge(bytesMax)
 	}
 	if n > len(block)*snappyRatioMax {
-		return nil, fmt.Errorf("block of %d bytes claims to hold %d", len(block), n)
+		return nil, fmt.Errorf("block of size %d claims an impossible decompressed size of %d", len(block), n)
 	}
 	if cap(out)-len(out) < n {
 		grown := make([]byte, len(out), max(len(out)+n, min(2*cap(out), bytesMax)))
@@ -214,7 +216,7 @@ func appendSnappy(out, block []byte, bytesMax int) ([]byte, error) {
 		return nil, err
 	}
 	if len(decoded) != n {
-		return nil, fmt.Errorf("block of %d bytes holds %d, claims %d", len(block), len(decoded), n)
+		return nil, fmt.Errorf("block of size %d decompresses to size %d instead of the declared %d", len(block), len(decoded), n)
 	}
 	return out[:len(out)+n], nil
 }

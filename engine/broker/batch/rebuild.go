@@ -8,10 +8,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Rebuilder makes stored batches with fewer records out of stored batches, as compaction needs
-// them: offsets, sequences, epochs and the offset of the last record that the batch ever had stay
-// as they are. It keeps its buffer and its encoder between calls and is not for concurrent use. The
-// zero value is ready.
+// Rebuilder removes records from stored batches, for compaction. It preserves the offsets,
+// sequences and epochs, including the batch's original last offset. It reuses its buffer and
+// encoder between calls and is not safe for concurrent use. The zero value is ready to use.
 type Rebuilder struct {
 	records []byte
 	zstd    *zstd.Encoder
@@ -20,11 +19,13 @@ type Rebuilder struct {
 // NoHorizon leaves a batch's delete horizon as it is.
 const NoHorizon int64 = -1
 
-// Rebuild appends to dst the batch of header h with those of its records for whose index keep is
-// true, at least one, packed by the same codec (MemoryRecords.buildRetainedRecordsInto). records
-// are unpacked. A horizon other than NoHorizon, in milliseconds since 1970, becomes the base
-// timestamp, and the attribute bit says so (KIP-534): the records' times stay what they were.
-// Errors: ErrInvalid for records that are none, or for none to keep; ErrTooLarge.
+// Rebuild appends to dst a copy of the batch with header h that has only the records i for which
+// keep[i] is true, compressed with the same codec (MemoryRecords.buildRetainedRecordsInto). records
+// holds the batch's decompressed records.
+//
+// A horizon other than NoHorizon, in Unix milliseconds, is stored as the delete horizon in the base
+// timestamp (KIP-534). The records' timestamps do not change. Errors: ErrInvalid if the records are
+// malformed or none is kept; ErrTooLarge.
 func (b *Rebuilder) Rebuild(dst []byte, h *Header, records []byte, keep []bool, horizon int64) ([]byte, error) {
 	out := *h
 	if horizon != NoHorizon {
@@ -53,14 +54,14 @@ func (b *Rebuilder) Rebuild(dst []byte, h *Header, records []byte, keep []bool, 
 		return dst, err
 	}
 	if out.Count == 0 {
-		return dst, fmt.Errorf("%w: no records", ErrInvalid)
+		return dst, fmt.Errorf("%w: the batch has no records", ErrInvalid)
 	}
 	if !h.Attributes.LogAppendTime() {
 		out.MaxTimestamp = newest
 	}
 	start := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
-	if dst, err = b.pack(dst, h.Attributes.Codec()); err != nil {
+	if dst, err = b.encode(dst, h.Attributes.Codec()); err != nil {
 		return dst[:start], err
 	}
 	if len(dst)-start > math.MaxInt32 {
@@ -70,11 +71,11 @@ func (b *Rebuilder) Rebuild(dst []byte, h *Header, records []byte, keep []bool, 
 	return dst, nil
 }
 
-func (b *Rebuilder) pack(dst []byte, codec Codec) ([]byte, error) {
+func (b *Rebuilder) encode(dst []byte, codec Codec) ([]byte, error) {
 	if codec != Zstd {
 		return compress(dst, codec, b.records)
 	}
-	if b.zstd == nil { // making one costs more than most batches
+	if b.zstd == nil { // creating an encoder costs more than compressing most batches
 		z, err := newZstd()
 		if err != nil {
 			return dst, err
@@ -98,10 +99,10 @@ func walkRaw(h *Header, records []byte, f func(r *Record, raw []byte)) error {
 	return nil
 }
 
-// appendMoved appends a record whose timestamp delta is by milliseconds greater than in raw.
+// appendMoved appends a copy of the record raw, with by milliseconds added to its timestamp delta.
 func appendMoved(dst []byte, r *Record, raw []byte, by int64) []byte {
 	_, n := binary.Varint(raw)       // the length
-	_, m := binary.Varint(raw[n+1:]) // behind the attributes, the timestamp delta
+	_, m := binary.Varint(raw[n+1:]) // the timestamp delta, after the attributes byte
 	rest, delta := raw[n+1+m:], r.TimestampDelta+by
 	dst = binary.AppendVarint(dst, int64(1+sizeVarint(delta)+len(rest)))
 	dst = append(dst, raw[n])
@@ -109,8 +110,8 @@ func appendMoved(dst []byte, r *Record, raw []byte, by int64) []byte {
 	return append(dst, rest...)
 }
 
-// AppendEmpty appends to dst a batch of header h without its records: what is kept of a producer's
-// last batch, and of the last one of a compacted part (DefaultRecordBatch.writeEmptyHeader).
+// AppendEmpty appends to dst a batch with header h and no records. Compaction uses it to preserve a
+// producer's last batch and a segment's last batch (DefaultRecordBatch.writeEmptyHeader).
 func AppendEmpty(dst []byte, h *Header) []byte {
 	out := *h
 	out.Attributes &= logAppendTimeBit | transactionalBit | controlBit
@@ -121,8 +122,8 @@ func AppendEmpty(dst []byte, h *Header) []byte {
 	return dst
 }
 
-// put writes a header in front of the records that b, one whole batch, has already, with length and
-// CRC of them.
+// put writes the header into the start of b, a complete batch whose records are already in place.
+// It computes the length and the CRC from b.
 func (h *Header) put(b []byte) {
 	Stamp(b, h.BaseOffset, h.LeaderEpoch)
 	binary.BigEndian.PutUint32(b[atLength:], uint32(len(b)-PrefixSize))

@@ -16,8 +16,8 @@ import (
 // recordSizeMin is a record with null key, null value and no headers.
 const recordSizeMin = 7
 
-// Record is one parsed record. Key, Value and the headers point into the bytes that were walked. A
-// nil slice is null, an empty one is empty.
+// Record is one parsed record. Key, Value and the headers point into the parsed bytes. A nil slice
+// is null, which is distinct from an empty slice.
 type Record struct {
 	TimestampDelta int64
 	OffsetDelta    int32
@@ -59,7 +59,7 @@ func (r *Record) Timestamp(h *Header) int64 {
 	return h.BaseTimestamp + r.TimestampDelta
 }
 
-// parser reads the parts of a record and remembers the first thing that was wrong.
+// parser reads the fields of a record and remembers the first error.
 type parser struct {
 	b   []byte
 	bad string
@@ -104,7 +104,7 @@ func (p *parser) bytes() (b []byte, ok bool) {
 	case n == -1:
 		return nil, false
 	case n < 0 || int64(n) > int64(len(p.b)):
-		p.fail("length beyond the record")
+		p.fail("a field length is negative or exceeds the record")
 		return nil, false
 	}
 	b, p.b = p.b[:n:n], p.b[n:]
@@ -118,17 +118,17 @@ func ReadRecord(b []byte, r *Record) (int, error) {
 	p := parser{b: b}
 	length := p.varint()
 	if p.bad != "" || length < recordSizeMin-1 || int64(length) > int64(len(p.b)) {
-		return 0, fmt.Errorf("%w: record of length %d in %d bytes", ErrInvalid, length, len(p.b))
+		return 0, fmt.Errorf("%w: invalid record length %d (remaining size %d)", ErrInvalid, length, len(p.b))
 	}
 	size := len(b) - len(p.b) + int(length)
-	p.b = p.b[1:length] // the attributes, a byte that has no meaning yet
+	p.b = p.b[1:length] // skips the attributes byte, which is unused
 	r.TimestampDelta = p.varlong()
 	r.OffsetDelta = p.varint()
 	r.Key, _ = p.bytes()
 	r.Value, _ = p.bytes()
 	count := p.varint()
 	if count < 0 || int64(count)*2 > int64(len(p.b)) {
-		p.fail("header count")
+		p.fail("invalid header count")
 		count = 0
 	}
 	r.headers, r.headerCount = p.b, int(count)
@@ -143,26 +143,26 @@ func ReadRecord(b []byte, r *Record) (int, error) {
 		return 0, fmt.Errorf("%w: %s", ErrInvalid, p.bad)
 	}
 	if len(p.b) != 0 {
-		return 0, fmt.Errorf("%w: %d bytes left over in a record of length %d", ErrInvalid, len(p.b), length)
+		return 0, fmt.Errorf("%w: trailing data of size %d in a record of length %d", ErrInvalid, len(p.b), length)
 	}
 	return size, nil
 }
 
-// Summary is what a walk over the records of a batch saw.
+// Summary holds statistics about the records of a batch.
 type Summary struct {
 	// MaxTimestamp is the greatest timestamp and MaxTimestampOffset the offset of the first record
 	// that has it.
 	MaxTimestamp, MaxTimestampOffset int64
 	// MinTimestamp is the smallest timestamp.
 	MinTimestamp int64
-	// NullKeys counts records without key, which a compacted topic refuses; FirstNullKey is the
-	// index of the first.
+	// NullKeys counts the records without a key, which a compacted topic rejects. FirstNullKey is
+	// the index of the first such record.
 	NullKeys, FirstNullKey int
 }
 
-// RecordError says which record of a batch broke a rule. It wraps ErrInvalid.
+// RecordError identifies the invalid record of a batch. It wraps ErrInvalid.
 type RecordError struct {
-	Index int // in the batch, from 0
+	Index int // zero-based index in the batch
 	Err   error
 }
 
@@ -172,14 +172,16 @@ func (e *RecordError) Error() string { return fmt.Sprintf("record %d: %v", e.Ind
 // Unwrap returns what is wrong with the record.
 func (e *RecordError) Unwrap() error { return e.Err }
 
-// CheckRecords walks the uncompressed records of a batch that a producer made: as many as the
-// header counts, offset deltas 0, 1, 2, …, lengths exact, nothing left over. It allocates nothing
-// unless something is wrong. records are the bytes behind the header, unpacked if the batch is
-// compressed. Errors are ErrInvalid, as a *RecordError where one record is at fault.
+// CheckRecords validates the records of a produced batch: their number must match the header, the
+// offset deltas must be 0, 1, 2, …, all lengths must be exact, and no data may follow. records
+// holds the bytes after the header, decompressed if necessary.
+//
+// It allocates only on errors. The error wraps ErrInvalid, and is a *RecordError if a single record
+// is at fault.
 func CheckRecords(h *Header, records []byte) (Summary, error) {
 	s := Summary{MaxTimestamp: math.MinInt64, MinTimestamp: math.MaxInt64, FirstNullKey: -1}
 	if int64(h.Count)*recordSizeMin > int64(len(records)) {
-		return s, fmt.Errorf("%w: %d records in %d bytes", ErrInvalid, h.Count, len(records))
+		return s, fmt.Errorf("%w: record count %d is too high for data of size %d", ErrInvalid, h.Count, len(records))
 	}
 	var r Record
 	for i := range int(h.Count) {
@@ -188,13 +190,13 @@ func CheckRecords(h *Header, records []byte) (Summary, error) {
 			return s, &RecordError{i, err}
 		}
 		if int(r.OffsetDelta) != i {
-			return s, &RecordError{i, fmt.Errorf("%w: offset delta %d", ErrInvalid, r.OffsetDelta)}
+			return s, &RecordError{i, fmt.Errorf("%w: offset delta %d is not consecutive", ErrInvalid, r.OffsetDelta)}
 		}
 		s.add(i, &r, h)
 		records = records[n:]
 	}
 	if len(records) != 0 {
-		return s, fmt.Errorf("%w: %d bytes behind the last record", ErrInvalid, len(records))
+		return s, fmt.Errorf("%w: trailing data of size %d after the last record", ErrInvalid, len(records))
 	}
 	return s, nil
 }
@@ -213,9 +215,9 @@ func (s *Summary) add(i int, r *Record, h *Header) {
 	s.MinTimestamp = min(s.MinTimestamp, ts)
 }
 
-// Walk calls f for each record of a stored batch, whose offset deltas may have gaps. f's argument
-// is valid during the call only; its slices are as long valid as records. An error of f ends the
-// walk and is returned.
+// Walk calls f for each record of a stored batch, whose offset deltas may have gaps. The Record is
+// valid only during the call, but its slices stay valid as long as records does. An error from f
+// ends the walk and is returned.
 func Walk(h *Header, records []byte, f func(r *Record) error) error {
 	var r Record
 	for i := range int(h.Count) {
@@ -224,7 +226,7 @@ func Walk(h *Header, records []byte, f func(r *Record) error) error {
 			return &RecordError{i, err}
 		}
 		if r.OffsetDelta < 0 || r.OffsetDelta > h.LastOffsetDelta {
-			return &RecordError{i, fmt.Errorf("%w: offset delta %d of at most %d", ErrInvalid, r.OffsetDelta, h.LastOffsetDelta)}
+			return &RecordError{i, fmt.Errorf("%w: offset delta %d is not between 0 and %d", ErrInvalid, r.OffsetDelta, h.LastOffsetDelta)}
 		}
 		if err := f(&r); err != nil {
 			return err
@@ -237,16 +239,16 @@ func Walk(h *Header, records []byte, f func(r *Record) error) error {
 // Pair is the key and the value of a record. A nil Value deletes the key in a compacted log.
 type Pair struct {
 	Key, Value []byte
-	// Txn is the transaction that it belongs to; the zero value is none.
+	// Txn is the record's transaction. The zero value means none.
 	Txn Txn
 }
 
-// Txn names a producer's transaction. Epoch is one higher than the producer's, so that the zero value is
-// no transaction.
+// Txn identifies a producer's transaction. It stores the producer epoch plus one, so that the zero
+// value means no transaction.
 type Txn struct {
 	Producer int64
 	next     int32
-	// Verified is what partition.Producers.Verify has said.
+	// Verified is the token that partition.Producers.Verify returned.
 	Verified uint64
 }
 
@@ -255,8 +257,8 @@ func InTxn(producer int64, epoch int16, verified uint64) Txn {
 	return Txn{producer, int32(epoch) + 1, verified}
 }
 
-// Options are those of a batch with records of the transaction. Coordinators' batches all have sequence
-// 0, as in Kafka (CoordinatorRuntime).
+// Options returns the options for a batch with records of the transaction. As in Kafka, batches
+// written by coordinators always have sequence 0 (CoordinatorRuntime).
 func (t Txn) Options() Options {
 	o := NewOptions()
 	if t.next > 0 {

@@ -22,7 +22,7 @@ type Scanner struct {
 func Scan(b []byte) Scanner { return Scanner{b: b} }
 
 // Next moves to the next whole batch. It returns false at the end, at a truncated tail, and at a
-// damaged header.
+// corrupt header.
 func (s *Scanner) Next() bool {
 	if s.err != nil {
 		return false
@@ -47,18 +47,19 @@ func (s *Scanner) Next() bool {
 	return true
 }
 
-// Header is the header of the present batch, valid until the next call of Next.
+// Header returns the header of the current batch. It is valid until the next call of Next.
 func (s *Scanner) Header() *Header { return &s.header }
 
-// Bytes are the present batch: a part of the scanned slice, with no capacity beyond it.
+// Bytes returns the current batch, as a subslice of the scanned slice with no spare capacity.
 func (s *Scanner) Bytes() []byte { return s.b[s.position : s.position+s.size : s.position+s.size] }
 
-// Position is the index in the scanned slice at which the present batch begins.
+// Position returns the index in the scanned slice at which the current batch starts.
 func (s *Scanner) Position() int { return s.position }
 
-// Tail is, after Next returned false, the number of bytes that are not part of a whole batch.
+// Tail returns the number of trailing bytes that are not a complete batch. Call it after Next has
+// returned false.
 func (s *Scanner) Tail() int { return len(s.b) - s.position }
 
-// Err is the damage at which the walk ended: ErrMagic, ErrCorrupt or ErrCodec. A truncated tail is
-// none.
+// Err returns the error that ended the scan: ErrMagic, ErrCorrupt or ErrCodec. A truncated tail is
+// not an error.
 func (s *Scanner) Err() error { return s.err }

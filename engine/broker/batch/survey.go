@@ -14,27 +14,27 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// surveyRatioMax is how many times its length a batch may unpack to in a survey. Records hardly
-// shrink more, and what takes long to unpack must have taken some time to send.
+// surveyRatioMax is the highest compression ratio that Survey accepts. Real records rarely compress
+// better, and the limit keeps decompression time proportional to the bytes that the client sent.
 const surveyRatioMax = 100
 
-// Survey walks the records of a compressed batch that a producer made, as CheckRecords does,
-// without holding them: it is for those that an Opener finds too large. Keys, values and headers
-// are passed over. Errors: ErrTooLarge, ErrCodec, ErrInvalid.
+// Survey validates the records of a compressed, produced batch like CheckRecords, but streams them
+// instead of holding them in memory. It is for batches that are too large for an Opener. It skips
+// keys, values and headers. Errors: ErrTooLarge, ErrCodec, ErrInvalid.
 func Survey(h *Header, b []byte) (Summary, error) {
 	sum := Summary{MaxTimestamp: math.MinInt64, MinTimestamp: math.MaxInt64, FirstNullKey: -1}
-	packed := b[HeaderSize:h.Size()]
-	unpacked, closer, err := unpack(h.Attributes.Codec(), packed)
+	compressed := b[HeaderSize:h.Size()]
+	decompressed, closer, err := decompress(h.Attributes.Codec(), compressed)
 	if err != nil {
 		return sum, fmt.Errorf("%w: %v: %w", ErrCodec, h.Attributes.Codec(), err)
 	}
 	defer closer()
-	bounded := &io.LimitedReader{R: unpacked, N: int64(len(packed)) * surveyRatioMax}
+	bounded := &io.LimitedReader{R: decompressed, N: int64(len(compressed)) * surveyRatioMax}
 	s := surveyor{r: bufio.NewReaderSize(bounded, 64<<10)}
 	for i := range int(h.Count) {
 		r := s.record()
 		if s.err == nil && int(r.OffsetDelta) != i {
-			s.err = fmt.Errorf("%w: offset delta %d", ErrInvalid, r.OffsetDelta)
+			s.err = fmt.Errorf("%w: offset delta %d is not consecutive", ErrInvalid, r.OffsetDelta)
 		}
 		if s.err != nil {
 			return sum, s.explain(h, bounded, i)
@@ -47,14 +47,14 @@ func Survey(h *Header, b []byte) (Summary, error) {
 	return sum, nil
 }
 
-// unpack reads what a codec has packed. closer gives its memory back.
-func unpack(codec Codec, packed []byte) (r io.Reader, closer func(), err error) {
-	src := bytes.NewReader(packed)
+// decompress returns a reader for data compressed with codec. closer releases the decoder's memory.
+func decompress(codec Codec, compressed []byte) (r io.Reader, closer func(), err error) {
+	src := bytes.NewReader(compressed)
 	switch codec {
 	case Gzip:
 		r, err = gzip.NewReader(src)
 	case Snappy:
-		r = &snappyReader{packed: packed}
+		r = &snappyReader{compressed: compressed}
 	case LZ4:
 		r = lz4.NewReader(src)
 	case Zstd:
@@ -69,17 +69,17 @@ func unpack(codec Codec, packed []byte) (r io.Reader, closer func(), err error) 
 	return r, func() {}, err
 }
 
-// surveyor reads records past. The first error ends it.
+// surveyor reads records from a stream and discards their contents. It stops at the first error.
 type surveyor struct {
 	r   *bufio.Reader
 	err error
 }
 
-// explain tells records that are none from codecs that fail and from too many bytes.
+// explain classifies s.err as malformed records, a codec failure, or an exceeded size limit.
 func (s *surveyor) explain(h *Header, bounded *io.LimitedReader, record int) error {
 	switch {
 	case bounded.N <= 0:
-		return fmt.Errorf("%w: unpacks to more than %d times its length", ErrTooLarge, surveyRatioMax)
+		return fmt.Errorf("%w: decompresses to more than %d times its size", ErrTooLarge, surveyRatioMax)
 	case errors.Is(s.err, ErrTooLarge):
 		return s.err
 	case zstdTooLarge(s.err):
@@ -87,23 +87,24 @@ func (s *surveyor) explain(h *Header, bounded *io.LimitedReader, record int) err
 	case errors.Is(s.err, ErrInvalid):
 		return &RecordError{record, s.err}
 	case s.err == nil || errors.Is(s.err, io.EOF) || errors.Is(s.err, io.ErrUnexpectedEOF):
-		return fmt.Errorf("%w: %d records end elsewhere than the batch", ErrInvalid, h.Count)
+		return fmt.Errorf("%w: record count %d does not match the batch's data", ErrInvalid, h.Count)
 	}
 	return fmt.Errorf("%w: %v: %w", ErrCodec, h.Attributes.Codec(), s.err)
 }
 
-// record reads one past. Its key is null or not, and has no bytes.
+// record reads the next record and discards its contents. The result's Key is nil for a null key,
+// and empty otherwise.
 func (s *surveyor) record() (r Record) {
 	left := s.varint(nil)
 	if s.err == nil && left < recordSizeMin-1 {
-		s.err = fmt.Errorf("%w: record of length %d", ErrInvalid, left)
+		s.err = fmt.Errorf("%w: invalid record length %d", ErrInvalid, left)
 	}
 	s.discard(&left, 1) // the attributes
 	r.TimestampDelta = s.varint(&left)
 	delta := s.varint(&left)
 	key := s.varint(&left)
 	if s.err == nil && (delta < 0 || delta > math.MaxInt32 || key < -1) {
-		s.err = fmt.Errorf("%w: offset delta %d, key of %d bytes", ErrInvalid, delta, key)
+		s.err = fmt.Errorf("%w: invalid offset delta %d or key length %d", ErrInvalid, delta, key)
 	}
 	if r.OffsetDelta = int32(delta); key >= 0 {
 		r.Key = []byte{}
@@ -132,23 +133,23 @@ func (s *surveyor) discard(left *int64, n int64) {
 		return
 	}
 	if n < 0 || n > *left || n > math.MaxInt32 {
-		s.err = fmt.Errorf("%w: %d bytes in a record with %d left", ErrInvalid, n, *left)
+		s.err = fmt.Errorf("%w: field size %d does not fit the record's remaining size %d", ErrInvalid, n, *left)
 		return
 	}
 	*left -= n
 	_, s.err = s.r.Discard(int(n))
 }
 
-// snappyReader unpacks the blocks of snappy-java one by one.
+// snappyReader decompresses snappy-java blocks one at a time.
 type snappyReader struct {
-	packed  []byte
-	begun   bool
-	block   []byte // unpacked, and not yet read
-	scratch []byte
+	compressed []byte
+	begun      bool
+	block      []byte // decompressed data not yet read
+	scratch    []byte
 }
 
-// snappyBlockMax is the largest block that is unpacked, in bytes. Java writes 32 KiB; a batch
-// without blocks is one.
+// snappyBlockMax is the maximum decompressed size of a block, in bytes. Java clients write blocks
+// of 32 KiB; an unframed batch is a single block.
 const snappyBlockMax = 4 << 20
 
 func (s *snappyReader) Read(p []byte) (int, error) {
@@ -165,33 +166,33 @@ func (s *snappyReader) Read(p []byte) (int, error) {
 func (s *snappyReader) next() error {
 	if !s.begun {
 		s.begun = true
-		if !bytes.HasPrefix(s.packed, xerialMagic) {
-			block := s.packed
-			s.packed = nil
-			return s.unpack(block)
+		if !bytes.HasPrefix(s.compressed, xerialMagic) {
+			block := s.compressed
+			s.compressed = nil
+			return s.decompress(block)
 		}
-		if len(s.packed) < xerialHeaderSize {
+		if len(s.compressed) < xerialHeaderSize {
 			return io.ErrUnexpectedEOF
 		}
-		s.packed = s.packed[xerialHeaderSize:]
+		s.compressed = s.compressed[xerialHeaderSize:]
 	}
-	if len(s.packed) == 0 {
+	if len(s.compressed) == 0 {
 		return io.EOF
 	}
-	if len(s.packed) < 4 {
+	if len(s.compressed) < 4 {
 		return io.ErrUnexpectedEOF
 	}
-	n := binary.BigEndian.Uint32(s.packed)
-	s.packed = s.packed[4:]
-	if uint64(n) > uint64(len(s.packed)) {
+	n := binary.BigEndian.Uint32(s.compressed)
+	s.compressed = s.compressed[4:]
+	if uint64(n) > uint64(len(s.compressed)) {
 		return io.ErrUnexpectedEOF
 	}
-	block := s.packed[:n]
-	s.packed = s.packed[n:]
-	return s.unpack(block)
+	block := s.compressed[:n]
+	s.compressed = s.compressed[n:]
+	return s.decompress(block)
 }
 
-func (s *snappyReader) unpack(block []byte) error {
+func (s *snappyReader) decompress(block []byte) error {
 	out, err := appendSnappy(s.scratch[:0], block, snappyBlockMax)
 	if err == nil {
 		s.block, s.scratch = out, out

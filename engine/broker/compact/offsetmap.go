@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 )
 
-// OffsetMap holds the latest offset of each of a bounded number of keys (SkimpyOffsetMap). Of a key
-// it keeps 128 bits of a cryptographic hash: two keys that collide would cost a record, and nobody
-// can choose keys that do.
+// OffsetMap maps a bounded number of keys to their latest offsets (SkimpyOffsetMap). It stores 128
+// bits of a cryptographic hash instead of each key. A collision would lose a record, so clients
+// must not be able to construct one.
 type OffsetMap struct {
 	slots []slot
 	count int
@@ -16,7 +16,7 @@ type OffsetMap struct {
 
 type slot struct {
 	hash   [hashSize]byte
-	offset int64 // + 1, so that 0 is an empty slot
+	offset int64 // the offset plus 1; 0 marks an empty slot
 }
 
 const (
@@ -24,11 +24,11 @@ const (
 	slotSize = hashSize + 8
 )
 
-// slotsMin makes a pass possible whatever the bounds say.
+// slotsMin is the minimum number of slots, so that a pass can progress even with tiny limits.
 const slotsMin = 16
 
-// NewOffsetMap makes a map for up to keys keys in at most bytesMax bytes, of which it fills load,
-// from 0 to 1.
+// NewOffsetMap creates a map for up to the given number of keys that uses at most bytesMax bytes.
+// load is the maximum load factor, from 0 to 1.
 func NewOffsetMap(keys, bytesMax int64, load float64) *OffsetMap {
 	load = min(max(load, 0.1), 0.95)
 	slots := max(min(int64(float64(keys)/load)+1, bytesMax/slotSize), slotsMin)
@@ -61,7 +61,8 @@ func (m *OffsetMap) Get(key []byte) int64 {
 	return m.slots[i].offset - 1
 }
 
-// find is the slot of a key, or the empty one where it would go. There is always an empty one.
+// find returns the slot of a key, or the empty slot in which it would be stored. The table always
+// has an empty slot.
 func (m *OffsetMap) find(key []byte) (hash [hashSize]byte, i uint64) {
 	sum := sha256.Sum256(key)
 	hash = [hashSize]byte(sum[:hashSize])

@@ -8,54 +8,55 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// ErrNoProgress means that not one batch of the dirty part fits into the map of keys.
-var ErrNoProgress = errors.New("the keys of one batch are more than the map of keys may hold")
+// ErrNoProgress means that the keys of the first dirty batch do not fit in the offset map.
+var ErrNoProgress = errors.New("a single batch has more keys than the compaction offset map can hold")
 
-// Bounds are how much memory a pass may take.
+// Bounds limits the memory of a pass.
 type Bounds struct {
-	// MapBytesMax bounds the map of keys (log.cleaner.dedupe.buffer.size), and MapLoad is how much
-	// of it is filled (log.cleaner.io.buffer.load.factor). A smaller map makes more passes of the
-	// same log.
+	// MapBytesMax limits the size of the offset map (log.cleaner.dedupe.buffer.size), and MapLoad
+	// is its load factor (log.cleaner.io.buffer.load.factor). With a smaller map, a log needs more
+	// passes.
 	MapBytesMax int64
 	MapLoad     float64
-	// OpenBytesMax bounds what one batch may unpack to; a larger one stays whole.
+	// OpenBytesMax limits the decompressed size of a batch. A larger batch is kept unchanged.
 	OpenBytesMax int
 }
 
 // Work is a log to be compacted.
 type Work struct {
 	View     seglog.View
-	Look     Look // as Examine found that view
+	Look     Look // the result of Examine for View
 	Settings Settings
-	// Producers are the active producers, as they were at or after the view was taken.
+	// Producers are the active producers, as of the time the view was taken or later.
 	Producers map[int64]Last
 	Now       Time
 	Bounds    Bounds
-	// KeepPurgeable keeps tombstones and markers whose time is over: a follower is copying the log.
+	// KeepPurgeable keeps tombstones and markers even after their delete horizon. It is set while a
+	// follower is copying the log.
 	KeepPurgeable bool
 }
 
-// Done is what a pass, or a step of it, has done.
+// Done counts the work that a pass has done.
 type Done struct {
 	Read, Written           int64 // bytes of log
 	RecordsSeen, RecordsOut int64
 }
 
-// Pass is one compaction of one log. Advance takes it on; whenever it reports a Rewrite, the log's
-// owner puts that in place, and then Replaced is called. A pass that ends early is given up with
-// Abort.
+// Pass is one compaction of one log. Call Advance repeatedly to run it. Whenever Advance returns a
+// Rewrite, the log's owner must swap it in, and then Replaced must be called. Call Abort to end a
+// pass early.
 type Pass struct {
 	w      Work
 	done   Done
 	rules  rules
 	groups []group // still to be rewritten; nil while the keys are read
 
-	part   int // segment of the view that is being read
+	part   int // index of the view's segment being read
 	reader *seglog.Batches
 
 	out     *seglog.Rewrite
-	ready   bool          // out waits to be put in place
-	dropped *batch.Header // the last batch that was read, if nothing of it was written
+	ready   bool          // out is sealed and waits to be swapped in
+	dropped *batch.Header // the last batch read, if it was dropped entirely
 
 	opener  batch.Opener
 	rebuild batch.Rebuilder
@@ -72,13 +73,15 @@ func NewPass(w Work) *Pass {
 	return p
 }
 
-// Advance reads and writes about as many bytes as budget says. A Rewrite that it returns is sealed
-// and takes the place of segments that were read; over says that there is nothing left to do, and
-// that CleanedTo holds. Errors: seglog.ErrOutOfRange where the log was cut, or has lost segments,
-// since its view was taken, seglog.ErrCorrupt, ErrFull, ErrFailed, ErrClosed, and ErrNoProgress.
+// Advance reads and writes about budget bytes. If it returns a Rewrite, that segment is sealed and
+// ready to replace the segments that were read. over is true when the pass is complete and
+// CleanedTo is valid.
+//
+// Errors: seglog.ErrOutOfRange if the log was truncated or lost segments after the view was taken;
+// seglog.ErrCorrupt, ErrFull, ErrFailed and ErrClosed; ErrNoProgress.
 func (p *Pass) Advance(budget int64) (ready *seglog.Rewrite, over bool, err error) {
 	if p.w.View.Cut() {
-		return nil, false, fmt.Errorf("compact: the log was cut: %w", seglog.ErrOutOfRange) // LogCleanerManager.abortCleaning
+		return nil, false, fmt.Errorf("compact: the log was truncated: %w", seglog.ErrOutOfRange) // LogCleanerManager.abortCleaning
 	}
 	start := p.done.Read + p.done.Written
 	for p.done.Read+p.done.Written-start < budget {
@@ -96,14 +99,14 @@ func (p *Pass) Advance(budget int64) (ready *seglog.Rewrite, over bool, err erro
 	return nil, false, nil
 }
 
-// Replaced says that the Rewrite which Advance returned is in its place.
+// Replaced tells the pass that the Rewrite from Advance has been swapped in.
 func (p *Pass) Replaced() { p.out, p.ready, p.rules.purged = nil, false, 0 }
 
-// Purged is the offset after the last tombstone or marker whose time was over, and which the Rewrite
-// that Advance returned therefore lacks; 0 if there is none.
+// Purged returns the offset after the last expired tombstone or marker that was omitted from the
+// Rewrite that Advance returned, or 0 if there is none.
 func (p *Pass) Purged() int64 { return p.rules.purged }
 
-// Abort gives up what is not in place, and lets go of all files.
+// Abort discards any segment that has not been swapped in, and closes all files.
 func (p *Pass) Abort() error {
 	p.close()
 	if p.out == nil {
@@ -127,7 +130,8 @@ func (p *Pass) close() {
 	}
 }
 
-// next is the next batch of segment part, or nil behind its last.
+// next returns the next batch of segment p.part. At the end of the segment it returns nil and moves
+// on to the next segment.
 func (p *Pass) next() (*batch.Header, []byte, error) {
 	if p.reader == nil {
 		r, err := p.w.View.Batches(p.part)
@@ -149,7 +153,7 @@ func (p *Pass) next() (*batch.Header, []byte, error) {
 	return h, whole, p.rules.txns.load(h)
 }
 
-// readKeys takes one batch of the dirty part into the map (Cleaner.buildOffsetMap).
+// readKeys adds the keys of the next dirty batch to the offset map (Cleaner.buildOffsetMap).
 func (p *Pass) readKeys() error {
 	if p.rules.txns == nil {
 		p.rules.txns = newTransactions(p.w.View)
@@ -180,7 +184,7 @@ func (p *Pass) readKeys() error {
 	return nil
 }
 
-// takeKeys notes a batch's keys. It reports true for a batch that does not fit.
+// takeKeys adds a batch's keys to the offset map. It reports true if they do not all fit.
 func (p *Pass) takeKeys(h *batch.Header, whole []byte) (full bool, err error) {
 	if h.Attributes.Control() {
 		p.rules.txns.control(h, whole)
@@ -203,7 +207,8 @@ func (p *Pass) takeKeys(h *batch.Header, whole []byte) (full bool, err error) {
 	return full, err
 }
 
-// open unpacks a batch's records; nil for one that is too large to unpack, and stays whole.
+// open decompresses a batch's records. It returns nil if they are too large; such a batch is kept
+// unchanged.
 func (p *Pass) open(h *batch.Header, whole []byte) ([]byte, error) {
 	records, err := p.opener.Records(h, whole, p.w.Bounds.OpenBytesMax)
 	switch {
@@ -217,7 +222,8 @@ func (p *Pass) open(h *batch.Header, whole []byte) ([]byte, error) {
 	return records, nil
 }
 
-// beginRewriting turns to all segments before the map's end.
+// beginRewriting starts the second phase, which rewrites all segments below the end of the offset
+// map.
 func (p *Pass) beginRewriting() error {
 	segments := 0
 	for _, part := range p.w.View.Parts()[:p.w.Look.segments] {
@@ -234,10 +240,10 @@ func (p *Pass) beginRewriting() error {
 	return nil
 }
 
-// rewrite takes one batch of the present group over, or seals its new segment.
+// rewrite processes the next batch of the current group, or seals the group's new segment.
 func (p *Pass) rewrite() (*seglog.Rewrite, error) {
 	if p.ready {
-		return nil, fmt.Errorf("%w: the last segment is not in place", seglog.ErrInvalid)
+		return nil, fmt.Errorf("%w: the previous rewritten segment has not been swapped in", seglog.ErrInvalid)
 	}
 	g := p.groups[0]
 	if p.out == nil {
@@ -257,8 +263,8 @@ func (p *Pass) rewrite() (*seglog.Rewrite, error) {
 	return nil, p.take(h, whole)
 }
 
-// seal ends a group's segment, which reaches as far as those that it replaces: its last batch
-// stays, without records if need be.
+// seal finishes a group's new segment. It must end at the same offset as the segments that it
+// replaces, so the last batch is kept, empty if necessary.
 func (p *Pass) seal() (*seglog.Rewrite, error) {
 	if p.dropped != nil {
 		if err := p.write(batch.AppendEmpty(p.buf[:0], p.dropped)); err != nil {
@@ -267,7 +273,7 @@ func (p *Pass) seal() (*seglog.Rewrite, error) {
 	}
 	p.dropped, p.groups = nil, p.groups[1:]
 	if p.out.Size() == 0 {
-		// Segments without a batch: there is nothing to put in their place.
+		// The group's segments have no batches, so there is nothing to swap in.
 		return nil, p.Abort()
 	}
 	if err := p.out.Seal(); err != nil {
@@ -277,7 +283,7 @@ func (p *Pass) seal() (*seglog.Rewrite, error) {
 	return p.out, nil
 }
 
-// take writes what stays of a batch.
+// take writes the retained part of a batch.
 func (p *Pass) take(h *batch.Header, whole []byte) error {
 	f := p.rules.batch(h, whole)
 	p.done.RecordsSeen += int64(h.Count)
@@ -290,7 +296,7 @@ func (p *Pass) take(h *batch.Header, whole []byte) error {
 		return p.takeEmpty(h, f)
 	}
 	if h.Attributes.Control() {
-		if f.marker && p.rules.dates(h) {
+		if f.marker && p.rules.needsHorizon(h) {
 			return p.takeSome(h, whole[batch.HeaderSize:], []bool{true}, p.rules.horizon)
 		}
 		p.done.RecordsOut += int64(h.Count)
@@ -323,9 +329,9 @@ func (p *Pass) take(h *batch.Header, whole []byte) error {
 		return p.takeEmpty(h, f)
 	}
 	horizon := batch.NoHorizon
-	// Beyond the map's end it may hide a record that is still there for a reader to find (Kafka's
-	// Cleaner dates it there too).
-	if tombstones && h.BaseOffset < p.rules.end && p.rules.dates(h) {
+	// A tombstone beyond the end of the offset map gets no horizon, because the record that it
+	// deletes may still be in the log. (Kafka's Cleaner sets a horizon there too.)
+	if tombstones && h.BaseOffset < p.rules.end && p.rules.needsHorizon(h) {
 		horizon = p.rules.horizon
 	}
 	if kept == int(h.Count) && horizon == batch.NoHorizon {
@@ -335,8 +341,8 @@ func (p *Pass) take(h *batch.Header, whole []byte) error {
 	return p.takeSome(h, records, p.keep, horizon)
 }
 
-// takeEmpty keeps a batch without its records where it tells of its producer, and otherwise
-// nothing.
+// takeEmpty handles a batch with no retained records. It writes an empty batch if the header is
+// needed for the producer's state, and otherwise drops the batch.
 func (p *Pass) takeEmpty(h *batch.Header, f fate) error {
 	if f.empty {
 		return p.write(batch.AppendEmpty(p.buf[:0], h))

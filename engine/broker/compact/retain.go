@@ -4,38 +4,39 @@ import (
 	"cairn/engine/broker/batch"
 )
 
-// Last is what a partition knows of an active producer: the offset of its last record, -1 for one
-// that is known by a marker alone, and its epoch.
+// Last holds an active producer's epoch and the offset of its last record. The offset is -1 if the
+// producer is known only from a marker.
 type Last struct {
 	Offset int64
 	Epoch  int16
 }
 
-// rules decide what stays of a log (Cleaner.cleanInto, MemoryRecords.filterTo).
+// rules decides which batches and records are retained (Cleaner.cleanInto, MemoryRecords.filterTo).
 type rules struct {
 	latest    *OffsetMap
-	end       int64 // the map knows the records before this offset
+	end       int64 // the offset map covers the records below this offset
 	producers map[int64]Last
 	txns      *transactions
 	now       Time
-	horizon   int64 // what tombstones that are first kept now are given, in ms since 1970
-	// unseen: a batch that is too large to unpack stays whole. What it has of a deleted key would
-	// be back without the tombstone.
+	horizon   int64 // delete horizon for tombstones first retained in this pass, in Unix milliseconds
+	// unseen is set once a batch was kept unchanged because it is too large to decompress. Later
+	// tombstones are then kept too, because without them a deleted key in that batch would
+	// reappear.
 	unseen bool
 	keep   bool  // Work.KeepPurgeable
 	purged int64 // Pass.Purged
 }
 
-// fate is what becomes of a batch.
+// fate is the decision about a batch as a whole.
 type fate struct {
-	// drop says that no record stays; then empty says that the batch does.
+	// drop is true if no record is retained. empty is true if the batch header must then be kept.
 	drop, empty bool
-	// marker says that it is a marker that ends nothing any more, and gets a horizon if it has
-	// none.
+	// marker is true for a marker whose transaction has no records left. It gets a delete horizon
+	// if it has none.
 	marker bool
 }
 
-// batch decides about a batch as a whole; whole are its bytes.
+// batch decides the fate of a batch. whole holds the batch's bytes.
 func (r *rules) batch(h *batch.Header, whole []byte) fate {
 	var f fate
 	if h.Attributes.Control() {
@@ -48,8 +49,8 @@ func (r *rules) batch(h *batch.Header, whole []byte) fate {
 	return f
 }
 
-// purge reports whether the tombstone or marker at an offset of the batch goes, because the batch's
-// horizon has passed, and notes it if so.
+// purge reports whether the tombstone or marker at offset should be removed because the batch's
+// delete horizon has passed. If so, it updates r.purged.
 func (r *rules) purge(h *batch.Header, offset int64) bool {
 	if r.keep || !h.Attributes.DeleteHorizon() || !r.now.Good || r.now.Ms < h.BaseTimestamp {
 		return false
@@ -58,8 +59,8 @@ func (r *rules) purge(h *batch.Header, offset int64) bool {
 	return true
 }
 
-// lastOfProducer reports whether the batch is all that tells where an active producer stands: its
-// last records, or the marker that has its epoch.
+// lastOfProducer reports whether the batch is needed to rebuild an active producer's state: it is
+// the producer's last data batch or, if there is none, the marker with its epoch.
 func (r *rules) lastOfProducer(h *batch.Header) bool {
 	if !h.HasProducerID() {
 		return false
@@ -74,7 +75,7 @@ func (r *rules) lastOfProducer(h *batch.Header) bool {
 	return h.Attributes.Control() && h.ProducerEpoch == last.Epoch
 }
 
-// record decides about a record of a data batch.
+// record reports whether a record of a data batch is retained.
 func (r *rules) record(h *batch.Header, rec *batch.Record) bool {
 	offset := h.BaseOffset + int64(rec.OffsetDelta)
 	switch {
@@ -88,8 +89,8 @@ func (r *rules) record(h *batch.Header, rec *batch.Record) bool {
 	return rec.Value != nil || r.unseen || !r.purge(h, offset)
 }
 
-// dates reports whether a batch that keeps a tombstone, or is a marker that ends nothing, is given
-// its horizon now.
-func (r *rules) dates(h *batch.Header) bool {
+// needsHorizon reports whether a batch with a retained tombstone, or a marker whose transaction has
+// no records left, should get its delete horizon now.
+func (r *rules) needsHorizon(h *batch.Header) bool {
 	return r.now.Good && !h.Attributes.DeleteHorizon()
 }

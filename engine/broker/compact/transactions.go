@@ -5,20 +5,24 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// abortWindow is for how many offsets the rows of the transaction index are loaded at a time. It
-// bounds their memory: one row for each offset, and one for each transaction open at its end.
+// abortWindow is the number of offsets for which aborted transactions are loaded at a time. It
+// bounds memory to one row per offset, plus one per transaction still open at the end of the
+// window.
 const abortWindow = 4096
 
-// transactions follows the transactions of a log while its batches are walked in order
-// (CleanedTransactionMetadata): which records were aborted, and which markers end nothing any more.
+// transactions tracks a log's transactions while its batches are scanned in order
+// (CleanedTransactionMetadata). It determines which records were aborted, and which markers have no
+// records left.
 type transactions struct {
-	view      seglog.View
-	window    map[int64][]seglog.AbortedTxn // by producer, in order: those that overlap the window
+	view seglog.View
+	// aborted transactions that overlap the window, by producer, in order
+	window    map[int64][]seglog.AbortedTxn
 	windowEnd int64
 
-	aborting  map[int64]seglog.AbortedTxn // by producer: the open transaction was aborted, and has batches
-	committed map[int64]bool              // producers whose open transaction was not aborted, and has batches
-	row       *seglog.AbortedTxn          // of the last marker, where its transaction still has batches
+	// by producer: the current transaction, if it was aborted and still has batches
+	aborting  map[int64]seglog.AbortedTxn
+	committed map[int64]bool     // producers whose current transaction was not aborted and still has batches
+	row       *seglog.AbortedTxn // index row for the last marker, if its aborted transaction still has batches
 }
 
 func newTransactions(v seglog.View) *transactions {
@@ -27,7 +31,8 @@ func newTransactions(v seglog.View) *transactions {
 	}
 }
 
-// load moves the window on, if the batch needs it. It is called for each batch before data is.
+// load advances the window if the batch is beyond it. It must be called for each batch before
+// t.data.
 func (t *transactions) load(h *batch.Header) error {
 	if !h.Attributes.Transactional() || h.Attributes.Control() || h.LastOffset() < t.windowEnd {
 		return nil
@@ -40,7 +45,7 @@ func (t *transactions) load(h *batch.Header) error {
 	})
 }
 
-// data notes a data batch and reports whether it was aborted: its records go.
+// data records a data batch, and reports whether its transaction was aborted.
 func (t *transactions) data(h *batch.Header) bool {
 	if !h.Attributes.Transactional() {
 		return false
@@ -58,12 +63,13 @@ func (t *transactions) data(h *batch.Header) bool {
 	return false
 }
 
-// control notes a control batch and reports whether it ends a transaction of which nothing is left:
-// it may go, in time. One that is no marker stays for ever. whole are its bytes.
+// control records a control batch, whose bytes are in whole. It reports whether the batch is a
+// marker whose transaction has no records left, so that it can eventually be removed. Other control
+// batches are kept forever.
 func (t *transactions) control(h *batch.Header, whole []byte) bool {
 	t.row = nil
 	if h.Count == 0 {
-		return true // its record went before
+		return true // an earlier pass removed its record
 	}
 	m, err := batch.ReadMarker(h, whole)
 	if err != nil {

@@ -1,12 +1,12 @@
 // Package peer connects the brokers of a cluster. Over the link between the nodes it carries
 //
-//   - questions by name,
-//   - the vouchers of followers (fetcher.Voucher), and
-//   - connections for Kafka's own protocol.
+//   - named requests with JSON bodies (called questions and answers in the exported names),
+//   - the durable offsets that followers report (fetcher.Voucher), and
+//   - connections that speak the Kafka protocol.
 //
-// The package knows neither what a question means nor who answers it: each part of the broker
-// registers handlers for its own questions. A broker's id is its node's number. The package owns
-// the goroutines of the questions that this node asks; Wait waits for them.
+// The package does not interpret requests: each part of the broker registers handlers for its own.
+// A broker's id is its node id. The package owns the goroutines of this node's outgoing requests;
+// Wait waits for them.
 package peer
 
 import (
@@ -23,45 +23,45 @@ import (
 	"cairn/engine/broker/fetcher"
 )
 
-// Link carries bytes between nodes: link.Link, for the brokers' protocol.
+// Link is the transport between nodes: link.Link, restricted to the brokers' protocol.
 type Link interface {
 	Send(to uint64, message []byte)
 	Ask(to uint64, question []byte) ([]byte, error)
 	Open(to uint64) (net.Conn, error)
 }
 
-// Handlers take what other brokers send.
+// Handlers process what other brokers send.
 type Handlers struct {
-	// Questions has a handler for each question's name. Answer makes one from a function.
+	// Questions maps request names to their handlers. Answer creates a handler from a function.
 	Questions map[string]Question
-	// Vouch takes what a follower vouches for. It must not block.
+	// Vouch receives a follower's durable offset. It must not block.
 	Vouch func(fetcher.Voucher)
 	// Serve serves a connection in Kafka's protocol, and returns when the connection has ended.
 	Serve func(c net.Conn, broker int32)
 }
 
-// Question answers one kind of question. body is JSON, and so is the answer. The handler calls done
-// once, from any goroutine.
+// Question handles one kind of request. The request body and the response are JSON. The handler
+// calls done once, from any goroutine.
 type Question func(from int32, body []byte, done func([]byte))
 
-// Peers are the other brokers.
+// Peers sends requests to the other brokers, and serves their requests.
 type Peers struct {
 	link    Link
 	log     *slog.Logger
-	serving atomic.Pointer[Handlers] // nil while the broker is being opened, and then nothing is answered
+	serving atomic.Pointer[Handlers] // nil until Serve; requests are ignored until then
 	running sync.WaitGroup
 }
 
-// New returns Peers that answer nothing before Serve.
+// New returns a Peers that ignores incoming requests until Serve is called.
 func New(l Link, log *slog.Logger) *Peers { return &Peers{link: l, log: log} }
 
-// Serve begins to answer other brokers, with these handlers.
+// Serve starts serving other brokers with the given handlers.
 func (p *Peers) Serve(h *Handlers) { p.serving.Store(h) }
 
 // Go runs f on a goroutine that Wait waits for.
 func (p *Peers) Go(f func()) { p.running.Go(f) }
 
-// Wait returns when no question is under way any more. Close the link first.
+// Wait returns when no request is in flight. Close the link first.
 func (p *Peers) Wait() { p.running.Wait() }
 
 // Open opens a connection to a broker for Kafka's protocol.
@@ -74,17 +74,17 @@ func (p *Peers) Pipe(from uint64, c net.Conn) {
 	}
 }
 
-// A question is a JSON object: What is its name, and the other fields are the question's own. So is
-// an answer: Code and Message are Kafka's error, where there is one.
+// A request is a JSON object with the request's name in What, next to the request's own fields. A
+// response is a JSON object too, with a Kafka error, if any, in Code and Message.
 type (
-	asked  struct{ What string }
-	failed struct {
+	requestHeader struct{ What string }
+	responseError struct {
 		Code    int16  `json:",omitempty"`
 		Message string `json:",omitempty"`
 	}
 )
 
-// join makes one JSON object of the fields of two.
+// join merges the fields of a and b into one JSON object.
 func join(a, b any) ([]byte, error) {
 	first, err := json.Marshal(a)
 	if err != nil {
@@ -104,14 +104,14 @@ func join(a, b any) ([]byte, error) {
 	return append(first, second[1:]...), nil
 }
 
-// Answer makes a Question of a function. Q and R are structs. done is called once, from any
-// goroutine; its error is one of Kafka's, or becomes UNKNOWN_SERVER_ERROR.
+// Answer turns a function into a request handler. Q and R must be structs. f must call done once,
+// from any goroutine. An error that is not a Kafka error becomes UNKNOWN_SERVER_ERROR.
 func Answer[Q, R any](f func(from int32, q Q, done func(R, error))) Question {
 	return func(from int32, body []byte, done func([]byte)) {
 		answer := func(r R, err error) {
 			out, err := join(failure(err), r)
 			if err != nil {
-				out, _ = json.Marshal(failure(err)) // a number and a text
+				out, _ = json.Marshal(failure(err)) // cannot fail: a number and a string
 			}
 			done(out)
 		}
@@ -124,20 +124,19 @@ func Answer[Q, R any](f func(from int32, q Q, done func(R, error))) Question {
 	}
 }
 
-// replyTime is how long a question may wait here for its answer. It is shorter than the time that
-// the asking node waits.
+// replyTime is how long a handler may take to respond. It is shorter than the sender's timeout.
 const replyTime = 4 * time.Second
 
-// Ask answers a question from another broker. It returns nil if there is no answer in time.
+// Ask serves a request from another broker. It returns nil if the handler does not respond in time.
 func (p *Peers) Ask(from uint64, question []byte) []byte {
-	var name asked
+	var name requestHeader
 	h := p.serving.Load()
 	if h == nil || json.Unmarshal(question, &name) != nil {
 		return nil
 	}
 	f := h.Questions[name.What]
 	if f == nil {
-		b, _ := json.Marshal(failed{kerr.UnsupportedVersion.Code, "this broker does not know the question " + name.What}) // a number and a text
+		b, _ := json.Marshal(responseError{kerr.UnsupportedVersion.Code, "this broker does not know the question " + name.What}) // cannot fail: a number and a string
 		return b
 	}
 	answers := make(chan []byte, 1)
@@ -150,21 +149,24 @@ func (p *Peers) Ask(from uint64, question []byte) []byte {
 	}
 }
 
-// Ask puts a question to a broker. It calls done once, from any goroutine. Two errors have a
-// meaning of their own:
+// Ask sends a request to a broker. It calls done once, from any goroutine. Two errors have a
+// special meaning:
 //
-//   - REQUEST_TIMED_OUT: no answer came. The other broker may have acted on the question or not.
-//   - UNSUPPORTED_VERSION: the other broker is of an older build that does not know the question.
+//   - REQUEST_TIMED_OUT: no response arrived. The other broker may or may not have executed the
+//     request.
+//   - UNSUPPORTED_VERSION: the other broker runs an older release that does not support the
+//     request.
 func Ask[Q, R any](p *Peers, to int32, what string, q Q, done func(R, error)) {
 	p.running.Go(func() {
 		var r R
-		b, err := join(asked{what}, q)
+		b, err := join(requestHeader{what}, q)
 		if err == nil {
-			if b, err = p.link.Ask(uint64(to), b); err != nil { // as when it has gone, and nobody has its place yet
+			// for example, the broker is down and has no successor yet
+			if b, err = p.link.Ask(uint64(to), b); err != nil {
 				err = &controller.Error{Kind: kerr.RequestTimedOut, Message: err.Error()}
 			}
 		}
-		var f failed
+		var f responseError
 		if err == nil {
 			err = json.Unmarshal(b, &f)
 		}
@@ -178,7 +180,8 @@ func Ask[Q, R any](p *Peers, to int32, what string, q Q, done func(R, error)) {
 	})
 }
 
-// ErrorOf makes an error of a code and a message that came over the link. Code 0 gives nil.
+// ErrorOf converts an error code and message received from another broker into an error. Code 0
+// yields nil.
 func ErrorOf(code int16, message string) error {
 	kind := kerr.TypedErrorForCode(code)
 	if kind == nil {
@@ -187,10 +190,10 @@ func ErrorOf(code int16, message string) error {
 	return &controller.Error{Kind: kind, Message: message}
 }
 
-func failure(err error) failed {
+func failure(err error) responseError {
 	e := controller.AsError(err)
 	if e == nil {
-		return failed{}
+		return responseError{}
 	}
-	return failed{e.Kind.Code, e.Message}
+	return responseError{e.Kind.Code, e.Message}
 }

@@ -104,7 +104,7 @@ func TestTheWireIsThatOfTheFirstRelease(t *testing.T) {
 			t.Errorf("%s is answered %s, want %s", question, got, want)
 		}
 	}
-	if b, err := join(asked{"double"}, double{4}); err != nil || string(b) != `{"What":"double","Number":4}` {
+	if b, err := join(requestHeader{"double"}, double{4}); err != nil || string(b) != `{"What":"double","Number":4}` {
 		t.Errorf("%s, %v", b, err)
 	}
 }

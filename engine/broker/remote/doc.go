@@ -1,10 +1,10 @@
-// Package remote carries the fetcher's questions to the brokers of other nodes, in Kafka's own
-// protocol. A question is a follower's Fetch in an incremental session (KIP-227), so that a
-// partition without news is not named again. The link opens the connections.
+// Package remote sends the fetcher's requests to brokers on other nodes, using the Kafka protocol.
+// Each request is a follower Fetch in an incremental fetch session (KIP-227), so that unchanged
+// partitions are not listed again. The connections run over the link between the nodes.
 //
-// For each broker that it asks, the package owns two goroutines: one dials and writes, the other
-// reads. Questions about replicas that are not in sync have a connection and two goroutines of
-// their own. The goroutines end when nobody has asked for a while, or with Close.
+// The package runs two goroutines per connection: one dials and writes, the other reads. Replicas
+// outside the ISR use a second connection to the same broker. The goroutines exit when the
+// connection has been idle for a while, or on Close.
 //
-// The package must not decide what to ask, and must not retry: it returns the error.
+// The package must not decide what to fetch, and must not retry: it returns errors to the fetcher.
 package remote

@@ -10,41 +10,41 @@ import (
 	"cairn/engine/broker/fetcher"
 )
 
-// Config is how other brokers are asked.
+// Config configures the connections to other brokers.
 type Config struct {
-	// FrameBytesMax bounds an answer, in bytes.
+	// FrameBytesMax is the maximum size of a response, in bytes.
 	FrameBytesMax int
-	// Timeout is how long an answer may take beyond the wait that was asked for. Default 2 s.
+	// Timeout is how long a response may take in addition to the request's wait time. Default 2 s.
 	Timeout time.Duration
-	// Idle is how long a connection is kept on which nobody asks. Default 30 s.
+	// Idle is how long an unused connection is kept open. Default 30 s.
 	Idle time.Duration
 }
 
-// Deps is the outside of the room.
+// Deps holds the dependencies of Brokers.
 type Deps struct {
-	// Open opens a connection to a broker's box; it may block for a second or two.
+	// Open opens a connection to a broker's node. It may block for a second or two.
 	Open func(broker int32) (net.Conn, error)
 }
 
-// ErrClosed answers what is asked at a stop.
-var ErrClosed = errors.New("no connection to the broker: this node stops")
+// ErrClosed is the error for requests made during or after Close.
+var ErrClosed = errors.New("cannot fetch from the broker: this node is shutting down")
 
-// errBusy: more than two questions at a time, which is a mistake of whoever asks.
-var errBusy = errors.New("two questions are on their way already")
+// errBusy means that the caller has more than two requests in flight, which is a bug.
+var errBusy = errors.New("two fetch requests are already in flight")
 
-// Brokers asks. Its methods may be called from any goroutine.
+// Brokers sends fetch requests to other brokers. It is safe for concurrent use.
 type Brokers struct {
 	cfg     Config
 	deps    Deps
-	ctx     context.Context // ends with Close
+	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	mu      sync.Mutex // protects what follows; nothing is called while it is held
+	mu      sync.Mutex // protects the fields below; nothing is called while it is held
 	callers map[to]*caller
 }
 
-// New makes it. Nothing is connected before somebody asks.
+// New creates a Brokers. Connections are opened on first use.
 func New(cfg Config, deps Deps) *Brokers {
 	if cfg.Timeout <= 0 {
 		cfg.Timeout = 2 * time.Second
@@ -57,7 +57,7 @@ func New(cfg Config, deps Deps) *Brokers {
 	return b
 }
 
-// Close ends all connections. What is on its way is answered with an error.
+// Close closes all connections. Requests in flight fail with an error.
 func (b *Brokers) Close() {
 	b.mu.Lock()
 	b.cancel()
@@ -65,7 +65,7 @@ func (b *Brokers) Close() {
 	b.running.Wait()
 }
 
-// call is one question on its way.
+// call is a fetch request in flight.
 type call struct {
 	q    fetcher.Question
 	done func([]fetcher.Answer, error)
@@ -98,26 +98,26 @@ func (b *Brokers) put(at to, q call) error {
 	}
 }
 
-// to is a broker, on one of its two connections: an answer about replicas that are not in sync is
-// large and may come from the leader's disk, and nobody who waits for acks=all is to wait behind
-// it.
+// to identifies one of the two connections to a broker. Replicas outside the ISR use a separate
+// connection, because their responses are large and may come from the leader's disk, and must not
+// delay the fetches that acks=all producers wait for.
 type to struct {
 	broker int32
 	behind bool
 }
 
-// caller asks one broker.
+// caller sends the requests for one connection to a broker, and redials when needed.
 type caller struct {
 	b *Brokers
 	to
 	calls chan call // at most two
 }
 
-// run asks what is put, and ends when nobody has asked for long.
+// run sends the queued requests. It exits after Config.Idle without a request.
 func (c *caller) run() {
 	idle := time.NewTimer(c.b.cfg.Idle)
 	defer idle.Stop()
-	var l *line
+	var l *fetchConn
 	defer func() { l.close() }()
 	for {
 		select {
@@ -127,7 +127,7 @@ func (c *caller) run() {
 				l = nil
 			}
 			if l == nil {
-				if !next.q.Whole { // nobody has told this broker what it goes on from
+				if !next.q.Whole { // an incremental request needs an existing session
 					next.done(nil, errSession)
 					continue
 				}
@@ -137,7 +137,7 @@ func (c *caller) run() {
 					continue
 				}
 			}
-			l.ask(next)
+			l.send(next)
 			idle.Reset(c.b.cfg.Idle)
 		case <-idle.C:
 			if !l.waits() && c.leave() {
@@ -145,7 +145,7 @@ func (c *caller) run() {
 			}
 			idle.Reset(c.b.cfg.Idle)
 		case <-c.b.ctx.Done():
-			for len(c.calls) > 0 { // nothing is put any more
+			for len(c.calls) > 0 { // put accepts no more calls
 				(<-c.calls).done(nil, ErrClosed)
 			}
 			return
@@ -153,7 +153,7 @@ func (c *caller) run() {
 	}
 }
 
-// leave forgets the caller, unless somebody has asked meanwhile.
+// leave unregisters the caller and returns true, unless a request has been queued in the meantime.
 func (c *caller) leave() bool {
 	c.b.mu.Lock()
 	defer c.b.mu.Unlock()
@@ -165,12 +165,12 @@ func (c *caller) leave() bool {
 }
 
 // dial opens a connection.
-func (c *caller) dial() (*line, error) {
+func (c *caller) dial() (*fetchConn, error) {
 	conn, err := c.b.deps.Open(c.broker)
 	if err != nil {
 		return nil, err
 	}
-	l := &line{cfg: c.b.cfg, conn: conn, asked: make(chan call, 2), over: make(chan struct{}), session: newSession()}
+	l := &fetchConn{cfg: c.b.cfg, conn: conn, sent: make(chan call, 2), over: make(chan struct{}), session: newSession()}
 	l.stop = context.AfterFunc(c.b.ctx, func() { _ = conn.Close() })
 	c.b.running.Go(l.read)
 	return l, nil

@@ -277,13 +277,13 @@ func TestSessionsBegin(t *testing.T) {
 	}
 	expect(0, 0)
 	expect(0, 0)
-	s.answered(8)
+	s.onResponse(8)
 	expect(0, 0) // the second is on its way, and is the session that stays
-	s.answered(9)
-	s.answered(10)
+	s.onResponse(9)
+	s.onResponse(10)
 	expect(10, 1)
 	expect(10, 2)
-	s.answered(10)
+	s.onResponse(10)
 	expect(10, 3)
 	s.epoch = 1<<31 - 1
 	expect(10, 1<<31-1)

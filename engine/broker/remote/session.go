@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fetchVersion is the version of Fetch that boxes speak with each other: with topic ids (13) and
-// the epoch of the last record (12).
+// fetchVersion is the Fetch version used between nodes. It provides topic ids (since version 13)
+// and the last fetched epoch (since version 12).
 const fetchVersion = 13
 
-// table is what questions have come to: where each partition is asked about from.
+// table holds the fetch position of each partition in a session: the sum of the requests so far.
 type table map[fetcher.Key]fetcher.Part
 
 func (t table) apply(q fetcher.Question) {
@@ -34,42 +34,43 @@ func (t table) apply(q fetcher.Question) {
 	}
 }
 
-// session is a fetch session (KIP-227): what the broker was told of each partition. It ends with
-// its connection. Questions are made by one goroutine, answers read by another, and each has its
-// own table: an answer is to a question that may not be the last.
+// session is a fetch session (KIP-227), which lasts as long as its connection. One goroutine
+// encodes requests and another decodes responses. Each has its own table, because a response may
+// belong to an earlier request than the last one sent.
 type session struct {
-	correlation int32
-	told        table // with the questions that were made
-	heard       table // with the questions that were answered
+	correlation  int32
+	requested    table // state after the last request sent
+	acknowledged table // state after the last request that got a response
 
-	mu      sync.Mutex // protects what follows
-	id      int32      // 0: none
-	epoch   int32      // of the next question in it
-	pending []bool     // of each question on its way: it is whole, and begins a session
+	mu      sync.Mutex // protects the fields below
+	id      int32      // 0 if there is no session yet
+	epoch   int32      // session epoch of the next request
+	pending []bool     // for each request in flight: whether it is a full request that starts a session
 }
 
-func newSession() session { return session{told: table{}, heard: table{}} }
+func newSession() session { return session{requested: table{}, acknowledged: table{}} }
 
-// next says in which session and epoch a question goes. The first is a whole one, and so is what
-// follows until one is answered: nobody knows the session's id before. anew begins another session.
-func (s *session) next(anew bool) (id, epoch int32) {
+// next returns the session id and epoch for a request. Requests are full requests until a response
+// has supplied the session id. reset forces a new session.
+func (s *session) next(reset bool) (id, epoch int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	whole := anew || s.id == 0 || slices.Contains(s.pending, true)
+	whole := reset || s.id == 0 || slices.Contains(s.pending, true)
 	s.pending = append(s.pending, whole)
 	if whole {
 		s.epoch = 1
 		return 0, 0
 	}
 	epoch = s.epoch
-	if s.epoch++; s.epoch < 0 { // after 2^31 questions; 0 would begin another session
+	if s.epoch++; s.epoch < 0 { // wraps after 2^31 requests; epoch 0 would start a new session
 		s.epoch = 1
 	}
 	return s.id, epoch
 }
 
-// answered takes the session's id from an answer. It reports false when the broker keeps none.
-func (s *session) answered(id int32) bool {
+// onResponse records the session id from a response. It returns false if the broker did not keep a
+// session.
+func (s *session) onResponse(id int32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if whole := s.pending[0]; whole {
@@ -81,20 +82,20 @@ func (s *session) answered(id int32) bool {
 
 var errSession = errors.New("the broker has ended the fetch session")
 
-// request encodes a question: all partitions in a new session, and in one that is there what the
-// question says.
+// request encodes a fetch request. A new session lists all partitions; an existing session lists
+// only the changes in q.
 func (s *session) request(q fetcher.Question) []byte {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(q.Wait.Milliseconds()), 1, int32(q.BytesMax)
 	req.SessionID, req.SessionEpoch = s.next(q.Whole)
-	s.told.apply(q)
+	s.requested.apply(q)
 	if req.SessionEpoch == 0 {
-		for _, k := range slices.SortedFunc(maps.Keys(s.told), fetcher.Key.Compare) {
-			name(req, s.told[k])
+		for _, k := range slices.SortedFunc(maps.Keys(s.requested), fetcher.Key.Compare) {
+			addPartition(req, s.requested[k])
 		}
 	} else {
 		for _, p := range q.Parts {
-			name(req, p)
+			addPartition(req, p)
 		}
 		for _, k := range q.Gone {
 			if n := len(req.ForgottenTopics); n == 0 || req.ForgottenTopics[n-1].TopicID != k.Topic {
@@ -112,8 +113,8 @@ func (s *session) request(q fetcher.Question) []byte {
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("cairn")).AppendRequest(nil, req, s.correlation)
 }
 
-// name adds a partition to a request, under its topic where that comes last.
-func name(req *kmsg.FetchRequest, p fetcher.Part) {
+// addPartition adds a partition to a request. It reuses the last topic entry if the topic matches.
+func addPartition(req *kmsg.FetchRequest, p fetcher.Part) {
 	if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != p.Topic {
 		t := kmsg.NewFetchRequestTopic()
 		t.TopicID = p.Topic
@@ -126,30 +127,30 @@ func name(req *kmsg.FetchRequest, p fetcher.Part) {
 	t.Partitions = append(t.Partitions, part)
 }
 
-// answer decodes the answer to a question. The batches are parts of the frame.
-func (s *session) answer(q fetcher.Question, frame []byte) ([]fetcher.Answer, error) {
+// decode decodes the response to a request. The returned batches point into frame.
+func (s *session) decode(q fetcher.Question, frame []byte) ([]fetcher.Answer, error) {
 	const header = 4 + 1 // correlation id, no tags
 	if len(frame) < header || frame[4] != 0 {
-		return nil, fmt.Errorf("an answer of %d bytes", len(frame))
+		return nil, fmt.Errorf("fetch response of size %d has an invalid header", len(frame))
 	}
 	resp := kmsg.NewPtrFetchResponse()
 	resp.SetVersion(fetchVersion)
 	if err := resp.ReadFrom(frame[header:]); err != nil {
-		return nil, fmt.Errorf("decode an answer of %d bytes: %w", len(frame), err)
+		return nil, fmt.Errorf("decode a fetch response of %d bytes: %w", len(frame), err)
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, fmt.Errorf("%w: %w", errSession, err)
 	}
-	if !s.answered(resp.SessionID) {
-		return nil, errSession // asked again, it is asked anew
+	if !s.onResponse(resp.SessionID) {
+		return nil, errSession // the retry starts a new session
 	}
-	s.heard.apply(q)
+	s.acknowledged.apply(q)
 	var answers []fetcher.Answer
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			k := fetcher.Key{Topic: t.TopicID, Partition: t.Partitions[j].Partition}
-			if p, ok := s.heard[k]; ok {
+			if p, ok := s.acknowledged[k]; ok {
 				answers = append(answers, answerOf(p, &t.Partitions[j]))
 			}
 		}
@@ -157,7 +158,7 @@ func (s *session) answer(q fetcher.Question, frame []byte) ([]fetcher.Answer, er
 	return answers, nil
 }
 
-// answerOf is what a partition's part of the answer says.
+// answerOf converts one partition of a Fetch response.
 func answerOf(p fetcher.Part, r *kmsg.FetchResponseTopicPartition) fetcher.Answer {
 	a := fetcher.Answer{Part: p, Batches: r.RecordBatches}
 	a.HighWatermark, a.LogStart = r.HighWatermark, r.LogStartOffset

@@ -1,9 +1,9 @@
-// Package trim makes the deletion of records final before it is answered. The leader has raised the
-// log start offset; now every replica that follows, or may lead later, must have done the same on
-// stable storage. Otherwise the next leader could bring the records back.
+// Package trim delays the response to DeleteRecords until the deletion is permanent. After the
+// leader has raised its log start offset, every replica that follows it or could later be elected
+// must durably do the same. Otherwise a new leader could bring the records back.
 //
-// Waiting requests are data and timers. Questions to other brokers run on the goroutines of package
-// peer.
+// A waiting request is only data and timers, not a goroutine. Requests to other brokers run on the
+// goroutines of package peer.
 package trim
 
 import (
@@ -26,95 +26,97 @@ import (
 )
 
 const (
-	// PartsMax is how many partitions one question names: it must fit a question's bound.
+	// PartsMax limits the partitions in one request, so that it fits the peer protocol's message
+	// size limit.
 	PartsMax = 400
-	// waitMax is how long the asked broker waits at most for its replicas to follow. It is shorter
-	// than the time in which package peer must answer.
+	// waitMax is the longest that a broker waits for its replicas to advance before it responds. It
+	// is shorter than the response timeout of package peer.
 	waitMax = 2 * time.Second
-	// Again is the pause before a broker is asked again.
+	// Again is the delay before a request is retried.
 	Again = 100 * time.Millisecond
 )
 
-// Name is the question's name to other brokers.
+// Name is the request's name in the peer protocol.
 const Name = "starts"
 
-// Deps is the outside.
+// Deps holds the dependencies of a Trim.
 type Deps struct {
-	Self    int32 // this broker
+	Self    int32 // this broker's id
 	Clock   clock.Clock
 	Catalog func() *catalog.Snapshot
 	// Recent calls done once the catalog shows everything that was committed before the call.
 	Recent func(done func(error))
-	// Lookup gives a replica of this node's.
+	// Lookup returns a local replica.
 	Lookup func(topic string, partition int32) (*replica.Replica, error)
 	// Registered reports whether this broker is registered in the cluster.
 	Registered func() bool
-	// Running ends when the broker stops.
+	// Running is canceled when the broker stops.
 	Running context.Context
 	Peers   *peer.Peers
 }
 
-// Trim waits until other brokers have deleted records too, and tells them how far this node's
-// replicas are.
+// Trim waits until other brokers have applied a DeleteRecords request, and reports to other brokers
+// whether this node's replicas have applied theirs.
 type Trim struct{ Deps }
 
-// Question asks whether each partition's log starts at its offset or later, on stable storage.
+// Question is a request that asks whether each partition's durable log start offset has reached the
+// given offset.
 type Question struct {
 	Starts struct {
 		Parts []Part
-		// WaitMs is how many milliseconds the asked broker may wait until it is so.
+		// WaitMs is how long the receiving broker may wait for that, in milliseconds.
 		WaitMs int64
 	}
 }
 
-// Answer lists the partitions that are late, by their index in the question.
+// Answer lists the partitions that have not reached their offset, by their index in the Question.
 type Answer struct {
 	Late []int `json:",omitempty"`
 }
 
-// Part is one partition of a question.
+// Part is one partition of a Question, with the required log start offset.
 type Part struct {
 	Topic     catalog.UUID
 	Partition int32
 	Offset    int64
 }
 
-// await is a deletion that has been made here and waits for the brokers that follow.
+// await is a DeleteRecords request that this broker has applied and that waits for the followers.
 type await struct {
 	b     *Trim
 	until time.Duration
 	done  func(late []bool)
 
-	mu      sync.Mutex // protects what follows; nothing is called while it is held
-	parts   []waiting
-	look    []int // partitions whose replicas are to be looked up in the catalog
-	looking bool  // that is under way
-	open    int   // partitions that are not done
-	over    bool
+	mu        sync.Mutex // protects the fields below; nothing is called while it is held
+	parts     []waiting
+	lookups   []int // partitions whose replicas are to be looked up in the catalog
+	lookingUp bool  // a look-up is waiting for an up-to-date catalog
+	open      int   // number of partitions that are not done
+	over      bool
 }
 
-// waiting is one partition of a deletion.
+// waiting is one partition of a DeleteRecords request.
 type waiting struct {
 	name     string
 	asked    Part
-	followed map[int32]bool // brokers whose replicas have
-	left     int            // brokers that are asked now
+	followed map[int32]bool // brokers whose replica has applied the deletion
+	left     int            // number of brokers whose response is outstanding
 	done     bool
 }
 
-// Await asks every broker that has a replica whether the replica has followed the deletion. It
-// implements kafkaserver.Deps.AwaitStarts.
+// Await waits until every other replica has durably advanced its log start offset. It implements
+// kafkaserver.Deps.AwaitStarts.
 //
-// A broker may be away, or its log directory may have failed. Await waits for it only if it may
-// lead the partition when it is back: then the records would be back too. (Kafka's
-// DelayedDeleteRecords waits for no broker that is away.)
+// If a replica's broker is offline or its log directory has failed, Await waits for it only if it
+// could be elected leader when it returns, since that would bring the records back. (Kafka's
+// DelayedDeleteRecords never waits for offline brokers.)
 //
-// Replicas may come, go and lead meanwhile, and one that comes copies what its leader has. So a
-// partition is done when a catalog that is newer than all answers names no replica that has not
-// followed.
+// Replicas and leaders may change in the meantime, and a new replica copies whatever its leader
+// has. So a partition is done only when a catalog newer than all responses lists no replica that
+// has not advanced.
 //
-// Await calls done when all have followed, after wait, or when ctx or the broker ends. late then
-// says which partitions are not done.
+// Await calls done when all partitions are done, when wait has elapsed, when ctx ends, or when the
+// broker stops. late marks the partitions that are not done.
 func (b *Trim) Await(ctx context.Context, starts []kafkaserver.LogStart, wait time.Duration, done func(late []bool)) {
 	w := &await{b: b, until: b.Clock.Now().Mono + wait, parts: make([]waiting, len(starts))}
 	snapshot := b.Catalog()
@@ -123,11 +125,11 @@ func (b *Trim) Await(ctx context.Context, starts []kafkaserver.LogStart, wait ti
 		if t := snapshot.Topic(one.Topic); t != nil {
 			if p := t.Partition(one.Partition); p != nil && len(p.Replicas) > 1 {
 				w.parts[i].done = false
-				w.look = append(w.look, i)
+				w.lookups = append(w.lookups, i)
 			}
 		}
 	}
-	w.open = len(w.look)
+	w.open = len(w.lookups)
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	stopped := context.AfterFunc(b.Running, cancel)
 	w.done = func(late []bool) {
@@ -135,22 +137,23 @@ func (b *Trim) Await(ctx context.Context, starts []kafkaserver.LogStart, wait ti
 		stopped()
 		done(late)
 	}
-	context.AfterFunc(ctx, w.end) // at once where the wait is over: all that end needs is there
-	if len(w.look) == 0 {
+	context.AfterFunc(ctx, w.end) // may run immediately, so w must be fully initialized here
+	if len(w.lookups) == 0 {
 		w.end()
 		return
 	}
 	w.lookUp()
 }
 
-// lookUp waits for a recent catalog, then asks the brokers that have replicas and have not followed.
+// lookUp waits for an up-to-date catalog, and then queries the brokers whose replicas have not yet
+// advanced.
 func (w *await) lookUp() {
 	w.mu.Lock()
-	begin := !w.looking && !w.over && len(w.look) > 0
-	w.looking = w.looking || begin
-	list := w.look
+	begin := !w.lookingUp && !w.over && len(w.lookups) > 0
+	w.lookingUp = w.lookingUp || begin
+	list := w.lookups
 	if begin {
-		w.look = nil
+		w.lookups = nil
 	}
 	w.mu.Unlock()
 	if begin {
@@ -165,18 +168,18 @@ func (w *await) recent(list []int) {
 		case err != nil:
 			time.AfterFunc(Again, func() { w.recent(list) })
 		default:
-			w.b.Peers.Go(func() { w.askAll(list) })
+			w.b.Peers.Go(func() { w.queryAll(list) })
 		}
 	})
 }
 
-func (w *await) askAll(list []int) {
+func (w *await) queryAll(list []int) {
 	snapshot, brokers := w.b.Catalog(), map[int32][]int{}
 	w.mu.Lock()
-	w.looking = false
+	w.lookingUp = false
 	for _, i := range list {
 		part := &w.parts[i]
-		if t := snapshot.Topic(part.name); t != nil && t.Partition(part.asked.Partition) != nil { // else it has been deleted as a whole
+		if t := snapshot.Topic(part.name); t != nil && t.Partition(part.asked.Partition) != nil { // otherwise the topic has been deleted
 			part.asked.Topic = t.ID
 			p := t.Partition(part.asked.Partition)
 			for _, id := range p.Replicas {
@@ -198,13 +201,14 @@ func (w *await) askAll(list []int) {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {
-		w.ask(id, brokers[id])
+		w.query(id, brokers[id])
 	}
-	w.lookUp() // for partitions that came meanwhile
+	w.lookUp() // for partitions queued in the meantime
 }
 
-// ask asks one broker about its partitions, a part of them at a time, until it has followed in all.
-func (w *await) ask(broker int32, list []int) {
+// query asks one broker about its partitions, PartsMax at a time, and retries until all have
+// advanced.
+func (w *await) query(broker int32, list []int) {
 	snapshot := w.b.Catalog()
 	var here, gone []int
 	for _, i := range list {
@@ -219,7 +223,7 @@ func (w *await) ask(broker int32, list []int) {
 			here = append(here, i)
 		}
 	}
-	w.answered(broker, gone, false)
+	w.resolve(broker, gone, false)
 	if len(here) == 0 || w.ended() {
 		return
 	}
@@ -235,7 +239,8 @@ func (w *await) ask(broker int32, list []int) {
 		again := slices.Clone(later)
 		for j, i := range now {
 			switch {
-			case errors.Is(err, kerr.UnsupportedVersion): // an older build, which follows as well and cannot say when
+			// an older release, which applies the deletion but cannot confirm it
+			case errors.Is(err, kerr.UnsupportedVersion):
 				followed = append(followed, i)
 			case err != nil || slices.Contains(r.Late, j):
 				again = append(again, i)
@@ -243,30 +248,31 @@ func (w *await) ask(broker int32, list []int) {
 				followed = append(followed, i)
 			}
 		}
-		w.answered(broker, followed, true)
+		w.resolve(broker, followed, true)
 		switch {
 		case len(again) == 0 || w.ended():
 		case len(again) == len(later):
-			w.ask(broker, again)
+			w.query(broker, again)
 		default:
-			time.AfterFunc(Again, func() { w.ask(broker, again) })
+			time.AfterFunc(Again, func() { w.query(broker, again) })
 		}
 	})
 }
 
-// followsOrLeads reports whether a broker has a replica that follows, or could be elected.
+// followsOrLeads reports whether a broker's replica is online, or could be elected leader.
 func followsOrLeads(s *catalog.Snapshot, p *catalog.Partition, broker int32) bool {
 	return p.CountsOn(broker) || s.Broker(broker) != nil && s.ReplicaOnline(p, broker)
 }
 
-// answered notes that one broker has followed in some partitions, or is not waited for there now.
-func (w *await) answered(broker int32, list []int, followed bool) {
+// resolve records that a broker has advanced the listed partitions or, if followed is false, that
+// it no longer needs to be waited for.
+func (w *await) resolve(broker int32, list []int, followed bool) {
 	w.mu.Lock()
 	for _, i := range list {
 		part := &w.parts[i]
 		part.followed[broker] = followed
 		if part.left--; part.left == 0 {
-			w.look = append(w.look, i)
+			w.lookups = append(w.lookups, i)
 		}
 	}
 	w.mu.Unlock()
@@ -279,7 +285,7 @@ func (w *await) ended() bool {
 	return w.over
 }
 
-// end answers, once.
+// end calls done, the first time it is called.
 func (w *await) end() {
 	w.mu.Lock()
 	again := w.over
@@ -294,8 +300,8 @@ func (w *await) end() {
 	}
 }
 
-// Followed answers the question of another broker. A broker that is not registered answers that no
-// replica has followed: before its logs are open, it does not know what it has.
+// Followed serves a Question from another broker. An unregistered broker reports all partitions as
+// late, because it does not know its start offsets until its logs are open.
 func (b *Trim) Followed(_ int32, q Question, done func(Answer, error)) {
 	if len(q.Starts.Parts) == 0 || len(q.Starts.Parts) > PartsMax {
 		done(Answer{}, &controller.Error{Kind: kerr.InvalidRequest})
@@ -308,9 +314,10 @@ func (b *Trim) Followed(_ int32, q Question, done func(Answer, error)) {
 	})
 }
 
-// late waits until the replicas here have followed, and says which have not when ctx is over.
+// late waits until the local replicas have advanced or ctx ends, and returns the indexes of those
+// that have not.
 func (b *Trim) late(ctx context.Context, parts []Part) []int {
-	followed := make(chan int, len(parts)) // each says something once at most
+	followed := make(chan int, len(parts)) // each partition sends at most once
 	late, waits := map[int]bool{}, 0
 	for i, one := range parts {
 		if !b.Registered() {
@@ -319,13 +326,14 @@ func (b *Trim) late(ctx context.Context, parts []Part) []int {
 		}
 		t := b.Catalog().TopicByID(one.Topic)
 		if t == nil {
-			continue // nothing is left
+			continue // the topic has been deleted
 		}
 		r, err := b.Lookup(t.Name, one.Partition)
 		switch {
 		case err != nil, r.TopicID() != seglog.ID(one.Topic):
-			// It fails, or its log is not open yet, or not any more. Where no replica is here, one may come: the
-			// asker's catalog says so. It knows before it asks again if none does.
+			// The replica is offline, not open yet, or closed. Even if it does not exist here, the
+			// sender's catalog says that it will. If that changes, the sender notices before it
+			// retries.
 			late[i] = true
 			continue
 		}

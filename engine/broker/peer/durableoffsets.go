@@ -9,14 +9,15 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// A message is vouchers, of 40 bytes each: topic 16, partition 4, leader epoch 4, offset 8, broker
-// epoch 8; big-endian. Whose they are the link knows.
+// A one-way message is a sequence of durable offset reports (fetcher.Voucher) of 40 bytes each,
+// big-endian: topic id (16), partition (4), leader epoch (4), offset (8), broker epoch (8). The
+// link supplies the sender's id.
 const (
 	voucherBytes = 16 + 4 + 4 + 8 + 8
 	vouchersMax  = 8192
 )
 
-// Vouch implements fetcher.Leaders. What is lost on the way is said again.
+// Vouch implements fetcher.Leaders. Delivery is not guaranteed; the fetcher repeats its reports.
 func (p *Peers) Vouch(to int32, vouchers []fetcher.Voucher) {
 	for len(vouchers) > 0 {
 		n := min(len(vouchers), vouchersMax)
@@ -36,10 +37,10 @@ func appendVouchers(b []byte, vouchers []fetcher.Voucher) []byte {
 	return b
 }
 
-// eachVoucher decodes what a broker has sent.
+// eachVoucher decodes the durable offset reports in a message from a broker.
 func eachVoucher(from int32, b []byte, f func(fetcher.Voucher)) error {
 	if len(b)%voucherBytes != 0 {
-		return fmt.Errorf("vouchers of %d bytes", len(b))
+		return fmt.Errorf("durable offset message has invalid size %d", len(b))
 	}
 	for ; len(b) > 0; b = b[voucherBytes:] {
 		f(fetcher.Voucher{
@@ -50,13 +51,13 @@ func eachVoucher(from int32, b []byte, f func(fetcher.Voucher)) error {
 	return nil
 }
 
-// Message takes a message of another broker.
+// Message handles a one-way message from another broker.
 func (p *Peers) Message(from uint64, b []byte) {
 	h := p.serving.Load()
 	if h == nil {
-		return // it is said again
+		return // the sender repeats its reports
 	}
 	if err := eachVoucher(int32(from), b, h.Vouch); err != nil {
-		p.log.Error("message of another broker not understood", "broker", from, "error", err)
+		p.log.Error("cannot decode a message from another broker", "broker", from, "error", err)
 	}
 }

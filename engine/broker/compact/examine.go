@@ -8,47 +8,52 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// Settings are what a topic says about its compaction, and about the segments that it makes.
-// Kafka's names are given with each.
+// Settings are a topic's settings for compaction and for the segments that it writes. Kafka's names
+// are in parentheses.
 type Settings struct {
 	// SegmentBytes (segment.bytes), IndexBytes (segment.index.bytes) and IndexInterval
-	// (index.interval.bytes) hold for the segments that are written.
+	// (index.interval.bytes) apply to the segments that compaction writes.
 	SegmentBytes, IndexBytes int64
 	IndexInterval            int
-	// DeleteRetention (delete.retention.ms) is how long a tombstone, or a marker of a transaction
-	// without records, stays.
+	// DeleteRetention (delete.retention.ms) is how long a tombstone is kept, or a transaction
+	// marker whose records are all gone.
 	DeleteRetention time.Duration
-	// LagMin (min.compaction.lag.ms) is how long a record stays untouched; LagMax
-	// (max.compaction.lag.ms) after how long its log is compacted however small the dirty part is,
-	// negative for never.
+	// LagMin (min.compaction.lag.ms) is the minimum age at which a record may be compacted. LagMax
+	// (max.compaction.lag.ms) is the age at which a record's log is compacted regardless of the
+	// dirty ratio; negative means never.
 	LagMin, LagMax time.Duration
-	// DirtyRatioMin (min.cleanable.dirty.ratio) is how much of a log has to be dirty, from 0 to 1.
+	// DirtyRatioMin (min.cleanable.dirty.ratio) is the dirty ratio, from 0 to 1, above which a log
+	// is compacted.
 	DirtyRatioMin float64
 }
 
-// Time is the wall clock of a pass: milliseconds since 1970, and whether it is known to be right. A
-// clock that is not deletes no tombstone and dates none; what waits for its lag waits on.
+// Time is the wall-clock time of a pass, in Unix milliseconds, and whether the clock is
+// trustworthy. If it is not, the pass removes no tombstones and sets no delete horizons, and no
+// record counts as having reached a compaction lag.
 type Time struct {
 	Ms   int64
 	Good bool
 }
 
-// Look is what a look at a log found.
+// Look is the result of examining a log for compaction.
 type Look struct {
-	// Dirty is where the dirty part begins, and Limit where it ends; there is nothing to do unless
-	// Dirty < Limit.
+	// Dirty and Limit are the start and end offsets of the dirty (uncompacted) part. There is
+	// nothing to do unless Dirty < Limit.
 	Dirty, Limit int64
-	// CleanBytes lie before the dirty part, DirtyBytes in it.
+	// CleanBytes is the size of the log before the dirty part, and DirtyBytes the size of that
+	// part.
 	CleanBytes, DirtyBytes int64
 	// Overdue says that the dirty part is older than max.compaction.lag.ms.
 	Overdue bool
-	// Waits says that time alone will make more of the log, or the log, due.
+	// Waits is true if the passing of time alone will make the log due, or make more of it
+	// cleanable.
 	Waits bool
 
-	segments int // of the view, that lie before Limit
+	segments int // number of the view's segments below Limit
 }
 
-// Ratio is the dirty share of what a pass would go through (LogToClean.cleanableRatio).
+// Ratio returns the dirty ratio of the part of the log that a pass would rewrite
+// (LogToClean.cleanableRatio).
 func (l Look) Ratio() float64 {
 	if l.DirtyBytes == 0 {
 		return 0
@@ -61,11 +66,11 @@ func (l Look) Due(s Settings) bool {
 	return l.Dirty < l.Limit && l.DirtyBytes > 0 && (l.Overdue || l.Ratio() > s.DirtyRatioMin)
 }
 
-// Examine looks at a log (LogCleanerManager.cleanableOffsets, calculateCleanableBytes,
-// maxCompactionDelay). cleaned is where its last pass ended, and stable its last stable offset. It
-// may read the disk for the segments' times.
+// Examine determines the dirty part of a log (LogCleanerManager.cleanableOffsets,
+// calculateCleanableBytes, maxCompactionDelay). cleaned is the offset at which the last pass ended,
+// and stable is the last stable offset. It may read segment timestamps from disk.
 func Examine(v seglog.View, cleaned, stable int64, s Settings, now Time) (Look, error) {
-	// A record must not give way to one that a power cut may take.
+	// A record must not be dropped in favour of a record that a power failure could lose.
 	stable = min(stable, v.FlushedEnd())
 	l := Look{Dirty: cleaned}
 	if cleaned < v.StartOffset() || cleaned > v.EndOffset() {
@@ -93,7 +98,7 @@ func Examine(v seglog.View, cleaned, stable int64, s Settings, now Time) (Look, 
 		if s.LagMax >= 0 {
 			at, err := v.PartOldest(i)
 			if err != nil {
-				return l, fmt.Errorf("age of segment %d: %w", p.Base, err)
+				return l, fmt.Errorf("read the age of segment %d: %w", p.Base, err)
 			}
 			if at > 0 {
 				oldest = min(oldest, at)
@@ -110,8 +115,7 @@ func Examine(v seglog.View, cleaned, stable int64, s Settings, now Time) (Look, 
 	return l, nil
 }
 
-// tooYoung reports whether a segment has a record that min.compaction.lag.ms keeps from being
-// touched.
+// tooYoung reports whether a segment has a record newer than min.compaction.lag.ms.
 func tooYoung(v seglog.View, i int, s Settings, now Time) (bool, error) {
 	if s.LagMin <= 0 {
 		return false, nil
@@ -120,10 +124,10 @@ func tooYoung(v seglog.View, i int, s Settings, now Time) (bool, error) {
 	return !now.Good || newest > now.Ms-s.LagMin.Milliseconds(), err
 }
 
-// group is a run of segments that become one.
+// group is a range of segments that are merged into one.
 type group struct{ from, to int }
 
-// groups joins neighbours as long as what they are now would fit one segment
+// groups merges consecutive segments as long as their current sizes fit in one segment
 // (Cleaner.groupSegmentsBySize).
 func groups(v seglog.View, segments int, s Settings) ([]group, error) {
 	parts := v.Parts()[:segments]

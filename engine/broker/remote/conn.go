@@ -1,0 +1,91 @@
+package remote
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"cairn/engine/broker/fetcher"
+)
+
+// fetchConn is a connection with its fetch session. The caller's goroutine writes the requests.
+// Another goroutine reads the responses, which arrive in the same order.
+type fetchConn struct {
+	cfg      Config
+	conn     net.Conn
+	stop     func() bool
+	session  session
+	sent     chan call    // requests that await a response, in order; closed by close
+	inFlight atomic.Int32 // number of requests without a response
+	failed   atomic.Bool
+	over     chan struct{} // closed when the reader has ended
+}
+
+// broken reports whether the connection has failed. It is false for a nil fetchConn.
+func (l *fetchConn) broken() bool { return l != nil && l.failed.Load() }
+
+// waits reports whether a request is in flight.
+func (l *fetchConn) waits() bool { return l != nil && l.inFlight.Load() > 0 }
+
+// close closes the connection, and returns when all requests have completed. It does nothing for a
+// nil fetchConn.
+func (l *fetchConn) close() {
+	if l == nil {
+		return
+	}
+	l.stop()
+	_ = l.conn.Close()
+	close(l.sent)
+	<-l.over
+}
+
+// send writes a request.
+func (l *fetchConn) send(c call) {
+	frame := l.session.request(c.q)
+	l.inFlight.Add(1)
+	l.sent <- c
+	_ = l.conn.SetWriteDeadline(time.Now().Add(l.cfg.Timeout))
+	if _, err := l.conn.Write(frame); err != nil {
+		_ = l.conn.Close() // the reader then reports the error
+	}
+}
+
+// read completes the requests in order, until close. After an error, all remaining requests fail
+// with that error.
+func (l *fetchConn) read() {
+	defer close(l.over)
+	var failed error
+	for c := range l.sent {
+		var answers []fetcher.Answer
+		if failed == nil {
+			answers, failed = l.await(c.q)
+		}
+		if failed != nil {
+			l.failed.Store(true)
+			_ = l.conn.Close()
+		}
+		l.inFlight.Add(-1)
+		c.done(answers, failed)
+	}
+}
+
+// await reads the response to a request.
+func (l *fetchConn) await(q fetcher.Question) ([]fetcher.Answer, error) {
+	_ = l.conn.SetReadDeadline(time.Now().Add(q.Wait + l.cfg.Timeout))
+	var length [4]byte
+	if _, err := io.ReadFull(l.conn, length[:]); err != nil {
+		return nil, err
+	}
+	n := binary.BigEndian.Uint32(length[:])
+	if uint64(n) > uint64(l.cfg.FrameBytesMax) {
+		return nil, fmt.Errorf("fetch response of %d bytes exceeds the limit of %d", n, l.cfg.FrameBytesMax)
+	}
+	frame := make([]byte, n)
+	if _, err := io.ReadFull(l.conn, frame); err != nil {
+		return nil, err
+	}
+	return l.session.decode(q, frame)
+}
