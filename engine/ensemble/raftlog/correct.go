@@ -15,19 +15,20 @@ import (
 	"cairn/platform/vfs"
 )
 
-// A CRC-32C does more than detect a flipped bit: each single-bit error changes the checksum in a way
-// of its own, so the difference between the stored and the computed checksum (the syndrome) names the
-// bit. The code's Hamming distance is at least 4 for blocks below 256 MiB, so two flipped bits are
-// never taken for one (Castagnoli, Bräuer and Herrmann, 1993). Random damage to a block of n bits
-// looks like a single flip with a probability of n / 2^32.
+// A CRC-32C can locate a flipped bit as well as detect it: each single-bit error changes the
+// checksum differently, so the XOR of the stored and the computed checksum (the syndrome)
+// identifies the bit. The code's Hamming distance is at least 4 for blocks below 256 MiB, so two
+// flipped bits are never mistaken for one (Castagnoli, Bräuer and Herrmann, 1993). Random damage to
+// a block of n bits looks like a single flip with a probability of n / 2^32.
 
 const (
-	// snapshotFlipsMax bounds the corrections in one snapshot: each costs a pass over the file.
+	// snapshotFlipsMax limits the corrections in one snapshot, because each costs a pass over the
+	// file.
 	snapshotFlipsMax = 64
-	// sectorBytes is the unit in which a device keeps or loses a write.
+	// sectorBytes is the unit that a device writes atomically.
 	sectorBytes = 512
-	// shortRecordBytes is the length up to which a torn record passes for one with a flipped bit less
-	// often than once in 100,000 times.
+	// shortRecordBytes is the record length up to which the chance of mistaking a torn write for a
+	// flipped bit is below 1 in 100,000.
 	shortRecordBytes = 4 << 10
 )
 
@@ -37,10 +38,10 @@ type flip struct {
 	mask     byte
 }
 
-// layout says where a block keeps its checksum, and which bytes it covers.
+// layout gives the position of a block's checksum and the bytes that it covers.
 type layout struct {
 	sumAt   int
-	covered [][2]int // ranges in the order in which they are summed
+	covered [][2]int // byte ranges, in checksum order
 }
 
 func (l layout) syndrome(b []byte) uint32 {
@@ -51,13 +52,14 @@ func (l layout) syndrome(b []byte) uint32 {
 	return sum ^ binary.BigEndian.Uint32(b[l.sumAt:])
 }
 
-// locate returns the one bit that explains a syndrome.
+// locate returns the single-bit error that produces syndrome, if there is one.
 func (l layout) locate(syndrome uint32) (flip, bool) {
 	if bits.OnesCount32(syndrome) == 1 {
 		bit := bits.TrailingZeros32(syndrome)
 		return flip{int64(l.sumAt + 3 - bit/8), 1 << (bit % 8)}, true
 	}
-	// The syndrome of the last bit is the polynomial. That of each earlier bit is one more shift.
+	// The syndrome of the last bit is the CRC polynomial. Each earlier bit's syndrome is one CRC
+	// shift further.
 	candidate := uint32(crc32.Castagnoli)
 	for i := len(l.covered) - 1; i >= 0; i-- {
 		for position := l.covered[i][1] - 1; position >= l.covered[i][0]; position-- {
@@ -73,8 +75,8 @@ func (l layout) locate(syndrome uint32) (flip, bool) {
 }
 
 // findFlip returns the bit whose inversion makes the checksum of the block at the start of b match.
-// The first lengthBytes bytes hold the lengths from which parse derives the layout; a flip in them
-// moves the block's end, so each of their bits is tried. b is unchanged on return.
+// The first lengthBytes bytes hold the lengths from which parse derives the layout. A flip there
+// moves the block's end, so each of those bits is tried in turn. b is unchanged on return.
 func findFlip(b []byte, lengthBytes int, parse func([]byte) (layout, bool)) (flip, bool) {
 	for bit := range 8 * min(lengthBytes, len(b)) {
 		f := flip{int64(bit / 8), 1 << (bit % 8)}
@@ -120,8 +122,9 @@ func chunkLayout(b []byte) (layout, bool) {
 	return layout{sumAt: 4, covered: [][2]int{{8, end}}}, end+snapshotTrailBytes <= len(b)
 }
 
-// correctRecord inverts the one flipped bit of the record at position in a segment's bytes, if that
-// makes it the valid record of sequence seq. In the last segment a bad record may be a torn write.
+// correctRecord corrects a single flipped bit in the record at position in segment, provided that
+// the result is a valid record with sequence number seq. last marks the last segment, where a bad
+// record may be a torn write instead.
 func correctRecord(segment []byte, position int, seq uint64, last bool) (flip, bool) {
 	b := segment[position:]
 	f, ok := findFlip(b, varintBytesMax+12, recordLayout)
@@ -138,8 +141,9 @@ func correctRecord(segment []byte, position int, seq uint64, last bool) (flip, b
 	return f, true
 }
 
-// looksTorn reports whether a long record has a sector of zeros, as an interrupted write leaves.
-// Torn writes are frequent, so they must not get the chance to pass for a flipped bit.
+// looksTorn reports whether a long record contains a sector of zeros, which is typical of an
+// interrupted write. Torn writes are frequent, so they are excluded before one can be mistaken for
+// a flipped bit.
 func looksTorn(segment []byte, from, to int) bool {
 	if to-from <= shortRecordBytes {
 		return false
@@ -153,7 +157,7 @@ func looksTorn(segment []byte, from, to int) bool {
 	return false
 }
 
-// correctedFile reads a file as it is with some bits inverted.
+// correctedFile applies bit corrections to the data read from a file, without modifying the file.
 type correctedFile struct {
 	vfs.File
 	flips []flip
@@ -169,8 +173,8 @@ func (c *correctedFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// snapshotFlips returns the bits whose inversion makes a snapshot valid, at most one in each chunk.
-// valid is false if there are no such bits; flips is empty for a snapshot that is valid as it is.
+// snapshotFlips returns the bits whose inversion makes a snapshot valid, at most one per chunk.
+// valid is false if the snapshot cannot be corrected. flips is empty if it is already valid.
 func snapshotFlips(fs vfs.FS, dir string, index uint64) (flips []flip, valid bool, err error) {
 	f, err := fs.Open(path.Join(dir, snapshotName(index)), vfs.ReadOnly)
 	if err != nil {
@@ -222,7 +226,8 @@ func (l *Log) correctSnapshots() (uint64, error) {
 	return 0, nil
 }
 
-// writeCorrections inverts the bits in the file, durably, and records the repair. It needs no space.
+// writeCorrections inverts the bits in place, flushes the file and records the repair. It needs no
+// free disk space.
 func (l *Log) writeCorrections(name string, flips []flip) (err error) {
 	if len(flips) == 0 {
 		return nil

@@ -9,13 +9,13 @@ import (
 	"cairn/platform/vfs"
 )
 
-// distrustedName is the file in the directory of the snapshots that says: the tree in them is not
-// the one that the log makes.
+// distrustedName is a marker file in the snapshot directory. It means that the snapshots hold a
+// tree that has diverged from the result of applying the log.
 const distrustedName = "distrusted"
 
-// Distrust notes, durably, that the tree of this box, which its snapshots hold, is not what the log
-// makes of it. The next Open reports it (Recovered.Distrusted) until Trust is told which snapshot
-// is right. The log itself is not in doubt.
+// Distrust durably records that this node's tree, and therefore its snapshots, have diverged. Every
+// later Open reports this in Recovered.Distrusted, until Trust is called. The log itself remains
+// valid.
 func (l *Log) Distrust() error {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
@@ -23,7 +23,7 @@ func (l *Log) Distrust() error {
 		return ErrClosed
 	}
 	if err := l.makeDistrusted(); err != nil {
-		return fmt.Errorf("note that the snapshots are not to be trusted: %w", err)
+		return fmt.Errorf("mark the snapshots as diverged: %w", err)
 	}
 	return nil
 }
@@ -39,7 +39,7 @@ func (l *Log) makeDistrusted() error {
 	return l.deps.FS.SyncDir(l.snapDir)
 }
 
-// distrusted tells whether Distrust was told and Trust was not.
+// distrusted reports whether the marker file exists.
 func (l *Log) distrusted() (bool, error) {
 	_, err := l.deps.FS.Stat(path.Join(l.snapDir, distrustedName))
 	if errors.Is(err, vfs.ErrNotExist) {
@@ -48,9 +48,9 @@ func (l *Log) distrusted() (bool, error) {
 	return err == nil, err
 }
 
-// Trust says that the snapshot at index, one of Snapshots, is right, whatever Distrust said. Every
-// other one is set aside first, as a damaged one is, so that no start falls back to it. After an
-// error the next Open may still be distrustful.
+// Trust undoes Distrust by declaring that the snapshot at index, which must be in Snapshots, is
+// correct. All other snapshots are first set aside like corrupt ones, so that Open cannot fall back
+// to them. After an error, the next Open may still report Distrusted.
 func (l *Log) Trust(index uint64) error {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
@@ -58,14 +58,14 @@ func (l *Log) Trust(index uint64) error {
 		return ErrClosed
 	}
 	if err := l.removeDamaged(); err != nil {
-		return fmt.Errorf("remove what was set aside earlier: %w", err)
+		return fmt.Errorf("remove previously set-aside snapshots: %w", err)
 	}
 	for _, s := range l.Snapshots() {
 		if s.Index == index {
 			continue
 		}
 		if err := l.setAside(s.Index); err != nil && !errors.Is(err, vfs.ErrNotExist) {
-			return fmt.Errorf("set a snapshot aside that is not to be trusted: %w", err)
+			return fmt.Errorf("set aside a diverged snapshot: %w", err)
 		}
 		l.forget(s.Index)
 	}
@@ -77,18 +77,19 @@ func (l *Log) Trust(index uint64) error {
 		err = l.deps.FS.SyncDir(l.snapDir)
 	}
 	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
-		return fmt.Errorf("note that snapshot %s is to be trusted: %w", snapshotName(index), err)
+		return fmt.Errorf("mark snapshot %s as trusted: %w", snapshotName(index), err)
 	}
 	return nil
 }
 
-// setAside renames a snapshot so that no start takes it.
+// setAside renames a snapshot so that Open ignores it.
 func (l *Log) setAside(index uint64) error {
 	to := fmt.Sprintf("%0*d%s", segmentDigits, index, snapshotDamaged)
 	return l.deps.FS.Rename(path.Join(l.snapDir, snapshotName(index)), path.Join(l.snapDir, to))
 }
 
-// removeDamaged makes room for others to be set aside: they must not fill the disk.
+// removeDamaged removes the snapshots that were set aside earlier, so that they do not fill the
+// disk.
 func (l *Log) removeDamaged() error {
 	infos, err := l.deps.FS.List(l.snapDir)
 	if err != nil {
@@ -105,7 +106,7 @@ func (l *Log) removeDamaged() error {
 	return nil
 }
 
-// forget takes a snapshot out of those that are kept.
+// forget removes a snapshot from the list of retained snapshots.
 func (l *Log) forget(index uint64) {
 	l.pendingMu.Lock()
 	defer l.pendingMu.Unlock()

@@ -1,13 +1,16 @@
-// Package raftlog keeps the ensemble's log and its snapshots on a disk that may lose power at any
-// moment. It wraps github.com/tidwall/wal, whose own records carry no checksum and whose Open takes
-// a zero-filled tail for records and a torn one for the end of the world: every record is a typed
-// frame with a checksum and a sequence of its own, segments are validated and repaired by our own
-// reader before the library sees them, names are made durable by directory flushes, and the first
-// error is the last word. FORMAT.md has the bytes, the assumptions, the write order, the
-// recovery and the repair of corruption.
+// Package raftlog stores the ensemble's raft log and snapshots on a disk that may lose power at any
+// moment. It wraps github.com/tidwall/wal (the WAL library), whose records have no checksum, and
+// whose Open mistakes a zero-filled tail for records and fails on a torn one. This package adds:
 //
-// It starts no goroutine. Append, MarkSnapshot and the snapshot writer belong to their callers;
-// Flush is a job for the device's syncer and is the only thing that touches the library after Open.
-// The package must not know what an entry means, and knows nothing of the raft library: the structs
-// here are its whole vocabulary.
+//   - a typed frame with a checksum and a sequence number for every record
+//   - validation and repair of the segments before the library opens them
+//   - directory flushes that make new files durable
+//   - a permanent failure state after the first I/O error
+//
+// FORMAT.md describes the file formats, the assumptions about the disk, the write order, recovery
+// and the repair of corruption.
+//
+// The package starts no goroutines. Append, MarkSnapshot and SnapshotWriter run on their callers'
+// goroutines. Flush runs on the device's syncer, and is the only method that uses the library
+// between Open and Close. The package must not interpret entries or import the raft library.
 package raftlog

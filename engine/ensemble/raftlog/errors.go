@@ -7,24 +7,23 @@ import (
 	"syscall"
 )
 
-// Errors that callers tell apart with errors.Is.
+// Errors that callers can test for with errors.Is.
 var (
-	// ErrCorrupt means that durable bytes are not what was written. Salvage may rebuild such a
+	// ErrCorrupt means that flushed data has changed on disk. Salvage may be able to rebuild the
 	// log; otherwise the node must rejoin or be restored. The concrete error is a CorruptError.
 	ErrCorrupt = errors.New("corrupt")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("raft log closed")
-	// ErrNoRoom means that the device is full. What was appended waits, and a later Flush writes
-	// it.
+	// ErrNoRoom means that the device is full. The appended records stay queued for a later Flush.
 	ErrNoRoom = errors.New("no space left for the raft log")
-	// ErrTooLarge refuses a payload that is longer than Config.PayloadBytesMax.
+	// ErrTooLarge means that a payload exceeds Config.PayloadBytesMax.
 	ErrTooLarge = errors.New("payload too large")
 )
 
-// CorruptError says where the damage is.
+// CorruptError gives the location and cause of corruption.
 type CorruptError struct {
 	Dir, File string
-	Position  int64 // byte in File, -1 when the file as a whole is meant
+	Position  int64 // byte position in File, or -1 for the whole file
 	Reason    string
 }
 
@@ -35,9 +34,9 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("%s: corrupt at byte %d: %s", path.Join(e.Dir, e.File), e.Position, e.Reason)
 }
 
-// Is makes errors.Is(err, ErrCorrupt) hold.
+// Is makes errors.Is(err, ErrCorrupt) true.
 func (e *CorruptError) Is(target error) bool { return target == ErrCorrupt }
 
-// unreadable reports whether a read has failed as it does where flash has more flipped bits than its
-// own code corrects.
+// unreadable reports whether err is EIO, which flash storage returns when a block has more bit
+// errors than its ECC can correct.
 func unreadable(err error) bool { return errors.Is(err, syscall.EIO) }

@@ -11,10 +11,10 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Flush writes everything that was appended before the call as one write of the library and makes
-// it durable. It is the log's job for the device's syncer (class Raft). ErrNoRoom says that the
-// device is full: nothing is lost, and a later Flush tries again. Any other error is final: every
-// later Flush and Append returns it, because the kernel may have dropped the dirty pages.
+// Flush writes everything appended before the call as one batch, and makes it durable. The device's
+// syncer runs it (class Raft). ErrNoRoom means that the device is full: nothing is lost, and a
+// later Flush retries. Any other error is permanent and is returned by every later Flush and
+// Append, because the kernel may have dropped the dirty pages.
 func (l *Log) Flush() error {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
@@ -44,7 +44,7 @@ func (l *Log) Flush() error {
 	}
 	l.spare, l.spareEnd = frames[:0], ends[:0]
 	if cap(l.spare) > 4<<20 {
-		l.spare, l.batch = nil, wal.Batch{} // a burst's memory is given back, and the library's copy of it
+		l.spare, l.batch = nil, wal.Batch{} // free the buffers after a burst, including the library's
 	}
 	if drop > 0 {
 		if err := l.dropSegments(drop); err != nil {
@@ -55,7 +55,7 @@ func (l *Log) Flush() error {
 	return nil
 }
 
-// take swaps the queue for an empty one.
+// take returns the queued work and empties the queue.
 func (l *Log) take() (taken frames, drop uint64, r *rewrite, err error) {
 	l.pendingMu.Lock()
 	defer l.pendingMu.Unlock()
@@ -68,8 +68,8 @@ func (l *Log) take() (taken frames, drop uint64, r *rewrite, err error) {
 	return taken, drop, r, nil
 }
 
-// write seals the frames, hands them over as one batch, and flushes: the data, and the directory
-// where the library has started another file. fileMu is held.
+// write seals the frames, passes them to the WAL library as one batch, and flushes them. It also
+// flushes the directory if the library started a new segment. The caller holds fileMu.
 func (l *Log) write(frames []byte, ends []int) error {
 	synced := l.Synced()
 	if err := l.blank(len(frames) + len(ends)*varintBytesMax); err != nil {
@@ -85,9 +85,9 @@ func (l *Log) write(frames []byte, ends []int) error {
 		began = end
 	}
 	if err := l.wal.WriteBatch(&l.batch); vfs.FoundNoSpace(err) {
-		return fmt.Errorf("%w: write %d records after record %d: %w", ErrNoRoom, len(ends), synced.Seq, err)
+		return fmt.Errorf("%w: write a batch of size %d after record %d: %w", ErrNoRoom, len(ends), synced.Seq, err)
 	} else if err != nil {
-		return fmt.Errorf("write %d records after record %d: %w", len(ends), synced.Seq, err)
+		return fmt.Errorf("write a batch of size %d after record %d: %w", len(ends), synced.Seq, err)
 	}
 	added := l.follow(frames, ends)
 	l.unproven = true
@@ -106,9 +106,9 @@ func (l *Log) write(frames []byte, ends []int) error {
 	return nil
 }
 
-// follow repeats the library's choice of segments and returns the first sequences of those that it
-// has started: it says nothing about them, and their names must be flushed. settle checks that the
-// choice was foreseen.
+// follow mirrors the WAL library's segment rolling, and returns the first sequence number of each
+// segment that the batch started. The library does not report new segments, but their directory
+// entries must be flushed. syncNewSegments verifies the prediction.
 func (l *Log) follow(frames []byte, ends []int) (added []uint64) {
 	start := func(first uint64) *segment {
 		l.segments = append(l.segments, segment{first: first})
@@ -140,12 +140,12 @@ func (l *Log) follow(frames []byte, ends []int) (added []uint64) {
 	return added
 }
 
-// settle makes the names of new segments durable, and goes on with the last of them. The library
-// has flushed the segments before it itself.
+// syncNewSegments makes the directory entries of new segments durable, and opens the last segment.
+// The library has already flushed the earlier ones.
 func (l *Log) settle(added []uint64) error {
 	for _, first := range added {
 		if _, err := l.deps.FS.Stat(path.Join(l.walDir, segmentName(first))); err != nil {
-			return fmt.Errorf("the library was to start segment %s: %w", segmentName(first), err)
+			return fmt.Errorf("the WAL library did not create the expected segment %s: %w", segmentName(first), err)
 		}
 	}
 	if err := l.deps.FS.SyncDir(l.walDir); err != nil {
@@ -154,15 +154,14 @@ func (l *Log) settle(added []uint64) error {
 	if err := l.openTail(); err != nil {
 		return err
 	}
-	// The library would keep the segment that it has just left in memory, for readers that do not
-	// exist.
+	// Otherwise the library caches the previous segment in memory, although nothing reads it.
 	return l.wal.ClearCache()
 }
 
-// dropSegments unlinks, oldest first, whole segments that hold nothing but entries up to index and
-// state that has been written again since. The library's own TruncateFront would rewrite a segment
-// instead, and is safe only where the file system keeps renames and removals in order; a prefix of
-// removals is always a valid log. fileMu is held.
+// dropSegments deletes, oldest first, the segments that hold only entries up to index and state
+// that has been written again since. The log is valid after any prefix of these deletions. The
+// library's TruncateFront is not used because it rewrites a segment, which is safe only if the file
+// system orders renames and deletions. The caller holds fileMu.
 func (l *Log) dropSegments(index uint64) error {
 	n := 0
 	for n < len(l.segments)-1 {
@@ -171,7 +170,7 @@ func (l *Log) dropSegments(index uint64) error {
 			break
 		}
 		if err := l.deps.FS.Remove(path.Join(l.walDir, segmentName(s.first))); err != nil {
-			return fmt.Errorf("drop segment %s: %w", segmentName(s.first), err)
+			return fmt.Errorf("delete segment %s: %w", segmentName(s.first), err)
 		}
 		if err := l.deps.FS.SyncDir(l.walDir); err != nil {
 			return fmt.Errorf("flush directory %s: %w", l.walDir, err)
@@ -182,16 +181,16 @@ func (l *Log) dropSegments(index uint64) error {
 	return nil
 }
 
-// MarkSnapshot says that the snapshot is durable (its file was committed): with the next Flush a
-// marker and the last appended hard state are written, and the segments that hold only what every
-// kept snapshot covers are dropped.
+// MarkSnapshot records that a snapshot's file has been committed. The next Flush writes a marker
+// and the last appended hard state, and deletes the segments that all retained snapshots cover.
 func (l *Log) MarkSnapshot(m SnapshotID) error {
 	l.pendingMu.Lock()
 	defer l.pendingMu.Unlock()
 	if err := l.refuse(); err != nil {
 		return err
 	}
-	// The marker goes first: what dropSegments relies on is written behind it, in the same flush.
+	// The marker goes first, so the hard state is never in a segment before the marker's.
+	// dropSegments relies on that.
 	l.push(frame{kind: kindMarker, index: m.Index, term: m.Term})
 	l.push(hardStateFrame(l.hardState))
 	if len(l.good) == snapshotsKept || len(l.good) > 0 && l.lean() {
@@ -200,12 +199,13 @@ func (l *Log) MarkSnapshot(m SnapshotID) error {
 	return nil
 }
 
-// header reads the fields of a frame that this process has made, without checking it.
+// header decodes the header of a frame that this process encoded, without validating it.
 func header(b []byte) frame {
 	return frame{kind: kind(b[1]), seq: binary.BigEndian.Uint64(b[16:]), term: binary.BigEndian.Uint64(b[24:]), index: binary.BigEndian.Uint64(b[32:])}
 }
 
-// varintBytesMax is how long the library's length of a frame can be: a frame is shorter than 4 GiB.
+// varintBytesMax is the maximum size of a record's length prefix, since a frame is smaller than 4
+// GiB.
 const varintBytesMax = 5
 
 func varintBytes(v uint64) int {

@@ -11,18 +11,17 @@ import (
 // Entry is one entry of the raft log.
 type Entry struct {
 	Index, Term uint64
-	// Type is the raft library's entry type, carried and not looked at.
+	// Type is the raft library's entry type. This package does not interpret it.
 	Type uint8
-	// Data is borrowed by Append until it returns, and owned by the receiver when it comes from
-	// recovery.
+	// Data is borrowed by Append until it returns. In a recovered entry, the caller owns it.
 	Data []byte
 }
 
-// HardState is what a voter must not forget: its term, its vote in it, and how far it knows the log
-// to be committed.
+// HardState is raft's persistent state: the current term, the vote in that term, and the commit
+// index.
 type HardState struct{ Term, Vote, Commit uint64 }
 
-// ConfState is the membership that the applied log amounts to.
+// ConfState is raft's membership as of the last applied entry.
 type ConfState struct {
 	Voters, Learners, VotersOutgoing, LearnersNext []uint64
 	AutoLeave                                      bool
@@ -35,44 +34,45 @@ func (c ConfState) Clone() ConfState {
 	return c
 }
 
-// kind tells the records of the log apart.
+// kind is the type of a log record.
 type kind uint8
 
 const (
 	kindEntry     kind = 1 // index, term; payload: the entry's data; sub: the entry's type
 	kindHardState kind = 2 // index: commit, term; payload: vote, 8 bytes
-	kindMarker    kind = 3 // index, term of a snapshot that is durable; no payload
-	kindConfState kind = 4 // the membership that the log begins with; payload: an encoded ConfState
+	kindMarker    kind = 3 // index and term of a durable snapshot; no payload
+	kindConfState kind = 4 // the log's initial membership; payload: an encoded ConfState
 )
 
-// Every frame begins with magic, which is not zero: a zero-filled tail cannot look like a frame.
+// Every frame begins with a non-zero magic byte, so a zero-filled tail is never mistaken for a
+// frame.
 const (
 	frameMagic   = 0xC7
 	frameVersion = 1
 	headerBytes  = 40
-	// membersMax bounds the members of one configuration; a length is checked against it before
-	// anything is allocated.
+	// membersMax limits the size of a membership list. A decoded length is checked against it
+	// before allocating.
 	membersMax = 1024
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// frame is one decoded record. Payload aliases the bytes that it was decoded from.
+// frame is one decoded record. payload aliases the input buffer.
 type frame struct {
 	kind    kind
 	sub     uint8
-	delta   uint32 // seq minus the first seq of the write that it was part of
-	seq     uint64 // the record's place in the log's own sequence, from 1
+	delta   uint32 // seq minus the first seq of the same batch
+	seq     uint64 // the record's sequence number, starting at 1
 	term    uint64
 	index   uint64
 	payload []byte
 }
 
-// batchFirst is the sequence of the first record that was written together with this one.
-// Everything before it was durable before this record was written.
+// batchFirst returns the sequence number of the first record in this record's batch. All earlier
+// records were durable before the batch was written.
 func (f *frame) batchFirst() uint64 { return f.seq - uint64(f.delta) }
 
-// appendFrame appends the frame with delta and checksum still zero; seal fills them in.
+// appendFrame appends the frame with a zero delta and checksum, which seal fills in later.
 func appendFrame(dst []byte, f *frame) []byte {
 	var h [headerBytes]byte
 	h[0], h[1], h[2], h[3] = frameMagic, byte(f.kind), f.sub, frameVersion
@@ -89,28 +89,29 @@ func seal(b []byte, delta uint32) {
 	binary.BigEndian.PutUint32(b[4:], checksum(b))
 }
 
-// checksum covers the whole frame but the checksum's own four bytes.
+// checksum returns the CRC of the whole frame except the checksum field.
 func checksum(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b[:4], castagnoli), castagnoli, b[8:])
 }
 
-var errFrame = errors.New("not a frame")
+var errFrame = errors.New("invalid frame")
 
-// decodeFrame reads the frame at the start of b, which may be longer. It allocates nothing.
+// decodeFrame decodes the frame at the start of b, ignoring any following bytes. It does not
+// allocate.
 func decodeFrame(b []byte) (frame, error) {
 	if len(b) < headerBytes {
-		return frame{}, fmt.Errorf("%w: %d bytes are less than a header", errFrame, len(b))
+		return frame{}, fmt.Errorf("%w: length %d is shorter than a frame header", errFrame, len(b))
 	}
 	if b[0] != frameMagic || b[3] != frameVersion {
-		return frame{}, fmt.Errorf("%w: it begins with %#02x and has version %d", errFrame, b[0], b[3])
+		return frame{}, fmt.Errorf("%w: unexpected magic byte %#02x or version %d", errFrame, b[0], b[3])
 	}
 	n := uint64(binary.BigEndian.Uint32(b[8:]))
 	if n > uint64(len(b)-headerBytes) {
-		return frame{}, fmt.Errorf("%w: a payload of %d bytes where %d are left", errFrame, n, len(b)-headerBytes)
+		return frame{}, fmt.Errorf("%w: payload length %d exceeds the remaining length %d", errFrame, n, len(b)-headerBytes)
 	}
 	b = b[:headerBytes+int(n)]
 	if sum := binary.BigEndian.Uint32(b[4:]); sum != checksum(b) {
-		return frame{}, fmt.Errorf("%w: checksum %#08x, computed %#08x", errFrame, sum, checksum(b))
+		return frame{}, fmt.Errorf("%w: checksum mismatch: stored %#08x, computed %#08x", errFrame, sum, checksum(b))
 	}
 	f := frame{
 		kind: kind(b[1]), sub: b[2],
@@ -121,13 +122,13 @@ func decodeFrame(b []byte) (frame, error) {
 		payload: b[headerBytes:],
 	}
 	if f.kind < kindEntry || f.kind > kindConfState || f.seq == 0 || uint64(f.delta) >= f.seq {
-		return frame{}, fmt.Errorf("%w: kind %d, sequence %d, delta %d", errFrame, f.kind, f.seq, f.delta)
+		return frame{}, fmt.Errorf("%w: invalid header (kind %d, sequence %d, delta %d)", errFrame, f.kind, f.seq, f.delta)
 	}
 	return f, nil
 }
 
-// encodeConfState: AutoLeave (1 byte), then four lists, each a count (4 bytes) and its members (8
-// bytes each).
+// encodeConfState encodes AutoLeave (1 byte) followed by four lists. Each list is a count (4 bytes)
+// and its raft ids (8 bytes each).
 func encodeConfState(c ConfState) []byte {
 	b := []byte{0}
 	if c.AutoLeave {
@@ -145,18 +146,18 @@ func encodeConfState(c ConfState) []byte {
 func decodeConfState(b []byte) (ConfState, error) {
 	var c ConfState
 	if len(b) < 1 || b[0] > 1 {
-		return c, fmt.Errorf("a membership of %d bytes", len(b))
+		return c, fmt.Errorf("invalid membership record of length %d", len(b))
 	}
 	c.AutoLeave = b[0] == 1
 	b = b[1:]
 	for _, list := range []*[]uint64{&c.Voters, &c.Learners, &c.VotersOutgoing, &c.LearnersNext} {
 		if len(b) < 4 {
-			return c, errors.New("a membership that ends early")
+			return c, errors.New("truncated membership record")
 		}
 		n := binary.BigEndian.Uint32(b)
 		b = b[4:]
 		if n > membersMax || uint64(n)*8 > uint64(len(b)) {
-			return c, fmt.Errorf("a membership list of %d", n)
+			return c, fmt.Errorf("invalid membership list length %d", n)
 		}
 		for range n {
 			*list = append(*list, binary.BigEndian.Uint64(b))
@@ -164,7 +165,7 @@ func decodeConfState(b []byte) (ConfState, error) {
 		}
 	}
 	if len(b) != 0 {
-		return c, fmt.Errorf("%d bytes after a membership", len(b))
+		return c, fmt.Errorf("trailing data of length %d after the membership", len(b))
 	}
 	return c, nil
 }

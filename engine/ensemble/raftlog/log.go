@@ -17,129 +17,133 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Config is where the log lives and how large its pieces are.
+// Config gives the log's location and size limits.
 type Config struct {
-	// Dir is the ensemble's directory; wal, snap and lock are made in it. The library writes real
-	// files: FS must name the same ones.
+	// Dir is the ensemble's directory, in which wal, snap and lock are created. The WAL library
+	// accesses the operating system's files directly, so Deps.FS must refer to the same files.
 	Dir string
-	// SegmentBytes is the size at which another file is started. The last one is also held in
-	// memory. Default 2 MiB.
+	// SegmentBytes is the size at which a new segment is started. The active segment is also held
+	// in memory. Default 2 MiB.
 	SegmentBytes int
-	// PayloadBytesMax is the longest payload that Append takes. Default 16 MiB.
+	// PayloadBytesMax is the largest entry payload that Append accepts. Default 16 MiB.
 	PayloadBytesMax int
-	// PromisedSeq is a sequence that was promised to others as durable by means outside this
-	// directory. A log that ends before it is reported as ShorterThanPromised. Zero promises
-	// nothing.
+	// PromisedSeq is a sequence number that is known, from a source outside this directory, to have
+	// been durable. If the log ends before it, Open sets Recovered.ShorterThanPromised. Zero
+	// disables the check.
 	PromisedSeq uint64
-	// BallastBytes of the device are held for the log, for when everything else is full; 0 holds
-	// none.
+	// BallastBytes is how much disk space is reserved (the ballast) so that the log can keep
+	// writing on a full device. 0 reserves none.
 	BallastBytes int64
-	// Correct has Open correct single flipped bits in records and snapshots by their checksums.
-	// Without it they are treated like any other corruption. It also has Close append a record that
-	// proves that the last write was flushed.
+	// Correct makes Open use checksums to correct single flipped bits in records and snapshots.
+	// Otherwise they are treated like any other corruption. It also makes Close append a record
+	// that proves that the last write was flushed.
 	Correct bool
 }
 
-// Directories are where the log and its snapshots lie, below Config.Dir.
+// Directories are the subdirectories of Config.Dir that hold the log and the snapshots.
 var Directories = [...]string{"wal", "snap"}
 
-// Deps are what the log is given.
+// Deps holds the log's dependencies.
 type Deps struct {
 	FS vfs.FS
-	// Clock is read to measure flushes and for nothing else.
+	// Clock times flushes and paces the refilling of the ballast.
 	Clock    clock.Clock
 	Observer *observe.Observer
 }
 
-// Recovered is what Open found.
+// Recovered is the state that Open read from disk.
 type Recovered struct {
-	// Fresh: there was neither a log nor a snapshot.
+	// Fresh is true if there was neither a log nor a snapshot.
 	Fresh bool
-	// Snapshot was restored; zero when there is none.
+	// Snapshot identifies the restored snapshot. It is zero if there is none.
 	Snapshot SnapshotID
-	// Entries are those behind the snapshot, contiguous.
+	// Entries are the contiguous entries after the snapshot.
 	Entries   []Entry
 	HardState HardState
-	// ConfState is the membership as of the snapshot, or the one that the log began with.
+	// ConfState is the snapshot's membership or, without a snapshot, the log's initial membership.
 	ConfState ConfState
-	// Cut is what was taken off the tail.
+	// Cut describes the torn tail that was truncated, if any.
 	Cut Cut
-	// LastSeq is the sequence of the last record.
+	// LastSeq is the sequence number of the last record.
 	LastSeq uint64
-	// ShorterThanPromised: the log ends before Config.PromisedSeq. Such a voter must not vote.
+	// ShorterThanPromised is true if the log ends before Config.PromisedSeq. The node must then not
+	// vote.
 	ShorterThanPromised bool
-	// Distrusted: the tree that was restored is not what the log makes of it, says an earlier
-	// Distrust.
+	// Distrusted is true if an earlier call to Distrust marked the restored tree as diverged.
 	Distrusted bool
-	// Fallbacks names snapshots that were damaged and set aside.
+	// Fallbacks lists the corrupt snapshots that were set aside.
 	Fallbacks []string
 	// Repairs describes each corrupt file that Open has corrected or set aside.
 	Repairs []damage.Report
 }
 
-// Batch is what one step of the raft loop wants to be durable, in the order in which it is written.
+// Batch is what one step of the raft loop needs to persist. The fields are written in this order.
 type Batch struct {
 	Entries []Entry
-	// ConfState is the membership that a fresh log begins with; later ones are entries.
+	// ConfState is the initial membership of a new log. Later changes are stored as entries.
 	ConfState *ConfState
 	HardState *HardState
 }
 
-// Position is how far the log is durable.
+// Position is the end of the durable part of the log.
 type Position struct {
 	File   string // base name of the last segment
-	Length int64  // bytes of it
-	Seq    uint64 // sequence of the last durable record
+	Length int64  // durable length of that segment in bytes
+	Seq    uint64 // sequence number of the last durable record
 }
 
-// Log is an open raft log. Append and MarkSnapshot may be called while a Flush runs; Flush is never
-// called twice at a time (the syncer's promise).
+// Log is an open raft log. Append and MarkSnapshot may be called concurrently with Flush. Calls to
+// Flush must not overlap, which the syncer guarantees.
 type Log struct {
 	cfg     Config
 	deps    Deps
 	walDir  string
 	snapDir string
 	lock    io.Closer
-	nextSeq uint64          // of the record after those that Open found
-	repairs []damage.Report // made by Open
+	nextSeq uint64          // sequence number after the last recovered record
+	repairs []damage.Report // repairs made by Open
 
-	pendingMu sync.Mutex // protects the block below; nothing is called while it is held
-	pending   []byte     // frames that no flush has taken yet, end to end
-	ends      []int      // where each of them ends in pending
-	drop      uint64     // entries up to here are covered by every kept snapshot
-	rewrite   *rewrite   // for the next Flush
-	hardState HardState  // the last one appended
+	pendingMu sync.Mutex // protects the fields below; no I/O is done while it is held
+	pending   []byte     // concatenated frames waiting for the next Flush
+	ends      []int      // end position of each frame in pending
+	drop      uint64     // all retained snapshots cover the entries up to this index
+	rewrite   *rewrite   // rewrite requested for the next Flush
+	hardState HardState  // last appended hard state
 	synced    Position
-	good      []SnapshotID // snapshots that are kept, ascending; at most snapshotsKept
-	corrupt   []uint64     // indexes of those in good that have failed a verification
-	commits   uint64       // of snapshots
+	good      []SnapshotID // retained snapshots, ascending; at most snapshotsKept
+	corrupt   []uint64     // indexes of the snapshots in good that failed verification
+	commits   uint64       // number of snapshots committed
 	failed    error
 	closed    bool
 
-	fileMu   sync.Mutex // protects the files against Close while a flush runs or a snapshot is named; taken before pendingMu
+	// fileMu keeps Close from running during a flush or a snapshot's rename. It is acquired before
+	// pendingMu.
+	fileMu   sync.Mutex
 	wal      *wal.Log
 	tail     tail
 	batch    wal.Batch
 	spare    []byte
 	spareEnd []int
-	segments []segment // the last one is being written
-	markSeq  uint64    // a hard state, membership and marker are durable from here on
-	// durableHardState is the last one that was written. unproven: this process has written records.
+	segments []segment // the last one is the active segment
+	markSeq  uint64    // sequence number of the last written snapshot marker
+	// durableHardState is the last hard state written. unproven is set once this process has
+	// written records (see proveLastWrite).
 	durableHardState HardState
 	unproven         bool
 
 	appended, flushed *observe.Counter
 	flushSeconds      *observe.Histogram
-	fsyncTime         *observe.Summary // ZooKeeper's, in milliseconds
+	fsyncTime         *observe.Summary // ZooKeeper's fsynctime metric, in milliseconds
 
 	ballast  *vfs.Ballast
-	refillAt time.Duration // under fileMu
+	refillAt time.Duration // protected by fileMu
 }
 
-// Open locks the directory, validates and repairs the log, restores the newest whole snapshot that
-// the log covers by handing its bytes to restore, and returns what follows it. restore is called
-// again when a snapshot turns out damaged while it is read, and must then forget what it has read.
-// A restore that fails on sound bytes ends Open with its error.
+// Open locks the directory, and validates and repairs the log. It passes the newest valid snapshot
+// that the log continues to restore, and returns the entries after that snapshot.
+//
+// If a snapshot turns out to be corrupt while it is being read, restore is called again and must
+// discard what it has read. If restore fails on a valid snapshot, Open returns that error.
 func Open(cfg Config, deps Deps, restore func(SnapshotMeta, io.Reader) error) (*Log, *Recovered, error) {
 	l := newLog(cfg, deps)
 	l.appended = l.deps.Observer.Metrics.Counter("cairn_raftlog_appended_bytes_total")
@@ -148,7 +152,7 @@ func Open(cfg Config, deps Deps, restore func(SnapshotMeta, io.Reader) error) (*
 	l.fsyncTime = l.deps.Observer.Metrics.Summary("fsynctime")
 	for _, dir := range []string{l.walDir, l.snapDir} {
 		if err := deps.FS.MkdirAll(dir); err != nil {
-			return nil, nil, fmt.Errorf("make the ensemble's directory: %w", err)
+			return nil, nil, fmt.Errorf("create the ensemble's directory: %w", err)
 		}
 	}
 	var err error
@@ -163,7 +167,7 @@ func Open(cfg Config, deps Deps, restore func(SnapshotMeta, io.Reader) error) (*
 	return l, r, nil
 }
 
-// newLog returns a log that is not open.
+// newLog returns a Log with defaults applied and no files open.
 func newLog(cfg Config, deps Deps) *Log {
 	if cfg.SegmentBytes <= 0 {
 		cfg.SegmentBytes = 2 << 20
@@ -182,7 +186,7 @@ func newLog(cfg Config, deps Deps) *Log {
 
 func walDirOf(dir string) string { return path.Join(dir, Directories[0]) }
 
-// recover does Open's work under the lock.
+// recover performs Open's recovery. The directory is already locked.
 func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, error) {
 	if err := tidy(l.deps.FS, l.walDir); err != nil {
 		return nil, err
@@ -195,7 +199,8 @@ func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, 
 	r := &Recovered{Cut: cut, HardState: log.hardState, ConfState: log.confState}
 	err = l.restoreNewest(&log, r, restore)
 	if errors.Is(err, ErrCorrupt) && l.cfg.Correct {
-		// An older snapshot is preferred to a correction, since it involves no guess at all.
+		// Correct a snapshot only if no older one is usable, because a correction has a small
+		// chance of being wrong.
 		if _, err = l.correctSnapshots(); err == nil {
 			err = l.restoreNewest(&log, r, restore)
 		}
@@ -205,7 +210,7 @@ func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, 
 	}
 	r.Repairs = l.repairs
 	if r.Distrusted, err = l.distrusted(); err != nil {
-		return nil, fmt.Errorf("look whether the snapshots are to be trusted: %w", err)
+		return nil, fmt.Errorf("check whether the snapshots are marked as diverged: %w", err)
 	}
 	if loose {
 		if err := shorten(l.deps.FS, l.walDir, &l.segments[len(l.segments)-1]); err != nil {
@@ -220,8 +225,8 @@ func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, 
 	r.LastSeq = l.nextSeq - 1
 	r.ShorterThanPromised = r.LastSeq < l.cfg.PromisedSeq
 	if log.unmarked {
-		// Before anything that follows the snapshot: without its marker the next start would read
-		// what follows as a part of the log that the snapshot has replaced.
+		// Write the missing marker before any new entries. Otherwise the next Open would treat
+		// those entries as part of the old log that the snapshot replaced.
 		if err := l.MarkSnapshot(r.Snapshot); err != nil {
 			return nil, err
 		}
@@ -229,8 +234,9 @@ func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, 
 	return r, nil
 }
 
-// validateAll reads every segment in order. A missing one in the middle is a gap in the names.
-// loose: the last one has bytes behind its records, zeros or what cut tells of.
+// validateAll reads and validates every segment in order, and detects missing segments from gaps in
+// their names. loose reports that the last segment has extra bytes after its records: preallocated
+// zeros, or the torn tail that cut describes.
 func (l *Log) validateAll(log *replay) (cut Cut, loose bool, err error) {
 	found, err := list(l.deps.FS, l.walDir)
 	if err != nil {
@@ -240,7 +246,7 @@ func (l *Log) validateAll(log *replay) (cut Cut, loose bool, err error) {
 	for i, first := range found.segments {
 		if i > 0 && first != l.nextSeq {
 			return Cut{}, false, &CorruptError{Dir: l.walDir, File: segmentName(first), Position: -1,
-				Reason: fmt.Sprintf("it begins with record %d, the segment before it ends with %d", first, l.nextSeq-1)}
+				Reason: fmt.Sprintf("the segment starts at record %d, but the previous segment ends at record %d", first, l.nextSeq-1)}
 		}
 		s, err := validate(l.deps.FS, l.walDir, segmentName(first), first, i == len(found.segments)-1, l.cfg.Correct, log.add)
 		if l.cfg.Correct && unreadable(err) {
@@ -259,7 +265,7 @@ func (l *Log) validateAll(log *replay) (cut Cut, loose bool, err error) {
 	return cut, loose, nil
 }
 
-// openLibrary hands the validated directory to the library and compares what it makes of it.
+// openLibrary opens the WAL library on the validated directory, and flushes the recovered state.
 func (l *Log) openLibrary() error {
 	if err := l.openWAL(l.nextSeq - 1); err != nil {
 		return err
@@ -271,8 +277,8 @@ func (l *Log) openLibrary() error {
 	if err := l.openTail(); err != nil {
 		return err
 	}
-	// What the last process wrote and never flushed may be only in memory yet, and recovery has
-	// believed it.
+	// Recovery may have read records that the previous process wrote but never flushed, and that
+	// are only in the page cache.
 	if err := l.tail.file.Sync(); err != nil {
 		return fmt.Errorf("flush the raft log %s: %w", l.walDir, err)
 	}
@@ -285,8 +291,8 @@ func (l *Log) openLibrary() error {
 	return nil
 }
 
-// Append queues the batch's records for the next Flush. It only copies memory: the caller bounds
-// what is in flight. After an error nothing of the batch is queued.
+// Append queues the batch's records for the next Flush. It only copies them in memory, so the
+// caller must limit how much is in flight. If it fails, no part of the batch is queued.
 func (l *Log) Append(b Batch) error {
 	for i := range b.Entries {
 		if len(b.Entries[i].Data) > l.cfg.PayloadBytesMax {
@@ -316,7 +322,7 @@ func hardStateFrame(h HardState) frame {
 	return frame{kind: kindHardState, term: h.Term, index: h.Commit, payload: binary.BigEndian.AppendUint64(nil, h.Vote)}
 }
 
-// refuse reports why nothing more is taken. pendingMu is held.
+// refuse returns an error if the log is closed or has failed. The caller holds pendingMu.
 func (l *Log) refuse() error {
 	if l.failed != nil {
 		return l.failed
@@ -327,7 +333,8 @@ func (l *Log) refuse() error {
 	return nil
 }
 
-// push queues one frame; write gives it its sequence. pendingMu is held.
+// push queues one frame, whose sequence number is assigned later by write. The caller holds
+// pendingMu.
 func (l *Log) push(f frame) {
 	l.pending = appendFrame(l.pending, &f)
 	l.ends = append(l.ends, len(l.pending))
@@ -339,21 +346,22 @@ func (l *Log) isClosed() bool {
 	return l.closed
 }
 
-// Failed is the error that ended this log, or nil.
+// Failed returns the permanent error that stopped this log, or nil.
 func (l *Log) Failed() error {
 	l.pendingMu.Lock()
 	defer l.pendingMu.Unlock()
 	return l.failed
 }
 
-// Synced is how far the log is durable.
+// Synced returns the end of the durable part of the log.
 func (l *Log) Synced() Position {
 	l.pendingMu.Lock()
 	defer l.pendingMu.Unlock()
 	return l.synced
 }
 
-// fail latches the first error. fileMu is held.
+// fail records err as the log's permanent error, unless there already is one. The caller holds
+// fileMu.
 func (l *Log) fail(err error) error {
 	l.pendingMu.Lock()
 	defer l.pendingMu.Unlock()
@@ -363,8 +371,8 @@ func (l *Log) fail(err error) error {
 	return l.failed
 }
 
-// Close lets go of the files and the lock. What was appended and not flushed is not written: nobody
-// was told that it would be.
+// Close closes the files and releases the lock. Records that were appended but not flushed are
+// discarded; they were never acknowledged.
 func (l *Log) Close() error {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
@@ -380,8 +388,9 @@ func (l *Log) Close() error {
 	return l.release()
 }
 
-// proveLastWrite repeats the durable hard state as a write of its own. Recovery can then tell
-// corruption of the last acknowledged records from a torn write. fileMu is held.
+// proveLastWrite writes the durable hard state again as a separate batch. That lets recovery
+// distinguish corruption of the last acknowledged records from a torn write. The caller holds
+// fileMu.
 func (l *Log) proveLastWrite() {
 	if !l.cfg.Correct || !l.unproven || l.Failed() != nil {
 		return
@@ -389,19 +398,20 @@ func (l *Log) proveLastWrite() {
 	var proof frames
 	proof.add(hardStateFrame(l.durableHardState))
 	if err := l.write(proof.bytes, proof.ends); err != nil {
-		// At worst a torn tail is left, and nothing acknowledged is in that.
+		// At worst this leaves a torn tail, which contains nothing acknowledged.
 		_ = l.fail(err)
 		_ = l.wal.Close()
 		l.wal = nil
 	}
 }
 
-// release lets go of the files and the lock. fileMu is held, or nobody else knows the log yet.
+// release closes the files and releases the lock. The caller holds fileMu, unless the log is not
+// shared yet.
 func (l *Log) release() error {
 	var errs []error
 	if f := l.tail.file; f != nil {
 		if end := l.segments[len(l.segments)-1].bytes; l.tail.blank > end && l.Failed() == nil {
-			errs = append(errs, f.Truncate(end)) // that need not be durable: recovery knows such zeros
+			errs = append(errs, f.Truncate(end)) // no flush needed: recovery handles trailing zeros
 		}
 		errs = append(errs, f.Close())
 	}

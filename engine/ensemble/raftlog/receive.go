@@ -9,19 +9,19 @@ import (
 	"cairn/platform/vfs"
 )
 
-// A snapshot travels between boxes as the bytes of its file, so that the checksums of the box that
-// wrote it are those that the box that installs it has checked.
+// A snapshot is sent between nodes as the raw bytes of its file, so the receiver verifies the
+// checksums that the original writer computed.
 
-// SnapshotSource is the file of one snapshot, open for being sent. The file may be removed
-// meanwhile.
+// SnapshotSource is a snapshot file that is open for sending. It stays readable even if the file is
+// deleted.
 type SnapshotSource struct {
-	// Size in bytes of all that Read gives.
+	// Size is the file's size in bytes.
 	Size int64
 	file vfs.File
 	at   int64
 }
 
-// OpenSnapshot opens the newest whole snapshot at index, one of Snapshots, for being sent.
+// OpenSnapshot opens the snapshot at index, which must be in Snapshots, for sending.
 func (l *Log) OpenSnapshot(index uint64) (*SnapshotSource, error) {
 	f, err := l.deps.FS.Open(path.Join(l.snapDir, snapshotName(index)), vfs.ReadOnly)
 	if err != nil {
@@ -29,7 +29,7 @@ func (l *Log) OpenSnapshot(index uint64) (*SnapshotSource, error) {
 	}
 	size, err := f.Size()
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("size of snapshot %d: %w", index, err), f.Close())
+		return nil, errors.Join(fmt.Errorf("get the size of snapshot %d: %w", index, err), f.Close())
 	}
 	return &SnapshotSource{Size: size, file: f}, nil
 }
@@ -47,17 +47,18 @@ func (s *SnapshotSource) Read(p []byte) (int, error) {
 	return 0, err
 }
 
-// Close lets go of the file.
+// Close closes the file.
 func (s *SnapshotSource) Close() error { return s.file.Close() }
 
-// receivedSuffix is what a snapshot is called that is being received: removed at the next Open, as
-// one being written is.
+// receivedSuffix is the file name suffix of a snapshot that is being received. Open removes such
+// files, like other temporary snapshots.
 const receivedSuffix = ".received" + snapshotTemp
 
-// ReceiveSnapshot reads size bytes, the file of another box's snapshot at index, checks them while
-// restore reads what is in them, and keeps the file. Nothing is kept after an error. The log goes
-// on from it once MarkSnapshot is told; until then a restart may or may not find it. It may run
-// beside every other method, one call at a time.
+// ReceiveSnapshot stores another node's snapshot file for index, reading size bytes. It verifies
+// the file while passing its contents to restore, and keeps nothing after an error.
+//
+// The log continues from the snapshot once MarkSnapshot is called; a restart before then may or may
+// not use it. ReceiveSnapshot may run concurrently with any other method, but not with itself.
 func (l *Log) ReceiveSnapshot(index uint64, size int64, from io.Reader, restore func(SnapshotMeta, io.Reader) error) (SnapshotMeta, error) {
 	temp := path.Join(l.snapDir, fmt.Sprintf("%0*d%s", segmentDigits, index, receivedSuffix))
 	m, err := l.receive(temp, index, size, from, restore)
@@ -66,7 +67,7 @@ func (l *Log) ReceiveSnapshot(index uint64, size int64, from io.Reader, restore 
 	}
 	if err != nil {
 		l.discard(temp)
-		return m, fmt.Errorf("receive the snapshot at index %d of %d bytes: %w", index, size, err)
+		return m, fmt.Errorf("receive the snapshot at index %d (%d bytes): %w", index, size, err)
 	}
 	return m, nil
 }
@@ -87,7 +88,7 @@ func (l *Log) receive(temp string, index uint64, size int64, from io.Reader, res
 	for at := int64(0); at < size; {
 		n, err := io.ReadFull(from, buffer[:min(int64(len(buffer)), size-at)])
 		if err != nil {
-			return m, fmt.Errorf("after %d bytes: %w", at+int64(n), err)
+			return m, fmt.Errorf("read failed at byte %d: %w", at+int64(n), err)
 		}
 		if err := l.writeSnapshotAt(f, buffer[:n], at); err != nil {
 			return m, err
@@ -99,12 +100,12 @@ func (l *Log) receive(temp string, index uint64, size int64, from io.Reader, res
 		return m, err
 	}
 	if m.Index != index {
-		return m, r.damaged(0, "it says that it was taken at index %d", m.Index)
+		return m, r.damaged(0, "the header has the unexpected index %d", m.Index)
 	}
 	if err := restore(m, r); err != nil {
 		return m, errors.Join(r.damage, err)
 	}
-	if _, err := io.Copy(io.Discard, r); err != nil { // what restore left unread, and the trailer
+	if _, err := io.Copy(io.Discard, r); err != nil { // verify whatever restore did not read, and the trailer
 		return m, err
 	}
 	return m, f.Sync()

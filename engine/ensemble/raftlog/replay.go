@@ -5,25 +5,25 @@ import (
 	"fmt"
 )
 
-// replay turns the records back into what they say: entries, where a later one with an index that
-// is already there cuts off everything from it on, and the newest of everything else.
+// replay rebuilds raft's state from log records. An entry replaces all earlier entries with the
+// same or a higher index. For other record types, the newest record wins.
 type replay struct {
 	entries   []Entry // contiguous
-	base      uint64  // index before the first of entries; 0 when nothing is known
+	base      uint64  // index preceding entries[0]; 0 if unknown
 	hardState HardState
-	confState ConfState // that the log began with
+	confState ConfState // the log's initial membership
 	marker    SnapshotID
 	records   uint64
-	// floating: the log's front was dropped, and base is that of a marker with nothing but markers
-	// before it. Entries that lie behind the marker's snapshot may have stood in what was dropped:
-	// the next entry says where the log begins.
+	// floating means that base is provisional: the first segments were deleted, and base comes from
+	// a marker that no entry precedes. The deleted segments may have held entries after that
+	// marker's snapshot, so the next entry determines where the log starts.
 	floating bool
-	fronted  bool // the log begins with record 1
-	// unmarked: the snapshot that was restored replaces the log, and no marker says so.
+	fronted  bool // the log starts with record 1
+	// unmarked means that the restored snapshot replaces the log, but its marker was never written.
 	unmarked bool
 }
 
-// add takes one record. The payload is copied: the segment's bytes are let go of.
+// add replays one record. It copies the payload, so that the segment's buffer can be freed.
 func (r *replay) add(f frame) error {
 	if r.records++; r.records == 1 {
 		r.fronted = f.seq == 1
@@ -33,7 +33,7 @@ func (r *replay) add(f frame) error {
 		return r.addEntry(f)
 	case kindHardState:
 		if len(f.payload) != 8 {
-			return fmt.Errorf("a hard state of %d bytes", len(f.payload))
+			return fmt.Errorf("invalid hard state length %d", len(f.payload))
 		}
 		vote := uint64(0)
 		for _, b := range f.payload {
@@ -54,7 +54,7 @@ func (r *replay) add(f frame) error {
 
 func (r *replay) addEntry(f frame) error {
 	if f.index == 0 {
-		return fmt.Errorf("an entry with index 0")
+		return fmt.Errorf("entry has the invalid index 0")
 	}
 	if len(r.entries) == 0 && (r.base == 0 || r.floating && f.index > r.base) {
 		r.base = f.index - 1
@@ -63,9 +63,9 @@ func (r *replay) addEntry(f frame) error {
 	last := r.base + uint64(len(r.entries))
 	switch {
 	case f.index > last+1:
-		return fmt.Errorf("entry %d follows entry %d", f.index, last)
+		return fmt.Errorf("gap in the log: entry %d follows entry %d", f.index, last)
 	case f.index <= r.base:
-		// Older than anything kept: everything kept is overwritten.
+		// The entry precedes all retained entries, so it replaces all of them.
 		r.entries, r.base = r.entries[:0], f.index-1
 	default:
 		r.entries = r.entries[:f.index-r.base-1]
@@ -75,8 +75,8 @@ func (r *replay) addEntry(f frame) error {
 	return nil
 }
 
-// addMarker notes a durable snapshot. One that lies beyond the log, or disagrees with it, replaced
-// the log.
+// addMarker replays a snapshot marker. A snapshot that is beyond the log's end or conflicts with
+// the log replaces the log.
 func (r *replay) addMarker(m SnapshotID) {
 	if m.Index >= r.marker.Index {
 		r.marker = m
@@ -87,14 +87,15 @@ func (r *replay) addMarker(m SnapshotID) {
 	}
 }
 
-// replacedBy tells whether a snapshot lies beyond the log, or ends with another entry than the log
-// has at its index.
+// replacedBy reports whether a snapshot is beyond the log's end, or its last entry has a different
+// term than the log's entry at that index.
 func (r *replay) replacedBy(s SnapshotID) bool {
 	at := s.Index - r.base - 1
 	return s.Index > r.base && (at >= uint64(len(r.entries)) || r.entries[at].Term != s.Term)
 }
 
-// after returns the entries behind index, and whether the log covers everything behind it.
+// after returns the entries after index, and reports whether the log has all of them, at least up
+// to the commit index.
 func (r *replay) after(index uint64) ([]Entry, bool) {
 	last := r.base + uint64(len(r.entries))
 	switch {

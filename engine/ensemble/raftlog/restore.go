@@ -12,9 +12,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// restoreNewest hands the newest whole snapshot that the log covers to restore. A damaged one is
-// set aside under another name when an older one can take its place, and named in the error when
-// none can.
+// restoreNewest passes the newest valid snapshot that the log continues to restore. A corrupt
+// snapshot is set aside if older data can replace it, and is reported in the error otherwise.
 func (l *Log) restoreNewest(log *replay, r *Recovered, restore func(SnapshotMeta, io.Reader) error) error {
 	indexes, err := l.snapshotFiles()
 	if err != nil {
@@ -22,14 +21,14 @@ func (l *Log) restoreNewest(log *replay, r *Recovered, restore func(SnapshotMeta
 	}
 	if len(indexes) > 0 && log.records == 0 {
 		return &CorruptError{Dir: l.walDir, Position: -1, File: ".",
-			Reason: fmt.Sprintf("no record at all, but a snapshot %s", snapshotName(indexes[0]))}
+			Reason: fmt.Sprintf("the log has no records, but snapshot %s exists", snapshotName(indexes[0]))}
 	}
 	var damages []error
 	for i, index := range indexes {
 		entries, covered := log.after(index)
 		if !covered {
 			damages = append(damages, &CorruptError{Dir: l.walDir, File: ".", Position: -1,
-				Reason: fmt.Sprintf("the log begins behind entry %d, ends with entry %d and is committed to %d: it does not continue snapshot %s",
+				Reason: fmt.Sprintf("the log starts after entry %d, ends at entry %d and has commit index %d, so it does not continue snapshot %s",
 					log.base, log.base+uint64(len(log.entries)), log.hardState.Commit, snapshotName(index))})
 			break
 		}
@@ -42,18 +41,19 @@ func (l *Log) restoreNewest(log *replay, r *Recovered, restore func(SnapshotMeta
 			continue
 		}
 		if log.unmarked = log.replacedBy(meta.SnapshotID); log.unmarked {
-			entries = nil // it came from the leader, and the power went before the log was told to go on from it
+			// The snapshot came from the leader, and the node crashed before writing its marker.
+			entries = nil
 		}
 		r.Snapshot, r.Entries = meta.SnapshotID, entries
 		r.ConfState = meta.ConfState
 		r.HardState.Commit = max(r.HardState.Commit, meta.Index)
 		if r.HardState.Term < meta.Term {
-			r.HardState.Term, r.HardState.Vote = meta.Term, 0 // the vote was one of the older term
+			r.HardState.Term, r.HardState.Vote = meta.Term, 0 // the vote belongs to the older term
 		}
 		return l.adopt(indexes[:i], indexes[i:], meta.SnapshotID, r, damages)
 	}
 	if entries, covered := log.after(0); covered && log.base == 0 {
-		// The log goes back to the first entry: it needs no snapshot.
+		// The log starts at entry 1, so no snapshot is needed.
 		r.Entries = entries
 		return l.adopt(indexes, nil, SnapshotID{}, r, damages)
 	}
@@ -61,14 +61,14 @@ func (l *Log) restoreNewest(log *replay, r *Recovered, restore func(SnapshotMeta
 		return errors.Join(damages...)
 	}
 	return &CorruptError{Dir: l.snapDir, File: snapshotName(log.marker.Index), Position: -1,
-		Reason: fmt.Sprintf("missing, and the log begins behind entry %d", log.base)}
+		Reason: fmt.Sprintf("the snapshot is missing, and the log starts after entry %d", log.base)}
 }
 
-// adopt sets the damaged snapshots aside and notes those that are kept.
+// adopt sets the corrupt snapshots aside, records the retained ones, and deletes any excess.
 func (l *Log) adopt(damaged, kept []uint64, newest SnapshotID, r *Recovered, causes []error) error {
 	if len(damaged) > 0 {
 		if err := l.removeDamaged(); err != nil {
-			return fmt.Errorf("remove what was set aside earlier: %w", err)
+			return fmt.Errorf("remove previously set-aside snapshots: %w", err)
 		}
 	}
 	for _, cause := range causes {
@@ -80,7 +80,7 @@ func (l *Log) adopt(damaged, kept []uint64, newest SnapshotID, r *Recovered, cau
 	}
 	for _, index := range damaged {
 		if err := l.setAside(index); err != nil {
-			return fmt.Errorf("set a damaged snapshot aside: %w", err)
+			return fmt.Errorf("set aside a corrupt snapshot: %w", err)
 		}
 		r.Fallbacks = append(r.Fallbacks, snapshotName(index))
 	}
@@ -100,8 +100,8 @@ func (l *Log) adopt(damaged, kept []uint64, newest SnapshotID, r *Recovered, cau
 	return nil
 }
 
-// readSnapshot restores from one file. damage is set when the file is not what was written; err is
-// anything else.
+// readSnapshot passes one snapshot file to restore. damage is set if the file is corrupt, and err
+// for any other failure.
 func (l *Log) readSnapshot(index uint64, restore func(SnapshotMeta, io.Reader) error) (m SnapshotMeta, damage, err error) {
 	name := snapshotName(index)
 	f, err := l.deps.FS.Open(path.Join(l.snapDir, name), vfs.ReadOnly)
@@ -111,23 +111,24 @@ func (l *Log) readSnapshot(index uint64, restore func(SnapshotMeta, io.Reader) e
 	defer func() { err = errors.Join(err, f.Close()) }()
 	size, err := f.Size()
 	if err != nil {
-		return m, nil, fmt.Errorf("size of snapshot %s: %w", name, err)
+		return m, nil, fmt.Errorf("get the size of snapshot %s: %w", name, err)
 	}
 	r := &snapshotReader{dir: l.snapDir, name: name, file: f, size: size}
 	if m, err = r.head(); err == nil && m.Index != index {
-		err = r.damaged(0, "it says that it was taken at index %d", m.Index)
+		err = r.damaged(0, "the header has the unexpected index %d", m.Index)
 	}
 	if err != nil {
 		return m, r.damage, r.other(err)
 	}
 	err = restore(m, r)
 	if r.damage == nil && err == nil {
-		_, err = io.Copy(io.Discard, r) // what restore left unread is checked as well, and the trailer
+		_, err = io.Copy(io.Discard, r) // verify whatever restore did not read, and the trailer
 	}
 	return m, r.damage, r.other(err)
 }
 
-// snapshotReader is the stream of one snapshot file. Every byte that it gives out has been checked.
+// snapshotReader reads the contents of a snapshot file. It verifies each chunk before returning any
+// of its bytes.
 type snapshotReader struct {
 	dir, name string
 	file      vfs.File
@@ -140,10 +141,10 @@ type snapshotReader struct {
 	damage    error
 }
 
-// other is err unless the damage explains it.
+// other returns err, or nil if corruption was found and explains the error.
 func (r *snapshotReader) other(err error) error {
 	if r.damage != nil {
-		return nil //nolint:nilerr // the damage is what is told
+		return nil //nolint:nilerr // the corruption is reported instead
 	}
 	return err
 }
@@ -153,10 +154,10 @@ func (r *snapshotReader) damaged(at int64, format string, args ...any) error {
 	return r.damage
 }
 
-// next reads n bytes of the file.
+// next fills b with the next bytes of the file.
 func (r *snapshotReader) next(b []byte) error {
 	if int64(len(b)) > r.size-r.at {
-		return r.damaged(r.at, "the file ends %d bytes early", int64(len(b))-(r.size-r.at))
+		return r.damaged(r.at, "the file is truncated (missing bytes: %d)", int64(len(b))-(r.size-r.at))
 	}
 	n, err := r.file.ReadAt(b, r.at)
 	if n < len(b) && unreadable(err) {
@@ -178,7 +179,7 @@ func (r *snapshotReader) head() (SnapshotMeta, error) {
 	conf := binary.BigEndian.Uint32(head[12:])
 	version := binary.BigEndian.Uint32(head[8:])
 	if string(head[:8]) != snapshotMagic || version != snapshotVersion || conf > confStateBytesMax {
-		return m, r.damaged(0, "it does not begin like a snapshot of version %d", snapshotVersion)
+		return m, r.damaged(0, "the header is not a valid version %d snapshot header", snapshotVersion)
 	}
 	head = append(head, make([]byte, conf+4)...)
 	if err := r.next(head[snapshotHeadBytes:]); err != nil {
@@ -186,7 +187,7 @@ func (r *snapshotReader) head() (SnapshotMeta, error) {
 	}
 	body := head[:len(head)-4]
 	if binary.BigEndian.Uint32(head[len(body):]) != crc32.Checksum(body, castagnoli) {
-		return m, r.damaged(0, "the head's checksum does not match")
+		return m, r.damaged(0, "the header's checksum does not match")
 	}
 	m.Index, m.Term = binary.BigEndian.Uint64(head[16:]), binary.BigEndian.Uint64(head[24:])
 	var err error
@@ -196,7 +197,8 @@ func (r *snapshotReader) head() (SnapshotMeta, error) {
 	return m, nil
 }
 
-// Read gives out checked bytes, and io.EOF only after the trailer has vouched for all of them.
+// Read returns verified bytes. It returns io.EOF only after the trailer's total length and checksum
+// have been verified.
 func (r *snapshotReader) Read(p []byte) (int, error) {
 	if r.damage != nil {
 		return 0, r.damage
@@ -222,7 +224,7 @@ func (r *snapshotReader) nextChunk() error {
 	}
 	n, sum := binary.BigEndian.Uint32(head[:]), binary.BigEndian.Uint32(head[4:])
 	if n > snapshotChunkBytes {
-		return r.damaged(at, "a chunk of %d bytes", n)
+		return r.damaged(at, "invalid chunk length %d", n)
 	}
 	if n == 0 {
 		return r.trailer(at, sum)
@@ -235,7 +237,7 @@ func (r *snapshotReader) nextChunk() error {
 		return err
 	}
 	if crc32.Checksum(body, castagnoli) != sum {
-		return r.damaged(at, "the checksum of a chunk of %d bytes does not match", n)
+		return r.damaged(at, "the checksum of a chunk of length %d does not match", n)
 	}
 	r.bytes += uint64(n)
 	r.sum = crc32.Update(r.sum, castagnoli, body)
@@ -252,9 +254,9 @@ func (r *snapshotReader) trailer(at int64, sum uint32) error {
 	case crc32.Checksum(trail[:], castagnoli) != sum:
 		return r.damaged(at, "the trailer's checksum does not match")
 	case binary.BigEndian.Uint64(trail[:]) != r.bytes, binary.BigEndian.Uint32(trail[8:]) != r.sum:
-		return r.damaged(at, "the trailer speaks of %d bytes, there are %d", binary.BigEndian.Uint64(trail[:]), r.bytes)
+		return r.damaged(at, "the contents do not match the trailer's length or checksum (expected length %d, read %d)", binary.BigEndian.Uint64(trail[:]), r.bytes)
 	case r.at != r.size:
-		return r.damaged(r.at, "%d bytes after the trailer", r.size-r.at)
+		return r.damaged(r.at, "unexpected data of length %d after the trailer", r.size-r.at)
 	}
 	r.ended = true
 	return nil

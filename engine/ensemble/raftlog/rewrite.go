@@ -10,7 +10,7 @@ import (
 	"cairn/platform/vfs"
 )
 
-// frames are unsealed frames, end to end.
+// frames is a buffer of concatenated, unsealed frames.
 type frames struct {
 	bytes []byte
 	ends  []int
@@ -28,8 +28,9 @@ func (fs *frames) addEntries(entries []Entry) {
 	}
 }
 
-// each seals the frames, numbered from first, and calls visit with each as a record. Every frame is
-// a write of its own: the file appears whole, so a bad record in it is never a torn one.
+// each seals the frames with sequence numbers starting at first, and calls visit with each record.
+// Every frame is marked as its own batch: the file appears atomically, so a bad record in it is
+// corruption and never a torn write.
 func (fs *frames) each(first uint64, visit func(length, frame []byte)) {
 	var length []byte
 	began := 0
@@ -51,13 +52,13 @@ type rewrite struct {
 	done   func(error)
 }
 
-// Rewrite has the next Flush replace all segments, atomically, by one that continues a committed
-// snapshot with entries, which must be all that were appended after it. That repairs corrupt segments
-// from memory. Appending the entries again would not be safe: after a torn write, the first of them
-// would cut off the acknowledged ones that follow it.
+// Rewrite repairs corrupt segments from memory. It makes the next Flush atomically replace all
+// segments with a single one that holds entries. snapshot must be committed, and entries must be
+// all entries appended after it. Simply appending the entries again would be unsafe: after a torn
+// write, the first of them would truncate the acknowledged entries that follow it.
 //
-// Flush calls done, which must not block. After an error the old segments still count, unless the log
-// has failed. A request that is still waiting is replaced, and its done is not called.
+// Flush calls done, which must not block. After an error the old segments remain in use, unless the
+// log has failed. A new request replaces a waiting one, whose done is then never called.
 func (l *Log) Rewrite(snapshot SnapshotID, entries []Entry, done func(error)) {
 	r := &rewrite{done: done}
 	r.add(frame{kind: kindMarker, index: snapshot.Index, term: snapshot.Term})
@@ -68,8 +69,8 @@ func (l *Log) Rewrite(snapshot SnapshotID, entries []Entry, done func(error)) {
 	r.covers, l.rewrite = len(l.ends), r
 }
 
-// replaceSegments does a rewrite once the frames that were taken with it are durable. An error is
-// final. fileMu is held.
+// replaceSegments performs a rewrite after the frames in taken have been flushed. An error that it
+// returns is permanent. The caller holds fileMu.
 func (l *Log) replaceSegments(r *rewrite, taken frames) error {
 	for i := r.covers; i < len(taken.ends); i++ {
 		began := 0
@@ -113,11 +114,12 @@ func (l *Log) switchTo(first uint64) error {
 	return nil
 }
 
-// writeReplacement writes and flushes a segment under a name that recovery removes.
+// writeReplacement writes and flushes a replacement segment under a temporary name, which recovery
+// deletes.
 func writeReplacement(fs vfs.FS, dir string, first uint64, records *frames) error {
 	name := path.Join(dir, segmentName(first)+tempSuffix)
 	if size := len(records.bytes) + len(records.ends)*varintBytesMax; size > segmentBytesMax/2 {
-		return fmt.Errorf("rewrite the raft log: %d bytes do not fit into one segment", size)
+		return fmt.Errorf("rewrite the raft log: %d bytes exceed the maximum size of a rewritten segment", size)
 	}
 	f, err := fs.Open(name, vfs.Create)
 	if err != nil {
@@ -132,14 +134,14 @@ func writeReplacement(fs vfs.FS, dir string, first uint64, records *frames) erro
 		err = errors.Join(out.Flush(), f.Sync())
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		_ = fs.Remove(name) // or at the next Open
+		_ = fs.Remove(name) // on failure, the next Open removes it
 		return fmt.Errorf("rewrite the raft log: %w", err)
 	}
 	return nil
 }
 
-// commitReplacement renames the written segment to a START file, which replaces all segments before
-// it. Every release finishes that after a crash.
+// commitReplacement renames the replacement segment to a START file, which supersedes all earlier
+// segments. After a crash, recovery completes the replacement; older releases do so too.
 func commitReplacement(fs vfs.FS, dir string, first uint64) error {
 	name := path.Join(dir, segmentName(first))
 	if err := fs.Rename(name+tempSuffix, name+startSuffix); err != nil {

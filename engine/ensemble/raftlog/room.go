@@ -12,15 +12,14 @@ import (
 	"cairn/platform/vfs"
 )
 
-// ballastPieces is how many pieces Config.BallastBytes is held in.
+// ballastPieces is the number of files into which the ballast is split.
 const ballastPieces = 8
 
-// refillInterval is how often a log whose ballast was used looks whether there is room for it
-// again.
+// refillInterval is how often the log tries to reserve released ballast again.
 const refillInterval = time.Second
 
-// openBallast holds space of the device for what the log must write when all else is full. A small
-// device gives a 32nd part of it.
+// openBallast reserves disk space for the log to use when the device is full. It reserves at most
+// 1/32 of the device.
 func (l *Log) openBallast() {
 	if l.cfg.BallastBytes <= 0 {
 		return
@@ -33,15 +32,15 @@ func (l *Log) openBallast() {
 	l.ballast.Refill(l.ballastSpare())
 }
 
-// ballastSpare is what the ballast leaves free when it is filled again.
+// ballastSpare returns how much space must remain free when the ballast is refilled.
 func (l *Log) ballastSpare() int64 { return 2 * int64(l.cfg.SegmentBytes) }
 
-// BallastLacks is how many bytes of the log's ballast were used and are not held again.
+// BallastLacks returns how many bytes of the ballast were released and are not yet reserved again.
 func (l *Log) BallastLacks() int64 { return l.ballast.Lacks() }
 
-// writeOrWait writes the frames. Where the device has no room for them it takes back what the
-// library has written of them, which nobody was told of, gives up what can be spared and tries
-// again. ErrNoRoom: there is nothing more to give up. fileMu is held.
+// writeOrWait writes the frames. If the device is full, it rolls back the partial write, which was
+// never acknowledged, releases ballast or the older snapshot, and retries. It returns ErrNoRoom if
+// there is nothing left to release. The caller holds fileMu.
 func (l *Log) writeOrWait(frames []byte, ends []int) error {
 	for {
 		err := l.write(frames, ends)
@@ -49,7 +48,7 @@ func (l *Log) writeOrWait(frames []byte, ends []int) error {
 			return err
 		}
 		if err := l.rewind(); err != nil {
-			return fmt.Errorf("take back records for which there was no room: %w", err)
+			return fmt.Errorf("roll back a partial write on a full disk: %w", err)
 		}
 		if l.ballast.Release(0) {
 			continue
@@ -63,7 +62,7 @@ func (l *Log) writeOrWait(frames []byte, ends []int) error {
 	}
 }
 
-// takeDrop is up to where the log may be let go of.
+// takeDrop returns and clears the index up to which segments may be deleted.
 func (l *Log) takeDrop() uint64 {
 	l.pendingMu.Lock()
 	defer l.pendingMu.Unlock()
@@ -72,7 +71,7 @@ func (l *Log) takeDrop() uint64 {
 	return drop
 }
 
-// putBack queues frames again, before those that came since.
+// putBack requeues unwritten frames ahead of those appended since.
 func (l *Log) putBack(frames []byte, ends []int, drop uint64, r *rewrite) {
 	l.pendingMu.Lock()
 	defer l.pendingMu.Unlock()
@@ -93,12 +92,12 @@ func (l *Log) putBack(frames []byte, ends []int, drop uint64, r *rewrite) {
 	l.pending, l.ends, l.drop = frames, ends, max(l.drop, drop)
 }
 
-// rewind brings the files back to the last write that was flushed, newest first, so that after a
-// crash in between the log still ends with whole records. The library is opened anew: after an
-// error its own state is not known. fileMu is held.
+// rewind rolls the files back to the last flushed write. It removes the newest data first, so that
+// a crash in between leaves a valid log. The WAL library is reopened, because its state is unknown
+// after an error. The caller holds fileMu.
 func (l *Log) rewind() error {
 	if err := l.wal.Close(); err != nil && !errors.Is(err, os.ErrInvalid) && !errors.Is(err, os.ErrClosed) {
-		return err // its last sync: what was there before may be lost
+		return err // the final fsync failed, so earlier data may be lost
 	}
 	l.wal = nil
 	tail := &l.segments[len(l.segments)-1]
@@ -123,7 +122,8 @@ func (l *Log) rewind() error {
 	return l.openWAL(tail.next() - 1)
 }
 
-// openWAL opens the library on files that were validated and end with the record of sequence last.
+// openWAL opens the WAL library on validated files, and checks that its last sequence number is
+// last.
 func (l *Log) openWAL(last uint64) error {
 	w, err := wal.Open(l.walDir, &wal.Options{
 		NoSync: true, SegmentSize: l.cfg.SegmentBytes, SegmentCacheSize: 1, NoCopy: true, AllowEmpty: true,
@@ -139,13 +139,14 @@ func (l *Log) openWAL(last uint64) error {
 	}
 	if sees != last {
 		return &CorruptError{Dir: l.walDir, File: ".", Position: -1,
-			Reason: fmt.Sprintf("the library sees %d records, our reader %d", sees, last)}
+			Reason: fmt.Sprintf("the WAL library reports last record %d, but validation found %d", sees, last)}
 	}
 	return nil
 }
 
-// dropOlderSnapshot removes the snapshot that is kept in case the newest is damaged, and what of
-// the log only it needs, with the next flush. It reports whether there was one.
+// dropOlderSnapshot deletes the older snapshot, which is kept as a fallback for a corrupt newer
+// one. The segments that only it needed are deleted by the next flush. It reports whether a
+// snapshot was deleted.
 func (l *Log) dropOlderSnapshot() bool {
 	l.pendingMu.Lock()
 	if len(l.good) < 2 {
@@ -156,16 +157,16 @@ func (l *Log) dropOlderSnapshot() bool {
 	l.good = append([]SnapshotID(nil), l.good[1:]...)
 	l.drop = max(l.drop, l.good[0].Index)
 	l.pendingMu.Unlock()
-	l.deps.Observer.Log.Warn("no space left on the device: the older of the ensemble's two snapshots is given up", "directory", l.cfg.Dir, "index", old.Index)
+	l.deps.Observer.Log.Warn("no space left on the device; deleting the older of the ensemble's two snapshots", "directory", l.cfg.Dir, "index", old.Index)
 	return l.deps.FS.Remove(path.Join(l.snapDir, snapshotName(old.Index))) == nil
 }
 
-// lean says that the device is short of space: one snapshot is kept, and no more of the log than it
-// needs.
+// lowOnSpace reports whether some ballast has been released. In that state only one snapshot is
+// kept, with the part of the log that it needs.
 func (l *Log) lean() bool { return l.ballast.Lacks() > 0 }
 
-// writeSnapshotAt writes bytes of a snapshot's file. One more snapshot lets go of much of the log,
-// hence what it may use.
+// writeSnapshotAt writes part of a snapshot file. On a full device it may release the older
+// snapshot and half of the ballast, because a new snapshot lets much of the log be deleted.
 func (l *Log) writeSnapshotAt(f vfs.File, b []byte, at int64) error {
 	for {
 		_, err := f.WriteAt(b, at)
@@ -175,7 +176,7 @@ func (l *Log) writeSnapshotAt(f vfs.File, b []byte, at int64) error {
 	}
 }
 
-// refill holds the ballast again where there is room for it. fileMu is held.
+// refill reserves released ballast again if there is space for it. The caller holds fileMu.
 func (l *Log) refill(now time.Duration) {
 	if now >= l.refillAt && l.lean() {
 		l.refillAt = now + refillInterval

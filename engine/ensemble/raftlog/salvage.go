@@ -11,30 +11,31 @@ import (
 	"cairn/engine/internal/quarantine"
 )
 
-// ErrUnsalvageable means that the intact records do not determine what the log held.
+// ErrUnsalvageable means that the intact records are not enough to determine the log's contents.
 var ErrUnsalvageable = errors.New("the log cannot be rebuilt")
 
-// Salvage rebuilds a log that Open refuses as corrupt, exactly as it was: with the same term, vote
-// and last entry. It follows protocol-aware recovery (Alagappan et al., FAST 2018):
+// Salvage rebuilds a log that Open rejects as corrupt, with the same term, vote and last entry as
+// before. It follows protocol-aware recovery (Alagappan et al., FAST 2018):
 //
 //  1. The records after the last gap give the hard state and the end of the log.
-//  2. Going backwards, the predecessors of the first known entry come from the records between the
-//     gaps, or from another node, which may have gaps of its own.
+//  2. Working backwards, the entries before the first known entry are taken from the intact records
+//     between the gaps, or from another node, whose log may have gaps too.
 //  3. Once the entries reach the newest valid snapshot, Commit replaces the segments.
 //
-// Until Commit no segment is changed. A Salvage belongs to one goroutine at a time.
+// No segment is changed until Commit. A Salvage is not safe for concurrent use.
 type Salvage struct {
-	log      *Log // not open: the directories, and the reports
+	log      *Log // not open; used only for its paths and repair reports
 	gaps     []*CorruptError
 	nextSeq  uint64
 	snapshot uint64          // index of the newest valid snapshot; 0 if there is none
 	marked   map[uint64]bool // the indexes of the intact markers
-	conf     *ConfState      // that the log began with, if that record is intact
+	conf     *ConfState      // the initial membership, if its record is intact
 	hard     HardState
 	entries  []Entry // contiguous up to the end of the log; never empty
 }
 
-// NewSalvage reads a corrupt log. The error is ErrUnsalvageable if no other node's entries can help.
+// NewSalvage reads a corrupt log. It returns ErrUnsalvageable if even other nodes' entries cannot
+// repair it.
 func NewSalvage(cfg Config, deps Deps) (*Salvage, error) {
 	s := &Salvage{log: newLog(cfg, deps), marked: map[uint64]bool{}}
 	err := s.read()
@@ -90,7 +91,7 @@ func (s *Salvage) read() (err error) {
 	return s.extend()
 }
 
-// extend prepends what the log's own intact records prove.
+// extend prepends as many missing entries as the log's own intact records provide.
 func (s *Salvage) extend() error {
 	for first, missing := s.Missing(); missing; first, missing = s.Missing() {
 		before, err := predecessors(s.log.deps.FS, s.log.walDir, first, segmentBytesMax/2)
@@ -102,26 +103,28 @@ func (s *Salvage) extend() error {
 	return nil
 }
 
-// Missing returns the entry whose predecessors are needed next, or false if the log is complete.
+// Missing returns the entry whose predecessors are needed next. missing is false if the log is
+// complete.
 //
-// A snapshot without a marker may have come from the leader just before a crash, and contradict the
-// log. The log must then include the snapshot's last entry, so that Open can compare the two.
+// A snapshot without a marker may have come from the leader just before a crash, and may conflict
+// with the log. The log must then include the snapshot's last entry, so that Open can compare the
+// two.
 func (s *Salvage) Missing() (before EntryID, missing bool) {
 	first := &s.entries[0]
 	complete := first.Index <= max(s.snapshot, 1) || s.marked[s.snapshot] && first.Index == s.snapshot+1
 	return EntryID{first.Index, first.Term}, !complete
 }
 
-// Supply takes what Predecessors has returned on another node of the same ensemble for the entry
-// that Missing names.
+// Supply adds entries from another node of the same ensemble. b is the result of that node's
+// Predecessors for the entry that Missing returned.
 func (s *Salvage) Supply(b []byte) error {
 	before, err := decodeEntries(b)
 	if err != nil {
-		return fmt.Errorf("entries from another node: %w", err)
+		return fmt.Errorf("decode the entries from another node: %w", err)
 	}
 	first := &s.entries[0]
 	if n := len(before); n == 0 || before[n-1].Index+1 != first.Index || before[n-1].Term > first.Term {
-		return fmt.Errorf("%d entries from another node do not precede entry %d of term %d", n, first.Index, first.Term)
+		return fmt.Errorf("the entries from another node (count %d) do not precede entry %d of term %d", n, first.Index, first.Term)
 	}
 	s.entries = slices.Concat(before, s.entries)
 	return s.extend()
@@ -142,8 +145,8 @@ func decodeEntries(b []byte) (entries []Entry, err error) {
 	return entries, nil
 }
 
-// Commit quarantines the corrupt segments and atomically replaces the log, which must be complete.
-// source says for the reports where the entries came from.
+// Commit quarantines the corrupt segments and atomically replaces the log. No entries may be
+// missing. source describes the origin of the entries in the returned reports.
 func (s *Salvage) Commit(source string) (reports []damage.Report, err error) {
 	if first, missing := s.Missing(); missing {
 		return nil, fmt.Errorf("entries %d to %d are missing", s.snapshot+1, first.Index-1)
@@ -159,7 +162,7 @@ func (s *Salvage) Commit(source string) (reports []damage.Report, err error) {
 		records.add(frame{kind: kindConfState, payload: encodeConfState(*s.conf)})
 	}
 	entries := s.entries
-	if first := entries[0].Index; s.snapshot > first { // what the snapshot holds is left out
+	if first := entries[0].Index; s.snapshot > first { // omit the entries that the snapshot covers
 		entries = entries[min(s.snapshot-first, uint64(len(entries)-1)):]
 	}
 	records.addEntries(entries)

@@ -10,19 +10,20 @@ import (
 	"cairn/platform/vfs"
 )
 
-// scanner reads the valid records of a log that may be corrupt, and skips the rest. It changes no
-// file.
+// scanner reads the valid records of a possibly corrupt log, and skips everything else. It does not
+// modify any file.
 type scanner struct {
 	fs  vfs.FS
 	dir string
-	// visit takes each valid record in order; the payload is valid during the call only. It returns
-	// false to end the scan. gap is called where records are missing.
+	// visit is called with each valid record in order, and returns false to stop the scan. The
+	// payload is valid only during the call. gap is called wherever records are missing.
 	visit func(frame) bool
 	gap   func(*CorruptError)
 
-	next  uint64 // the sequence that is due
+	next  uint64 // next expected sequence number
 	ended bool
-	// unreadableEnd is where the last unreadable block of the present segment ends; 0 if it has none.
+	// unreadableEnd is the end position of the current segment's last unreadable block, or 0 if
+	// there is none.
 	unreadableEnd int
 }
 
@@ -34,10 +35,10 @@ func (s *scanner) run() error {
 	for i, first := range found.segments {
 		name := segmentName(first)
 		if first < s.next {
-			return &CorruptError{Dir: s.dir, File: name, Position: -1, Reason: fmt.Sprintf("the segment before it ends with record %d", s.next-1)}
+			return &CorruptError{Dir: s.dir, File: name, Position: -1, Reason: fmt.Sprintf("the segment overlaps the previous one, which ends at record %d", s.next-1)}
 		}
 		if i > 0 && first > s.next {
-			s.gap(&CorruptError{Dir: s.dir, File: name, Position: -1, Reason: fmt.Sprintf("records %d to %d before it are missing", s.next, first-1)})
+			s.gap(&CorruptError{Dir: s.dir, File: name, Position: -1, Reason: fmt.Sprintf("records %d to %d before this segment are missing", s.next, first-1)})
 		}
 		s.next = first
 		b, err := readFile(s.fs, s.dir, name)
@@ -45,7 +46,7 @@ func (s *scanner) run() error {
 			b, err = s.readBlocks(name, found.sizes[name])
 		}
 		if errors.Is(err, vfs.ErrNotExist) {
-			continue // a running log has dropped it
+			continue // the running log has deleted the segment
 		}
 		if err == nil {
 			err = s.segment(name, b, i == len(found.segments)-1)
@@ -57,7 +58,7 @@ func (s *scanner) run() error {
 	return nil
 }
 
-// readBlocks reads a segment block by block, and leaves zeros where the device fails.
+// readBlocks reads a segment block by block, and substitutes zeros for unreadable blocks.
 func (s *scanner) readBlocks(name string, size int64) ([]byte, error) {
 	const blockBytes = 4 << 10
 	f, err := s.fs.Open(path.Join(s.dir, name), vfs.ReadOnly)
@@ -86,15 +87,15 @@ func (s *scanner) segment(name string, b []byte, last bool) error {
 				continue
 			}
 			if last && position >= s.unreadableEnd && provenAfter(b[position:], s.next) < 0 {
-				return nil // a torn tail, as validate decides
+				return nil // a torn tail, by the same rule as in validate
 			}
 			s.gap(&CorruptError{Dir: s.dir, File: name, Position: int64(position), Reason: err.Error()})
 			position += 1 + nextRecord(b[position+1:])
 			continue
 		}
 		if f.seq < s.next {
-			// Stale bytes, or the search for the next record has led into a client's payload.
-			return &CorruptError{Dir: s.dir, File: name, Position: int64(position), Reason: fmt.Sprintf("sequence %d where %d is due", f.seq, s.next)}
+			// These are stale bytes, or the search found a frame embedded in a client's payload.
+			return &CorruptError{Dir: s.dir, File: name, Position: int64(position), Reason: fmt.Sprintf("found sequence number %d, expected %d", f.seq, s.next)}
 		}
 		if f.seq > s.next {
 			s.gap(&CorruptError{Dir: s.dir, File: name, Position: int64(position), Reason: fmt.Sprintf("records %d to %d are missing", s.next, f.seq-1)})
@@ -105,7 +106,7 @@ func (s *scanner) segment(name string, b []byte, last bool) error {
 	return nil
 }
 
-// nextRecord is the position of the first valid record in b, or len(b).
+// nextRecord returns the position of the first valid record in b, or len(b).
 func nextRecord(b []byte) int {
 	for i := range b {
 		if _, n := binary.Uvarint(b[i:]); n <= 0 || i+n >= len(b) || b[i+n] != frameMagic {
@@ -121,12 +122,13 @@ func nextRecord(b []byte) int {
 	return len(b)
 }
 
-// EntryID names an entry. By raft's Log Matching Property, all logs that hold it hold the same
-// entries before it.
+// EntryID identifies an entry. By raft's Log Matching Property, all logs that contain it are
+// identical up to it.
 type EntryID struct{ Index, Term uint64 }
 
-// predecessors returns the entries that directly precede an entry, as far as the log in dir proves
-// what they are: about bytesMax of them, and at least one if any. The log may be corrupt or in use.
+// predecessors returns the entries directly before the entry of, as far as the log in dir can prove
+// them. It returns about bytesMax bytes, but at least one entry if any is known. The log may be
+// corrupt or in use.
 func predecessors(fs vfs.FS, dir string, of EntryID, bytesMax int) ([]Entry, error) {
 	var run replay // the records since the last gap; its entries are a contiguous part of a raft log
 	var found []Entry
@@ -146,7 +148,7 @@ func predecessors(fs vfs.FS, dir string, of EntryID, bytesMax int) ([]Entry, err
 		case f.kind != kindEntry || f.term != of.Term:
 		case f.index == of.Index:
 			found = run.entries[:len(run.entries)-1]
-		case f.index == of.Index-1: // one leader has created both, one after the other
+		case f.index == of.Index-1: // same term, so the same leader created both in sequence
 			found = run.entries
 		}
 		return len(found) == 0
@@ -167,12 +169,12 @@ func lastBytes(entries []Entry, bytesMax int) []Entry {
 	return entries
 }
 
-// predecessorsBytes is about how much one call of Predecessors returns.
+// predecessorsBytes is the approximate maximum size of Predecessors' result.
 const predecessorsBytes = 256 << 10
 
-// Predecessors reads the entries that directly precede an entry from the log in the ensemble's
-// directory dir, and encodes them for another node's Salvage.Supply. The result is empty if this log
-// does not prove what they are. The log may be corrupt or in use.
+// Predecessors reads the entries directly before an entry from the log in the ensemble directory
+// dir, and encodes them for another node's Salvage.Supply. The result is empty if this log cannot
+// prove which entries those are. The log may be corrupt or in use.
 func Predecessors(fs vfs.FS, dir string, of EntryID) ([]byte, error) {
 	entries, err := predecessors(fs, walDirOf(dir), of, predecessorsBytes)
 	if err != nil {

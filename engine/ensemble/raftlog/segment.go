@@ -13,23 +13,23 @@ import (
 	"cairn/platform/vfs"
 )
 
-// The library's names: twenty digits of the first sequence, and two endings that a truncation of
-// its own would leave.
+// The WAL library's file names: a segment is named by the sequence number of its first record, in
+// 20 digits. The suffixes mark the files of an unfinished truncation or rewrite.
 const (
 	segmentDigits = 20
 	startSuffix   = ".START"
 	endSuffix     = ".END"
 	tempSuffix    = ".TEMP"
-	// segmentBytesMax bounds what one file may ask of memory while it is validated.
+	// segmentBytesMax limits the size of a segment, which is read into memory for validation.
 	segmentBytesMax = 256 << 20
 )
 
 // segment is one validated file of the log.
 type segment struct {
-	first uint64 // sequence of its first record
-	count uint64 // records in it
+	first uint64 // sequence number of the first record
+	count uint64 // number of records
 	bytes int64
-	// indexMax is the highest raft index of an entry in it; zero when it holds none.
+	// indexMax is the highest raft index in the segment, or 0 if it has no entries.
 	indexMax uint64
 }
 
@@ -37,7 +37,7 @@ func (s *segment) next() uint64 { return s.first + s.count }
 
 func segmentName(first uint64) string { return fmt.Sprintf("%0*d", segmentDigits, first) }
 
-// listing is what a directory holds, by the library's naming.
+// listing is the contents of the log directory, classified by file name.
 type listing struct {
 	segments    []uint64 // ascending
 	starts      []string
@@ -64,7 +64,7 @@ func list(fs vfs.FS, dir string) (listing, error) {
 		l.sizes[info.Name], l.firstOfName[info.Name] = info.Size, first
 		switch rest := info.Name[segmentDigits:]; {
 		case rest == "":
-			l.segments = append(l.segments, first) // List sorts by name, and the names have one length
+			l.segments = append(l.segments, first) // List sorts by name, and all names have the same length.
 		case rest == startSuffix:
 			l.starts = append(l.starts, info.Name)
 		case rest == endSuffix:
@@ -76,10 +76,10 @@ func list(fs vfs.FS, dir string) (listing, error) {
 	return l, nil
 }
 
-// tidy finishes a rewrite, or what an interrupted truncation left behind. This package never truncates
-// through the library, but something else may have done so. A START file replaces
-// everything before it, an END file everything after it; both at once contradict each other, and
-// neither is believed before all its records are valid.
+// tidy completes an interrupted rewrite or truncation. This package never truncates through the WAL
+// library, but another tool may have. A START file supersedes all earlier segments, and an END file
+// all later ones. Such a file is used only if all its records are valid, and finding more than one
+// is corruption.
 func tidy(fs vfs.FS, dir string) error {
 	l, err := list(fs, dir)
 	if err != nil {
@@ -88,7 +88,7 @@ func tidy(fs vfs.FS, dir string) error {
 	if len(l.starts)+len(l.ends) > 1 {
 		names := append(append([]string{}, l.starts...), l.ends...)
 		return &CorruptError{Dir: dir, File: names[0], Position: -1,
-			Reason: "left over from an interrupted truncation together with " + strings.Join(names[1:], ", ")}
+			Reason: "conflicts with other files left by an interrupted truncation: " + strings.Join(names[1:], ", ")}
 	}
 	changed := false
 	remove := func(name string) error {
@@ -113,7 +113,8 @@ func tidy(fs vfs.FS, dir string) error {
 				}
 			}
 		}
-		// The removals come first: without its suffix the file no longer replaces what is left.
+		// Flush the deletions before the rename, because without its suffix the file no longer
+		// supersedes the other segments.
 		if err := fs.SyncDir(dir); err != nil {
 			return fmt.Errorf("flush the raft log's directory: %w", err)
 		}
@@ -131,12 +132,12 @@ func tidy(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// Cut says what a repair took away from the tail.
+// Cut describes a torn tail that recovery truncated.
 type Cut struct {
-	File  string // empty: nothing was cut
-	At    int64  // the file's length afterwards
-	Bytes int64  // how many bytes were taken away, without the zeros at the end
-	// Reason is why the first of them was not a record.
+	File  string // empty if nothing was truncated
+	At    int64  // the file's length after truncation
+	Bytes int64  // bytes removed, not counting trailing zeros
+	// Reason explains why the first removed bytes were not a valid record.
 	Reason string
 }
 
@@ -144,17 +145,19 @@ type Cut struct {
 type scanned struct {
 	segment
 	cut Cut
-	// loose: the file goes on behind the records, with zeros or with what cut tells of.
+	// loose means that the file has extra bytes after its records: preallocated zeros, or the torn
+	// tail that cut describes.
 	loose bool
 	// flips are the bits that must be inverted in the file.
 	flips []flip
 }
 
-// validate reads one segment, checks every record and hands it to visit (payloads alias the file's
-// bytes). In the last segment nothing but zeros behind the records is what it was filled with ahead
-// of them, and otherwise the tail may be cut: at the first bad record, and only if no record that
-// follows proves that the bad one had been durable. With correct, a record with one flipped bit
-// counts as corrected. The file itself is not touched.
+// validate reads one segment, checks every record, and passes it to visit. Payloads alias the read
+// buffer. The file is not modified.
+//
+// In the last segment, trailing zeros are preallocated space. A bad record there is reported as a
+// torn tail in scanned.cut, unless a later record proves that it had been flushed. If correct is
+// set, records with a single flipped bit are corrected in memory and reported in scanned.flips.
 func validate(fs vfs.FS, dir, name string, first uint64, last, correct bool, visit func(frame) error) (scanned, error) {
 	b, err := readFile(fs, dir, name)
 	if err != nil {
@@ -175,12 +178,12 @@ func validate(fs vfs.FS, dir, name string, first uint64, last, correct bool, vis
 			}
 		}
 		if err == nil && f.seq != s.next() {
-			err = fmt.Errorf("sequence %d where %d is due", f.seq, s.next())
+			err = fmt.Errorf("found sequence number %d, expected %d", f.seq, s.next())
 		}
 		if err != nil {
 			bad := &CorruptError{Dir: dir, File: name, Position: int64(position), Reason: err.Error()}
 			if !last {
-				bad.Reason += "; more of the log follows in the next segment"
+				bad.Reason += "; the log continues in the next segment"
 				return scanned{}, bad
 			}
 			if at := provenAfter(b[position:], s.next()); at >= 0 {
@@ -203,30 +206,31 @@ func validate(fs vfs.FS, dir, name string, first uint64, last, correct bool, vis
 	}
 	s.bytes, s.loose = int64(position), position < len(b)
 	if zeros := len(b) - size; last && s.cut.File == "" && zeros > blankStep {
-		s.cut = Cut{File: name, At: s.bytes, Reason: fmt.Sprintf("%d bytes of zeros, more than it is filled with ahead: records have not come to the disk", zeros)}
+		s.cut = Cut{File: name, At: s.bytes, Reason: fmt.Sprintf("%d bytes of trailing zeros, more than is preallocated: unflushed records were lost", zeros)}
 	}
 	return s, nil
 }
 
-// decodeRecord reads one record of the library: the length of the frame as a varint, then the
-// frame.
+// decodeRecord decodes one record of the WAL library: a varint length followed by a frame.
 func decodeRecord(b []byte) (frame, int, error) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) {
-		return frame{}, 0, errors.New("a record that does not end")
+		return frame{}, 0, errors.New("the record is truncated or has an invalid length")
 	}
 	f, err := decodeFrame(b[n : n+int(size)])
 	if err == nil && headerBytes+len(f.payload) != int(size) {
-		err = fmt.Errorf("a record of %d bytes holds a frame of %d", size, headerBytes+len(f.payload))
+		err = fmt.Errorf("record length %d does not match frame length %d", size, headerBytes+len(f.payload))
 	}
 	return f, n + int(size), err
 }
 
-// provenAfter looks for a valid frame anywhere in b which shows that the record of sequence bad, at
-// the start of b, had been flushed: writes follow one another only after a flush, so a frame of a
-// later write vouches for all earlier ones. A frame of the same write proves nothing: the device
-// may have kept a later page and lost an earlier one. It returns the frame's position, or -1. The
-// sequence is looked at before the checksum, so that the search is linear in practice.
+// provenAfter searches b for proof that the bad record at its start, with sequence number bad, had
+// been flushed. It returns the position of the proving frame, or -1.
+//
+// A batch is written only after the previous one was flushed, so any valid frame of a later batch
+// is proof. A frame of the same batch is not, because the device may have persisted a later page
+// and lost an earlier one. The sequence number is checked before the checksum, which keeps the
+// search linear in practice.
 func provenAfter(b []byte, bad uint64) int {
 	for i := range b {
 		if b[i] != frameMagic || len(b)-i < headerBytes {
@@ -251,10 +255,10 @@ func readFile(fs vfs.FS, dir, name string) (b []byte, err error) {
 	defer func() { err = errors.Join(err, f.Close()) }()
 	size, err := f.Size()
 	if err != nil {
-		return nil, fmt.Errorf("size of %s: %w", path.Join(dir, name), err)
+		return nil, fmt.Errorf("get the size of %s: %w", path.Join(dir, name), err)
 	}
 	if size > segmentBytesMax {
-		return nil, &CorruptError{Dir: dir, File: name, Position: -1, Reason: fmt.Sprintf("a segment of %d bytes", size)}
+		return nil, &CorruptError{Dir: dir, File: name, Position: -1, Reason: fmt.Sprintf("segment size of %d bytes exceeds the maximum", size)}
 	}
 	b = make([]byte, size)
 	if n, err := f.ReadAt(b, 0); err != nil && (!errors.Is(err, io.EOF) || int64(n) != size) {
@@ -263,20 +267,20 @@ func readFile(fs vfs.FS, dir, name string) (b []byte, err error) {
 	return b, nil
 }
 
-// shorten cuts off what follows a segment's records and makes the cut durable before anything is
-// appended behind it.
+// truncateTail truncates a segment after its last record, and flushes the truncation before
+// anything new is appended.
 func shorten(fs vfs.FS, dir string, s *segment) (err error) {
 	name := path.Join(dir, segmentName(s.first))
 	f, err := fs.Open(name, vfs.ReadWrite)
 	if err != nil {
-		return fmt.Errorf("cut the raft log's tail: %w", err)
+		return fmt.Errorf("truncate the raft log's tail: %w", err)
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if err := f.Truncate(s.bytes); err != nil {
-		return fmt.Errorf("cut %s to %d bytes: %w", name, s.bytes, err)
+		return fmt.Errorf("truncate %s to length %d: %w", name, s.bytes, err)
 	}
 	if err := f.Sync(); err != nil {
-		return fmt.Errorf("flush %s after cutting it: %w", name, err)
+		return fmt.Errorf("flush %s after truncating it: %w", name, err)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 	"cairn/platform/vfs"
 )
 
-// snapshotsKept is how many snapshots stay: the newest, and the one to fall back to.
+// snapshotsKept is the number of retained snapshots: the newest, and one fallback.
 const snapshotsKept = 2
 
 const (
@@ -25,14 +25,14 @@ const (
 	snapshotDamaged    = ".snap.damaged"
 	snapshotHeadBytes  = 8 + 4 + 4 + 8 + 8 // magic, version, length of the membership, index, term
 	snapshotChunkBytes = 256 << 10
-	snapshotTrailBytes = 4 + 4 + 8 + 4 // a chunk of length 0, checksum, bytes in all, checksum of all
+	snapshotTrailBytes = 4 + 4 + 8 + 4 // zero length, trailer checksum, total length, total checksum
 	confStateBytesMax  = 1 + 4*(4+8*membersMax)
 )
 
-// SnapshotID names a snapshot: the last entry that it contains.
+// SnapshotID identifies a snapshot by the last entry that it contains.
 type SnapshotID struct{ Index, Term uint64 }
 
-// SnapshotMeta is what a snapshot says about itself.
+// SnapshotMeta is the metadata in a snapshot's header.
 type SnapshotMeta struct {
 	SnapshotID
 	ConfState ConfState
@@ -42,8 +42,8 @@ func snapshotName(index uint64) string {
 	return fmt.Sprintf("%0*d%s", segmentDigits, index, snapshotSuffix)
 }
 
-// SnapshotWriter writes one snapshot beside the others. It belongs to one goroutine, which may be
-// any.
+// SnapshotWriter writes a new snapshot to a temporary file. It may be used from any goroutine, but
+// not concurrently.
 type SnapshotWriter struct {
 	log   *Log
 	meta  SnapshotMeta
@@ -51,8 +51,8 @@ type SnapshotWriter struct {
 	file  vfs.File
 	at    int64
 	chunk []byte
-	bytes uint64 // of the stream
-	sum   uint32 // of the stream
+	bytes uint64 // of the contents written so far
+	sum   uint32 // of the contents written so far
 	err   error
 }
 
@@ -60,7 +60,7 @@ type SnapshotWriter struct {
 func (l *Log) CreateSnapshot(m SnapshotMeta) (*SnapshotWriter, error) {
 	conf := encodeConfState(m.ConfState)
 	if len(conf) > confStateBytesMax || m.Index == 0 {
-		return nil, fmt.Errorf("snapshot at index %d with a membership of %d bytes", m.Index, len(conf))
+		return nil, fmt.Errorf("cannot create a snapshot at index %d with membership length %d: the index is 0 or the membership is too large", m.Index, len(conf))
 	}
 	if l.isClosed() {
 		return nil, ErrClosed
@@ -84,7 +84,7 @@ func (l *Log) CreateSnapshot(m SnapshotMeta) (*SnapshotWriter, error) {
 	return w, nil
 }
 
-// Write adds to the stream. The bytes are borrowed until it returns.
+// Write appends to the snapshot's contents. It does not retain p.
 func (w *SnapshotWriter) Write(p []byte) (int, error) {
 	n := len(p)
 	for len(p) > 0 && w.err == nil {
@@ -125,8 +125,8 @@ func (w *SnapshotWriter) put(b []byte) {
 	w.at += int64(len(b))
 }
 
-// Commit makes the snapshot durable under its name and then removes the oldest beyond those that
-// are kept. The log must be told by MarkSnapshot. It returns the file's size.
+// Commit flushes the snapshot, renames it into place, and deletes the snapshots that are no longer
+// retained. It returns the file's size. The caller must then call MarkSnapshot.
 func (w *SnapshotWriter) Commit() (int64, error) {
 	w.flushChunk()
 	trail := make([]byte, 8, snapshotTrailBytes)
@@ -154,8 +154,8 @@ func (w *SnapshotWriter) Commit() (int64, error) {
 	return w.at, nil
 }
 
-// admit gives a whole snapshot its name, makes that durable, and notes it. Nothing is touched after
-// Close: the directory may then be another's. fileMu keeps Close away meanwhile.
+// admit renames a complete snapshot into place, flushes the directory, and records the snapshot. It
+// holds fileMu and does nothing after Close, because another Log may own the directory by then.
 func (l *Log) admit(temp string, id SnapshotID) error {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
@@ -171,34 +171,35 @@ func (l *Log) admit(temp string, id SnapshotID) error {
 	return l.keep(id)
 }
 
-// Abort gives the snapshot up. Abort after Commit does nothing.
+// Abort discards the snapshot. It does nothing after Commit.
 func (w *SnapshotWriter) Abort() {
 	if w.file == nil {
 		return
 	}
-	_ = w.file.Close() // the file is removed: nothing can be lost with it
+	_ = w.file.Close() // the file is about to be deleted, so errors do not matter
 	w.file = nil
 	w.log.discard(w.temp)
 }
 
-// discard removes what became of no snapshot, unless the log was closed: the next Open removes it
-// then, and may be doing so.
+// discard deletes a temporary snapshot file. After Close it leaves that to the next Open, which may
+// already be running.
 func (l *Log) discard(temp string) {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
 	if !l.isClosed() {
-		_ = l.deps.FS.Remove(temp) // or at the next Open
+		_ = l.deps.FS.Remove(temp) // on failure, the next Open removes it
 	}
 }
 
-// keep notes a committed snapshot and removes what is older than those kept. One that came from
-// another box meanwhile may be newer than the one that this box has just written.
+// keep records a committed snapshot and deletes those that are no longer retained. id is not
+// necessarily the newest, because a newer snapshot may have been received while this one was
+// written.
 func (l *Log) keep(id SnapshotID) error {
 	l.pendingMu.Lock()
 	var drop []SnapshotID
 	l.commits++
 	l.corrupt = slices.DeleteFunc(l.corrupt, func(index uint64) bool {
-		if index < id.Index { // it goes before any valid one
+		if index < id.Index { // delete a corrupt snapshot before any valid one
 			l.good = slices.DeleteFunc(l.good, func(s SnapshotID) bool { return s.Index == index })
 			drop = append(drop, SnapshotID{Index: index})
 		}
@@ -206,7 +207,7 @@ func (l *Log) keep(id SnapshotID) error {
 	})
 	at, again := slices.BinarySearchFunc(l.good, id.Index, func(s SnapshotID, index uint64) int { return cmp.Compare(s.Index, index) })
 	if again {
-		l.good[at] = id // the same index written again
+		l.good[at] = id // the snapshot at this index was rewritten
 	} else {
 		l.good = slices.Insert(l.good, at, id)
 	}
@@ -227,14 +228,15 @@ func (l *Log) keep(id SnapshotID) error {
 	return nil
 }
 
-// Snapshots are those that are kept, the oldest first.
+// Snapshots returns the retained snapshots, oldest first.
 func (l *Log) Snapshots() []SnapshotID {
 	l.pendingMu.Lock()
 	defer l.pendingMu.Unlock()
 	return append([]SnapshotID(nil), l.good...)
 }
 
-// snapshotFiles lists the whole names, newest first, and removes what an interrupted write left.
+// snapshotFiles returns the indexes of the committed snapshot files, newest first. It deletes
+// temporary files left by interrupted writes.
 func (l *Log) snapshotFiles() (indexes []uint64, err error) {
 	infos, err := l.deps.FS.List(l.snapDir)
 	if err != nil {

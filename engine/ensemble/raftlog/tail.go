@@ -8,32 +8,32 @@ import (
 	"cairn/platform/vfs"
 )
 
-// blankStep is how far ahead of the records the last segment is filled with zeros.
+// preallocBytes is how far the active segment is filled with zeros beyond its last record.
 const blankStep = 128 << 10
 
-// zeros is what blank writes, a piece at a time.
+// zeros is the buffer that preallocate writes repeatedly.
 var zeros [16 << 10]byte
 
-// tail is the log's own handle on the last segment, beside the library's. Through it the segment is
-// flushed, with fdatasync where the library knows fsync only, and filled with zeros ahead of the
-// records: a flush whose bytes lie within a length and in blocks that are durable already has no
-// metadata to write, neither in the file system's journal nor on the card.
+// tail is the log's own handle on the active segment, in addition to the WAL library's. It is used
+// to flush with fdatasync, where the library offers only fsync, and to preallocate the segment with
+// zeros. A flush within preallocated blocks changes no metadata, which saves writes to the file
+// system's journal and to the SD card.
 type tail struct {
 	file vfs.File
-	// blank: the file is filled with zeros from its records up to here. Zero or less than the
-	// records: it is not.
+	// zeroedTo is the end position of the preallocated zeros. There are none if it is not beyond
+	// the last record.
 	blank int64
 }
 
-// openTail opens the last segment, which the library has made, and lets go of the one before it:
-// the records have filled that one beyond its zeros. fileMu is held, or nobody else knows the log
-// yet.
+// openTail opens the active segment, which the library has created, and closes the previous one.
+// The previous segment needs no truncation, because records have overwritten all its zeros. The
+// caller holds fileMu, unless the log is not shared yet.
 func (l *Log) openTail() (err error) {
 	left := l.tail.file
 	l.tail = tail{}
 	if left != nil {
 		if err := left.Close(); err != nil {
-			return fmt.Errorf("leave a segment of the raft log: %w", err)
+			return fmt.Errorf("close the previous segment of the raft log: %w", err)
 		}
 	}
 	l.tail.file, err = l.deps.FS.Open(path.Join(l.walDir, segmentName(l.segments[len(l.segments)-1].first)), vfs.ReadWrite)
@@ -44,10 +44,10 @@ func (l *Log) openTail() (err error) {
 	return nil
 }
 
-// blank fills the last segment with zeros when a write of n bytes would end behind those that are
-// there. A long write is not helped: the zeros would cost more than they save. There are none
-// behind SegmentBytes, so that a segment that is not the last never ends with them. A full device
-// is no error here: the records may still find room.
+// preallocate extends the active segment with zeros if a write of n bytes would end beyond the
+// existing zeros. Large writes skip this, because the zeros would cost more than they save. Zeros
+// never extend beyond SegmentBytes, so only the last segment can end in zeros. A full device is not
+// an error here, because the records themselves may still fit.
 func (l *Log) blank(n int) error {
 	s := &l.segments[len(l.segments)-1]
 	end := s.bytes + int64(n)
@@ -61,7 +61,7 @@ func (l *Log) blank(n int) error {
 		if _, err := l.tail.file.WriteAt(piece, at); errors.Is(err, vfs.ErrNoSpace) {
 			return nil
 		} else if err != nil {
-			return fmt.Errorf("fill segment %s ahead: %w", segmentName(s.first), err)
+			return fmt.Errorf("preallocate segment %s: %w", segmentName(s.first), err)
 		}
 		at += int64(len(piece))
 		l.tail.blank = at

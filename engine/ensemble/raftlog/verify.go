@@ -17,23 +17,23 @@ import (
 type Verified struct {
 	Files int
 	Bytes int64
-	// Segments and Snapshots are the corrupt files. Rewrite repairs the former, and the next snapshot
-	// that is committed replaces the latter.
+	// Segments and Snapshots list the corrupt files. Rewrite repairs the segments, and the next
+	// committed snapshot replaces the snapshots.
 	Segments, Snapshots []*CorruptError
 }
 
-// Report describes the corruption as one whose repair has started.
+// Report returns a damage.Report for the corruption, in the state Repairing.
 func (e *CorruptError) Report() damage.Report {
 	return damage.Report{Path: path.Join(e.Dir, e.File), Position: max(e.Position, 0), Cause: e.Reason, State: damage.Repairing}
 }
 
-// Verify reads the flushed records and the kept snapshots from the device and checks them. It holds
-// one record or chunk in memory, and no lock while it reads. It may run beside every other method,
-// and returns early once the log is closed or has failed.
+// Verify reads the flushed records and the retained snapshots from the device and checks them. It
+// keeps one record or chunk in memory at a time, and holds no lock while reading. It may run
+// concurrently with any other method, and returns early if the log is closed or has failed.
 func (l *Log) Verify() (v Verified) {
 	for _, s := range l.flushedSegments() {
 		bad := l.verifyFile(l.walDir, segmentName(s.first), func(f vfs.File) error { return l.checkSegment(f, s) })
-		// A segment that was dropped or rewritten meanwhile does not count.
+		// Ignore a segment that was deleted or rewritten during the check.
 		if bad != nil && slices.ContainsFunc(l.flushedSegments(), func(now segment) bool { return now.first == s.first }) {
 			v.Segments = append(v.Segments, bad)
 		}
@@ -49,8 +49,8 @@ func (l *Log) Verify() (v Verified) {
 	return v
 }
 
-// VerifySnapshot reads one of Snapshots from the device and checks it. If it is corrupt, the next
-// snapshot that is committed replaces it.
+// VerifySnapshot reads a retained snapshot from the device and checks it. A corrupt snapshot is
+// replaced by the next one that is committed.
 func (l *Log) VerifySnapshot(index uint64) (size int64, bad *CorruptError) {
 	l.pendingMu.Lock()
 	commits := l.commits
@@ -64,14 +64,16 @@ func (l *Log) VerifySnapshot(index uint64) (size int64, bad *CorruptError) {
 	if bad == nil || !slices.ContainsFunc(l.good, func(s SnapshotID) bool { return s.Index == index }) {
 		return size, nil
 	}
-	// After a commit, the name may be that of a new file. The caller's repair is still harmless.
+	// If a snapshot was committed during the check, the name may now refer to a new file, so do not
+	// mark it corrupt. The caller's repair is harmless either way.
 	if commits == l.commits && !slices.Contains(l.corrupt, index) {
 		l.corrupt = append(l.corrupt, index)
 	}
 	return size, bad
 }
 
-// flushedSegments returns the segments as of the last flush; none once the log takes no more records.
+// flushedSegments returns the segments as of the last flush, or nil if the log is closed or has
+// failed.
 func (l *Log) flushedSegments() []segment {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
@@ -81,8 +83,8 @@ func (l *Log) flushedSegments() []segment {
 	return slices.Clone(l.segments)
 }
 
-// verifyFile runs check on a file, past the page cache. A file that is missing or that the device
-// cannot read is corrupt too.
+// verifyFile runs check on a file, bypassing the page cache. A missing or unreadable file also
+// counts as corrupt.
 func (l *Log) verifyFile(dir, name string, check func(vfs.File) error) *CorruptError {
 	if l.isClosed() {
 		return nil
@@ -92,7 +94,7 @@ func (l *Log) verifyFile(dir, name string, check func(vfs.File) error) *CorruptE
 		vfs.DropCache(f, 0, 0)
 		err = check(f)
 		vfs.DropCache(f, 0, 0) // nothing reads these files while the node runs
-		_ = f.Close()          // it was only read
+		_ = f.Close()          // opened read-only
 	}
 	var bad *CorruptError
 	if err == nil || errors.As(err, &bad) {
@@ -116,7 +118,7 @@ func (l *Log) checkSegment(f vfs.File, s segment) error {
 		}
 		size, n := binary.Uvarint(head)
 		if n <= 0 || n > varintBytesMax || size > uint64(s.bytes-position) || size != headerBytes+uint64(binary.BigEndian.Uint32(head[n+8:])) {
-			return bad("the record's length is not that of its frame")
+			return bad("the record's length does not match its frame's length")
 		}
 		record = slices.Grow(record[:0], n+int(size))[:n+int(size)]
 		if _, err := io.ReadFull(in, record); err != nil {
@@ -125,15 +127,15 @@ func (l *Log) checkSegment(f vfs.File, s segment) error {
 		if got, _, err := decodeRecord(record); err != nil {
 			return bad(err)
 		} else if got.seq != seq {
-			return bad(fmt.Sprintf("sequence %d where %d is due", got.seq, seq))
+			return bad(fmt.Sprintf("found sequence number %d, expected %d", got.seq, seq))
 		}
 		position += int64(len(record))
 	}
 	return nil
 }
 
-// checkSnapshot reads a whole snapshot. If it is corrupt, the error is a CorruptError whose position
-// is the start of the head or chunk.
+// checkSnapshot reads and verifies a whole snapshot. If it is corrupt, the error is a CorruptError
+// whose position is the start of the bad header or chunk.
 func checkSnapshot(f vfs.File, dir string, index uint64) (size int64, err error) {
 	if size, err = f.Size(); err != nil {
 		return 0, err
@@ -141,7 +143,7 @@ func checkSnapshot(f vfs.File, dir string, index uint64) (size int64, err error)
 	r := &snapshotReader{dir: dir, name: snapshotName(index), file: f, size: size}
 	m, err := r.head()
 	if err == nil && m.Index != index {
-		err = r.damaged(0, "it says that it was taken at index %d", m.Index)
+		err = r.damaged(0, "the header has the unexpected index %d", m.Index)
 	}
 	start := int64(0)
 	for err == nil && !r.ended {

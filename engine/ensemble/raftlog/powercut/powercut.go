@@ -1,8 +1,7 @@
-// Package powercut makes of a raft log's directory what a power cut may leave of it, for tests. The
-// log's library writes real files, so that a cut cannot be simulated below it: instead a copy of
-// the directory is made and the bytes of the last segment behind the flushed length, which raftlog
-// reports, are taken away, zeroed or garbled. What was flushed is never touched. It holds no state
-// and is imported by tests alone.
+// Package powercut simulates a power cut on a raft log's directory, for tests. The WAL library
+// writes real files, so the fault cannot be injected below it. Instead the directory is copied, and
+// the bytes of the last segment after the flushed length (reported by raftlog) are truncated,
+// zeroed or garbled. Flushed data is never changed. The package has no state.
 package powercut
 
 import (
@@ -13,21 +12,22 @@ import (
 	"strings"
 )
 
-// Kind is what happens to the bytes that were not flushed.
+// Kind is the kind of damage done to unflushed bytes.
 type Kind int
 
-// The kinds of damage. At is a position between the flushed length and the file's end.
+// The kinds of damage. Damage.At is a position between the flushed length and the end of the file.
 const (
 	// Truncate ends the file at At.
 	Truncate Kind = iota
-	// Zero makes everything from At on zero: a length that was journaled, and data that was not.
+	// Zero zeroes everything from At on, as if the file's length was journaled but its data was
+	// not.
 	Zero
-	// ZeroBeyond keeps the file's bytes to At and appends zeros up to twice its length.
+	// ZeroBeyond truncates the file at At, and appends zeros beyond its original length.
 	ZeroBeyond
-	// Garble makes everything from At on random.
+	// Garble overwrites everything from At on with random bytes.
 	Garble
-	// Hole zeroes up to 64 bytes at At and keeps what follows: a later page was kept and an earlier
-	// one was lost.
+	// Hole zeroes up to 64 bytes at At and keeps what follows, as if a later page was persisted and
+	// an earlier one lost.
 	Hole
 	// Flip changes one bit of the byte at At.
 	Flip
@@ -36,27 +36,27 @@ const (
 
 var names = [...]string{"truncate", "zero", "zero-beyond", "garble", "hole", "flip"}
 
-// String is the kind's name.
+// String returns the kind's name.
 func (k Kind) String() string { return names[k] }
 
-// Damage is one way in which the power went.
+// Damage describes the effect of one simulated power cut.
 type Damage struct {
 	Kind Kind
 	At   int64
 	Seed uint64
 }
 
-// String tells a damage apart in a failing test.
+// String describes the damage in test failure messages.
 func (d Damage) String() string { return fmt.Sprintf("%v at byte %d (seed %d)", d.Kind, d.At, d.Seed) }
 
-// Tail is the last segment of a log directory: its name and how much of it was flushed.
+// Tail is the name and the flushed length of a log's last segment.
 type Tail struct {
 	File    string
 	Flushed int64
 }
 
-// Copy copies the ensemble directory from to the new directory to, applies the damage to the last
-// segment of the copy, and leaves out what no flush vouched for: segments behind the flushed one.
+// Copy copies the ensemble directory from into the new directory to, and applies the damage to the
+// copy's last flushed segment. Later segments, which were never flushed, are omitted.
 func Copy(from, to string, tail Tail, d Damage) error {
 	err := filepath.WalkDir(from, func(name string, entry os.DirEntry, err error) error {
 		if err != nil {
@@ -90,7 +90,7 @@ func Copy(from, to string, tail Tail, d Damage) error {
 	return nil
 }
 
-// Apply damages a file's bytes from d.At on, which is moved into what was not flushed.
+// Apply returns a damaged copy of a file's bytes. d.At is clamped to the unflushed range.
 func Apply(b []byte, flushed int64, d Damage) []byte {
 	at := min(max(d.At, flushed), int64(len(b)))
 	random := rand.New(rand.NewPCG(d.Seed, uint64(at)))
