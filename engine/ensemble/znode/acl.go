@@ -8,8 +8,9 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// Permits is ZooKeeperServer.checkACL: whether one of perm's bits is given to one of the ids. An
-// empty list and an id of the scheme super permit everything.
+// Permits reports whether acls grant any of the permissions in perm to who
+// (ZooKeeperServer.checkACL). An empty list permits everything, and an id with the scheme super is
+// always permitted.
 func Permits(acls []jute.ACL, perm int32, who Access) bool {
 	if who.Internal || who.SkipACL || len(acls) == 0 {
 		return true
@@ -36,7 +37,7 @@ func Permits(acls []jute.ACL, perm int32, who Access) bool {
 	return false
 }
 
-// matches is AuthenticationProvider.matches of the providers that can be in an ACL.
+// matches implements AuthenticationProvider.matches for the schemes that an ACL can use.
 func matches(scheme, id, expression string) bool {
 	switch scheme {
 	case jute.SchemeDigest, jute.SchemeX509:
@@ -49,9 +50,9 @@ func matches(scheme, id, expression string) bool {
 	return false
 }
 
-// permits asks a long list once in an entry: who asks is the same for all its ops, and no list is
-// freed before its end. Otherwise a multi of small ops on one node would cost their number times
-// the length of its list.
+// permits checks a znode's ACL for this entry, caching the results for long lists. That is safe
+// because all ops of an entry have the same credentials, and no list is freed during an entry.
+// Without the cache, a multi would cost its number of ops times the list's length.
 func (x *txn) permits(id nodeID, perm int32) bool {
 	if x.acc.asked == nil && len(x.e.Ops) > 1 {
 		x.acc = x.acc.Remembering()
@@ -59,7 +60,7 @@ func (x *txn) permits(id nodeID, perm int32) bool {
 	return x.t.permits(id, perm, x.acc)
 }
 
-// permits asks the list of a node, unless who asks remembers its answer.
+// permits checks a znode's ACL, using the cache in who if there is one.
 func (t *Tree) permits(id nodeID, perm int32, who Access) bool {
 	acl := t.node(id).acl
 	list := t.acls.list(acl)
@@ -75,19 +76,19 @@ func (t *Tree) permits(id nodeID, perm int32, who Access) bool {
 	return permitted
 }
 
-// aclShort is the length up to which going through a list again costs about as much as remembering
-// what was found.
+// aclShort is the list length up to which rescanning an ACL list is about as cheap as caching the
+// result.
 const aclShort = 8
 
-// question is what a list was asked.
+// aclCheck is the key of a cached permission check.
 type question struct {
 	acl  aclID
 	perm int32
 }
 
-// fixACL is PrepRequestProcessor.fixupACL: duplicates are removed, the scheme auth becomes the
-// authenticated ids of the connection, and what is left must be well formed. A box that gives no
-// list gets one that everybody may read.
+// fixACL validates and normalizes an ACL list like PrepRequestProcessor.fixupACL: it removes
+// duplicates, and expands the scheme auth to the connection's authenticated ids. An internal write
+// without a list gets a world-readable one.
 func (x *txn) fixACL(acls []jute.ACL) ([]jute.ACL, jute.Code) {
 	if x.acc.Internal && len(acls) == 0 {
 		return jute.ReadACL(), jute.OK
@@ -128,9 +129,9 @@ func (x *txn) fixACL(acls []jute.ACL) ([]jute.ACL, jute.Code) {
 	return fixed, jute.OK
 }
 
-// firsts gives a function that tells, asked in order, whether an ACL of the list was not there
-// before. Comparing each with all before it would take the square of the list's length, which a
-// client chooses.
+// firsts returns a function that reports whether acls[i] is the first occurrence of that ACL. It
+// must be called with ascending i. Long lists use a set, because the client controls the length and
+// pairwise comparison is quadratic.
 func firsts(acls []jute.ACL) func(i int) bool {
 	if len(acls) <= aclShort {
 		return func(i int) bool { return !slices.Contains(acls[:i], acls[i]) }
@@ -143,16 +144,16 @@ func firsts(acls []jute.ACL) func(i int) bool {
 	}
 }
 
-// aclExpandedMax bounds what the scheme auth is expanded to, in encoded bytes: each of its ACLs
-// stands for all ids of the connection, and the list must stay one that a snapshot can hold and a
-// client can be answered with (ZooKeeper's own is bounded by jute.maxbuffer, which its transaction
-// must fit into).
+// aclExpandedMax limits the encoded size to which the scheme auth may expand. Each auth ACL expands
+// to all ids of the connection, and the result must still fit in a snapshot and in a response.
+// ZooKeeper has the same limit, because its transaction must fit in jute.maxbuffer.
 const aclExpandedMax = jute.MaxBufferDefault
 
-// aclSize is the encoded length of an ACL with this id.
+// aclSize returns the encoded size of an ACL with this id.
 func aclSize(id *jute.ID) int { return 12 + len(id.Scheme) + len(id.ID) }
 
-// authenticates tells the schemes that prove who somebody is (isAuthenticated), unlike ip.
+// authenticates reports whether a scheme proves a client's identity (isAuthenticated). The scheme
+// ip does not.
 func (x *txn) authenticates(scheme string) bool {
 	switch scheme {
 	case jute.SchemeDigest:
@@ -165,7 +166,7 @@ func (x *txn) authenticates(scheme string) bool {
 	return false
 }
 
-// validID is isValid of the configured authentication providers.
+// validID implements isValid for the configured authentication providers.
 func (x *txn) validID(id jute.ID) bool {
 	switch id.Scheme {
 	case jute.SchemeWorld:
@@ -183,8 +184,8 @@ func (x *txn) validID(id jute.ID) bool {
 	return false
 }
 
-// digestParts counts the parts of a digest id as Java's split does, which forgets empty parts at
-// the end.
+// digestParts counts the colon-separated parts of a digest id like Java's String.split, which drops
+// trailing empty parts.
 func digestParts(id string) int {
 	if id == "" {
 		return 1
@@ -196,9 +197,9 @@ func digestParts(id string) int {
 	return strings.Count(id, ":") + 1
 }
 
-// matchIP is IPAuthenticationProvider.matches: the address lies in the expression's network. IPv4
-// and IPv6 never match each other; the server gives an IPv4 address as such also when it came
-// through an IPv6 socket.
+// matchIP reports whether the address id is in the network that expression gives
+// (IPAuthenticationProvider.matches). IPv4 and IPv6 never match each other. The server passes IPv4
+// clients as IPv4 addresses, even if they connected through an IPv6 socket.
 func matchIP(id, expression string) bool {
 	network, bits, ok := parseIPExpression(expression)
 	if !ok {
@@ -222,7 +223,7 @@ func matchIP(id, expression string) bool {
 	return true
 }
 
-// parseIPExpression reads "address" or "address/bits".
+// parseIPExpression parses "address" or "address/bits".
 func parseIPExpression(s string) (address []byte, bits int, ok bool) {
 	text, length, prefixed := strings.Cut(s, "/")
 	address, ok = parseIP(text)
@@ -240,8 +241,9 @@ func parseIPExpression(s string) (address []byte, bits int, ok bool) {
 	return address, bits, true
 }
 
-// parseIP reads an address as ZooKeeper does: four decimal bytes, or eight groups of hex with one
-// "::". Go's parser knows zones and dotted tails, which ZooKeeper refuses.
+// parseIP parses an address as ZooKeeper does: four decimal bytes, or eight hexadecimal groups with
+// at most one "::". Go's parser is not used because it accepts zones and embedded IPv4 addresses,
+// which ZooKeeper rejects.
 func parseIP(s string) ([]byte, bool) {
 	if strings.Contains(s, ":") {
 		return parseIPv6(s)
@@ -294,8 +296,8 @@ func parseIPv6(s string) ([]byte, bool) {
 	return address, true
 }
 
-// MaskACL hides what a reader without the ADMIN permission may not see: the hashes of digest ids
-// become "x" (FinalRequestProcessor, getACL).
+// MaskACL returns a copy of acls with the password hashes of digest ids replaced by "x", for
+// readers without the ADMIN permission (FinalRequestProcessor, getACL).
 func MaskACL(acls []jute.ACL) []jute.ACL {
 	masked := slices.Clone(acls)
 	for i := range masked {

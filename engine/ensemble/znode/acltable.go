@@ -2,16 +2,18 @@ package znode
 
 import "cairn/engine/ensemble/jute"
 
-// aclID names an interned list of ACLs in this process. 0 is the open list, which is never freed.
+// aclID identifies an interned ACL list within this process. 0 is the open ACL, which is never
+// freed.
 type aclID uint32
 
-// aclTable holds every list of ACLs once, however many nodes have it (ReferenceCountedACLCache).
+// aclTable stores each distinct ACL list once, with a reference count (ZooKeeper's
+// ReferenceCountedACLCache).
 type aclTable struct {
 	entries []aclEntry
 	ids     map[string]aclID // encoded list → id
 	free    []aclID
-	// unused are ids that may have lost their last node. They are freed by sweep, between entries
-	// and not while a cut is open, so that a rollback and a snapshot find what they refer to.
+	// unused lists the ids that may have no references left. sweep frees them only between entries
+	// and while no Cut is open, because a rollback or a snapshot may still need them.
 	unused []aclID
 	bytes  int64
 }
@@ -29,7 +31,7 @@ func newACLTable() aclTable {
 	return x
 }
 
-// intern gives the id of a list; it takes no reference.
+// intern returns the id of a list, adding the list if necessary. It does not take a reference.
 func (x *aclTable) intern(list []jute.ACL) aclID {
 	var room [128]byte
 	key := jute.AppendACLs(room[:0], list)
@@ -49,11 +51,12 @@ func (x *aclTable) intern(list []jute.ACL) aclID {
 		x.entries = append(x.entries, e)
 	}
 	x.ids[e.key] = id
-	x.unused = append(x.unused, id) // until a node takes it
+	x.unused = append(x.unused, id) // until a znode references it
 	return id
 }
 
-// aclBytes is about what a list takes that encodes to n bytes: the list, its key, the map's entry.
+// aclBytes estimates the memory used by a list whose encoding has n bytes, including its key and
+// map entry.
 func aclBytes(n int) int64 { return 160 + 4*int64(n) }
 
 func (x *aclTable) list(id aclID) []jute.ACL { return x.entries[id].list }
@@ -68,7 +71,7 @@ func (x *aclTable) drop(id aclID) {
 	}
 }
 
-// sweep frees the lists that no node has.
+// sweep frees the lists that no znode references.
 func (x *aclTable) sweep() {
 	for _, id := range x.unused {
 		e := &x.entries[id]

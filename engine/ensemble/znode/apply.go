@@ -6,27 +6,28 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// zxidMax is as far as KindAdvanceZxid goes. Consumers take a zxid for a positive 63-bit number
-// that always has room.
+// zxidMax is the limit for KindAdvanceZxid. Clients assume that a zxid is a positive 63-bit number
+// that never overflows.
 const zxidMax = 1 << 62
 
-// txn is one entry while it is applied.
+// txn is the state of one entry while it is being applied.
 type txn struct {
 	t     *Tree
 	e     *Entry
 	zxid  int64
 	time  int64
-	owner int64 // of the ephemerals that are made
+	owner int64 // session that owns the ephemerals created
 	acc   Access
 	out   *Outcome
-	// counted are the subtrees that were counted for quotas, kept up to date since: a multi that
-	// makes the stats of one again and again does not walk through it again and again.
+	// counted caches the usage of subtrees counted for quotas during this entry, and is updated as
+	// they change. It keeps a multi that repeatedly creates a stats znode from walking the subtree
+	// each time.
 	counted map[string]quotaTrack
 }
 
-// Apply applies one entry. It never fails as a whole: an entry that may not be applied takes its
-// zxid and says why in its outcome, the same on every box. The entry's strings and slices are not
-// kept.
+// Apply applies one entry. An entry that is rejected still consumes a zxid, and its Outcome carries
+// the error code, which is the same on every server. Apply does not retain the entry's strings or
+// slices.
 func (t *Tree) Apply(e *Entry) Outcome {
 	if e.Kind == KindAdvanceZxid && e.Zxid < zxidMax {
 		t.zxid = max(t.zxid, e.Zxid)
@@ -101,9 +102,9 @@ func (x *txn) single() jute.Code {
 	return r.Err
 }
 
-// multi does all ops or none. An op sees what those before it did. After a failure every result is
-// an error: OK before the op that failed, its own code for that one, RuntimeInconsistency after it
-// (DataTree.processTxn).
+// multi applies the ops atomically, each seeing the effects of the previous ones. If an op fails,
+// every result has the type OpError: the code is OK for earlier ops, the failure's code for the
+// failed op, and RuntimeInconsistency for later ops (DataTree.processTxn).
 func (x *txn) multi() jute.Code {
 	before := x.t.totals
 	x.t.begin()
@@ -116,11 +117,12 @@ func (x *txn) multi() jute.Code {
 	return jute.OK
 }
 
-// all does the ops until one fails. The journal is open.
+// all applies the ops until one fails. The caller has opened the undo journal.
 func (x *txn) all() jute.Code {
 	ops := x.e.Ops
 	x.out.Results = make([]Result, len(ops))
-	x.out.Changes = slices.Grow(x.out.Changes, 2*len(ops)) // a register has told of what it removed
+	// keep the deletions that register has already recorded
+	x.out.Changes = slices.Grow(x.out.Changes, 2*len(ops))
 	for i := range ops {
 		r := x.do(&ops[i])
 		if r.Err == jute.OK {
@@ -164,9 +166,9 @@ func (x *txn) do(op *jute.Op) Result {
 	return r
 }
 
-// checkSession is SessionTracker.checkSession: the session is open, and the box that it asks
-// through is the one that it is attached to. Boxes ask without a session, and for sessions that
-// they alone know.
+// checkSession verifies that the session is open and attached to the server that received the
+// request (SessionTracker.checkSession). Internal writes and writes from local sessions have no
+// session, and always pass.
 func (x *txn) checkSession() jute.Code {
 	if (x.acc.Internal || x.e.has(FlagLocal)) && x.e.Session == 0 {
 		return jute.OK
@@ -185,13 +187,13 @@ func (x *txn) setRules() jute.Code {
 	if !x.acc.Internal || x.e.Rules <= x.t.rules {
 		return jute.BadArguments
 	}
-	// Beyond what this build knows too: the number must be the same on every box, and the owner
-	// stops this one.
+	// Accept even a version that this build does not support, so that every server has the same
+	// value. The ensemble then stops this server.
 	x.t.rules = x.e.Rules
 	return jute.OK
 }
 
-// SecretMin is the least length of the session secret in bytes.
+// SecretMin is the minimum length of the session secret in bytes.
 const SecretMin = 16
 
 func (x *txn) setSecret() jute.Code {
@@ -205,7 +207,7 @@ func (x *txn) setSecret() jute.Code {
 	return jute.OK
 }
 
-// changed appends a change of a node as it is now.
+// changed records a change event with the znode's current state.
 func (x *txn) changed(kind jute.EventType, path string, id nodeID) {
 	if path == "" {
 		path = "/"

@@ -9,28 +9,27 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// A backup is the users' part of a tree: every node but those below /cairn, which are the boxes'
-// own, /zookeeper/config, which says who the members are, and the ephemerals, which are nothing
-// without their sessions. It is a stream:
+// A backup holds the users' part of a tree. That is every znode except /cairn and its descendants
+// (cairn's own metadata), /zookeeper/config (the membership), and ephemerals (which cannot outlive
+// their sessions). It is a stream:
 //
 //	magic    8 bytes "cairnbk1"
 //	frames   {length uint32 LE, crc32c of the payload uint32 LE, payload}, as in a snapshot
 //
-// The payloads hold records, one after the other; a record does not cross a frame:
+// Each payload is a sequence of whole records:
 //
-//	6 backup   zxid varint, timeMs varint: of the tree that it was taken of
-//	2, 4       ACLs and nodes as in a snapshot (cut.go); a list comes before the first node that has it
+//	6 backup   zxid varint, timeMs varint: of the source tree
+//	2, 4       ACL lists and znodes as in a snapshot (cut.go); a list precedes its first use
 //	7 end      nodes uvarint, left uvarint, recount 1 byte, sum 8 bytes LE
 //
-// 6 comes first, then the root, then nodes in the order of the ids that they have in the stream; a
-// parent may come after its child. left is how many ephemerals were left out; recount says that the
-// stats of quotas are to be counted anew, as ZooKeeper does with what it loads. The end is the last
-// frame, alone; its sum is over the payloads of all frames before it, so that a stream that lacks
-// one, has one twice or in another place is refused like one whose bits are wrong.
+// Record 6 comes first, then the root, then the other znodes in order of id; a parent may follow
+// its child. Record 7 is alone in the last frame. left is the number of omitted ephemerals. recount
+// means that quota stats must be recomputed, as ZooKeeper does on load. sum is a hash of all
+// earlier payloads, which detects missing, duplicated and reordered frames.
 
 const backupMagic = "cairnbk1"
 
-// BackupMagic is what a backup begins with.
+// BackupMagic is the first 8 bytes of a backup.
 const BackupMagic = backupMagic
 
 const (
@@ -38,30 +37,30 @@ const (
 	recordBackupEnd = 7
 )
 
-// BackupZxidMax is as high as a backup's zxid may be: above it a tree would soon not find room for
-// the ids of its sessions. A ZooKeeper comes there after four million elections.
+// BackupZxidMax is the limit for a backup's zxid. Above it, the zxid would soon overflow its part
+// of a session id. ZooKeeper reaches this value after four million leader elections.
 const BackupZxidMax = 1 << 54
 
-// ErrTooLarge is wrapped by ReadBackup's error for a backup that is beyond the budget.
+// ErrTooLarge is wrapped by ReadBackup's error if the backup exceeds the memory limit.
 var ErrTooLarge = errors.New("backup too large")
 
-// backupFacts is what is known of a backup besides its nodes.
+// backupFacts is a backup's metadata.
 type backupFacts struct {
-	sum     uint64 // of the frames so far
-	left    uint64 // ephemerals that are not in it
-	recount bool   // stats of quotas are to be counted anew
+	sum     uint64 // hash of the frames so far
+	left    uint64 // number of omitted ephemerals
+	recount bool   // quota stats must be recomputed
 }
 
-// backupCut is what a Cut needs for a backup.
+// backupCut is the additional state of a Cut that produces a backup.
 type backupCut struct {
 	backupFacts
-	cairn, config nodeID // at the cut; 0: there was none
+	cairn, config nodeID // ids of the omitted paths; 0 if they did not exist
 	nodes         uint64
 	listed        map[aclID]bool
 }
 
-// CutBackup marks the present state of the users' part. The rules are those of Cut: one is open at
-// a time, of either kind.
+// CutBackup is like Cut, but produces a backup of the users' znodes. Only one Cut of either kind
+// can be open at a time.
 func (t *Tree) CutBackup() (*Cut, error) {
 	if t.cut != nil {
 		return nil, ErrBusy
@@ -76,14 +75,16 @@ func (t *Tree) CutBackup() (*Cut, error) {
 	return c, nil
 }
 
-// Left is how many ephemerals a backup leaves out, known when it has been read to its end.
+// Left returns the number of ephemerals omitted from a backup. It is valid after the Cut has been
+// read to its end.
 func (c *Cut) Left() int64 { return int64(c.backup.left) }
 
-// Nodes is how many nodes a backup holds, known when it has been read to its end.
+// Nodes returns the number of znodes in a backup. It is valid after the Cut has been read to its
+// end.
 func (c *Cut) Nodes() int64 { return int64(c.backup.nodes) }
 
-// leavesOut tells whether a node is none of the backup's, and counts those that a user may miss. It
-// is asked once for each node.
+// leavesOut reports whether a znode is omitted from the backup, and counts the omitted ephemerals.
+// It must be called only once per znode.
 func (b *backupCut) leavesOut(t *Tree, id nodeID) bool {
 	n := t.node(id)
 	if n.kind == kindFree || id == b.config {
@@ -101,7 +102,7 @@ func (b *backupCut) leavesOut(t *Tree, id nodeID) bool {
 	return true
 }
 
-// list writes a list of ACLs before the first node that has it.
+// list appends the record for an ACL list, unless the list was already written.
 func (b *backupCut) list(dst []byte, t *Tree, acl aclID) []byte {
 	if b.listed[acl] {
 		return dst
@@ -119,12 +120,12 @@ func (b *backupCut) end(dst []byte) []byte {
 func (s *restorer) backupEnd(d *decoder) {
 	s.nodes, s.backup.left, s.backup.recount = d.uvarint(), d.uvarint(), d.byte() != 0
 	if sum := d.uint64(); d.err == nil && sum != s.backup.sum {
-		d.fail("the sum over all frames is %016x, written %016x", s.backup.sum, sum)
+		d.fail("checksum mismatch over all frames: computed %016x, stored %016x", s.backup.sum, sum)
 	}
 	s.ended = d.err == nil
 }
 
-// finishBackup is finish for a backup.
+// finishBackup calls finish, and then does the checks that apply only to backups.
 func (s *restorer) finishBackup() error {
 	if err := s.finish(); err != nil {
 		return err
@@ -132,32 +133,33 @@ func (s *restorer) finishBackup() error {
 	t := s.t
 	for _, path := range [...]string{PathCairn, pathConfig} {
 		if t.find(path) != 0 {
-			return fmt.Errorf("%w: a backup that holds %s", ErrSnapshot, path)
+			return fmt.Errorf("%w: a backup must not contain %s", ErrSnapshot, path)
 		}
 	}
 	if t.zxid < 0 || t.zxid >= BackupZxidMax {
-		return fmt.Errorf("%w: a backup taken at zxid %#x", ErrSnapshot, uint64(t.zxid))
+		return fmt.Errorf("%w: the backup's zxid %#x is out of range", ErrSnapshot, uint64(t.zxid))
 	}
 	return nil
 }
 
-// Backup is the users' part of a tree, by itself. It belongs to one goroutine.
+// Backup is the users' part of a tree, held in memory. It is not safe for concurrent use.
 type Backup struct {
 	t     *Tree
 	facts backupFacts
-	sums  map[nodeID]uint64 // hashes of the paths of what was added
+	sums  map[nodeID]uint64 // path hashes of the added znodes
 }
 
-// NewBackup begins one of a tree whose last transaction was zxid, at timeMs. The root is to be
-// added first.
+// NewBackup returns an empty backup of a tree whose last transaction has the given zxid and time.
+// The root must be added first.
 func NewBackup(zxid, timeMs int64) *Backup {
 	b := &Backup{t: empty(), sums: make(map[nodeID]uint64)}
 	b.t.high, b.t.zxid, b.t.timeMs = rootID, zxid, timeMs
 	return b
 }
 
-// ReadBackup reads a backup, to the end of r. One that is damaged, cut short or not a tree wraps
-// ErrSnapshot, one that takes more than bytesMax of memory ErrTooLarge; 0 is no bound.
+// ReadBackup reads a backup up to the end of r. The error wraps ErrSnapshot if the backup is
+// corrupt, truncated or not a valid tree. It wraps ErrTooLarge if the backup needs more than
+// bytesMax of memory; 0 means no limit.
 func ReadBackup(r io.Reader, bytesMax int64) (*Backup, error) {
 	s := newRestorer()
 	s.backup = &backupFacts{}
@@ -170,38 +172,38 @@ func ReadBackup(r io.Reader, bytesMax int64) (*Backup, error) {
 	return &Backup{t: s.t, facts: *s.backup}, nil
 }
 
-// NodeKind says what a Node is.
+// NodeKind is the type of a znode in a backup.
 type NodeKind uint8
 
-// The kinds of nodes that a backup holds.
+// The types of znodes that a backup can hold.
 const (
 	Persistent = NodeKind(kindPersistent)
 	Container  = NodeKind(kindContainer)
 	TTL        = NodeKind(kindTTL)
 )
 
-// Node is one node of a Backup, as it is stored.
+// Node is one znode of a Backup, in its stored form.
 type Node struct {
 	Path string
-	Data []byte // immutable; nil is null
+	Data []byte // immutable; nil means null data
 	ACL  []jute.ACL
 	Kind NodeKind
-	// TTLMs of a node of that kind, in milliseconds.
+	// TTLMs is the TTL in milliseconds, if Kind is TTL.
 	TTLMs               int64
 	Czxid, Mzxid, Pzxid int64
 	Ctime, Mtime        int64
-	// Cversion counts creations of children, as ZooKeeper stores it; clients are shown 2*Cversion
-	// less the children.
+	// Cversion counts child creations, as ZooKeeper stores it. Clients see 2*Cversion minus the
+	// number of children.
 	Version, Cversion, Aversion int32
 }
 
-// Add adds a node behind its parent. An empty list of ACLs, which permits everything in ZooKeeper,
-// becomes the open one.
+// Add adds a znode, whose parent must already have been added. An empty ACL list, which permits
+// everything in ZooKeeper, is stored as the open ACL.
 func (b *Backup) Add(n Node) error {
 	t, kind := b.t, nodeKind(n.Kind)
 	if n.Path == "/" {
 		if t.high != rootID {
-			return errors.New("the root comes first and once")
+			return errors.New("the root znode must be added first, and only once")
 		}
 		t.high++
 		b.fill(rootID, n, "")
@@ -214,13 +216,13 @@ func (b *Backup) Add(n Node) error {
 	parent := t.find(parentPath)
 	switch {
 	case !ok || name == "" || t.high == rootID || parent == 0:
-		return fmt.Errorf("%q comes before its parent", n.Path)
+		return fmt.Errorf("znode %q has an invalid path or precedes its parent", n.Path)
 	case t.index.find(t, parent, name) != 0:
-		return fmt.Errorf("%q comes twice", n.Path)
+		return fmt.Errorf("duplicate znode %q", n.Path)
 	case kind != kindPersistent && kind != kindContainer && kind != kindTTL:
-		return fmt.Errorf("%q is of kind %d", n.Path, n.Kind)
+		return fmt.Errorf("znode %q has the invalid kind %d", n.Path, n.Kind)
 	case kind == kindTTL && (n.TTLMs <= 0 || n.TTLMs > ttlMax):
-		return fmt.Errorf("%q has a TTL of %d ms", n.Path, n.TTLMs)
+		return fmt.Errorf("znode %q has an invalid TTL of %d ms", n.Path, n.TTLMs)
 	}
 	id := t.alloc()
 	b.fill(id, n, name)
@@ -250,13 +252,12 @@ func (b *Backup) fill(id nodeID, n Node, name string) {
 	t.acls.hold(t.node(id).acl)
 }
 
-// LeftOut notes how many ephemerals the source had, and that the stats of quotas are to be counted
-// anew.
+// LeftOut records how many ephemerals the source had, and marks the quota stats for recomputation.
 func (b *Backup) LeftOut(ephemerals int64) {
 	b.facts.left, b.facts.recount = uint64(ephemerals), true
 }
 
-// Cut gives the backup as a stream. There is one at a time.
+// Cut returns a Cut that encodes the backup as a stream. Only one can be open at a time.
 func (b *Backup) Cut() (*Cut, error) {
 	c, err := b.t.CutBackup()
 	if err != nil {
@@ -266,7 +267,7 @@ func (b *Backup) Cut() (*Cut, error) {
 	return c, nil
 }
 
-// Walk visits the nodes, parents first, until visit returns false.
+// Walk visits the znodes, parents first, until visit returns false.
 func (b *Backup) Walk(visit func(n Node) bool) {
 	t := b.t
 	t.walk(rootID, func(id nodeID) bool {
@@ -283,17 +284,17 @@ func (b *Backup) Walk(visit func(n Node) bool) {
 	})
 }
 
-// Zxid of the last transaction of the tree that the backup was taken of.
+// Zxid returns the zxid of the source tree's last transaction.
 func (b *Backup) Zxid() int64 { return b.t.zxid }
 
-// TimeMs is the time of that transaction.
+// TimeMs returns the time of the source tree's last transaction.
 func (b *Backup) TimeMs() int64 { return b.t.timeMs }
 
-// Nodes is how many nodes the backup holds, the root included.
+// Nodes returns the number of znodes in the backup, including the root.
 func (b *Backup) Nodes() int { return b.t.live }
 
-// Ephemerals is how many ephemerals were left out.
+// Ephemerals returns the number of omitted ephemerals.
 func (b *Backup) Ephemerals() int64 { return int64(b.facts.left) }
 
-// Bytes is about what the backup takes in memory, and in a tree.
+// Bytes estimates the memory that the backup uses, now or as a restored tree.
 func (b *Backup) Bytes() int64 { return b.t.Bytes() }

@@ -6,17 +6,18 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// Bytes is about what the tree takes in memory: the tables up to the highest id that was used,
-// names and data, ACLs, sessions and their ephemerals. It differs between boxes by how they came to
-// the same tree.
+// Bytes estimates the tree's memory use: the tables up to the highest id ever used, names and data,
+// ACLs, and sessions with their ephemerals. Identical trees on different servers can have different
+// values, depending on their history.
 func (t *Tree) Bytes() int64 {
 	return int64(t.high)*nodeBytes + t.blobBytes + t.acls.bytes +
 		int64(len(t.sessions))*sessionBytes + int64(t.ephemerals)*ephemeralBytes
 }
 
-// WouldGrow is about how much an entry adds to Bytes at most, were it to succeed. The leader
-// refuses an entry that grows the tree beyond its budget before it proposes it; what grows nothing
-// (deletes, closes, smaller data) is never refused for memory. Apply refuses nothing.
+// WouldGrow returns an estimated upper bound on how much an entry adds to Bytes if it succeeds. The
+// leader uses it to reject a write before proposing it; Apply itself enforces no memory limit.
+// Deletes, session closes and writes of smaller data return 0, so they are never rejected for
+// memory.
 func (t *Tree) WouldGrow(e *Entry) int64 {
 	switch e.Kind {
 	case KindCreateSession:
@@ -34,7 +35,7 @@ func (t *Tree) WouldGrow(e *Entry) int64 {
 	if e.Kind == KindReconfig {
 		grow = int64(len(e.Data))
 	}
-	auth := 0 // what an ACL of the scheme auth may become
+	auth := 0 // size to which an ACL with the scheme auth may expand
 	for i := range e.Auth {
 		auth += aclSize(&e.Auth[i])
 	}
@@ -47,11 +48,11 @@ func (t *Tree) WouldGrow(e *Entry) int64 {
 				grow += nodeBytes
 			}
 		case jute.OpSetData:
-			was := int64(0) // a node that an earlier op of the same entry makes
+			was := int64(0) // stays 0 if an earlier op of this entry creates the znode
 			name := len(lastName(op.Path))
 			if id := t.find(op.Path); id != 0 {
 				was = blobBytes(len(t.blob(id)))
-				name = len(t.name(id)) // one string holds both, and is rounded up as one
+				name = len(t.name(id)) // name and data share one allocation, and are rounded up together
 			} else if len(e.Ops) == 1 {
 				continue
 			}
@@ -65,8 +66,8 @@ func (t *Tree) WouldGrow(e *Entry) int64 {
 
 func lastName(path string) string { return path[strings.LastIndexByte(path, '/')+1:] }
 
-// growACL is what a list takes if no node has it yet; auth are the bytes that one of the scheme
-// auth is expanded to.
+// growACL estimates the memory for an ACL list that is not interned yet. auth is the size to which
+// one ACL with the scheme auth expands.
 func growACL(acls []jute.ACL, auth int) int64 {
 	if len(acls) <= 1 && (len(acls) == 0 || acls[0].ID == jute.AnyoneID()) {
 		return 0
@@ -74,7 +75,7 @@ func growACL(acls []jute.ACL, auth int) int64 {
 	n, expanded := 4, 0
 	for i := range acls {
 		if acls[i].ID.Scheme == jute.SchemeAuth {
-			expanded = min(expanded+auth, aclExpandedMax) // beyond it the entry fails
+			expanded = min(expanded+auth, aclExpandedMax) // a larger expansion is rejected
 			continue
 		}
 		n += aclSize(&acls[i].ID)

@@ -2,9 +2,8 @@ package znode
 
 import "unsafe"
 
-// viewBytes shows an immutable string as bytes, without a copy. Nobody may write to them; they are
-// given out as data that must not be changed. An empty string gives an empty slice, not nil: nil is
-// null data.
+// viewBytes returns a string's bytes without copying. The result must never be modified. An empty
+// string gives an empty slice rather than nil, because nil means null data.
 func viewBytes(s string) []byte {
 	if len(s) == 0 {
 		return []byte{}
@@ -12,5 +11,5 @@ func viewBytes(s string) []byte {
 	return unsafe.Slice(unsafe.StringData(s), len(s))
 }
 
-// viewString shows bytes as a string, without a copy, to what does not keep it.
+// viewString returns b as a string without copying. The result must not be retained.
 func viewString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

@@ -14,23 +14,27 @@ import (
 //	magic    8 bytes "cairnzt1"
 //	frames   {length uint32 LE, crc32c of the payload uint32 LE, payload}
 //
-// The payloads hold records, one after the other; a record does not cross a frame:
+// Each payload is a sequence of whole records:
 //
-//	1 header   zxid varint, timeMs varint, rules uvarint, secret data, nodes uvarint, restored uvarint, digest 8 bytes LE
+//	1 header   zxid varint, timeMs varint, rules uvarint, secret data, nodes uvarint,
+//	           restored uvarint, digest 8 bytes LE
 //	2 ACLs     id uvarint, list
-//	3 session  id varint, timeoutMs varint, box uvarint, incarnation uvarint
-//	4 node     id uvarint, parent uvarint, kind 1 byte, hasData 1 byte, czxid, mzxid, pzxid, ctime, mtime, owner, version,
-//	           cversion, aversion varint, acl uvarint, name text, data text
+//	3 session  id varint, timeoutMs varint, server id uvarint, incarnation uvarint
+//	4 znode    id uvarint, parent uvarint, kind 1 byte, hasData 1 byte, czxid, mzxid, pzxid,
+//	           ctime, mtime, owner, version, cversion, aversion varint, acl uvarint,
+//	           name text, data text
 //	5 end
-//	8 staging  id 8 bytes LE, next uvarint, touchedMs varint, sum 8 bytes LE, zxid, timeMs varint, ended 1 byte,
-//	           nodes, left uvarint, recount 1 byte
-//	9, 10      ACLs and nodes of the backup that is staged, as 2 and 4
+//	8 staging  id 8 bytes LE, next uvarint, touchedMs varint, sum 8 bytes LE, zxid,
+//	           timeMs varint, ended 1 byte, nodes, left uvarint, recount 1 byte
+//	9, 10      ACL lists and znodes of the staged backup, encoded like 2 and 4
 //
-// (numbers, texts, data and lists as in an entry). The header comes first, then ACLs, sessions, and
-// nodes in the order of their ids, the root first; a parent may come after its child. A backup that
-// is being staged (staging.go) follows: what it is, its ACLs, its nodes. Links to siblings, the
-// quotas' trie and the counters follow from the nodes. The reader recomputes the digest, which the
-// header tells. Records 6 and 7 are a backup's (backup.go).
+// Numbers, text, data and lists are encoded as in an entry (marshal.go). The header comes first,
+// then the ACL lists, the sessions, and the znodes in order of id, starting with the root; a parent
+// may follow its child. A staged backup (staging.go) comes last, as records 8, 9 and 10. Records 6
+// and 7 occur only in backups (backup.go).
+//
+// The reader rebuilds the sibling links, the quota trie and the counters from the znodes. It also
+// recomputes the digest and compares it with the header's.
 
 const snapshotMagic = "cairnzt1"
 
@@ -46,21 +50,21 @@ const (
 	recordStagedNode = 10
 )
 
-// ErrBusy is Cut's answer while another cut is open.
-var ErrBusy = errors.New("a snapshot is being cut")
+// ErrBusy is returned by Cut while another Cut is open.
+var ErrBusy = errors.New("another snapshot or backup is in progress")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Cut is the tree as it was at one applied entry, while the tree goes on. It is read by one
-// goroutine, with the tree's read lock held during each call. Until it is read to its end or
-// closed, what changes in the tree is kept twice.
+// Cut is a copy-on-write view of the tree at one applied entry, from which a snapshot or a backup
+// is encoded while writes continue. One goroutine reads it, holding the tree's read lock during
+// each call. Until it is read to its end or closed, modified znodes are held in memory twice.
 type Cut struct {
 	t        *Tree
 	header   []byte
 	sessions []session
 	stage    int
-	next     nodeID // nodes below are written
-	limit    nodeID // nodes from here on did not exist
+	next     nodeID // znodes with lower ids are already written
+	limit    nodeID // ids from here on were unused when the Cut was made
 	acl      int
 	aclLimit int
 	session  int
@@ -69,12 +73,12 @@ type Cut struct {
 	zxid   int64
 	digest uint64
 
-	staged *stagedCut // the staged backup that belongs to the snapshot; nil when there is none
-	backup *backupCut // nil: a snapshot
+	staged *stagedCut // the staged backup to include, or nil
+	backup *backupCut // nil for a snapshot
 }
 
-// Cut marks the present state. The caller holds the write lock, or knows that nothing is applied
-// meanwhile; it takes time by the number of sessions, not of nodes.
+// Cut opens a point-in-time view of the tree. The caller must hold the write lock or otherwise
+// exclude Apply. The cost is proportional to the number of sessions, not of znodes.
 func (t *Tree) Cut() (*Cut, error) {
 	if t.cut != nil {
 		return nil, ErrBusy
@@ -102,14 +106,14 @@ func (t *Tree) Cut() (*Cut, error) {
 	return c, nil
 }
 
-// Zxid of the last entry that the cut holds.
+// Zxid returns the zxid of the last entry included in the Cut.
 func (c *Cut) Zxid() int64 { return c.zxid }
 
-// Digest of the tree that the cut holds.
+// Digest returns the tree's digest at the time of the Cut.
 func (c *Cut) Digest() uint64 { return c.digest }
 
-// Close ends a cut that is not read to its end. It may be called again, and under the same lock as
-// Next.
+// Close releases a Cut that was not read to its end. It is idempotent, and needs only the same lock
+// as Next.
 func (c *Cut) Close() {
 	if c.t.cut == c {
 		c.t.cut = nil
@@ -118,7 +122,7 @@ func (c *Cut) Close() {
 	c.stage = stageDone
 }
 
-// save keeps what a node is before its first change after the cut.
+// save copies a znode's state before its first change since the Cut was made.
 func (c *Cut) save(t *Tree, id nodeID) {
 	if id < c.next || id >= c.limit {
 		return
@@ -128,8 +132,8 @@ func (c *Cut) save(t *Tree, id nodeID) {
 	}
 }
 
-// CopyTo writes what is left of the cut in chunks of about that many bytes. Nothing may change the
-// tree meanwhile.
+// CopyTo writes the rest of the Cut to w in chunks of about chunkBytes. The tree must not change
+// during the call.
 func (c *Cut) CopyTo(w io.Writer, chunkBytes int) error {
 	buffer := make([]byte, 0, chunkBytes+64<<10)
 	for more := true; more; {
@@ -141,9 +145,9 @@ func (c *Cut) CopyTo(w io.Writer, chunkBytes int) error {
 	return nil
 }
 
-// image is what the cut holds of a node that has not changed since: for a backup, nothing of a node
-// that it leaves out. The node's ancestors are still those that it had at the cut, since none of
-// them goes before it.
+// image returns the state of a znode that is unchanged since the Cut was made, or an empty image if
+// a backup omits the znode. The znode's ancestors are also still the same, because a parent cannot
+// be deleted before its child.
 func (c *Cut) image(t *Tree, id nodeID) preimage {
 	if c.backup != nil && c.backup.leavesOut(t, id) {
 		return preimage{}
@@ -161,11 +165,11 @@ const (
 	stageDone
 )
 
-// scanMax bounds the ids that one call of Next looks at, free ones included.
+// scanMax limits how many ids, including free ones, one call to Next examines.
 const scanMax = 16 << 10
 
-// Next appends the next part of the stream to dst, about size bytes of it, or one record if that is
-// larger. more is false when the stream is complete, which closes the cut.
+// Next appends the next frame to dst. The frame has about size bytes, or more if a single record is
+// larger. more is false at the end of the stream, and the Cut is then closed.
 func (c *Cut) Next(dst []byte, size int) (out []byte, more bool) {
 	if c.stage == stageDone {
 		return dst, false
@@ -177,7 +181,7 @@ func (c *Cut) Next(dst []byte, size int) (out []byte, more bool) {
 	dst = append(dst, make([]byte, frameHeader)...)
 	for scanned := 0; len(dst)-start < size+frameHeader && scanned < scanMax && c.stage != stageDone; scanned++ {
 		if c.backup != nil && c.stage == stageEnd && len(dst) > start+frameHeader {
-			break // the end is a frame of its own, since it vouches for those before it
+			break // the end record needs its own frame, because it checksums all earlier frames
 		}
 		dst = c.record(dst)
 	}
@@ -196,7 +200,7 @@ func (c *Cut) Next(dst []byte, size int) (out []byte, more bool) {
 
 const frameHeader = 8
 
-// record appends at most one record and goes on.
+// record advances by one step, and appends at most one record.
 func (c *Cut) record(dst []byte) []byte {
 	switch c.stage {
 	case stageHeader:
@@ -207,8 +211,8 @@ func (c *Cut) record(dst []byte) []byte {
 			c.stage++
 			break
 		}
-		// Entries of this id are not freed while the cut is open; one that was free at the cut, or
-		// had no node then, is written in vain at worst.
+		// ACL lists are not freed while the Cut is open. At worst, a list that was unused when the
+		// Cut was made is written unnecessarily.
 		if e := &c.t.acls.entries[c.acl]; e.list != nil {
 			dst = binary.AppendUvarint(append(dst, recordACLs), uint64(c.acl))
 			dst = appendACLs(dst, e.list)
@@ -272,7 +276,8 @@ func (c *Cut) nodeRecord(dst []byte, id nodeID) []byte {
 	return appendNode(append(dst, recordNode), id, pre, uint64(pre.node.acl))
 }
 
-// appendNode is the body of a node's record; acl is the number that its list has in the stream.
+// appendNode appends the body of a znode record. acl is the number of the znode's ACL list in the
+// stream.
 func appendNode(dst []byte, id nodeID, pre preimage, acl uint64) []byte {
 	n := &pre.node
 	dst = binary.AppendUvarint(dst, uint64(id))

@@ -1,26 +1,28 @@
-// Package znode is ZooKeeper's tree as a pure, deterministic state machine: the nodes, their rules
-// (those of Apache ZooKeeper 3.9.5), the sessions and the ephemerals that they own. One replicated
-// Entry is one request, stamped by the leader with its time and with who asked; Apply validates it
-// against the tree and changes the tree, and every box that applies the same entries has the same
-// tree, the same results and the same changes in the same order.
+// Package znode implements ZooKeeper's data tree as a pure, deterministic state machine: znodes,
+// sessions and ephemerals, with the semantics of Apache ZooKeeper 3.9.5. Each replicated Entry is
+// one request, with the leader's timestamp and the requester's credentials. Apply validates the
+// entry and changes the tree. All servers that apply the same entries get the same tree, results
+// and change events.
 //
-// Every entry takes one zxid, also one that fails. A session's id is made from the zxid that
-// created it. Nothing here reads a clock, a file or the network, starts a goroutine or takes a
-// lock: the owner (the ensemble) applies under its write lock and reads, and cuts snapshots, under
-// its read lock.
+// Every entry consumes one zxid, even if it fails. A session's id is derived from the zxid that
+// created it. The package does no I/O, reads no clock, starts no goroutine and takes no lock. The
+// ensemble applies entries under its write lock, and reads the tree under its read lock.
 //
-// # Layout
+// In this package, "node" in an identifier means a znode, and Box means a server's id.
 //
-// A million nodes must fit a small board, so that the tables hold no pointers: nodes are fixed-size
-// records in chunks, named by a 32-bit id, linked to parent, first child and siblings by id. One
-// hash table maps (parent, name) to an id; no name is stored twice and no node has a child map. The
-// only pointer of a node is one immutable string that holds its name and its data. Because that
-// string is never written to, a reader may keep what it was given after it let go of the lock, and
-// a snapshot shares it with the live tree. ACLs are interned.
+// # Memory layout
+//
+// A million znodes must fit on a small machine, so the tables avoid pointers. Znodes are fixed-size
+// records in chunks, identified by 32-bit ids and linked by id to their parent, first child and
+// siblings. One hash table maps (parent, name) to an id, so no name is stored twice and no znode
+// has a map of children. ACL lists are interned.
+//
+// A znode's only pointer is an immutable string that holds its name and data. A reader may
+// therefore keep returned data after releasing the lock, and a snapshot shares it with the tree.
 //
 // # Snapshots
 //
-// Cut marks the present state. From then on the first change to a node saves what it was, until the
-// cut has passed the node; the cut is read in bounded chunks between applied entries, and is exact
-// at the entry at which it was made.
+// Cut opens a copy-on-write view of the tree. From then on, the first change to a znode saves its
+// old state, unless the Cut has already encoded that znode. The Cut is read in bounded chunks
+// between applied entries, and yields the exact tree at the entry at which it was opened.
 package znode

@@ -4,131 +4,133 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// RulesVersion is the newest version of the rules that this build can apply. Entries are applied
-// under the version that is in the tree, which a committed entry raises once every member can run
-// it.
+// RulesVersion is the highest rules version that this build supports. The rules version identifies
+// the semantics with which entries are applied. The tree stores the version in effect, and a
+// committed entry raises it once every member supports the new one.
 const RulesVersion = 1
 
-// Kind says what an Entry is.
+// Kind is the type of an Entry.
 type Kind uint8
 
-// The kinds of entries. Their numbers are on disk: append only.
+// The entry kinds. Their values are stored on disk, so only append new ones.
 const (
-	// KindOp is one write of a session: Ops[0].
+	// KindOp is a single write, Ops[0].
 	KindOp Kind = 1
-	// KindMulti is a multi of a session: Ops, all or none.
+	// KindMulti applies Ops atomically.
 	KindMulti Kind = 2
-	// KindCreateSession opens a session of TimeoutMs, attached to Box. Its id is in the outcome.
-	// With Session it makes one of that id, which its box alone knew (LocalBit), one that all know;
-	// one that all know is no error.
+	// KindCreateSession opens a session with the timeout TimeoutMs, attached to the server Box. The
+	// outcome has the session id. If Session is set, the entry instead upgrades that local session
+	// (see LocalBit) to a global one, and succeeds if it is already global.
 	KindCreateSession Kind = 3
-	// KindCloseSession closes Session and deletes its ephemerals. A session that is not there is no
+	// KindCloseSession closes Session and deletes its ephemerals. An unknown session is not an
 	// error.
 	KindCloseSession Kind = 4
-	// KindMoveSession attaches Session to Box, with TimeoutMs unless that is 0; writes that name
-	// another box get SessionMoved from then on.
+	// KindMoveSession attaches Session to the server Box, and sets its timeout unless TimeoutMs is
+	// 0. Later writes through other servers fail with SessionMoved.
 	KindMoveSession Kind = 5
-	// KindExpireSession closes Session if it is still attached to Box: the leader's silence about a
-	// session that has moved since says nothing.
+	// KindExpireSession closes Session if it is still attached to the server Box. A session that
+	// has moved since the expiry was proposed is evidently alive.
 	KindExpireSession Kind = 6
-	// KindReap deletes containers and TTL nodes, Ops of type deleteContainer, each if it may still
-	// be deleted. NeverUsedMs is the age from which a container that never had a child goes too (0:
-	// never).
+	// KindReap deletes expired container and TTL znodes. Ops have the type deleteContainer, and
+	// each znode is deleted only if it is still expired. NeverUsedMs is the age at which a
+	// container that never had a child expires (0 for never).
 	KindReap Kind = 7
-	// KindRegister is a box making itself known: Ops of any kind, all or none, their ephemerals
-	// owned by the box's session, which a new Incarnation opens after it removed the old one with
-	// its ephemerals. A lower Incarnation than the tree knows is BadVersion.
+	// KindRegister registers the server Box, and applies Ops atomically under the server's own
+	// session. A new Incarnation first closes the previous session, deletes its ephemerals, and
+	// opens a new session. An Incarnation lower than the registered one fails with BadVersion.
 	KindRegister Kind = 8
-	// KindExpireBox closes the session of Box, if it still has Incarnation.
+	// KindExpireBox closes the session of the server Box, if that session still has Incarnation.
 	KindExpireBox Kind = 9
-	// KindSetRules raises the rules version to Rules; it is never lowered.
+	// KindSetRules raises the rules version to Rules. The version is never lowered.
 	KindSetRules Kind = 10
-	// KindSetSecret gives the tree the cluster's session secret (Data), once: a second one is
-	// NodeExists.
+	// KindSetSecret sets the cluster's session secret to Data. It fails with NodeExists if the
+	// secret is already set.
 	KindSetSecret Kind = 11
-	// KindReconfig replaces the data of /zookeeper/config by Data and a last line "version=<zxid in
-	// hex>" (no Data: it stays), and does Ops under the boxes' own authority. It is a client's
-	// reconfig, or the boxes' own. The leader works both out of what the client asks for; where it
-	// refuses, the one op is an OpError whose Version is the code.
+	// KindReconfig sets /zookeeper/config to Data plus a final line "version=<zxid in hex>", unless
+	// Data is nil, and applies Ops as internal writes. It comes from a client's reconfig or from
+	// the leader itself. The leader computes Data and Ops from the client's request. If it rejects
+	// the request, Ops is a single OpError whose Version holds the error code.
 	KindReconfig Kind = 12
-	// KindAdvanceZxid raises the zxid to at least Zxid before it is counted: after an import, a
-	// restore, a recovery.
+	// KindAdvanceZxid raises the tree's zxid to at least Zxid before the entry takes its own. It is
+	// used after an import, a restore or a recovery.
 	KindAdvanceZxid Kind = 13
-	// KindNoop takes a zxid and changes nothing.
+	// KindNoop consumes a zxid and changes nothing else.
 	KindNoop Kind = 14
-	// KindStage adds the next part of a backup to those that are staged beside the tree (Data:
-	// StageData); the first part drops what was staged before. A part that does not follow is
-	// BadVersion, one that cannot be read BadArguments.
+	// KindStage stages the next part of a backup alongside the tree; Data is built by StageData.
+	// Part 0 discards any previously staged backup. A part that is out of order fails with
+	// BadVersion, and a malformed part with BadArguments.
 	KindStage Kind = 15
-	// KindSwap puts the staged backup that Data names into the place of the users' tree, under one
-	// zxid, at least 2^32 above both. All sessions of clients end. A backup that is not staged to
-	// its end is BadVersion, one that is no tree BadArguments: nothing is changed then.
+	// KindSwap replaces the users' znodes with the staged backup that Data identifies, and closes
+	// all client sessions. Its zxid is at least 2^32 above those of the tree and the backup. An
+	// incomplete backup fails with BadVersion, and one that is not a valid tree with BadArguments;
+	// the znodes are then unchanged.
 	KindSwap Kind = 16
-	// KindUnstage drops the staged backup that Data names.
+	// KindUnstage discards the staged backup that Data identifies.
 	KindUnstage Kind = 17
 	kindEnd     Kind = 18
 )
 
-// Flags are the switches under which an entry is applied. The leader stamps them from its own
-// configuration, so that boxes that were configured differently still apply the same.
+// Flags are options that affect how an entry is applied. The leader sets them from its own
+// configuration, so that differently configured servers still get the same result.
 type Flags uint32
 
-// The flags. Their bits are on disk.
+// The flags. Their values are stored on disk.
 const (
-	// FlagInternal marks a write of the boxes themselves: no session, no ACL, and /cairn is open.
-	// Never set for what a client asked.
+	// FlagInternal marks a write by cairn itself, which needs no session, bypasses ACLs and may
+	// modify /cairn. It is never set on a client's request.
 	FlagInternal Flags = 1 << iota
-	// FlagExtendedTypes is zookeeper.extendedTypesEnabled: without it createTTL is Unimplemented.
+	// FlagExtendedTypes is zookeeper.extendedTypesEnabled. Without it, createTTL fails with
+	// Unimplemented.
 	FlagExtendedTypes
-	// FlagEnforceQuota is enforceQuota: hard limits refuse with QuotaExceeded.
+	// FlagEnforceQuota is enforceQuota: a write that exceeds a hard limit fails with QuotaExceeded.
 	FlagEnforceQuota
-	// FlagSkipACL is zookeeper.skipACL. It does not open /cairn.
+	// FlagSkipACL is zookeeper.skipACL. /cairn stays protected.
 	FlagSkipACL
-	// FlagSASL and FlagX509 say that these authentication providers are configured; without, ACLs
-	// that name their schemes are InvalidACL, as in ZooKeeper.
+	// FlagSASL and FlagX509 mean that the corresponding authentication provider is configured.
+	// Otherwise an ACL with that scheme fails with InvalidACL, as in ZooKeeper.
 	FlagSASL
 	FlagX509
-	// FlagLocal marks a write of a session that its box alone knows: Session is 0, and what takes
-	// an owner fails.
+	// FlagLocal marks a write from a local session. Session is 0, and creating an ephemeral fails.
 	FlagLocal
 	flagEnd
 )
 
-// OpEnsure is an op of internal entries alone: the node at Path and its missing parents exist
-// afterwards, persistent and open, made with Data if they were made; an existing node is left as it
-// is.
+// OpEnsure creates the znode at Path and any missing parents as persistent znodes with the op's
+// ACL. Data is used only if the znode at Path is created; existing znodes are unchanged. It is
+// allowed only in internal entries.
 const OpEnsure jute.OpCode = -100
 
 // Entry is one replicated request.
 type Entry struct {
 	Kind  Kind
 	Flags Flags
-	// Rules is the rules version that the proposer expects the entry to be applied under. An entry
-	// that needs newer rules than the tree's is Unimplemented.
+	// Rules is the rules version that the entry requires. If the tree's version is lower, the entry
+	// fails with Unimplemented.
 	Rules uint32
-	// TimeMs is the leader's time, in milliseconds since 1970. A tree takes time forward only: an
-	// older one counts as the last.
+	// TimeMs is the leader's time in Unix milliseconds. The tree's time never decreases, so an
+	// earlier value is treated as the tree's current time.
 	TimeMs int64
-	// Session that asks (or, for KindExpireSession, is expired; for KindCreateSession, that becomes
-	// known to all); 0 for internal entries and those of local sessions.
+	// Session is the requesting session, or 0 for internal entries and local sessions. For
+	// KindExpireSession it is the session to expire, and for KindCreateSession the session to
+	// upgrade.
 	Session int64
-	// Box is the box that the session is attached to or comes from. 0 is not checked.
+	// Box is the id of the server that the session is attached to, or that sent the request. 0
+	// skips the check for a moved session.
 	Box uint64
-	// Auth are the ids of the connection: its ip, what it authenticated as, and ("super","") when
-	// it proved that.
+	// Auth holds the connection's ids: its IP address, its authenticated identities, and
+	// ("super","") for the superuser.
 	Auth []jute.ID
-	// Ops of KindOp, KindMulti, KindReap, KindRegister and KindReconfig.
+	// Ops is used by KindOp, KindMulti, KindReap, KindRegister and KindReconfig.
 	Ops []jute.Op
 
-	TimeoutMs   int32  // KindCreateSession, KindMoveSession, KindRegister (as shown; the lease decides)
-	Incarnation uint64 // KindRegister, KindExpireBox: grows with each start of the box
+	TimeoutMs   int32  // KindCreateSession, KindMoveSession; for KindRegister, display only
+	Incarnation uint64 // KindRegister, KindExpireBox; increases with every restart
 	NeverUsedMs int64  // KindReap
 	Zxid        int64  // KindAdvanceZxid
 	Data        []byte // KindSetSecret, KindReconfig, KindStage, KindSwap, KindUnstage
 }
 
-// Op returns the op code that the entry answers: that of a client's request, or 0 for what no
-// client asks.
+// Op returns the opcode of the client request that the entry represents, or 0 if it has none.
 func (e *Entry) Op() jute.OpCode {
 	switch e.Kind {
 	case KindOp:
@@ -149,27 +151,27 @@ func (e *Entry) Op() jute.OpCode {
 
 func (e *Entry) has(f Flags) bool { return e.Flags&f != 0 }
 
-// access is who asks, as the rules of ACLs see it.
+// access returns the entry's credentials for ACL checks.
 func (e *Entry) access() Access {
 	return Access{IDs: e.Auth, Internal: e.has(FlagInternal), SkipACL: e.has(FlagSkipACL)}
 }
 
-// Access is who reads or writes: the ids of a connection, or the box itself.
+// Access holds the credentials for a read or a write: a connection's ids, or internal access.
 type Access struct {
 	IDs      []jute.ID
-	Internal bool // the box itself: everything is open to it
-	SkipACL  bool // zookeeper.skipACL: ACLs are not looked at; /cairn stays protected
-	Barred   bool // a stranger to a cluster that has users: what the boxes keep of Kafka is hidden
+	Internal bool // cairn itself, which may access everything
+	SkipACL  bool // zookeeper.skipACL: ACLs are ignored, but /cairn stays protected
+	Barred   bool // unauthenticated in a cluster with users: /cairn/kafka is hidden
 
-	asked map[question]bool // what long lists of ACLs answered; nil: it is not remembered
+	asked map[question]bool // cached results for long ACL lists; nil disables caching
 }
 
-// Remembering is the same access for several questions under one hold of the lock: each long list
-// is asked once.
+// Remembering returns a copy of a that caches the results of checks against long ACL lists. The
+// copy is valid only until the tree's lock is released.
 func (a Access) Remembering() Access {
 	a.asked = make(map[question]bool)
 	return a
 }
 
-// Box is the access of the box itself.
+// Box returns the internal Access, which bypasses all checks.
 func Box() Access { return Access{Internal: true} }

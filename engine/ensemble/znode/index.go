@@ -2,10 +2,10 @@ package znode
 
 import "hash/maphash"
 
-// index finds a node by its parent and its name. It is an open-addressing table of {hash, id}, cut
-// into shards so that growing it never moves more than a small part at once. Names stay in the
-// nodes: a slot whose hash matches is compared there. The hash is seeded at random in each process,
-// so that no client can choose names that collide; nothing that the tree answers depends on it.
+// index finds a znode by its parent and name. It is an open-addressing hash table of {hash, id},
+// split into shards so that growth rehashes only a small part at a time. Names are not stored in
+// the table: on a hash match, the znode's own name is compared. The hash is seeded randomly in each
+// process so that clients cannot choose colliding names, and no visible result depends on the seed.
 type index struct {
 	seed   maphash.Seed
 	shards [indexShards]indexShard
@@ -14,17 +14,17 @@ type index struct {
 const indexShards = 256
 
 type indexShard struct {
-	slots []indexSlot // a power of two, or none
+	slots []indexSlot // length is 0 or a power of two
 	used  int
 }
 
 type indexSlot struct {
 	hash uint32
-	id   nodeID // 0: free
+	id   nodeID // 0 marks a free slot
 }
 
-// indexBytes is what a node takes in the index on average: 8 bytes a slot at a load between 3/8 and
-// 3/4.
+// indexBytes is the average index size per znode: 8 bytes per slot, at a load factor between 3/8
+// and 3/4.
 const indexBytes = 14
 
 func (x *index) hash(parent nodeID, name string) uint64 {
@@ -33,7 +33,7 @@ func (x *index) hash(parent nodeID, name string) uint64 {
 
 func (x *index) shard(h uint64) *indexShard { return &x.shards[h>>56] }
 
-// find returns the node with this parent and name, or 0.
+// find returns the znode with this parent and name, or 0.
 func (x *index) find(t *Tree, parent nodeID, name string) nodeID {
 	h := x.hash(parent, name)
 	s := x.shard(h)
@@ -52,7 +52,7 @@ func (x *index) find(t *Tree, parent nodeID, name string) nodeID {
 	}
 }
 
-// add puts a node in. It must not be in.
+// add inserts a znode, which must not be in the index yet.
 func (x *index) add(parent nodeID, name string, id nodeID) {
 	h := x.hash(parent, name)
 	s := x.shard(h)
@@ -82,7 +82,8 @@ func (s *indexShard) grow() {
 	}
 }
 
-// remove takes a node out that is in, and closes the gap so that no tombstones remain.
+// remove removes a znode, which must be in the index. It shifts later slots back instead of leaving
+// a tombstone.
 func (x *index) remove(parent nodeID, name string, id nodeID) {
 	h := x.hash(parent, name)
 	s := x.shard(h)
@@ -92,7 +93,7 @@ func (x *index) remove(parent nodeID, name string, id nodeID) {
 		i = (i + 1) & mask
 	}
 	for j := (i + 1) & mask; s.slots[j].id != 0; j = (j + 1) & mask {
-		// The slot at j may move to the gap at i unless its home lies between them.
+		// The entry at j may move to the gap at i, unless its home slot is between the two.
 		if home := s.slots[j].hash & mask; (j-home)&mask >= (j-i)&mask {
 			s.slots[i] = s.slots[j]
 			i = j

@@ -15,19 +15,20 @@ import (
 //	kind     1 byte
 //	flags, rules                      uvarint
 //	timeMs, session                   varint
-//	box                               uvarint
-//	auth     count uvarint, then of each: scheme, id
-//	ops      count uvarint, then of each: type varint, version varint, flags varint, path, data, acl, ttl varint
+//	server id (Box)                   uvarint
+//	auth     count uvarint, then for each: scheme, id
+//	ops      count uvarint, then for each: type varint, version varint, flags varint, path,
+//	         data, acl, ttl varint
 //	timeoutMs varint, incarnation uvarint, neverUsedMs varint, zxid varint, data
 //
-// A string is its length as uvarint and its bytes. Data and a list of ACLs are 0 for null, or their
-// length plus one and their bytes or elements (perms varint, scheme, id). Nothing follows. A new
-// field needs a new version, which is only written once the rules version says that every member
-// reads it.
+// A string is a uvarint length followed by its bytes. Data and ACL lists start with 0 for null, or
+// with their length plus one, followed by the bytes or the elements (perms varint, scheme, id).
+// Trailing bytes are invalid. A new field requires a new version, which may be written only once
+// the rules version guarantees that every member can read it.
 
 const entryVersion = 1
 
-// ErrEntry is wrapped by every error of Unmarshal.
+// ErrEntry is wrapped by every error from Unmarshal.
 var ErrEntry = errors.New("malformed entry")
 
 // Marshal appends the encoding of the entry.
@@ -83,21 +84,21 @@ func appendACLs(dst []byte, acls []jute.ACL) []byte {
 	return dst
 }
 
-// Least encoded lengths of the elements of lists, by which counts are checked before they are
-// allocated from.
+// The minimum encoded sizes of list elements. A list's count is checked against them before
+// allocating.
 const (
 	authMin = 2
 	opMin   = 7
 	aclMin  = 3
 )
 
-// Unmarshal decodes an entry. Data is borrowed from b, which must not change while the entry is
-// used; Apply keeps nothing of it. What is malformed leaves the entry unspecified.
+// Unmarshal decodes an entry. Data fields alias b, which must not change while the entry is in use;
+// Apply does not retain them. After an error the entry's contents are undefined.
 func (e *Entry) Unmarshal(b []byte) error {
 	d := decoder{b: b}
 	*e = Entry{}
 	if v := d.byte(); d.err == nil && v != entryVersion {
-		return fmt.Errorf("%w: version %d, this build reads %d", ErrEntry, v, entryVersion)
+		return fmt.Errorf("%w: encoding version %d, but this build reads only version %d", ErrEntry, v, entryVersion)
 	}
 	e.Kind = Kind(d.byte())
 	e.Flags = Flags(d.uint32())
@@ -112,7 +113,7 @@ func (e *Entry) Unmarshal(b []byte) error {
 		}
 	}
 	if n := d.count(opMin); n > jute.MultiOpsMax {
-		d.fail("%d ops", n)
+		d.fail("too many ops (%d)", n)
 	} else if n > 0 {
 		e.Ops = make([]jute.Op, n)
 		for i := range e.Ops {
@@ -128,16 +129,17 @@ func (e *Entry) Unmarshal(b []byte) error {
 	case d.err != nil:
 		return d.err
 	case len(d.b) > d.off:
-		d.fail("%d bytes behind the end", len(d.b)-d.off)
+		d.fail("trailing data of length %d", len(d.b)-d.off)
 	case e.Kind == 0 || e.Kind >= kindEnd:
-		d.fail("kind %d", e.Kind)
+		d.fail("unknown entry kind %d", e.Kind)
 	case e.Flags >= flagEnd:
-		d.fail("flags %#x", uint32(e.Flags))
+		d.fail("unknown flags %#x", uint32(e.Flags))
 	}
 	return d.err
 }
 
-// decoder reads varints and what is made of them; its error is sticky.
+// decoder reads varints and the fields built from them. After its first error, all further reads
+// return zero values.
 type decoder struct {
 	b   []byte
 	off int
@@ -155,7 +157,7 @@ func (d *decoder) byte() byte {
 		return 0
 	}
 	if d.off == len(d.b) {
-		d.fail("cut short")
+		d.fail("unexpected end of data")
 		return 0
 	}
 	d.off++
@@ -168,7 +170,7 @@ func (d *decoder) uvarint() uint64 {
 	}
 	v, n := binary.Uvarint(d.b[d.off:])
 	if n <= 0 {
-		d.fail("bad number")
+		d.fail("invalid varint")
 		return 0
 	}
 	d.off += n
@@ -183,7 +185,7 @@ func (d *decoder) varint() int64 {
 func (d *decoder) uint32() uint32 {
 	v := d.uvarint()
 	if v > math.MaxUint32 {
-		d.fail("number %d beyond 32 bits", v)
+		d.fail("number %d does not fit in 32 bits", v)
 	}
 	return uint32(v)
 }
@@ -191,12 +193,12 @@ func (d *decoder) uint32() uint32 {
 func (d *decoder) int32() int32 {
 	v := d.varint()
 	if v != int64(int32(v)) {
-		d.fail("number %d beyond 32 bits", v)
+		d.fail("number %d does not fit in 32 bits", v)
 	}
 	return int32(v)
 }
 
-// count reads the count of a list whose elements take at least least bytes each.
+// count reads a list's element count. least is the minimum encoded size of an element.
 func (d *decoder) count(least int) int { return d.checkCount(d.uvarint(), least) }
 
 func (d *decoder) checkCount(n uint64, least int) int {
@@ -204,7 +206,7 @@ func (d *decoder) checkCount(n uint64, least int) int {
 		return 0
 	}
 	if n > uint64(len(d.b)-d.off)/uint64(least) {
-		d.fail("list of %d elements, %d bytes remain", n, len(d.b)-d.off)
+		d.fail("list count %d is too large for the remaining length %d", n, len(d.b)-d.off)
 		return 0
 	}
 	return int(n)
@@ -215,7 +217,7 @@ func (d *decoder) take(n uint64) []byte {
 		return nil
 	}
 	if n > uint64(len(d.b)-d.off) {
-		d.fail("%d bytes, %d remain", n, len(d.b)-d.off)
+		d.fail("field length %d exceeds the remaining length %d", n, len(d.b)-d.off)
 		return nil
 	}
 	b := d.b[d.off : d.off+int(n) : d.off+int(n)]
@@ -223,7 +225,7 @@ func (d *decoder) take(n uint64) []byte {
 	return b
 }
 
-// uint64 reads eight bytes, the least first.
+// uint64 reads a little-endian 8-byte integer.
 func (d *decoder) uint64() uint64 {
 	b := d.take(8)
 	if b == nil {

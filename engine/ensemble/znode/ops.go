@@ -7,15 +7,15 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// ttlMax is the longest TTL in milliseconds: 40 bits (EphemeralType.TTL).
+// ttlMax is the maximum TTL in milliseconds, which has 40 bits (EphemeralType.TTL).
 const ttlMax = 1<<40 - 1
 
-// The checks of each op stand in the order of PrepRequestProcessor, because a client can tell which
-// came first. Nothing is changed before the last check.
+// Each op runs its checks in the same order as PrepRequestProcessor, because the order determines
+// which error a client sees. Nothing is changed until all checks have passed.
 
-// create applies the four creates. The mode's flags say sequential and ephemeral; container and TTL
-// come from the op, as in DataTree.processTxn (a plain create with the container flag makes a
-// persistent node).
+// create applies the four create ops. The mode flags select sequential and ephemeral, but the
+// opcode selects container and TTL, as in DataTree.processTxn. A plain create with the container
+// flag therefore creates a persistent znode.
 func (x *txn) create(op *jute.Op) (string, jute.Stat, jute.Code) {
 	t := x.t
 	mode := jute.CreateMode(op.Flags)
@@ -81,7 +81,7 @@ func (x *txn) create(op *jute.Op) (string, jute.Stat, jute.Code) {
 	return path, t.stat(id), jute.OK
 }
 
-// checkMode is validateCreateRequest without the session.
+// checkMode implements ZooKeeper's validateCreateRequest, except for the session check.
 func (x *txn) checkMode(op *jute.Op, mode jute.CreateMode) jute.Code {
 	switch {
 	case !mode.Valid():
@@ -96,8 +96,8 @@ func (x *txn) checkMode(op *jute.Op, mode jute.CreateMode) jute.Code {
 	return jute.OK
 }
 
-// createNode makes the node, moves the parent's counters, keeps the quotas and tells of the
-// changes.
+// createNode inserts the znode, updates the parent's counters and the quota stats, and records the
+// change events.
 func (x *txn) createNode(parent nodeID, hash uint64, in insertion) nodeID {
 	t := x.t
 	t.touch(parent)
@@ -136,8 +136,9 @@ func (x *txn) delete(op *jute.Op) jute.Code {
 	if !x.permits(parent, jute.PermDelete) {
 		return jute.NoAuth
 	}
-	// By the whole path, which a delete does not validate: the parent of "//x" is the root, "/x"
-	// another node, and what was asked above of special and protected paths was asked of "//x".
+	// Look up the full path, not the parent and the name. A delete does not validate its path, so
+	// "//x" would otherwise resolve to "/x" and bypass the checks above for special and protected
+	// paths.
 	id := t.find(op.Path)
 	if id == 0 {
 		return jute.NoNode
@@ -152,7 +153,7 @@ func (x *txn) delete(op *jute.Op) jute.Code {
 	return jute.OK
 }
 
-// deleteNode takes a node out that is there and has no children.
+// deleteNode deletes a znode, which must exist and have no children.
 func (x *txn) deleteNode(path string) {
 	t := x.t
 	id, hash := t.lookup(path)
@@ -201,8 +202,8 @@ func (x *txn) setData(op *jute.Op) (jute.Stat, jute.Code) {
 	return t.stat(id), jute.OK
 }
 
-// replaceData changes data, version, mzxid and mtime of a node, keeps the quotas and tells of the
-// change.
+// replaceData sets a znode's data, version, mzxid and mtime, updates the quota stats, and records
+// the change event.
 func (x *txn) replaceData(id nodeID, hash uint64, path string, data []byte, version int32) {
 	t := x.t
 	grown := int64(len(data) - t.dataLen(id))
@@ -250,7 +251,7 @@ func (x *txn) setACL(op *jute.Op) (jute.Stat, jute.Code) {
 	return t.stat(id), jute.OK
 }
 
-// check applies a check of a version.
+// check applies a version check op.
 func (x *txn) check(op *jute.Op) jute.Code {
 	t := x.t
 	if err := x.checkSession(); err != jute.OK {
@@ -275,8 +276,8 @@ func (x *txn) check(op *jute.Op) jute.Code {
 	return jute.OK
 }
 
-// ensure applies OpEnsure. In a single op a failure at a deeper level cannot follow a success: all
-// names are checked first.
+// ensure applies OpEnsure. It cannot fail after creating a znode, because the whole path is
+// validated first, so it needs no rollback.
 func (x *txn) ensure(op *jute.Op) jute.Code {
 	t := x.t
 	if !x.acc.Internal {
@@ -300,7 +301,7 @@ func (x *txn) ensure(op *jute.Op) jute.Code {
 		id := t.index.find(t, parent, name)
 		if id == 0 {
 			if t.node(parent).kind == kindEphemeral {
-				return jute.NoChildrenForEphemerals // only the first missing name can meet one
+				return jute.NoChildrenForEphemerals // only possible before anything was created
 			}
 			in := insertion{
 				path: op.Path[:end], name: name, data: []byte{}, kind: kindPersistent, acl: t.acls.intern(acl),
@@ -316,7 +317,8 @@ func (x *txn) ensure(op *jute.Op) jute.Code {
 	return jute.OK
 }
 
-// isSpecial tells the nodes that cannot be deleted (DataTree.isSpecialPath).
+// isSpecial reports whether path is one of the znodes that cannot be deleted
+// (DataTree.isSpecialPath).
 func isSpecial(path string) bool {
 	return path == "/" || path == pathZooKeeper || path == pathQuota || path == pathConfig
 }

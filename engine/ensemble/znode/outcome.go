@@ -2,72 +2,74 @@ package znode
 
 import "cairn/engine/ensemble/jute"
 
-// Outcome is what an applied entry did. Its slices belong to the receiver; strings and data in it
-// are immutable.
+// Outcome is the result of applying an entry. The caller owns its slices, but must not modify the
+// znode data in them.
 type Outcome struct {
 	Kind Kind
-	// Op is what the client asked (Entry.Op).
+	// Op is the opcode of the client's request (Entry.Op).
 	Op jute.OpCode
-	// Zxid of the entry; every entry has one.
+	// Zxid is the entry's zxid. Every entry has one, even if it fails.
 	Zxid int64
-	// TimeMs is the time that the entry was applied at: the leader's, never going back.
+	// TimeMs is the entry's effective time: the leader's timestamp, or the tree's time if that is
+	// later.
 	TimeMs int64
-	// Err is OK, or why nothing was changed. For a multi it is the code of the first op that failed
-	// (KindReap never fails as a whole).
+	// Err is OK, or the reason why nothing was changed. For a multi, it is the code of the op that
+	// failed. KindReap reports failed ops only in Results.
 	Err jute.Code
-	// Results, one per op of the entry (KindOp: one, also after an error). In a failed multi all
-	// are errors.
+	// Results has one element per op; for KindOp it has one even after an error. In a failed multi,
+	// all elements have the type OpError.
 	Results []Result
-	// Changes in the order in which they happened. Empty after an error.
+	// Changes lists the changes in the order in which they happened. It is empty after an error.
 	Changes []Change
-	// Session that was created (KindCreateSession, KindRegister).
+	// Session is the session that was created (KindCreateSession, KindRegister).
 	Session int64
 	// Config is the data of /zookeeper/config after a KindReconfig. Immutable.
 	Config []byte
-	// Closed are the sessions that the entry ended: their connections are to be closed.
+	// Closed lists the sessions that the entry closed. The caller must close their connections.
 	Closed []int64
-	// Replaced: all nodes but those below /cairn are others now (KindSwap). There are no Changes
-	// that tell of it.
+	// Replaced means that KindSwap replaced all znodes outside /cairn. The replacement is not
+	// listed in Changes.
 	Replaced bool
-	// OverQuota is the quota that the entry exceeds, the last if there are several; nil is none,
-	// and where quotas are not enforced. Beyond a soft limit the entry comes to pass all the same.
+	// OverQuota is the last quota that the entry exceeded. It is nil if there is none or quotas are
+	// not enforced. An entry that exceeds only a soft limit is still applied.
 	OverQuota *OverQuota
 }
 
-// OverQuota is a quota that is exceeded, or would be: what ZooKeeper logs of it
+// OverQuota describes a quota violation, with the details that ZooKeeper logs
 // (ZooKeeperServer.checkQuota).
 type OverQuota struct {
-	Path       string // what the quota is of
+	Path       string // the subtree that the quota applies to
 	Limit      string // countLimit, countHardLimit, byteLimit or byteHardLimit
-	Hard       bool   // the entry is refused
-	Want, Most int64  // nodes, or bytes
+	Hard       bool   // a hard limit, so the entry was rejected
+	Want, Most int64  // resulting usage and limit, in znodes or bytes
 }
 
 // Result is the result of one op.
 type Result struct {
 	Type jute.OpCode // the op's type; OpError for every op of a failed multi
 	Err  jute.Code
-	Path string    // of creates: the name that was given
-	Stat jute.Stat // of creates, setData, setACL, reconfig
+	Path string    // for creates, the path that was created
+	Stat jute.Stat // for creates, setData, setACL and reconfig
 }
 
-// Change is one thing that watches and subscribers are told.
+// Change is one event for watches and subscribers.
 type Change struct {
 	// Kind is NodeCreated, NodeDeleted, NodeDataChanged, NodeChildrenChanged, or EventNone for a
 	// changed ACL, which fires no watch.
 	Kind jute.EventType
 	Path string
 	Zxid int64
-	// ACL that decides who may be told: that of the node (of a deleted node: the last one), or of
-	// the parent whose children changed. Immutable. See MayRead.
+	// ACL determines which connections may be notified (see MayRead). It is the znode's ACL, which
+	// for a deleted znode is its last one, and for NodeChildrenChanged the parent's. It must not be
+	// modified.
 	ACL []jute.ACL
-	// Data and Stat of the node after the change; of a deleted node, before it.
+	// Data and Stat are the znode's state after the change or, for a deletion, before it.
 	Data []byte
 	Stat jute.Stat
 }
 
-// ReplyErr is the error of the reply's header. A failed multi answers OK there, and its body tells
-// the errors; only a moved session fails it as a whole (FinalRequestProcessor).
+// ReplyErr returns the error code for the response header. A failed multi has OK there and reports
+// its errors in the body, except after SessionMoved or MarshallingError (FinalRequestProcessor).
 func (o *Outcome) ReplyErr() jute.Code {
 	if o.Op == jute.OpMulti && len(o.Results) > 0 && o.Err != jute.SessionMoved && o.Err != jute.MarshallingError {
 		return jute.OK
@@ -75,8 +77,7 @@ func (o *Outcome) ReplyErr() jute.Code {
 	return o.Err
 }
 
-// AppendBody appends the body of the reply that a client gets, which is nothing when ReplyErr is
-// not OK.
+// AppendBody appends the body of the client's response. The body is empty unless ReplyErr is OK.
 func (o *Outcome) AppendBody(dst []byte) []byte {
 	if o.ReplyErr() != jute.OK {
 		return dst

@@ -1,20 +1,19 @@
 package znode
 
-// ZooKeeper writes into one 64-bit field of a stored node, ephemeralOwner, what the node is. This
-// tree keeps the kind beside the owner, so that no switch of configuration can change what a node
-// is; the packed form is met where data come from or go to a ZooKeeper (its snapshots and
-// transaction logs).
+// ZooKeeper encodes a znode's type in its 64-bit ephemeralOwner field. This tree stores the type
+// separately from the owner, so that a configuration change cannot alter a znode's type. The packed
+// form is used only to import and export ZooKeeper's snapshots and transaction logs.
 
-// OwnerKind says what a packed owner means (EphemeralType).
+// OwnerKind is the znode type encoded in a packed ephemeralOwner (ZooKeeper's EphemeralType).
 type OwnerKind int
 
 // The kinds of packed owners.
 const (
-	OwnerVoid      OwnerKind = iota // a persistent node
-	OwnerSession                    // an ephemeral of the session that the number names
+	OwnerVoid      OwnerKind = iota // a persistent znode
+	OwnerSession                    // an ephemeral; the value is its session id
 	OwnerContainer                  // a container
-	OwnerTTL                        // a TTL node
-	OwnerInvalid                    // the high byte of extended types with a type that 3.9.5 does not know
+	OwnerTTL                        // a TTL znode
+	OwnerInvalid                    // an extended type that ZooKeeper 3.9.5 does not define
 )
 
 const (
@@ -25,10 +24,10 @@ const (
 	extendedType = uint64(0xffff) << 40
 )
 
-// DecodeOwner reads a packed owner as a ZooKeeper does that runs with
-// zookeeper.extendedTypesEnabled and zookeeper.emulate353TTLNodes set so. ttlMs is the TTL of
-// OwnerTTL. Version 3.5.3 marked TTL nodes by the sign alone; under the emulation every negative
-// owner but a container's is one, and its TTL are the low 40 bits.
+// DecodeOwner decodes a packed owner as ZooKeeper does with the given values of
+// zookeeper.extendedTypesEnabled and zookeeper.emulate353TTLNodes. ttlMs is set for OwnerTTL.
+// ZooKeeper 3.5.3 marked TTL znodes only by the sign bit, so with emulate353 every negative owner
+// other than ContainerOwner is a TTL znode, with the TTL in the low 40 bits.
 func DecodeOwner(owner int64, extended, emulate353 bool) (kind OwnerKind, ttlMs int64) {
 	switch {
 	case owner == 0:
@@ -47,6 +46,6 @@ func DecodeOwner(owner int64, extended, emulate353 bool) (kind OwnerKind, ttlMs 
 	return OwnerTTL, owner & ttlMax
 }
 
-// EncodeTTL packs a TTL as every ZooKeeper since 3.5.4 does, also under the emulation. It must lie
-// between 1 ms and 40 bits.
+// EncodeTTL packs a TTL as ZooKeeper has since 3.5.4, even when it emulates 3.5.3. ttlMs must be
+// positive and fit in 40 bits.
 func EncodeTTL(ttlMs int64) int64 { return int64(extendedMask | uint64(ttlMs)) }

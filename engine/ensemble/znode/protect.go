@@ -6,33 +6,34 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// The subtree of the boxes. No client writes there, whoever it authenticated as; below
-// /cairn/secret none reads, and below /cairn/kafka none that is Barred.
+// The subtree that holds cairn's own metadata. No client may write to it, regardless of its
+// credentials. No client may read /cairn/secret, and a Barred client may not read /cairn/kafka.
 const (
 	PathCairn  = "/cairn"
 	PathSecret = "/cairn/secret"
 	PathKafka  = "/cairn/kafka"
 )
 
-// within tells whether path is root or lies below it.
+// within reports whether path is root or one of its descendants.
 func within(path, root string) bool {
 	return strings.HasPrefix(path, root) && (len(path) == len(root) || path[len(root)] == '/')
 }
 
-// mayNotWrite tells whether a path is one of the boxes' own and a client asks.
+// mayNotWrite reports whether a client is trying to write to /cairn or below it.
 func (x *txn) mayNotWrite(path string) bool { return !x.acc.Internal && within(path, PathCairn) }
 
-// Hidden tells whether a path is refused to somebody whatever ACL it has, and whether it is there or
-// not.
+// Hidden reports whether who is denied access to path, regardless of its ACL and of whether it
+// exists.
 func Hidden(path string, who Access) bool { return hidden(path, who) }
 
-// hidden tells whether a path may not be seen.
+// hidden implements Hidden.
 func hidden(path string, who Access) bool {
 	return !who.Internal && (within(path, PathSecret) || who.Barred && within(path, PathKafka))
 }
 
-// MayRead tells whether somebody may read the node at path that has these ACLs. It is asked for
-// every watch event too (Change.ACL): nobody is told of what it may not read.
+// MayRead reports whether who may read the znode at path, given its ACL list. It is also checked
+// for every watch event (Change.ACL), so clients are not notified about znodes that they cannot
+// read.
 func MayRead(path string, acls []jute.ACL, who Access) bool {
 	return !hidden(path, who) && Permits(acls, jute.PermRead, who)
 }

@@ -9,19 +9,19 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// Names of the nodes that make a quota of /x/y: /zookeeper/quota/x/y/zookeeper_limits and
-// …/zookeeper_stats (Quotas).
+// The quota for /x/y is stored in /zookeeper/quota/x/y/zookeeper_limits and …/zookeeper_stats
+// (ZooKeeper's Quotas).
 const (
 	quotaLimits = "zookeeper_limits"
 	quotaStats  = "zookeeper_stats"
 )
 
-// quotaTrie holds the paths that have a limits node, so that the nearest one above a path is found
-// by walking down (PathTrie). It follows from the tree and is in no snapshot.
+// quotaTrie holds the paths that have a quota, so that a path's nearest quota can be found in one
+// descent (ZooKeeper's PathTrie). It is derived from the tree, and not stored in snapshots.
 type quotaTrie struct {
 	root  quotaBranch
-	count int // of paths
-	// undone is what the running multi did, to be taken back.
+	count int // number of paths
+	// undone is the undo journal of the multi in progress.
 	undone  []quotaUndo
 	journal bool
 }
@@ -51,7 +51,7 @@ func (q *quotaTrie) undo() {
 	q.undone = nil
 }
 
-// add sets a path, which begins with a slash and is not the root's.
+// add inserts a path, which must be absolute and not the root.
 func (q *quotaTrie) add(path string) {
 	b := &q.root
 	for name := range strings.SplitSeq(path[1:], "/") {
@@ -61,7 +61,7 @@ func (q *quotaTrie) add(path string) {
 				b.children = make(map[string]*quotaBranch)
 			}
 			next = &quotaBranch{}
-			b.children[strings.Clone(name)] = next // a name that shares its memory would keep the whole path
+			b.children[strings.Clone(name)] = next // clone, or the key would keep the whole path alive
 		}
 		b = next
 	}
@@ -75,7 +75,7 @@ func (q *quotaTrie) add(path string) {
 	}
 }
 
-// remove unsets a path and forgets the branches that lead nowhere.
+// remove removes a path and prunes empty branches.
 func (q *quotaTrie) remove(path string) {
 	names := strings.Split(path[1:], "/")
 	branches := make([]*quotaBranch, 0, len(names)+1)
@@ -100,7 +100,7 @@ func (q *quotaTrie) remove(path string) {
 	}
 }
 
-// nearest is the longest path in the trie that path is or lies below, or "".
+// nearest returns the longest path in the trie that is path or one of its ancestors, or "".
 func (q *quotaTrie) nearest(path string) string {
 	if q.count == 0 || len(path) < 2 {
 		return ""
@@ -122,7 +122,8 @@ func (q *quotaTrie) nearest(path string) string {
 	return path[:end]
 }
 
-// quotaTarget is the path that a node below /zookeeper/quota speaks of, or "" if it speaks of none.
+// quotaTarget returns the path to which a znode under /zookeeper/quota refers, or "" for any other
+// znode.
 func quotaTarget(path string) string {
 	if !within(path, pathQuota) {
 		return ""
@@ -130,8 +131,8 @@ func quotaTarget(path string) string {
 	return path[len(pathQuota):]
 }
 
-// quotaCreated keeps the trie when a node was made, and counts a subtree whose stats node was made
-// (DataTree.createNode).
+// quotaCreated handles the creation of a quota znode: a limits znode is added to the trie, and a
+// stats znode is initialized by counting its subtree (DataTree.createNode).
 func (x *txn) quotaCreated(parentPath, name string) {
 	target := quotaTarget(parentPath)
 	if target == "" {
@@ -145,7 +146,7 @@ func (x *txn) quotaCreated(parentPath, name string) {
 	}
 }
 
-// countSubtree counts the nodes and bytes at and below a path.
+// countSubtree counts the znodes and data bytes at and below path.
 func (x *txn) countSubtree(path string) quotaTrack {
 	stats, known := x.counted[path]
 	if known {
@@ -165,10 +166,10 @@ func (x *txn) countSubtree(path string) quotaTrack {
 	return stats
 }
 
-// recount enters a change at path into what was counted in this entry. It comes at once after the
-// change of the tree.
+// recount applies a change at path to the subtree counts cached for this entry. Call it immediately
+// after changing the tree.
 func (x *txn) recount(path string, bytes, count int64) {
-	for top, stats := range x.counted { // each by itself: the order does not matter
+	for top, stats := range x.counted { // the iterations are independent, so map order does not matter
 		if within(path, top) {
 			stats.count += count
 			stats.bytes += bytes
@@ -177,15 +178,16 @@ func (x *txn) recount(path string, bytes, count int64) {
 	}
 }
 
-// quotaDeleted keeps the trie when a node went.
+// quotaDeleted updates the trie after a znode was deleted.
 func (x *txn) quotaDeleted(parentPath, name string) {
 	if target := quotaTarget(parentPath); target != "" && name == quotaLimits {
 		x.t.quotas.remove(target)
 	}
 }
 
-// countQuota enters a change at path into the stats of the nearest quota. Stats are rewritten in
-// place: no version, no mzxid, no watch. Stats that a client made unreadable count from unset.
+// countQuota applies a change at path to the stats of the nearest quota. The stats znode is updated
+// in place, without changing its version or mzxid or firing watches. Stats that a client has made
+// unparsable restart from the unset value.
 func (x *txn) countQuota(path string, bytes, count int64) {
 	prefix := x.t.quotas.nearest(path)
 	if prefix == "" {
@@ -204,7 +206,7 @@ func (x *txn) countQuota(path string, bytes, count int64) {
 	x.writeStats(prefix, stats)
 }
 
-// writeStats puts stats into the stats node of a quota, if there is one.
+// writeStats writes stats to a quota's stats znode, if that znode exists.
 func (x *txn) writeStats(prefix string, stats quotaTrack) {
 	path := pathQuota + prefix + "/" + quotaStats
 	id, hash := x.t.lookup(path)
@@ -218,9 +220,9 @@ func (x *txn) writeStats(prefix string, stats quotaTrack) {
 	x.t.sum(id, hash)
 }
 
-// checkQuota is ZooKeeperServer.checkQuota: only a hard limit refuses, and only when quotas are
-// enforced; a soft one is told. The boxes' own writes are never refused. Limits that cannot be read
-// fail the request, as they do in ZooKeeper.
+// checkQuota implements ZooKeeperServer.checkQuota, and does nothing unless quotas are enforced.
+// Exceeding a hard limit rejects the write, and exceeding a soft limit is only reported. Internal
+// writes are never rejected. Unparsable limits fail the request, as in ZooKeeper.
 func (x *txn) checkQuota(path string, bytes, count int64) jute.Code {
 	if !x.e.has(FlagEnforceQuota) || x.acc.Internal {
 		return jute.OK
@@ -254,8 +256,8 @@ func (x *txn) checkQuota(path string, bytes, count int64) jute.Code {
 	return jute.OK
 }
 
-// exceeds notes that a limit is exceeded, the hard one if there is one, and tells whether that
-// refuses the write.
+// exceeds records in the outcome whether want exceeds the limit, which is the hard limit if one is
+// set and the soft limit otherwise. It reports whether the write must be rejected.
 func (x *txn) exceeds(path, limit string, want, soft, hard int64) bool {
 	switch {
 	case hard > -1 && want > hard:
@@ -267,7 +269,7 @@ func (x *txn) exceeds(path, limit string, want, soft, hard int64) bool {
 	return false
 }
 
-// each visits the paths of the trie in no order.
+// each visits the trie's paths in unspecified order.
 func (q *quotaTrie) each(b *quotaBranch, prefix string, visit func(string)) {
 	if b.set {
 		visit(prefix)
@@ -277,19 +279,20 @@ func (q *quotaTrie) each(b *quotaBranch, prefix string, visit func(string)) {
 	}
 }
 
-// quotaTrack is the text of a limits or stats node (StatsTrack); -1 is unset.
+// quotaTrack is the parsed content of a limits or stats znode (ZooKeeper's StatsTrack). -1 means
+// unset.
 type quotaTrack struct {
 	count, bytes         int64
 	countHard, bytesHard int64
-	others               []string // "key=value" of the keys besides count and bytes, sorted; the hard limits among them
+	others               []string // sorted "key=value" for all other keys, including hard limits
 }
 
 func quotaUnset() quotaTrack { return quotaTrack{count: -1, bytes: -1, countHard: -1, bytesHard: -1} }
 
-var errQuota = errors.New("not the text of a quota")
+var errQuota = errors.New("invalid quota text")
 
-// parseQuota reads "count=4,bytes=5=;countHardLimit=10;byteHardLimit=10": pairs between commas and
-// semicolons, a key's empty value is -1.
+// parseQuota parses text such as "count=4,bytes=5=;countHardLimit=10;byteHardLimit=10". Pairs are
+// separated by commas or semicolons, and an empty value means -1.
 func parseQuota(data []byte) (quotaTrack, error) {
 	q := quotaUnset()
 	if data == nil {
@@ -340,16 +343,16 @@ func parseQuota(data []byte) (quotaTrack, error) {
 	return q, nil
 }
 
-// quotaPairsMax and quotaTextMax bound the keys and the bytes of a stats node, which is read and
-// rewritten with every change below its quota: what a client wrote there once must not be paid for
-// by each of the small writes that follow.
+// quotaPairsMax and quotaTextMax limit the number of keys and the size of a stats znode. That znode
+// is parsed and rewritten on every change under its quota, so without limits one large client write
+// to it would slow down all later writes.
 const (
 	quotaPairsMax = 64
 	quotaTextMax  = 1 << 10
 )
 
-// String writes the text as ZooKeeper does: count and bytes first, and behind them an "=" that old
-// parsers stop at.
+// String formats the quota as ZooKeeper does: count and bytes first, then an "=" at which old
+// parsers stop, then the other keys.
 func (q *quotaTrack) String() string {
 	b := strconv.AppendInt([]byte("count="), q.count, 10)
 	b = strconv.AppendInt(append(b, ",bytes="...), q.bytes, 10)

@@ -6,11 +6,11 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// Reads. The caller holds the read lock; what is returned is immutable and may be kept after it.
-// Their checks are those of FinalRequestProcessor: no node, then the READ permission. Paths are not
-// validated.
+// For all reads in this file, the caller holds the read lock. Results are immutable, and stay valid
+// after the lock is released. As in FinalRequestProcessor, existence is checked before the READ
+// permission, and paths are not validated.
 
-// readable finds a node that who may read.
+// readable looks up a znode, and checks that who has the permission perm on it.
 func (t *Tree) readable(path string, who Access, perm int32) (nodeID, jute.Code) {
 	if hidden(path, who) {
 		return 0, jute.NoAuth
@@ -25,7 +25,8 @@ func (t *Tree) readable(path string, who Access, perm int32) (nodeID, jute.Code)
 	return id, jute.OK
 }
 
-// Exists is the Stat of a node, or NoNode, NoAuth, BadArguments (a NUL in the path).
+// Exists returns a znode's Stat. It fails with NoNode, NoAuth, or BadArguments if the path contains
+// a NUL.
 func (t *Tree) Exists(path string, who Access) (jute.Stat, jute.Code) {
 	if strings.IndexByte(path, 0) >= 0 {
 		return jute.Stat{}, jute.BadArguments
@@ -37,7 +38,7 @@ func (t *Tree) Exists(path string, who Access) (jute.Stat, jute.Code) {
 	return t.stat(id), jute.OK
 }
 
-// Get is the data and Stat of a node, or NoNode, NoAuth. Null data is nil.
+// Get returns a znode's data and Stat, or NoNode or NoAuth. Null data is returned as nil.
 func (t *Tree) Get(path string, who Access) ([]byte, jute.Stat, jute.Code) {
 	id, err := t.readable(path, who, jute.PermRead)
 	if err != jute.OK {
@@ -46,8 +47,8 @@ func (t *Tree) Get(path string, who Access) ([]byte, jute.Stat, jute.Code) {
 	return t.data(id), t.stat(id), jute.OK
 }
 
-// ACL is the list and Stat of a node, or NoNode, NoAuth. It takes READ or ADMIN; without ADMIN
-// digests are masked.
+// ACL returns a znode's ACL list and Stat, or NoNode or NoAuth. It requires the READ or ADMIN
+// permission. Without ADMIN, digest hashes are masked.
 func (t *Tree) ACL(path string, who Access) ([]jute.ACL, jute.Stat, jute.Code) {
 	id, err := t.readable(path, who, jute.PermRead|jute.PermAdmin)
 	if err != jute.OK {
@@ -60,8 +61,8 @@ func (t *Tree) ACL(path string, who Access) ([]jute.ACL, jute.Stat, jute.Code) {
 	return acls, t.stat(id), jute.OK
 }
 
-// Children are the names of a node's children, in the order of their creation, and its Stat, or
-// NoNode, NoAuth.
+// Children returns the names of a znode's children in order of creation and the znode's Stat, or
+// NoNode or NoAuth.
 func (t *Tree) Children(path string, who Access) ([]string, jute.Stat, jute.Code) {
 	id, err := t.readable(path, who, jute.PermRead)
 	if err != jute.OK {
@@ -74,7 +75,7 @@ func (t *Tree) Children(path string, who Access) ([]string, jute.Stat, jute.Code
 	return names, t.stat(id), jute.OK
 }
 
-// AllChildrenNumber is the number of all descendants of a node, or NoNode, NoAuth.
+// AllChildrenNumber returns the number of a znode's descendants, or NoNode or NoAuth.
 func (t *Tree) AllChildrenNumber(path string, who Access) (int32, jute.Code) {
 	id, err := t.readable(path, who, jute.PermRead)
 	if err != jute.OK {
@@ -88,8 +89,8 @@ func (t *Tree) AllChildrenNumber(path string, who Access) (int32, jute.Code) {
 	return count, jute.OK
 }
 
-// walk visits a node and its descendants, parents first, until visit returns false. It takes no
-// memory: the links lead back.
+// walk visits a znode and its descendants, parents first, until visit returns false. It follows
+// parent links, so it needs no stack.
 func (t *Tree) walk(top nodeID, visit func(nodeID) bool) {
 	for id := top; ; {
 		if !visit(id) {
@@ -110,7 +111,7 @@ func (t *Tree) walk(top nodeID, visit func(nodeID) bool) {
 	}
 }
 
-// Peek is Get without any check, for the boxes themselves.
+// Peek is like Get without access checks, for internal use.
 func (t *Tree) Peek(path string) (data []byte, stat jute.Stat, ok bool) {
 	id := t.find(path)
 	if id == 0 {
@@ -119,7 +120,7 @@ func (t *Tree) Peek(path string) (data []byte, stat jute.Stat, ok bool) {
 	return t.data(id), t.stat(id), true
 }
 
-// NodeACL is the list of a node without any check; nil when there is no node.
+// NodeACL returns a znode's ACL list without access checks, or nil if the znode does not exist.
 func (t *Tree) NodeACL(path string) []jute.ACL {
 	id := t.find(path)
 	if id == 0 {
@@ -128,8 +129,8 @@ func (t *Tree) NodeACL(path string) []jute.ACL {
 	return t.acls.list(t.node(id).acl)
 }
 
-// Walk visits the node at path and its descendants, parents first, siblings in the order of their
-// creation, until visit returns false. No node, no visit.
+// Walk visits the znode at path and its descendants until visit returns false. Parents come first,
+// and siblings are in order of creation. It does nothing if path does not exist.
 func (t *Tree) Walk(path string, visit func(path string, data []byte, stat jute.Stat) bool) {
 	id := t.find(path)
 	if id == 0 {

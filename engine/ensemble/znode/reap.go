@@ -2,8 +2,8 @@ package znode
 
 import "cairn/engine/ensemble/jute"
 
-// reap applies KindReap: each node by itself, so that one that was used since does not keep the
-// others.
+// reap applies KindReap. Each znode is handled independently, so one that is in use again does not
+// prevent deleting the others.
 func (x *txn) reap() jute.Code {
 	if !x.acc.Internal {
 		return jute.BadArguments
@@ -22,10 +22,12 @@ func (x *txn) reap() jute.Code {
 	return jute.OK
 }
 
-// reapable tells whether a node is a container or TTL node whose time has come
-// (ContainerManager.getCandidates): it has no children, and is a container that had one (or never
-// had, for longer than neverUsedMs if that is not 0), or a TTL node unchanged for longer than its
-// TTL.
+// reapable returns OK if a znode has expired (ContainerManager.getCandidates). It must have no
+// children, and be one of the following:
+//
+//   - a container that once had a child
+//   - a container unmodified for longer than neverUsedMs, unless that is 0
+//   - a TTL znode unmodified for longer than its TTL
 func (t *Tree) reapable(id nodeID, nowMs, neverUsedMs int64) jute.Code {
 	n := t.node(id)
 	switch {
@@ -41,9 +43,10 @@ func (t *Tree) reapable(id nodeID, nowMs, neverUsedMs int64) jute.Code {
 	return jute.BadVersion
 }
 
-// Reapable looks for nodes to reap among at most scan nodes from cursor (0 begins), and gives at
-// most most of their paths as ops for KindReap, and the cursor to go on with, which is 0 when all
-// were looked at. The caller holds the read lock; the cursor outlives it.
+// Reapable scans for expired znodes, starting at cursor (0 for the beginning). It examines up to
+// scan znodes, and returns up to most ops for KindReap. next is the cursor for the next call, or 0
+// if the scan is complete. The caller holds the read lock; the cursor stays valid after the lock is
+// released.
 func (t *Tree) Reapable(cursor uint32, scan, most int, nowMs, neverUsedMs int64) (ops []jute.Op, next uint32) {
 	if t.containers == 0 && t.ttls == 0 {
 		return nil, 0

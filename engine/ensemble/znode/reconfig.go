@@ -7,11 +7,11 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// PathConfig is the znode of the ensemble's configuration.
+// PathConfig is the znode that holds the ensemble's configuration.
 const PathConfig = pathConfig
 
-// reconfig changes who belongs to the ensemble, as far as the tree says so. The right to do it is
-// looked at last, as in PrepRequestProcessor.
+// reconfig applies KindReconfig, which changes the membership stored in the tree. Authorization is
+// checked last, as in PrepRequestProcessor.
 func (x *txn) reconfig() jute.Code {
 	ops := x.e.Ops
 	if err := x.checkSession(); err != jute.OK {
@@ -35,8 +35,8 @@ func (x *txn) reconfig() jute.Code {
 	return jute.OK
 }
 
-// configData ends with its own version, and the node's version is -1 (QuorumMaj.toString,
-// PrepRequestProcessor).
+// configData returns lines followed by a version line for zxid (QuorumMaj.toString). The znode's
+// own version is always -1 (PrepRequestProcessor).
 func configData(lines []byte, zxid int64) []byte {
 	data := slices.Clone(lines)
 	if len(data) > 0 && data[len(data)-1] != '\n' {

@@ -12,16 +12,16 @@ import (
 	"strings"
 )
 
-// ErrSnapshot is wrapped by every error of Restore that is not the reader's own: the stream is not
-// a snapshot of a tree.
+// ErrSnapshot means that a stream is not a valid snapshot of a tree. Restore's errors wrap it.
 var ErrSnapshot = errors.New("malformed snapshot of the tree")
 
-// FrameMax is the longest frame that Restore takes, in bytes. It must be above the largest node
-// that clients may make.
+// FrameMax is the largest frame that Restore accepts, in bytes. It must exceed the largest znode
+// that a client can create.
 const FrameMax = 256 << 20
 
-// Restore reads a snapshot, to the end of r, into a new tree. Nothing is allocated from a length
-// before the bytes are there. Ids are given anew, without the gaps that deletions left.
+// Restore reads a snapshot up to the end of r into a new tree. Memory is allocated only as data
+// arrives, never from a declared length. Znode ids are reassigned without the gaps left by
+// deletions.
 func Restore(r io.Reader) (*Tree, error) {
 	s := newRestorer()
 	if err := s.stream(r, snapshotMagic, 0); err != nil {
@@ -31,35 +31,35 @@ func Restore(r io.Reader) (*Tree, error) {
 		return nil, err
 	}
 	if got := s.t.Digest(); got != s.digest {
-		return nil, fmt.Errorf("%w: digest %016x, written %016x", ErrSnapshot, got, s.digest)
+		return nil, fmt.Errorf("%w: digest mismatch: computed %016x, stored %016x", ErrSnapshot, got, s.digest)
 	}
 	return s.t, nil
 }
 
-// restorer makes a tree from the records of a snapshot or of a backup.
+// restorer builds a tree from the records of a snapshot or a backup.
 type restorer struct {
 	t      *Tree
 	buf    bytes.Buffer
 	acls   map[uint64]aclID
-	olds   []nodeID // the id that node i+1 had, rising
-	nodes  uint64   // as the header, or a backup's end, says
+	olds   []nodeID // olds[i] is the stream's id for znode i+1; ascending
+	nodes  uint64   // znode count from the header, or from a backup's end record
 	digest uint64
 	headed bool
 	ended  bool
-	backup *backupFacts // nil: a snapshot
+	backup *backupFacts // nil for a snapshot
 
-	// Of a backup: the nodes are linked as they come, so that little is left to do when it takes
-	// the place of a tree. places has one for each node; loose are nodes that came before their
-	// parents.
+	// A backup's znodes are linked as they arrive, so that little work remains when the backup
+	// replaces the tree. paths has one element per znode. orphans are the znodes that arrived
+	// before their parents.
 	places []place
 	loose  []nodeID
 }
 
-// place is what a node's own entries in sums and sizes follow from. A size of 0: it hangs on a
-// loose one.
+// pathInfo holds what the digest and the size counters need to know about a znode's path. A size of
+// 0 means that the path is not known yet, because the znode or an ancestor is an orphan.
 type place struct {
-	hash uint64 // of its path
-	size uint32 // of its path
+	hash uint64
+	size uint32
 }
 
 func newRestorer() *restorer {
@@ -68,26 +68,26 @@ func newRestorer() *restorer {
 	return s
 }
 
-// stream reads all frames, to the end of r. A tree of more than bytesMax is refused, unless that is
+// stream reads all frames up to the end of r. It fails if the tree exceeds bytesMax, unless that is
 // 0.
 func (s *restorer) stream(r io.Reader, magic string, bytesMax int64) error {
 	begin := make([]byte, len(magic))
 	if _, err := io.ReadFull(r, begin); err != nil {
-		return fmt.Errorf("%w: magic: %w", ErrSnapshot, err)
+		return fmt.Errorf("%w: read the magic bytes: %w", ErrSnapshot, err)
 	}
 	if string(begin) != magic {
-		return fmt.Errorf("%w: it begins with %q", ErrSnapshot, begin)
+		return fmt.Errorf("%w: unexpected magic bytes %q", ErrSnapshot, begin)
 	}
 	for frame := 0; !s.ended; frame++ {
 		if err := s.frame(r); err != nil {
 			return fmt.Errorf("frame %d: %w", frame, err)
 		}
 		if used := s.t.Bytes(); bytesMax > 0 && used > bytesMax {
-			return fmt.Errorf("frame %d: %d bytes of tree so far, the budget is %d: %w", frame, used, bytesMax, ErrTooLarge)
+			return fmt.Errorf("frame %d: the tree already needs %d bytes, and the limit is %d: %w", frame, used, bytesMax, ErrTooLarge)
 		}
 	}
 	if n, err := r.Read(make([]byte, 1)); n != 0 || err != io.EOF {
-		return fmt.Errorf("%w: bytes behind the end (%v)", ErrSnapshot, err) //nolint:errorlint // nil when there are bytes
+		return fmt.Errorf("%w: unexpected data after the end record (%v)", ErrSnapshot, err) //nolint:errorlint // nil when there are bytes
 	}
 	return nil
 }
@@ -95,23 +95,23 @@ func (s *restorer) stream(r io.Reader, magic string, bytesMax int64) error {
 func (s *restorer) frame(r io.Reader) error {
 	var head [frameHeader]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return fmt.Errorf("%w: frame cut short: %w", ErrSnapshot, err)
+		return fmt.Errorf("%w: truncated frame header: %w", ErrSnapshot, err)
 	}
 	length := binary.LittleEndian.Uint32(head[:])
 	if length > FrameMax {
-		return fmt.Errorf("%w: frame of %d bytes, at most %d", ErrSnapshot, length, FrameMax)
+		return fmt.Errorf("%w: frame of %d bytes exceeds the maximum of %d", ErrSnapshot, length, FrameMax)
 	}
 	s.buf.Reset()
 	if _, err := io.CopyN(&s.buf, r, int64(length)); err != nil {
-		return fmt.Errorf("%w: frame of %d bytes cut short: %w", ErrSnapshot, length, err)
+		return fmt.Errorf("%w: truncated frame of length %d: %w", ErrSnapshot, length, err)
 	}
 	if sum := crc32.Checksum(s.buf.Bytes(), castagnoli); sum != binary.LittleEndian.Uint32(head[4:]) {
-		return fmt.Errorf("%w: checksum %08x, written %08x", ErrSnapshot, sum, binary.LittleEndian.Uint32(head[4:]))
+		return fmt.Errorf("%w: checksum mismatch: computed %08x, stored %08x", ErrSnapshot, sum, binary.LittleEndian.Uint32(head[4:]))
 	}
 	return s.payload(s.buf.Bytes())
 }
 
-// payload takes the records of one frame.
+// payload decodes the records of one frame.
 func (s *restorer) payload(b []byte) error {
 	d := decoder{b: b}
 	for d.err == nil && d.off < len(d.b) {
@@ -129,11 +129,11 @@ func (s *restorer) payload(b []byte) error {
 func (s *restorer) record(d *decoder) {
 	kind := d.byte()
 	if s.ended || s.headed == (kind == recordHeader || kind == recordBackup) {
-		d.fail("record %d out of order", kind)
+		d.fail("record type %d is out of order", kind)
 		return
 	}
 	if kind != recordACLs && kind != recordNode && (s.backup != nil) != (kind == recordBackup || kind == recordBackupEnd) {
-		d.fail("record %d does not belong here", kind)
+		d.fail("record type %d is not allowed in this kind of file", kind)
 		return
 	}
 	switch kind {
@@ -170,24 +170,24 @@ func (s *restorer) record(d *decoder) {
 	case recordEnd:
 		s.ended = true
 	default:
-		d.fail("record %d is unknown", kind)
+		d.fail("unknown record type %d", kind)
 	}
 }
 
-// list reads a list of ACLs.
+// list decodes an ACL list record.
 func (s *restorer) list(d *decoder) {
 	id, list := d.uvarint(), d.acls()
 	if _, twice := s.acls[id]; twice || len(list) == 0 {
-		d.fail("ACLs %d: twice or empty", id)
+		d.fail("ACL list %d is a duplicate or empty", id)
 		return
 	}
 	s.acls[id] = s.t.acls.intern(list)
 }
 
-// staged is where the records of a staged backup go.
+// staged returns the restorer for the records of a staged backup.
 func (s *restorer) staged(d *decoder) *restorer {
 	if s.t.staging == nil {
-		d.fail("a staged record without a staging")
+		d.fail("staged record without a preceding staging record")
 		return nil
 	}
 	return s.t.staging.build
@@ -197,13 +197,14 @@ func (s *restorer) session(d *decoder) {
 	v := &session{id: d.varint(), timeoutMs: d.int32(), box: d.uvarint(), incarnation: d.uvarint()}
 	_, boxTwice := s.t.boxes[v.box]
 	if d.err != nil || s.t.sessions[v.id] != nil || v.incarnation != 0 && boxTwice {
-		d.fail("session %#x of box %d twice", v.id, v.box)
+		d.fail("duplicate session %#x of server %d", v.id, v.box)
 		return
 	}
 	s.t.openSession(v)
 }
 
-// node reads a node into the next id. Its parent is, for now, the old id.
+// node decodes a znode record into the next free id. Until the znode is linked, its parent field
+// holds the stream's id.
 func (s *restorer) node(d *decoder) {
 	t := s.t
 	old, parent := d.uint32(), d.uint32()
@@ -221,21 +222,21 @@ func (s *restorer) node(d *decoder) {
 	switch {
 	case isRoot && (old != uint32(rootID) || parent != 0 || len(name) != 0 || n.kind != kindPersistent),
 		!isRoot && (old <= uint32(s.olds[len(s.olds)-1]) || len(name) == 0):
-		d.fail("node %d out of order", old)
+		d.fail("znode %d is out of order", old)
 	case bytes.IndexByte(name, '/') >= 0:
-		d.fail("node %d has a slash in its name", old)
+		d.fail("znode %d has a slash in its name", old)
 	case !known:
-		d.fail("node %d has unknown ACLs %d", old, acl)
+		d.fail("znode %d refers to the unknown ACL list %d", old, acl)
 	case n.kind == kindFree || n.kind > kindTTL:
-		d.fail("node %d is of kind %d", old, n.kind)
+		d.fail("znode %d has the invalid kind %d", old, n.kind)
 	case n.kind == kindEphemeral && t.sessions[n.owner] == nil:
-		d.fail("node %d is of session %#x, which is not open", old, n.owner)
+		d.fail("ephemeral znode %d belongs to the unknown session %#x", old, n.owner)
 	case !n.hasData && len(data) != 0:
-		d.fail("node %d has data and has none", old)
+		d.fail("znode %d is marked as null but has data", old)
 	case n.kind == kindTTL && (n.owner <= 0 || n.owner > ttlMax):
-		d.fail("node %d has a TTL of %d ms", old, n.owner)
+		d.fail("znode %d has an invalid TTL of %d ms", old, n.owner)
 	case uint64(len(s.olds)) >= math.MaxUint32-2:
-		d.fail("too many nodes")
+		d.fail("too many znodes")
 	}
 	if d.err != nil {
 		return
@@ -247,13 +248,13 @@ func (s *restorer) node(d *decoder) {
 	t.acls.hold(n.acl)
 	t.own(at)
 	if s.backup != nil && !s.settle(at) {
-		d.fail("node %d has a twin", old)
+		d.fail("znode %d has the same name as a sibling", old)
 	}
 }
 
-// settle links a node of a backup that has just come, unless its parent is still to come, and
-// enters it into sums and counters if its path is known. False says that its parent has a child of
-// that name already.
+// linkEarly links a backup's newly decoded znode if its parent has arrived, and adds it to the
+// digest and the counters if its path is known. It returns false if the parent already has a child
+// with that name.
 func (s *restorer) settle(id nodeID) bool {
 	t := s.t
 	at := place{hash: sumRoot, size: 1}
@@ -287,20 +288,20 @@ func (s *restorer) settle(id nodeID) bool {
 	return true
 }
 
-// bytes is what the restorer itself takes.
+// bytes estimates the restorer's own memory use, excluding the tree.
 func (s *restorer) bytes() int64 {
 	return int64(20*len(s.olds) + 4*len(s.loose) + 16*len(s.acls))
 }
 
-// finish links the nodes, recomputes what follows from them, and checks that it is one tree.
+// finish links the znodes, recomputes the derived state, and checks that they form a single tree.
 func (s *restorer) finish() error {
 	t := s.t
 	if uint64(len(s.olds)) != s.nodes || len(s.olds) == 0 {
-		return fmt.Errorf("%w: %d nodes, the header says %d", ErrSnapshot, len(s.olds), s.nodes)
+		return fmt.Errorf("%w: znode count is %d, but the header says %d", ErrSnapshot, len(s.olds), s.nodes)
 	}
 	if s.backup != nil && len(s.loose) == 0 {
 		if uint64(t.live) != s.nodes {
-			return fmt.Errorf("%w: %d of %d nodes hang on the root", ErrSnapshot, t.live, s.nodes)
+			return fmt.Errorf("%w: only %d of %d znodes can be reached from the root", ErrSnapshot, t.live, s.nodes)
 		}
 		t.acls.sweep()
 		s.findQuotas()
@@ -317,18 +318,18 @@ func (s *restorer) finish() error {
 	return nil
 }
 
-// linkRest links what is not linked yet.
+// linkRest links the znodes that are not linked yet.
 func (s *restorer) linkRest() error {
 	t := s.t
 	for id := rootID + 1; id < t.high; id++ {
 		if t.node(id).prev != 0 {
-			continue // a linked node has one before it, if only itself
+			continue // already linked: prev is set, to the znode itself for an only child
 		}
 		i, found := slices.BinarySearch(s.olds, t.node(id).parent)
 		parent := nodeID(i) + rootID
 		name := t.name(id)
 		if !found || t.index.find(t, parent, name) != 0 {
-			return fmt.Errorf("%w: node %q has no parent or a twin", ErrSnapshot, name)
+			return fmt.Errorf("%w: znode %q has no parent, or the same name as a sibling", ErrSnapshot, name)
 		}
 		t.link(parent, id)
 		t.index.add(parent, name, id)
@@ -336,8 +337,8 @@ func (s *restorer) linkRest() error {
 	return nil
 }
 
-// measure walks the tree from the root and counts every node with its path. Nodes that hang in a
-// ring are not met, and are missed in the end.
+// measure walks the tree from the root, and computes the digest and the counters. Znodes in a cycle
+// are unreachable, which the final count detects.
 func (s *restorer) measure() error {
 	t := s.t
 	type step struct {
@@ -345,9 +346,9 @@ func (s *restorer) measure() error {
 		hash uint64
 		size int // of the path
 	}
-	// What was counted of a backup so far is counted again, with what hung on loose nodes.
+	// Reset the counts from linkEarly, which missed the orphans and their descendants.
 	t.totals = totals{high: t.high, free: t.free, freeCount: t.freeCount, blobBytes: t.blobBytes, sessionSum: t.sessionSum}
-	way := []step{{rootID, sumRoot, 0}} // from the root to the present node
+	way := []step{{rootID, sumRoot, 0}} // stack from the root to the current znode
 	t.walk(rootID, func(id nodeID) bool {
 		if id == rootID {
 			t.sum(id, sumRoot)
@@ -366,12 +367,12 @@ func (s *restorer) measure() error {
 		return true
 	})
 	if uint64(t.live) != s.nodes {
-		return fmt.Errorf("%w: %d of %d nodes hang on the root", ErrSnapshot, t.live, s.nodes)
+		return fmt.Errorf("%w: only %d of %d znodes can be reached from the root", ErrSnapshot, t.live, s.nodes)
 	}
 	return nil
 }
 
-// findQuotas fills the trie from the limits nodes.
+// findQuotas builds the quota trie from the limits znodes.
 func (s *restorer) findQuotas() {
 	t := s.t
 	top := t.find(pathQuota)

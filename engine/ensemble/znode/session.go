@@ -7,16 +7,17 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// session is a client's session, or the session of a box that registered.
+// session is a client's session, or the session that holds a server's registration.
 type session struct {
 	id          int64
 	timeoutMs   int32
-	box         uint64 // that it is attached to, or that it is of
-	incarnation uint64 // of a box's session; 0 for a client's
+	box         uint64 // the server that the session is attached to or registers
+	incarnation uint64 // set for a server's session; 0 for a client's
 	ephemerals  map[nodeID]struct{}
 }
 
-// sessionBytes is about what a session takes, and ephemeralBytes what it takes for each ephemeral.
+// sessionBytes estimates the memory per session, and ephemeralBytes the additional memory per
+// ephemeral.
 const (
 	sessionBytes   = 160
 	ephemeralBytes = 24
@@ -27,20 +28,20 @@ type SessionInfo struct {
 	ID        int64
 	TimeoutMs int32
 	Box       uint64
-	// Incarnation of a box's session, which is held by a lease and is no client's; 0 for a client's
-	// session.
+	// Incarnation is non-zero for a server's own session, which is kept alive by a lease. It is 0
+	// for a client's session.
 	Incarnation uint64
 	Ephemerals  int
 }
 
-// IsBox tells whether the session is a box's registration.
+// IsBox reports whether the session is a server's registration rather than a client's session.
 func (s SessionInfo) IsBox() bool { return s.Incarnation != 0 }
 
 func (s *session) info() SessionInfo {
 	return SessionInfo{ID: s.id, TimeoutMs: s.timeoutMs, Box: s.box, Incarnation: s.incarnation, Ephemerals: len(s.ephemerals)}
 }
 
-// Session describes a session that is open.
+// Session returns the open session with the given id.
 func (t *Tree) Session(id int64) (SessionInfo, bool) {
 	s := t.sessions[id]
 	if s == nil {
@@ -49,10 +50,10 @@ func (t *Tree) Session(id int64) (SessionInfo, bool) {
 	return s.info(), true
 }
 
-// SessionCount is the number of open sessions, those of boxes included.
+// SessionCount returns the number of open sessions, including the servers' own.
 func (t *Tree) SessionCount() int { return len(t.sessions) }
 
-// Sessions describes all open sessions, by id.
+// Sessions returns all open sessions in order of id.
 func (t *Tree) Sessions() []SessionInfo {
 	infos := make([]SessionInfo, 0, len(t.sessions))
 	for _, id := range sortedKeys(t.sessions) {
@@ -61,7 +62,7 @@ func (t *Tree) Sessions() []SessionInfo {
 	return infos
 }
 
-// BoxSession describes the session that a box registered.
+// BoxSession returns the session of a server's registration.
 func (t *Tree) BoxSession(box uint64) (SessionInfo, bool) {
 	id, ok := t.boxes[box]
 	if !ok {
@@ -70,8 +71,9 @@ func (t *Tree) BoxSession(box uint64) (SessionInfo, bool) {
 	return t.Session(id)
 }
 
-// Ephemerals are the paths of a session's ephemerals that begin with prefix, sorted. As in
-// ZooKeeper the prefix is one of characters, not of names; a blank one, or "/", is all.
+// Ephemerals returns the sorted paths of a session's ephemerals that start with prefix. As in
+// ZooKeeper, prefix is matched as a string, not by path components. A blank prefix or "/" matches
+// all.
 func (t *Tree) Ephemerals(session int64, prefix string) []string {
 	s := t.sessions[session]
 	if s == nil {
@@ -90,15 +92,16 @@ func (t *Tree) Ephemerals(session int64, prefix string) []string {
 	return paths
 }
 
-// SessionIDOf makes a session's id from the zxid that creates it and the box that it is created at:
-// seven bits of the box above 56 of the zxid. It is positive, and its high byte is never one of
-// those that mark containers and TTLs (EphemeralType).
+// SessionIDOf derives a session id from the zxid and the server that create the session: 7 bits of
+// the server id above 56 bits of the zxid. The id is positive, so it never collides with the
+// markers for containers and TTL znodes (EphemeralType).
 func SessionIDOf(zxid int64, box uint64) int64 {
 	return zxid&(1<<56-1) | int64(box&0x7f)<<56
 }
 
-// LocalBit is set in the ids that boxes give to sessions which they alone know, until such a
-// session is to own an ephemeral. The ids that the tree makes have it clear: no zxid comes near it.
+// LocalBit is set in the id of a session that was created as a local session, known to only one
+// server until it needs to own an ephemeral. It is clear in the ids that the tree generates,
+// because no zxid gets that large.
 const LocalBit = 1 << 55
 
 func (t *Tree) openSession(s *session) {
@@ -109,7 +112,7 @@ func (t *Tree) openSession(s *session) {
 	t.sessionSum += s.sum()
 }
 
-// dropSession forgets a session whose ephemerals are gone.
+// dropSession removes a session. Its ephemerals must already be deleted.
 func (t *Tree) dropSession(s *session) {
 	delete(t.sessions, s.id)
 	if s.incarnation != 0 && t.boxes[s.box] == s.id {
@@ -131,19 +134,19 @@ func (x *txn) createSession() jute.Code {
 		}
 		s.id, x.out.Session = e.Session, e.Session
 		if old := t.sessions[s.id]; old != nil {
-			return jute.OK // its box asked twice
+			return jute.OK // a repeated upgrade
 		}
 	}
 	if t.sessions[s.id] != nil {
-		return jute.SystemError // 2^56 zxids later
+		return jute.SystemError // only possible after 2^56 zxids
 	}
 	t.openSession(s)
 	x.out.Session = s.id
 	return jute.OK
 }
 
-// moveSession applies KindMoveSession. The timeout is the one that the client asked for when it
-// came back, as in ZooKeeper, whose leader is told of it with the next touch.
+// moveSession applies KindMoveSession. The session takes the timeout that the client requested when
+// it reconnected. ZooKeeper does the same, and passes it to its leader with the next touch.
 func (x *txn) moveSession() jute.Code {
 	s := x.t.sessions[x.e.Session]
 	if s == nil || s.incarnation != 0 {
@@ -158,8 +161,8 @@ func (x *txn) moveSession() jute.Code {
 	return jute.OK
 }
 
-// closeSession applies KindCloseSession and KindExpireSession: all ephemerals go in this one
-// transaction, in the order of their paths (ZooKeeper's order is that of a hash set).
+// closeSession applies KindCloseSession and KindExpireSession. All ephemerals are deleted in this
+// one transaction, in order of path (ZooKeeper uses hash set order).
 func (x *txn) closeSession(id int64) jute.Code {
 	s := x.t.sessions[id]
 	if s == nil || s.incarnation != 0 {
@@ -190,8 +193,9 @@ func (x *txn) expireBox() jute.Code {
 	return jute.OK
 }
 
-// register applies KindRegister: in one transaction the box's old session goes with its ephemerals,
-// if it was another incarnation's, a new one comes, and the ops are done in its name.
+// register applies KindRegister in one transaction. For a new incarnation, it closes the server's
+// old session, deletes that session's ephemerals and opens a new session. It then applies the ops
+// under the server's session.
 func (x *txn) register() jute.Code {
 	t, e := x.t, x.e
 	if e.Incarnation == 0 || e.Box == 0 || !e.has(FlagInternal) {

@@ -8,44 +8,45 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// A backup comes into a running ensemble as entries: its frames, one by one, are staged beside the
-// tree (KindStage), and one entry puts the staged nodes into the place of the users' (KindSwap).
-// Every box stages the same at the same entry; a box that restarts or is brought a snapshot finds
-// the staging in it. Until the swap nobody sees anything of it, and a staging that nobody goes on
-// with is dropped by the first entry that is later than stagingIdleMs, by the leader's time.
+// A backup is restored into a running ensemble through the log. Its frames are staged alongside the
+// tree one by one (KindStage), and a final entry replaces the users' znodes with the staged ones
+// (KindSwap). Every server has the same staged data at the same entry, and snapshots include it, so
+// it survives restarts. Clients cannot see staged data. It is discarded by the first entry whose
+// timestamp is more than stagingIdleMs after the last part.
 //
-// A staged backup counts against the tree's budget by itself: the tree and what is to take its
-// place must each fit it.
+// The tree's size limit applies to the live tree and to the staged backup separately.
 
-// swapZxids is what a swap adds to the higher zxid of tree and backup: clients of the lost tree may
-// have seen zxids that the backup does not know, and none of them may be given again.
+// swapZxids is what a swap adds to the higher of the tree's and the backup's zxids. Clients may
+// have seen zxids that were issued after the backup, and those must never be reused.
 const swapZxids = 1 << 32
 
-// stagingIdleMs is how long a staging stays without another part.
+// stagingIdleMs is how long a staged backup is kept without receiving another part.
 const stagingIdleMs = 10 * 60 * 1000
 
-// stageGrowth is about the most that a byte of a frame becomes in memory: the least record of a
-// node has 18 bytes and becomes nodeBytes, and a short list of ACLs some ten times its length.
+// stageGrowth is roughly the most memory that one byte of a frame can need. The smallest znode
+// record has 18 bytes and needs nodeBytes, and a short ACL list needs about ten times its encoded
+// size.
 const stageGrowth = 12
 
 type staging struct {
-	id        uint64 // who brings it, drawn at random
-	next      uint64 // part that comes next
+	id        uint64 // random id of the restore
+	next      uint64 // number of the next expected part
 	touchedMs int64
 	build     *restorer
 }
 
-// StageData is the Data of KindStage: whose staging it is, which part, and the payload of the
-// backup's frame. KindSwap and KindUnstage have the id alone.
+// StageData encodes the Data of KindStage: the restore's id, the part number, and the payload of
+// one backup frame.
 func StageData(id, part uint64, payload []byte) []byte {
 	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 18+len(payload)), id)
 	return append(binary.AppendUvarint(b, part), payload...)
 }
 
-// StageID is the Data of KindSwap and KindUnstage.
+// StageID encodes the Data of KindSwap and KindUnstage, which is only the restore's id.
 func StageID(id uint64) []byte { return binary.LittleEndian.AppendUint64(nil, id) }
 
-// Staged tells whose backup is staged, and how many parts of it; 0 and 0 when none is.
+// Staged returns the id of the staged restore and its number of parts, or zeros if nothing is
+// staged.
 func (t *Tree) Staged() (id, parts uint64) {
 	if t.staging == nil {
 		return 0, 0
@@ -53,10 +54,10 @@ func (t *Tree) Staged() (id, parts uint64) {
 	return t.staging.id, t.staging.next
 }
 
-// Restored is the id of the backup that was swapped in last; 0 when none was.
+// Restored returns the id of the last completed restore, or 0 if there was none.
 func (t *Tree) Restored() uint64 { return t.restored }
 
-// StagedBytes is about what the staged backup takes in memory. It is not in Bytes.
+// StagedBytes estimates the memory used by the staged backup, which Bytes does not include.
 func (t *Tree) StagedBytes() int64 {
 	if t.staging == nil {
 		return 0
@@ -65,7 +66,7 @@ func (t *Tree) StagedBytes() int64 {
 	return b.t.Bytes() + b.bytes()
 }
 
-// dropStale forgets a staging that nobody goes on with.
+// dropStale discards a staged backup that has been idle for stagingIdleMs.
 func (t *Tree) dropStale() {
 	if t.staging != nil && t.timeMs-t.staging.touchedMs > stagingIdleMs {
 		t.staging = nil
@@ -95,7 +96,7 @@ func (x *txn) stage() jute.Code {
 		return jute.BadVersion
 	}
 	if err := s.build.payload(d.b[d.off:]); err != nil {
-		t.staging = nil // half of a frame's records are in it
+		t.staging = nil // the frame was partly decoded, so the staged data is unusable
 		return jute.BadArguments
 	}
 	s.next++
@@ -125,7 +126,7 @@ func (x *txn) swap() jute.Code {
 		return jute.BadVersion
 	}
 	if t.cut != nil {
-		t.cut.staged.drain() // what follows changes the staged nodes
+		t.cut.staged.drain() // the code below modifies the staged znodes
 	}
 	t.staging = nil
 	if s.build.finishBackup() != nil {
@@ -151,9 +152,8 @@ func (x *txn) swap() jute.Code {
 	return jute.OK
 }
 
-// closeClients ends all sessions of clients. What they knew of the tree is void, also for those
-// that are not connected just now: a session that is gone is the only thing that tells each of
-// them.
+// closeClients closes all client sessions. Their view of the tree is now invalid, and an expired
+// session is the only signal that also reaches disconnected clients.
 func (x *txn) closeClients() {
 	for _, id := range sortedKeys(x.t.sessions) {
 		if s := x.t.sessions[id]; s.incarnation == 0 {
@@ -165,7 +165,7 @@ func (x *txn) closeClients() {
 	}
 }
 
-// makeSpecial makes the nodes that every tree is born with.
+// makeSpecial creates /zookeeper and /zookeeper/quota if they are missing.
 func (t *Tree) makeSpecial() {
 	for _, path := range [...]string{pathZooKeeper, pathQuota} {
 		if t.find(path) == 0 {
@@ -176,8 +176,8 @@ func (t *Tree) makeSpecial() {
 	}
 }
 
-// graft copies the subtree at path of another tree, which shares its names and data, below the same
-// parent.
+// graft copies the subtree at path from another tree to the same path in t. Names and data are
+// shared, not copied.
 func (t *Tree) graft(from *Tree, path string) {
 	top := from.find(path)
 	if top == 0 {
@@ -211,8 +211,8 @@ func (t *Tree) graft(from *Tree, path string) {
 	})
 }
 
-// become takes the nodes of another tree, which is of no use afterwards. A cut that is open goes on
-// with the nodes that it was made of, which nobody changes any more.
+// become replaces t's znodes with those of into, which must not be used afterwards. An open Cut
+// continues with the old znodes, which no longer change.
 func (t *Tree) become(into *Tree) {
 	if c := t.cut; c != nil {
 		left := *t
@@ -227,9 +227,9 @@ func (t *Tree) become(into *Tree) {
 	t.acls.sweep()
 }
 
-// recountQuotas counts the subtrees of all quotas anew, in one walk (DataTree.setupQuota).
+// recountQuotas recomputes the stats of all quotas in one walk (DataTree.setupQuota).
 func (t *Tree) recountQuotas() {
-	stats := make(map[nodeID]string) // of what is counted → path of its stats node
+	stats := make(map[nodeID]string) // root znode of each quota's subtree → its path
 	t.quotas.each(&t.quotas.root, "", func(prefix string) {
 		if top := t.find(prefix); top != 0 {
 			stats[top] = prefix
@@ -268,12 +268,13 @@ func (t *Tree) recountQuotas() {
 	for len(way) > 0 {
 		leave()
 	}
-	for prefix, track := range counted { // each by itself: the order does not matter
+	for prefix, track := range counted { // the iterations are independent, so map order does not matter
 		t.rewriteStats(prefix, track)
 	}
 }
 
-// rewriteStats puts stats into the stats node of a quota, if there is one. No version moves.
+// rewriteStats writes track to a quota's stats znode, if that znode exists, without changing its
+// version.
 func (t *Tree) rewriteStats(prefix string, track quotaTrack) {
 	if id, hash := t.lookup(pathQuota + prefix + "/" + quotaStats); id != 0 {
 		t.unsum(id, hash)
@@ -282,16 +283,16 @@ func (t *Tree) rewriteStats(prefix string, track quotaTrack) {
 	}
 }
 
-// stagedCut is the part of a snapshot that is a staged backup. What is staged only grows, until it
-// is swapped in.
+// stagedCut is the part of a Cut that encodes the staged backup. It needs no copy-on-write, because
+// staged data is append-only until the swap.
 type stagedCut struct {
 	build  *restorer
 	header []byte
 	lists  []stagedList
-	number map[aclID]uint64 // a number in the stream of each list
+	number map[aclID]uint64 // each ACL list's number in the stream
 	node   int
 	nodes  int
-	rest   [][]byte // records, when the nodes had to be let go of
+	rest   [][]byte // remaining records, encoded early by drain
 }
 
 type stagedList struct {
@@ -320,7 +321,8 @@ func cutStaging(s *staging) *stagedCut {
 	return c
 }
 
-// record appends at most one record; false says that there are no more. A nil one has none.
+// record appends at most one record, and returns false if there are no more. A nil stagedCut has no
+// records.
 func (c *stagedCut) record(dst []byte) ([]byte, bool) {
 	switch {
 	case c == nil:
@@ -340,7 +342,7 @@ func (c *stagedCut) record(dst []byte) ([]byte, bool) {
 	case c.build != nil && c.node < c.nodes:
 		id := rootID + nodeID(c.node)
 		pre := preimage{node: *c.build.t.node(id), blob: c.build.t.blob(id)}
-		if pre.node.prev != 0 { // it is linked: its parent has its new id
+		if pre.node.prev != 0 { // already linked, so map the parent's id back to the stream's
 			pre.node.parent = c.build.olds[pre.node.parent-rootID]
 		}
 		dst = appendNode(append(dst, recordStagedNode), c.build.olds[c.node], pre, c.number[pre.node.acl])
@@ -351,7 +353,7 @@ func (c *stagedCut) record(dst []byte) ([]byte, bool) {
 	return dst, true
 }
 
-// drain keeps what was not written yet as records, so that the nodes may change.
+// drain encodes all remaining records now, so that the staged znodes may be modified.
 func (c *stagedCut) drain() {
 	if c == nil || c.build == nil {
 		return
@@ -366,9 +368,10 @@ func (c *stagedCut) drain() {
 	c.rest, c.build = rest, nil
 }
 
-var errStaging = errors.New("a staging without an id")
+var errStaging = errors.New("staging record has no id or no parts")
 
-// readStaging reads what a snapshot says of a staged backup; its lists and nodes follow.
+// readStaging decodes a snapshot's staging record. The staged ACL lists and znodes follow in later
+// records.
 func readStaging(d *decoder) *staging {
 	s := &staging{id: d.uint64(), next: d.uvarint(), touchedMs: d.varint(), build: newRestorer()}
 	b := s.build

@@ -6,8 +6,8 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// nodeID names a node in this process. 0 is none, 1 the root. Boxes may number the same nodes
-// differently.
+// nodeID identifies a znode within this process. 0 means none, and 1 is the root. The same znode
+// may have different ids on different servers.
 type nodeID uint32
 
 const rootID nodeID = 1
@@ -22,34 +22,37 @@ const (
 	kindTTL        nodeKind = 4 // owner: TTL in milliseconds
 )
 
-// node holds no pointer. Its name and data are its blob.
+// node is a znode's fixed-size record, which contains no pointers. Its name and data are stored
+// separately, in its blob.
 type node struct {
 	czxid, mzxid, pzxid         int64
 	ctime, mtime                int64
 	owner                       int64
-	version, cversion, aversion int32  // cversion counts creates only; clients see 2*cversion - children
-	parent, first, next, prev   nodeID // siblings: the first's prev is the last; the last's next is 0. A free node's next is the next free one
-	children                    uint32
-	acl                         aclID
-	nameLen                     uint32
-	kind                        nodeKind
-	hasData                     bool // false: null, which is not empty
+	version, cversion, aversion int32 // cversion counts only creates; clients see 2*cversion - children.
+	// first is the first child, and next and prev link siblings. The first sibling's prev is the
+	// last sibling, and the last sibling's next is 0. In a free record, next links the free list.
+	parent, first, next, prev nodeID
+	children                  uint32
+	acl                       aclID
+	nameLen                   uint32
+	kind                      nodeKind
+	hasData                   bool // false means null data, which differs from empty data
 }
 
 const (
 	chunkNodes = 512
-	// nodeBytes is what a node takes in the tables, whatever it holds.
+	// nodeBytes is the fixed memory cost of a znode in the tables.
 	nodeBytes = 96 + 16 + indexBytes
 )
 
 func (t *Tree) node(id nodeID) *node { return &t.nodes[id/chunkNodes][id%chunkNodes] }
 
-// blob is the node's name and data, immutable.
+// blob returns the immutable string that holds a znode's name followed by its data.
 func (t *Tree) blob(id nodeID) string { return t.blobs[id/chunkNodes][id%chunkNodes] }
 
 func (t *Tree) name(id nodeID) string { return t.blob(id)[:t.node(id).nameLen] }
 
-// data of a node, immutable; nil is null.
+// data returns a znode's data, which must not be modified. Null data is nil.
 func (t *Tree) data(id nodeID) []byte {
 	n := t.node(id)
 	if !n.hasData {
@@ -65,7 +68,7 @@ func (t *Tree) setBlob(id nodeID, blob string) {
 	t.blobs[id/chunkNodes][id%chunkNodes] = blob
 }
 
-// makeBlob joins a name and data to a node's blob.
+// makeBlob concatenates a znode's name and data.
 func makeBlob(name string, data []byte) string {
 	var b strings.Builder
 	b.Grow(len(name) + len(data))
@@ -74,7 +77,7 @@ func makeBlob(name string, data []byte) string {
 	return b.String()
 }
 
-// blobBytes is about what the allocator takes for n bytes.
+// blobBytes estimates the allocator's size for an allocation of n bytes.
 func blobBytes(n int) int64 {
 	if n <= 512 {
 		return int64(n+15) &^ 15
@@ -82,7 +85,7 @@ func blobBytes(n int) int64 {
 	return int64(n) + int64(n)/16
 }
 
-// alloc gives a free id; the caller fills the node in.
+// alloc returns a free id. The caller initializes the record.
 func (t *Tree) alloc() nodeID {
 	id := t.free
 	if id != 0 {
@@ -101,7 +104,7 @@ func (t *Tree) alloc() nodeID {
 	return id
 }
 
-// release makes an id free again; the caller has touched it.
+// release returns an id to the free list. The caller must have called touch.
 func (t *Tree) release(id nodeID) {
 	t.setBlob(id, "")
 	*t.node(id) = node{next: t.free}
@@ -126,7 +129,7 @@ func (t *Tree) link(parent, id nodeID) {
 	p.children++
 }
 
-// unlink takes id out of its parent's children.
+// unlink removes id from its parent's children.
 func (t *Tree) unlink(id nodeID) {
 	n := t.node(id)
 	p := t.node(n.parent)
@@ -150,9 +153,8 @@ func (t *Tree) unlink(id nodeID) {
 	t.node(n.prev).next = n.next
 }
 
-// lookup finds a node by its path, as in ZooKeeper's table of whole paths: "" and "/" are the root,
-// and anything that is not exactly a node's path is not found. The hash is that of the path, for
-// sums.
+// lookup finds a znode by its exact path, like ZooKeeper's map of full paths: "" and "/" are the
+// root, and paths are not normalized. It also returns the path's hash, for updating the digest.
 func (t *Tree) lookup(path string) (id nodeID, hash uint64) {
 	if path == "" || path == "/" {
 		return rootID, sumRoot
@@ -192,7 +194,7 @@ func (t *Tree) find(path string) nodeID {
 	}
 }
 
-// path of a node, built from its ancestors.
+// path builds a znode's path from its ancestors' names.
 func (t *Tree) path(id nodeID) string {
 	if id == rootID {
 		return "/"
@@ -212,7 +214,7 @@ func (t *Tree) path(id nodeID) string {
 	return string(b)
 }
 
-// stat is what clients see of a node (DataNode.copyStat).
+// stat returns a znode's Stat as clients see it (DataNode.copyStat).
 func (t *Tree) stat(id nodeID) jute.Stat {
 	n := t.node(id)
 	s := jute.Stat{

@@ -2,11 +2,11 @@ package znode
 
 import "math/bits"
 
-// The digest of a tree is a sum of one 64-bit hash per node and per session, so that it does not
-// depend on an order and is kept up to date by subtracting what was and adding what is. It is meant
-// to find boxes that differ through a bug or a bad bit, not to withstand somebody who looks for
-// collisions. What enters it is a rule like any other: boxes of two builds compare it, so that a
-// build which computes it otherwise does so under a new rules version only.
+// A tree's digest is the sum of one 64-bit hash per znode and per session. It is independent of
+// order, and is updated incrementally by subtracting the old hash and adding the new one. It
+// detects divergence caused by bugs or memory corruption, and is not collision-resistant against an
+// attacker. Servers with different builds compare digests, so any change to the computation
+// requires a new rules version.
 
 const (
 	sumPrime1 = 0x9e3779b97f4a7c15
@@ -19,7 +19,7 @@ func mix(a, b uint64) uint64 {
 	return hi ^ lo
 }
 
-// hashString hashes s under a seed; the same on every machine.
+// hashString hashes s with a seed. The result is the same on every platform.
 func hashString(seed uint64, s string) uint64 {
 	h := mix(seed, uint64(len(s)))
 	for len(s) >= 8 {
@@ -35,11 +35,11 @@ func hashString(seed uint64, s string) uint64 {
 	return mix(h, w)
 }
 
-// pathHash is the hash of a child's path, from its parent's.
+// pathHash computes the hash of a child's path from the hash of its parent's path.
 func pathHash(parent uint64, name string) uint64 { return hashString(parent, name) }
 
-// metaSum is the part of a node's hash that its data does not enter, so that a change of the
-// parent's counters does not cost a pass over the parent's data.
+// metaSum returns the hash of a znode's metadata. It is separate from dataSum so that updating a
+// parent's counters does not rehash the parent's data.
 func (t *Tree) metaSum(id nodeID, path uint64) uint64 {
 	n := t.node(id)
 	h := mix(path, uint64(n.czxid))
@@ -53,7 +53,7 @@ func (t *Tree) metaSum(id nodeID, path uint64) uint64 {
 	return mix(h, t.acls.hash(n.acl))
 }
 
-// dataSum is the part of a node's hash that is its data.
+// dataSum returns the hash of a znode's data.
 func (t *Tree) dataSum(id nodeID, path uint64) uint64 {
 	n := t.node(id)
 	if !n.hasData {
@@ -68,8 +68,8 @@ func (s *session) sum() uint64 {
 	return mix(h, s.incarnation)
 }
 
-// Digest is the same on two boxes whose trees are the same: nodes, ACLs, sessions, counters and
-// rules. It costs nothing.
+// Digest returns a hash of the whole replicated state: znodes, ACLs, sessions, counters and the
+// rules version. Identical trees have the same digest. It takes constant time.
 func (t *Tree) Digest() uint64 {
 	h := mix(t.totals.nodeSum, t.totals.sessionSum)
 	h = mix(h, uint64(t.zxid))

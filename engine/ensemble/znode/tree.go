@@ -10,15 +10,15 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// Paths that exist at birth.
+// Paths that exist in every new tree.
 const (
 	pathZooKeeper = "/zookeeper"
 	pathQuota     = "/zookeeper/quota"
 	pathConfig    = "/zookeeper/config"
 )
 
-// Tree is the whole replicated state. Its methods that read may run together; Apply, and everything
-// else that changes it, must run alone: the owner's lock sees to that.
+// Tree is the whole replicated state. Read-only methods may run concurrently. Apply and the other
+// modifying methods need exclusive access, which the ensemble's lock provides.
 type Tree struct {
 	nodes  []*[chunkNodes]node
 	blobs  []*[chunkNodes]string
@@ -27,45 +27,45 @@ type Tree struct {
 	quotas quotaTrie
 
 	sessions map[int64]*session
-	boxes    map[uint64]int64 // box → its session
+	boxes    map[uint64]int64 // server id → id of its registration's session
 
 	zxid   int64
 	timeMs int64
 	rules  uint32
 	secret []byte
 
-	staging  *staging // a backup that is being brought in; nil mostly
-	restored uint64   // the backup that took the place of the users' tree last; 0: none did
+	staging  *staging // the backup being restored, or nil
+	restored uint64   // id of the last completed restore, or 0
 
 	totals
 
 	cut      *Cut
-	journal  map[nodeID]preimage // of the multi that is being applied
-	journals bool                // whether one is
+	journal  map[nodeID]preimage // undo journal of the multi in progress
+	journals bool                // a multi is in progress
 }
 
-// totals are the counters that a failed multi gives back.
+// totals holds the counters that are restored when a multi is rolled back.
 type totals struct {
-	live       int    // nodes
-	high, free nodeID // ids below high were used; free begins the list of free ones
+	live       int    // number of znodes
+	high, free nodeID // high is the first id never used; free heads the free list
 	freeCount  int
 	ephemerals int
 	containers int
 	ttls       int
-	blobBytes  int64 // approximate, of names and data
-	dataSize   int64 // as ZooKeeper's approximate_data_size: paths and data
+	blobBytes  int64 // estimated memory for names and data
+	dataSize   int64 // ZooKeeper's approximate_data_size: paths and data
 	nodeSum    uint64
 	sessionSum uint64
 }
 
-// preimage is what a node was before its first change.
+// preimage is a znode's saved state from before a change.
 type preimage struct {
 	node node
 	blob string
 }
 
-// New gives the tree that ZooKeeper is born with: /, /zookeeper, /zookeeper/quota and
-// /zookeeper/config, all with zero stats. It has no secret, no session, and zxid 0.
+// New returns ZooKeeper's initial tree: /, /zookeeper, /zookeeper/quota and /zookeeper/config, all
+// with zero stats. It has no secret and no sessions, and its zxid is 0.
 func New() *Tree {
 	t := empty()
 	t.rules = 1
@@ -90,7 +90,7 @@ func New() *Tree {
 	return t
 }
 
-// empty gives a tree with the root's place taken and nothing in it.
+// empty returns a tree with no znodes, in which the root's id is reserved.
 func empty() *Tree {
 	t := &Tree{
 		acls:     newACLTable(),
@@ -104,37 +104,37 @@ func empty() *Tree {
 	return t
 }
 
-// Zxid is the zxid of the last applied entry.
+// Zxid returns the zxid of the last applied entry.
 func (t *Tree) Zxid() int64 { return t.zxid }
 
-// TimeMs is the time of the last applied entry. A leader stamps max(its clock, TimeMs).
+// TimeMs returns the time of the last applied entry. A leader never uses an earlier timestamp.
 func (t *Tree) TimeMs() int64 { return t.timeMs }
 
-// Rules is the rules version that entries are applied under. Above RulesVersion this build must
-// apply no more: the box stops and is updated.
+// Rules returns the rules version in effect. If it exceeds RulesVersion, this build must not apply
+// further entries: the server stops and has to be upgraded.
 func (t *Tree) Rules() uint32 { return t.rules }
 
-// HasSecret tells whether the cluster's session secret was set.
+// HasSecret reports whether the cluster's session secret is set.
 func (t *Tree) HasSecret() bool { return t.secret != nil }
 
-// NodeCount is the number of nodes as ZooKeeper shows it: the root counts twice.
+// NodeCount returns the number of znodes as ZooKeeper reports it, which counts the root twice.
 func (t *Tree) NodeCount() int { return t.live + 1 }
 
-// EphemeralsCount is the number of ephemeral nodes.
+// EphemeralsCount returns the number of ephemeral znodes.
 func (t *Tree) EphemeralsCount() int { return t.ephemerals }
 
-// ContainersCount and TTLCount are the numbers of nodes that a reaper looks for.
+// ContainersCount returns the number of container znodes.
 func (t *Tree) ContainersCount() int { return t.containers }
 
-// TTLCount is the number of TTL nodes.
+// TTLCount returns the number of TTL znodes.
 func (t *Tree) TTLCount() int { return t.ttls }
 
-// DataSize is ZooKeeper's approximate_data_size: the bytes of all paths and data.
+// DataSize returns ZooKeeper's approximate_data_size: the total bytes of all paths and data.
 func (t *Tree) DataSize() int64 { return t.dataSize }
 
-// Password is what a client proves with that a session is its own: HMAC-SHA256 of the session's id
-// under the cluster's secret, cut to 16 bytes. It is derived and never stored; ZooKeeper's is as
-// long and derived from the id alone, which anybody can do.
+// Password returns a session's password: the HMAC-SHA256 of the session id under the cluster's
+// secret, truncated to 16 bytes. It is derived on demand and never stored. ZooKeeper's password has
+// the same length, but can be computed from the session id alone.
 func (t *Tree) Password(session int64) [16]byte {
 	m := hmac.New(sha256.New, t.secret)
 	var id [8]byte
@@ -143,14 +143,15 @@ func (t *Tree) Password(session int64) [16]byte {
 	return [16]byte(m.Sum(nil))
 }
 
-// CheckPassword compares in constant time.
+// CheckPassword reports whether passwd is the session's password. The comparison takes constant
+// time.
 func (t *Tree) CheckPassword(session int64, passwd []byte) bool {
 	want := t.Password(session)
 	return hmac.Equal(want[:], passwd)
 }
 
-// touch must come before every change of a node: it saves what the node was for the open cut and
-// the running multi.
+// touch must be called before every change to a znode. It saves the znode's state for an open Cut
+// and for the multi in progress.
 func (t *Tree) touch(id nodeID) {
 	if t.cut != nil {
 		t.cut.save(t, id)
@@ -158,7 +159,8 @@ func (t *Tree) touch(id nodeID) {
 	t.touchLinks(id)
 }
 
-// touchLinks is touch for a change of the links to siblings alone, which a snapshot does not hold.
+// touchLinks is like touch for a change that affects only child and sibling links, which snapshots
+// do not store.
 func (t *Tree) touchLinks(id nodeID) {
 	if !t.journals {
 		return
@@ -168,7 +170,7 @@ func (t *Tree) touchLinks(id nodeID) {
 	}
 }
 
-// begin opens the journal: rollback then takes back what was changed since.
+// begin opens the undo journal, so that rollback can undo all later changes.
 func (t *Tree) begin() {
 	t.quotas.begin()
 	if t.journal == nil {
@@ -182,19 +184,19 @@ func (t *Tree) commit() {
 	t.journals = false
 	t.quotas.commit()
 	if len(t.journal) > 1024 {
-		t.journal = nil // a rare large one is not kept for ever
+		t.journal = nil // do not keep the memory of an unusually large journal
 	}
 	clear(t.journal)
 }
 
-// rollback gives the nodes back what they were, and closes the journal. The order of the map does
-// not matter: every node is restored by itself, in two passes because ids and names may have been
-// used again.
+// rollback restores the journaled znodes and closes the journal. Map order does not matter, because
+// each znode is restored independently. All znodes are removed from the index before any is added
+// back, because the multi may have reused ids and names.
 func (t *Tree) rollback(before totals) {
 	t.journals = false
 	for id := range t.journal {
 		if n := t.node(id); n.kind != kindFree {
-			if id != rootID { // which nobody looks up by a name
+			if id != rootID { // the root is not in the index
 				t.index.remove(n.parent, t.name(id), id)
 			}
 			t.acls.drop(n.acl)
@@ -219,7 +221,7 @@ func (t *Tree) rollback(before totals) {
 	t.commit()
 }
 
-// own puts an ephemeral into its session's set.
+// own adds an ephemeral to its session's set.
 func (t *Tree) own(id nodeID) {
 	n := t.node(id)
 	if n.kind != kindEphemeral {
@@ -233,7 +235,7 @@ func (t *Tree) own(id nodeID) {
 	}
 }
 
-// disown takes an ephemeral out of its session's set.
+// disown removes an ephemeral from its session's set.
 func (t *Tree) disown(id nodeID) {
 	n := t.node(id)
 	if n.kind != kindEphemeral {
@@ -244,22 +246,23 @@ func (t *Tree) disown(id nodeID) {
 	}
 }
 
-// sum enters a node into the digest; unsum takes it out. Both are called around every change.
+// sum adds a znode to the digest, and unsum removes it. Call unsum before a change and sum after
+// it.
 func (t *Tree) sum(id nodeID, path uint64)   { t.nodeSum += t.metaSum(id, path) + t.dataSum(id, path) }
 func (t *Tree) unsum(id nodeID, path uint64) { t.nodeSum -= t.metaSum(id, path) + t.dataSum(id, path) }
 
-// insertion is a node to be made.
+// insertion describes a znode to create.
 type insertion struct {
 	path, name string
-	data       []byte // nil: null
+	data       []byte // nil means null data
 	kind       nodeKind
 	owner      int64
 	acl        aclID
 	zxid, time int64
 }
 
-// insert makes a node below parent, whose path has the hash. It changes none of the parent's
-// counters of changes.
+// insert creates a znode under parent; hash is the hash of the parent's path. It does not update
+// the parent's cversion or pzxid.
 func (t *Tree) insert(parent nodeID, hash uint64, in insertion) nodeID {
 	id := t.alloc()
 	*t.node(id) = node{
@@ -277,8 +280,7 @@ func (t *Tree) insert(parent nodeID, hash uint64, in insertion) nodeID {
 	return id
 }
 
-// remove takes a node without children out. The caller has touched it and changed the parent's
-// counters.
+// remove deletes a znode that has no children. The caller updates the parent's pzxid.
 func (t *Tree) remove(id nodeID, hash uint64, pathLen int) {
 	n := t.node(id)
 	t.touch(id)
@@ -292,7 +294,7 @@ func (t *Tree) remove(id nodeID, hash uint64, pathLen int) {
 	t.release(id)
 }
 
-// count keeps the counters of a node that comes (1) or goes (-1).
+// count updates the totals for a znode that is added (d = 1) or removed (d = -1).
 func (t *Tree) count(id nodeID, d, pathLen int) {
 	t.live += d
 	t.dataSize += int64(d) * int64(pathLen+t.dataLen(id))
@@ -306,7 +308,7 @@ func (t *Tree) count(id nodeID, d, pathLen int) {
 	}
 }
 
-// setACL changes the list of a node; sums are the caller's.
+// setACL replaces a znode's ACL list. The caller updates the digest.
 func (t *Tree) setACL(id nodeID, acl aclID) {
 	t.touch(id)
 	n := t.node(id)
@@ -315,7 +317,7 @@ func (t *Tree) setACL(id nodeID, acl aclID) {
 	n.acl = acl
 }
 
-// setData changes the data of a node; sums are the caller's.
+// setData replaces a znode's data. The caller updates the digest.
 func (t *Tree) setData(id nodeID, data []byte) {
 	t.touch(id)
 	n := t.node(id)
@@ -324,7 +326,7 @@ func (t *Tree) setData(id nodeID, data []byte) {
 	n.hasData = data != nil
 }
 
-// sortedKeys are the ids of the sessions in order, so that no order of a map is seen.
+// sortedKeys returns a map's keys in ascending order, so that results do not depend on map order.
 func sortedKeys[V any, K int64 | uint64](m map[K]V) []K {
 	keys := make([]K, 0, len(m))
 	for k := range m {
