@@ -5,33 +5,35 @@ import (
 	"time"
 )
 
-// Config says how long things may last.
+// Config holds the keeper's timeouts and rate limits.
 type Config struct {
-	// Tick is ZooKeeper's tickTime: sessions expire at its multiples, so at most one Tick late.
+	// Tick is ZooKeeper's tickTime. Sessions expire at multiples of Tick, so at most one Tick late.
 	Tick time.Duration
-	// ContainerCheckInterval is znode.container.checkIntervalMs: how often containers and TTL nodes
-	// are looked through.
+	// ContainerCheckInterval is how often container and TTL znodes are checked for expiry
+	// (znode.container.checkIntervalMs).
 	ContainerCheckInterval time.Duration
-	// ContainersPerMinute is znode.container.maxPerMinute: at most so many are deleted.
+	// ContainersPerMinute limits how many expired znodes are deleted per minute
+	// (znode.container.maxPerMinute).
 	ContainersPerMinute int
-	// ContainerNeverUsed is znode.container.maxNeverUsedIntervalMs: from this age on, a container
-	// that never had a child goes too. 0, the default of 3.9.5, keeps it for ever.
+	// ContainerNeverUsed is the age at which a container that never had a child is deleted
+	// (znode.container.maxNeverUsedIntervalMs). 0, the default in ZooKeeper 3.9.5, means never.
 	ContainerNeverUsed time.Duration
-	// BoxLease is how long a box may be silent before its registration ends.
+	// BoxLease is how long a node may be silent before its registration expires.
 	BoxLease time.Duration
-	// BoxSilence is how long another box may be silent before it counts as one that cannot report
-	// who was heard. It is more than the time between two reports.
+	// BoxSilence is how long another node may be silent before its reports of session activity are
+	// considered lost. It must exceed the interval between reports.
 	BoxSilence time.Duration
-	// BoxAnswers is how long a silent box may go on answering its clients, which then kept their
-	// heartbeat.
+	// BoxAnswers is how long a partitioned node may keep responding to its clients' pings, which
+	// makes those clients consider their sessions alive.
 	BoxAnswers time.Duration
-	// SelfBox is this box, whose registration holds while the process lives. 0 is none.
+	// SelfBox is this node's id, or 0 for none. Its registration does not expire while the process
+	// runs.
 	SelfBox uint64
-	// ProposalsMax bounds the entries of one Step.
+	// ProposalsMax limits the number of entries that one Step returns.
 	ProposalsMax int
 }
 
-// Default is ZooKeeper 3.9.5's.
+// Default returns a Config with the defaults of ZooKeeper 3.9.5.
 func Default() Config {
 	return Config{
 		Tick:                   2 * time.Second,
@@ -44,23 +46,23 @@ func Default() Config {
 	}
 }
 
-// Validate reports the first value that makes no sense.
+// Validate returns an error for the first invalid value.
 func (c Config) Validate() error {
 	switch {
 	case c.Tick < time.Millisecond:
-		return fmt.Errorf("tick %v: at least 1 ms", c.Tick)
+		return fmt.Errorf("tick is %v, but must be at least 1 ms", c.Tick)
 	case c.ContainerCheckInterval < time.Millisecond:
-		return fmt.Errorf("container check interval %v: at least 1 ms", c.ContainerCheckInterval)
+		return fmt.Errorf("container check interval is %v, but must be at least 1 ms", c.ContainerCheckInterval)
 	case c.ContainersPerMinute < 1:
-		return fmt.Errorf("containers per minute %d: at least 1", c.ContainersPerMinute)
+		return fmt.Errorf("containers per minute is %d, but must be at least 1", c.ContainersPerMinute)
 	case c.ContainerNeverUsed < 0:
 		return fmt.Errorf("container never-used interval %v is negative", c.ContainerNeverUsed)
 	case c.BoxLease < time.Millisecond:
-		return fmt.Errorf("node lease %v: at least 1 ms", c.BoxLease)
+		return fmt.Errorf("node lease is %v, but must be at least 1 ms", c.BoxLease)
 	case c.BoxSilence < time.Millisecond || c.BoxAnswers < 0:
-		return fmt.Errorf("node silence %v, node answers %v: at least 1 ms, and not negative", c.BoxSilence, c.BoxAnswers)
+		return fmt.Errorf("BoxSilence (%v) must be at least 1 ms, and BoxAnswers (%v) must not be negative", c.BoxSilence, c.BoxAnswers)
 	case c.ProposalsMax < 1:
-		return fmt.Errorf("proposals of one step %d: at least 1", c.ProposalsMax)
+		return fmt.Errorf("proposals per step is %d, but must be at least 1", c.ProposalsMax)
 	}
 	return nil
 }

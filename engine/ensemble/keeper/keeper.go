@@ -8,15 +8,14 @@ import (
 	"cairn/platform/clock"
 )
 
-// Tree is what the keeper reads of the tree. The caller of Step holds the read lock.
+// Tree is the part of the znode tree that the keeper reads. The caller of Step holds the read lock.
 type Tree interface {
 	TimeMs() int64
-	// Reapable is znode.Tree's.
+	// Reapable is documented at znode.Tree.Reapable.
 	Reapable(cursor uint32, scan, most int, nowMs, neverUsedMs int64) (ops []jute.Op, next uint32)
 }
 
-// Keeper is the state of the leader's duties. It does nothing until Lead, and forgets everything at
-// Follow.
+// Keeper holds the leader's expiry timers. It is idle until Lead is called, and Follow resets it.
 type Keeper struct {
 	cfg     Config
 	leading bool
@@ -25,13 +24,13 @@ type Keeper struct {
 	reaper reaper
 }
 
-// New makes a keeper of a box that follows. The Config must be valid.
+// New returns an idle Keeper. cfg must be valid.
 func New(cfg Config) *Keeper { return &Keeper{cfg: cfg} }
 
-// Lead begins to lead. All sessions' timers start in full, because a new leader does not know who
-// was heard by the old one (LeaderSessionTracker). silence is how long no leader was heard before
-// this one: boxes are counted silent since, except that a lease is never over before the box had
-// half of it to speak up.
+// Lead activates the keeper when this node becomes the leader. Every session's timeout restarts in
+// full, because the previous leader's record of activity is lost (LeaderSessionTracker). silence is
+// how long this node had no contact with a leader. It is deducted from the nodes' leases, but every
+// node keeps at least half a lease.
 func (k *Keeper) Lead(now clock.Now, open []znode.SessionInfo, silence time.Duration) {
 	k.leading = true
 	k.sessions = newSessions(k.cfg, now.Mono)
@@ -47,14 +46,13 @@ func (k *Keeper) Lead(now clock.Now, open []znode.SessionInfo, silence time.Dura
 	}
 }
 
-// Follow ends leading.
+// Follow deactivates the keeper and discards its state.
 func (k *Keeper) Follow() { *k = Keeper{cfg: k.cfg} }
 
-// Leading tells whether Lead was called last.
+// Leading reports whether the keeper is active.
 func (k *Keeper) Leading() bool { return k.leading }
 
-// Opened tells of a session that was created, registered or moved by an applied entry. Its time
-// begins anew.
+// Opened restarts the timer of a session that an applied entry created, registered or moved.
 func (k *Keeper) Opened(now clock.Now, s znode.SessionInfo) {
 	switch {
 	case !k.leading:
@@ -65,20 +63,20 @@ func (k *Keeper) Opened(now clock.Now, s znode.SessionInfo) {
 	}
 }
 
-// Closed tells of a session that an applied entry ended (Outcome.Closed).
+// Closed removes a session that an applied entry closed (Outcome.Closed).
 func (k *Keeper) Closed(id int64) {
 	k.sessions.close(id)
 	k.leases.close(id)
 }
 
-// Touch tells that a session was heard. It returns false when the session is not known or is about
-// to expire: its requests are refused from then on.
+// Touch records activity on a session. It returns false if the session is unknown or about to
+// expire, in which case its requests must be rejected.
 func (k *Keeper) Touch(now clock.Now, id int64) bool {
 	return k.leading && k.sessions.touch(id, now.Mono)
 }
 
-// Heard tells that a box was heard over its link. As long as it is, it reports in time whose
-// clients it has heard.
+// Heard records a message from a node and renews its lease. While a node's messages arrive, its
+// reports of session activity are assumed to arrive too.
 func (k *Keeper) Heard(now clock.Now, box uint64) {
 	if k.leading {
 		k.leases.heard(box, now.Mono+k.cfg.BoxLease)
@@ -86,16 +84,16 @@ func (k *Keeper) Heard(now clock.Now, box uint64) {
 	}
 }
 
-// Gone tells that a box's link closed: its lease is over at once.
+// Gone expires the lease of a node whose connection has closed.
 func (k *Keeper) Gone(now clock.Now, box uint64) {
 	if k.leading {
 		k.leases.heard(box, now.Mono)
 	}
 }
 
-// Step gives the entries to propose now, and the monotonic time of the next Step though nothing
-// happens (0: none). The entries have no time yet: whoever proposes stamps them. It is called again
-// at once when it returned as many entries as ProposalsMax.
+// Step returns the entries to propose now, and the monotonic time at which to call Step again (0
+// for never). The caller must timestamp the entries. If Step returns ProposalsMax entries, call it
+// again immediately.
 func (k *Keeper) Step(now clock.Now, tree Tree) (propose []*znode.Entry, wake time.Duration) {
 	if !k.leading {
 		return nil, 0

@@ -7,7 +7,7 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// leases are the registrations of the boxes. There are few boxes: they are a list, sorted by box.
+// leases tracks the nodes' registrations. There are few nodes, so it is a list sorted by node id.
 type leases struct{ list []lease }
 
 type lease struct {
@@ -15,8 +15,8 @@ type lease struct {
 	incarnation uint64
 	session     int64
 	until       time.Duration
-	self        bool // never over
-	over        bool // proposed: only a new registration helps
+	self        bool // this node's own lease, which never expires
+	over        bool // expiry was proposed; only a new registration renews it
 }
 
 func (l *leases) find(box uint64) (int, bool) {
@@ -51,8 +51,8 @@ func (l *leases) heard(box uint64, until time.Duration) {
 	}
 }
 
-// expired appends an entry for every lease that is over, until there are most; again after another
-// lease's time as long as it is not closed.
+// expired appends an entry for every expired lease, until propose has most entries. The entry is
+// repeated at the interval again until the registration is closed.
 func (l *leases) expired(propose []*znode.Entry, most int, now, again time.Duration) []*znode.Entry {
 	for i := range l.list {
 		a := &l.list[i]

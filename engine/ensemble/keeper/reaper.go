@@ -7,21 +7,21 @@ import (
 	"cairn/platform/clock"
 )
 
-// reaper looks through the tree for containers and TTL nodes whose time has come
-// (ContainerManager). A round begins every check interval; it looks at some thousand nodes a step
-// and proposes them in batches, no faster than the maximum per minute.
+// reaper scans the tree for expired container and TTL znodes (ZooKeeper's ContainerManager). A
+// round starts every check interval. Each step scans a few thousand znodes and proposes a batch of
+// deletions, within the rate limit.
 type reaper struct {
-	next   time.Duration // of the next step
-	round  time.Duration // when the present round began; 0: none is running
+	next   time.Duration // time of the next step
+	round  time.Duration // start of the current round, or 0 between rounds
 	cursor uint32
 }
 
 const (
-	reapScan  = 8 << 10 // nodes looked at in one step
-	reapBatch = 256     // nodes deleted by one entry
+	reapScan  = 8 << 10 // znodes scanned per step
+	reapBatch = 256     // znodes deleted per entry
 )
 
-// step gives at most one entry.
+// step continues the scan, and returns an entry to propose or nil.
 func (r *reaper) step(cfg Config, now clock.Now, tree Tree) *znode.Entry {
 	if now.Mono < r.next {
 		return nil
@@ -36,7 +36,7 @@ func (r *reaper) step(cfg Config, now clock.Now, tree Tree) *znode.Entry {
 	r.cursor = cursor
 	pause := time.Duration(len(ops)) * time.Minute / time.Duration(cfg.ContainersPerMinute)
 	if cursor == 0 {
-		// A round that took longer than the interval is followed by the next one without a rest.
+		// If a round took longer than the interval, the next round starts right away.
 		r.next = max(r.round+cfg.ContainerCheckInterval, now.Mono+max(pause, time.Millisecond))
 		r.round = 0
 	} else {

@@ -7,14 +7,14 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// sessions are the clients' sessions with their deadlines, in buckets of one tick (ExpiryQueue): a
-// touch that leaves the session in its bucket costs one look-up.
+// sessions groups client sessions by deadline into buckets of one tick (ZooKeeper's ExpiryQueue). A
+// touch that leaves the session in its bucket costs one map lookup.
 type sessions struct {
 	tick    time.Duration
 	byID    map[int64]*timer
-	buckets map[int64]map[int64]struct{} // number of the tick → sessions
-	next    int64                        // the next tick that was not looked at
-	due     []int64                      // expired, by deadline and id, not proposed yet
+	buckets map[int64]map[int64]struct{} // tick number → session ids
+	next    int64                        // first tick that has not been processed
+	due     []int64                      // expired but not yet proposed; by deadline, then id
 	voices  voices
 }
 
@@ -22,8 +22,8 @@ type timer struct {
 	timeout time.Duration
 	box     uint64
 	bucket  int64
-	closing bool // was due: no touch helps any more
-	queued  bool // stands in due
+	closing bool // expired; a touch no longer renews it
+	queued  bool // listed in sessions.due
 }
 
 func newSessions(cfg Config, now time.Duration) sessions {
@@ -33,8 +33,8 @@ func newSessions(cfg Config, now time.Duration) sessions {
 	}
 }
 
-// bucketOf is the tick at which something ends that may last until at: the next one, and never one
-// that has passed.
+// bucketOf returns the first tick after the deadline at, but never a tick that was already
+// processed.
 func (s *sessions) bucketOf(at time.Duration) int64 { return max(int64(at/s.tick)+1, s.next) }
 
 func (s *sessions) open(info znode.SessionInfo, now time.Duration) {
@@ -62,7 +62,7 @@ func (s *sessions) touch(id int64, now time.Duration) bool {
 	if t == nil || t.closing {
 		return false
 	}
-	if b := s.bucketOf(now + t.timeout); b > t.bucket { // time does not go back
+	if b := s.bucketOf(now + t.timeout); b > t.bucket { // a deadline never moves back
 		s.leave(id, t)
 		s.enter(id, t, b)
 	}
@@ -87,8 +87,8 @@ func (s *sessions) leave(id int64, t *timer) {
 	}
 }
 
-// expired appends an entry for every session whose tick has come, until there are most. One that
-// was proposed and is not closed is proposed again a tick later.
+// expired appends an entry for every expired session, until propose has most entries. The entry is
+// repeated every tick until the session is closed.
 func (s *sessions) expired(propose []*znode.Entry, most int, now time.Duration) []*znode.Entry {
 	if last := int64(now / s.tick); len(s.buckets) > 0 && s.next <= last {
 		var ticks []int64
@@ -113,7 +113,7 @@ func (s *sessions) expired(propose []*znode.Entry, most int, now time.Duration) 
 			continue
 		}
 		t.queued = false
-		if !t.closing { // opened again since
+		if !t.closing { // reopened since it expired
 			continue
 		}
 		propose = append(propose, &znode.Entry{
@@ -127,8 +127,8 @@ func (s *sessions) expired(propose []*znode.Entry, most int, now time.Duration) 
 	return propose
 }
 
-// hear tells that a box was heard. When it comes back from a silence, all that it holds begins
-// anew: it may have answered their clients until now.
+// hear records a message from a node. If the node had been unreachable, the timeouts of all its
+// sessions restart, because it may have served their clients until now.
 func (s *sessions) hear(box uint64, now time.Duration) {
 	if !s.voices.hear(box, now) {
 		return
@@ -140,9 +140,9 @@ func (s *sessions) hear(box uint64, now time.Duration) {
 	}
 }
 
-// ripe moves the sessions of a tick to due, and into the next bucket, where they are found if the
-// proposal is lost. One whose box is silent waits until nobody can have answered its client for its
-// timeout.
+// expireBucket queues the sessions of a tick in due. It also moves them to the next bucket, so that
+// a lost proposal is repeated. A session on an unreachable node is postponed until a full timeout
+// after the last moment at which that node could have responded to the client.
 func (s *sessions) ripe(tick int64, now time.Duration) {
 	ids := make([]int64, 0, len(s.buckets[tick]))
 	for id := range s.buckets[tick] {
@@ -164,10 +164,10 @@ func (s *sessions) ripe(tick int64, now time.Duration) {
 	}
 }
 
-// wake is when the next bucket ends, or 0.
+// wake returns the expiry time of the earliest bucket, or 0 if there is none.
 func (s *sessions) wake() time.Duration {
 	if len(s.due) > 0 {
-		return 1 // at once
+		return 1 // immediately
 	}
 	first := int64(0)
 	for tick := range s.buckets {
@@ -178,8 +178,8 @@ func (s *sessions) wake() time.Duration {
 	return time.Duration(first) * s.tick
 }
 
-// Buckets shows the sessions by the tick at which they expire, for the four-letter word dump:
-// monotonic times, rising, each with the sessions' ids, rising.
+// Buckets returns the sessions grouped by expiry time, for the four-letter word dump. The times are
+// monotonic. Both the times and the ids in each group are in ascending order.
 func (k *Keeper) Buckets() (at []time.Duration, ids [][]int64) {
 	var ticks []int64
 	for tick := range k.buckets {

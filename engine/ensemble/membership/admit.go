@@ -6,7 +6,7 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// takeIn takes a server in that asks.
+// admitApplicant proposes adding one server that has asked to join, as an observer.
 func (m *Members) takeIn(stamp int64) Action {
 	for server, s := range m.strangers {
 		if s.line == "" || m.raft.Now-s.at > waitsMax {
@@ -18,12 +18,12 @@ func (m *Members) takeIn(stamp int64) Action {
 			continue
 		}
 		delete(m.strangers, server)
-		return m.proposeServers(next, stamp, fmt.Sprintf("server %d is taken in", server))
+		return m.proposeServers(next, stamp, fmt.Sprintf("server %d joins the ensemble", server))
 	}
 	return Action{}
 }
 
-// leaveOut says once why a server is not taken in.
+// logRejection logs why a server cannot join, once per server and reason.
 func (m *Members) leaveOut(server uint64, err error) {
 	c := &m.changes
 	if c.refused == nil || len(c.refused) > quorum.ServersMax {
@@ -31,13 +31,13 @@ func (m *Members) leaveOut(server uint64, err error) {
 	}
 	if text := err.Error(); c.refused[server] != text {
 		c.refused[server] = text
-		m.deps.Log.Warn("a server asks to be taken in and is not", "server", server, "error", err)
+		m.deps.Log.Warn("rejected a server's request to join the ensemble", "server", server, "error", err)
 	}
 }
 
-// proposeServers proposes another configuration, and the roster that goes with it.
+// proposeServers proposes a new configuration together with the matching roster.
 func (m *Members) proposeServers(c quorum.Config, stamp int64, why string) Action {
-	m.deps.Log.Info("configuration changes", "reason", why)
+	m.deps.Log.Info("changing the ensemble's configuration", "reason", why)
 	a := m.propose(RosterOps(m.roster.Follow(m.servers, c, stamp)), []byte(c.Lines()))
 	a.Act = why
 	return a

@@ -7,14 +7,15 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// Tree is what a node's tree is worth to one who asks.
+// Tree describes the state of the responding node's tree.
 type Tree struct {
 	Rules   uint32
-	Serving bool // it is known to be recent
-	Wrong   bool // it is not that of the others
+	Serving bool // the tree is known to be up to date
+	Wrong   bool // the tree has diverged
 }
 
-// Answer judges one who asks.
+// Answer returns the encoded response to another server's membership request, and the action that
+// the request requires.
 func (m *Members) Answer(q *Question, t Tree) ([]byte, Action) {
 	a, act := m.stand(q, t)
 	a.Disk, a.Ensemble = m.disk.Name, m.disk.Ensemble
@@ -34,12 +35,13 @@ func (m *Members) stand(q *Question, t Tree) (Answer, Action) {
 	case m.relation(q) == relationForeign:
 		return is(StandingForeign)
 	case t.Wrong:
-		return is(StandingWait) // the roster is in the tree that is wrong
+		return is(StandingWait) // the roster is in the diverged tree, and is unreliable
 	case len(m.roster.Members) == 0 && q.Raft == 0 && m.disk.Heard[q.Server] == q.Disk:
 		return is(StandingFounder)
 	case len(m.roster.Members) == 0:
-		return is(StandingWait) // the founding is not in the tree yet
-	case q.Raft == 0 && q.Rules != 0 && q.Rules < t.Rules: // it would stop at the first entry, and is not waited for
+		return is(StandingWait) // the initial roster is not in the tree yet
+	// Reject a build that is too old: it would stop at the first entry.
+	case q.Raft == 0 && q.Rules != 0 && q.Rules < t.Rules:
 		return Answer{Standing: StandingOlder, Rules: t.Rules, Build: m.cfg.Build}, Action{}
 	case q.Raft != 0:
 		return m.standBegun(q, t), Action{}
@@ -47,19 +49,19 @@ func (m *Members) stand(q *Question, t Tree) (Answer, Action) {
 	return m.standEmpty(q)
 }
 
-// standBegun judges one that has begun, and hears of no leader.
+// statusOfStarted returns the status of a requester that already has a raft id and a log.
 func (m *Members) standBegun(q *Question, t Tree) Answer {
 	member, ok := m.roster.Member(q.Server)
 	switch {
-	case ok && member.Raft == q.Raft: // it belongs
+	case ok && member.Raft == q.Raft: // it is a current member
 		return Answer{Standing: StandingWait, Raft: q.Raft, Promised: m.promises.known[q.Raft]}
 	case !t.Serving:
-		return Answer{Standing: StandingWait} // this roster may be an old one
+		return Answer{Standing: StandingWait} // this node's roster may be stale
 	}
 	return Answer{Standing: StandingRemoved, Raft: q.Raft}
 }
 
-// standEmpty judges one with an empty disk.
+// statusOfEmpty returns the status of a requester with an empty data directory.
 func (m *Members) standEmpty(q *Question) (Answer, Action) {
 	member, ok := m.roster.Member(q.Server)
 	wait := Answer{Standing: StandingWait}
@@ -72,14 +74,18 @@ func (m *Members) standEmpty(q *Question) (Answer, Action) {
 	case !m.raft.Ready:
 		return wait, Action{}
 	case member.Disk == "" && !unclaimed(member) && m.raft.Now-m.raft.ReadySince < foundingWait:
-		return wait, Action{} // another may have met it and told it to begin; then it claims its place
-	case !unclaimed(member) && m.raft.Lives(member.Raft): // raft counts a server that it has just been told of as alive
+		// Another server may have told it to start as a founder, in which case it will claim its
+		// raft id.
+		return wait, Action{}
+	// An unclaimed id is excluded because raft considers a newly added member alive.
+	case !unclaimed(member) && m.raft.Lives(member.Raft):
 		return Answer{Standing: StandingOccupied}, Action{}
 	}
 	return wait, m.replaceDisk(q)
 }
 
-// meet is the answer of one that is as empty: it writes down whom it has met before it says so.
+// respondEmpty responds for a node whose own directory is still empty. It durably records the
+// requester's disk before reporting that it is empty too.
 func (m *Members) meet(q *Question) (Answer, Action) {
 	if q.Raft != 0 || m.cfg.Salvaging || m.disk.Corrupt {
 		return Answer{Standing: StandingWait}, Action{}
@@ -92,19 +98,20 @@ func (m *Members) meet(q *Question) (Answer, Action) {
 	return Answer{Standing: StandingEmpty}, Action{}
 }
 
-// waitsMax is how long a server that asked counts as waiting to be added.
+// applicantTimeout is how long after its last request a server counts as waiting to be added.
 const waitsMax = 3 * time.Second
 
-// stranger is a server that has asked and does not belong.
+// applicant is a server that has asked to join and is not a member.
 type stranger struct {
 	at   time.Duration
-	line string // of the configuration, as it says itself; empty when it says none
+	line string // the configuration line that it supplied, if any
 }
 
-// lineMax bounds that line: a name of the longest and a few addresses.
+// lineMax is the maximum length of a supplied configuration line. It allows for the longest host
+// name and a few addresses.
 const lineMax = 1024
 
-// waits notes a server that is there and does not belong yet.
+// noteApplicant records a request from a server that is not a member yet.
 func (m *Members) waits(q *Question) {
 	if m.strangers == nil {
 		m.strangers = map[uint64]stranger{}
@@ -119,12 +126,13 @@ func (m *Members) waits(q *Question) {
 	}
 }
 
-// unclaimed tells whether nobody has begun under a member's raft id: it was given to a server whose
-// disk was not known, and is told to one disk only.
+// unclaimed reports whether no disk has used a member's raft id yet. Such an id was assigned before
+// the server's disk was known, and is given to only one disk.
 func unclaimed(m quorum.Member) bool { return m.Disk == "" && quorum.IncarnationOf(m.Raft) > 0 }
 
-// replaceDisk gives a server whose disk is another one a new raft id. The old id leaves; what it
-// had acknowledged counts no more, and the new one votes once it has the log.
+// replaceDisk assigns a raft id to a server's new disk. Unless the server's current id is
+// unclaimed, that id is removed and its acknowledgements no longer count. The new id becomes a
+// voter once it has caught up.
 func (m *Members) replaceDisk(q *Question) Action {
 	if m.changes.proposing {
 		return Action{}
@@ -134,8 +142,8 @@ func (m *Members) replaceDisk(q *Question) Action {
 		if !ok {
 			return Action{}
 		}
-		return m.proposeRoster(next, fmt.Sprintf("server %d is there", q.Server))
+		return m.proposeRoster(next, fmt.Sprintf("server %d came online", q.Server))
 	}
-	m.deps.Log.Warn("a server came with an empty disk and gets a new raft id", "server", q.Server)
-	return m.proposeRoster(m.roster.Replace(q.Server, q.Disk), fmt.Sprintf("server %d came with another disk", q.Server))
+	m.deps.Log.Warn("a server returned with an empty data directory; assigning it a new raft id", "server", q.Server)
+	return m.proposeRoster(m.roster.Replace(q.Server, q.Disk), fmt.Sprintf("server %d returned with a different disk", q.Server))
 }

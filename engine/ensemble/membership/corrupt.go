@@ -8,24 +8,25 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// A node whose log is corrupt has no tree, and so knows neither the other servers nor their keys; its
-// settings may name only those that existed when it was set up. The disk's file therefore keeps a
-// copy of both. The copy is used only from the start that finds the corruption until the node
-// serves again (Disk.Corrupt).
+// A node whose log is corrupt has no tree, so it knows neither the other servers nor their keys.
+// Its settings may list only the servers that existed when it was set up. member.json therefore
+// keeps a copy of the configuration and the keys. The copy is used only from the startup that finds
+// the corruption until the node serves again (Disk.Corrupt).
 
-// peersBytesMax bounds that copy: older releases refuse a file of more than 64 KiB.
+// peersBytesMax limits the size of the copy, because older releases reject a member.json above 64
+// KiB.
 const peersBytesMax = 40 << 10
 
-// EntriesRequest asks for the entries that precede the entry of Index and Term. The response holds
-// their encoding from byte Skip on, or a piece of it.
+// EntriesRequest requests the entries that precede the entry with the given Index and Term. The
+// response holds a piece of their encoding, starting at byte Skip.
 type EntriesRequest struct {
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
 	Skip  int    `json:"skip,omitempty"`
 }
 
-// KeepPeers has WriteDisk copy the configuration and the keys into the file if they have changed.
-// The tree must be recent. keys is JSON that only the caller understands, or nil.
+// KeepPeers makes the next WriteDisk copy the configuration and the keys to member.json if they
+// have changed. The tree must be up to date. keys is opaque JSON, or nil.
 func (m *Members) KeepPeers(keys []byte) {
 	if m.deps.Ask == nil || !m.peersStale && bytes.Equal(keys, m.disk.Keys) {
 		return
@@ -41,18 +42,18 @@ func (m *Members) KeepPeers(keys []byte) {
 	}
 }
 
-// keptServers is the copy of the configuration; empty if there is none.
+// keptServers returns the copy of the configuration, which is empty if there is none.
 func (d *Disk) keptServers() quorum.Config {
 	c, _ := quorum.ParseConfig(d.Servers)
 	return c
 }
 
-// HasOthers reports whether the copy or the configured servers name a server other than own.
+// HasOthers reports whether the saved configuration or configured lists a server other than own.
 func (d *Disk) HasOthers(own uint64, configured quorum.Config) bool {
 	return slices.ContainsFunc(slices.Concat(d.keptServers().Servers, configured.Servers), func(s quorum.Server) bool { return uint64(s.ID) != own })
 }
 
-// recallPeers takes the servers from the copy.
+// recallPeers loads the servers from the copy in member.json.
 func (m *Members) recallPeers() {
 	if c := m.disk.keptServers(); len(c.Servers) > 0 {
 		m.recalled = c
@@ -60,24 +61,25 @@ func (m *Members) recallPeers() {
 	}
 }
 
-// Others are the other servers that this node knows of, in the order of their numbers.
+// Others returns the ids of all other known servers in ascending order.
 func (m *Members) Others() []uint64 { return m.others() }
 
-// SalvageQuestion is the question of a node whose log is corrupt. want may be nil.
+// SalvageQuestion returns the encoded request of a node whose log is corrupt. want may be nil.
 func (m *Members) SalvageQuestion(want *EntriesRequest) []byte {
 	q := m.question(false)
 	q.Entries = want
 	return encode(q)
 }
 
-// MaySupply reports whether a server may have entries of this node's log. Without the copy, a node
-// whose own log is corrupt does not know whether the question had to be authenticated.
+// MaySupply reports whether the requester may receive entries from this node's log. A node whose
+// own log is corrupt supplies entries only if it has the saved configuration, because otherwise it
+// cannot tell whether the request had to be authenticated.
 func (m *Members) MaySupply(q *Question) bool {
 	return q.Ensemble != "" && q.Ensemble == m.disk.Ensemble && slices.Contains(m.others(), q.Server) && (!m.cfg.Salvaging || m.disk.Servers != "")
 }
 
 // LeadsOwnEnsemble reports whether a response comes from the leader of this node's ensemble. Older
-// releases say only that they know of a leader.
+// releases report only that they know of a leader, which is accepted too.
 func (m *Members) LeadsOwnEnsemble(a *Answer) bool {
 	return a.Led && (a.Leads == nil || *a.Leads) && m.trusts(a)
 }

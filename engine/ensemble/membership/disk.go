@@ -15,69 +15,72 @@ import (
 	"cairn/platform/vfs"
 )
 
-// diskFile lies beside the log and says under which raft id this disk acknowledges. It is written
-// before the log begins: a disk that has begun and has no log has lost it.
+// diskFile is stored next to the log, and records the raft id that this disk uses. It is written
+// before the log's first record, so a file with Begun set and no log means that the log was lost.
 const diskFile = "member.json"
 
-// Disk is what the file holds: which part the ensemble's directory on this node has in it.
+// Disk is the content of member.json: the identity of this node's ensemble directory, which this
+// package calls its disk.
 type Disk struct {
-	// Name is this directory's, drawn at random when it was empty. What was acknowledged under a
-	// raft id lies on one disk; another disk is another member.
+	// Name identifies this directory, and is generated randomly while the directory is empty. The
+	// entries acknowledged under a raft id are on one disk, so a different disk is a different
+	// member.
 	Name string `json:"disk"`
-	// Raft is the id, once it has begun.
+	// Raft is the raft id. It is set together with Begun, when the node starts taking part in raft.
 	Raft  uint64 `json:"raft,omitempty"`
 	Begun bool   `json:"begun,omitempty"`
-	// Heard are the disks of the servers that were as empty as this one when they asked: the
-	// founders, as far as this node knows them. What it has written here it has told them.
+	// Heard maps server ids to the disks that were empty at the same time as this one. These are
+	// the founders, as far as this node knows. Each is recorded before this node responds to it.
 	Heard map[uint64]string `json:"heard,omitempty"`
-	// Ensemble is the id of the one that this disk belongs to, once that is known.
+	// Ensemble is the id of the ensemble that this disk belongs to, once it is known.
 	Ensemble string `json:"ensemble,omitempty"`
-	// Rejoin is why this disk's log is to be set aside at the next start: the node begins anew,
-	// under another raft id.
+	// Rejoin, if set, is the reason to set the log aside at the next start. The node then rejoins
+	// with a new raft id.
 	Rejoin string `json:"rejoin,omitempty"`
-	// Left is the ensemble whose data this node's operator has discarded: it joins another one, if
-	// there is one.
+	// Left is the id of the ensemble whose data the operator discarded on this node. The node joins
+	// a different ensemble if it finds one.
 	Left string `json:"left,omitempty"`
-	// Servers, Changed and Keys are a copy of what the tree says about the servers; see corrupt.go.
+	// Servers, Changed and Keys are a copy of the server information in the tree; see corrupt.go.
 	Servers string          `json:"servers,omitempty"`
 	Changed bool            `json:"changed,omitempty"`
 	Keys    json.RawMessage `json:"keys,omitempty"`
-	// Corrupt says that the log was set aside, or is to be, because it was corrupt. The ensemble
-	// exists, so this node does not found one, nor help others to.
+	// Corrupt means that the log was, or will be, set aside because it was corrupt. An ensemble
+	// already exists, so this node must not take part in bootstrapping a new one.
 	Corrupt bool `json:"corrupt,omitempty"`
 
 	in        Directory
-	unwritten bool // Ensemble is not in the file yet
+	unwritten bool // some fields have changed since the file was written
 }
 
-// Directory is the ensemble's directory, and what is needed to keep the file in it.
+// Directory is the ensemble's directory, with the dependencies needed to maintain member.json.
 type Directory struct {
 	FS     vfs.FS
 	Path   string
 	Random io.Reader
 	Log    *slog.Logger
-	// Files verifies the file beside this package's writes; nil if nothing else does.
+	// Files coordinates this package's writes with background verification. It is nil if the caller
+	// does not verify the file.
 	Files *smallfile.Dir
 }
 
-// Protected describes the file for its verification and repair.
+// Protected describes member.json to package smallfile, which verifies and repairs it.
 var Protected = smallfile.File{
 	Name: diskFile, BytesMax: 64 << 10,
 	Validate: func(b []byte) error { return json.Unmarshal(b, new(Disk)) },
 	Remedy:   "make sure that the other nodes have a quorum, move the directory that holds the file away, and start the node again",
 }
 
-// ErrRejoin: this node's log is not to be gone on with, and its directory says so. Opened once
-// more, the ensemble sets the log aside and joins the others anew. The error that wraps it says
-// why.
-var ErrRejoin = errors.New("this node is to join anew")
+// ErrRejoin means that this node cannot continue with its log, and has recorded that in its
+// directory. When the ensemble is reopened, it sets the log aside and rejoins as a new member. The
+// wrapping error gives the reason.
+var ErrRejoin = errors.New("this node must rejoin the ensemble")
 
-// ErrRemoved: the others have gone on without this node: it was removed, or another disk took its
-// place.
-var ErrRemoved = errors.New("the ensemble has no place for this node's disk any more")
+// ErrRemoved means that this node was removed from the ensemble, or replaced by a node with another
+// disk.
+var ErrRemoved = errors.New("this node's disk is no longer a member of the ensemble")
 
-// ReadDisk reads the file, or makes one for an empty directory, and does what it says about the log
-// before the log is opened.
+// ReadDisk reads member.json, or creates it in an empty directory. If the file requests a rejoin,
+// ReadDisk sets the log aside, so it must be called before the log is opened.
 func ReadDisk(in Directory) (Disk, error) {
 	name := path.Join(in.Path, diskFile)
 	if in.Files == nil {
@@ -98,7 +101,7 @@ func ReadDisk(in Directory) (Disk, error) {
 	if d.Rejoin == "" {
 		return d, nil
 	}
-	in.Log.Warn("the log is set aside, and this node joins anew", "reason", d.Rejoin, "aside", path.Join(in.Path, AsideDir))
+	in.Log.Warn("setting the raft log aside and rejoining the ensemble", "reason", d.Rejoin, "aside", path.Join(in.Path, AsideDir))
 	if err := in.setAside(); err != nil {
 		return d, fmt.Errorf("set the log aside: %w", err)
 	}
@@ -108,20 +111,21 @@ func ReadDisk(in Directory) (Disk, error) {
 	return newDisk(in, Disk{Left: d.Left})
 }
 
-// newDisk names the disk. d is what it keeps of the one before.
+// newDisk generates a new disk name and writes the file. d holds the fields to keep from the
+// previous identity.
 func newDisk(in Directory, d Disk) (Disk, error) {
 	var name [16]byte
 	if _, err := io.ReadFull(in.Random, name[:]); err != nil {
-		return Disk{}, fmt.Errorf("name this disk: %w", err)
+		return Disk{}, fmt.Errorf("generate a disk name: %w", err)
 	}
 	d.Name, d.in = hex.EncodeToString(name[:]), in
 	if err := in.FS.MkdirAll(in.Path); err != nil {
-		return d, fmt.Errorf("make the ensemble's directory: %w", err)
+		return d, fmt.Errorf("create the ensemble's directory: %w", err)
 	}
 	return d, d.Write()
 }
 
-// Write puts the file in its place, durably.
+// Write replaces member.json atomically and durably.
 func (d *Disk) Write() error {
 	b, err := json.Marshal(d)
 	if err != nil {
@@ -130,27 +134,28 @@ func (d *Disk) Write() error {
 	return d.in.Files.Write(Protected, b)
 }
 
-// Discard has the node's log set aside at its next start, which joins the others anew. The node
-// must not run.
+// Discard marks the node's log to be set aside at the next start, after which the node rejoins as a
+// new member. The node must be stopped.
 func (d *Disk) Discard() error {
 	if _, err := d.in.FS.Stat(path.Join(d.in.Path, raftlog.Directories[0])); err != nil {
-		return fmt.Errorf("there is no log to discard: this node joins the others as it is: %w", err)
+		return fmt.Errorf("there is no log to discard; this node can join the ensemble as it is: %w", err)
 	}
-	d.Rejoin, d.Left, d.Corrupt = "its operator discards what it holds", d.Ensemble, false
+	d.Rejoin, d.Left, d.Corrupt = "the operator discarded this node's ensemble data", d.Ensemble, false
 	return d.Write()
 }
 
-// Recall reconciles the file with what the log's recovery found. It tells whether this node is a
-// member already; one that is not has to ask the others first.
+// Recall reconciles member.json with the recovered log; fresh means that the log is empty. It
+// reports whether this node is already a member. If not, the node must first contact the other
+// servers.
 func (d *Disk) Recall(server uint64, fresh bool) (bool, error) {
 	switch {
 	case !fresh && d.Begun:
 		return true, nil
-	case !fresh: // a log from before there was such a file
+	case !fresh: // the log predates member.json
 		d.Raft, d.Begun = quorum.RaftID(server, 0), true
 		return true, d.Write()
 	case d.Begun:
-		d.in.Log.Warn("this node had a log and has none any more: it joins anew", "dir", d.in.Path)
+		d.in.Log.Warn("this node's raft log is missing; rejoining the ensemble as a new member", "dir", d.in.Path)
 		lost, err := newDisk(d.in, Disk{})
 		*d = lost
 		return false, err
@@ -158,7 +163,7 @@ func (d *Disk) Recall(server uint64, fresh bool) (bool, error) {
 	return false, nil
 }
 
-// hear notes the disk of a server. It reports whether that is new.
+// hear records a server's disk in Heard, and reports whether that changed anything.
 func (d *Disk) hear(server uint64, disk string) bool {
 	if d.Heard[server] == disk || disk == "" || len(d.Heard) >= quorum.ServersMax {
 		return false
@@ -170,11 +175,11 @@ func (d *Disk) hear(server uint64, disk string) bool {
 	return true
 }
 
-// AsideDir holds the last log that was set aside, for people to look at.
+// AsideDir holds the last log that was set aside, for inspection by operators.
 const AsideDir = "aside"
 
-// setAside moves the log and the snapshots away. What was set aside before is removed. It may be
-// repeated.
+// setAside moves the log and the snapshots to AsideDir, replacing its previous contents. It is
+// idempotent.
 func (in Directory) setAside() error {
 	aside := path.Join(in.Path, AsideDir)
 	if err := in.FS.MkdirAll(aside); err != nil {

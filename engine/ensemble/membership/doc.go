@@ -1,12 +1,13 @@
-// Package membership holds the rules of who belongs to the ensemble: how a node with an empty
-// directory gets in, which disk stands behind a raft id, what each disk has promised, and which
-// change of raft's membership comes next.
+// Package membership manages the members of the ensemble. It decides how a node with an empty
+// directory joins, which disk owns each raft id, whether a disk has lost entries that it
+// acknowledged, and which raft configuration change comes next. A "disk" here is one node's
+// ensemble directory, identified by a random name.
 //
-// The ensemble's owner drives it. It tells the Members what has arrived and lets time pass. They
-// answer with an Action, which is what the owner is to do: propose an entry, change raft's
-// membership, begin, or end. What they ask other nodes goes out by Deps.Ask, and the answer comes
-// back as a call. Members belong to the owner's goroutine.
+// The ensemble's owner calls Members with incoming messages and the passage of time, always from
+// its own goroutine. Members returns an Action for the owner to carry out: propose an entry, change
+// raft's membership, start raft, or stop. Requests to other nodes are sent through Deps.Ask, and
+// their responses are passed to Members.Answered.
 //
-// The package keeps one file, member.json (Disk). It must not know raft's library, the log's format
-// or the frames between nodes.
+// The package maintains one file, member.json (see Disk and FORMAT.md). It must not depend on the
+// raft library, the log's format or the messages between nodes.
 package membership

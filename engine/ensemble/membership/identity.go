@@ -11,28 +11,30 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// Every ensemble has an id, so that a disk with another history is never taken for a member's.
+// Every ensemble has an id, so that a disk from a different ensemble is never mistaken for a
+// member.
 //
-//   - The leader draws it when it writes the founding down. Where a build that knew no ids founded
-//     the ensemble, the first leader that knows them adds one.
-//   - Each node keeps the id in member.json. A node that joins has it from the answer that lets it
-//     begin.
-//   - Nodes are connected only when their ids are the same (Deps.Named), but for questions.
-//   - A node that began before there was an id asks the others. They tell it the id if they know
-//     one of the disks that it knows (Question.Kin).
-//   - A stranger touches nothing and serves nothing. It says which ensembles there are, and a
-//     person decides (Disk.Discard, or a recovery).
+//   - The leader generates the id when it writes the initial roster. If an older build bootstrapped
+//     the ensemble without an id, the first leader that supports ids adds one.
+//   - Each node stores the id in member.json. A joining node takes it from the response that
+//     assigns its raft id.
+//   - Nodes with different ids exchange only membership requests (Deps.Named).
+//   - A node that joined before the ensemble had an id requests it from the others. They supply it
+//     if they know one of the disks that the requester knows (Question.Kin).
+//   - A node from a different ensemble neither modifies nor serves its data. It reports both ids,
+//     and the operator decides what to do (Disk.Discard, or a recovery).
 
-// drawID is a new ensemble's id.
+// generateID returns a random ensemble id.
 func drawID(random io.Reader) (string, error) {
 	var b [16]byte
 	if _, err := io.ReadFull(random, b[:]); err != nil {
-		return "", fmt.Errorf("draw the ensemble's id: %w", err)
+		return "", fmt.Errorf("generate the ensemble id: %w", err)
 	}
 	return hex.EncodeToString(b[:]), nil
 }
 
-// IdentityOps write the ensemble's identity; version is that of the znode, -1: whatever it is.
+// IdentityOps returns the operations that write the ensemble's identity. version is the expected
+// znode version, or -1 for any.
 func IdentityOps(i quorum.Identity, version int32) []jute.Op {
 	return []jute.Op{
 		{Type: znode.OpEnsure, Path: quorum.PathIdentity},
@@ -40,21 +42,21 @@ func IdentityOps(i quorum.Identity, version int32) []jute.Op {
 	}
 }
 
-// nameOps are what names an ensemble that has no id. Only the first of two such entries has an
-// effect.
+// nameOps returns the operations that assign an id to an ensemble without one, or nil. If two such
+// entries are committed, only the first takes effect.
 func (m *Members) nameOps() []jute.Op {
 	if m.identity.ID != "" || m.deps.Ask == nil || m.cfg.Unnamed {
 		return nil
 	}
 	id, err := drawID(m.deps.Random)
 	if err != nil {
-		m.deps.Log.Error("the ensemble gets no id now", "error", err)
+		m.deps.Log.Error("cannot assign an id to the ensemble; will retry", "error", err)
 		return nil
 	}
 	return IdentityOps(quorum.Identity{ID: id}, 0)
 }
 
-// identityIn is what a tree says; an empty one where the ensemble has no id yet.
+// identityIn reads the identity from a tree. It is empty if the ensemble has no id yet.
 func identityIn(t *znode.Tree) (quorum.Identity, error) {
 	data, _, code := t.Get(quorum.PathIdentity, znode.Box())
 	if code == jute.OK {
@@ -63,8 +65,8 @@ func identityIn(t *znode.Tree) (quorum.Identity, error) {
 	return quorum.Identity{}, nil
 }
 
-// Renamed is the identity of an ensemble that goes on from one disk. Those who come with the old
-// one join anew.
+// Renamed returns the new identity of an ensemble that is recovered from a single disk. Nodes that
+// still have the old id must rejoin as new members.
 func Renamed(t *znode.Tree, random io.Reader) (quorum.Identity, error) {
 	i, err := identityIn(t)
 	if err != nil {
@@ -74,7 +76,7 @@ func Renamed(t *znode.Tree, random io.Reader) (quorum.Identity, error) {
 	return i.Renamed(id), err
 }
 
-// readIdentity takes the id that the tree holds.
+// readIdentity loads the ensemble's id from the tree.
 func (m *Members) readIdentity(t *znode.Tree) error {
 	i, err := identityIn(t)
 	if err != nil || i.ID == "" || m.deps.Ask == nil {
@@ -85,8 +87,8 @@ func (m *Members) readIdentity(t *znode.Tree) error {
 	return nil
 }
 
-// belong notes which ensemble this node's disk belongs to. The file is written by WriteDisk: the
-// ensemble's lock may be held here.
+// setEnsemble records which ensemble this node's disk belongs to. The ensemble's lock may be held,
+// so writing the file is left to WriteDisk.
 func (m *Members) belong(id string) {
 	if id == "" || id == m.disk.Ensemble {
 		return
@@ -95,32 +97,33 @@ func (m *Members) belong(id string) {
 	m.named(id)
 }
 
-// DiskDue tells whether WriteDisk has something to write.
+// DiskDue reports whether WriteDisk has changes to write.
 func (m *Members) DiskDue() bool { return m.disk.unwritten }
 
-// WriteDisk writes down which ensemble this node's disk belongs to, if that is new. The tree holds
-// it too: a failure costs a question at the next start.
+// WriteDisk writes member.json if it has changed. A failure is only logged, because the tree has
+// the same information: it costs one extra request at the next start.
 func (m *Members) WriteDisk() {
 	if !m.disk.unwritten {
 		return
 	}
 	m.disk.unwritten = false
 	if err := m.disk.Write(); err != nil {
-		m.deps.Log.Warn("the ensemble's id is not in this node's own file", "error", err)
+		m.deps.Log.Warn("cannot update member.json", "error", err)
 	}
 }
 
-// named tells whoever carries messages which ensemble this node belongs to.
+// named passes this node's ensemble id to the transport.
 func (m *Members) named(id string) {
 	if m.deps.Named != nil && id != "" {
 		m.deps.Named(id)
 	}
 }
 
-// kinMax bounds the disks in a question.
+// knownDisksMax limits the number of disk names in a request.
 const kinMax = 2 * quorum.ServersMax
 
-// kin are the disks that this node knows, for a question that no id answers.
+// knownDisks returns the names of the disks that this node knows. They identify its ensemble if the
+// ensemble id is unknown.
 func (m *Members) kin() []string {
 	disks := []string{m.disk.Name}
 	for _, disk := range m.disk.Heard {
@@ -136,11 +139,11 @@ func (m *Members) kin() []string {
 	return disks[:min(len(disks), kinMax)]
 }
 
-// relation is how the disk of one who asks stands to this node's ensemble.
+// relation says whether a requester's disk belongs to this node's ensemble.
 type relation uint8
 
 const (
-	relationUnknown relation = iota // one of the two has no id, or the disk is empty
+	relationUnknown relation = iota // one side has no id, or the requester's disk is empty
 	relationSame
 	relationForeign
 )
@@ -154,7 +157,7 @@ func (m *Members) relation(q *Question) relation {
 	case q.Ensemble != "":
 		return relationForeign
 	case q.Kin == nil:
-		return relationUnknown // an older build, which knows no ids
+		return relationUnknown // an older build without ensemble ids
 	}
 	own := m.kin()
 	if slices.ContainsFunc(q.Kin, func(disk string) bool { return slices.Contains(own, disk) }) {
@@ -163,23 +166,23 @@ func (m *Members) relation(q *Question) relation {
 	return relationForeign
 }
 
-// estranged tells whether an answer comes from another ensemble, and says so once. Only where that
-// one has a leader this node is the stranger: else it may hold the last copy of what its own
-// ensemble has, while the others are down.
+// fromOtherEnsemble reports whether a response comes from a different ensemble, and logs that once.
+// This node considers itself the misplaced one only if the other ensemble has a leader. Otherwise
+// it may hold the last copy of its own ensemble's data while its peers are down.
 func (m *Members) estranged(server uint64, a *Answer) bool {
 	if a.Standing != StandingForeign && (a.Kin || a.Ensemble == "" || m.disk.Ensemble == "" || a.Ensemble == m.disk.Ensemble) {
 		return false
 	}
 	j, log := &m.joining, m.deps.Log
-	whose := fmt.Sprintf("this node's disk belongs to ensemble %s, and server %d's to ensemble %s", shownID(m.disk.Ensemble), server, shownID(a.Ensemble))
+	whose := fmt.Sprintf("this node's disk belongs to ensemble %s, but the disk of server %d belongs to ensemble %s", shownID(m.disk.Ensemble), server, shownID(a.Ensemble))
 	switch {
 	case a.Led && !j.stranger:
 		j.stranger = true
-		j.foreign = whose + fmt.Sprintf(", which has a leader: this node is not touched and not served. Unless the address of server %d is wrong, "+
+		j.foreign = whose + fmt.Sprintf(", which has a leader. This node's data is neither modified nor served. Unless the address of server %d is wrong, "+
 			"stop this node, and keep or discard its data with `cairn cluster rejoin`", server)
-		log.Error("this node is a stranger here", "reason", j.foreign, "dir", m.cfg.Dir)
+		log.Error("this node belongs to a different ensemble", "reason", j.foreign, "dir", m.cfg.Dir)
 	case j.foreign == "":
-		j.foreign = whose + "; neither has a leader: start the other servers of the ensemble that you want to go on with"
+		j.foreign = whose + "; neither ensemble has a leader: start the other servers of the ensemble that you want to keep"
 		log.Warn("no quorum, and a server belongs to another ensemble", "reason", j.foreign)
 	}
 	return true

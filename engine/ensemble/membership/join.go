@@ -10,61 +10,64 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// A node whose directory is empty does not know whether it is one of those who begin an ensemble, a
-// new server of one that exists, or an old server whose disk was lost. It asks the others, again
-// and again, and takes no part in raft until it knows:
+// A node with an empty directory cannot tell whether it is bootstrapping a new ensemble, joining an
+// existing one, or replacing a lost disk. It polls the other servers, and takes no part in raft
+// until one of the following happens:
 //
-//   - A server that has begun names the raft id under which this disk may begin: as a founder, when
-//     this disk was there at the founding, or as a member that the leader has given an id to.
-//   - When all the others are as empty as this one, or a majority of the voters is, for a while,
-//     and nobody has begun, the ensemble begins: with the voters that every server's configuration
-//     names, under incarnation 0. Every server that answered has written down this disk's name
-//     first, so that it is known as a founder's whatever happens next.
+//   - A running server tells it which raft id to use: a founder's id if this disk was present at
+//     bootstrap, or an id that the leader has assigned.
+//   - No server has started, and either all servers are empty, or a majority of the voters is empty
+//     and bootstrapWait has passed. The ensemble then bootstraps with the configured voters, at
+//     incarnation 0. Every responding server has first recorded this disk's name, so the disk is
+//     recognized as a founder even after a crash.
 //
-// An empty disk under an old raft id would vote as if it had never acknowledged anything: so it
-// never gets the old one.
+// An empty disk never gets a raft id that was used before, because it would vote as if that id had
+// never acknowledged any entry.
 
-// Times of asking.
+// Timing of membership requests.
 const (
 	askInterval    = 100 * time.Millisecond
 	askIntervalMax = 500 * time.Millisecond
-	// foundingWait is how long an empty majority waits for the servers that do not answer, before
-	// it begins without them: one of them might hold an ensemble's data.
+	// bootstrapWait is how long a majority of empty voters waits for unreachable servers before it
+	// bootstraps without them. One of those servers might hold an existing ensemble's data.
 	foundingWait = 3 * time.Second
-	// outsideWait is how long a node that has begun hears of no leader before it asks the others.
-	// It may be a stranger, or not know its ensemble's id: nobody lets it in before it does.
+	// outsideWait is how long a member has no leader before it polls the other servers. It may
+	// belong to a different ensemble, or lack the ensemble id that it needs in order to connect.
 	outsideWait = 500 * time.Millisecond
-	// removedWait is how long it hears of none before it believes that it has no place any more.
+	// removedWait is how long a member must have no leader before it accepts a response that says
+	// it was removed.
 	removedWait = 5 * time.Second
 )
 
-// joining is the state of asking.
+// joining is the state of polling the other servers.
 type joining struct {
 	since   time.Duration
 	next    time.Duration
 	pause   time.Duration
-	asked   map[uint64]bool // without an answer yet
+	asked   map[uint64]bool // servers with an outstanding request
 	answers map[uint64]Answer
-	more    []uint64 // servers that answers have named
-	version int64    // of the configuration that they were taken from, as far as it is known
+	more    []uint64 // additional servers learned from responses
+	version int64    // newest configuration version seen in a response
 	said    Standing
-	older   string // why this build is too old
-	foreign string // that a server belongs to another ensemble
-	// stranger: that one has a leader, so that it is this node that does not belong here.
+	older   string // explanation if this build is too old to join
+	foreign string // explanation if a server belongs to another ensemble
+	// misplaced means that the other ensemble has a leader, so this node is the one that does not
+	// belong here.
 	stranger bool
 }
 
-// Beginning is how a node begins to take part in raft.
+// Beginning holds the parameters with which a node starts taking part in raft.
 type Beginning struct {
-	ID               uint64   // raft's, of this node
-	Voters, Learners []uint64 // the raft ids that its log begins with
+	ID               uint64   // this node's raft id
+	Voters, Learners []uint64 // raft ids of the log's initial membership
 }
 
-// Limbo tells whether this node takes no part in raft yet.
+// Limbo reports whether this node stays out of raft, because it has not joined yet or its log is
+// corrupt.
 func (m *Members) Limbo() bool { return !m.disk.Begun && m.deps.Ask != nil || m.cfg.Salvaging }
 
-// Ask asks the others when it is time. A node that has begun asks only when nobody leads for long,
-// or when it does not know its ensemble's id.
+// Ask polls the other servers when a poll is due. A node that has already joined polls only if it
+// has had no leader for a while, or does not know its ensemble's id.
 func (m *Members) Ask() Action {
 	if m.deps.Ask == nil || m.cfg.Salvaging || !m.Limbo() && !m.outside() && !m.nameless() {
 		m.joining = joining{}
@@ -93,7 +96,8 @@ func (m *Members) Ask() Action {
 	return Action{}
 }
 
-// Question is what this node asks: how it stands, or how the ensemble does.
+// Question returns this node's encoded request: for the cluster's status if cluster is set, and
+// otherwise for its own membership status.
 func (m *Members) Question(cluster bool) []byte { return encode(m.question(cluster)) }
 
 func (m *Members) question(cluster bool) Question {
@@ -107,17 +111,18 @@ func (m *Members) question(cluster bool) Question {
 	return q
 }
 
-// outside tells whether this node has begun and is alone with it.
+// outside reports whether this node is one of several servers and has had no leader for
+// outsideWait.
 func (m *Members) outside() bool {
 	return m.raft.LeaderlessFor(outsideWait) && len(m.cfg.Servers.Servers) > 1
 }
 
-// nameless tells whether this node follows a leader and does not know the ensemble's id. It would
-// know it by the log, but may hear no more than the leader's heartbeats: what connects two nodes
-// lasts when one of them learns the id, and nothing new is connected until both know it.
+// nameless reports whether this node follows a leader but does not know the ensemble's id. It
+// cannot rely on the log for the id, because it may receive only heartbeats: once the leader has an
+// id, existing connections stay open, but new ones are refused until this node has the id too.
 func (m *Members) nameless() bool { return m.disk.Ensemble == "" && m.raft.Follows() && !m.cfg.Unnamed }
 
-// others are the servers to ask.
+// others returns the ids of the servers to poll.
 func (m *Members) others() []uint64 {
 	var ids []uint64
 	for _, s := range slices.Concat(m.cfg.Servers.Servers, m.servers.Servers, m.recalled.Servers) {
@@ -129,7 +134,7 @@ func (m *Members) others() []uint64 {
 	return slices.DeleteFunc(ids, func(id uint64) bool { return id == m.cfg.Server })
 }
 
-// Answered takes a server's answer. What does not decode is none.
+// Answered handles a server's response. A malformed response is treated as no response.
 func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) Action {
 	if purpose == ForPromises {
 		return m.promised(server, b, err)
@@ -145,7 +150,7 @@ func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) 
 		return Action{}
 	}
 	if !m.Limbo() && m.estranged(server, &a) {
-		return Action{} // where its servers are is nothing to this one
+		return Action{} // ignore the other ensemble's server addresses
 	}
 	j.answers[server] = a
 	m.learnServers(&a)
@@ -157,12 +162,13 @@ func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) 
 	case m.disk.Ensemble == "" && a.Kin:
 		m.belong(a.Ensemble)
 	case a.Standing == StandingRemoved && a.Given >= quorum.IncarnationOf(m.disk.Raft) && m.raft.LeaderlessFor(removedWait) && m.trusts(&a):
-		return m.Rejoin(fmt.Errorf("%w (server %d says so)", ErrRemoved, server))
+		return m.Rejoin(fmt.Errorf("%w (reported by server %d)", ErrRemoved, server))
 	}
 	return Action{}
 }
 
-// learnServers takes the servers that an answer names: whom else to ask, and where they are.
+// learnServers takes the server ids and addresses from a response, so that those servers are polled
+// too.
 func (m *Members) learnServers(a *Answer) {
 	c, err := quorum.ParseConfig(a.Servers)
 	if err != nil || len(c.Servers) == 0 {
@@ -173,16 +179,17 @@ func (m *Members) learnServers(a *Answer) {
 	for _, s := range c.Servers {
 		j.more = append(j.more, uint64(s.ID))
 	}
-	if newest := max(j.version, m.servers.Version); c.Version < 0 || c.Version > newest { // who answers may have been away
+	// the responder's configuration may be stale
+	if newest := max(j.version, m.servers.Version); c.Version < 0 || c.Version > newest {
 		j.version = max(j.version, c.Version)
 		m.tellPeers(c, a.Changed)
 	}
 }
 
-// trusts tells whether an answer about this node's log comes from its own ensemble.
+// trusts reports whether a response comes from this node's own ensemble.
 func (m *Members) trusts(a *Answer) bool { return a.Kin || m.disk.Ensemble == "" && a.Ensemble == "" }
 
-// say tells people what this node waits for, once for each reason.
+// logStatus logs why this node cannot join yet, once for each reason.
 func (m *Members) say(server uint64, a Answer) {
 	if m.joining.said == a.Standing {
 		return
@@ -191,14 +198,14 @@ func (m *Members) say(server uint64, a Answer) {
 	switch a.Standing {
 	case StandingStranger:
 		if m.cfg.Admit {
-			log.Info("this server asks to be taken into the ensemble", "server", m.cfg.Server, "asks", server)
+			log.Info("waiting to be admitted to the ensemble", "server", m.cfg.Server, "asks", server)
 			break
 		}
-		log.Warn("this server does not belong to the ensemble yet: add it with reconfig", "server", m.cfg.Server, "says", server)
+		log.Warn("this server is not a member of the ensemble yet: add it with reconfig", "server", m.cfg.Server, "says", server)
 	case StandingOccupied:
-		log.Error("another node is this server and is alive: two nodes have the same number", "server", m.cfg.Server, "says", server)
+		log.Error("cannot join: another running node has the same server id", "server", m.cfg.Server, "says", server)
 	case StandingOlder:
-		m.joining.older = fmt.Sprintf("the tree's rules are version %d and this build (%s) knows up to version %d: start the build that server %d runs (%s)",
+		m.joining.older = fmt.Sprintf("the tree has rules version %d, and this build (%s) supports up to version %d: start the build that server %d runs (%s)",
 			a.Rules, m.cfg.Build, m.cfg.Rules, server, a.Build)
 		log.Error("this server cannot join: "+m.joining.older, "server", m.cfg.Server)
 	default:
@@ -207,10 +214,11 @@ func (m *Members) say(server uint64, a Answer) {
 	m.joining.said = a.Standing
 }
 
-// Waits is what keeps this node out of its ensemble, for people; empty when nothing does.
+// Waits explains to an operator what keeps this node out of its ensemble. It is empty if nothing
+// does.
 func (m *Members) Waits() string {
 	if m.cfg.Salvaging {
-		return "this server's log is corrupt: it waits for other servers to supply the lost entries, or to elect a leader"
+		return "this server's log is corrupt: it is waiting for the other servers to supply the lost entries or to elect a leader"
 	}
 	if m.Limbo() {
 		return "this server does not belong to an ensemble yet: " + m.why()
@@ -218,15 +226,15 @@ func (m *Members) Waits() string {
 	return m.joining.foreign
 }
 
-// why is what a node in limbo waits for.
+// why explains what a node that has not joined is waiting for.
 func (m *Members) why() string {
 	switch said := m.joining.said; {
 	case said == StandingStranger && m.cfg.Admit:
-		return "it asks to be taken in, and the leader's log says why it is not"
+		return "it has asked to join; see the leader's log for why it was not admitted"
 	case said == StandingStranger:
 		return "add it with reconfig, or with `cairn cluster add`"
 	case said == StandingOccupied:
-		return "another node has its number and is alive"
+		return "another running node has the same server id"
 	case said == StandingOlder:
 		return m.joining.older
 	}
@@ -236,10 +244,10 @@ func (m *Members) why() string {
 			silent++
 		}
 	}
-	return fmt.Sprintf("it asks the others, and %d of %d do not answer", silent, len(others))
+	return fmt.Sprintf("no response from %d of the %d other servers", silent, len(others))
 }
 
-// decide begins if the answers allow it. It reports whether they did.
+// decide joins or bootstraps the ensemble if the responses allow it, and reports whether they did.
 func (m *Members) decide() (a Action, decided bool) {
 	founder := quorum.RaftID(m.cfg.Server, 0)
 	for _, server := range m.others() {
@@ -262,8 +270,9 @@ func (m *Members) decide() (a Action, decided bool) {
 	return m.begin(Beginning{founder, m.cfg.Voters, m.cfg.Learners}, ""), true
 }
 
-// left tells whether an answer comes from the ensemble whose data this node's operator has
-// discarded, while there may be another one to join: that which somebody goes on with instead.
+// left reports whether to ignore a response because it comes from the ensemble whose data the
+// operator discarded. It is ignored as long as there may be a different ensemble to join, such as a
+// recovered one.
 func (m *Members) left(a *Answer) bool {
 	if m.disk.Left == "" || a.Ensemble != m.disk.Left {
 		return false
@@ -276,14 +285,14 @@ func (m *Members) left(a *Answer) bool {
 	return m.raft.Now-m.joining.since < foundingWait
 }
 
-// mayFound tells whether the others are as empty as this node, or as many of them as may begin
-// without the rest.
+// mayBootstrap reports whether this node may bootstrap the ensemble: all servers are empty, or a
+// majority of the voters is empty and the rest have not responded for bootstrapWait.
 func (m *Members) mayFound() bool {
 	voters := m.cfg.Voters
 	if m.disk.Corrupt || !slices.Contains(voters, m.cfg.Server) {
 		return false
 	}
-	empty, all := 1, true // this node is one
+	empty, all := 1, true // count this node
 	for _, server := range slices.Concat(m.cfg.Voters, m.cfg.Learners) {
 		if server == m.cfg.Server {
 			continue
@@ -293,7 +302,7 @@ func (m *Members) mayFound() bool {
 		case !answered:
 			all = false
 		case a.Standing != StandingEmpty:
-			return false // somebody has begun
+			return false // an ensemble already exists
 		case slices.Contains(voters, server):
 			empty++
 		}
@@ -301,8 +310,8 @@ func (m *Members) mayFound() bool {
 	return all || empty >= quorum.Majority(len(voters)) && m.raft.Now-m.joining.since >= foundingWait
 }
 
-// begin writes down under which id this node takes part from now on. ensemble is the id of the one
-// that it joins, empty where that is not known yet.
+// begin durably records this node's raft id. ensemble is the id of the ensemble that it joins, or
+// empty if that is not known yet.
 func (m *Members) begin(b Beginning, ensemble string) Action {
 	for server, a := range m.joining.answers {
 		if a.Standing == StandingEmpty && a.Disk != "" {
@@ -310,7 +319,7 @@ func (m *Members) begin(b Beginning, ensemble string) Action {
 		}
 	}
 	if quorum.IncarnationOf(b.ID) != 0 {
-		m.disk.Heard = nil // whom it met while it waited are no founders of the ensemble that it came to
+		m.disk.Heard = nil // the empty disks that it met are not founders of an existing ensemble
 	}
 	m.disk.Raft, m.disk.Begun, m.disk.Ensemble, m.disk.Left = b.ID, true, ensemble, ""
 	m.named(ensemble)
@@ -320,13 +329,13 @@ func (m *Members) begin(b Beginning, ensemble string) Action {
 	return Action{Begin: &b}
 }
 
-// Began says that this node takes part in raft.
+// Began reports that this node has started taking part in raft.
 func (m *Members) Began(b *Beginning) {
 	m.joining, m.promises.sure = joining{}, true
-	m.deps.Log.Info("takes part in the ensemble", "server", m.cfg.Server, "raft_id", b.ID, "voters", b.Voters)
+	m.deps.Log.Info("joined the ensemble", "server", m.cfg.Server, "raft_id", b.ID, "voters", b.Voters)
 }
 
-// Rejoin notes that this disk's log is not to be gone on with, and ends this node's ensemble.
+// Rejoin marks this node's log to be set aside, and returns the action that stops its ensemble.
 func (m *Members) Rejoin(cause error) Action {
 	if m.deps.Ask == nil {
 		return Action{End: cause}

@@ -7,21 +7,24 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// Learner is another server as the leader sees it; ZooKeeper calls all of them so.
+// Learner is the leader's view of another server. As in ZooKeeper, the term covers both followers
+// and observers.
 type Learner struct {
 	Server uint64
-	// Votes in raft. One that is to vote and does not yet has not got the log.
+	// Votes reports whether the server is a raft voter. A configured voter does not vote until it
+	// has caught up.
 	Votes bool
-	// Observer is what the configuration wants it to be.
+	// Observer reports whether the server is configured as an observer.
 	Observer bool
-	// Heard tells whether it was heard lately.
+	// Heard reports whether a message arrived from the server recently.
 	Heard bool
-	// Synced tells whether it keeps up: it is heard, the log flows to it, and it is near the end.
+	// Synced reports whether the server is in sync: reachable, replicating, and close to the commit
+	// index.
 	Synced bool
 }
 
-// Learners are the other servers in the order of their numbers, nil on a node that does not lead.
-// due is false while the last ones still hold good.
+// Learners returns the other servers in order of id, or nil if this node is not the leader. due is
+// false if the previous result is still fresh.
 func (m *Members) Learners() (all []Learner, due bool) {
 	if !m.raft.Leads() || m.raft.Alone() {
 		return nil, true
@@ -43,7 +46,7 @@ func (m *Members) look() (all []Learner) {
 		l := Learner{Server: server, Votes: slices.Contains(m.raft.Conf.Voters, p.ID), Observer: m.Observes(p.ID), Heard: m.Hears(server)}
 		l.Synced = l.Heard && p.Streams && p.Match+nearEntries >= committed
 		if i := slices.IndexFunc(all, func(other Learner) bool { return other.Server == server }); i >= 0 {
-			all[i] = l // the ids come in order: that of its last disk is the last
+			all[i] = l // raft ids ascend, so the server's newest disk wins
 		} else {
 			all = append(all, l)
 		}
@@ -52,8 +55,8 @@ func (m *Members) look() (all []Learner) {
 	return all
 }
 
-// Observes tells whether a server is to observe: the configuration says so, or where it does not
-// name the server, raft.
+// Observes reports whether a raft id belongs to a configured observer. If the configuration does
+// not list the server, raft's membership decides.
 func (m *Members) Observes(id uint64) bool {
 	if s, ok := m.servers.Server(int64(quorum.ServerOf(id))); ok {
 		return s.Observer
@@ -61,18 +64,18 @@ func (m *Members) Observes(id uint64) bool {
 	return slices.Contains(m.raft.Conf.Learners, id)
 }
 
-// Build is what a member has told this leader of itself.
+// Build is the version information that a member has reported to this leader.
 type Build struct {
-	Rules uint32 // the newest that it can run
+	Rules uint32 // highest supported rules version
 	Name  string
 	at    time.Duration
 }
 
-// buildBeats is for how many beats the word of a member counts: one that is silent may come back as
-// another build.
+// buildReportIntervals is the number of reporting intervals for which a member's report is valid. A
+// silent member may come back with a different build.
 const buildBeats = 4
 
-// Say takes what a member says of its build, and reports whether that is new.
+// Say records a member's reported build, and reports whether it has changed.
 func (m *Members) Say(server uint64, rules uint32, name string) bool {
 	old, ok := m.builds[server]
 	if m.builds == nil {
@@ -82,14 +85,15 @@ func (m *Members) Say(server uint64, rules uint32, name string) bool {
 	return !ok || old.Rules != rules || old.Name != name
 }
 
-// Build is what a server has said; empty where it has said nothing in this term.
+// Build returns the build that a server reported in this term, or the zero value.
 func (m *Members) Build(server uint64) Build { return m.builds[server] }
 
-// Gone says that the connection of a server has ended: its next process may be another build.
+// Gone forgets the build of a disconnected server, which may restart with a different one.
 func (m *Members) Gone(server uint64) { delete(m.builds, server) }
 
-// Rules are the newest that every member can run, once each has said in this term what that is; 0
-// before. Who is away holds the others back: it must find rules that it knows when it comes back.
+// Rules returns the highest rules version that every member supports, or 0 unless every member has
+// reported recently in this term. An offline member therefore blocks a raise, which guarantees that
+// it supports the tree's version when it returns.
 func (m *Members) Rules() uint32 {
 	rules := m.cfg.Rules
 	for _, server := range m.raft.Members() {

@@ -12,123 +12,127 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// Config says who this node is and how the ensemble began.
+// Config identifies this node and gives the ensemble's initial membership.
 type Config struct {
-	// Server is this node's number. Dir is the ensemble's directory, for people.
+	// Server is this node's server id. Dir is the ensemble's directory, used only in messages.
 	Server uint64
 	Dir    string
-	// Voters and Learners are the raft ids that a fresh ensemble begins with, Servers its
+	// Voters and Learners are the raft ids of a new ensemble, and Servers is its initial
 	// configuration.
 	Voters, Learners []uint64
 	Servers          quorum.Config
-	// Admit takes servers in that ask, and decides who votes (quorum.Roles). AwayMax is how long a
-	// voter may be away before another one votes for it.
+	// Admit makes the leader add servers that ask to join, and choose the voters (quorum.Roles).
+	// AwayMax is how long a voter may be unreachable before it is replaced.
 	Admit   bool
 	AwayMax time.Duration
-	// VotersMin is how many servers must vote after a reconfig.
+	// VotersMin is the minimum number of voters after a reconfig.
 	VotersMin int
-	// Rules is the newest version of the tree's rules that this node can run, and Build its name
-	// for people.
+	// Rules is the highest rules version that this node supports. Build is its cairn version, used
+	// in messages.
 	Rules uint32
 	Build string
-	// Heartbeat is raft's tick, and Beat how often members repeat what they are.
+	// Heartbeat is the length of a raft tick. Beat is the interval at which members report their
+	// build.
 	Heartbeat, Beat time.Duration
-	// Unnamed leaves the ensemble without an id, as builds did that knew none; tests set it.
+	// Unnamed leaves the ensemble without an id, as older builds did. Only tests set it.
 	Unnamed bool
-	// Salvaging: the log is corrupt. The node takes no part in raft, and its owner asks the others.
+	// Salvaging means that the log is corrupt. The node takes no part in raft, and the caller polls
+	// the other servers for a repair.
 	Salvaging bool
 }
 
-// Deps are what Members are given. None of the functions may block.
+// Deps holds the dependencies of Members. None of the functions may block.
 type Deps struct {
 	Log    *slog.Logger
 	Random io.Reader
-	// Ask puts a question to another server. The answer comes by Members.Answered, with the same
-	// purpose. Nil: nobody is asked, and a node with an empty directory begins as its configuration
-	// says.
+	// Ask sends a request to another server. The caller passes the response to Members.Answered
+	// with the same purpose. If Ask is nil, a node with an empty directory bootstraps from its
+	// configuration without contacting other servers.
 	Ask func(server uint64, purpose Purpose, question []byte)
-	// Named is told the id of the ensemble that this node's disk belongs to, whenever that is known
-	// or changes.
+	// Named is called with the id of the ensemble that this node's disk belongs to, whenever the id
+	// is learned or changes.
 	Named func(ensemble string)
-	// Peers is told where the servers are, and whether somebody has changed that since the
-	// founding.
+	// Peers is called with the servers' addresses. changed reports whether the configuration was
+	// modified since bootstrap.
 	Peers func(c quorum.Config, changed bool)
-	// Rack says where a server stands, as far as it has said so, and Paused that a person wants
-	// nobody to vote who does not, and nobody to stop. Nil: there is one rack, and nobody pauses.
+	// Rack returns a server's rack, if the server has reported one. Paused reports whether an
+	// operator has paused automatic changes of voters. If they are nil, all servers are in one rack
+	// and nothing is paused.
 	Rack   func(server int64) (name string, known bool)
 	Paused func() bool
 }
 
-// Action is what the owner is to do for the members. The zero value is nothing; at most one field
-// is set but for Act.
+// Action tells the ensemble's owner what to do. The zero value means nothing. At most one field is
+// set, except that Act may accompany Propose.
 type Action struct {
-	End     error        // this node's ensemble, for that reason
-	Begin   *Beginning   // to take part in raft; then Began is to be called
-	Propose *znode.Entry // which changes who belongs; Proposed is to be called when it has an outcome, or none
-	Change  quorum.Step  // raft's membership; Unchanged is to be called where raft does not take it
-	Resign  bool         // the leadership: this node is to go
-	Claim   bool         // tell the leader which disk acknowledges under this node's raft id
+	End     error        // stop this node's ensemble with this error
+	Begin   *Beginning   // start taking part in raft, then call Began
+	Propose *znode.Entry // propose this entry, and call Proposed when it completes or fails
+	Change  quorum.Step  // change raft's membership; call Unchanged if raft rejects that
+	Resign  bool         // transfer leadership, because this node is being demoted or removed
+	Claim   bool         // tell the leader which disk uses this node's raft id
 
-	Act string // beside Propose: what the leader does of its own accord, and why, for people
+	Act string // describes an automatic change and its reason, for operators
 }
 
-// Members are who belongs to the ensemble, as this node knows it.
+// Members is this node's view of the ensemble's membership.
 //
-// What the tree says is text there: the configuration, which clients change by reconfig, and the
-// roster of raft ids and disks. The leader lets raft's membership follow, one safe step at a time
-// (quorum.Next). A leader that dies in between leaves the rest to the next one.
+// The tree stores the desired membership: the configuration, which clients change with reconfig,
+// and the roster of raft ids and disks. The leader reconciles raft's membership with it, one safe
+// step at a time (quorum.Next). If the leader fails midway, the next leader continues.
 type Members struct {
 	cfg  Config
 	deps Deps
 	raft *Raft
 
 	disk Disk
-	// What the tree says.
+	// Loaded from the tree.
 	identity quorum.Identity
 	servers  quorum.Config
 	roster   quorum.Roster
 
-	recalled   quorum.Config // from the disk's copy, while corruption has left the node without a tree
-	peersStale bool          // that copy may differ from the tree
+	recalled   quorum.Config // from member.json, while corruption has left the node without a tree
+	peersStale bool          // the copy in member.json may be out of date
 
 	joining   joining
 	promises  promises
 	changes   changes
-	strangers map[uint64]stranger      // servers that have asked and do not belong
-	heard     map[uint64]time.Duration // when each server was heard last
-	builds    map[uint64]Build         // what members have told this leader of themselves in its term
+	strangers map[uint64]stranger      // non-members that have asked to join
+	heard     map[uint64]time.Duration // time of the last message from each server
+	builds    map[uint64]Build         // builds reported to this leader in its term
 
-	nextLearn time.Duration // when the leader looks at the others again
+	nextLearn time.Duration // when Learners is due again
 	watch     watch
 }
 
-// changes are what the leader has under way.
+// changes tracks the leader's membership changes in progress.
 type changes struct {
-	proposing bool          // a roster, a configuration or an id
-	changing  bool          // a change of raft's membership is proposed and not applied
-	since     time.Duration // when it was
-	next      time.Duration // when the leader compares again
-	parts     time.Duration // when this node, which leads and is to go, hands over; 0: it is not to go
+	proposing bool          // a roster, configuration or ensemble id is being proposed
+	changing  bool          // a raft configuration change is proposed but not applied
+	since     time.Duration // when that change was proposed
+	next      time.Duration // when the leader reconciles next
+	parts     time.Duration // when this leader resigns because it is losing its vote, or 0
 	claimed   time.Duration
-	refused   map[uint64]string // why servers that asked were not taken in, as it was said
+	refused   map[uint64]string // last logged reason for rejecting each server
 }
 
 const (
-	// LeaveGrace is how long a server that left listens on, so that its clients are served while
-	// they go.
+	// LeaveGrace is how long a removed server keeps replicating as an observer, so that it can
+	// serve its clients while they move away.
 	LeaveGrace = 30 * time.Second
-	// changeMax is how long a change of raft's membership may be without a word before the leader
-	// looks at it anew.
+	// changeMax is how long the leader waits for a raft configuration change to be applied before
+	// it reconciles again.
 	changeMax = 5 * time.Second
-	// partBeats is for how many heartbeats a leader that is to go stays after that was decided: the
-	// others hear of the decision, and answer their clients, before they hear that there is another
-	// leader.
+	// resignDelayTicks is how many heartbeats a leader waits before it resigns after being demoted
+	// or removed. This lets the followers apply that decision and respond to their clients before
+	// the leader changes.
 	partBeats = 3
-	// resignPause is how long the leader waits before it tries to hand over again.
+	// resignPause is the delay before the leader retries a leadership transfer.
 	resignPause = time.Second
 )
 
-// New makes the members of what this node's disk knows. Read has them know what the tree says.
+// New returns a Members initialized from member.json. Call Read to load the membership from the
+// tree.
 func New(cfg Config, deps Deps, raft *Raft, disk Disk) *Members {
 	m := &Members{cfg: cfg, deps: deps, raft: raft, disk: disk, heard: map[uint64]time.Duration{}}
 	m.named(disk.Ensemble)
@@ -138,7 +142,8 @@ func New(cfg Config, deps Deps, raft *Raft, disk Disk) *Members {
 	return m
 }
 
-// Read takes what the tree says. It is called where the tree may say something new.
+// Read reloads the membership from the tree. Call it whenever the membership in the tree may have
+// changed.
 func (m *Members) Read(t *znode.Tree) error {
 	if err := m.readIdentity(t); err != nil {
 		return err
@@ -156,7 +161,8 @@ func (m *Members) Read(t *znode.Tree) error {
 	return nil
 }
 
-// In is what a tree says; known is false before the founding was written down.
+// In reads the roster and the configuration from a tree. known is false until the initial roster
+// has been written.
 func In(t *znode.Tree) (roster quorum.Roster, servers quorum.Config, known bool, err error) {
 	data, _, code := t.Get(quorum.PathRoster, znode.Box())
 	if code == jute.NoNode {
@@ -178,33 +184,33 @@ func (m *Members) tellPeers(c quorum.Config, changed bool) {
 	}
 }
 
-// Servers is the configuration that the tree holds, Roster the raft ids and disks, and Ensemble the
-// id of the ensemble that this node's disk belongs to.
+// Servers returns the configuration stored in the tree.
 func (m *Members) Servers() quorum.Config { return m.servers }
 
-// Roster: see Servers.
+// Roster returns the roster stored in the tree.
 func (m *Members) Roster() quorum.Roster { return m.roster }
 
-// Ensemble: see Servers.
+// Ensemble returns the id of the ensemble that this node's disk belongs to.
 func (m *Members) Ensemble() string { return m.disk.Ensemble }
 
-// Hear notes that a server lives.
+// Hear records that a message arrived from a server.
 func (m *Members) Hear(server uint64) { m.heard[server] = m.raft.Now }
 
-// Silence is how long ago a server was heard: since the clock began if it never was.
+// Silence returns the time since the last message from a server, or since the start of the
+// monotonic clock if there was none.
 func (m *Members) Silence(server uint64) time.Duration { return m.raft.Now - m.heard[server] }
 
-// hearMax is how long ago a server may have been heard that counts as alive.
+// hearMax is how long after its last message a server counts as alive.
 const hearMax = 2 * time.Second
 
-// Hears tells whether a server was heard lately.
+// Hears reports whether a message arrived from a server within hearMax.
 func (m *Members) Hears(server uint64) bool {
 	at, ok := m.heard[server]
 	return ok && m.raft.Now-at < hearMax
 }
 
-// Tend does the leader's next step. stamp is its time as entries bear it; reconfiguring says that a
-// client's reconfig has no outcome yet.
+// Tend returns the leader's next reconciliation step. stamp is the leader's current entry
+// timestamp, and reconfiguring reports whether a client's reconfig is in flight.
 func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 	c := &m.changes
 	if !m.raft.Ready || len(m.cfg.Servers.Servers) == 0 || c.proposing || m.raft.Now < c.next {
@@ -216,15 +222,15 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 		return m.found()
 	}
 	if ops := m.nameOps(); len(ops) > 0 {
-		m.deps.Log.Info("the ensemble gets an id")
+		m.deps.Log.Info("assigning an id to the ensemble")
 		return m.propose(ops, nil)
 	}
 	if next, ok := m.servers.WithoutStatic(m.cfg.Servers); ok && !m.roster.Changed {
-		m.deps.Log.Info("configuration changes", "reason", "one server's clientPort is nothing for all clients")
+		m.deps.Log.Info("changing the ensemble's configuration", "reason", "removing a static clientPort that an older version published in /zookeeper/config")
 		return m.propose(RosterOps(m.roster), []byte(next.Lines()))
 	}
 	if next, ok := m.roster.Forget(stamp - LeaveGrace.Milliseconds()); ok {
-		return m.proposeRoster(next, "servers that left are let go")
+		return m.proposeRoster(next, "the grace period of removed servers has ended")
 	}
 	if c.changing && m.raft.Now-c.since < changeMax || len(m.raft.Conf.VotersOutgoing) > 0 {
 		return Action{}
@@ -240,8 +246,8 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 	return m.follow()
 }
 
-// follow lets raft's membership follow the roster by one step. The leader goes last, and hands over
-// first: what is in flight is not lost to an election.
+// follow moves raft's membership one step towards the roster. The leader is demoted or removed
+// last, after transferring leadership, so that no in-flight write is lost to an election.
 func (m *Members) follow() Action {
 	c := &m.changes
 	step := quorum.Next(m.servers, m.roster, m.raft.membership(), m.peers())
@@ -262,11 +268,11 @@ func (m *Members) follow() Action {
 		return Action{}
 	}
 	c.changing, c.since = true, m.raft.Now
-	m.deps.Log.Info("membership changes", "promote", step.Promote, "demote", step.Demote, "learners", step.Learners, "remove", step.Remove)
+	m.deps.Log.Info("changing raft membership", "promote", step.Promote, "demote", step.Demote, "learners", step.Learners, "remove", step.Remove)
 	return Action{Change: step}
 }
 
-// found writes down what the ensemble began with.
+// proposeInitial proposes the initial roster, configuration and id of a new ensemble.
 func (m *Members) found() Action {
 	disks := map[uint64]string{m.cfg.Server: m.disk.Name}
 	for server, disk := range m.disk.Heard {
@@ -276,19 +282,19 @@ func (m *Members) found() Action {
 	return m.propose(append(RosterOps(roster), m.nameOps()...), []byte(m.cfg.Servers.Lines()))
 }
 
-// proposeRoster proposes another roster for the same configuration.
+// proposeRoster proposes a new roster and leaves the configuration unchanged.
 func (m *Members) proposeRoster(r quorum.Roster, why string) Action {
-	m.deps.Log.Info("roster changes", "reason", why)
+	m.deps.Log.Info("changing the roster", "reason", why)
 	return m.propose(RosterOps(r), nil)
 }
 
-// propose proposes what ops write, and a configuration unless that is nil.
+// propose returns an action that proposes ops, and also a new configuration unless lines is nil.
 func (m *Members) propose(ops []jute.Op, lines []byte) Action {
 	m.changes.proposing = true
 	return Action{Propose: &znode.Entry{Kind: znode.KindReconfig, Data: lines, Ops: ops}}
 }
 
-// RosterOps write the roster into the tree.
+// RosterOps returns the operations that write the roster to the tree.
 func RosterOps(r quorum.Roster) []jute.Op {
 	return []jute.Op{
 		{Type: znode.OpEnsure, Path: quorum.PathRoster},
@@ -296,40 +302,42 @@ func RosterOps(r quorum.Roster) []jute.Op {
 	}
 }
 
-// Proposed says that what the leader had proposed has an outcome, or will have none.
+// Proposed reports that the entry in Action.Propose has completed or failed.
 func (m *Members) Proposed() { m.changes.proposing = false }
 
-// Changed says that a change of raft's membership was applied.
+// Changed reports that a raft configuration change was applied.
 func (m *Members) Changed() { m.changes.changing, m.changes.next = false, 0 }
 
-// Unchanged says that raft did not take a change: the next look finds the same.
+// Unchanged reports that raft rejected a configuration change. A later Tend retries it.
 func (m *Members) Unchanged() { m.changes.changing = false }
 
-// Deposed says that this node leads no more.
+// Deposed reports that this node is no longer the leader.
 func (m *Members) Deposed() { m.changes.changing, m.changes.proposing = false, false }
 
-// ChangeRole says that the role of this node or the leader has changed.
+// ChangeRole reports that this node's role or the leader has changed.
 func (m *Members) ChangeRole() { m.builds, m.nextLearn = nil, 0 }
 
-// Goes tells whether a voter is to vote no more.
+// Goes reports whether a voter is about to be demoted or removed.
 func (m *Members) Goes(id uint64) bool {
 	return len(m.roster.Members) > 0 && !slices.Contains(m.roster.Voters(m.servers), id)
 }
 
-// Settled tells whether raft's voters are those of the configuration, or fewer.
+// Settled reports whether every raft voter is also a voter in the configuration, and no joint
+// change is in progress.
 func (m *Members) Settled() bool {
 	return quorum.Settled(m.servers, m.roster, m.raft.Conf.Voters, m.raft.Conf.VotersOutgoing)
 }
 
-// StandForDisk tells the leader which disk acknowledges under this node's raft id, until the roster
-// knows. Where the roster names another disk, this one is a copy, and its part ends.
+// StandForDisk claims this node's raft id for its disk, and repeats the claim until the roster
+// records it. If the roster lists a different disk for the id, this directory is a copy, and the
+// node must rejoin.
 func (m *Members) StandForDisk() Action {
 	own, ok := m.roster.Member(m.cfg.Server)
 	if m.deps.Ask == nil || m.Limbo() || !ok || own.Raft != m.raft.ID || own.Disk == m.disk.Name {
 		return Action{}
 	}
 	if own.Disk != "" {
-		return m.Rejoin(fmt.Errorf("%w: %s is a copy of another disk's", ErrRemoved, m.cfg.Dir))
+		return m.Rejoin(fmt.Errorf("%w: %s is a copy, and a different disk owns its raft id", ErrRemoved, m.cfg.Dir))
 	}
 	if m.raft.Now < m.changes.claimed {
 		return Action{}
@@ -341,14 +349,14 @@ func (m *Members) StandForDisk() Action {
 	return Action{Claim: m.raft.Follows()}
 }
 
-// Claimed takes the name of the disk that acknowledges under a raft id.
+// Claimed handles, on the leader, a disk's claim to a raft id.
 func (m *Members) Claimed(id uint64, disk string) Action {
 	next, ok := m.roster.Claim(id, disk)
 	if !ok || !m.raft.Ready || m.changes.proposing {
 		return Action{}
 	}
-	return m.proposeRoster(next, fmt.Sprintf("server %d named its disk", quorum.ServerOf(id)))
+	return m.proposeRoster(next, fmt.Sprintf("server %d reported its disk name", quorum.ServerOf(id)))
 }
 
-// Disk is the name of this node's disk.
+// Disk returns the name of this node's disk.
 func (m *Members) Disk() string { return m.disk.Name }

@@ -9,44 +9,42 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// A directory may have been set back: a restored image, a copy, a card that lied. Its node has
-// acknowledged entries that its log does not hold, and its vote could make a leader of one that
-// does not hold them either.
+// This file detects a data directory that was rolled back, for example by a restored image, a copy,
+// or an SD card that ignored a flush. Such a node has acknowledged entries that its log lacks, and
+// its vote could elect a leader that lacks them too. The highest committed index that a member has
+// acknowledged is called its promise.
 //
-//   - The leader tells all members, at a slow beat, how far each has acknowledged of what is
-//     committed. They keep it in memory.
-//   - A node that starts asks the others what it has acknowledged before it votes or stands for
-//     election. It joins anew when that is more than it has.
+//   - The leader periodically sends all members' promises to every member, which keeps them in
+//     memory.
+//   - A starting node asks the others for its own promise before it votes or campaigns. If its log
+//     ends before that index, it rejoins as a new member.
 //
-// A power cut of all nodes at once takes this memory with it; then the log's own checks are what is
-// left.
+// If all nodes lose power at once, the promises are lost, and only the log's own checks remain.
 
-// ErrForgot: the leader knows of entries that this node has acknowledged and that its log does not
-// hold: the directory was lost, replaced or set back. The node must not vote as if it had never
-// promised them.
-var ErrForgot = errors.New("the log ends before what this node has acknowledged")
+// ErrForgot means that this node's log lacks entries that the node has acknowledged, because its
+// directory was lost, replaced or rolled back. The node must not vote with this log.
+var ErrForgot = errors.New("the raft log is missing entries that this node has acknowledged")
 
-// promises are what this node knows of the others' acknowledgements, and whether it knows of its
-// own.
+// promises holds the members' acknowledged indexes, and the state of this node's startup check.
 type promises struct {
 	known map[uint64]uint64 // the highest acknowledged index of each raft id
-	next  time.Duration     // when the leader tells them again
+	next  time.Duration     // when the leader next sends them
 
-	sure    bool // asked, or has heard a leader
+	sure    bool // the startup check is complete, or a leader is known
 	began   bool
 	until   time.Duration
-	waiting int    // servers that have not answered
-	last    uint64 // of the log that the node started with
+	waiting int    // number of servers that have not responded
+	last    uint64 // last index of the log at startup
 }
 
-// PromiseWait is how long a node that starts waits for the others' answers before it votes.
+// PromiseWait is how long a starting node waits for the other servers' responses before it votes.
 const PromiseWait = time.Second
 
-// promisesMax bounds what is kept: present members, and those that were.
+// promisesMax limits the number of raft ids that are tracked, including former members.
 const promisesMax = 4 * quorum.ServersMax
 
-// Mute tells whether this node may neither vote nor stand for election yet. It asks the others what
-// they know.
+// Mute reports whether this node must not vote or campaign yet, because its rollback check is
+// incomplete. The first call starts the check.
 func (m *Members) Mute() bool {
 	p := &m.promises
 	if p.sure || m.Limbo() {
@@ -62,7 +60,7 @@ func (m *Members) Mute() bool {
 	return !p.sure
 }
 
-// askPromises asks the others what this node has acknowledged.
+// askPromises asks the other servers for the highest index that this node has acknowledged.
 func (m *Members) askPromises() {
 	p := &m.promises
 	p.began, p.until, p.last = true, m.raft.Now+PromiseWait, m.raft.Log.Last()
@@ -73,24 +71,23 @@ func (m *Members) askPromises() {
 	}
 }
 
-// promised takes an answer about this node's own acknowledgements.
+// promised handles a response to askPromises.
 func (m *Members) promised(server uint64, b []byte, err error) Action {
 	p := &m.promises
 	p.waiting--
 	var a Answer
-	last := max(p.last, m.raft.Log.Last()) // what was acknowledged since the question is in it
+	last := max(p.last, m.raft.Log.Last()) // the response may cover entries acknowledged after the request
 	if err != nil || json.Unmarshal(b, &a) != nil || a.Promised <= last || a.Raft != m.raft.ID || !m.trusts(&a) {
 		return Action{}
 	}
-	return m.Rejoin(fmt.Errorf("%w: it ended with entry %d, and server %d knows that entry %d was acknowledged; its directory %s was lost, replaced or set "+
-		"back to an older state", ErrForgot, p.last, server, a.Promised, m.cfg.Dir))
+	return m.Rejoin(fmt.Errorf("%w: the log ended at entry %d, but server %d has an acknowledgement for entry %d; directory %s was lost, replaced or "+
+		"rolled back", ErrForgot, p.last, server, a.Promised, m.cfg.Dir))
 }
 
-// Promises are what the leader tells the members of each raft id when it is time: how far it has
-// acknowledged. Nil: nothing.
+// Promises returns the highest committed index that each raft id has acknowledged, for the leader
+// to send to all members. It returns nil if no update is due.
 //
-// What is not committed the next leader may overwrite with a shorter log: nobody has forgotten
-// anything then.
+// Uncommitted entries do not count, because the next leader may legitimately truncate them.
 func (m *Members) Promises() map[uint64]uint64 {
 	p := &m.promises
 	if !m.raft.Ready || m.deps.Ask == nil || m.raft.Alone() || m.raft.Now < p.next {
@@ -109,7 +106,7 @@ func (m *Members) Promises() map[uint64]uint64 {
 	return told
 }
 
-// Promise keeps what the leader has told of the members' acknowledgements.
+// Promise records the acknowledged indexes received from the leader.
 func (m *Members) Promise(told map[uint64]uint64) {
 	p := &m.promises
 	for id, index := range told {

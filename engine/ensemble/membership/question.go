@@ -2,76 +2,77 @@ package membership
 
 import "encoding/json"
 
-// Question is what a node asks another one about itself, as JSON.
+// Question is a membership request from one node to another. It is sent as JSON.
 type Question struct {
 	Server uint64 `json:"server"`
 	Disk   string `json:"disk"`
-	// Raft is set when the node has begun, and asks because it has heard of no leader for long.
+	// Raft is the requester's raft id. It is 0 if the requester has not joined yet.
 	Raft uint64 `json:"raft,omitempty"`
-	// Rules are the newest that the node can run, 0 where it does not say.
+	// Rules is the highest rules version that the requester supports, or 0 if not reported.
 	Rules uint32 `json:"rules,omitempty"`
-	// Line is the asker's line of the configuration, where servers are taken in by themselves.
+	// Line is the requester's configuration line. It is set only with Config.Admit.
 	Line string `json:"line,omitempty"`
-	// Ensemble is the one that the asker's disk belongs to. A disk with a log and without that
-	// knowledge names the disks that it knows instead.
+	// Ensemble is the id of the requester's ensemble. A requester that has a log but no ensemble id
+	// lists the disks that it knows in Kin instead.
 	Ensemble string   `json:"ensemble,omitempty"`
 	Kin      []string `json:"kin,omitempty"`
-	// Cluster asks for the ensemble as the leader sees it instead.
+	// Cluster requests the leader's view of the ensemble instead of a membership status.
 	Cluster bool `json:"cluster,omitempty"`
-	// Entries are wanted for the asker's corrupt log. Older builds ignore the request.
+	// Entries requests entries to repair the requester's corrupt log. Older builds ignore it.
 	Entries *EntriesRequest `json:"entries,omitempty"`
 }
 
-// Purpose is why a node asks.
+// Purpose is the reason for a request.
 type Purpose uint8
 
 const (
-	// ForStanding: it takes part in nothing, and asks how it stands.
+	// ForStanding requests the node's membership status.
 	ForStanding Purpose = iota
-	// ForPromises: it has just started, and asks what its disk has acknowledged.
+	// ForPromises requests, at startup, the highest index that the node has acknowledged.
 	ForPromises
 )
 
-// Standing is how the one who answers sees the one who asks.
+// Standing is the requester's membership status, according to the responder.
 type Standing string
 
-// The standings.
+// The membership statuses.
 const (
-	StandingEmpty    Standing = "empty"    // the one who answers has begun nothing itself
-	StandingFounder  Standing = "founder"  // begin under incarnation 0
-	StandingMember   Standing = "member"   // begin, or go on, under Raft
-	StandingWait     Standing = "wait"     // it will be known soon
-	StandingStranger Standing = "stranger" // no server of that number belongs to the ensemble
-	StandingOccupied Standing = "occupied" // the server of that number is here, with another disk
-	StandingOlder    Standing = "older"    // the ensemble's tree is under Rules, which the one who asks does not know
-	StandingRemoved  Standing = "removed"  // the raft id has no place any more
-	StandingForeign  Standing = "foreign"  // the disk belongs to another ensemble
+	StandingEmpty    Standing = "empty"    // the responder has not joined an ensemble either
+	StandingFounder  Standing = "founder"  // start as a founder, at incarnation 0
+	StandingMember   Standing = "member"   // start or continue with the id in Answer.Raft
+	StandingWait     Standing = "wait"     // not known yet; retry
+	StandingStranger Standing = "stranger" // the server id is not in the configuration
+	StandingOccupied Standing = "occupied" // a live server with another disk has this server id
+	StandingOlder    Standing = "older"    // the requester does not support Answer.Rules
+	StandingRemoved  Standing = "removed"  // the requester's raft id was removed
+	StandingForeign  Standing = "foreign"  // the requester's disk belongs to another ensemble
 )
 
-// Answer is the answer, as JSON.
+// Answer is the response to a Question. It is sent as JSON.
 type Answer struct {
 	Standing Standing `json:"standing"`
-	Disk     string   `json:"disk,omitempty"` // of the one who answers
-	Raft     uint64   `json:"raft,omitempty"` // of the one who asked
+	Disk     string   `json:"disk,omitempty"` // the responder's
+	Raft     uint64   `json:"raft,omitempty"` // the requester's
 	Given    uint32   `json:"given,omitempty"`
 	Rules    uint32   `json:"rules,omitempty"`
-	Build    string   `json:"build,omitempty"`    // of the one who answers
+	Build    string   `json:"build,omitempty"`    // the responder's
 	Promised uint64   `json:"promised,omitempty"` // the highest index that Raft is known to have acknowledged
-	// Founders and Learners are the raft ids that the log begins with.
+	// Founders and Learners are the raft ids of the log's initial membership.
 	Founders []uint64 `json:"founders,omitempty"`
 	Learners []uint64 `json:"learners,omitempty"`
-	// Servers are the lines of the configuration that the one who answers knows, and its version,
-	// which older builds leave out: whom else to ask.
+	// Servers is the responder's configuration, from which the requester learns of other servers.
+	// It includes the version, except from older builds.
 	Servers string `json:"servers,omitempty"`
 	Changed bool   `json:"changed,omitempty"`
-	// Ensemble is that of the one who answers, Led tells that it has a leader, and Kin that the
-	// asker's disk belongs to it.
+	// Ensemble is the id of the responder's ensemble. Led reports whether that ensemble has a
+	// leader, and Kin whether the requester's disk belongs to it.
 	Ensemble string `json:"ensemble,omitempty"`
 	Led      bool   `json:"led,omitempty"`
 	Kin      bool   `json:"kin,omitempty"`
-	// Leads tells whether the responder is that leader; older builds leave it out.
+	// Leads reports whether the responder is the leader. Older builds omit it.
 	Leads *bool `json:"leads,omitempty"`
-	// Entries is a piece of the EntriesBytes bytes that Question.Entries requests.
+	// Entries is one piece of the data that Question.Entries requested, and EntriesBytes is the
+	// total size of that data.
 	Entries      []byte `json:"entries,omitempty"`
 	EntriesBytes int    `json:"entries_bytes,omitempty"`
 }
@@ -79,7 +80,7 @@ type Answer struct {
 func encode(v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // numbers and strings only
+		panic(err) // cannot fail: numbers and strings only
 	}
 	return b
 }

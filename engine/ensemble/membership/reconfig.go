@@ -9,9 +9,9 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// Reconfigure works a client's reconfig out, on the leader: the entry becomes what every node
-// applies, or one that fails with the code of the refusal. It reports whether it is a change. stamp
-// and reconfiguring are as for Tend.
+// Reconfigure validates a client's reconfig request on the leader, and rewrites e into the entry
+// that every node applies. For a rejected request, that entry only carries the error code. It
+// reports whether the request was accepted. stamp and reconfiguring are as for Tend.
 func (m *Members) Reconfigure(e *znode.Entry, stamp int64, reconfiguring bool) bool {
 	servers, code, why := m.reconfigured(e.Data, reconfiguring)
 	if code != jute.OK {
@@ -31,16 +31,16 @@ func (m *Members) reconfigured(request []byte, reconfiguring bool) (quorum.Confi
 	case r.Err() != nil:
 		return m.servers, jute.MarshallingError, r.Err()
 	case len(m.cfg.Servers.Servers) == 0:
-		return m.servers, jute.Unimplemented, errors.New("this server is alone and has no configuration of servers")
+		return m.servers, jute.Unimplemented, errors.New("this server is standalone and has no dynamic configuration")
 	case len(m.roster.Members) == 0 || m.changes.proposing || reconfiguring:
-		return m.servers, jute.ReconfigInProgress, errors.New("another change is under way")
+		return m.servers, jute.ReconfigInProgress, errors.New("another membership change is in progress")
 	}
 	next, code, err := m.servers.Change(&q)
 	if code != jute.OK {
 		return next, code, err
 	}
 	if voters := next.Participants(); voters < m.cfg.VotersMin {
-		return next, jute.BadArguments, fmt.Errorf("%d servers would vote, and at least %d must", voters, m.cfg.VotersMin)
+		return next, jute.BadArguments, fmt.Errorf("the number of voters would be %d, but must be at least %d", voters, m.cfg.VotersMin)
 	}
 	live, peers := 0, m.raft.peers()
 	for _, s := range next.Servers {
@@ -51,7 +51,7 @@ func (m *Members) reconfigured(request []byte, reconfiguring bool) (quorum.Confi
 		}
 	}
 	if voters := next.Participants(); live < quorum.Majority(voters) {
-		return next, jute.NewConfigNoQuorum, fmt.Errorf("%d of the %d servers that would vote are there", live, voters)
+		return next, jute.NewConfigNoQuorum, fmt.Errorf("the new configuration has no quorum: %d of %d voters reachable", live, voters)
 	}
 	return next, jute.OK, nil
 }

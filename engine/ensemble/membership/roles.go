@@ -8,20 +8,22 @@ import (
 )
 
 const (
-	// spreadInterval is how often the leader asks whether the voters stand in the right racks.
+	// spreadInterval is how often the leader checks whether the voters are spread evenly across
+	// racks.
 	spreadInterval = 10 * time.Second
-	// thereMin is how long a server must be there before its rack is a reason to let it vote.
+	// reachableMin is how long a server must be reachable before it is promoted to balance the
+	// racks.
 	thereMin = 30 * time.Second
-	// lookMax is how much time one look may add: a process that stood still has not watched
-	// anybody.
+	// sampleMax is the most time that one liveness sample can account for. A paused process has not
+	// observed its peers during the pause.
 	lookMax = time.Second
 )
 
-// watch is how long the leader has missed each server, or not missed it. It adds up its looks and
-// does not compare clocks, so that a machine that slept does not take the others for dead. A new
-// leader begins anew: it must not be hasty.
+// liveness tracks how long each server has been reachable or unreachable. It sums the intervals
+// between samples instead of comparing timestamps, so a leader that was suspended does not consider
+// the others dead. A new leader starts from zero, to avoid replacing voters too early.
 type watch struct {
-	term       time.Duration // since when this node leads
+	term       time.Duration // when this node became the leader
 	last       time.Duration
 	seen       map[uint64]seen
 	nextSpread time.Duration
@@ -29,7 +31,7 @@ type watch struct {
 
 type seen struct{ away, there time.Duration }
 
-// lookOut notes who is there.
+// sampleLiveness updates how long each server has been reachable or unreachable.
 func (m *Members) lookOut() {
 	w := &m.watch
 	if w.term != m.raft.ReadySince || w.seen == nil {
@@ -47,11 +49,11 @@ func (m *Members) lookOut() {
 	}
 }
 
-// assign lets other servers vote where that is due.
+// assign proposes a new set of voters if quorum.Roles calls for one.
 func (m *Members) assign(stamp int64) Action {
 	w := &m.watch
 	if m.servers.Participants() == len(m.servers.Servers) && len(m.servers.Servers) < quorum.VotersMost {
-		return Action{} // nobody observes who could vote, and none of so few can be done without
+		return Action{} // no observer to promote, and too few voters to demote any
 	}
 	spread := m.raft.Now >= w.nextSpread
 	if spread {
@@ -75,7 +77,7 @@ func (m *Members) seats() (all []quorum.Seat) {
 	for _, s := range m.servers.Servers {
 		member, ok := m.roster.Member(uint64(s.ID))
 		at := m.watch.seen[uint64(s.ID)]
-		if s.Displaced() && at.away > 0 { // as a rule its disk is lost
+		if s.Displaced() && at.away > 0 { // usually its disk was lost, so replace it at once
 			at.away = max(at.away, m.cfg.AwayMax)
 		}
 		listens := ok && member.LeftMs == 0 && slices.Contains(m.raft.Conf.Learners, member.Raft)
@@ -87,8 +89,8 @@ func (m *Members) seats() (all []quorum.Seat) {
 	return all
 }
 
-// peers is what the leader knows of the others. Raft forgets with every election's time whom it has
-// heard, until they answer; they count as alive meanwhile.
+// peers returns the leader's view of the other members. Raft clears its activity flags every
+// election timeout, so a member that has recently sent any message also counts as alive.
 func (m *Members) peers() quorum.Peers {
 	peers := m.raft.peers()
 	heard := peers.Live

@@ -2,10 +2,11 @@ package quorum
 
 import "slices"
 
-// WithoutStatic is the configuration without the client addresses that the server lines of a file
-// do not have; ok is false where there are none. Older builds wrote the founding leader's
-// clientPort into its line. ZooKeeper shows that to nobody (QuorumPeer.QuorumServer.toString,
-// isClientAddrFromStatic): clients that follow /zookeeper/config would know that server alone.
+// WithoutStatic returns the configuration without the client addresses that are missing from the
+// server lines in file. ok reports whether it removed any. Older builds wrote the first leader's
+// static clientPort into its line. ZooKeeper never publishes that port
+// (QuorumPeer.QuorumServer.toString, isClientAddrFromStatic), because clients that watch
+// /zookeeper/config would then connect only to that server.
 func (c Config) WithoutStatic(file Config) (next Config, ok bool) {
 	next = Config{Servers: slices.Clone(c.Servers), Version: c.Version}
 	for i := range next.Servers {

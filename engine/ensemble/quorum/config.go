@@ -11,24 +11,24 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// Config is the servers of an ensemble, in the order of their numbers: what /zookeeper/config says.
+// Config is the content of /zookeeper/config: the ensemble's servers in order of id.
 type Config struct {
 	Servers []Server
-	// Version is the zxid of the change that made it; 0 for the one that an ensemble begins with,
-	// -1 for one that is in no tree.
+	// Version is the zxid of the change that created this configuration. It is 0 for the initial
+	// configuration, and -1 for one that is not stored in a tree.
 	Version int64
 }
 
-// ServersMax bounds the servers of an ensemble. ZooKeeper has the same bound through its server
-// ids.
+// ServersMax is the maximum number of servers in an ensemble. ZooKeeper's range of server ids
+// implies the same limit.
 const ServersMax = 254
 
-// ServerIDMax is the highest number that a server may have: raft ids hold it in their low half.
+// ServerIDMax is the highest server id. A server id must fit in the low 32 bits of a raft id.
 const ServerIDMax = 1<<31 - 1
 
-// ParseConfig reads the data of /zookeeper/config, or as many lines of that form. Other lines than
-// server.N and version are left out, as ZooKeeper does with weights and groups, which cairn does
-// not have.
+// ParseConfig parses text in the format of /zookeeper/config. It skips blank lines and comments,
+// and rejects keys other than server.N and version. cairn does not support ZooKeeper's weights and
+// groups.
 func ParseConfig(text string) (Config, error) {
 	c := Config{Version: -1}
 	for line := range strings.Lines(text) {
@@ -38,7 +38,7 @@ func ParseConfig(text string) (Config, error) {
 		}
 		key, value, ok := strings.Cut(line, "=")
 		if !ok {
-			return c, fmt.Errorf("a line %q without a value", line)
+			return c, fmt.Errorf("line %q is not of the form key=value", line)
 		}
 		if strings.TrimSpace(key) == "version" {
 			v, err := strconv.ParseInt(strings.TrimSpace(value), 16, 64)
@@ -59,15 +59,15 @@ func ParseConfig(text string) (Config, error) {
 	return c, nil
 }
 
-// parseLine reads what stands before and after the first '=' of a server line.
+// parseLine parses a server line that was split at its first '='.
 func parseLine(key, value string) (Server, error) {
 	number, ok := strings.CutPrefix(strings.TrimSpace(key), "server.")
 	if !ok {
-		return Server{}, fmt.Errorf("%q is no server.N", key)
+		return Server{}, fmt.Errorf("key %q is not of the form server.N", key)
 	}
 	id, err := strconv.ParseInt(number, 10, 64)
 	if err != nil || id < 0 || id > ServerIDMax {
-		return Server{}, fmt.Errorf("server.%s: the number is to be from 0 to %d", number, ServerIDMax)
+		return Server{}, fmt.Errorf("server.%s: the server id must be a number from 0 to %d", number, ServerIDMax)
 	}
 	s, err := ParseServer(id, strings.TrimSpace(value), true)
 	if err != nil {
@@ -78,15 +78,15 @@ func parseLine(key, value string) (Server, error) {
 
 func (c *Config) add(s Server) error {
 	if len(c.Servers) >= ServersMax {
-		return fmt.Errorf("more than %d servers", ServersMax)
+		return fmt.Errorf("an ensemble can have at most %d servers", ServersMax)
 	}
 	for i := range c.Servers {
 		o := &c.Servers[i]
 		if o.ID == s.ID {
-			return fmt.Errorf("server.%d twice", s.ID)
+			return fmt.Errorf("server.%d is listed twice", s.ID)
 		}
 		if o.Host == s.Host && (o.PeerPort == s.PeerPort || o.ElectionPort == s.ElectionPort || o.PeerPort == s.ElectionPort || o.ElectionPort == s.PeerPort) {
-			return fmt.Errorf("server.%d and server.%d have a port of %s in common", o.ID, s.ID, s.Host)
+			return fmt.Errorf("server.%d and server.%d use the same port on %s", o.ID, s.ID, s.Host)
 		}
 	}
 	c.Servers = append(c.Servers, s)
@@ -94,7 +94,7 @@ func (c *Config) add(s Server) error {
 	return nil
 }
 
-// Lines is the configuration without its version: what an entry carries.
+// Lines returns the server lines without the version, as they are stored in a log entry.
 func (c Config) Lines() string {
 	var b strings.Builder
 	for _, s := range c.Servers {
@@ -103,10 +103,10 @@ func (c Config) Lines() string {
 	return b.String()
 }
 
-// Text is the configuration with its version, as /zookeeper/config has it.
+// Text returns the server lines and the version, as they are stored in /zookeeper/config.
 func (c Config) Text() string { return fmt.Sprintf("%sversion=%x", c.Lines(), c.Version) }
 
-// Server is the line of that number.
+// Server returns the server with the given id.
 func (c Config) Server(id int64) (Server, bool) {
 	for _, s := range c.Servers {
 		if s.ID == id {
@@ -116,29 +116,28 @@ func (c Config) Server(id int64) (Server, bool) {
 	return Server{}, false
 }
 
-// Differs names the first server that another configuration has otherwise or not at all, or that
-// this one lacks; "" if they agree on who is where and votes. What clients are told to connect to
-// is left out.
+// Differs describes the first difference between c, the local configuration, and o, the ensemble's.
+// It returns "" if they have the same servers, addresses and roles. Client addresses are ignored.
 func (c Config) Differs(o Config) string {
 	for _, s := range c.Servers {
 		t, ok := o.Server(s.ID)
 		s.ClientAddress, t.ClientAddress = "", ""
 		switch {
 		case !ok:
-			return fmt.Sprintf("server.%d does not belong to it", s.ID)
+			return fmt.Sprintf("server.%d is not in the ensemble's configuration", s.ID)
 		case s.Text() != t.Text():
-			return fmt.Sprintf("server.%d is %s there, and %s here", s.ID, t.Text(), s.Text())
+			return fmt.Sprintf("server.%d is %s in the ensemble's configuration, but %s locally", s.ID, t.Text(), s.Text())
 		}
 	}
 	for _, t := range o.Servers {
 		if _, ok := c.Server(t.ID); !ok {
-			return fmt.Sprintf("server.%d is missing here", t.ID)
+			return fmt.Sprintf("server.%d is missing from the local configuration", t.ID)
 		}
 	}
 	return ""
 }
 
-// Participants is how many vote.
+// Participants returns the number of voters.
 func (c Config) Participants() (n int) {
 	for _, s := range c.Servers {
 		if !s.Observer {
@@ -148,13 +147,13 @@ func (c Config) Participants() (n int) {
 	return n
 }
 
-// Change is the configuration that a reconfig asks for, or the code that ZooKeeper refuses it with,
-// and why (PrepRequestProcessor, case reconfig; that a leaving server's name which is no number
-// makes it answer MarshallingError was seen of 3.9.5). Whether the new quorum is there is the
-// leader's to know.
+// Change returns the configuration that a reconfig request asks for, or ZooKeeper's error code and
+// the reason (PrepRequestProcessor, case reconfig). A leaving id that is not a number gives
+// MarshallingError, as observed with ZooKeeper 3.9.5. The caller must check that the new
+// configuration has a quorum.
 func (c Config) Change(q *jute.ReconfigRequest) (Config, jute.Code, error) {
 	if q.CurConfigID != -1 && q.CurConfigID != c.Version {
-		return c, jute.BadVersion, fmt.Errorf("the configuration is version %x, and %x was asked to be changed", c.Version, q.CurConfigID)
+		return c, jute.BadVersion, fmt.Errorf("the configuration has version %x, but the request expects version %x", c.Version, q.CurConfigID)
 	}
 	var next Config
 	var err error
@@ -164,7 +163,7 @@ func (c Config) Change(q *jute.ReconfigRequest) (Config, jute.Code, error) {
 		next, err = c.incremental(q.Joining, q.Leaving)
 	}
 	if err == nil && next.Participants() < 1 {
-		err = fmt.Errorf("nobody would vote")
+		err = fmt.Errorf("the new configuration has no voters")
 	}
 	switch {
 	case errors.Is(err, strconv.ErrSyntax) || errors.Is(err, strconv.ErrRange):
@@ -175,8 +174,8 @@ func (c Config) Change(q *jute.ReconfigRequest) (Config, jute.Code, error) {
 	return next, jute.OK, nil
 }
 
-// incremental takes the leaving away and then adds the joining, each of which replaces the line of
-// its number.
+// incremental removes the leaving servers and then adds the joining ones. A joining server replaces
+// any existing line with the same id.
 func (c Config) incremental(joining, leaving string) (Config, error) {
 	next := Config{Servers: slices.Clone(c.Servers), Version: -1}
 	drop := func(id int64) {
@@ -185,7 +184,7 @@ func (c Config) incremental(joining, leaving string) (Config, error) {
 	for _, text := range fields(leaving) {
 		id, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
-			return c, fmt.Errorf("leaving: %q is no server's number: %w", text, err)
+			return c, fmt.Errorf("leaving: %q is not a server id: %w", text, err)
 		}
 		drop(id)
 	}
@@ -206,8 +205,8 @@ func (c Config) incremental(joining, leaving string) (Config, error) {
 	return next, nil
 }
 
-// Admit is the configuration with a server that asks to belong to it: as an observer, under the
-// line that it gave itself.
+// Admit returns the configuration with a server added as an observer, using the line that the
+// server supplied.
 func (c Config) Admit(id int64, line string) (Config, error) {
 	s, err := ParseServer(id, line, true)
 	if err != nil {

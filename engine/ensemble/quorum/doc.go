@@ -1,8 +1,9 @@
-// Package quorum is who belongs to an ensemble: ZooKeeper's dynamic configuration as its users read
-// and change it (the text of /zookeeper/config, reconfig), the roster that says which raft id and
-// which disk stands for which server, and the rule that brings raft's membership from what it is to
-// what the two say, one safe change at a time.
+// Package quorum defines the ensemble's membership data and the rules for changing it:
 //
-// Everything here is pure: texts and sets in, texts and changes out. Nothing is sent, and nobody is
-// asked.
+//   - Config is ZooKeeper's dynamic configuration (/zookeeper/config and reconfig).
+//   - Roster maps each server to its raft id and its disk.
+//   - Next moves raft's membership towards the two, one safe change at a time.
+//   - Roles chooses the voters when membership is automatic.
+//
+// The package is pure: it does no I/O and starts no goroutines.
 package quorum

@@ -6,43 +6,43 @@ import (
 	"slices"
 )
 
-// PathIdentity is the znode that holds the ensemble's identity. It is a node of its own beside the
-// roster: a build that does not know it leaves it alone, and would drop a field of the roster.
+// PathIdentity is the znode that holds the ensemble's identity. It is separate from the roster
+// because older builds leave unknown znodes alone, but would drop an unknown roster field.
 const PathIdentity = "/cairn/ensemble"
 
-// Identity tells ensembles apart. Servers have the same numbers everywhere, and raft ids begin
-// alike.
+// Identity distinguishes ensembles. Server ids and raft ids cannot, because every ensemble starts
+// with the same ones.
 type Identity struct {
-	// ID is drawn at random when the ensemble is founded, and anew when it is recovered from one
+	// ID is generated randomly at bootstrap, and again when the ensemble is recovered from a single
 	// server's disk.
 	ID string `json:"id"`
-	// Was are the ids before recoveries, the last one first. A disk from then gives its log up and
-	// joins anew.
+	// Was lists the ids from before recoveries, newest first. A node with one of these ids sets its
+	// log aside and rejoins.
 	Was []string `json:"was,omitempty"`
 }
 
-// wasMax bounds the ids that are remembered.
+// wasMax limits the number of previous ids that are kept.
 const wasMax = 16
 
-// ParseIdentity reads the znode's data.
+// ParseIdentity parses the data of the PathIdentity znode.
 func ParseIdentity(data []byte) (Identity, error) {
 	var i Identity
 	if err := json.Unmarshal(data, &i); err != nil {
-		return i, fmt.Errorf("the identity in %s: %w", PathIdentity, err)
+		return i, fmt.Errorf("parse the ensemble identity in %s: %w", PathIdentity, err)
 	}
 	return i, nil
 }
 
-// Marshal is the znode's data.
+// Marshal encodes the identity as znode data.
 func (i Identity) Marshal() []byte {
 	b, err := json.Marshal(i)
 	if err != nil {
-		panic(err) // strings only
+		panic(err) // cannot fail: strings only
 	}
 	return b
 }
 
-// Renamed is the identity after a recovery.
+// Renamed returns the identity after a recovery, with id as the new ID.
 func (i Identity) Renamed(id string) Identity {
 	if i.ID == "" {
 		return Identity{ID: id}
@@ -51,5 +51,5 @@ func (i Identity) Renamed(id string) Identity {
 	return Identity{ID: id, Was: was[:min(len(was), wasMax)]}
 }
 
-// Has tells whether a disk with that id belongs to the ensemble, or did before a recovery.
+// Has reports whether id is the ensemble's current id or one from before a recovery.
 func (i Identity) Has(id string) bool { return id != "" && (id == i.ID || slices.Contains(i.Was, id)) }

@@ -2,39 +2,38 @@ package quorum
 
 import "slices"
 
-// Membership is raft's: who votes and who only listens.
+// Membership is raft's current set of voters and learners.
 type Membership struct {
 	Voters, Learners []uint64
 }
 
-// Step is one change of raft's membership. All of it happens at once, by joint consensus where it
-// is more than one voter.
+// Step is one atomic change of raft's membership. It uses joint consensus if it changes more than
+// one voter.
 type Step struct {
-	Promote  []uint64 // learners that vote from now on
-	Demote   []uint64 // voters that listen from now on
-	Learners []uint64 // raft ids that begin to listen
+	Promote  []uint64 // learners to promote to voters
+	Demote   []uint64 // voters to demote to learners
+	Learners []uint64 // raft ids to add as learners
 	Remove   []uint64
 }
 
-// Empty tells whether there is nothing to do.
+// Empty reports whether the step changes nothing.
 func (s Step) Empty() bool {
 	return len(s.Promote)+len(s.Demote)+len(s.Learners)+len(s.Remove) == 0
 }
 
-// Peers is what the leader knows of the others: who was heard lately, and whose log is so near the
-// end that it may vote.
+// Peers is the leader's view of the other members. Live reports whether a member was recently
+// active, and Near whether it has caught up enough to vote.
 type Peers struct {
 	Live, Near func(raft uint64) bool
 }
 
-// Next is the next step from raft's membership to what the configuration and the roster say; an
-// empty one when they agree, or when whoever is to vote has not caught up.
+// Next returns the next step from raft's membership towards the configuration and the roster. The
+// step is empty if they already agree, or if the future voters have not caught up.
 //
-// A server that is to vote listens until its log is near the leader's. Those that are near vote
-// from then on all at once: 1 becomes 3 and 3 becomes 5 by one joint change, and an odd number does
-// not become an even one on the way to another odd one. A voter goes only when those that stay and
-// live are a majority, of themselves and of what the configuration asks for: a change never costs
-// the quorum.
+// A new voter starts as a learner, and is promoted once it has caught up. Learners are promoted
+// together: 1 voter becomes 3, or 3 become 5, in one joint change, without passing through an even
+// number. Voters are demoted or removed only if the remaining live voters are a majority both of
+// the remaining voters and of the configured voters, so a change never loses the quorum.
 func Next(c Config, r Roster, now Membership, peers Peers) Step {
 	var s Step
 	want := r.Voters(c)
@@ -56,16 +55,17 @@ func Next(c Config, r Roster, now Membership, peers Peers) Step {
 	demote, remove := leave(now, want, s.Promote, r, peers)
 	after := len(now.Voters) + len(s.Promote) - len(demote) - len(remove)
 	if len(now.Voters)%2 == 1 && len(want)%2 == 1 && after%2 == 0 {
-		s.Promote = nil // one more would have to be there, and no more might fail
+		s.Promote = nil // an even number needs a larger quorum and tolerates no more failures
 		if slices.ContainsFunc(want, func(id uint64) bool { return slices.Contains(now.Learners, id) && peers.Live(id) }) {
-			return s // whoever goes is replaced in a moment
+			return s // wait: a replacement for the leaving voter is catching up
 		}
 	}
 	s.Demote, s.Remove = demote, append(s.Remove, remove...)
 	return s
 }
 
-// leave is the voters that are to go, if the others can do without them.
+// leave returns the voters to demote and to remove, or nothing if the remaining voters would have
+// no quorum.
 func leave(now Membership, want, promote []uint64, r Roster, peers Peers) (demote, remove []uint64) {
 	stay := slices.Clone(promote)
 	for _, id := range now.Voters {
@@ -90,10 +90,10 @@ func leave(now Membership, want, promote []uint64, r Roster, peers Peers) (demot
 	return demote, remove
 }
 
-// Majority is how many of n voters decide.
+// Majority returns the quorum size for n voters.
 func Majority(n int) int { return n/2 + 1 }
 
-// Voters are the raft ids of the servers that are to vote.
+// Voters returns the raft ids of the configured voters.
 func (r Roster) Voters(c Config) (ids []uint64) {
 	for _, s := range c.Servers {
 		if m, ok := r.Member(uint64(s.ID)); ok && !s.Observer {
@@ -103,7 +103,8 @@ func (r Roster) Voters(c Config) (ids []uint64) {
 	return ids
 }
 
-// Settled tells whether nobody votes who is not to vote: what a reconfig's answer waits for.
+// Settled reports whether every raft voter is a configured voter and no joint change is in
+// progress. The response to a reconfig waits for this.
 func Settled(c Config, r Roster, voters, outgoing []uint64) bool {
 	want := r.Voters(c)
 	for _, id := range voters {

@@ -8,50 +8,50 @@ import (
 	"time"
 )
 
-// Who votes, where servers are taken in by themselves:
+// With automatic membership, the leader chooses the voters by these rules:
 //
-//   - Voters are an odd number: 1, 3 or 5, as many as there are servers for it. They change by one
-//     joint step, never through an even number, of which one more must be there.
-//   - A voter that stays away gives its vote to an observer that has the log. When it is back, it
-//     observes.
-//   - Voters stand in as many racks as there are, so that the loss of one costs the fewest votes.
-//   - A server that a person has made an observer stays one.
+//   - There are 1, 3 or 5 voters, as many as the servers allow. The number changes in one joint
+//     step, never through an even number, which would need a larger quorum.
+//   - A voter that stays unreachable is replaced by an observer that has caught up. It is an
+//     observer when it returns.
+//   - Voters are spread across racks, so that losing a rack costs as few votes as possible.
+//   - A server that an operator made an observer is never promoted.
 //
-// Every rule looks at the servers as they are now, and gives another set of voters or none. A set
-// that one rule has given gives no other rule a reason to take it back, so that the roles settle
-// (roles_test.go).
+// Each rule looks only at the current state, and returns a new set of voters or nothing. No rule
+// undoes the result of another, so the roles converge (roles_test.go).
 
-// Seat is a server of the configuration, as the leader sees it.
+// Seat is the leader's view of a configured server.
 type Seat struct {
 	Server int64
-	Votes  bool // by the configuration
+	Votes  bool // configured as a voter
 	Leads  bool
-	Told   bool // a person has said that it observes
-	// Ready: it listens, lives, and is near the end of the log, so that it may vote.
+	Told   bool // an operator made it an observer
+	// Ready means that the server is a live learner that has caught up, so it can be promoted.
 	Ready bool
-	// Away is for how long nothing was heard of it, and There for how long it was never missed: one
-	// of them is 0.
+	// Away is how long the server has been unreachable, and There is how long it has been
+	// continuously reachable. One of them is 0.
 	Away, There time.Duration
 }
 
-// Roles are the rules with what they need to know.
+// Roles holds the inputs for choosing the voters.
 type Roles struct {
 	Seats []Seat
-	// Pending: not all that are to vote do. Then only those that stay away are replaced.
+	// Pending means that raft's voters do not match the configuration yet. In that case the only
+	// change made is to replace unreachable voters.
 	Pending bool
-	// AwayMax is how long a voter may be away before another one votes for it, and ThereMin how
-	// long a server must be there before its rack is a reason to let it vote.
+	// AwayMax is how long a voter may be unreachable before it is replaced. ThereMin is how long a
+	// server must be reachable before it is promoted to balance the racks.
 	AwayMax, ThereMin time.Duration
-	// Rack says where a server stands; known is false where it has not said so.
+	// Rack returns a server's rack; known is false if the server has not reported one.
 	Rack func(server int64) (name string, known bool)
 }
 
-// VotersMost is the number up to which voters grow: with more, every write waits for more disks,
-// and two that fail at once are rare.
+// VotersMost is the largest number of voters chosen automatically. More voters make every write
+// wait for more disks, and even two simultaneous failures are rare.
 const VotersMost = 5
 
-// Next are the servers that are to vote, and why; nil while nothing is to change. spread asks
-// whether they should stand in other racks too.
+// Next returns the new set of voters and the reason for the change, or nil if no change is needed.
+// If spread is set, it also balances the voters across racks.
 func (r Roles) Next(spread bool) (votes []int64, why string) {
 	votes, why = r.replaced()
 	if votes == nil && !r.Pending {
@@ -73,8 +73,9 @@ func (r Roles) voters() (all []int64) {
 	return all
 }
 
-// replaced gives the votes of those that stay away to observers. Where two of five stay away and
-// nobody is there for them, three vote: of those, one more may fail.
+// replaced replaces unreachable voters with observers. If two of five voters are unreachable and no
+// observer is available, it shrinks the set to the remaining three, which tolerates one more
+// failure.
 func (r Roles) replaced() ([]int64, string) {
 	voters := r.voters()
 	var gone []int64
@@ -90,16 +91,16 @@ func (r Roles) replaced() ([]int64, string) {
 	fresh := r.choose(stay, len(gone))
 	switch {
 	case len(fresh) > 0:
-		gone = gone[:len(fresh)] // the others keep theirs: the number stays odd
+		gone = gone[:len(fresh)] // keep the other unreachable voters, so that the number stays odd
 		votes := slices.DeleteFunc(voters, func(id int64) bool { return slices.Contains(gone, id) })
-		return append(votes, fresh...), fmt.Sprintf("%s instead of %s, which stays away", vote(fresh), names(gone))
+		return append(votes, fresh...), fmt.Sprintf("%s instead of unreachable %s", vote(fresh), names(gone))
 	case len(voters) == VotersMost && len(stay) == VotersMost-2:
-		return stay, fmt.Sprintf("only %s: nobody is there instead of %s, which stays away", vote(stay), names(gone))
+		return stay, fmt.Sprintf("only %s: no observer is available to replace unreachable %s", vote(stay), names(gone))
 	}
 	return nil, ""
 }
 
-// grown lets more vote: 3 or 5, as soon as so many are there.
+// grown increases the number of voters to 3 or 5 as soon as enough observers are ready.
 func (r Roles) grown() ([]int64, string) {
 	voters := r.voters()
 	for _, size := range []int{VotersMost, 3} {
@@ -108,21 +109,21 @@ func (r Roles) grown() ([]int64, string) {
 			continue
 		}
 		if fresh := r.choose(voters, more); len(fresh) == more {
-			return append(voters, fresh...), fmt.Sprintf("%s too: there are enough for %d", vote(fresh), size)
+			return append(voters, fresh...), fmt.Sprintf("%s too: there are enough servers for %d voters", vote(fresh), size)
 		}
 	}
 	return nil, ""
 }
 
-// spread has an observer vote in place of a voter whose rack has more votes. Every such change
-// makes the votes of the racks more equal, so that they come to an end.
+// spread replaces a voter with an observer from a rack that has fewer voters. Each such change
+// makes the racks more even, so the changes terminate.
 func (r Roles) spread() ([]int64, string) {
 	voters := r.voters()
 	votes := map[string]int{}
 	rack := map[int64]string{}
 	for _, s := range r.Seats {
 		if s.Votes && s.Away > 0 {
-			return nil, "" // it may be back in a moment, and nobody knows its rack
+			return nil, "" // an unreachable voter may return soon, and its rack is unknown
 		}
 		name, known := r.Rack(s.Server)
 		if s.Votes && !known {
@@ -136,7 +137,7 @@ func (r Roles) spread() ([]int64, string) {
 		}
 	}
 	var in, out *Seat
-	best := 1 // votes that the one rack has more than the other: with one more they only change places
+	best := 1 // the racks must differ by more than one voter, or a swap gains nothing
 	for i := range r.Seats {
 		a := &r.Seats[i]
 		at, known := rack[a.Server]
@@ -145,7 +146,7 @@ func (r Roles) spread() ([]int64, string) {
 		}
 		for j := range r.Seats {
 			b := &r.Seats[j]
-			if !b.Votes || b.Leads { // where a rack has a vote too many, another than the leader has one
+			if !b.Votes || b.Leads { // never demote the leader: an overfull rack has another voter
 				continue
 			}
 			if more := votes[rack[b.Server]] - votes[at]; more > best {
@@ -157,12 +158,12 @@ func (r Roles) spread() ([]int64, string) {
 		return nil, ""
 	}
 	next := slices.DeleteFunc(voters, func(id int64) bool { return id == out.Server })
-	return append(next, in.Server), fmt.Sprintf("server %d votes instead of server %d: rack %q has fewer votes than rack %q",
+	return append(next, in.Server), fmt.Sprintf("server %d votes instead of server %d: rack %q has fewer voters than rack %q",
 		in.Server, out.Server, rack[in.Server], rack[out.Server])
 }
 
-// choose gives up to n observers that may vote: one by one from the rack with the fewest votes, low
-// numbers first.
+// choose returns up to n observers that can be promoted. It repeatedly picks from the rack with the
+// fewest voters, preferring low server ids.
 func (r Roles) choose(voters []int64, n int) (chosen []int64) {
 	var ready []int64
 	for _, s := range r.Seats {
@@ -204,7 +205,7 @@ func vote(servers []int64) string {
 	return names(servers) + " vote"
 }
 
-// Voting is the configuration in which these servers vote, and the others observe.
+// Voting returns the configuration with the given servers as voters and all others as observers.
 func (c Config) Voting(votes []int64) Config {
 	next := Config{Servers: slices.Clone(c.Servers), Version: c.Version}
 	for i := range next.Servers {

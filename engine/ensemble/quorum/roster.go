@@ -6,57 +6,59 @@ import (
 	"slices"
 )
 
-// Roster says which raft id and which disk stand for which server. It lies in the tree
-// (PathRoster), and every change of it is an entry, so that all boxes have the same one.
+// Roster maps each server to its raft id and its disk. It is stored in the tree (PathRoster), so
+// all nodes have the same roster.
 //
-// A raft id is never used again: what a server has acknowledged under it lies on one disk, and a
-// server that comes with another disk would vote as if it had never acknowledged it. It gets a new
-// id, and the old one leaves.
+// A raft id is never reused. The entries acknowledged under an id are on one disk, and a server
+// with a different disk would vote as if it had never acknowledged them. Such a server gets a new
+// id, and the old id is removed.
 type Roster struct {
-	// Given counts the raft ids that were given after the founding: the next one's incarnation is
-	// Given+1.
+	// Given counts the raft ids assigned since bootstrap. The next id has incarnation Given+1.
 	Given   uint32   `json:"given"`
 	Members []Member `json:"members"`
-	// Founders and FoundingLearners are the raft ids that the log begins with: whoever starts with
-	// an empty log starts from them.
+	// Founders and FoundingLearners are the raft ids of the initial voters and learners. Every node
+	// that starts with an empty log starts from this membership.
 	Founders         []uint64 `json:"founders"`
 	FoundingLearners []uint64 `json:"founding_learners,omitempty"`
-	// Changed tells that somebody has changed the configuration since the founding.
+	// Changed reports whether the configuration was modified since bootstrap.
 	Changed bool `json:"changed,omitempty"`
 }
 
-// Member is one server's place in raft.
+// Member is one server's entry in the roster.
 type Member struct {
 	Server uint64 `json:"server"`
 	Raft   uint64 `json:"raft"`
-	// Disk is the name of the disk that acknowledges under the raft id; empty while nobody has
-	// begun under it.
+	// Disk is the name of the disk that uses the raft id. It is empty until a disk claims the id.
 	Disk string `json:"disk,omitempty"`
-	// LeftMs is when the server left the configuration, in the leader's milliseconds; 0: it
-	// belongs. It is served on for a while as an observer, so that its clients find time to go.
+	// LeftMs is the leader's timestamp of the server's removal from the configuration, or 0 for a
+	// current member. A removed server remains an observer for a grace period, so that its clients
+	// have time to move.
 	LeftMs int64 `json:"left_ms,omitempty"`
-	// Line is the server's line of the configuration that it left: where it is meanwhile.
+	// Line is the last configuration line of a removed server. It gives the server's address during
+	// the grace period.
 	Line string `json:"line,omitempty"`
-	// Observes tells that a person has made it an observer: it does not get a vote by itself.
+	// Observes means that an operator made the server an observer, so it is never promoted
+	// automatically.
 	Observes bool `json:"observes,omitempty"`
 }
 
 // PathRoster is the znode that holds the roster.
 const PathRoster = "/cairn/members"
 
-// RaftID joins a server's number and the incarnation that it was given. An ensemble begins with
+// RaftID combines a server id and an incarnation into a raft id. An ensemble's initial members have
 // incarnation 0.
 func RaftID(server uint64, incarnation uint32) uint64 {
 	return uint64(incarnation)<<32 | server&0xffffffff
 }
 
-// ServerOf is the server that a raft id stands for.
+// ServerOf returns the server id in a raft id.
 func ServerOf(raft uint64) uint64 { return raft & 0xffffffff }
 
-// IncarnationOf is the incarnation in a raft id.
+// IncarnationOf returns the incarnation in a raft id.
 func IncarnationOf(raft uint64) uint32 { return uint32(raft >> 32) }
 
-// Found is the roster that an ensemble begins with. disks are those that are known.
+// Found returns the initial roster of a new ensemble. disks maps server ids to disk names, where
+// those are known.
 func Found(voters, learners []uint64, disks map[uint64]string) Roster {
 	r := Roster{Founders: voters, FoundingLearners: learners}
 	for _, id := range slices.Concat(voters, learners) {
@@ -66,20 +68,20 @@ func Found(voters, learners []uint64, disks map[uint64]string) Roster {
 	return r
 }
 
-// ParseRoster reads the znode's data.
+// ParseRoster parses the data of the PathRoster znode.
 func ParseRoster(data []byte) (Roster, error) {
 	var r Roster
 	if err := json.Unmarshal(data, &r); err != nil {
-		return r, fmt.Errorf("the roster in %s: %w", PathRoster, err)
+		return r, fmt.Errorf("parse the roster in %s: %w", PathRoster, err)
 	}
 	return r, nil
 }
 
-// Marshal is the znode's data.
+// Marshal encodes the roster as znode data.
 func (r Roster) Marshal() []byte {
 	b, err := json.Marshal(r)
 	if err != nil {
-		panic(err) // numbers and strings only
+		panic(err) // cannot fail: numbers and strings only
 	}
 	return b
 }
@@ -88,13 +90,13 @@ func (r *Roster) sort() {
 	slices.SortFunc(r.Members, func(a, b Member) int { return int(int64(a.Server) - int64(b.Server)) })
 }
 
-// Clone is a copy that can be changed.
+// Clone returns a copy whose members can be modified.
 func (r Roster) Clone() Roster {
 	r.Members = slices.Clone(r.Members)
 	return r
 }
 
-// Member is the place of a server.
+// Member returns the roster entry of a server.
 func (r Roster) Member(server uint64) (Member, bool) {
 	for _, m := range r.Members {
 		if m.Server == server {
@@ -104,7 +106,7 @@ func (r Roster) Member(server uint64) (Member, bool) {
 	return Member{}, false
 }
 
-// Has tells whether a raft id stands for a server.
+// Has reports whether raft is the current raft id of a server.
 func (r Roster) Has(raft uint64) bool {
 	m, ok := r.Member(ServerOf(raft))
 	return ok && m.Raft == raft
@@ -121,14 +123,14 @@ func (r *Roster) set(m Member) {
 	r.sort()
 }
 
-// give is a new raft id for a server.
+// give assigns a new raft id for a server.
 func (r *Roster) give(server uint64) uint64 {
 	r.Given++
 	return RaftID(server, r.Given)
 }
 
-// Follow is the roster for a configuration that changed from was: new servers get a raft id, those
-// that are not in it any more leave.
+// Follow returns the roster after the configuration changed from was to c. New servers get a raft
+// id, and removed servers start their grace period.
 func (r Roster) Follow(was, c Config, nowMs int64) Roster {
 	r = r.Clone()
 	r.Changed = true
@@ -153,7 +155,8 @@ func (r Roster) Follow(was, c Config, nowMs int64) Roster {
 	return r
 }
 
-// Heed notes which servers a person has made observers, by a configuration that changed from was.
+// Heed returns the roster with Observes updated for the roles that an operator set by changing the
+// configuration from was to c.
 func (r Roster) Heed(was, c Config) Roster {
 	r = r.Clone()
 	for i := range r.Members {
@@ -167,7 +170,7 @@ func (r Roster) Heed(was, c Config) Roster {
 	return r
 }
 
-// WithLeavers is the configuration and those that have left it and are still served.
+// WithLeavers returns c plus the removed servers that are still in their grace period.
 func (r Roster) WithLeavers(c Config) Config {
 	c.Servers = slices.Clone(c.Servers)
 	for _, m := range r.Members {
@@ -181,7 +184,8 @@ func (r Roster) WithLeavers(c Config) Config {
 	return c
 }
 
-// Claim notes which disk acknowledges under a raft id.
+// Claim returns the roster with disk recorded for a raft id. It returns false if the id is unknown
+// or already claimed.
 func (r Roster) Claim(raft uint64, disk string) (Roster, bool) {
 	m, ok := r.Member(ServerOf(raft))
 	if !ok || m.Raft != raft || m.Disk != "" || disk == "" {
@@ -193,7 +197,7 @@ func (r Roster) Claim(raft uint64, disk string) (Roster, bool) {
 	return r, true
 }
 
-// Replace gives a server a new raft id for a new disk.
+// Replace returns the roster with a new raft id for a server that has a new disk.
 func (r Roster) Replace(server uint64, disk string) Roster {
 	r = r.Clone()
 	m, _ := r.Member(server)
@@ -203,8 +207,8 @@ func (r Roster) Replace(server uint64, disk string) Roster {
 	return r
 }
 
-// Alone is the roster of a recovery: every server of the configuration has a new raft id, and
-// nobody has begun under it.
+// Alone returns the roster after a recovery from a single disk. Every configured server has a new,
+// unclaimed raft id.
 func (r Roster) Alone(c Config) Roster {
 	next := Roster{Given: r.Given, Changed: true, Founders: r.Founders, FoundingLearners: r.FoundingLearners}
 	for _, s := range c.Servers {
@@ -215,7 +219,8 @@ func (r Roster) Alone(c Config) Roster {
 	return next
 }
 
-// Forget drops the members that left at or before a time.
+// Forget drops the members that were removed at or before leftMs, and reports whether there were
+// any.
 func (r Roster) Forget(leftMs int64) (Roster, bool) {
 	gone := func(m Member) bool { return m.LeftMs != 0 && m.LeftMs <= leftMs }
 	if !slices.ContainsFunc(r.Members, gone) {

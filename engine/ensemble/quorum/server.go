@@ -11,19 +11,19 @@ import (
 // Server is one server.N line.
 type Server struct {
 	ID int64
-	// Host is the name in the line; the addresses after '|' are in More.
+	// Host is the host of the line's first address. Further addresses, after '|', are in More.
 	Host         string
 	PeerPort     int
 	ElectionPort int
-	// More are further "host:peer:election" parts; they need multiAddress.enabled.
+	// More holds additional "host:peer:election" addresses. They require multiAddress.enabled.
 	More []string
-	// Observer is the role "observer"; otherwise the server votes.
+	// Observer is true for the role "observer", and false for a voter.
 	Observer bool
 	// ClientAddress is the part after ';' as host:port, or empty.
 	ClientAddress string
 }
 
-// Role is the server's role as the text names it.
+// Role returns "observer" or "participant".
 func (s Server) Role() string {
 	if s.Observer {
 		return "observer"
@@ -31,22 +31,23 @@ func (s Server) Role() string {
 	return "participant"
 }
 
-// Nowhere ends the host of a server whose address another machine has now (RFC 2606: nobody has
-// such a name). The server names another one when it is back.
+// Nowhere is appended to the host of a server whose address now belongs to another machine. RFC
+// 2606 guarantees that such a name never resolves. The server publishes a new address when it
+// returns.
 const Nowhere = ".invalid"
 
-// Displaced tells whether another machine has the address at which the server was.
+// Displaced reports whether another machine has taken over the server's address.
 func (s Server) Displaced() bool { return strings.HasSuffix(s.Host, Nowhere) }
 
-// PeerAddress is where the other servers reach it.
+// PeerAddress returns the address at which other servers reach this server.
 func (s Server) PeerAddress() string { return hostPort(s.Host, s.PeerPort) }
 
-// ElectionAddress is the other one of the line. Nobody listens there: raft elects over the same
-// connections.
+// ElectionAddress returns the line's election address. Nothing listens there, because raft's
+// elections use the peer connections.
 func (s Server) ElectionAddress() string { return hostPort(s.Host, s.ElectionPort) }
 
-// ShownClientAddress is where clients reach it, with 0.0.0.0 for every address; empty when the line
-// does not say.
+// ShownClientAddress returns the client address, with 0.0.0.0 for all interfaces, or "" if the line
+// has none.
 func (s Server) ShownClientAddress() string {
 	host, port, err := net.SplitHostPort(s.ClientAddress)
 	switch {
@@ -58,7 +59,7 @@ func (s Server) ShownClientAddress() string {
 	return bracketed(host) + ":" + port
 }
 
-// Text is the line's value as ZooKeeper writes it (QuorumPeer.QuorumServer.toString).
+// Text returns the line's value as ZooKeeper formats it (QuorumPeer.QuorumServer.toString).
 func (s Server) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s:%d:%d", bracketed(s.Host), s.PeerPort, s.ElectionPort)
@@ -76,8 +77,10 @@ const serverForm = " does not have the form server_config or server_config;clien
 	" where server_config is the pipe separated list of host:port:port or host:port:port:type" +
 	" and client_config is port or host:port"
 
-// ParseServer reads host:peer:election[:role][|host:peer:election[:role]…][;[client address:]client
-// port], the form of QuorumPeer.QuorumServer, whose messages the errors have.
+// ParseServer parses the value of a server line, with the syntax and the error messages of
+// ZooKeeper's QuorumPeer.QuorumServer:
+//
+//	host:peer:election[:role][|host:peer:election[:role]…][;[client address:]client port]
 func ParseServer(id int64, text string, multiAddress bool) (Server, error) {
 	s := Server{ID: id}
 	parts := strings.Split(text, ";")
@@ -155,7 +158,8 @@ func parseClientPart(line, part string) (string, error) {
 	return hostPort(host, int(port)), nil
 }
 
-// splitHostPorts splits at colons and leaves a bracketed IPv6 address whole, without its brackets.
+// splitHostPorts splits s at colons. A bracketed IPv6 address stays in one piece, without its
+// brackets.
 func splitHostPorts(s string) []string {
 	if rest, ok := strings.CutPrefix(s, "["); ok {
 		if host, after, ok := strings.Cut(rest, "]"); ok {

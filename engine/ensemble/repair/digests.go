@@ -5,70 +5,71 @@ import (
 	"time"
 )
 
-// DigestEvery is the number of entries of the log between two comparisons of the tree's digest
-// among the nodes. It is the log that is counted and not zxids, because the log is the same on two
-// nodes whose trees are not.
+// DigestEvery is the number of log entries between comparisons of the nodes' tree digests. It
+// counts entries rather than zxids, because the log is identical even on nodes whose trees have
+// diverged.
 const DigestEvery = 1024
 
-// digestsKept is how many a node remembers: one that lags behind by more is not compared.
+// digestsKept is how many digests a node remembers. A node that lags by more than that is not
+// compared.
 const digestsKept = 64
 
-// digestDue tells whether the digest is to be noted after the entry at this index was applied.
+// digestDue reports whether a digest is taken after applying the entry at index.
 func digestDue(index uint64) bool { return index%DigestEvery == 0 }
 
-// slot is where what is known about an index is kept; a newer index takes an older one's place.
+// slot returns the position of an index in the ring buffers. A newer index overwrites an older one.
 func slot(index uint64) uint64 { return index / DigestEvery % digestsKept }
 
-// digests are the last digests of this node. The zero value is empty.
+// digests holds this node's most recent digests. The zero value is empty.
 type digests struct {
 	notes [digestsKept]struct{ index, digest uint64 }
-	last  uint64 // index
+	last  uint64 // raft index of the newest digest
 }
 
-// note remembers the digest after an entry for which digestDue is true.
+// note records the digest at an index for which digestDue is true.
 func (d *digests) note(index, digest uint64) {
 	n := &d.notes[slot(index)]
 	n.index, n.digest = index, digest
 	d.last = index
 }
 
-// latest is the digest that was noted last.
+// latest returns the most recently recorded digest.
 func (d *digests) latest() (index, digest uint64, ok bool) {
 	digest, ok = d.at(d.last)
 	return d.last, digest, ok
 }
 
-// at is the digest that was noted after the entry at index, if it was and still is remembered.
+// at returns the digest at index, if it was recorded and has not been overwritten.
 func (d *digests) at(index uint64) (digest uint64, ok bool) {
 	n := &d.notes[slot(index)]
 	return n.digest, index != 0 && n.index == index
 }
 
-// poll is what the members told a leader about their trees. The digest that most voters have is the
-// right one. Where no such majority comes to be, because voters are away, the leader's own is: it
-// is the leader whose snapshot the others go on from. The zero value is empty.
+// poll collects the digests that the members report to the leader. The digest of a majority of the
+// voters is correct. If no majority agrees, for example because voters are offline, the leader's
+// digest is taken as correct, since repairs use the leader's snapshot. The zero value is empty.
 type poll struct {
 	questions [digestsKept]question
-	open      bool // one of them is
+	open      bool // at least one comparison is open
 }
 
-// question is one index.
+// comparison holds the digests reported for one index.
 type question struct {
 	index   uint64
 	since   time.Duration
 	said    map[uint64]uint64 // server → digest
-	told    []uint64          // nodes that were found to differ
+	told    []uint64          // servers already reported as diverged
 	right   uint64
 	decided bool
-	open    bool // something was said that step has not looked at
+	open    bool // undecided, or has reports that step has not processed
 }
 
-// PollWait is how long a difference waits for voters that have said nothing yet: long enough for
-// one that is restarted.
+// PollWait is how long a comparison without a majority waits for the remaining voters. It is long
+// enough for a node to restart.
 const PollWait = 10 * time.Second
 
-// say notes what a member, which may be the leader itself, says about an index for which digestDue
-// is true.
+// record stores the digest that a member, possibly the leader itself, reports at an index for which
+// digestDue is true.
 func (p *poll) say(now time.Duration, index, server, digest uint64) {
 	q := &p.questions[slot(index)]
 	if index < q.index {
@@ -81,10 +82,11 @@ func (p *poll) say(now time.Duration, index, server, digest uint64) {
 	q.open, p.open = true, true
 }
 
-// Finding is a node whose tree is not the right one after the entry at Index.
+// Finding identifies a server whose tree has diverged at Index. Right is the correct digest.
 type Finding struct{ Server, Index, Right uint64 }
 
-// step gives the nodes that were found to differ, each once for an index. self is the leader.
+// step returns the servers whose trees have diverged, each at most once per index. self is the
+// leader's server id.
 func (p *poll) step(now time.Duration, self uint64, voters []uint64) (found []Finding) {
 	if !p.open {
 		return nil
@@ -112,7 +114,7 @@ func (p *poll) step(now time.Duration, self uint64, voters []uint64) (found []Fi
 	return found
 }
 
-// decide says which digest is right, if that can be said.
+// decide determines the correct digest, if there are enough reports.
 func (q *question) decide(self uint64, voters []uint64, waited bool) {
 	own, known := q.said[self]
 	if q.decided || !known {

@@ -1,8 +1,10 @@
-// Package repair holds the rules by which a tree becomes right again: by comparison with the other
-// members' trees (Trees), from a backup (Restore), or from one disk when all others are lost
-// (Survivor).
+// Package repair implements the three ways of repairing a tree:
 //
-// The rules have their own state and do nothing themselves. The ensemble's owner tells them what
-// has happened, and does what they say is next. They belong to its goroutine. The package must not
-// know raft's library, and reads no clock.
+//   - Trees detects a diverged tree by comparing digests, and replaces it with the leader's.
+//   - Restore restores a backup into a running ensemble.
+//   - Survivor recovers an ensemble from one disk after all other disks are lost.
+//
+// Trees and Restore are state machines without I/O. The ensemble's owner reports events to them
+// from its own goroutine, and carries out the actions that they return. The package must not import
+// the raft library or read a clock.
 package repair

@@ -12,42 +12,42 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// RecoveryZxids is what a recovery adds to the zxid: whatever the lost servers may have
-// acknowledged lies below.
+// RecoveryZxids is what a recovery adds to the zxid, so that new zxids are above any that the lost
+// servers may have acknowledged.
 const RecoveryZxids = 1 << 32
 
-// Recovery is what a recovery did.
+// Recovery describes the result of a recovery.
 type Recovery struct {
 	Box          uint64
 	RaftID       uint64
-	Zxid         int64  // that the tree goes on from
-	Entries      uint64 // of the log that nobody knows to be committed, and that were kept
+	Zxid         int64  // the tree's zxid after the recovery
+	Entries      uint64 // entries that were kept although not known to be committed
 	Nodes        int
-	ServersAway  []uint64 // that are to come back with empty directories
+	ServersAway  []uint64 // servers that must rejoin with empty directories
 	IndexOfStart uint64
 }
 
-// Survivor is a node that does not run, and from whose disk the ensemble goes on when the others
-// are lost for good.
+// Survivor is a stopped node from whose disk the ensemble is recovered after the other servers are
+// permanently lost.
 type Survivor struct {
 	Server uint64
 	Disk   *membership.Disk
 	Log    *raftlog.Log
 	Found  *raftlog.Recovered
-	Tree   *znode.Tree // of the log's newest snapshot
+	Tree   *znode.Tree // loaded from the newest snapshot
 	Random io.Reader
-	// Replay applies an entry of the log to the tree, and Apply one that is made here.
+	// Replay applies a log entry to Tree. Apply applies an entry that the recovery generates.
 	Replay func(*raftlog.Entry) error
 	Apply  func(*znode.Entry) znode.Outcome
-	// ChunkBytes is about how much of the new snapshot is written at once.
+	// ChunkBytes is the approximate size of each write to the new snapshot.
 	ChunkBytes int
 }
 
-// Recover makes the node the only voter of its ensemble. Nothing is changed until the new snapshot
-// is whole, and the Disk is to be written after it.
+// Recover makes the node the only voter of its ensemble. Nothing on disk changes until the new
+// snapshot is complete. The caller must write Disk afterwards.
 func (s *Survivor) Recover() (Recovery, error) {
 	if s.Found.Fresh {
-		return Recovery{}, errors.New("there is no log: nothing can be recovered from this directory")
+		return Recovery{}, errors.New("this directory has no raft log to recover from")
 	}
 	id := raftlog.SnapshotID{Index: s.Found.Snapshot.Index, Term: max(s.Found.HardState.Term, s.Found.Snapshot.Term)}
 	out := Recovery{Box: s.Server}
@@ -58,7 +58,7 @@ func (s *Survivor) Recover() (Recovery, error) {
 			out.Entries++
 		}
 		if err := s.Replay(e); err != nil {
-			return out, fmt.Errorf("entry %d: %w", e.Index, err)
+			return out, fmt.Errorf("replay entry %d: %w", e.Index, err)
 		}
 	}
 	id.Index++
@@ -71,8 +71,8 @@ func (s *Survivor) Recover() (Recovery, error) {
 	return out, s.goOn(raftlog.SnapshotMeta{SnapshotID: id, ConfState: raftlog.ConfState{Voters: []uint64{own}}})
 }
 
-// voteAlone has the tree say that this node votes alone, in an ensemble with another id, and that
-// every other server waits to come anew. It returns the node's raft id.
+// voteAlone updates the tree for the recovery: the ensemble gets a new id, and every server gets a
+// new raft id, so the other servers must rejoin. It returns this node's new raft id.
 func (s *Survivor) voteAlone(out *Recovery) (uint64, error) {
 	roster, servers, err := s.alone()
 	if err != nil {
@@ -91,7 +91,7 @@ func (s *Survivor) voteAlone(out *Recovery) (uint64, error) {
 	} {
 		entry.Rules, entry.TimeMs = s.Tree.Rules(), s.Tree.TimeMs()
 		if got := s.Apply(&entry); got.Err != jute.OK {
-			return 0, fmt.Errorf("an entry of kind %d: %w", entry.Kind, got.Err)
+			return 0, fmt.Errorf("apply a recovery entry of kind %d: %w", entry.Kind, got.Err)
 		}
 	}
 	for _, other := range servers.Servers {
@@ -103,11 +103,11 @@ func (s *Survivor) voteAlone(out *Recovery) (uint64, error) {
 	return own.Raft, nil
 }
 
-// alone is the roster in which this node votes alone.
+// alone returns the roster and the configuration for the recovered ensemble.
 func (s *Survivor) alone() (quorum.Roster, quorum.Config, error) {
 	roster, servers, known, err := membership.In(s.Tree)
 	if err == nil && !known {
-		err = errors.New("the tree knows of no other servers: this node is alone, and there is nothing to recover from")
+		err = errors.New("the tree lists no other servers: this node is standalone and needs no recovery")
 	}
 	if err != nil {
 		return roster, servers, err
@@ -118,12 +118,12 @@ func (s *Survivor) alone() (quorum.Roster, quorum.Config, error) {
 		}
 	}
 	if _, ok := servers.Server(int64(s.Server)); !ok {
-		return roster, servers, fmt.Errorf("server %d does not belong to the ensemble any more: recover another one", s.Server)
+		return roster, servers, fmt.Errorf("server %d is no longer a member of the ensemble: recover from another server", s.Server)
 	}
 	return roster.Alone(servers), servers, nil
 }
 
-// goOn makes the tree the snapshot that the log continues.
+// writeSnapshot writes the tree as a snapshot that replaces the log.
 func (s *Survivor) goOn(meta raftlog.SnapshotMeta) error {
 	file, err := s.Log.CreateSnapshot(meta)
 	if err != nil {

@@ -10,34 +10,36 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// ErrOvertaken: another restore was begun, or this one had no part for so long that its parts were
-// dropped. The tree is what it was.
-var ErrOvertaken = errors.New("overtaken by another restore, or idle for too long")
+// ErrOvertaken means that another restore started, or that this one stalled until its staged parts
+// were discarded. The tree is unchanged.
+var ErrOvertaken = errors.New("the restore was superseded by another restore, or was idle for too long")
 
-// ErrNoBackup: what was to be restored is no whole tree. The tree is what it was.
-var ErrNoBackup = errors.New("not a backup that can be restored")
+// ErrNoBackup means that the input is not a complete, valid backup. The tree is unchanged.
+var ErrNoBackup = errors.New("not a valid backup")
 
 const (
-	// restorePause is how long a restore waits before it asks how an uncertain part ended.
+	// restorePause is how long a restore waits before it checks whether a failed proposal took
+	// effect.
 	restorePause = 200 * time.Millisecond
-	// restorePatience is how long it goes on without a part that succeeds.
+	// restoreTimeout is how long a restore keeps retrying without progress.
 	restorePatience = time.Minute
 )
 
-// Restore is one restore on its way. Each frame of the backup is a write that all nodes stage; the
-// last write swaps them in. What a leader's end made uncertain is looked for in the tree, since a
-// part, and the swap, leave their mark in it: each is proposed again only if it is not there.
+// Restore is the state machine of one restore. Each frame of the backup is proposed as a part that
+// all nodes stage, and a final entry swaps the staged znodes in. If a leader change leaves a
+// proposal's outcome unknown, Restore checks the tree, and retries the proposal only if it did not
+// take effect.
 //
-// What its methods return is to be done next.
+// Methods that return a Next tell the caller what to do next.
 type Restore struct {
 	id uint64
 
 	state   restoreState
-	part    uint64 // the number of frame
-	frame   []byte // nil: the swap
+	part    uint64 // part number of frame
+	frame   []byte // the part to stage; nil for the final swap
 	retryAt time.Duration
 	failAt  time.Duration
-	cause   error // of the last part that did not succeed; at first, that nobody has answered
+	cause   error // error of the last failed attempt; reported on timeout
 
 	zxid int64
 	err  error
@@ -46,36 +48,36 @@ type Restore struct {
 type restoreState uint8
 
 const (
-	restoreReads    restoreState = iota // the next frame
-	restoreProposes                     // frame, or the swap when that is nil
-	restoreAwaits                       // an outcome, or a look at the tree
-	restoreWaits                        // for another try
+	restoreReads    restoreState = iota // reading the next frame
+	restoreProposes                     // ready to propose frame, or the swap if frame is nil
+	restoreAwaits                       // waiting for a proposal's outcome or a read index
+	restoreWaits                        // waiting to retry
 	restoreEnds
 )
 
-// Next is what is to be done for a restore.
+// Next is the action that the caller must take next for a restore.
 type Next uint8
 
 const (
-	// Wait for what is under way, or until Due has more.
+	// Wait means to wait for the operation in progress, or for Due to return another action.
 	Wait Next = iota
-	// Read the next frame, and call Read.
+	// Read means to read the next frame and call Restore.Read.
 	Read
-	// Propose Entry, and call Proposed.
+	// Propose means to propose Restore.Entry and call Restore.Proposed.
 	Propose
-	// Look at the tree once this node has applied all that was committed by now, and call Looked.
+	// Look means to wait for a read index and call Restore.Looked.
 	Look
-	// End: it is over, as End says.
+	// End means that the restore has finished. Restore.End returns the result.
 	End
 )
 
-// NewRestore begins with the first frame. id is drawn at random, and not 0. unanswered is how the
-// restore ends when nobody ever takes a part.
+// NewRestore starts a restore. id must be random and non-zero. unanswered is the error to report if
+// the restore times out without any other error.
 func NewRestore(id uint64, now time.Duration, unanswered error) (*Restore, Next) {
 	return &Restore{id: id, failAt: now + restorePatience, cause: unanswered}, Read
 }
 
-// Read takes the next frame, or io.EOF behind the last one.
+// Read accepts the next frame, or io.EOF after the last one.
 func (r *Restore) Read(frame []byte, err error) Next {
 	switch {
 	case err == io.EOF:
@@ -83,13 +85,13 @@ func (r *Restore) Read(frame []byte, err error) Next {
 	case err != nil:
 		return r.end(fmt.Errorf("read part %d: %w", r.part, err))
 	default:
-		r.frame = append([]byte{}, frame...) // an empty one is not nil
+		r.frame = append([]byte{}, frame...) // non-nil even if empty, because nil means the swap
 	}
 	r.state = restoreProposes
 	return Wait
 }
 
-// Due is what time asks for.
+// Due returns the action that is due at now.
 func (r *Restore) Due(now time.Duration) Next {
 	switch {
 	case r.state == restoreProposes:
@@ -104,7 +106,7 @@ func (r *Restore) Due(now time.Duration) Next {
 	return Wait
 }
 
-// Entry stages the frame, or swaps all in.
+// Entry returns the entry to propose: the next part, or the final swap.
 func (r *Restore) Entry() znode.Entry {
 	if r.frame == nil {
 		return znode.Entry{Kind: znode.KindSwap, Data: znode.StageID(r.id)}
@@ -112,11 +114,11 @@ func (r *Restore) Entry() znode.Entry {
 	return znode.Entry{Kind: znode.KindStage, Data: znode.StageData(r.id, r.part, r.frame)}
 }
 
-// Proposed takes what came of an entry. final says that it can have no better outcome another time.
+// Proposed accepts the result of proposing Entry. final means that a retry cannot succeed.
 func (r *Restore) Proposed(now time.Duration, t *znode.Tree, out znode.Outcome, err error, final bool) Next {
 	switch {
 	case r.state != restoreAwaits:
-		return Wait // it is over meanwhile
+		return Wait // the restore has already ended
 	case err != nil && final:
 		return r.end(fmt.Errorf("part %d: %w", r.part, err))
 	case err != nil:
@@ -127,10 +129,10 @@ func (r *Restore) Proposed(now time.Duration, t *znode.Tree, out znode.Outcome, 
 	case out.Err == jute.BadArguments:
 		return r.end(fmt.Errorf("part %d: %w", r.part, ErrNoBackup))
 	}
-	return r.Looked(now, t, nil) // OK, or it was there already
+	return r.Looked(now, t, nil) // the entry succeeded, or had already been applied
 }
 
-// Looked finds out from the tree how far the restore has come, and goes on from there.
+// Looked determines the restore's progress from the tree, and returns the next action.
 func (r *Restore) Looked(now time.Duration, t *znode.Tree, err error) Next {
 	if r.state != restoreAwaits {
 		return Wait
@@ -165,10 +167,10 @@ func (r *Restore) end(err error) Next {
 	return End
 }
 
-// Stop ends it for a reason of the owner's.
+// Stop aborts the restore with the given error.
 func (r *Restore) Stop(reason error) { r.end(reason) }
 
-// Wake is when Due has something to do, 0 when what is under way comes first.
+// Wake returns the time of the next retry, or 0 if none is scheduled.
 func (r *Restore) Wake() time.Duration {
 	if r.state == restoreWaits {
 		return r.retryAt
@@ -176,14 +178,14 @@ func (r *Restore) Wake() time.Duration {
 	return 0
 }
 
-// ID tells its parts from those of others, and Parts is how many are staged.
+// ID returns the restore's id.
 func (r *Restore) ID() uint64 { return r.id }
 
-// Parts: see ID.
+// Parts returns the number of parts staged so far.
 func (r *Restore) Parts() uint64 { return r.part }
 
-// End is how it ended: with the zxid of the swap, or an error. uncertain says that the swap may
-// have come to pass all the same.
+// End returns the result of the restore: the zxid of the swap, or an error. uncertain means that
+// the swap may have been applied despite the error.
 func (r *Restore) End() (zxid int64, uncertain bool, err error) {
 	swapping := r.frame == nil && r.part > 0
 	return r.zxid, swapping && r.err != nil && !errors.Is(r.err, ErrNoBackup) && !errors.Is(r.err, ErrOvertaken), r.err

@@ -9,58 +9,58 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// Trees compares the members' trees, and knows what is to be done when this node's own is wrong:
-// through a bug, or a bad bit.
+// Trees compares the members' trees, and directs the repair if this node's tree has diverged
+// through a bug or memory corruption:
 //
-//  1. Every so many entries of the log each node notes the digest of its tree (Note), and tells it
-//     to the leader.
-//  2. The leader compares (Said, Judge), and tells the node that differs. A leader that finds
-//     itself to be the one hands over.
-//  3. The node serves no more (Distrust). It asks the leader for a snapshot, again and again
-//     (Wants).
-//  4. It applies what its own log holds behind the snapshot that came, and puts that tree in the
-//     place of its own (Heal). Raft is told of nothing: the log did not change.
+//  1. Every DigestEvery entries, each node records its tree's digest (Note) and sends it to the
+//     leader.
+//  2. The leader compares the digests (Said, Judge), and notifies any node that has diverged. If
+//     the leader itself has diverged, it transfers leadership.
+//  3. The diverged node stops serving (Distrust), and repeatedly requests a snapshot from the
+//     leader (Wants).
+//  4. The node applies its own later log entries to the received snapshot, and replaces its tree
+//     with the result (Heal). Raft is not involved, because the log does not change.
 type Trees struct {
 	server uint64
 	raft   *membership.Raft
 
 	own   digests
 	poll  poll
-	wrong *wrong // nil while nobody has found this node's tree to be wrong
+	wrong *wrong // nil unless this node's tree has diverged
 }
 
-// wrong is what a node with a wrong tree knows, and the tree that is to take its place.
+// divergence is the repair state of a node whose tree has diverged.
 type wrong struct {
 	want      Want
 	nextAsk   time.Duration
-	noted     bool // on disk: the next start knows
+	noted     bool // the divergence is recorded on disk
 	came      *Snapshot
-	installed raftlog.SnapshotID // by raft, which has replaced the tree meanwhile
+	installed raftlog.SnapshotID // a snapshot that raft has installed in the meantime
 }
 
-// Want is what a node with a wrong tree asks the leader for.
+// Want is a diverged node's request to the leader for a snapshot.
 type Want struct {
-	// Index is where the difference was found, and Right what the digest should have been there; 0
+	// Index is where the divergence was detected, and Right is the correct digest there. Both are 0
 	// after a restart.
 	Index, Right uint64
-	// Least is the index from which on a snapshot is of use: every own snapshot is older, and the
-	// log in memory goes back to it.
+	// Least is the lowest usable snapshot index. The node's own snapshots are no newer than that,
+	// and its in-memory log reaches back to it.
 	Least uint64
 }
 
-// Snapshot is another node's tree, on this node's disk and in its memory.
+// Snapshot is a tree received from another node. It is both on disk and in memory.
 type Snapshot struct {
 	Meta raftlog.SnapshotMeta
 	Tree *znode.Tree
 }
 
-// NewTrees compares nothing yet.
+// NewTrees returns a Trees with no recorded digests.
 func NewTrees(server uint64, raft *membership.Raft) *Trees { return &Trees{server: server, raft: raft} }
 
-// Due tells whether this node's digest is to be noted after the entry at this index was applied.
+// Due reports whether to record a digest after applying the entry at index.
 func (t *Trees) Due(index uint64) bool { return digestDue(index) && t.wrong == nil }
 
-// Note notes it.
+// Note records this node's digest at index.
 func (t *Trees) Note(index, digest uint64) {
 	t.own.note(index, digest)
 	if t.raft.Leads() {
@@ -68,35 +68,36 @@ func (t *Trees) Note(index, digest uint64) {
 	}
 }
 
-// Last is the digest that was noted last, for the leader.
+// Last returns this node's latest digest, for sending to the leader.
 func (t *Trees) Last() (index, digest uint64, ok bool) {
 	index, digest, ok = t.own.latest()
 	return index, digest, ok && t.wrong == nil
 }
 
-// Differs tells whether this node's tree had another digest than that one after the entry at index.
-// It is false where nobody knows.
+// Differs reports whether this node recorded a different digest at index. It returns false if there
+// is no record for that index.
 func (t *Trees) Differs(index, digest uint64) bool {
 	own, ok := t.own.at(index)
 	return ok && own != digest
 }
 
-// Said takes what a member says of its tree. applied is the last entry in this node's.
+// Said records, on the leader, a digest that a member reported. applied is the leader's applied
+// index.
 func (t *Trees) Said(server, index, digest, applied uint64) {
 	if !t.raft.Leads() || t.wrong != nil || !t.raft.Has(server) || !digestDue(index) || index > applied+DigestEvery {
 		return
 	}
 	if own, ok := t.own.at(index); ok {
-		t.poll.say(t.raft.Now, index, t.server, own) // it was noted before this node led
+		t.poll.say(t.raft.Now, index, t.server, own) // it may predate this node's leadership
 	}
 	t.poll.say(t.raft.Now, index, server, digest)
 }
 
-// Open tells whether Judge has something to look at.
+// Open reports whether Judge has comparisons to process.
 func (t *Trees) Open() bool { return t.poll.open }
 
-// Judge gives the members whose trees are found to differ. Where this node is one of them, it is
-// the last: what else there is, the next leader finds.
+// Judge returns the members whose trees have diverged. If this node is among them, the result ends
+// with it, and the next leader finds the rest.
 func (t *Trees) Judge() []Finding {
 	if !t.poll.open || !t.raft.Leads() || t.wrong != nil {
 		return nil
@@ -108,34 +109,36 @@ func (t *Trees) Judge() []Finding {
 	return found
 }
 
-// ChangeRole forgets what members have told this node.
+// ChangeRole discards the digests that other members reported.
 func (t *Trees) ChangeRole() { t.poll = poll{} }
 
-// Told checks what the leader has found about this node's tree, which may have been replaced since.
+// Told reports whether a divergence notice comes from the leader and still applies. This node's
+// tree may have been replaced since the notice was sent.
 func (t *Trees) Told(server, index, right uint64) bool {
 	return server == t.raft.Leader() && t.wrong == nil && t.Differs(index, right)
 }
 
-// Digest is what this node noted after the entry at index, 0 where it noted nothing.
+// Digest returns this node's digest at index. The result is meaningless if none is recorded there.
 func (t *Trees) Digest(index uint64) uint64 {
 	digest, _ := t.own.at(index)
 	return digest
 }
 
-// Distrust says that this node's tree is wrong. noted says that its next start knows.
+// Distrust marks this node's tree as diverged. noted reports whether that is already recorded on
+// disk.
 func (t *Trees) Distrust(index, right, applied uint64, noted bool) {
 	t.wrong = &wrong{want: Want{Index: index, Right: right, Least: applied}, noted: noted}
 }
 
-// Noted says that the next start knows of it.
+// Noted reports that the divergence is now recorded on disk.
 func (t *Trees) Noted() {
 	if t.wrong != nil {
 		t.wrong.noted = true
 	}
 }
 
-// Wants is what this node asks the leader for, if it is time; again after pause, for the leader may
-// have had no snapshot that was of use.
+// Wants returns the snapshot request to send to the leader, if one is due. The request is repeated
+// after pause, because the leader may not have a usable snapshot yet.
 func (t *Trees) Wants(pause time.Duration) (w Want, due bool) {
 	d := t.wrong
 	if d == nil || d.came != nil || !t.raft.Follows() || t.raft.Now < d.nextAsk {
@@ -145,28 +148,30 @@ func (t *Trees) Wants(pause time.Duration) (w Want, due bool) {
 	return d.want, true
 }
 
-// Came takes a snapshot that this node has asked for.
+// Came accepts a snapshot that this node requested.
 func (t *Trees) Came(s *Snapshot) {
 	if d := t.wrong; d != nil && s.Meta.Index >= d.want.Least {
 		d.came = s
 	}
 }
 
-// Useless drops the snapshot that came: the log does not go on from it. Another one is asked for.
+// Useless discards a received snapshot that the in-memory log does not continue, so that Wants
+// requests a newer one.
 func (t *Trees) Useless(applied uint64) {
 	d := t.wrong
 	d.came, d.want.Least, d.nextAsk = nil, applied, 0
 }
 
-// Installed says that raft has put another tree in the place of this node's.
+// Installed reports that raft has replaced this node's tree with a snapshot.
 func (t *Trees) Installed(id raftlog.SnapshotID) {
 	if t.own = (digests{}); t.wrong != nil {
 		t.wrong.came, t.wrong.installed = nil, id
 	}
 }
 
-// Heal is the tree that is to take the place of the wrong one, once this node has applied as much
-// as it holds; or the snapshot that raft has installed meanwhile.
+// Heal returns the replacement for the diverged tree, once this node's applied index has reached
+// the snapshot's. If raft has installed a snapshot in the meantime, Heal returns that snapshot's id
+// instead.
 func (t *Trees) Heal(applied uint64) (came *Snapshot, installed raftlog.SnapshotID) {
 	switch d := t.wrong; {
 	case d == nil || !d.noted:
@@ -178,9 +183,9 @@ func (t *Trees) Heal(applied uint64) (came *Snapshot, installed raftlog.Snapshot
 	return nil, installed
 }
 
-// CountsAlone tells whether this node's tree was found to differ, and it is the only voter by now:
-// there is nobody whose tree could be right instead.
+// CountsAlone reports whether this node's tree has diverged but the node is now the only voter, so
+// that no other tree can take precedence.
 func (t *Trees) CountsAlone() bool { return t.wrong != nil && t.wrong.noted && t.raft.VotesAlone() }
 
-// Trust ends the difference.
+// Trust clears the divergence and all recorded digests.
 func (t *Trees) Trust() { t.own, t.poll, t.wrong = digests{}, poll{}, nil }

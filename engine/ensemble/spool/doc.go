@@ -1,8 +1,8 @@
-// Package spool takes trees out of a running ensemble and puts them in, for the HTTP port and the
+// Package spool backs up and restores the tree of a running ensemble, for the HTTP API and the
 // command line.
 //
-// What goes out is written to a file first, since the ensemble must not wait for a client that
-// reads slowly. What comes in is read whole and checked first, since every part of it goes through
-// the log of every node. One of each is under way at a time, on the caller's goroutine. The formats
-// are carry's.
+// A backup is written to a file first, so that the ensemble never waits for a slow client. An
+// uploaded backup is read and validated completely first, because every part of it is written to
+// every node's log. One backup and one restore can run at a time, each on its caller's goroutine.
+// Package carry defines the file formats.
 package spool

@@ -13,15 +13,15 @@ import (
 	"cairn/platform/vfs"
 )
 
-// ErrNotEmpty: the directory holds a tree already.
-var ErrNotEmpty = errors.New("the directory holds a tree already")
+// ErrNotEmpty means that the data directory already contains user znodes.
+var ErrNotEmpty = errors.New("the data directory is not empty")
 
-// aloneWait is how long a node that is alone may take until it leads itself: two flushes, on a disk
-// that is busy.
+// aloneWait is how long to wait for a standalone node to elect itself, which takes two flushes on a
+// possibly busy disk.
 const aloneWait = time.Minute
 
-// Fill puts a backup into a node that is alone and has no tree of users yet. The zxid is that which
-// the tree is at then.
+// Fill restores a backup into a standalone node that has no user znodes yet. It returns the tree's
+// zxid after the restore.
 func (s *Spool) Fill(b *znode.Backup) (zxid int64, err error) {
 	if err := s.HoldsNothing(); err != nil {
 		return 0, err
@@ -41,7 +41,7 @@ func (s *Spool) Fill(b *znode.Backup) (zxid int64, err error) {
 	return s.propose(carry.Frames(r))
 }
 
-// awaitAlone waits until the node leads itself and serves.
+// awaitAlone waits until the node has elected itself and is serving.
 func (s *Spool) awaitAlone() error {
 	late := time.NewTimer(aloneWait)
 	defer late.Stop()
@@ -55,13 +55,13 @@ func (s *Spool) awaitAlone() error {
 				return err
 			}
 		case <-late.C:
-			return errors.New("the node does not serve by itself: it is one of several; start them and restore into them while they run")
+			return errors.New("this node cannot serve alone because it is one of several servers; start them all, and restore into the running ensemble")
 		}
 	}
 	return nil
 }
 
-// HoldsNothing refuses the tree of a node that is alone if somebody uses it.
+// HoldsNothing returns ErrNotEmpty if a standalone node's tree contains user znodes.
 func (s *Spool) HoldsNothing() error {
 	if err := s.awaitAlone(); err != nil {
 		return err
@@ -78,7 +78,7 @@ func (s *Spool) HoldsNothing() error {
 		})
 	})
 	if err == nil && nodes > 0 {
-		err = fmt.Errorf("%w, with %d znodes: give an empty one, or start the node and restore into it while it runs, which replaces them", ErrNotEmpty, nodes)
+		err = fmt.Errorf("%w (znodes: %d): use an empty directory, or start the node and restore while it runs, which replaces the existing znodes", ErrNotEmpty, nodes)
 	}
 	return err
 }

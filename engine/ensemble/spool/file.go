@@ -9,15 +9,15 @@ import (
 	"cairn/platform/vfs"
 )
 
-// spooled is a file on its way.
+// spooled is a temporary file in the spool directory.
 type spooled struct {
 	fs   vfs.FS
 	name string
 	f    vfs.File
-	end  func() // called once it is dropped; nil: nothing
+	end  func() // called after the file is dropped; may be nil
 }
 
-// create makes an empty file.
+// create creates an empty file in the spool directory.
 func (s *Spool) create(name string) (*spooled, error) {
 	name = path.Join(s.cfg.Dir, name)
 	f, err := s.cfg.FS.Open(name, vfs.Create)
@@ -38,7 +38,7 @@ func (s *spooled) reader() (*io.SectionReader, error) {
 	return io.NewSectionReader(s.f, 0, size), nil
 }
 
-// drop removes the file.
+// drop closes and deletes the file.
 func (s *spooled) drop() error {
 	err := errors.Join(s.f.Close(), s.fs.Remove(s.name))
 	if s.end != nil {
@@ -47,5 +47,5 @@ func (s *spooled) drop() error {
 	return err
 }
 
-// Close implements io.Closer for who reads the file.
+// Close drops the file. It implements io.Closer for the file's reader.
 func (s *spooled) Close() error { return s.drop() }

@@ -15,19 +15,21 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// Room is a znode below /cairn whose children users have made in other ways than with ZooKeeper.
-// They are in backups.
+// Room is a subtree of /cairn that is included in backups. Its children hold data that users
+// created through other APIs than ZooKeeper's, such as Kafka ACLs.
 type Room struct {
 	Path string
-	// Users: those who may log in are there. They are only in backups that are asked for them, and a
-	// restore deletes none: it may be one of them who restores.
+	// Users marks the subtree that holds user accounts. Accounts are backed up only on request. A
+	// restore never deletes an account, because it may belong to the user who is restoring.
 	Users bool
-	// Guarded tells whether whoever restores here has proved to be an admin. Where that is not so,
-	// the room is not restored: it may say what others are allowed to do. nil: always.
+	// Guarded reports whether restores require authentication as an admin. If they do not, a backup
+	// that contains this subtree is rejected, because it could change other users' permissions. If
+	// Guarded is nil, the subtree can always be restored.
 	Guarded func() bool
 }
 
-// own are the children of all rooms, with the users or without them.
+// own returns the children of all subtrees in Config.Rooms, including the user accounts only if
+// users is set.
 func (s *Spool) own(users bool) (own []carry.Own, err error) {
 	for _, room := range s.cfg.Rooms {
 		if room.Users && !users {
@@ -41,7 +43,7 @@ func (s *Spool) own(users bool) (own []carry.Own, err error) {
 	return own, err
 }
 
-// children are those of one room, by path.
+// children returns the data of a subtree's children, keyed by path.
 func (s *Spool) children(room string, err *error) map[string][]byte {
 	found := map[string][]byte{}
 	failed := s.cfg.Ensemble().View(func(t *znode.Tree, _ *ensemble.Watches) {
@@ -56,31 +58,32 @@ func (s *Spool) children(room string, err *error) map[string][]byte {
 	return found
 }
 
-// mayPutOwn refuses what belongs to no room, or to one that is not guarded.
+// mayPutOwn returns an error if a znode in own is outside Config.Rooms, or in a subtree that is not
+// guarded.
 func (s *Spool) mayPutOwn(own []carry.Own) error {
 	for _, o := range own {
 		i := slices.IndexFunc(s.cfg.Rooms, func(r Room) bool { return path.Dir(o.Path) == r.Path && path.Clean(o.Path) == o.Path })
 		if i < 0 {
-			return &zkadmin.Refusal{Status: http.StatusBadRequest, Err: fmt.Errorf("the backup holds %.100q, which belongs to the cluster itself", o.Path)}
+			return &zkadmin.Refusal{Status: http.StatusBadRequest, Err: fmt.Errorf("the backup contains %.100q, which is internal cluster state and cannot be restored", o.Path)}
 		}
 		if guarded := s.cfg.Rooms[i].Guarded; guarded != nil && !guarded() {
-			return &zkadmin.Refusal{Status: http.StatusForbidden, Err: errors.New("the backup holds ACLs or users, and nobody has to log in here: " +
-				"make an admin first (cairn user create NAME --role admin), so that only admins restore what others may do")}
+			return &zkadmin.Refusal{Status: http.StatusForbidden, Err: errors.New("the backup contains ACLs or users, but this cluster does not require authentication: " +
+				"create an admin first (cairn user create NAME --role admin), so that only admins can restore permissions")}
 		}
 	}
 	return nil
 }
 
 const (
-	// ownTries is how often a change of a room is tried anew that somebody else changes too.
+	// ownTries is how many times restoring a subtree is attempted if it is modified concurrently.
 	ownTries = 10
-	// One entry of the log has so many operations at most, and so many bytes of paths and data.
+	// The limits on the operations, and on the bytes of paths and data, in one log entry.
 	ownOpsMax   = 500
 	ownBytesMax = 256 << 10
 )
 
-// putOwn makes the rooms of which a backup holds something what they were. Others stay as they are:
-// a cluster without ACLs may be open to all.
+// putOwn restores each subtree for which the backup has at least one znode. Other subtrees are left
+// unchanged, because deleting all ACLs could open the cluster to every client.
 func (s *Spool) putOwn(own []carry.Own) error {
 	for _, room := range s.cfg.Rooms {
 		want := map[string][]byte{}
@@ -93,7 +96,7 @@ func (s *Spool) putOwn(own []carry.Own) error {
 			continue
 		}
 		if err := s.fill(room, want); err != nil {
-			return fmt.Errorf("the znodes are restored, and %s is not: restore once more: %w", room.Path, err)
+			return fmt.Errorf("the znodes were restored, but %s was not; run the restore again: %w", room.Path, err)
 		}
 	}
 	return nil
@@ -128,10 +131,10 @@ func (s *Spool) fill(room Room, want map[string][]byte) (err error) {
 
 var openACL = []jute.ACL{{Perms: jute.PermAll, ID: jute.ID{Scheme: "world", ID: "anyone"}}}
 
-// errMeanwhile: somebody else has changed the room.
-var errMeanwhile = errors.New("it was changed meanwhile")
+// errConflict means that the subtree was modified concurrently.
+var errMeanwhile = errors.New("modified concurrently")
 
-// change applies operations, as many at a time as an entry of the log should have.
+// change applies ops in batches that fit in one log entry.
 func (s *Spool) change(ops []jute.Op) error {
 	for len(ops) > 0 {
 		n, size := 0, 0

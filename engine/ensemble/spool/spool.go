@@ -17,39 +17,39 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Spool is a directory of files on their way, and what takes them there. It implements
+// Spool runs backups and restores through temporary files in one directory. It implements
 // zkadmin.Carrier.
 type Spool struct {
 	cfg Config
 
-	mu      sync.Mutex // protects what follows; nothing is called while it is held
+	mu      sync.Mutex // protects the fields below; no I/O is done while it is held
 	busy    map[string]bool
 	closed  bool
 	running sync.WaitGroup
 }
 
-// Config is what a Spool is given.
+// Config configures a Spool.
 type Config struct {
 	FS  vfs.FS
 	Dir string
-	// TreeBytesMax bounds the tree that a restore makes.
+	// TreeBytesMax limits the size of a restored tree.
 	TreeBytesMax int64
-	// Ensemble gives the one that is spooled from and to. It is asked for when there is something
-	// to do: the spool is open before the ensemble and until after it, so that what is under way
-	// ends with the ensemble.
+	// Ensemble returns the current ensemble, and is called for each operation. It is a function
+	// because the spool is opened before the ensemble and closed after it, so that closing the
+	// ensemble ends the operations in progress.
 	Ensemble func() *ensemble.Ensemble
-	// Rooms are in backups besides the users' znodes.
+	// Rooms lists the subtrees of /cairn that backups include in addition to the users' znodes.
 	Rooms []Room
 }
 
-// Open makes the directory, and empties it of what the last process has left.
+// Open creates the spool directory, and deletes any files left by the previous process.
 func Open(cfg Config) (*Spool, error) {
 	if err := cfg.FS.MkdirAll(cfg.Dir); err != nil {
-		return nil, fmt.Errorf("spool directory: %w", err)
+		return nil, fmt.Errorf("open the spool directory: %w", err)
 	}
 	left, err := cfg.FS.List(cfg.Dir)
 	if err != nil {
-		return nil, fmt.Errorf("spool directory: %w", err)
+		return nil, fmt.Errorf("open the spool directory: %w", err)
 	}
 	for _, f := range left {
 		if err := cfg.FS.Remove(path.Join(cfg.Dir, f.Name)); err != nil {
@@ -59,7 +59,7 @@ func Open(cfg Config) (*Spool, error) {
 	return &Spool{cfg: cfg, busy: map[string]bool{}}, nil
 }
 
-// Close waits for what is under way. The ensemble must be over by then.
+// Close waits for the operations in progress. The ensemble must already be closed.
 func (s *Spool) Close() error {
 	s.mu.Lock()
 	s.closed = true
@@ -68,7 +68,7 @@ func (s *Spool) Close() error {
 	return nil
 }
 
-// begin takes the place for one thing of that name. end gives it back.
+// begin reserves the named operation, of which only one may run at a time. Call end to release it.
 func (s *Spool) begin(name string) (end func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +76,7 @@ func (s *Spool) begin(name string) (end func(), err error) {
 		return nil, ensemble.ErrClosed
 	}
 	if s.busy[name] {
-		return nil, &zkadmin.Refusal{Status: http.StatusTooManyRequests, Err: fmt.Errorf("another %s is under way: try again when it is over", name)}
+		return nil, &zkadmin.Refusal{Status: http.StatusTooManyRequests, Err: fmt.Errorf("another %s is in progress: retry when it has finished", name)}
 	}
 	s.busy[name] = true
 	s.running.Add(1)
@@ -88,8 +88,8 @@ func (s *Spool) begin(name string) (end func(), err error) {
 	}, nil
 }
 
-// UploadBytesMax bounds what a restore takes: a tree is shorter on disk than in memory, in any of
-// the formats but for long paths in ZooKeeper's.
+// UploadBytesMax returns the maximum size of an uploaded backup. A tree is smaller on disk than in
+// memory in every format, except that long paths can make ZooKeeper's format larger.
 func (s *Spool) UploadBytesMax() int64 { return 2 * s.cfg.TreeBytesMax }
 
 // Snapshot implements zkadmin.Carrier.
@@ -140,7 +140,7 @@ func (s *Spool) snapshot(ctx context.Context, format string, end func()) (*zkadm
 	}, nil
 }
 
-// backup writes a backup. A client that goes away ends it.
+// backup writes a backup to w. It is aborted if the client disconnects.
 func (s *Spool) backup(ctx context.Context, w io.Writer) (ensemble.BackupInfo, error) {
 	type answer struct {
 		info ensemble.BackupInfo
@@ -152,7 +152,7 @@ func (s *Spool) backup(ctx context.Context, w io.Writer) (ensemble.BackupInfo, e
 	return a.info, a.err
 }
 
-// cancelled is a writer that fails once nobody wants it any more.
+// cancelled is a writer that fails once its context is cancelled.
 type cancelled struct {
 	ctx context.Context
 	w   io.Writer
@@ -165,7 +165,7 @@ func (c *cancelled) Write(p []byte) (int, error) {
 	return c.w.Write(p)
 }
 
-// convert reads a file that holds a tree, and drops it for one in another format.
+// convert rewrites a spooled tree in another format to a new file, and drops the original.
 func (s *Spool) convert(from *spooled, name string, write func(io.Writer, *znode.Backup) error) (*spooled, error) {
 	r, err := from.reader()
 	if err != nil {
@@ -202,7 +202,7 @@ func (s *Spool) Restore(body io.Reader) (zkadmin.Restored, error) {
 
 func (s *Spool) restore(body io.Reader, file **spooled) (zkadmin.Restored, error) {
 	if _, err := io.CopyBuffer(vfs.Appender((*file).f), body, make([]byte, 256<<10)); err != nil {
-		return zkadmin.Restored{}, fmt.Errorf("receive what is to be restored: %w", err)
+		return zkadmin.Restored{}, fmt.Errorf("receive the backup: %w", err)
 	}
 	report, err := s.check(file)
 	if err != nil {
@@ -225,8 +225,8 @@ func (s *Spool) restore(body io.Reader, file **spooled) (zkadmin.Restored, error
 	return zkadmin.Restored{Zxid: zxid, Nodes: report.Nodes, Ephemerals: report.Ephemerals, Reserved: report.Reserved}, nil
 }
 
-// check reads what is to be restored whole, and makes a backup of it if it is none. The tree that
-// it makes is dropped when it returns: the nodes make their own.
+// check validates the whole upload, and replaces *file with the same tree in cairn's backup format.
+// The tree that it builds in memory is discarded, because each node builds its own.
 func (s *Spool) check(file **spooled) (carry.Report, error) {
 	r, err := (*file).reader()
 	if err != nil {
@@ -245,7 +245,7 @@ func (s *Spool) check(file **spooled) (carry.Report, error) {
 	return report, errors.Join(carry.Write(vfs.Appender(to.f), b), from.drop())
 }
 
-// propose has the ensemble restore what frames give.
+// propose restores the backup that frames returns, and waits for the result.
 func (s *Spool) propose(frames func() ([]byte, error)) (zxid int64, err error) {
 	done := make(chan struct{})
 	s.cfg.Ensemble().Restore(frames, func(z int64, failed error) {
@@ -256,7 +256,7 @@ func (s *Spool) propose(frames func() ([]byte, error)) (zxid int64, err error) {
 	return zxid, err
 }
 
-// refusals are the statuses of what is not this server's fault.
+// refusals maps errors that are not internal server errors to HTTP status codes.
 var refusals = []struct {
 	err    error
 	status int
@@ -279,7 +279,7 @@ var refusals = []struct {
 func refusal(err error) error {
 	var large *http.MaxBytesError
 	if errors.As(err, &large) {
-		return &zkadmin.Refusal{Status: http.StatusRequestEntityTooLarge, Err: fmt.Errorf("more than the %d bytes that this node takes: give it more memory", large.Limit)}
+		return &zkadmin.Refusal{Status: http.StatusRequestEntityTooLarge, Err: fmt.Errorf("the backup exceeds this node's upload limit of %d bytes: give the node more memory", large.Limit)}
 	}
 	for _, r := range refusals {
 		if errors.Is(err, r.err) {
