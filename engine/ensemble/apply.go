@@ -14,10 +14,10 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// apply applies one committed batch under one hold of the write lock. For each entry: the tree
-// changes, the watches of this node's connections fire, and whoever waits for the entry is told; a
-// client's events and replies are thereby queued in the order of the zxids. Subscribers are told
-// once, at the end, with the tree of the whole batch.
+// apply applies one committed batch while holding the write lock once. For each entry it changes
+// the tree, fires the watches of this node's connections, and calls the proposal's completion, so a
+// client's events and responses are queued in zxid order. Subscribers are notified once, after the
+// whole batch.
 func (o *owner) apply(entries []*pb.Entry) {
 	if len(entries) == 0 {
 		return
@@ -35,7 +35,8 @@ func (o *owner) apply(entries []*pb.Entry) {
 	if o.raft.Leads() && !o.raft.Ready && !o.wrong() && entries[len(entries)-1].GetTerm() == o.node.BasicStatus().HardState.GetTerm() {
 		o.becomeReady()
 	}
-	o.again = o.again || !o.e.serving.Load() || o.trees.Open() // what was applied may be what the doors wait for
+	// the batch may be what this node needs to start serving
+	o.again = o.again || !o.e.serving.Load() || o.trees.Open()
 	o.followCatching()
 	if err := o.disk.compact(o.applied, o.catchUp(), o.e.cfg.Limits.SnapshotLogBytes); err != nil {
 		o.fail(err)
@@ -44,7 +45,7 @@ func (o *owner) apply(entries []*pb.Entry) {
 	o.snap.writeIfDue()
 }
 
-// catchUp is how many applied entries stay in memory for others.
+// catchUp returns how many applied entries are kept in memory for lagging followers.
 func (o *owner) catchUp() uint64 {
 	if o.raft.Alone() {
 		return 0
@@ -52,8 +53,8 @@ func (o *owner) catchUp() uint64 {
 	return o.e.cfg.Limits.CatchUpEntries
 }
 
-// followCatching notes how far the members have come that were brought a snapshot, and forgets
-// those that are near, or gone.
+// trackCatchUp updates the progress of the members that were sent a snapshot, and stops retaining
+// the log for those that have caught up or were removed.
 func (o *owner) followCatching() {
 	catching := o.disk.catching
 	if !o.raft.Leads() {
@@ -76,7 +77,7 @@ func (o *owner) followCatching() {
 		}
 	})
 	if members < len(catching) {
-		clear(catching) // one was removed: the others are met again, at worst by a snapshot
+		clear(catching) // A member was removed. The others may need another snapshot as a result.
 	}
 }
 
@@ -86,7 +87,7 @@ func (o *owner) applyLocked(entries []*pb.Entry) {
 	began := o.e.deps.Runtime.Clock().Now().Mono
 	for _, entry := range entries {
 		if entry.GetIndex() != o.applied+1 {
-			o.doom(fmt.Errorf("entry %d follows applied entry %d", entry.GetIndex(), o.applied))
+			o.doom(fmt.Errorf("entry %d does not directly follow the last applied entry %d", entry.GetIndex(), o.applied))
 			return
 		}
 		if entry.GetType() == pb.EntryNormal && len(entry.GetData()) > 0 {
@@ -108,7 +109,7 @@ func (o *owner) applyLocked(entries []*pb.Entry) {
 	o.e.metrics.applySeconds.Observe((o.e.deps.Runtime.Clock().Now().Mono - began).Seconds())
 }
 
-// applyEntry applies one entry. The write lock is held.
+// applyEntry applies one entry. The caller holds the write lock.
 func (o *owner) applyEntry(data []byte) error {
 	from, err := decodeOrigin(data)
 	if err != nil {
@@ -124,7 +125,7 @@ func (o *owner) applyEntry(data []byte) error {
 		p.kept = o.flushes.done.when(o.applied + 1)
 	}
 	if from.box != o.e.cfg.Box {
-		p = nil // whoever waits for it waits there
+		p = nil // its completion runs on the node where the write originated
 	}
 	if p != nil {
 		if a := o.e.attached[p.write.session()]; a != nil {
@@ -153,10 +154,10 @@ func (o *owner) applyEntry(data []byte) error {
 	if p != nil {
 		o.writes.complete(p, outcome)
 	}
-	return o.e.cfg.runs(o.e.tree) // it may have raised the rules
+	return o.e.cfg.runs(o.e.tree) // the entry may have raised the rules version
 }
 
-// applyConfChange follows a committed change of the membership.
+// applyConfChange applies a committed raft configuration change.
 func (o *owner) applyConfChange(entry *pb.Entry) {
 	var change pb.ConfChangeI
 	var err error
@@ -168,7 +169,7 @@ func (o *owner) applyConfChange(entry *pb.Entry) {
 		c := &pb.ConfChangeV2{}
 		err, change = proto.Unmarshal(entry.GetData(), c), c
 	default:
-		err = errors.New("an entry of an unknown type")
+		err = errors.New("unknown entry type")
 	}
 	if err != nil {
 		o.fail(fmt.Errorf("apply entry %d of type %v: %w", entry.GetIndex(), entry.GetType(), err))
@@ -177,7 +178,7 @@ func (o *owner) applyConfChange(entry *pb.Entry) {
 	was := slices.Contains(o.raft.IDs(o.e.cfg.Box), o.raft.ID)
 	o.raft.Conf = confOf(o.node.ApplyConfChange(change))
 	if was && o.e.deps.Ask != nil && !slices.Contains(o.raft.IDs(o.e.cfg.Box), o.raft.ID) {
-		o.do(o.members.Rejoin(fmt.Errorf("%w (entry %d of its own log says so)", ErrRemoved, entry.GetIndex())))
+		o.do(o.members.Rejoin(fmt.Errorf("%w (removed by entry %d of its own log)", ErrRemoved, entry.GetIndex())))
 		return
 	}
 	o.disk.confIndex = entry.GetIndex()

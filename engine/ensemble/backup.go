@@ -9,42 +9,46 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// BackupFrameBytes is about the length of the frames of a backup that this node writes: what one
-// entry carries when it is restored.
+// BackupFrameBytes is the approximate size of a frame in the backups that this node writes. During
+// a restore, each frame becomes one raft entry.
 const BackupFrameBytes = 64 << 10
 
-// BackupInfo says what a backup holds.
+// BackupInfo describes the contents of a backup.
 type BackupInfo struct {
-	// Zxid of the last transaction in it, and the index of its entry.
+	// Zxid is the last transaction in the backup, and Index is that transaction's raft index.
 	Zxid  int64
 	Index uint64
 	Nodes int64
-	// Ephemerals that were left out.
+	// Ephemerals is the number of ephemeral znodes that were omitted.
 	Ephemerals int64
 	Bytes      int64
 }
 
-// backingUp is one backup on its way.
+// backupJob is a backup that is waiting or in progress.
 type backingUp struct {
 	w    io.Writer
 	done func(BackupInfo, error)
 	tree *znode.Tree
 	cut  *znode.Cut
 	info BackupInfo
-	// failAt is when it is given up if it has not begun.
+	// failAt is the deadline for the backup to start.
 	failAt time.Duration
 }
 
-// backupPatience is how long a backup waits to begin: for a leader, and for a snapshot that is
-// being written.
+// backupStartTimeout is how long a backup waits for a leader to be elected and for a snapshot in
+// progress to finish.
 const backupPatience = time.Minute
 
-// Backup writes the users' part of the tree to w (the format is znode's), with everything in it
-// that was acknowledged in the ensemble before the call, exact at one entry, while the tree goes
-// on. w is written to off the loop, by one goroutine, and must be about as fast as a disk: until
-// all is written, what changes is kept twice and no snapshot is taken. done runs on the ensemble's
-// goroutine or the caller's. One backup waits or runs at a time: another gets ErrFull. ErrNoQuorum:
-// this node heard of no leader for a minute, or its tree is not that of the others.
+// Backup writes the users' znodes to w, in the format of package znode. The backup is consistent at
+// one raft index and contains every write that the ensemble acknowledged before the call. Writes
+// continue in the meantime.
+//
+// One background goroutine writes to w, which must be about as fast as a disk: until the backup is
+// complete, modified znodes are held in memory twice and no snapshot is taken. done runs on the
+// ensemble's goroutine or the caller's.
+//
+// Only one backup can wait or run at a time; a second one fails with ErrFull. The error is
+// ErrNoQuorum if this node has had no leader for a minute or its tree has diverged.
 func (e *Ensemble) Backup(w io.Writer, done func(BackupInfo, error)) {
 	b := &backingUp{w: w, done: done}
 	if err := e.send(message{kind: msgBackup, occasion: &occasion{backup: b}}); err != nil {
@@ -52,17 +56,18 @@ func (e *Ensemble) Backup(w io.Writer, done func(BackupInfo, error)) {
 	}
 }
 
-// backUp takes the wish for a backup: it begins once this node knows all that was acknowledged.
+// backUp accepts a backup request. The backup starts after a read index confirms that this node has
+// applied every acknowledged write.
 func (s *snapshots) backUp(b *backingUp) {
 	if s.backup != nil {
-		b.done(BackupInfo{}, fmt.Errorf("another backup is being taken: %w", ErrFull))
+		b.done(BackupInfo{}, fmt.Errorf("another backup is in progress: %w", ErrFull))
 		return
 	}
 	b.failAt = s.now.Mono + backupPatience
 	s.backup = b
 	s.reads.add(func(_ uint64, err error) {
 		if s.backup != b {
-			return // given up
+			return // the backup has already failed
 		}
 		if err != nil {
 			s.backedUp(b, err)
@@ -73,11 +78,11 @@ func (s *snapshots) backUp(b *backingUp) {
 	})
 }
 
-// backupIfDue cuts the backup that waits, unless a snapshot is being written: there is one cut at a
-// time.
+// backupIfDue starts the waiting backup unless a snapshot is being written. The tree supports only
+// one point-in-time view (znode.Cut) at a time.
 func (s *snapshots) backupIfDue() {
 	if b := s.backup; b != nil && b.cut == nil && (s.now.Mono >= b.failAt || s.wrong()) {
-		s.backedUp(b, fmt.Errorf("it cannot begin: %w", ErrNoQuorum))
+		s.backedUp(b, fmt.Errorf("cannot start without a leader and an up-to-date tree: %w", ErrNoQuorum))
 	}
 	b := s.recent
 	if b == nil || s.running {
@@ -89,7 +94,7 @@ func (s *snapshots) backupIfDue() {
 	cut, err := b.tree.CutBackup()
 	s.e.mu.Unlock()
 	if err != nil {
-		s.doom(fmt.Errorf("cut a backup at index %d: %w", s.applied, err)) // one at a time: a bug
+		s.doom(fmt.Errorf("start a backup at index %d: %w", s.applied, err)) // a bug: another Cut is still open
 		return
 	}
 	b.cut, b.info = cut, BackupInfo{Zxid: cut.Zxid(), Index: s.applied}
@@ -102,7 +107,7 @@ func (s *snapshots) backupIfDue() {
 		})
 }
 
-// writeBackup runs off the loop.
+// writeBackup runs on a background goroutine.
 func (e *Ensemble) writeBackup(b *backingUp) error {
 	counted := &countingWriter{w: b.w}
 	if err := e.writeCut(counted, b.tree, b.cut, BackupFrameBytes); err != nil {
@@ -123,14 +128,14 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// backupWritten closes the cut and tells whoever waits.
+// backupWritten closes the backup's Cut and reports the result to the caller of Backup.
 func (s *snapshots) backupWritten(b *backingUp, began time.Duration, err error) {
 	s.e.mu.Lock()
 	b.cut.Close()
 	s.e.mu.Unlock()
 	s.running, s.again = false, true
 	if err == nil && s.wrong() {
-		err = errors.Join(ErrNoQuorum, errDiffers) // found out meanwhile: what was written may be wrong
+		err = errors.Join(ErrNoQuorum, errDiffers) // the tree diverged during the backup, which may be wrong
 	}
 	if err == nil {
 		s.e.deps.Observer.Log.Info("backup written", "index", b.info.Index, "zxid", b.info.Zxid, "nodes", b.info.Nodes,

@@ -16,56 +16,63 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// Cluster is the ensemble as people want to see it. The leader knows all of it; a server without
-// one says what it sees.
+// Cluster describes the ensemble for operators. Only the leader has complete information; a server
+// that has no leader reports its own view.
 type Cluster struct {
-	// Server that says so, and Leader, 0 when none is known.
+	// Server is the id of the reporting server. Leader is the leader's id, or 0 if unknown.
 	Server  uint64 `json:"server"`
 	Leader  uint64 `json:"leader"`
 	Serving bool   `json:"serving"`
 	Term    uint64 `json:"term"`
 	Zxid    int64  `json:"zxid"`
 	Rules   uint32 `json:"rules"`
-	// Ensemble is the id of the one that the server's disk belongs to; empty where it has none yet.
+	// Ensemble is the id of the ensemble that the server's data directory belongs to. It is empty
+	// if the id is not known yet.
 	Ensemble string `json:"ensemble,omitempty"`
-	// Version is that of the configuration, the zxid of its last change.
+	// Version is the configuration version: the zxid of the last configuration change.
 	Version int64           `json:"version"`
 	Members []ClusterMember `json:"members"`
-	// Acts are the last changes of who belongs and who votes that this leader has made by itself.
+	// Acts lists this leader's most recent automatic changes to membership and voters.
 	Acts []Act `json:"acts,omitempty"`
-	// Trouble says plainly what is wrong, and is empty when nothing is.
+	// Trouble describes what is wrong. It is empty if the ensemble is healthy.
 	Trouble string `json:"trouble,omitempty"`
 }
 
 // ClusterMember is one server.
 type ClusterMember struct {
 	Server uint64 `json:"server"`
-	// Role is what it is to be: participant or observer.
+	// Role is the configured role: participant or observer.
 	Role string `json:"role"`
-	// State is what it is: leader, follower (it votes), observer (it listens), joining (it is to
-	// vote and has not got the log yet), leaving (it was removed and is served on for a moment), or
-	// waiting (nobody has come under its number yet).
+	// State is the server's current state:
+	//
+	//   - leader
+	//   - follower: a voter
+	//   - observer: replicates the log but does not vote
+	//   - joining: configured as a voter, but still catching up
+	//   - leaving: removed, but still served for a grace period
+	//   - waiting: configured, but no node has joined with this server id yet
 	State  string `json:"state"`
 	Alive  bool   `json:"alive"`
 	RaftID uint64 `json:"raft_id"`
-	// Behind is how many entries it lacks, -1 where nobody knows.
+	// Behind is how many entries the server lags behind the leader, or -1 if unknown.
 	Behind int64  `json:"behind"`
 	Peer   string `json:"peer"`
-	// Client is where its clients come in. Of another server only the configuration tells it.
+	// Client is the server's client address. For other servers it is known only if the
+	// configuration includes it.
 	Client string `json:"client,omitempty"`
-	// Build is the cairn that runs there, and Rules the newest that it can run; empty and 0 where
-	// it has not said so to the leader lately.
+	// Build is the cairn version that the server runs, and Rules is the highest rules version that
+	// it supports. Both are zero if the server has not reported them to the leader recently.
 	Build string `json:"build,omitempty"`
 	Rules uint32 `json:"rules,omitempty"`
-	// Line is the server's line of the configuration, without its number.
+	// Line is the server's configuration line without the "server.N=" prefix.
 	Line string `json:"line"`
 }
 
-// ErrAlone: this server is no member of an ensemble of several.
-var ErrAlone = errors.New("this server is alone and has no other members")
+// ErrAlone means that this server is standalone.
+var ErrAlone = errors.New("this server is standalone and has no other members")
 
-// Cluster calls done with the ensemble as the leader sees it, or as this server does while it knows
-// of none. done runs on another goroutine or the caller's, and must not block.
+// Cluster calls done with the leader's view of the ensemble, or with this server's view if no
+// leader is known. done runs on the caller's goroutine or another one, and must not block.
 func (e *Ensemble) Cluster(done func(Cluster, error)) {
 	if err := e.send(message{kind: msgCluster, occasion: &occasion{cluster: done}}); err != nil {
 		done(Cluster{}, err)
@@ -88,14 +95,14 @@ func (o *owner) cluster(done func(Cluster, error)) {
 			err = json.Unmarshal(b, &c)
 		}
 		if err != nil {
-			own.Trouble = fmt.Sprintf("the leader, server %d, does not answer: %v", own.Leader, err)
+			own.Trouble = fmt.Sprintf("the leader, server %d, does not respond: %v", own.Leader, err)
 			c = own
 		}
 		done(c, nil)
 	})
 }
 
-// survey is what this server sees.
+// describeCluster returns this server's view of the ensemble.
 func (o *owner) survey() Cluster {
 	c := Cluster{
 		Server: o.e.cfg.Box, Leader: o.raft.Leader(), Serving: o.e.serving.Load(), Term: o.node.BasicStatus().HardState.GetTerm(),
@@ -111,11 +118,11 @@ func (o *owner) survey() Cluster {
 	}
 	progress := map[uint64]tracker.Progress{}
 	o.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) { progress[id] = pr })
-	last, _ := o.disk.LastIndex() // memory: it does not fail
+	last, _ := o.disk.LastIndex() // in-memory storage cannot fail
 	for _, s := range servers.Servers {
 		c.Members = append(c.Members, o.clusterMember(s, progress, last))
 	}
-	// sort.Slice: for a large struct, slices.SortFunc makes some 20 KB of code
+	// sort.Slice is used because slices.SortFunc generates about 20 KB of code for a large struct.
 	sort.Slice(c.Members, func(i, j int) bool { return c.Members[i].Server < c.Members[j].Server })
 	c.Trouble = o.trouble()
 	return c
@@ -157,7 +164,7 @@ func (o *owner) clusterMember(s quorum.Server, progress map[uint64]tracker.Progr
 	return m
 }
 
-// trouble says why nothing can be written, if that is so.
+// trouble explains why writes are impossible, or returns "" if they are possible.
 func (o *owner) trouble() string {
 	if waits := o.members.Waits(); waits != "" || o.raft.Lead != raft.None {
 		return waits
@@ -176,21 +183,21 @@ func (o *owner) trouble() string {
 		away = append(away, fmt.Sprintf("server %d%s", server, where))
 	}
 	if len(voters)-len(away) >= quorum.Majority(len(voters)) {
-		return "an election is under way"
+		return "a leader election is in progress"
 	}
-	return fmt.Sprintf("no quorum: %d of the %d voters are heard and %d are needed; not heard: %v; bring one of them back, or see `cairn cluster recover --help`",
+	return fmt.Sprintf("no quorum: %d of %d voters reachable, %d needed; unreachable: %v; bring one of them back online, or see `cairn cluster recover --help`",
 		len(voters)-len(away), len(voters), quorum.Majority(len(voters)), away)
 }
 
-// Reconfigure changes the configuration as a client's reconfig does, with the node's own authority.
-// done is called as Propose's is.
+// Reconfigure changes the configuration like a client's reconfig request, but without authorization
+// checks. done is called as for Propose.
 func (e *Ensemble) Reconfigure(q jute.ReconfigRequest, done func(Applied, error)) {
 	w := Write{Entry: znode.Entry{Kind: znode.KindReconfig, Flags: znode.FlagInternal, Data: q.Append(nil)}}
 	e.Propose(w, done)
 }
 
-// Transfer asks the leader to hand its leadership to another server. Nothing says whether it came
-// to that but the leadership itself.
+// Transfer asks the leader to transfer leadership to server. A nil error means only that the
+// transfer was requested; watch the leadership to see whether it succeeded.
 func (e *Ensemble) Transfer(server uint64, done func(error)) {
 	if err := e.send(message{kind: msgTransfer, box: server, occasion: &occasion{fault: done}}); err != nil {
 		done(err)
@@ -209,7 +216,7 @@ func (o *owner) transfer(server uint64, done func(error)) {
 	}
 }
 
-// handTo makes a voter of this leader's lead.
+// transferTo starts a leadership transfer to server, which must be a reachable voter.
 func (v *elections) handTo(server uint64) error {
 	if server == v.e.cfg.Box {
 		return nil
@@ -219,16 +226,16 @@ func (v *elections) handTo(server uint64) error {
 			continue
 		}
 		if !v.raft.Lives(id) {
-			return fmt.Errorf("server %d is not heard", server)
+			return fmt.Errorf("server %d is unreachable", server)
 		}
 		v.handOver(id, func() {})
 		return nil
 	}
-	return fmt.Errorf("server %d does not vote", server)
+	return fmt.Errorf("server %d is not a voter", server)
 }
 
-// Line is the line of a server of the cluster, as reconfig wants to have it, with another role
-// unless that is empty.
+// Line returns the configuration line of the server with the given id, in the form that reconfig
+// accepts. A non-empty role replaces the server's current role.
 func (c Cluster) Line(number, role string) (string, error) {
 	for _, m := range c.Members {
 		if fmt.Sprint(m.Server) != number {
@@ -243,5 +250,5 @@ func (c Cluster) Line(number, role string) (string, error) {
 		}
 		return fmt.Sprintf("server.%d=%s", s.ID, s.Text()), nil
 	}
-	return "", fmt.Errorf("there is no server %s", number)
+	return "", fmt.Errorf("server %s is not a member of the ensemble", number)
 }

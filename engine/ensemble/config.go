@@ -16,175 +16,179 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Errors that callers tell apart with errors.Is. What the tree says about a write is not an error
-// but Outcome.Err.
+// Errors that callers can test for with errors.Is. A write that the tree rejects, for example with
+// NoNode, is reported in Outcome.Err instead.
 var (
-	// ErrNotLeader: this node does not lead, and the write was not proposed.
+	// ErrNotLeader means that this node is not the leader. The write was not proposed.
 	ErrNotLeader = errors.New("not the leader")
-	// ErrNoQuorum: this node does not know yet, or no longer, that its tree is recent: it has not
-	// applied a read index since it started, or has heard of no leader. Nothing was proposed.
+	// ErrNoQuorum means that this node cannot confirm that its tree is up to date: it has not
+	// applied a read index since it started, or it has no leader. Nothing was proposed.
 	ErrNoQuorum = errors.New("no quorum")
-	// ErrUncertain: the write was under way when leadership was lost or the node stopped. It may
-	// come to pass or not; a client is told by its connection's loss.
-	ErrUncertain = errors.New("outcome of the write is not known")
-	// ErrFull: a maximum of what may be in flight is reached. Nothing was proposed; the caller
-	// stops reading or retries.
+	// ErrUncertain means that the write was in flight when leadership was lost or the node stopped,
+	// so it may or may not be committed. A client sees this as a connection loss.
+	ErrUncertain = errors.New("the outcome of the write is unknown")
+	// ErrFull means that a limit on in-flight requests was reached. Nothing was proposed. The
+	// caller should apply backpressure or retry.
 	ErrFull = errors.New("ensemble busy")
-	// ErrTreeFull: the write would grow the tree beyond its budget. Nothing was proposed.
-	ErrTreeFull = errors.New("tree budget exhausted")
-	// ErrTooLarge: the encoded write is longer than limits allow. Nothing was proposed.
+	// ErrTreeFull means that the write would grow the tree beyond its size limit. Nothing was
+	// proposed.
+	ErrTreeFull = errors.New("the replicated tree is full")
+	// ErrTooLarge means that the encoded write exceeds the size limit. Nothing was proposed.
 	ErrTooLarge = errors.New("write too large")
-	// ErrSessionExpired: there is no such session, or the password is not its own.
+	// ErrSessionExpired means that the session does not exist or the password is wrong.
 	ErrSessionExpired = errors.New("session expired")
-	// ErrSessionMoved: the session is held by another connection by now. The one that asked is to
-	// be closed.
+	// ErrSessionMoved means that another connection now owns the session. The requesting connection
+	// must be closed.
 	ErrSessionMoved = errors.New("session moved")
-	// ErrClosed: the ensemble was closed.
+	// ErrClosed means that the ensemble was closed.
 	ErrClosed = errors.New("ensemble closed")
-	// ErrFailed: the raft log failed and this node's ensemble is over until the process starts
-	// again. See Failed.
+	// ErrFailed means that the raft log failed, and that this node's ensemble has stopped until the
+	// process restarts. See Failed.
 	ErrFailed = errors.New("ensemble failed")
 )
 
-// Config says who this node is in the ensemble and how it behaves.
+// Config identifies this node in the ensemble and sets its behaviour.
 type Config struct {
-	// Dir is the ensemble's directory on a real disk; wal and snap lie in it.
+	// Dir is the ensemble's directory, which contains wal and snap. It must be on a real file
+	// system.
 	Dir string
-	// Box is this node's number among the servers; 0 is taken for 1. Its raft id is made of it
-	// (package quorum).
+	// Box is this node's server id; 0 is treated as 1. The raft id is derived from it (see package
+	// quorum).
 	Box uint64
-	// Voters are the servers that vote in a fresh ensemble; empty is this node alone. A log that
-	// exists knows better.
+	// Voters lists the voters of a new ensemble; empty means this node alone. It is ignored once a
+	// log exists.
 	Voters []uint64
-	// Learners are nodes that hold the tree and do not vote, ZooKeeper's observers, in a fresh log.
+	// Learners lists the non-voting members (ZooKeeper's observers) of a new ensemble.
 	Learners []uint64
-	// Servers is the configuration that a fresh ensemble begins with, as /zookeeper/config will
-	// show it; the one in the tree knows better. Empty: there is none, and the membership stays as
-	// it is.
+	// Servers is the initial configuration of a new ensemble, as /zookeeper/config will show it.
+	// The configuration stored in the tree takes precedence. If Servers is empty, there is no
+	// dynamic configuration and the membership never changes.
 	Servers quorum.Config
-	// Admit takes servers in that ask and name their own line, as observers, and decides which of
-	// them vote (quorum.Roles). All of an ensemble say the same. Otherwise only reconfig changes
-	// who belongs to it.
+	// Admit enables automatic membership: a server that asks to join and supplies its configuration
+	// line is added as an observer, and the leader chooses the voters (quorum.Roles). All servers
+	// of an ensemble must use the same value. Without Admit, only reconfig changes the membership.
 	Admit bool
-	// VoterAwayMax is how long a voter may be away before an observer votes in its place, with
-	// Admit. Nothing is copied for that, and a voter that was away for less keeps its vote. Default
-	// 5 min: longer than a restart, or a small machine's way through an upgrade and a check of its
-	// disk.
+	// VoterAwayMax is how long a voter may be unreachable before an observer is promoted to replace
+	// it. It applies only with Admit, and the replacement copies no data. The default of 5 minutes
+	// is longer than a restart, or than an upgrade with a disk check on a small machine.
 	VoterAwayMax time.Duration
-	// VotersMin is how many servers must vote after a reconfig. ZooKeeper asks for 2 where
-	// standaloneEnabled is true: one that is left would start alone, apart from the others
-	// (PrepRequestProcessor). 0 is 1.
+	// VotersMin is the minimum number of voters after a reconfig; 0 means 1. ZooKeeper requires 2
+	// if standaloneEnabled is true, because a single remaining server would restart in standalone
+	// mode (PrepRequestProcessor).
 	VotersMin int
-	// Limits are this room's maxima. The zero value derives them for the least memory.
+	// Limits are this package's resource limits. The zero value selects those for the smallest
+	// memory size.
 	Limits limits.ZooKeeper
-	// TickTime is ZooKeeper's tickTime: the grain of session expiry. Default 2 s.
+	// TickTime is ZooKeeper's tickTime, the granularity of session expiry. Default 2 s.
 	TickTime time.Duration
-	// SessionTimeoutMin and SessionTimeoutMax bound what a client is granted. Default 2 and 20
-	// ticks, as ZooKeeper's.
+	// SessionTimeoutMin and SessionTimeoutMax bound the negotiated session timeout. They default to
+	// 2 and 20 ticks, as in ZooKeeper.
 	SessionTimeoutMin, SessionTimeoutMax time.Duration
-	// HeartbeatInterval is raft's tick between nodes; an election takes ten of them, and twice as long
-	// where nodes are slow (pace.go). Default 50 ms. A node that is alone does not tick.
+	// HeartbeatInterval is the length of a raft tick. The election timeout is ten ticks, and
+	// doubles while nodes are slow (pace.go). Default 50 ms. A standalone node does not tick.
 	HeartbeatInterval time.Duration
-	// FlushDelay is how long a write waits at most for writes of other sessions that have just
-	// written, to share an append and a flush with them (ZooKeeper's flushDelay). Negative: not at
-	// all. Default 1 ms.
+	// FlushDelay is the longest time that a write waits for writes from other recently active
+	// sessions, so that they share one append and one flush (ZooKeeper's flushDelay). A negative
+	// value disables the delay. Default 1 ms.
 	FlushDelay time.Duration
-	// LeaderlessMax is how long this node goes on serving reads, and parks writes, while no leader
-	// is known. Beyond it the clients are sent away, to look for a node that knows more. Default 20
-	// heartbeats: the voters have then stood for election a few times, and the sessions of a node
-	// that was cut off still have most of their time to move.
+	// LeaderlessMax is how long this node keeps serving reads and queuing writes without a leader.
+	// It then disconnects its clients so that they try another node. The default of 20 heartbeats
+	// allows a few election rounds, and leaves the clients of a partitioned node most of their
+	// session timeout to reconnect.
 	LeaderlessMax time.Duration
-	// ReapInterval is how often containers and TTL nodes are looked at; default 60 s
-	// (znode.container.checkIntervalMs).
+	// ReapInterval is how often container and TTL znodes are checked for expiry
+	// (znode.container.checkIntervalMs). Default 60 s.
 	ReapInterval time.Duration
-	// ReapPerMinuteMax bounds what one look deletes; default 10000 (znode.container.maxPerMinute).
+	// ReapPerMinuteMax limits how many expired znodes are deleted per minute
+	// (znode.container.maxPerMinute). Default 10000.
 	ReapPerMinuteMax int
-	// ContainerNeverUsedMax is the age at which a container that never had a child goes; 0, the
-	// default, is never.
+	// ContainerNeverUsedMax is the age at which a container that never had a child is deleted. The
+	// default, 0, means never.
 	ContainerNeverUsedMax time.Duration
-	// LocalSessions makes every session begin as one of the node that it is opened at
-	// (localSessionsEnabled): it is not replicated until it is upgraded, cannot be taken to another
-	// node before, and is lost with the node's process.
+	// LocalSessions makes every session start as a local session (localSessionsEnabled). Until it
+	// is upgraded, a local session is not replicated, cannot move to another node, and is lost when
+	// the process exits.
 	LocalSessions bool
-	// ReadOnlyMode lets a node that has been without a leader for LeaderlessMax serve clients that
-	// asked for no more than reads (readonlymode.enabled).
+	// ReadOnlyMode lets a node that has had no leader for LeaderlessMax serve clients that accept a
+	// read-only connection (readonlymode.enabled).
 	ReadOnlyMode bool
-	// Flags are the switches that the leader stamps on what clients ask: extended types, quota
-	// enforcement, skipACL. FlagInternal is not one of them.
+	// Flags are the options that the leader sets on every client write: extended types, quota
+	// enforcement and skipACL. FlagInternal is not allowed.
 	Flags znode.Flags
-	// ClientAddress is where this server's ZooKeeper clients come in, for people who look at the
-	// ensemble. The configuration may not say.
+	// ClientAddress is this server's ZooKeeper client address. Cluster shows it if the
+	// configuration does not include one.
 	ClientAddress string
-	// Build names this binary, for people who look why the rules are not raised. At most 64 bytes
-	// of it are told.
+	// Build is the version of this binary. It is shown to operators so that they can see which node
+	// holds back the rules version. It is truncated to 64 bytes.
 	Build string
-	// Rules is the newest rules version that this node can run. 0, which everything but a test
-	// wants, is this build's.
+	// Rules is the highest rules version that this node supports. 0 selects this build's version;
+	// only tests set another value.
 	Rules uint32
 
-	// unnamed leaves the ensemble without an id, as builds did that knew none; tests set it.
+	// unnamed leaves the ensemble without an id, as older builds did. Only tests set it.
 	unnamed bool
-	// apply changes the tree by an entry, (*znode.Tree).Apply; tests put other rules in its place.
+	// apply applies an entry to the tree. It is (*znode.Tree).Apply except in tests.
 	apply func(*znode.Tree, *znode.Entry) znode.Outcome
 }
 
-// Deps are what the ensemble is given.
+// Deps holds the ensemble's dependencies.
 type Deps struct {
 	Runtime mailbox.Runtime
-	// FS must name the operating system's files: the log library opens them by name.
+	// FS must be backed by the operating system's file system, because the WAL library opens files
+	// by path.
 	FS vfs.FS
-	// Syncer is that of the device which holds Dir.
+	// Syncer is the syncer of the device that holds Dir.
 	Syncer   *syncer.Syncer
 	Observer *observe.Observer
-	// Random gives the cluster's session secret and the incarnation's nonce; crypto/rand.Reader in
-	// production.
+	// Random generates the cluster's session secret and this process's incarnation nonce. It is
+	// crypto/rand.Reader in production.
 	Random io.Reader
-	// Transport carries messages to other nodes; nil when there are none.
+	// Transport sends messages to other nodes. It is nil on a standalone node.
 	Transport Transport
-	// Ask puts a question to another server's Ensemble.Answer. It never blocks, and calls done
-	// once, with an error when the server does not answer. Nil: nobody is asked, and a node with an
-	// empty directory begins as its configuration says.
+	// Ask sends a request to another server's Ensemble.Answer. It never blocks and calls done once,
+	// with an error if the server does not respond. If Ask is nil, a node with an empty directory
+	// bootstraps from its configuration without contacting other servers.
 	Ask func(server uint64, question []byte, done func(answer []byte, err error))
-	// Named is told the id of the ensemble that this node's disk belongs to: in Open where the disk
-	// knows it, and when it is known or has changed. Whoever carries messages connects only nodes
-	// that were told the same id, or both none; a connection stays until both have one and they
-	// differ. It must not block; nil is not called.
+	// Named is called with the id of the ensemble that this node's data directory belongs to:
+	// during Open if the id is on disk, and whenever it is learned or changes. The transport must
+	// connect two nodes only if they have the same id or neither has one. An existing connection
+	// stays open until both have an id and the ids differ. Named must not block, and may be nil.
 	Named func(ensemble string)
-	// Peers is told where the servers are, whenever that may have changed, and whether somebody has
-	// changed it since the founding: until then each server's own file may know better. It must not
-	// block; nil is not called.
+	// Peers is called with the servers' addresses whenever they may have changed. changed reports
+	// whether the configuration was modified since bootstrap; until it is, each server's own
+	// configuration file may be more accurate. Peers must not block, and may be nil.
 	Peers func(c quorum.Config, changed bool)
-	// Rack reads from the tree in which rack a server stands; known is false where it does not say.
-	// Paused reads whether a person has paused what the cluster does by itself. Nil: there is one
-	// rack, and nobody pauses. With Admit only.
+	// Rack reads a server's rack from the tree; known is false if none is recorded. Paused reads
+	// whether an operator has paused automatic cluster changes. If they are nil, all servers are in
+	// one rack and nothing is paused. Both are used only with Admit.
 	Rack   func(t *znode.Tree, server int64) (name string, known bool)
 	Paused func(t *znode.Tree) bool
 }
 
-// Transport carries messages to other nodes. They may be lost, doubled and reordered, and are not
-// waited for; but those of a process that has ended must not arrive after those of its successor on
-// the same node.
+// Transport sends messages to other nodes asynchronously. Messages may be lost, duplicated or
+// reordered, with one exception: after a node restarts, messages from its old process must not
+// arrive after messages from the new one.
 type Transport interface {
-	// Send hands a message over; it never blocks and takes the bytes over. Urgent messages
-	// (heartbeats, votes) must not queue behind others. The loss of others is reported by
-	// Ensemble.Unreachable.
+	// Send queues a message and takes ownership of its bytes. It never blocks. Urgent messages
+	// (heartbeats and votes) must not queue behind other messages. The loss of a non-urgent message
+	// is reported through Ensemble.Unreachable.
 	Send(to uint64, message []byte, urgent bool)
-	// SendSnapshot asks for the snapshot taken at index (Ensemble.OpenSnapshot) to be brought to a
-	// node whose log has fallen behind, to its ReceiveSnapshot; the message goes with it. It never
-	// blocks. The outcome is reported by Ensemble.SnapshotSent, always.
+	// SendSnapshot sends the snapshot at index (see Ensemble.OpenSnapshot), together with message,
+	// to ReceiveSnapshot on a lagging node. It never blocks. The result is always reported through
+	// Ensemble.SnapshotSent.
 	SendSnapshot(to uint64, index uint64, message []byte)
 }
 
-// raft's limits in ticks, and what a log entry may wait.
+// Raft's timeouts in ticks, and the largest session timeout.
 const (
 	electionTicks     = 10
 	heartbeatTicks    = 1
 	readRetryTicks    = 20
-	sessionTimeoutCap = 1<<31 - 1 // milliseconds, the protocol's int
+	sessionTimeoutCap = 1<<31 - 1 // in milliseconds; the protocol's field is an int32
 )
 
-// silenceMax is how long a node that does not hear the others takes at most, as a rule, to find that
-// it knows no leader.
+// silenceMax returns the longest time that a partitioned node normally takes to notice that it has
+// no leader.
 func (c Config) silenceMax() time.Duration { return 2 * electionTicks * c.HeartbeatInterval }
 
 func (c Config) withDefaults() Config {
@@ -236,21 +240,21 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// validate reports a Config or Deps that cannot work, after defaults.
+// validate returns an error if the Config or Deps are invalid. Defaults must already be applied.
 func (c Config) validate(d Deps) error {
 	switch {
 	case c.Dir == "":
 		return errors.New("ensemble: no directory given")
 	case c.SessionTimeoutMin > c.SessionTimeoutMax:
-		return fmt.Errorf("ensemble: session timeouts of at least %v and at most %v", c.SessionTimeoutMin, c.SessionTimeoutMax)
+		return fmt.Errorf("ensemble: minimum session timeout %v exceeds maximum session timeout %v", c.SessionTimeoutMin, c.SessionTimeoutMax)
 	case c.SessionTimeoutMax.Milliseconds() > sessionTimeoutCap:
-		return fmt.Errorf("ensemble: session timeouts up to %v do not fit the protocol", c.SessionTimeoutMax)
+		return fmt.Errorf("ensemble: maximum session timeout %v exceeds the protocol's limit of 2^31-1 ms", c.SessionTimeoutMax)
 	case c.Flags&znode.FlagInternal != 0:
-		return errors.New("ensemble: clients cannot be internal")
+		return errors.New("ensemble: Config.Flags must not include FlagInternal")
 	case d.Runtime == nil || d.FS == nil || d.Syncer == nil || d.Random == nil:
-		return errors.New("ensemble: a runtime, a file system, a syncer and randomness are needed")
+		return errors.New("ensemble: Deps.Runtime, FS, Syncer and Random are required")
 	case len(c.Voters)+len(c.Learners) > 1 && d.Transport == nil:
-		return fmt.Errorf("ensemble: %d voters, %d learners and no transport", len(c.Voters), len(c.Learners))
+		return fmt.Errorf("ensemble: more than one member requires a transport (voters: %d, learners: %d)", len(c.Voters), len(c.Learners))
 	case d.Ask == nil && !slices.Contains(c.Voters, c.Box) && !slices.Contains(c.Learners, c.Box):
 		return fmt.Errorf("ensemble: node %d is neither among the voters %v nor the learners %v", c.Box, c.Voters, c.Learners)
 	}

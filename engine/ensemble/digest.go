@@ -8,21 +8,20 @@ import (
 	"cairn/engine/ensemble/raftlog"
 )
 
-// errDiffers is why a node does not serve: its tree is not that of the others, through a bug or a
-// bad bit.
-var errDiffers = errors.New("this node's tree is not that of the others")
+// errDiffers means that this node has stopped serving because its tree has diverged from the other
+// nodes' trees, through a bug or memory corruption.
+var errDiffers = errors.New("this node's tree has diverged from the other nodes' trees")
 
-// TreeDigest is the digest of the tree after a zxid. Members whose trees are the same have the
-// same.
+// TreeDigest is the digest of the tree at a zxid. Identical trees have the same digest.
 type TreeDigest struct {
 	Zxid   int64
 	Digest uint64
 }
 
-// digestsShown is how many are kept to be shown.
+// digestsShown is how many digests are kept for Digests.
 const digestsShown = 64
 
-// noteDigest keeps a digest to be shown. The write lock is held.
+// noteDigest records a digest for Digests. The caller holds the write lock.
 func (e *Ensemble) noteDigest(d TreeDigest) {
 	if len(e.digests) == digestsShown {
 		e.digests = append(e.digests[:0], e.digests[1:]...)
@@ -30,16 +29,16 @@ func (e *Ensemble) noteDigest(d TreeDigest) {
 	e.digests = append(e.digests, d)
 }
 
-// Digests are the last digests of this node's tree that were compared with the others', oldest
-// first.
+// Digests returns the most recent digests of this node's tree that were compared with other nodes,
+// oldest first.
 func (e *Ensemble) Digests() []TreeDigest {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
 	return slices.Clone(e.digests)
 }
 
-// noteDigest notes the digest after the entry that was applied, if it is due. The write lock is
-// held.
+// noteDigest records the tree's digest if one is due at the entry just applied. A follower also
+// sends it to the leader. The caller holds the write lock.
 func (o *owner) noteDigest() {
 	if !o.trees.Due(o.applied) {
 		return
@@ -52,31 +51,30 @@ func (o *owner) noteDigest() {
 	}
 }
 
-// repeatDigest tells the leader the last digest once more: it may have been lost, or told to the
-// leader before.
+// repeatDigest resends the latest digest, which may have been lost or sent to a previous leader.
 func (o *owner) repeatDigest() {
 	if index, digest, ok := o.trees.Last(); ok {
 		o.e.deps.Transport.Send(o.raft.Leader(), words(frameDigest, index, digest), false)
 	}
 }
 
-// judge tells the nodes whose trees are found to differ.
+// compareDigests notifies each node whose tree has diverged.
 func (o *owner) judge() {
 	for _, found := range o.trees.Judge() {
 		if found.Server == o.e.cfg.Box {
 			o.differ(found.Index, found.Right)
 			return
 		}
-		o.e.deps.Observer.Log.Error("a member's tree differs: it is told to go on from this node's", "box", found.Server, "index", found.Index)
+		o.e.deps.Observer.Log.Error("a member's tree has diverged; telling it to fetch a snapshot from this node", "box", found.Server, "index", found.Index)
 		o.e.deps.Transport.Send(found.Server, words(frameDiffers, found.Index, found.Right), false)
 	}
 }
 
-// differ ends what this node does on the word of its tree. Raft's part, the log and the votes, is
-// not in doubt, and goes on.
+// markDiverged stops everything that depends on this node's tree. The raft log and votes are not
+// affected, so the node continues to take part in raft.
 func (o *owner) differ(index, right uint64) {
 	o.e.metrics.mismatches.Inc()
-	o.e.deps.Observer.Log.Error("this node's tree is not that of the others: it serves no more until it has the leader's",
+	o.e.deps.Observer.Log.Error("this node's tree has diverged from the other nodes' trees; not serving until it has the leader's snapshot",
 		"index", index, "digest", fmt.Sprintf("%016x", o.trees.Digest(index)), "right", fmt.Sprintf("%016x", right))
 	o.distrust(index, right, false)
 	log := o.log
@@ -85,8 +83,8 @@ func (o *owner) differ(index, right uint64) {
 		func() { o.e.box.Post(message{kind: msgDistrusted, err: err}) })
 }
 
-// distrust closes the doors and gives up what depends on the tree. noted says that the next start
-// knows of it.
+// distrust stops serving clients and fails the requests that depend on the tree. noted reports
+// whether the divergence is already recorded on disk.
 func (o *owner) distrust(index, right uint64, noted bool) {
 	o.trees.Distrust(index, right, o.applied, noted)
 	o.disk.latest, o.disk.held = raftlog.SnapshotMeta{}, o.applied
@@ -100,10 +98,11 @@ func (o *owner) distrust(index, right uint64, noted bool) {
 		o.writes.dropParkedForwards()
 		o.tellRole()
 	}
-	o.again = true // what is parked is refused
+	o.again = true // so that queued writes are rejected
 }
 
-// distrusted ends the writing of the note. Without it a restart would serve the wrong tree.
+// distrusted handles the result of recording the divergence on disk. A failure is fatal, because a
+// restarted node would serve the diverged tree.
 func (o *owner) distrusted(err error) {
 	if err != nil {
 		o.fail(errors.Join(errDiffers, err))

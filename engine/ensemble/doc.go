@@ -1,59 +1,58 @@
-// Package ensemble is the owner of the raft loop: one goroutine (a mailbox and a Step) that
-// proposes, appends, applies and answers. Beside it stands the tree, under the engine's one
-// read-write lock.
+// Package ensemble runs the raft loop that replicates the znode tree. One goroutine, the owner (a
+// mailbox and a Step function), proposes, appends and applies entries. Other goroutines read the
+// tree under a read-write lock.
 //
-// # A write
+// # The write path
 //
-//  1. Propose hands it to the owner. A node that does not lead sends it to the leader, in a stream
-//     whose order is kept (forward.go).
-//  2. The leader stamps its time, and gathers it for a moment with the writes of others
-//     (gather.go).
-//  3. The entries are appended to the raft log, and flushed together (flush.go).
-//  4. Each node applies what is committed under the write lock, once per batch (apply.go). For each
-//     entry the tree changes, watches fire into their connections' outboxes, and then the
-//     completion is called. So no reply shows a state whose event is not queued before it.
-//  5. Subscribers are told of the whole batch.
+//  1. Propose passes the write to the owner. A follower forwards it to the leader on an ordered
+//     stream (forward.go).
+//  2. The leader timestamps the write, and briefly waits for others to batch it with (gather.go).
+//  3. The batch is appended to the raft log and flushed (flush.go).
+//  4. Each node applies committed entries, taking the write lock once per batch (apply.go). For
+//     each entry it changes the tree, queues the watch events, and then calls the completion. A
+//     client therefore receives a watch event before any response that shows the change.
+//  5. Subscribers are notified of the whole batch.
 //
-// Reads happen in View, under the read lock. It covers the look-up, the registration of a watch and
-// the queueing of the reply.
+// Reads run in View. The read lock covers the lookup, the watch registration and the queuing of the
+// response.
 //
-// # The parts
+// # Components
 //
-// The owner takes what has arrived, lets time pass, and does what raft has ready, in an order that
-// safety rests on: nothing is sent before it is on disk where it vouches for that. Its parts have
-// state of their own. What they share is the loop: the time of the step, and how the node stands in
-// raft.
+// In each step the owner handles its messages, advances time, and processes raft's Ready. Safety
+// depends on one rule: no vote or acknowledgement is sent before the state it refers to is durable.
+// The owner's components have their own state, and share the time and the raft state (type loop).
 //
-//	writes      proposals on their way; those that wait for a leader, or for their outcome (held.go)
-//	elections   who leads and led, when this node stands itself (elect.go), its successor (resign.go)
-//	sessions    which connection holds a session, and on the leader when each expires (expiry.go)
-//	flushes     answers to other nodes that wait for the disk
-//	snapshots   snapshots and backups that are being written, one at a time
-//	reads       read indexes that wait
+//	writes      in-flight proposals, including those that await a leader or an outcome (held.go)
+//	elections   the leader, this node's campaigns (elect.go), leadership transfer (resign.go)
+//	sessions    reconnects and, on the leader, session expiry (expiry.go)
+//	flushes     raft responses that wait for a log flush
+//	snapshots   snapshots and backups, written one at a time
+//	reads       waiting read index requests
 //
-// Some rules live in packages of their own, without I/O. They say what is to be done, and the owner
-// does it:
+// Other packages make some of the decisions, and the owner carries them out:
 //
-//	membership  who belongs: joining, promises, the next change of raft's membership (members.go)
-//	repair      which tree is wrong, and how a restore goes on (digest.go, exchange.go, restore.go)
-//	keeper      which sessions, containers and TTL nodes end
+//	membership  joining, rollback detection, raft configuration changes (members.go)
+//	repair      diverged trees, and the steps of a restore (digest.go, exchange.go, restore.go)
+//	keeper      expiry of sessions, containers and TTL znodes
 //
-// # Other nodes
+// # Failures and upgrades
 //
-// While there is no leader for the length of an election, writes wait and reads go on. After that
-// the clients are sent away. A node that lags beyond the log in memory is brought a snapshot's
-// file, and goes on from it (install.go).
+// During a leader election, writes wait and reads continue. If the node has no leader for longer
+// than Config.LeaderlessMax, it disconnects its clients. A node that lags behind the leader's
+// in-memory log is sent a snapshot file (install.go).
 //
-// Nodes of different builds are one ensemble. Each tells the leader which rules it can run, and the
-// leader raises those of the tree once every member can (rules.go). A node that knows fewer rules
-// than the tree stops.
+// An ensemble can mix cairn versions. The rules version identifies the semantics with which entries
+// are applied. Each node reports the highest version that it supports, and the leader raises the
+// tree's version once every member supports it (rules.go). A node stops if it does not support the
+// tree's version.
 //
 // # Corrupt files
 //
-// Open repairs what the node's own disk can (openlog.go). If that is not enough, the node takes no
-// part in raft until other nodes have repaired it (salvage.go, supply.go). While the node runs, Verify
-// reads the files again (verify.go), and the owner rewrites corrupt ones from memory (rewrite.go).
+// Open repairs corruption from local files where possible (openlog.go). Otherwise the node takes no
+// part in raft until other nodes have repaired it (salvage.go, supply.go). While the node runs,
+// Verify rereads the files (verify.go), and the owner rewrites corrupt ones from memory
+// (rewrite.go).
 //
-// The package must not know sockets or the client protocol's frames (zkserver does), nor anything
-// of the broker. It is the only one that imports the raft library.
+// This package must not depend on sockets, on the client protocol's framing (see zkserver), or on
+// the broker. It is the only package that imports the raft library.
 package ensemble

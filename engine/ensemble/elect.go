@@ -10,34 +10,39 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// Times of elections, in heartbeats.
+// Election timing, in heartbeats.
 const (
-	silenceTicks = electionTicks + 1 // without a word of the leader: the others' patience with it has then ended too
-	turnTicks    = 2                 // by which the second voter waits for the first; the third waits three times as long
-	againTicks   = 4                 // after standing in vain
+	// silenceTicks is how long the leader may be silent before this node campaigns. By then the
+	// other voters' election timeouts have expired too.
+	silenceTicks = electionTicks + 1
+	// staggerTicks is how long the second voter waits for the first to campaign. The third voter
+	// waits three times as long.
+	turnTicks  = 2
+	againTicks = 4 // delay after a failed campaign
 )
 
-// elections are what this node knows of who leads and led, and when it stands itself.
+// elections tracks the current and previous leader, and decides when this node campaigns.
 type elections struct {
 	*loop
 	writes *writes
 
 	role        raft.StateType
-	lastLead    uint64          // the server that led last
-	leaderHeard time.Duration   // when the leader was last heard
-	foundAt     time.Duration   // when the present leader was known first
-	lookedAt    time.Duration   // since when this node takes no writes, for want of a leader; 0 while it does
-	ended       map[uint64]bool // servers whose connection has ended, and who were not heard since
-	slowUntil   time.Duration   // until when others have more time (pace.go)
+	lastLead    uint64          // server id of the most recent leader
+	leaderHeard time.Duration   // time of the last message from the leader
+	foundAt     time.Duration   // when the current leader became known
+	lookedAt    time.Duration   // when writes became impossible for lack of a leader, or 0
+	ended       map[uint64]bool // servers that disconnected and have sent nothing since
+	slowUntil   time.Duration   // timeouts are doubled until this time (pace.go)
 
-	campaignAt time.Duration // when to stand for election; 0 is never
-	stood      time.Duration // when this node stood for election last
-	voted      time.Duration // when this node came to another term, or voted, last
+	campaignAt time.Duration // when to campaign; 0 means never
+	stood      time.Duration // time of this node's last campaign
+	voted      time.Duration // time of this node's last vote or term change
 	leaving    resignation
 }
 
-// promised checks a heartbeat against the log. Its commit index is at most what this node has
-// acknowledged to the leader; raft itself would panic.
+// checkHeartbeat returns ErrForgot if a heartbeat's commit index is beyond the end of the log. The
+// leader never sends a commit index above what this node has acknowledged, so the log must have
+// lost entries. Raft itself would panic on such a heartbeat.
 func (v *elections) promised(m *pb.Message) error {
 	if m.GetType() != pb.MsgHeartbeat || m.GetTerm() < v.node.BasicStatus().HardState.GetTerm() {
 		return nil
@@ -46,13 +51,13 @@ func (v *elections) promised(m *pb.Message) error {
 	if err != nil || m.GetCommit() <= last {
 		return err
 	}
-	return fmt.Errorf("%w: it ends with entry %d, and node %d, which leads, was told of entry %d; its directory %s was lost, replaced or "+
-		"set back to an older state: put the newer one back", ErrForgot, last, quorum.ServerOf(m.GetFrom()), m.GetCommit(), v.e.cfg.Dir)
+	return fmt.Errorf("%w: the log ends at entry %d, but the leader, node %d, has an acknowledgement for entry %d; directory %s was lost, replaced or "+
+		"rolled back: restore the newer directory", ErrForgot, last, quorum.ServerOf(m.GetFrom()), m.GetCommit(), v.e.cfg.Dir)
 }
 
-// forget follows what says that a node does not lead any more. Who took it for the leader votes for
-// another at once, and stands for election itself unless another does so first: the voters wait in
-// the order of their numbers, so that they do not split the vote.
+// forget handles evidence that a node is no longer the leader. If this node was following it, this
+// node can now vote for another candidate, and schedules its own campaign. Voters campaign in order
+// of their ids to avoid a split vote.
 func (v *elections) forget(box uint64) {
 	if box != v.raft.Leader() || box == v.e.cfg.Box {
 		return
@@ -61,15 +66,15 @@ func (v *elections) forget(box uint64) {
 		return
 	}
 	if v.raft.Votes() {
-		// The first waits too: the others need a moment to see what it has seen.
+		// Even the first voter waits, so that the others have time to notice the leader's loss.
 		v.campaignAt = v.now.Mono + v.beat()/2 + v.turn(box)
 	}
 }
 
-// deposed forgets a leader that asks for votes: it has found that it does not reach most of the
-// others, and leads no more. To wait for its silence, as raft does, would leave the ensemble
-// without a leader for another election's time. It asks for a term beyond its own; what it sent
-// before it was elected, and comes late, does not.
+// deposed forgets the leader if it requests votes, which means that it has lost its quorum and
+// stepped down. Waiting for the election timeout, as raft does, would leave the ensemble without a
+// leader for longer. Only a request for a later term counts, so a delayed request from the leader's
+// own election is ignored.
 func (v *elections) deposed(m *pb.Message) {
 	t := m.GetType()
 	if (t == pb.MsgPreVote || t == pb.MsgVote) && m.GetFrom() == v.raft.Lead && m.GetTerm() > v.node.BasicStatus().HardState.GetTerm() {
@@ -77,7 +82,8 @@ func (v *elections) deposed(m *pb.Message) {
 	}
 }
 
-// turn is how long this node lets others stand before it when it was node that led.
+// campaignDelay returns how long this node waits for voters with lower ids to campaign first.
+// nodeID is the previous leader, which is not counted.
 func (v *elections) turn(box uint64) time.Duration {
 	rank := 0
 	for _, voter := range v.raft.Conf.Voters {
@@ -88,11 +94,10 @@ func (v *elections) turn(box uint64) time.Duration {
 	return turnTicks * v.beat() * (1<<rank - 1)
 }
 
-// suspect decides when to stand for election because the leader is silent, or because nobody was
-// elected. Raft would do so by itself, after a random time of up to twice as long, and two nodes
-// that draw the same time may split the vote; so the voters take turns, and raft's own clock is
-// left for what this one does not reach. A leader that is heard by others is not disturbed: they do
-// not answer (PreVote).
+// scheduleCampaign schedules a campaign if the leader is silent or an election had no winner.
+// Raft's own randomized timeout takes up to twice as long and can split the vote, so the voters
+// campaign in a fixed order and raft's timeout is only a fallback. PreVote keeps the campaign from
+// disrupting a leader that the other voters can still reach.
 func (v *elections) suspect() {
 	if v.campaignAt != 0 || !v.raft.Votes() {
 		return
@@ -100,11 +105,11 @@ func (v *elections) suspect() {
 	since, ticks := v.leaderHeard, silenceTicks
 	switch {
 	case v.role == raft.StateCandidate || v.raft.Leads():
-		return // votes are on their way, and may wait for a disk
+		return // votes are in flight, and may be waiting for a flush
 	case v.raft.Lead == raft.None:
 		since, ticks = max(v.raft.Leaderless, v.stood, v.voted), againTicks
 		if since == v.voted {
-			ticks = electionTicks // likewise
+			ticks = electionTicks // the candidate's votes may be waiting for a flush
 		}
 	}
 	if since != 0 && v.now.Mono-since >= time.Duration(ticks)*v.beat() {
@@ -112,8 +117,8 @@ func (v *elections) suspect() {
 	}
 }
 
-// campaign stands for election when its time has come and there is still no leader. The others are
-// asked first whether they would vote (PreVote): a leader that lives is not disturbed.
+// campaign starts the scheduled campaign if it is due and there is still no leader. PreVote keeps
+// it from disrupting a live leader.
 func (v *elections) campaign() {
 	if v.campaignAt == 0 || v.now.Mono < v.campaignAt {
 		return
@@ -121,11 +126,11 @@ func (v *elections) campaign() {
 	v.campaignAt = 0
 	if v.raft.Lead == raft.None || v.silence() >= silenceTicks*v.beat() {
 		v.stood = v.now.Mono
-		_ = v.node.Campaign() // refused when it is no voter any more
+		_ = v.node.Campaign() // fails only if this node is no longer a voter
 	}
 }
 
-// mayStep tells whether a message of raft may be taken while this node may not vote.
+// mayStep reports whether a raft message may be processed while this node is not allowed to vote.
 func mayStep(m *pb.Message) bool {
 	switch m.GetType() {
 	case pb.MsgVote, pb.MsgPreVote, pb.MsgTimeoutNow:

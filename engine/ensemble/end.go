@@ -6,8 +6,8 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// fail ends this node's ensemble. Nothing is retried: after a failed flush nobody knows what the
-// disk holds.
+// fail stops this node's ensemble permanently. Nothing is retried, because the contents of the disk
+// are unknown after a failed flush.
 func (o *owner) fail(cause error) {
 	if o.over {
 		return
@@ -15,11 +15,11 @@ func (o *owner) fail(cause error) {
 	err := errors.Join(ErrFailed, cause)
 	o.e.failure.Store(&err)
 	o.e.metrics.failures.Inc()
-	o.e.deps.Observer.Log.Error("ensemble failed and serves no more", "error", cause)
+	o.e.deps.Observer.Log.Error("ensemble failed and stopped serving", "error", cause)
 	o.end(err)
 }
 
-// end refuses everything from now on and answers everybody who waits.
+// end fails all waiting requests with reason, and rejects all future ones.
 func (o *owner) end(reason error) {
 	o.over = true
 	o.e.serving.Store(false)

@@ -11,7 +11,7 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// settle takes a proposal out of what is in flight.
+// removePending removes an in-flight proposal and returns it, or nil if there is none.
 func (w *writes) settle(from origin) *proposal {
 	p := w.pending[from]
 	if p == nil {
@@ -23,7 +23,7 @@ func (w *writes) settle(from origin) *proposal {
 	return p
 }
 
-// complete tells whoever waits for the outcome.
+// complete delivers the outcome of a proposal to its caller.
 func (w *writes) complete(p *proposal, outcome znode.Outcome) {
 	if p.write.Entry.Kind == znode.KindReconfig && outcome.Err == jute.OK && len(p.write.Entry.Data) > 0 && !w.members.Settled() {
 		w.settling = append(w.settling, settling{p, outcome, w.now.Mono + settleMax})
@@ -40,25 +40,26 @@ func (w *writes) complete(p *proposal, outcome znode.Outcome) {
 	p.grant(Grant{Session: outcome.Session, Password: w.e.tree.Password(outcome.Session), TimeoutMs: p.write.Entry.TimeoutMs}, nil)
 }
 
-// finish gives an outcome to whoever waits for it. The write lock is held.
+// finish calls the proposal's completion with the outcome. The caller holds the write lock.
 func (w *writes) finish(p *proposal, outcome znode.Outcome) {
 	p.done(Applied{
 		Outcome: outcome, Tree: w.e.tree, Watches: w.e.watches, Handed: max(p.offered, p.sent), Kept: p.kept, At: w.now.Mono,
 	}, nil)
 }
 
-// settling is a reconfig that was applied, and is answered once nobody votes who is not to vote any
-// more.
+// settling is an applied reconfig whose response waits until raft has dropped the voters that the
+// reconfig removed or demoted.
 type settling struct {
 	p       *proposal
 	outcome znode.Outcome
 	until   time.Duration
 }
 
-// settleMax is how long a reconfig's answer waits.
+// settleMax is the longest time that the response to a reconfig waits.
 const settleMax = 10 * time.Second
 
-// answerSettled answers the reconfigs whose change is in force, or that have waited long enough.
+// answerSettled responds to the reconfigs that have taken effect or timed out, or to every reconfig
+// if all is set.
 func (w *writes) answerSettled(all bool) {
 	if len(w.settling) == 0 {
 		return
@@ -75,7 +76,7 @@ func (w *writes) answerSettled(all bool) {
 	})
 }
 
-// decline tells whoever asked for a write that it was not proposed.
+// decline tells the originator of a write that the write was not proposed.
 func (w *writes) decline(p *proposal, err error) {
 	if p.from.box == w.e.cfg.Box {
 		w.abandon(p, err)
@@ -84,10 +85,11 @@ func (w *writes) decline(p *proposal, err error) {
 	w.refuseForward(p.from, err)
 }
 
-// abandon answers a write of this node that has no outcome. Its connection ends with it, and holds
-// the session no more from now on: what it has sent behind is refused, and does not overtake the
-// write. It may still be answered what it had asked before, so that it is told of the session's and
-// this node's end like any other. A full tree is an outcome.
+// abandon fails a local write that has no outcome. The write's connection will be closed, and
+// further writes from it are rejected so that they cannot overtake the failed one. The connection
+// stays attached, so it still receives responses to earlier requests, and is closed like any other
+// when the session or the node ends. ErrTreeFull counts as an outcome and leaves the connection
+// usable.
 func (w *writes) abandon(p *proposal, err error) {
 	if p.write.From != nil && !errors.Is(err, ErrTreeFull) {
 		w.e.mu.Lock()
@@ -99,8 +101,8 @@ func (w *writes) abandon(p *proposal, err error) {
 	p.done(Applied{}, err)
 }
 
-// failPending answers everything of this node that is in flight, in the order of arrival. The nodes
-// that handed over the rest learn for themselves that the leader is no more.
+// failPending fails this node's in-flight writes in order of arrival. Forwarded writes are dropped
+// without a response: their nodes detect the loss of the leader themselves.
 func (w *writes) failPending(err error) {
 	mine := make([]*proposal, 0, len(w.pending))
 	for from, p := range w.pending {

@@ -11,150 +11,160 @@ import (
 	"cairn/platform/mailbox"
 )
 
-// Ensemble is one node's part in the ensemble. All methods may be called from any goroutine unless
-// they say otherwise.
+// Ensemble is one node's member of the ensemble. Its methods are safe for concurrent use unless
+// documented otherwise.
 type Ensemble struct {
 	cfg  Config
 	deps Deps
 	box  *mailbox.Mailbox[message]
 	log  *raftlog.Log
 
-	// mu is the engine's one lock: it covers the tree, watches firing, sessions' outboxes and
-	// subscribers. The owner takes it for writing once per committed batch; readers hold it through
-	// look-up, watch registration and queueing of the reply. What is called while it is held must
-	// not block and must not come back here for View.
+	// mu protects the tree, the attached sessions and the subscribers, and orders watch events with
+	// responses. The owner takes the write lock once per committed batch, and briefly for session
+	// and snapshot bookkeeping. Readers hold the read lock while they look up a znode, register a
+	// watch and queue the response. Watches.mu may be acquired while mu is held. Callbacks that run
+	// under mu must not block or call View.
 	mu          sync.RWMutex
 	tree        *znode.Tree
 	watches     *Watches
 	attached    map[int64]*attachment
-	locals      int // attached sessions that are this node's own
+	locals      int // number of local sessions in attached
 	nextLocalID uint64
 	subscribers []*subscription
-	// appliedIndex is that of the last entry in tree, digests what was noted of it, oldest first.
+	// appliedIndex is the last entry applied to tree. digests holds the tree's recent digests,
+	// oldest first.
 	appliedIndex uint64
 	digests      []TreeDigest
 
 	status atomic.Pointer[Status]
-	// readsWaiting goes with it; learners are as this leader sees them, nil elsewhere.
+	// readsWaiting is published along with status. learners is nil unless this node is the leader.
 	readsWaiting atomic.Int64
 	learners     atomic.Pointer[[]Learner]
 	serving      atomic.Bool
 	readOnly     atomic.Bool // changes under mu
 	failure      atomic.Pointer[error]
 	ended        atomic.Bool
-	receiving    atomic.Bool // a snapshot of the leader's
+	receiving    atomic.Bool // a snapshot from the leader is being received
 	raftID       atomic.Uint64
-	wantsTree    atomic.Bool // this node's own differs from the others'
-	logWaits     atomic.Bool // for space on its device
+	wantsTree    atomic.Bool // the tree has diverged and must be replaced
+	logWaits     atomic.Bool // the log is waiting for free disk space
 	metrics      *meters
 	verifier     verifier
 	supplier     supplier
 	salvaging    bool // log is a scratch log: see salvage.go
-	// keys is what KeepKeys was given last, and keptKeys what KeptKeys returns.
+	// keys is the latest argument of KeepKeys. keptKeys is the result of KeptKeys.
 	keys     atomic.Pointer[[]byte]
 	keptKeys []byte
 }
 
-// Write is one write of a client or of the node itself. Kind, Ops, Session, Auth and what else the
-// kind asks for are the caller's; time, rules, node and the configured flags are stamped by the
-// leader. The entry and all that it refers to belong to the ensemble until done is called.
+// Write is a write from a client or from the node itself. The caller sets the entry's Kind, Ops,
+// Session, Auth and any other field that the kind requires. The leader sets the time, rules
+// version, node id and configured flags. The ensemble owns the entry and everything it references
+// until done is called.
 type Write struct {
 	Entry znode.Entry
-	// From is the connection that asks. Where it no longer holds the session, the write is refused
-	// with ErrSessionMoved. Nil is not checked.
+	// From is the requesting connection. If it no longer owns the session, the write fails with
+	// ErrSessionMoved. Nil skips this check.
 	From Outbox
-	// Local is the session that From holds where that is this node's own; Entry names none then,
-	// and has FlagLocal.
+	// Local is the id of From's session if that is a local session. In that case Entry has no
+	// session, and has FlagLocal set.
 	Local int64
-	// Before is called right before the write is applied, under the write lock, with the tree that
-	// all earlier writes have left and this one has not changed. It is where reads are answered
-	// that were sent before the write and still wait. It is bound as done is. Nil is not called.
+	// Before, if not nil, is called under the write lock just before the write is applied, so the
+	// tree reflects all earlier writes. Use it to respond to waiting reads that were sent before
+	// the write. It has the same restrictions as Propose's done.
 	Before func(t *znode.Tree, w *Watches)
 }
 
-// Applied is what became of a write, with the tree as of it and before the next one. Reads that
-// were sent behind the write are answered from that: they see it and nothing later.
+// Applied is the outcome of a write, with the tree as it is directly after that write. Reads that
+// were pipelined behind the write are served from this tree, so they see the write and nothing
+// later.
 type Applied struct {
 	znode.Outcome
-	// Tree and Watches are valid during the call only, in which watches may be registered.
+	// Tree and Watches are valid only during the callback, which may register watches.
 	Tree    *znode.Tree
 	Watches *Watches
-	// Handed is when the write was proposed, or handed to the server that leads; Kept when it was
-	// on this server's disk; and At when it was applied: on the monotonic clock, and 0 where that
-	// is not known.
+	// Handed is when the write was proposed or forwarded to the leader, Kept is when it became
+	// durable on this server, and At is when it was applied. All three are monotonic times, and 0
+	// if unknown.
 	Handed, Kept, At time.Duration
 }
 
-// Event is one notification of a watch.
+// Event is a watch notification.
 type Event struct {
 	Type jute.EventType
 	Path string
 	Zxid int64
 }
 
-// Outbox is a connection, as far as the ensemble knows it. Its values are compared: use pointers.
-// Every method is called under the lock, must not block and must not call back.
+// Outbox is the ensemble's interface to a client connection. Outboxes are compared with ==, so
+// implement it on a pointer type. Its methods are called under the ensemble's lock, and must not
+// block or call the ensemble.
 type Outbox interface {
-	// Event queues a notification. False says that the connection is over its bounds: the ensemble
-	// kills it.
+	// Event queues a notification. It returns false if the connection's queue is full, and the
+	// ensemble then calls Kill.
 	Event(e Event) bool
-	// Access is who the connection is, for the rule that an event is only shown to who may read the
-	// node.
+	// Access returns the connection's credentials. An event is delivered only to connections that
+	// are authorized to read the znode.
 	Access() znode.Access
-	// Kill ends the connection: its session moved, expired or was closed by somebody else, or the
-	// ensemble stopped.
+	// Kill closes the connection because its session moved, expired or was closed elsewhere, or
+	// because the ensemble stopped.
 	Kill(reason error)
 }
 
-// Grant is a session as its client is told of it.
+// Grant holds the session parameters that are returned to a client.
 type Grant struct {
 	Session   int64
 	Password  [16]byte
 	TimeoutMs int32
-	// Local: it is this node's own (Config.LocalSessions, or the node is read-only).
+	// Local is set for a local session (Config.LocalSessions, or the node is read-only).
 	Local bool
 }
 
-// Leadership is a change of the role of this node.
+// Leadership reports a change in this node's role.
 type Leadership struct {
-	// Leader holds only once this node has applied the first entry of its own term: it knows
-	// everything committed before.
+	// Leader is true only after this node has applied the first entry of its own term, and
+	// therefore every entry committed before that term.
 	Leader bool
 	Term   uint64
-	// Box that leads, 0 when none is known.
+	// Box is the leader's node id, or 0 if no leader is known.
 	Box uint64
 }
 
-// Batch is what a subscriber is told: the changes below its prefix of one committed batch, in
-// order.
+// Batch is a notification to a subscriber. It lists, in order, the changes that one committed batch
+// made under the subscriber's prefix.
 type Batch struct {
-	// Zxid and Index of the last entry that the tree contains.
+	// Zxid and Index identify the last entry applied to the tree.
 	Zxid  int64
 	Index uint64
-	// Initial: the present state, as creations from the prefix downwards, parents first. It is the
-	// first call, and also the first after the tree was replaced by a snapshot from the leader or
-	// by a backup; what was known before is to be forgotten.
+	// Initial means that Changes holds the full current state under the prefix as creation events,
+	// parents first, and that the subscriber must discard its previous state. It is set on the
+	// first call, and again after the tree was replaced by a snapshot from the leader or by a
+	// backup.
 	Initial bool
 	Changes []znode.Change
-	// Tree is consistent with the batch. Valid during the call only.
+	// Tree is consistent with the batch. It is valid only during the call.
 	Tree *znode.Tree
 }
 
-// Propose hands a write over. done is called exactly once: with the outcome when the write was
-// applied, Outcome.Err included, or with an error when nothing is known to have happened
-// (ErrUncertain: it may have). It runs on the ensemble's goroutine or the caller's, after the
-// entry's events were queued to the outboxes and before the next entry is applied, mostly under the
-// write lock: it must only queue or post, and must not call View.
+// Propose submits a write and calls done exactly once. If the write was applied, done receives its
+// outcome, which may include Outcome.Err. Otherwise done receives an error; after ErrUncertain the
+// write may still be committed.
+//
+// done runs on the ensemble's goroutine or the caller's, after the entry's watch events are queued
+// and before the next entry is applied. It usually runs under the write lock, so it must only queue
+// or post its result, and must not call View.
 func (e *Ensemble) Propose(w Write, done func(Applied, error)) {
 	if err := e.send(message{kind: msgPropose, proposal: &proposal{write: w, done: done}}); err != nil {
 		done(Applied{}, err)
 	}
 }
 
-// View runs f under the read lock, with the tree as of the last applied batch. Look-up, watch
-// registration and queueing of the reply belong into one f. It returns ErrNoQuorum before the node
-// knows that its tree is recent, and ErrClosed or ErrFailed when it is over; f has then not run. f
-// must not block, must not keep the tree, and must not call View.
+// View calls f under the read lock, with the tree as of the last applied batch. Do the lookup, the
+// watch registration and the queuing of the response in a single call. f must not block, retain the
+// tree or call View.
+//
+// View does not call f if it returns an error: ErrNoQuorum until the node has confirmed that its
+// tree is up to date, and ErrClosed or ErrFailed after the ensemble has stopped.
 func (e *Ensemble) View(f func(t *znode.Tree, w *Watches)) error {
 	if err := e.refusal(); err != nil {
 		return err
@@ -165,24 +175,24 @@ func (e *Ensemble) View(f func(t *znode.Tree, w *Watches)) error {
 	return nil
 }
 
-// ReadIndex calls done when this node has applied everything that was committed in the ensemble
-// when ReadIndex was called: a View in it, or after it, is linearizable. done runs on the
-// ensemble's goroutine, without the lock, or on the caller's after an error. Before the ensemble
-// serves it waits; ErrFull, ErrClosed and ErrFailed are the errors.
+// ReadIndex calls done once this node has applied every entry that was committed at the time of the
+// call. A View during or after done is linearizable. If the ensemble is not serving yet, the
+// request waits. done runs on the ensemble's goroutine without the lock, or on the caller's after
+// an error. The possible errors are ErrFull, ErrClosed and ErrFailed.
 func (e *Ensemble) ReadIndex(done func(index uint64, err error)) {
 	if err := e.send(message{kind: msgReadIndex, read: done}); err != nil {
 		done(0, err)
 	}
 }
 
-// Applied is the index of the last applied entry and the tree's zxid.
+// Applied returns the index of the last applied entry and the tree's zxid.
 func (e *Ensemble) Applied() (index uint64, zxid int64) {
 	s := e.status.Load()
 	return s.Applied, s.Zxid
 }
 
-// CreateSession opens a session, held by out, and answers once that is committed. The timeout is
-// clamped to what the configuration allows. done is called as Propose's is.
+// CreateSession opens a session for the connection out, and calls done once the session is
+// committed. The timeout is clamped to the configured range. done is called as for Propose.
 func (e *Ensemble) CreateSession(timeoutMs int32, out Outbox, done func(Grant, error)) {
 	timeoutMs = e.clampTimeout(timeoutMs)
 	if e.cfg.LocalSessions {
@@ -196,10 +206,10 @@ func (e *Ensemble) CreateSession(timeoutMs int32, out Outbox, done func(Grant, e
 	}
 }
 
-// Reattach gives a session to another connection. The connection that held it is killed and its
-// writes that are not proposed yet are refused. A wrong password and a session that is not there
-// are both ErrSessionExpired. done runs on the ensemble's goroutine under the lock, or on the
-// caller's after an error.
+// Reattach moves a session to the connection out. The previous connection is closed, and those of
+// its writes that are not yet proposed are rejected. A wrong password or an unknown session gives
+// ErrSessionExpired. done runs on the ensemble's goroutine under the lock, or on the caller's after
+// an error.
 func (e *Ensemble) Reattach(session int64, password []byte, timeoutMs int32, out Outbox, done func(Grant, error)) {
 	m := message{kind: msgReattach, occasion: &occasion{session: session, password: string(password), timeoutMs: e.clampTimeout(timeoutMs), out: out, grant: done}}
 	if IsLocal(session) && e.retakeLocal(&m) {
@@ -210,19 +220,19 @@ func (e *Ensemble) Reattach(session int64, password []byte, timeoutMs int32, out
 	}
 }
 
-// Detach says that the connection is gone: its watches go, the session stays until it expires.
-// Nothing is called on out afterwards. It must not be called while View's f runs or from a
-// completion.
+// Detach reports that a connection has closed. Its watches are removed, and its session remains
+// until it expires. No method of out is called afterwards. Detach must not be called from within
+// View or a completion.
 func (e *Ensemble) Detach(session int64, out Outbox) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.watches.removeAll(out)
 	if a := e.attached[session]; a != nil && a.out == out {
-		a.out = nil // when its client was last heard from still counts
+		a.out = nil // keep the attachment, whose last-activity time is still needed
 	}
 }
 
-// Touch says that the session's client was heard from just now.
+// Touch records activity from the session's client, which postpones the session's expiry.
 func (e *Ensemble) Touch(session int64) {
 	now := e.deps.Runtime.Clock().Now().Mono
 	e.mu.RLock()
@@ -232,44 +242,46 @@ func (e *Ensemble) Touch(session int64) {
 	}
 }
 
-// Subscribe calls f with the present state of the prefix and then with every batch that changed
-// something at or below it, in order, under the write lock. f must only update what it owns or
-// post, and must not call View. The returned function ends the subscription.
+// Subscribe calls f with the current state under prefix, and then, in order, with every batch that
+// changes a znode at or below prefix. f runs under the write lock: it must only update its own
+// state or post a message, and must not call View. The returned function cancels the subscription.
 func (e *Ensemble) Subscribe(prefix string, f func(Batch)) (cancel func(), err error) {
 	return e.subscribe(prefix, f)
 }
 
-// Leadership calls f with the present role and with each change, on the ensemble's goroutine. f
-// must not block.
+// Leadership calls f with this node's current role and on every change. f runs on the ensemble's
+// goroutine and must not block.
 func (e *Ensemble) Leadership(f func(Leadership)) {
-	_ = e.send(message{kind: msgLeadership, occasion: &occasion{leadership: f}}) // an ensemble that is over has no role to tell
+	_ = e.send(message{kind: msgLeadership, occasion: &occasion{leadership: f}}) // a stopped ensemble has no role to report
 }
 
-// Receive takes a message that another node's Transport has sent. The bytes are taken over. A
-// message that does not decode is an error; one that does not fit now is dropped, as a network may.
+// Receive accepts a message from another node's Transport, and takes ownership of b. It returns an
+// error if the message is malformed. A message that cannot be accepted now is dropped, like a lost
+// packet.
 func (e *Ensemble) Receive(from uint64, b []byte) error { return e.receive(from, b) }
 
-// Unreachable says that messages to a node that were not urgent were lost, or may have been.
+// Unreachable reports that non-urgent messages to a node may have been lost.
 func (e *Ensemble) Unreachable(box uint64) {
 	_ = e.send(message{kind: msgUnreachable, box: box})
 }
 
-// Gone says that the connection from a node ended, as it does at once when its process dies. A
-// leader's death is then followed by an election without waiting for its silence; if it lives after
-// all, the others refuse.
+// Gone reports that the connection from a node has closed, which happens immediately when its
+// process dies. If that node was the leader, an election starts without waiting for the election
+// timeout. If the leader is in fact alive, the other voters reject the campaign.
 func (e *Ensemble) Gone(box uint64) {
 	_ = e.send(message{kind: msgGone, box: box})
 }
 
-// SnapshotSent says how a SendSnapshot ended.
+// SnapshotSent reports the result of Transport.SendSnapshot.
 func (e *Ensemble) SnapshotSent(box uint64, ok bool) {
 	_ = e.send(message{kind: msgSnapshotSent, box: box, ok: ok})
 }
 
-// Serving tells whether View and Propose may succeed.
+// Serving reports whether View and Propose can succeed.
 func (e *Ensemble) Serving() bool { return e.refusal() == nil }
 
-// Failed is the error that ended this node's ensemble, or nil. It wraps ErrFailed and the cause.
+// Failed returns the error that stopped this node's ensemble, or nil. The error wraps ErrFailed and
+// the cause.
 func (e *Ensemble) Failed() error {
 	if p := e.failure.Load(); p != nil {
 		return *p
@@ -277,7 +289,7 @@ func (e *Ensemble) Failed() error {
 	return nil
 }
 
-// refusal is why nothing is served, or nil.
+// refusal returns the reason why requests are rejected, or nil if the ensemble is serving.
 func (e *Ensemble) refusal() error {
 	switch {
 	case e.failure.Load() != nil:

@@ -15,20 +15,21 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// errUnwanted: a tree came to a node that has not asked for it, or not since it has the right one.
-var errUnwanted = errors.New("not asked for")
+// errUnwanted rejects a replacement tree that this node did not request or no longer needs.
+var errUnwanted = errors.New("not requested")
 
-// askTreeBeats is after how many heartbeats a node asks again: the leader may have had no snapshot
-// that was of use.
+// askTreeTicks is the number of heartbeats between requests for a replacement tree. The request is
+// repeated because the leader may not have a usable snapshot yet.
 const askTreeBeats = 4
 
-// mend goes on with what is to be done about a wrong tree (repair.Trees).
+// repairTree takes the next step in replacing a diverged tree (see repair.Trees).
 func (o *owner) mend() {
 	if !o.wrong() {
 		return
 	}
 	if o.raft.Leads() && !o.writes.paused {
-		o.elections.resign(func() {}) // again and again: it must not decide what is proposed
+		// Retried on every step: a node with a diverged tree must not be the leader.
+		o.elections.resign(func() {})
 	}
 	if o.trees.CountsAlone() && !o.snap.running {
 		o.trustAlone()
@@ -36,13 +37,13 @@ func (o *owner) mend() {
 	if want, due := o.trees.Wants(askTreeBeats * o.e.cfg.HeartbeatInterval); due {
 		o.e.deps.Transport.Send(o.raft.Leader(), words(frameAsk, want.Index, want.Right, want.Least), false)
 	}
-	if !o.snap.running { // none of the wrong tree is being written any more
+	if !o.snap.running { // no snapshot of the diverged tree is being written
 		o.exchange()
 	}
 }
 
-// takeAsk brings a member whose tree differs a snapshot. It asks again: what cannot be done now is
-// done then.
+// takeAsk sends a snapshot to a member whose tree has diverged. A request that cannot be served now
+// is dropped, and the member retries.
 func (o *owner) takeAsk(box uint64, f *peerFrame) {
 	if !o.raft.Ready || !o.raft.Has(box) {
 		return
@@ -51,32 +52,32 @@ func (o *owner) takeAsk(box uint64, f *peerFrame) {
 		return
 	}
 	if o.trees.Differs(f.index, f.digest) {
-		o.e.deps.Observer.Log.Error("a member asks for another tree than this node has", "box", box, "index", f.index)
+		o.e.deps.Observer.Log.Error("cannot send a replacement tree: the member expects a different digest than this node has", "box", box, "index", f.index)
 		return
 	}
 	if latest := o.disk.latest; latest.Index > 0 && latest.Index >= f.least {
-		o.disk.sending[box] = raft.None // raft knows nothing of it
+		o.disk.sending[box] = raft.None // raft did not request this transfer
 		o.e.deps.Transport.SendSnapshot(box, latest.Index, words(frameTree, latest.Index, latest.Term))
 		return
 	}
 	o.disk.wanted = o.disk.wanted || o.applied >= f.least
 }
 
-// snapshotHead is what comes with the file of a snapshot.
+// snapshotHead is the metadata that accompanies a snapshot file.
 type snapshotHead struct {
 	id   raftlog.SnapshotID
-	raft *pb.Message // nil when the node has asked for the tree alone
+	raft *pb.Message // nil if the snapshot only replaces a diverged tree
 }
 
-// decodeHead checks what came with a snapshot's file: a message of raft, or frameTree with index
-// and term.
+// decodeHead decodes and validates the message that accompanies a snapshot file: either a raft
+// message, or frameTree with an index and a term.
 func (e *Ensemble) decodeHead(from uint64, b []byte) (h snapshotHead, err error) {
 	switch {
 	case len(b) == 0 || len(b) > MessageBytesMax(e.cfg.Limits):
-		return h, fmt.Errorf("a snapshot's message of %d bytes from node %d: %w", len(b), from, ErrTooLarge)
+		return h, fmt.Errorf("invalid snapshot message size %d from node %d: %w", len(b), from, ErrTooLarge)
 	case b[0] == frameTree && len(b) == 1+2*8:
 		if !e.wantsTree.Load() {
-			return h, fmt.Errorf("a snapshot from node %d: %w", from, errUnwanted)
+			return h, fmt.Errorf("snapshot from node %d: %w", from, errUnwanted)
 		}
 		h.id = raftlog.SnapshotID{Index: binary.BigEndian.Uint64(b[1:]), Term: binary.BigEndian.Uint64(b[9:])}
 	case b[0] == frameRaft:
@@ -84,23 +85,23 @@ func (e *Ensemble) decodeHead(from uint64, b []byte) (h snapshotHead, err error)
 			return h, err
 		}
 		if h.raft.GetType() != pb.MsgSnap {
-			return h, fmt.Errorf("raft message of type %v from node %d with a snapshot's file", h.raft.GetType(), from)
+			return h, fmt.Errorf("unexpected raft message type %v from node %d with a snapshot file", h.raft.GetType(), from)
 		}
 		if h.raft.GetTo() != e.raftID.Load() {
-			return h, fmt.Errorf("a snapshot for raft id %d came to raft id %d", h.raft.GetTo(), e.raftID.Load())
+			return h, fmt.Errorf("snapshot is addressed to raft id %d, but this node has raft id %d", h.raft.GetTo(), e.raftID.Load())
 		}
 		head := h.raft.GetSnapshot().GetMetadata()
 		h.id = raftlog.SnapshotID{Index: head.GetIndex(), Term: head.GetTerm()}
 	default:
-		return h, fmt.Errorf("a snapshot from node %d with a message of kind %d and %d bytes: %w", from, b[0], len(b), errPeerFrame)
+		return h, fmt.Errorf("snapshot from node %d has a message of kind %d and length %d: %w", from, b[0], len(b), errPeerFrame)
 	}
 	if h.id.Index == 0 {
-		return h, fmt.Errorf("a snapshot at index 0 from node %d", from)
+		return h, fmt.Errorf("snapshot from node %d has the invalid index 0", from)
 	}
 	return h, nil
 }
 
-// exchange puts the tree that came in the place of the wrong one.
+// exchange replaces the diverged tree with the one received from the leader.
 func (o *owner) exchange() {
 	in, installed := o.trees.Heal(o.applied)
 	if installed.Index > 0 {
@@ -127,11 +128,12 @@ func (o *owner) exchange() {
 	}
 	o.disk.latest = in.Meta
 	o.snap.retryAt, o.snap.last = 0, startedFrom(in.Meta.Index, in.Tree)
-	o.e.deps.Observer.Log.Info("went on from the leader's tree", "snapshot", in.Meta.Index, "applied", o.applied, "zxid", o.e.tree.Zxid())
+	o.e.deps.Observer.Log.Info("replaced the diverged tree with the leader's", "snapshot", in.Meta.Index, "applied", o.applied, "zxid", o.e.tree.Zxid())
 	o.trust(in.Meta.SnapshotID)
 }
 
-// catchUpTree applies to the tree what the log in memory holds behind it. Nobody sees the tree yet.
+// catchUpTree applies the entries between a received snapshot and the applied index to the
+// snapshot's tree, which is not yet visible to readers.
 func (o *owner) catchUpTree(in *repair.Snapshot) error {
 	if in.Meta.Index == o.applied {
 		return nil
@@ -148,7 +150,7 @@ func (o *owner) catchUpTree(in *repair.Snapshot) error {
 	return nil
 }
 
-// replay applies an entry of the log to a tree that nobody sees yet.
+// replay applies a log entry to a tree that is not yet visible to readers.
 func (c *Config) replay(t *znode.Tree, kind pb.EntryType, data []byte) error {
 	if kind != pb.EntryNormal || len(data) == 0 {
 		return nil
@@ -161,8 +163,8 @@ func (c *Config) replay(t *znode.Tree, kind pb.EntryType, data []byte) error {
 	return nil
 }
 
-// trust ends the difference: the snapshot is this node's own from now on, and no other. None is
-// written meanwhile.
+// trust clears the divergence. The snapshot id becomes this node's only valid snapshot, and no
+// snapshot is written until the others have been set aside.
 func (o *owner) trust(id raftlog.SnapshotID) {
 	o.trees.Trust()
 	o.disk.held = nothingHeld
@@ -175,7 +177,8 @@ func (o *owner) trust(id raftlog.SnapshotID) {
 		func() { o.e.box.Post(message{kind: msgTrusted, err: err, occasion: &occasion{trusted: id}}) })
 }
 
-// trusted ends the setting aside. Where it failed, the next start asks for the tree once more.
+// trusted handles the result of setting aside the old snapshots. If that failed, the node requests
+// the tree again after its next restart.
 func (o *owner) trusted(id raftlog.SnapshotID, err error) {
 	o.snap.running = false
 	if err == nil && id.Index > 0 {
@@ -183,15 +186,15 @@ func (o *owner) trusted(id raftlog.SnapshotID, err error) {
 		o.flushes.unsynced = true
 	}
 	if err != nil {
-		o.e.deps.Observer.Log.Error("old snapshots of a wrong tree are still there", "error", err)
+		o.e.deps.Observer.Log.Error("cannot set aside the snapshots of the diverged tree", "error", err)
 	}
 	o.again = true
 }
 
-// trustAlone goes on with the tree that was found to differ: where this node is the only voter,
-// there is nobody whose tree could be right instead.
+// trustAlone accepts the diverged tree. This node is the only voter, so no other tree can take
+// precedence.
 func (o *owner) trustAlone() {
-	o.e.deps.Observer.Log.Error("this node's tree was found to differ, and it is the only voter by now: its tree counts")
+	o.e.deps.Observer.Log.Error("this node's tree had diverged, but it is now the only voter; keeping its tree")
 	var newest raftlog.SnapshotID
 	if kept := o.log.Snapshots(); len(kept) > 0 {
 		newest = kept[len(kept)-1]
@@ -199,7 +202,7 @@ func (o *owner) trustAlone() {
 	o.trust(newest)
 }
 
-// restoreFrom reads the file of another node's snapshot.
+// restoreFrom stores another node's snapshot file and builds a tree from it.
 func (e *Ensemble) restoreFrom(h snapshotHead, size int64, r io.Reader) (in *repair.Snapshot, err error) {
 	in = &repair.Snapshot{}
 	in.Meta, err = e.log.ReceiveSnapshot(h.id.Index, size, r, func(_ raftlog.SnapshotMeta, r io.Reader) (err error) {
@@ -207,7 +210,7 @@ func (e *Ensemble) restoreFrom(h snapshotHead, size int64, r io.Reader) (in *rep
 		return err
 	})
 	if err == nil && in.Meta.Term != h.id.Term {
-		err = errors.New("it is of another term")
+		err = errors.New("the file has a different term")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("snapshot %d of term %d: %w", h.id.Index, h.id.Term, err)

@@ -10,17 +10,18 @@ import (
 )
 
 const (
-	// boxLease is how long another node may be silent before its registration ends.
+	// nodeLease is how long another node may be silent before its registration expires.
 	boxLease = 1500 * time.Millisecond
-	// reportInterval is the time between two reports of who was heard. The leader takes a node
-	// whose heartbeats come for one that reports.
+	// reportInterval is the time between a follower's reports of active sessions. The leader
+	// assumes that the reports arrive as long as the follower's heartbeat responses do.
 	reportInterval = 250 * time.Millisecond
 )
 
 func newKeeper(c Config) (*keeper.Keeper, error) {
 	k := keeper.Default()
 	k.Tick, k.SelfBox, k.BoxLease, k.BoxSilence = c.TickTime, c.Box, boxLease, 2*reportInterval
-	// A node that hears no leader looks for one before it counts itself leaderless.
+	// A partitioned node first takes silenceMax to notice that it has no leader, and then serves
+	// for LeaderlessMax.
 	k.BoxAnswers = c.silenceMax() + c.LeaderlessMax
 	k.ContainerCheckInterval, k.ContainersPerMinute = c.ReapInterval, c.ReapPerMinuteMax
 	k.ContainerNeverUsed = c.ContainerNeverUsedMax
@@ -30,7 +31,7 @@ func newKeeper(c Config) (*keeper.Keeper, error) {
 	return keeper.New(k), nil
 }
 
-// keepOrder tells the keeper who was heard from, and proposes what it finds due.
+// runKeeper reports session activity to the keeper, and proposes the expirations that are due.
 func (s *sessions) keepOrder() {
 	s.e.mu.RLock()
 	for id, a := range s.e.attached {
@@ -48,25 +49,24 @@ func (s *sessions) keepOrder() {
 			s.e.metrics.expired.Inc()
 			s.e.deps.Observer.Log.Info("session expired", "session", e.Session)
 		}
-		s.writes.internal(*e, nil) // one that is lost is made again
+		s.writes.internal(*e, nil) // the keeper repeats a lost proposal
 	}
 	s.nextKeep = max(wake, s.now.Mono+time.Millisecond)
 }
 
-// keepSession tells the keeper of a session that came to be or changed hands: its time begins anew.
+// keepSession restarts the keeper's timer for a session that was created or moved.
 func (s *sessions) keepSession(session znode.SessionInfo) {
 	if !s.raft.Ready {
 		return
 	}
 	s.keep.Opened(s.now, session)
-	// No session ends within a tick: asking again then is soon enough, and not once for every
-	// session that is opened.
+	// No session expires within one tick, so the keeper need not run for every new session.
 	s.nextKeep = min(s.nextKeep, s.now.Mono+s.e.cfg.TickTime)
 }
 
-// Deadlines calls done with the times at which sessions expire if they stay silent, rising, each
-// with the sessions' ids, for the four-letter word dump; only the leader knows any. done runs on
-// the ensemble's goroutine and must not block.
+// Deadlines calls done with the expiry times of sessions in ascending order, and the ids of the
+// sessions that expire at each time. It serves the four-letter word dump. The result is empty
+// unless this node is the leader. done runs on the ensemble's goroutine and must not block.
 func (e *Ensemble) Deadlines(done func(at []time.Time, sessions [][]int64)) {
 	if err := e.send(message{kind: msgDeadlines, occasion: &occasion{deadlines: done}}); err != nil {
 		done(nil, nil)
@@ -87,14 +87,15 @@ func (s *sessions) deadlines(done func([]time.Time, [][]int64)) {
 }
 
 const (
-	// touchedMax is how many sessions one message names.
+	// touchedMax is the maximum number of sessions in one activity report.
 	touchedMax = 8192
-	// retellMax is how far back a report goes behind one that was lost: as a rule a connection that
-	// carries nothing is given up sooner. By so much a session may outlive its time.
+	// resendMax is how much past activity is reported again after a report was lost. A stalled
+	// connection is normally closed sooner than this. A session may outlive its timeout by this
+	// much.
 	retellMax = 3 * time.Second
 )
 
-// reportTouched tells the leader which sessions were heard from since it was told last.
+// reportTouched sends the leader the sessions that were active since the last report.
 func (s *sessions) reportTouched() {
 	if !s.raft.Follows() || s.now.Mono < s.nextTouch {
 		return

@@ -11,38 +11,38 @@ import (
 	"cairn/platform/syncer"
 )
 
-// flushes are the responses that wait for the flush under way, and for the next.
+// flushes holds the raft responses that wait for the current log flush or the next one.
 type flushes struct {
 	*loop
 
 	flushing  bool
 	inFlight  []*pb.Message
 	unflushed []*pb.Message
-	appended  int           // entries since the flush under way was asked for
-	flushedAt time.Duration // when that was
-	unsynced  bool          // something was appended since then
-	vote      uint64        // of the last hard state that was appended
+	appended  int           // entries appended since the last flush was requested
+	flushedAt time.Duration // when the last flush was requested
+	unsynced  bool          // something appended since then needs a flush
+	vote      uint64        // from the last appended hard state
 	acked     acknowledged
-	last      uint64 // the entry that was appended last
-	asked     uint64 // the same when the flush under way was asked for
+	last      uint64 // index of the last appended entry
+	asked     uint64 // value of last when the last flush was requested
 	done      flushTimes
 }
 
-// flushTimes are the last flushes, each with the last entry that it was for. The newest is in
-// front.
+// flushTimes records when the most recent flushes completed and the last entry that each covered,
+// newest first.
 type flushTimes [32]struct {
 	index uint64
 	at    time.Duration
 }
 
-// add notes the end of a flush.
+// add records a completed flush.
 func (t *flushTimes) add(index uint64, at time.Duration) {
 	copy(t[1:], t[:])
 	t[0].index, t[0].at = index, at
 }
 
-// when is the end of the flush that an entry was in, and 0 while there is none. For an old entry it
-// is the oldest that is known.
+// when returns the time at which the entry at index became durable, or 0 if it is not durable yet.
+// For an entry older than the history, it returns the oldest recorded time.
 func (t *flushTimes) when(index uint64) (at time.Duration) {
 	for i := range t {
 		if t[i].index < index {
@@ -53,21 +53,22 @@ func (t *flushTimes) when(index uint64) (at time.Duration) {
 	return at
 }
 
-// owe sends responses once all that was appended before them is durable. How far the log is
-// committed need not be: the leader tells it again. It is written with the next flush, and costs
-// none of its own.
+// sendAfterFlush sends responses once everything appended before them is durable. A new commit
+// index alone does not cause a flush, because the leader resends it; it is written with the next
+// flush.
 func (f *flushes) owe(responses []*pb.Message) {
 	switch {
 	case f.unsynced:
 		f.unflushed = append(f.unflushed, responses...)
-	case f.flushing: // what they vouch for is in the flush under way at the latest
+	case f.flushing: // the current flush covers everything they acknowledge
 		f.inFlight = append(f.inFlight, responses...)
 	default:
 		f.respond(responses)
 	}
 }
 
-// flush asks the syncer for a flush, unless one is under way: then its end asks for the next.
+// flush requests a flush from the syncer. If one is in progress, the next is requested when it
+// completes.
 func (f *flushes) flush() {
 	if f.flushing || !f.unsynced || f.over || f.now.Mono < f.disk.room.retryAt {
 		return
@@ -82,7 +83,7 @@ func (f *flushes) flush() {
 	f.e.deps.Syncer.Submit(syncer.Raft, f.log, func(err error) { box.Post(message{kind: msgFlushed, err: err}) })
 }
 
-// flushed delivers what waited for the flush.
+// flushed sends the responses that waited for the completed flush.
 func (o *owner) flushed(err error) {
 	o.flushes.flushing = false
 	o.e.metrics.flushes.Add((o.now.Mono - o.flushes.flushedAt).Milliseconds())
@@ -111,14 +112,16 @@ func (f *flushes) respond(responses []*pb.Message) {
 	}
 }
 
-// transmit hands a message of raft to the transport.
+// transmit passes a raft message to the transport.
 func (f *flushes) transmit(m *pb.Message) {
 	transport := f.e.deps.Transport
 	if transport == nil {
 		return
 	}
 	if m.GetFrom() != f.raft.ID {
-		return // a read index that raft passes on for a node which takes this one for the leader: each node speaks for itself, and asks again
+		// Raft is relaying a read index request from a node that mistook this one for the leader.
+		// Nodes send only their own messages, so drop it; the requester retries.
+		return
 	}
 	if m.GetType() == pb.MsgAppResp && f.acked.again(f, m) {
 		return
@@ -144,16 +147,16 @@ func (f *flushes) transmit(m *pb.Message) {
 	}
 }
 
-// acknowledged is what was acknowledged to a leader last.
+// acknowledged is the last append acknowledgement sent to the leader.
 type acknowledged struct {
 	to, term, index uint64
 	at              time.Duration
 }
 
-// again says whether the leader was told the same a moment ago, and else notes that it is told now.
-// Raft answers every append, also one that only tells how far the log is committed: a third of what
-// a follower says under load. The leader makes nothing of a repetition unless it has missed the
-// first; but then it asks with every heartbeat, and is answered.
+// again reports whether m duplicates an acknowledgement sent within the last half heartbeat, and
+// otherwise records m. Raft acknowledges every append, even one that only advances the commit
+// index, and under load these are a third of a follower's messages. Dropping a duplicate is safe:
+// if the leader missed the original, it retries on every heartbeat and gets a response.
 func (a *acknowledged) again(f *flushes, m *pb.Message) bool {
 	if m.GetReject() {
 		*a = acknowledged{}

@@ -9,29 +9,29 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// forwardWaitMax is how long a write that was handed over may be without an outcome while the
-// leader stays. The leader's answer may be lost; nobody knows then.
+// forwardWaitMax is how long a forwarded write waits for its outcome from an unchanged leader.
+// After that the leader's response is assumed lost, and the outcome is unknown.
 const forwardWaitMax = 5 * time.Second
 
-// streamTermShift splits a stream's number: above it stands the term of the leader that it is for,
-// and only in that term a leader takes it. Older builds number their streams from 1 on, and have
-// them taken in any term.
+// streamTermShift is the position of the term in a stream number. A leader accepts a stream only in
+// that term. Older builds number their streams from 1, and such streams are accepted in any term.
 const streamTermShift = 32
 
-// uplink is the stream of writes that this node hands to the leader of one term.
+// uplink is the ordered stream of writes that this node forwards to the leader of one term.
 type uplink struct {
 	to, term     uint64
 	stream, next uint64
-	waiting      []origin // in order; those with an outcome are skipped
-	gathered     [][]byte // are not on their way yet: what each message costs both nodes is shared
+	waiting      []origin // in send order; completed writes are skipped
+	gathered     [][]byte // not sent yet; batched to share the cost of a message
 	gathering    gathering
 }
 
-// forward hands a write to the leader. It is kept until it is applied here.
+// forward queues a write for the leader. The write stays pending until this node applies it.
 func (w *writes) forward(p *proposal) error {
 	u := &w.up
 	if u.to == 0 {
-		u.to, u.term = w.raft.Leader(), w.term // raft may be in a later term already, in which another leads
+		// Use w.term: raft may already be in a later term, with a different leader.
+		u.to, u.term = w.raft.Leader(), w.term
 		u.stream, u.next = max(u.stream+1, u.term<<streamTermShift), 0
 	}
 	head := binary.BigEndian.AppendUint64(make([]byte, 0, forwardHead+entryRoom(&p.write.Entry)), p.from.request)
@@ -48,7 +48,7 @@ func (w *writes) forward(p *proposal) error {
 	return nil
 }
 
-// hand sends what was gathered, unless that is to wait for more.
+// submit sends the batched writes, unless the batch is still waiting for more.
 func (u *uplink) hand(w *writes) {
 	if len(u.gathered) == 0 || u.gathering.until(w.now.Mono) > w.now.Mono {
 		return
@@ -70,23 +70,23 @@ func (u *uplink) hand(w *writes) {
 	u.forget()
 }
 
-// forget drops what was gathered.
+// forget clears the current batch.
 func (u *uplink) forget() {
 	clear(u.gathered)
 	u.gathered = u.gathered[:0]
 	u.gathering.handed()
 }
 
-// follow ends the stream when its leader is not that of its term any more: what was handed over may
-// come to pass or not.
+// follow suspends the stream if the leader or the term has changed. The writes already sent may or
+// may not be committed.
 func (u *uplink) follow(w *writes) {
 	if u.to != 0 && (u.to != w.raft.Leader() || u.term != w.node.BasicStatus().HardState.GetTerm()) {
 		u.rest(w)
 	}
 }
 
-// expire ends the stream when its oldest write has waited too long. It also forgets what has its
-// outcome.
+// expire ends the stream if its oldest write has timed out. It also drops completed writes from the
+// front of the queue.
 func (u *uplink) expire(w *writes) {
 	for len(u.waiting) > 0 {
 		p := w.pending[u.waiting[0]]
@@ -101,10 +101,10 @@ func (u *uplink) expire(w *writes) {
 	}
 }
 
-// rest ends the stream, and holds what was handed over and has no outcome.
+// suspend closes the stream, and holds the sent writes that have no outcome yet (see held).
 func (u *uplink) rest(w *writes) { w.hold(u.part(w), u.term) }
 
-// end ends the stream, and fails what was handed over and has no outcome.
+// end closes the stream, and fails the sent writes that have no outcome yet with ErrUncertain.
 func (u *uplink) end(w *writes) {
 	for _, from := range u.part(w) {
 		if p := w.settle(from); p != nil {
@@ -113,8 +113,8 @@ func (u *uplink) end(w *writes) {
 	}
 }
 
-// part ends the stream and returns what was on its way. What was not yet waits for a leader. The
-// next forward begins another stream.
+// closeStream closes the stream and returns the writes that were sent on it. Unsent writes are
+// parked until there is a leader. The next call to forward opens a new stream.
 func (u *uplink) part(w *writes) []origin {
 	sent := max(len(u.waiting)-len(u.gathered), 0)
 	waiting, unsent := u.waiting[:sent], u.waiting[sent:]
@@ -129,25 +129,25 @@ func (u *uplink) part(w *writes) []origin {
 	return waiting
 }
 
-// refused takes the leader's word that it has not proposed a write.
+// refused handles the leader's response that it did not propose a forwarded write.
 func (w *writes) refused(from origin, reason error) {
 	if p := w.pending[from]; p != nil && (reason != ErrNotLeader || !p.holdable()) {
 		w.abandon(w.settle(from), reason)
 	}
 	if reason == ErrNotLeader && slices.Contains(w.up.waiting, from) {
-		w.up.rest(w) // the leader that is, or comes, is asked again
+		w.up.rest(w) // retry with the current or the next leader
 	}
 }
 
-// inbound is the stream of writes that another node hands to this one.
+// inbound is the stream of writes that another node forwards to this one.
 type inbound struct {
 	incarnation  uint64
 	stream, next uint64
-	first        uint64 // the request of its first write
-	broken       bool   // something is missing: the rest is refused
+	first        uint64 // request id of the stream's first write
+	broken       bool   // a write is missing, so all later writes are rejected
 }
 
-// takeForward proposes what another node hands over, in the order of its stream.
+// takeForward proposes the writes forwarded by another node, in stream order.
 func (w *writes) takeForward(f *peerFrame) {
 	s := w.streams[f.from.box]
 	if s == nil || s.incarnation != f.from.incarnation || f.stream > s.stream {
@@ -168,20 +168,22 @@ func (w *writes) takeForward(f *peerFrame) {
 	}
 }
 
-// takeWrite takes one of them, or says why not.
+// takeWrite accepts one forwarded write, or returns the reason for rejecting it.
 func (w *writes) takeWrite(s *inbound, stream, sequence uint64, from origin, entry *znode.Entry) error {
 	switch {
 	case stream == s.stream && sequence < s.next:
-		return nil // a double
+		return nil // a duplicate
 	case stream>>streamTermShift != 0 && stream>>streamTermShift != w.node.BasicStatus().HardState.GetTerm():
-		return ErrNotLeader // it was handed to the leader of another term, and may be proposed again by now
+		// The write was sent to the leader of another term, and may have been retried since.
+		return ErrNotLeader
 	case stream < s.stream || s.broken || sequence != s.next || !w.raft.Leads() || w.wrong():
 		s.broken = s.broken || stream == s.stream
 		return ErrNotLeader
 	}
 	s.next++
 	if entry.Kind == znode.KindSetRules {
-		return ErrNotLeader // only the leader that has asked the members may
+		// Only the leader may raise the rules version, after checking the members' builds.
+		return ErrNotLeader
 	}
 	p := &proposal{write: Write{Entry: *entry}, from: from}
 	if w.course() == coursePark {
@@ -190,8 +192,8 @@ func (w *writes) takeWrite(s *inbound, stream, sequence uint64, from origin, ent
 	return w.offer(p)
 }
 
-// parkForward keeps what another node hands over until this one has applied what was committed
-// before its term.
+// parkForward queues a forwarded write until this node has applied every entry committed before its
+// term.
 func (w *writes) parkForward(p *proposal) error {
 	if err := w.admit(p); err != nil {
 		return err
@@ -200,8 +202,8 @@ func (w *writes) parkForward(p *proposal) error {
 	return nil
 }
 
-// refuseForward answers the node that handed over a write. What comes behind one that was dropped
-// must not overtake it.
+// refuseForward tells the forwarding node that its write was not proposed. After ErrNotLeader the
+// rest of the stream is rejected too, so that later writes cannot overtake the rejected one.
 func (w *writes) refuseForward(from origin, err error) {
 	s := w.streams[from.box]
 	if s != nil && s.incarnation == from.incarnation && from.request >= s.first && errors.Is(err, ErrNotLeader) {

@@ -9,28 +9,30 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// A message between nodes is a byte that says what it is, and:
+// A message between nodes consists of one byte for its kind, followed by the fields below. Integers
+// are big-endian and 8 bytes long unless noted.
 //
-//	frameRaft      a raft message, protobuf
-//	frameForward   stream, sequence of the first write, incarnation (8 bytes each); of each write: request (8 bytes), length
-//	               (4 bytes), the write as znode.Entry, not stamped
-//	frameRefused   incarnation, request (8 bytes each), reason (1 byte)
-//	frameTouched   sessions (8 bytes each)
-//	framePromises  of each member: raft id, the highest committed index that it has acknowledged (8 bytes each)
-//	frameTransfer  the server that is to lead (8 bytes)
-//	frameClaim     raft id (8 bytes), the name of the disk that acknowledges under it
-//	frameState     term (8 bytes), the newest rules that the node can run (4 bytes), the name of its build
-//	frameDigest    index, digest (8 bytes each): of this node's tree
-//	frameDiffers   index, digest (8 bytes each): the right one, to the node that has another
-//	frameAsk       index, digest (8 bytes each): the same back, 0 after a restart; the least index of a snapshot (8 bytes)
+//	frameRaft      a raft message, as protobuf
+//	frameForward   stream, sequence of the first write, incarnation; then for each write:
+//	               request id, length (4 bytes), unstamped znode.Entry
+//	frameRefused   incarnation, request id, reason (1 byte)
+//	frameTouched   ids of active sessions
+//	framePromises  for each member: raft id, highest committed index that it has acknowledged
+//	frameTransfer  server id of the requested leader
+//	frameClaim     raft id, name of the disk that uses this raft id
+//	frameState     term, highest supported rules version (4 bytes), build name
+//	frameDigest    index, digest of the sender's tree
+//	frameDiffers   index, correct digest; sent to a node whose tree has diverged
+//	frameAsk       index and digest from frameDiffers (0 after a restart), lowest usable
+//	               snapshot index
 //
-// With a snapshot's file goes frameRaft, or to who has asked for the tree:
+// A snapshot file is accompanied by frameRaft or, in response to frameAsk, by:
 //
-//	frameTree      index, term (8 bytes each)
+//	frameTree      index, term
 //
-// Integers are big-endian. Forwards of one stream are proposed in the order of their sequence, from
-// 0 on, or not at all: once one is missing, the leader refuses the rest, and the node begins
-// another stream. So the writes of a session keep their order though messages may be lost.
+// The leader proposes the writes of a stream in sequence order, starting at 0. If one is missing,
+// it rejects the rest, and the sender opens a new stream. A session's writes therefore stay in
+// order even if messages are lost.
 const (
 	frameRaft = 1 + iota
 	frameForward
@@ -46,11 +48,11 @@ const (
 	framePromises
 )
 
-// peerFrame is a decoded message that is not raft's.
+// peerFrame is a decoded message of any kind other than frameRaft.
 type peerFrame struct {
 	kind             byte
 	stream, sequence uint64
-	from             origin // box is left to whoever knows the sender
+	from             origin // nodeID is filled in by the receiver
 	writes           []forwarded
 	reason           error
 	sessions         []int64
@@ -64,7 +66,7 @@ type peerFrame struct {
 	least            uint64
 }
 
-// forwarded is a write that another node hands over.
+// forwarded is a write forwarded by another node.
 type forwarded struct {
 	request uint64
 	entry   *znode.Entry
@@ -72,7 +74,7 @@ type forwarded struct {
 
 var errPeerFrame = errors.New("malformed message")
 
-// decodePeer decodes what is not raft's. The frame may alias b.
+// decodePeer decodes a message other than frameRaft. The result may alias b.
 func decodePeer(b []byte) (*peerFrame, error) {
 	f := &peerFrame{kind: b[0]}
 	b = b[1:]
@@ -117,21 +119,21 @@ func decodePeer(b []byte) (*peerFrame, error) {
 		f.disk = string(b)
 		return f, nil
 	}
-	return f, fmt.Errorf("%w of kind %d and %d bytes", errPeerFrame, f.kind, len(b))
+	return f, fmt.Errorf("%w: kind %d, length %d", errPeerFrame, f.kind, len(b))
 }
 
-// forwardHead precedes a write that is handed over: its request and its length.
+// forwardHead is the size of a forwarded write's header: its request id and its length.
 const forwardHead = 8 + 4
 
 func (f *peerFrame) decodeWrites(b []byte) error {
 	for len(b) > 0 {
 		if len(b) < forwardHead || len(f.writes) == gatherEntriesMax {
-			return fmt.Errorf("%w: %d writes handed over, and %d bytes more", errPeerFrame, len(f.writes), len(b))
+			return fmt.Errorf("%w: unexpected data after forwarded write %d (length %d)", errPeerFrame, len(f.writes), len(b))
 		}
 		w := forwarded{binary.BigEndian.Uint64(b), &znode.Entry{}}
 		n := uint64(binary.BigEndian.Uint32(b[8:]))
 		if b = b[forwardHead:]; n > uint64(len(b)) {
-			return fmt.Errorf("%w: a write of %d bytes in %d", errPeerFrame, n, len(b))
+			return fmt.Errorf("%w: forwarded write has length %d, but the remaining length is %d", errPeerFrame, n, len(b))
 		}
 		if err := w.entry.Unmarshal(b[:n]); err != nil {
 			return err
@@ -141,19 +143,19 @@ func (f *peerFrame) decodeWrites(b []byte) error {
 	return nil
 }
 
-// buildBytesMax bounds the name of a build.
+// buildBytesMax is the maximum length of a build name.
 const buildBytesMax = 64
 
-// decodeState decodes what follows the kind of a frameState.
+// decodeState decodes the body of a frameState message.
 func decodeState(f *peerFrame, b []byte) error {
 	if len(b) < 8+4 || len(b) > 8+4+buildBytesMax {
-		return fmt.Errorf("%w: the state of a node in %d bytes", errPeerFrame, len(b))
+		return fmt.Errorf("%w: node state has the invalid length %d", errPeerFrame, len(b))
 	}
 	f.term, f.rules, f.build = binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:]), string(b[12:])
 	return nil
 }
 
-// words is a frame of 8-byte words.
+// words encodes a frame whose fields are all 8-byte integers.
 func words(kind byte, values ...uint64) []byte {
 	b := []byte{kind}
 	for _, v := range values {
@@ -162,8 +164,8 @@ func words(kind byte, values ...uint64) []byte {
 	return b
 }
 
-// refusals are why a leader did not propose what it was handed, by their number on the wire. None
-// of them has proposed it.
+// refusals lists the reasons for rejecting a forwarded write, indexed by their wire code. Each of
+// them guarantees that the write was not proposed.
 var refusals = []error{ErrNotLeader, ErrNoQuorum, ErrFull, ErrTreeFull, ErrTooLarge}
 
 func refusalNumber(err error) byte {

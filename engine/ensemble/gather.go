@@ -3,45 +3,50 @@ package ensemble
 import "time"
 
 const (
-	// writersMax is how many of those who wrote lately are known. More of them need not be: there
-	// is company.
+	// writersMax is how many recently active sessions are tracked. This many are enough to show
+	// that batching is worthwhile.
 	writersMax = 16
-	// writerLately is how long ago a session has written that is expected to write again soon.
+	// writerWindow is how long after its last write a session is expected to write again.
 	writerLately = 10 * time.Millisecond
-	// gatherEntriesMax and gatherBytesMax end a wait: so much is worth a flush of its own.
+	// gatherEntriesMax and gatherBytesMax are the sizes at which a batch is sent without further
+	// waiting.
 	gatherEntriesMax, gatherBytesMax = 256, 256 << 10
-	// vainMax waits in a row that nobody joined are followed by vainPause appends without one.
+	// After futileMax consecutive waits that no other session joined, the next futilePause batches
+	// are sent without waiting.
 	vainMax, vainPause = 3, 32
 )
 
-// gathering decides how long writes wait for others: on the leader, so that they share an append,
-// its messages and, on every voter, its flush; on another node, so that they share a message to the
-// leader, where they do not wait again. It is group commit with a bounded delay (ZooKeeper's
-// flushDelay, there 0; commit_delay and commit_siblings of PostgreSQL). A flush costs a device and
-// a processor the same for one write and for a hundred. A write waits only while a session that
-// wrote a moment ago has none among those that are gathered: one client that writes alone, or as
-// many as write at all, never wait. It is a pure rule; the owner calls it.
+// gathering implements group commit with a bounded delay, like ZooKeeper's flushDelay (0 by default
+// there) and PostgreSQL's commit_delay and commit_siblings. A flush costs the device and the CPU
+// about the same for one write as for a hundred.
+//
+// On the leader, batched writes share one append, its messages, and one flush on every voter. On a
+// follower they share one message to the leader, where they do not wait again.
+//
+// A batch waits only while some recently active session has no write in it. A single client
+// therefore never waits, and neither does a batch that contains all active sessions. gathering does
+// no I/O; the owner calls it.
 type gathering struct {
-	delay   time.Duration // the longest wait; 0 is none
+	delay   time.Duration // maximum wait; 0 disables waiting
 	writers [writersMax]writer
-	began   time.Duration // when the first of the gathered came
+	began   time.Duration // arrival time of the batch's first write
 	entries int
 	bytes   int
-	urgent  bool // something is gathered that waits for nobody
-	waits   bool // a wait has begun
-	joined  bool // somebody has come in it who was not there
-	vain    int  // waits in a row that nobody joined
-	pause   int  // appends that are still made without a wait
+	urgent  bool // the batch contains a write that must not wait
+	waits   bool // the batch has started to wait
+	joined  bool // another session joined the batch while it waited
+	vain    int  // consecutive waits that no session joined
+	pause   int  // remaining batches to send without waiting
 }
 
 type writer struct {
-	session int64 // 0: none
+	session int64 // 0 if the slot is unused
 	at      time.Duration
-	here    bool // among the gathered
+	here    bool // the session has a write in the current batch
 }
 
-// add notes a write of a session, 0 when it is the node's own, which is urgent. It may have waited
-// elsewhere before.
+// add records a write in the current batch. Session 0 marks an internal write, which is urgent.
+// waited is the time that the write has already spent waiting on another node.
 func (g *gathering) add(now, waited time.Duration, session int64, bytes int) {
 	if g.entries == 0 {
 		g.began = now - waited
@@ -67,8 +72,8 @@ func (g *gathering) add(now, waited time.Duration, session int64, bytes int) {
 	*to = writer{session: session, at: now, here: true}
 }
 
-// until is when the gathered are to be appended: now or before, or at the end of a wait, which is
-// that of its reason too.
+// until returns when the batch should be sent: now, or when the delay expires or no further session
+// is expected, whichever comes first.
 func (g *gathering) until(now time.Duration) time.Duration {
 	if g.delay == 0 || g.urgent || g.pause > 0 || g.entries >= gatherEntriesMax || g.bytes >= gatherBytesMax {
 		return now
@@ -81,8 +86,8 @@ func (g *gathering) until(now time.Duration) time.Duration {
 	return end
 }
 
-// expected is until when one of those who wrote lately, and have nothing among the gathered, is
-// expected to write again.
+// expected returns the time until which a write is expected from a recently active session that is
+// not in the batch.
 func (g *gathering) expected() (until time.Duration) {
 	for i := range g.writers {
 		if w := &g.writers[i]; w.session != 0 && !w.here {
@@ -92,7 +97,7 @@ func (g *gathering) expected() (until time.Duration) {
 	return until
 }
 
-// handed begins anew: the gathered were appended, or dropped.
+// startBatch starts a new batch after the previous one was sent or dropped.
 func (g *gathering) handed() {
 	switch {
 	case g.pause > 0:
@@ -102,7 +107,9 @@ func (g *gathering) handed() {
 		g.vain = 0
 	case g.vain < vainMax-1:
 		g.vain++
-	default: // nobody joins: these writers wait for one another. The next wait is a trial.
+	// No session joins, so the clients are probably waiting for each other. Stop waiting for a
+	// while, then try again.
+	default:
 		g.pause = vainPause
 	}
 	g.entries, g.bytes = 0, 0

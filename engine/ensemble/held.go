@@ -8,32 +8,33 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// held are writes of this node whose outcome nobody can tell yet: they were handed to a leader that
-// fell silent, or were proposed by this node before it lost the leadership. Their clients stay, and
-// what comes behind them waits. It ends in one of these ways:
+// held tracks this node's writes whose outcome is not known yet: they were forwarded to a leader
+// that became unreachable, or this node proposed them before it lost leadership. Their clients stay
+// connected, and later writes queue behind them. A held write is resolved in one of four ways:
 //
-//   - The log brings a write: it has its outcome.
-//   - The log brings an entry of a later term. Everything from before that will ever be committed
-//     has been applied, so what is left was lost, and is proposed anew.
-//   - The same leader is back. A write that changes nothing goes to it in a new stream. The leader
-//     refuses what still arrives of the old one, so that what is left when this write is applied
-//     was lost, too.
-//   - There is no leader for too long, or no word for forwardWaitMax. Then the outcome stays
-//     unknown.
+//   - The write is committed and applied, which gives its outcome.
+//   - An entry of a later term is applied. No earlier entry can be committed after that, so the
+//     remaining writes were lost and are proposed again.
+//   - The same leader becomes reachable again. This node sends it a barrier (a no-op write) on a
+//     new stream, and the leader then rejects anything from the old stream. The writes that remain
+//     when the barrier is applied were lost, and are proposed again.
+//   - There is no leader for too long, or forwardWaitMax passes. The write fails with ErrUncertain.
 type held struct {
-	waiting []origin // in the order of their arrival; those with an outcome are skipped
-	term    uint64   // the last in which any of them was handed over or proposed
+	waiting []origin // in arrival order; completed writes are skipped
+	term    uint64   // latest term in which a held write was forwarded or proposed
 	since   time.Duration
-	barrier uint64        // counts what was held: a write that changes nothing tells of what was held before it
-	next    time.Duration // when another may be sent
-	over    bool          // what has no outcome yet was lost
+	// barrier is a generation counter. A barrier resolves only the writes that were held before it
+	// was sent.
+	barrier uint64
+	next    time.Duration // earliest time for the next barrier
+	over    bool          // the writes still held are known to be lost
 }
 
-// barrierPause is the least time between two writes that change nothing.
+// barrierPause is the minimum time between two barriers.
 const barrierPause = 250 * time.Millisecond
 
-// hold keeps the clients' writes among those that are pending without an outcome. What the node has
-// proposed for itself is decided anew by whoever leads: it fails.
+// hold holds the client writes in waiting that have no outcome yet. Internal writes and reconfigs
+// fail with ErrUncertain instead, because the next leader must decide on them again.
 func (w *writes) hold(waiting []origin, term uint64) {
 	h := &w.held
 	if !w.holding() {
@@ -50,15 +51,15 @@ func (w *writes) hold(waiting []origin, term uint64) {
 		}
 	}
 	h.term = max(h.term, term)
-	h.barrier++ // one that is on its way went before these
+	h.barrier++ // a barrier already in flight does not cover these writes
 	h.over = false
 	for _, p := range failed {
 		w.abandon(p, ErrUncertain)
 	}
 }
 
-// accept takes a client's write, behind those that are held or parked: a session's writes keep
-// their order.
+// accept proposes a client's write, or queues it behind held and parked writes so that each
+// session's writes stay in order.
 func (w *writes) accept(p *proposal) {
 	if !w.holding() && len(w.parked) == 0 {
 		w.propose(p)
@@ -72,13 +73,13 @@ func (w *writes) accept(p *proposal) {
 	w.park(p)
 }
 
-// holdable tells whether a write means the same when it is proposed again. A reconfig has become
-// what the leader made of it.
+// holdable reports whether a write can safely be proposed again. A reconfig cannot, because the
+// leader rewrites its entry.
 func (p *proposal) holdable() bool {
 	return (p.write.From != nil || p.grant != nil) && p.write.Entry.Kind != znode.KindReconfig
 }
 
-// holding tells whether writes are held. It forgets those that have their outcome.
+// holding reports whether any write is held. It first drops completed writes from the queue.
 func (w *writes) holding() bool {
 	h := &w.held
 	for len(h.waiting) > 0 && w.pending[h.waiting[0]] == nil {
@@ -87,10 +88,10 @@ func (w *writes) holding() bool {
 	return len(h.waiting) > 0
 }
 
-// passed follows the term of an entry that was applied.
+// passed records the term of an applied entry. A later term proves that the held writes were lost.
 func (h *held) passed(term uint64) { h.over = h.over || len(h.waiting) > 0 && term > h.term }
 
-// tendHeld does what is due for the writes that are held.
+// resolveHeld retries or fails the held writes, or sends a barrier, whichever is due.
 func (w *writes) tendHeld() {
 	h := &w.held
 	switch {
@@ -105,9 +106,9 @@ func (w *writes) tendHeld() {
 	}
 }
 
-// release proposes anew what is held: nothing of it is in the log, and nothing of it can get there
-// any more. propose gives each write another request id, so that late replies to the first attempt
-// count for nothing.
+// release queues the held writes to be proposed again. None of them is in the log or can still
+// reach it. propose gives each write a new request id, so late responses to the first attempt are
+// ignored.
 func (w *writes) release() {
 	var lost []*proposal
 	for _, from := range w.held.waiting {
@@ -124,8 +125,8 @@ func (w *writes) release() {
 	w.again = true
 }
 
-// overtaken tells whether a later write of the same session was applied. A leader that drops a
-// write refuses those behind it, but an older build may not.
+// overtaken reports whether a later write of the same session was already applied. A leader that
+// drops a write also rejects the later ones, but an older build may not.
 func (w *writes) overtaken(p *proposal) bool {
 	w.e.mu.RLock()
 	defer w.e.mu.RUnlock()
@@ -133,7 +134,7 @@ func (w *writes) overtaken(p *proposal) bool {
 	return a != nil && a.applied > p.from.request
 }
 
-// giveUp tells the clients of what is held that nobody knows the outcome.
+// giveUp fails all held writes with ErrUncertain.
 func (w *writes) giveUp() {
 	if !w.holding() {
 		return
@@ -148,8 +149,8 @@ func (w *writes) giveUp() {
 	w.again = true
 }
 
-// askBarrier hands the leader a write that changes nothing. What is held and has no outcome when
-// that one is applied was lost.
+// askBarrier forwards a no-op write to the leader. Any write that is still held when the no-op is
+// applied was lost.
 func (w *writes) askBarrier() {
 	h := &w.held
 	h.next = w.now.Mono + barrierPause
@@ -163,12 +164,12 @@ func (w *writes) askBarrier() {
 	}
 	w.nextRequest++
 	if err := w.forward(p); err != nil {
-		panic(err) // it is of a few bytes
+		panic(err) // unreachable: a no-op cannot exceed the size limit
 	}
 }
 
-// holdProposed holds the clients' writes that this node has proposed in the term in which it led.
-// Those of other nodes are theirs to hold.
+// holdProposed holds the client writes that this node proposed while it was the leader. Forwarded
+// writes are dropped, because the forwarding nodes hold them.
 func (w *writes) holdProposed() {
 	mine := make([]origin, 0, len(w.pending))
 	for from := range w.pending {

@@ -147,7 +147,7 @@ func TestAServerAmongStrangersIsNoStranger(t *testing.T) {
 	y.stop(2)
 	y.s.RunFor(10 * time.Second)
 	trouble := y.cluster(1).Trouble
-	if strings.Contains(trouble, "rejoin") || !strings.Contains(trouble, "server 3's to ensemble") {
+	if strings.Contains(trouble, "rejoin") || !strings.Contains(trouble, "the disk of server 3 belongs to ensemble") {
 		t.Errorf("the last server of the ensemble is told %q", trouble)
 	}
 	y.begin(2)

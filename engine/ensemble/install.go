@@ -13,8 +13,8 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// OpenSnapshot opens a snapshot that raft wants to be sent to another node. It reads the whole file
-// first, and refuses a corrupt one, which is then replaced.
+// OpenSnapshot opens a snapshot for sending to another node. It verifies the whole file first. If
+// the file is corrupt, it returns an error and schedules a replacement snapshot.
 func (e *Ensemble) OpenSnapshot(index uint64) (*raftlog.SnapshotSource, error) {
 	if err := e.verifyBeforeSending(index); err != nil {
 		return nil, err
@@ -22,11 +22,13 @@ func (e *Ensemble) OpenSnapshot(index uint64) (*raftlog.SnapshotSource, error) {
 	return e.log.OpenSnapshot(index)
 }
 
-// ReceiveSnapshot takes the leader's snapshot, raft's or one that this node has asked for: the
-// message that came with it, and its file, of which size bytes are read from r. It blocks until the
-// file is durable and restored, and holds one at a time: another is refused with ErrFull. The tree
-// that is served stays until raft has taken the message, or until as much was applied here as the
-// file holds.
+// ReceiveSnapshot receives a snapshot from the leader, sent either by raft or at this node's
+// request. msg is the accompanying message, and the size bytes of the file are read from r. It
+// blocks until the file is durable and a tree has been built from it. A concurrent call fails with
+// ErrFull.
+//
+// The current tree stays in place until raft accepts the message or, for a requested snapshot,
+// until this node's applied index reaches the snapshot's.
 func (e *Ensemble) ReceiveSnapshot(from uint64, msg []byte, size int64, r io.Reader) error {
 	if err := e.refusal(); err != nil && !errors.Is(err, ErrNoQuorum) {
 		return err
@@ -36,7 +38,7 @@ func (e *Ensemble) ReceiveSnapshot(from uint64, msg []byte, size int64, r io.Rea
 		return err
 	}
 	if !e.receiving.CompareAndSwap(false, true) {
-		return fmt.Errorf("a snapshot is being received: %w", ErrFull)
+		return fmt.Errorf("another snapshot is being received: %w", ErrFull)
 	}
 	defer e.receiving.Store(false)
 	in, err := e.restoreFrom(head, size, r)
@@ -46,8 +48,8 @@ func (e *Ensemble) ReceiveSnapshot(from uint64, msg []byte, size int64, r io.Rea
 	return e.send(message{kind: msgSnapshotCame, box: from, raft: head.raft, occasion: &occasion{incoming: in}})
 }
 
-// snapshotCame takes a snapshot that lies on this node's disk: raft says whether it wants it,
-// unless this node has asked for the tree alone.
+// snapshotReceived handles a received snapshot that is durable on this node. Raft decides whether
+// to install it, unless it was requested to replace a diverged tree.
 func (o *owner) snapshotCame(m *message) {
 	if o.members.Limbo() {
 		return
@@ -61,7 +63,7 @@ func (o *owner) snapshotCame(m *message) {
 	_ = o.node.Step(m.raft)
 }
 
-// snapshotSent tells raft how the sending of a snapshot ended, if it was raft's.
+// snapshotSent reports the result of a snapshot transfer to raft, if raft started the transfer.
 func (o *owner) snapshotSent(box uint64, ok bool) {
 	id := o.disk.sending[box]
 	delete(o.disk.sending, box)
@@ -76,14 +78,14 @@ func (o *owner) snapshotSent(box uint64, ok bool) {
 	o.node.ReportSnapshot(id, status)
 }
 
-// install goes on from the leader's snapshot, which raft has just taken: the log is told to begin
-// behind it, and its tree takes the place of the one that was served. This node's connections end,
-// as their watches were told of nothing that happened in between: their clients come back and catch
-// up.
+// install installs the leader's snapshot after raft has accepted it. The log restarts after the
+// snapshot's index, and the snapshot's tree replaces the current one. All client connections are
+// closed because their watches missed the skipped changes; the clients catch up when they
+// reconnect.
 func (o *owner) install(m *pb.Message) error {
 	in, head := o.incoming, m.GetSnapshot().GetMetadata()
 	if in == nil || in.Meta.Index != head.GetIndex() || in.Meta.Term != head.GetTerm() {
-		return fmt.Errorf("raft wants snapshot %d of term %d, and it has not come", head.GetIndex(), head.GetTerm())
+		return fmt.Errorf("raft wants to install snapshot %d of term %d, which was not received", head.GetIndex(), head.GetTerm())
 	}
 	if err := o.e.cfg.runs(in.Tree); err != nil {
 		return err
@@ -102,7 +104,7 @@ func (o *owner) install(m *pb.Message) error {
 	}
 	o.flushes.unsynced = true
 	o.stopServing(errors.Join(ErrNoQuorum, errReplaced))
-	o.writes.up.end(o.writes) // what the snapshot holds of this node's writes, nobody can tell
+	o.writes.up.end(o.writes) // the snapshot may or may not contain the forwarded writes
 	o.applied, o.raft.Conf = in.Meta.Index, in.Meta.ConfState.Clone()
 	o.snap.entries, o.snap.logBytes, o.snap.retryAt = 0, 0, 0
 	o.snap.last = startedFrom(in.Meta.Index, in.Tree)
@@ -112,16 +114,16 @@ func (o *owner) install(m *pb.Message) error {
 	}
 	o.incoming = nil
 	o.trees.Installed(in.Meta.SnapshotID)
-	o.e.deps.Observer.Log.Info("went on from the leader's snapshot", "index", in.Meta.Index, "zxid", o.e.tree.Zxid(), "leader", o.raft.Leader())
+	o.e.deps.Observer.Log.Info("installed the leader's snapshot", "index", in.Meta.Index, "zxid", o.e.tree.Zxid(), "leader", o.raft.Leader())
 	return nil
 }
 
-// replaceTree puts a tree, as of the last applied entry, in the place of the one that was served.
+// replaceTree replaces the current tree with tree, which must be at the applied index.
 func (o *owner) replaceTree(tree *znode.Tree) {
 	o.e.mu.Lock()
 	defer o.e.mu.Unlock()
 	if tree.Restored() != o.e.tree.Restored() {
-		o.e.endLocals() // a backup took the tree's place in between
+		o.e.endLocals() // a backup was restored in the skipped entries
 	}
 	o.e.tree = tree
 	maps.DeleteFunc(o.e.attached, func(_ int64, a *attachment) bool { return !a.local })

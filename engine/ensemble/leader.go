@@ -2,7 +2,7 @@ package ensemble
 
 import "time"
 
-// silence is how long no leader was heard.
+// silence returns the time since the last message from a leader, or 0 if there never was one.
 func (v *elections) silence() time.Duration {
 	if v.leaderHeard == 0 {
 		return 0
@@ -10,17 +10,18 @@ func (v *elections) silence() time.Duration {
 	return v.now.Mono - v.leaderHeard
 }
 
-// missLeader forgets a leader that is silent, on a node that does not vote: raft lets only voters
-// run out of patience. One that was cut off, or removed, would serve what it has for ever.
+// forgetSilentLeader makes an observer forget an unreachable leader. Raft's election timeout
+// applies only to voters, so a partitioned or removed observer would otherwise serve stale data
+// forever.
 func (v *elections) missLeader() {
 	if !v.raft.Follows() || v.raft.Votes() ||
 		v.silence() < 2*electionTicks*v.beat() {
 		return
 	}
-	_ = v.node.ForgetLeader() // followers only, which this is
+	_ = v.node.ForgetLeader() // valid only on a follower, which was checked above
 }
 
-// look begins the time without a leader.
+// beginLeaderless records the start of a period without a leader.
 func (v *elections) look() {
 	v.raft.Leaderless = max(v.now.Mono, 1)
 	if v.lookedAt == 0 {
@@ -31,7 +32,7 @@ func (v *elections) look() {
 	}
 }
 
-// found ends it.
+// endLeaderless records that a leader is known again.
 func (v *elections) found() {
 	if v.raft.Leaderless != 0 && !v.raft.Alone() {
 		v.e.metrics.elections.Add((v.now.Mono - v.raft.Leaderless).Milliseconds())
@@ -42,7 +43,7 @@ func (v *elections) found() {
 	}
 }
 
-// available ends the time in which this node could take no write.
+// available records the end of a period in which this node could not accept writes.
 func (v *elections) available() {
 	if v.lookedAt == 0 || v.raft.Alone() {
 		return
@@ -55,7 +56,7 @@ func (v *elections) available() {
 	}
 }
 
-// synced counts how long this node needed to serve after it knew of a leader.
+// synced records how long this node took to start serving after it found a leader.
 func (v *elections) synced() {
 	if v.raft.Leads() || v.raft.Alone() {
 		return

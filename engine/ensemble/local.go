@@ -12,33 +12,33 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// A local session is known to this node alone: nothing is proposed for it, it owns no ephemeral,
-// and this node ends it when its client is silent (ZooKeeper's LocalSessionTracker). A node that is
-// read-only has no others.
+// A local session is known only to this node (ZooKeeper's LocalSessionTracker). It is not
+// replicated, cannot own ephemeral znodes, and is expired by this node. A read-only node has only
+// local sessions.
 
-// A local session's id has znode.LocalBit, which tells it from all that the tree makes. The node's
-// number is above it as there, and below it the node counts on from a number drawn for each process
-// out of 2^55: that two processes' counts meet takes more sessions than a node lives to see.
+// localBit distinguishes the ids of local sessions from the ids that the tree generates. The bits
+// above it hold the node id, as in other session ids. The 55 bits below it hold a counter that
+// starts at a random value in each process, so collisions between processes are negligible.
 const localBit = znode.LocalBit
 
-// drawLocals gives this process its place among the ids.
+// seedLocalIDs chooses the random start of this process's local session ids.
 func (e *Ensemble) drawLocals() error {
 	var b [8]byte
 	if _, err := io.ReadFull(e.deps.Random, b[:]); err != nil {
-		return fmt.Errorf("draw the ids of local sessions: %w", err)
+		return fmt.Errorf("generate the first local session id: %w", err)
 	}
 	e.nextLocalID = binary.BigEndian.Uint64(b[:])
 	return nil
 }
 
-// IsLocal tells whether an id is one that a node has made for a session of its own. It may have
-// become everybody's since.
+// IsLocal reports whether a session was created as a local session. It may have been upgraded to a
+// global session since.
 func IsLocal(session int64) bool { return session&localBit != 0 }
 
-// createLocal opens a local session, held by out. The write lock is held.
+// createLocal opens a local session for the connection out. The caller holds the write lock.
 func (e *Ensemble) createLocal(timeoutMs int32, out Outbox) (Grant, error) {
 	if e.locals >= e.cfg.Limits.SessionsMax {
-		return Grant{}, fmt.Errorf("%d local sessions: %w", e.locals, ErrFull)
+		return Grant{}, fmt.Errorf("local session limit reached (%d open): %w", e.locals, ErrFull)
 	}
 	id := int64(e.cfg.Box&0x7f)<<56 | localBit | int64(e.nextLocalID&(localBit-1))
 	e.nextLocalID++
@@ -48,7 +48,7 @@ func (e *Ensemble) createLocal(timeoutMs int32, out Outbox) (Grant, error) {
 	return Grant{Session: id, Password: e.tree.Password(id), TimeoutMs: timeoutMs, Local: true}, nil
 }
 
-// reattachLocal gives a local session to another connection. The write lock is held.
+// reattachLocal moves a local session to the connection out. The caller holds the write lock.
 func (e *Ensemble) reattachLocal(session int64, password []byte, timeoutMs int32, out Outbox) (Grant, error) {
 	if a := e.attached[session]; a == nil || !a.local || !e.tree.CheckPassword(session, password) {
 		return Grant{}, fmt.Errorf("session 0x%x: %w", session, ErrSessionExpired)
@@ -57,7 +57,7 @@ func (e *Ensemble) reattachLocal(session int64, password []byte, timeoutMs int32
 	return Grant{Session: session, Password: e.tree.Password(session), TimeoutMs: timeoutMs, Local: true}, nil
 }
 
-// CloseLocal ends a local session at its client's wish. Its watches go with the connection's
+// CloseLocal closes a local session at its client's request. Its watches are removed later, by
 // Detach.
 func (e *Ensemble) CloseLocal(session int64) {
 	e.mu.Lock()
@@ -75,7 +75,7 @@ func (e *Ensemble) forgetLocal(session int64) *attachment {
 	return a
 }
 
-// tendLocals ends the local sessions whose clients were silent for their timeout.
+// expireLocals expires the local sessions that have timed out.
 func (s *sessions) tendLocals() {
 	if s.now.Mono < s.nextLocal {
 		return
@@ -101,38 +101,41 @@ func (s *sessions) tendLocals() {
 	}
 }
 
-// dropLocals forgets every local session; their connections are ended by the caller.
+// dropLocals removes all local sessions. The caller closes their connections.
 func (e *Ensemble) dropLocals() {
 	for id := range e.attached {
 		e.forgetLocal(id)
 	}
 }
 
-// LocalSessions is how many sessions only this node knows.
+// LocalSessions returns the number of local sessions.
 func (e *Ensemble) LocalSessions() int {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
 	return e.locals
 }
 
-// openLocal is CreateSession on a node whose sessions begin as its own.
+// openLocal implements CreateSession for local sessions.
 func (e *Ensemble) openLocal(timeoutMs int32, out Outbox, done func(Grant, error)) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if err := e.refusal(); err != nil { // a node that stops serving ends what is attached by then
+	// Checked under the lock: a node that stops serving closes only the sessions that are attached
+	// at that moment.
+	if err := e.refusal(); err != nil {
 		done(Grant{}, err)
 		return
 	}
 	done(e.createLocal(timeoutMs, out))
 }
 
-// OpenLocal is CreateSession for a client that nobody knows yet: the session is this node's own, so that
-// strangers write to no disk. Upgrade makes it everybody's.
+// OpenLocal is like CreateSession, but always opens a local session, so that unauthenticated
+// clients cause no disk writes. Upgrade turns it into a global session.
 func (e *Ensemble) OpenLocal(timeoutMs int32, out Outbox, done func(Grant, error)) {
 	e.openLocal(e.clampTimeout(timeoutMs), out, done)
 }
 
-// retakeLocal is Reattach where the session is this node's own. False: it is not, or not any more.
+// retakeLocal implements Reattach for a local session. It returns false if the session is not, or
+// is no longer, local to this node.
 func (e *Ensemble) retakeLocal(m *message) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -143,7 +146,7 @@ func (e *Ensemble) retakeLocal(m *message) bool {
 	return true
 }
 
-// KnowsAlone tells whether a session is still this node's own.
+// KnowsAlone reports whether a session is still local to this node.
 func (e *Ensemble) KnowsAlone(session int64) bool {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
@@ -151,9 +154,9 @@ func (e *Ensemble) KnowsAlone(session int64) bool {
 	return a != nil && a.local
 }
 
-// Upgrade makes a local session, which out holds, one that all servers know, under the same id. It
-// is proposed before whatever out proposes afterwards. done is called as Propose's is; a session
-// that all know already is no error.
+// Upgrade turns a local session, owned by out, into a global session with the same id. The upgrade
+// is proposed before any later write from out. done is called as for Propose. It is not an error if
+// the session is already global.
 func (e *Ensemble) Upgrade(session int64, out Outbox, done func(error)) {
 	var timeoutMs int32
 	e.mu.RLock()
@@ -174,7 +177,7 @@ func (e *Ensemble) Upgrade(session int64, out Outbox, done func(error)) {
 	})
 }
 
-// upgraded follows a local session that all servers know from now on. The write lock is held.
+// upgraded marks a local session as global. The caller holds the write lock.
 func (e *Ensemble) upgraded(session int64) {
 	if a := e.attached[session]; a != nil && a.local {
 		a.local = false

@@ -18,24 +18,24 @@ import (
 	"cairn/platform/observe"
 )
 
-// Errors with which a node's ensemble ends because of who belongs to it.
+// Membership errors that stop a node's ensemble.
 var (
-	// ErrRejoin: opened once more, the ensemble sets this node's log aside and joins the others
-	// anew.
+	// ErrRejoin means that the ensemble must be reopened. It then sets this node's log aside and
+	// rejoins as a new member.
 	ErrRejoin = membership.ErrRejoin
-	// ErrRemoved: the others have gone on without this node.
+	// ErrRemoved means that this node was removed from the ensemble.
 	ErrRemoved = membership.ErrRemoved
-	// ErrForgot: the log ends before what this node has acknowledged.
+	// ErrForgot means that the log lacks entries that this node has acknowledged.
 	ErrForgot = membership.ErrForgot
 )
 
-// directory is where this node keeps who it is.
+// directory returns the directory that stores this node's identity.
 func directory(cfg Config, deps Deps) membership.Directory {
 	return membership.Directory{FS: deps.FS, Path: cfg.Dir, Random: deps.Random, Log: deps.Observer.Log}
 }
 
-// Discard has this node's log set aside at its next start, which joins the others anew. The node
-// must not run.
+// Discard marks this node's log to be set aside at the next start, after which the node rejoins as
+// a new member. The node must be stopped.
 func Discard(cfg Config, deps Deps) error {
 	if deps.Observer == nil {
 		deps.Observer = observe.Discard()
@@ -47,7 +47,8 @@ func Discard(cfg Config, deps Deps) error {
 	return disk.Discard()
 }
 
-// newMembers makes the rules of who belongs. What they ask is answered by a message.
+// newMembers creates the membership state machine. Responses to its requests return through the
+// mailbox.
 func (o *owner) newMembers(disk membership.Disk) *membership.Members {
 	cfg, deps := &o.e.cfg, &o.e.deps
 	d := membership.Deps{Log: deps.Observer.Log, Random: deps.Random, Named: deps.Named, Peers: deps.Peers}
@@ -71,7 +72,7 @@ func (o *owner) newMembers(disk membership.Disk) *membership.Members {
 	}, d, &o.raft, disk)
 }
 
-// members are asked by their rules; do does what they want.
+// do carries out an action returned by the membership state machine.
 func (o *owner) do(a membership.Action) {
 	switch {
 	case a.End != nil:
@@ -93,23 +94,22 @@ func (o *owner) do(a membership.Action) {
 	}
 }
 
-// Act is something that the leader has done about who belongs, of its own accord.
+// Act is a membership change that the leader made automatically.
 type Act struct {
 	At   time.Time `json:"at"`
-	What string    `json:"what"` // and why
+	What string    `json:"what"` // the change and its reason
 }
 
-// actsMax is how many a leader remembers.
+// actsMax is how many automatic changes a leader remembers.
 const actsMax = 10
 
-// acted notes an act of this leader's.
+// acted records an automatic membership change.
 func (o *owner) acted(what string) {
 	o.e.metrics.acts.Inc()
 	o.acts = append(o.acts[max(0, len(o.acts)-actsMax+1):], Act{o.now.Wall, what})
 }
 
-// begin takes part in raft from now on, under an id and from the membership that the log begins
-// with.
+// begin starts taking part in raft, with the raft id and the initial membership in b.
 func (o *owner) begin(b *membership.Beginning) {
 	conf := raftlog.ConfState{Voters: b.Voters, Learners: b.Learners}
 	if err := o.log.Append(raftlog.Batch{ConfState: &conf}); err != nil {
@@ -123,12 +123,12 @@ func (o *owner) begin(b *membership.Beginning) {
 	}
 	o.members.Began(b)
 	if len(b.Voters) == 1 && b.Voters[0] == b.ID || b.ID == slices.Min(b.Voters) {
-		_ = o.node.Campaign() // the others are in the same moment: one of them goes first
+		_ = o.node.Campaign() // all nodes bootstrap together, so only one campaigns first
 	}
 	o.again = true
 }
 
-// become is raft under an id.
+// startRaft creates the raft node with the given id from the recovered state.
 func (o *owner) become(id uint64, r *raftlog.Recovered) error {
 	disk, err := newStorage(r)
 	if err != nil {
@@ -144,7 +144,7 @@ func (o *owner) become(id uint64, r *raftlog.Recovered) error {
 	return nil
 }
 
-// logs is what raft knows of the members' logs.
+// logs implements membership.Log with raft's view of the members' logs.
 type logs struct {
 	node *raft.RawNode
 	disk *storage
@@ -153,7 +153,7 @@ type logs struct {
 func (l logs) Committed() uint64 { return l.node.BasicStatus().HardState.GetCommit() }
 
 func (l logs) Last() uint64 {
-	last, _ := l.disk.LastIndex() // memory: it does not fail
+	last, _ := l.disk.LastIndex() // in-memory storage cannot fail
 	return last
 }
 
@@ -163,15 +163,16 @@ func (l logs) Each(f func(membership.Progress)) {
 	})
 }
 
-// readMembers takes what the tree says of who belongs. It is called where the tree may say
-// something new, by the goroutine that may change it.
+// readMembers reloads the membership from the tree after the tree may have changed. Only the
+// goroutine that modifies the tree may call it.
 func (o *owner) readMembers() error {
 	err := o.members.Read(o.e.tree)
 	o.again = o.again || o.members.DiskDue()
 	return err
 }
 
-// reconfigure works a client's reconfig out. The nodes' own is worked out already.
+// reconfigure turns a reconfig request into the entry that all nodes apply. Entries generated by
+// the membership state machine are already in that form.
 func (w *writes) reconfigure(p *proposal) {
 	e := &p.write.Entry
 	if e.Kind != znode.KindReconfig || e.Flags&znode.FlagInternal != 0 && len(e.Ops) > 0 {
@@ -182,10 +183,10 @@ func (w *writes) reconfigure(p *proposal) {
 	}
 }
 
-// reconfiguring tells whether a client's reconfig has no outcome yet.
+// reconfiguring reports whether a client's reconfig is in flight.
 func (w *writes) reconfiguring() bool { return w.pending[w.reconfig] != nil }
 
-// change proposes one step of raft's membership.
+// change proposes one raft configuration change.
 func (o *owner) change(s quorum.Step) {
 	var changes []*pb.ConfChangeSingle
 	add := func(kind pb.ConfChangeType, ids []uint64) {
@@ -197,12 +198,13 @@ func (o *owner) change(s quorum.Step) {
 	add(pb.ConfChangeAddLearnerNode, slices.Concat(s.Demote, s.Learners))
 	add(pb.ConfChangeRemoveNode, s.Remove)
 	if err := o.node.ProposeConfChange(&pb.ConfChangeV2{Changes: changes}); err != nil {
-		o.members.Unchanged() // raft was busy
+		o.members.Unchanged() // raft dropped the proposal
 	}
 }
 
-// Answer answers a node that asks how it stands to the ensemble. done is called once, on the
-// ensemble's goroutine or the caller's, and must not block; nil is no answer.
+// Answer handles another node's membership request (a membership.Question). done is called once, on
+// the ensemble's goroutine or the caller's, and must not block. Its argument is nil if there is no
+// response.
 func (e *Ensemble) Answer(from uint64, question []byte, done func([]byte)) {
 	var q membership.Question
 	if err := json.Unmarshal(question, &q); err != nil || q.Server != from || len(q.Disk) == 0 || len(q.Disk) > 64 {
@@ -214,7 +216,7 @@ func (e *Ensemble) Answer(from uint64, question []byte, done func([]byte)) {
 	}
 }
 
-// respond responds to another server's question.
+// respond responds to another server's request, adding log entries if the request is for them.
 func (o *owner) respond(q *membership.Question, reply func([]byte)) {
 	response := o.answer(q)
 	if q.Entries != nil && !q.Cluster && o.members.MaySupply(q) {
@@ -224,7 +226,7 @@ func (o *owner) respond(q *membership.Question, reply func([]byte)) {
 	reply(response)
 }
 
-// answer judges one who asks.
+// answer builds the response to a request for the cluster's status or the requester's membership.
 func (o *owner) answer(q *membership.Question) []byte {
 	if q.Cluster {
 		b, err := json.Marshal(o.survey())
@@ -238,11 +240,12 @@ func (o *owner) answer(q *membership.Question) []byte {
 	return b
 }
 
-// Learner is another server as the leader sees it; ZooKeeper calls all of them so.
+// Learner is the leader's view of another server. As in ZooKeeper, the term covers both followers
+// and observers.
 type Learner = membership.Learner
 
-// Learners are the other servers in the order of their numbers, as of some tenth of a second ago.
-// Nil on a node that does not lead. The slice is shared: it must not be changed.
+// Learners returns the other servers in order of id, or nil if this node is not the leader. The
+// result is up to about 100 ms old. The slice is shared and must not be modified.
 func (e *Ensemble) Learners() []Learner {
 	if all := e.learners.Load(); all != nil {
 		return *all
@@ -250,7 +253,7 @@ func (e *Ensemble) Learners() []Learner {
 	return nil
 }
 
-// learn looks how the others are, when it is time.
+// publishLearners refreshes the result of Learners when that is due.
 func (o *owner) learn() {
 	all, due := o.members.Learners()
 	switch {
@@ -263,15 +266,15 @@ func (o *owner) learn() {
 	}
 }
 
-// KeepKeys has the keys by which the servers authenticate each other, as JSON, kept beside the log.
+// KeepKeys stores the keys that authenticate the servers, given as JSON, in a file next to the log.
 // It does not block.
 func (e *Ensemble) KeepKeys(keys []byte) { e.keys.Store(&keys) }
 
-// KeptKeys returns the keys that were kept if corruption has left this node without a tree, and
-// otherwise nil.
+// KeptKeys returns the keys stored by KeepKeys if corruption has left this node without a tree, and
+// nil otherwise.
 func (e *Ensemble) KeptKeys() []byte { return e.keptKeys }
 
-// writeDisk brings the disk's file up to date.
+// writeDisk updates member.json if its contents have changed.
 func (l *loop) writeDisk() {
 	if l.e.serving.Load() {
 		var keys []byte

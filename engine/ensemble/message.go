@@ -10,7 +10,7 @@ import (
 	"cairn/engine/ensemble/repair"
 )
 
-// messageKind says what a message asks of the owner.
+// messageKind is the type of a message to the owner.
 type messageKind uint8
 
 const (
@@ -43,12 +43,12 @@ const (
 	msgClose
 )
 
-// message is one thing that the owner is told. It is small, for many are copied; what comes seldom
-// lies behind it.
+// message is an item in the owner's mailbox. Messages are copied often, so rarely used fields are
+// kept behind the extras pointer.
 type message struct {
 	kind     messageKind
 	ok       bool
-	box      uint64 // another one
+	box      uint64 // id of the other node
 	proposal *proposal
 	raft     *pb.Message
 	peer     *peerFrame
@@ -57,7 +57,7 @@ type message struct {
 	*occasion
 }
 
-// occasion is what the messages carry that come seldom.
+// extras holds the fields of infrequent messages.
 type occasion struct {
 	grant      func(Grant, error)
 	out        Outbox
@@ -147,7 +147,7 @@ func (o *owner) take(m *message) {
 	}
 }
 
-// refuse answers a message that arrived after the end.
+// refuse fails a message that arrived after the ensemble stopped.
 func (o *owner) refuse(m *message) {
 	err := o.e.refusal()
 	switch m.kind {

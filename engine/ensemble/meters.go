@@ -6,44 +6,44 @@ import (
 	"cairn/platform/observe"
 )
 
-// meters are this room's metrics, under ZooKeeper's names and in its milliseconds where
-// ServerMetrics has the like, so that its dashboards find them.
+// metricSet holds this package's metrics. Where ZooKeeper's ServerMetrics has an equivalent, the
+// metric uses its name and unit (milliseconds), so that existing dashboards work.
 type meters struct {
-	// commits are the entries that were applied, on every node; received those that the leader sent
-	// to be logged, learned those of them that it said are committed. proposals, acks and snapshots
-	// sent are the leader's.
+	// commits counts applied entries on every node. On a follower, received counts the entries
+	// received from the leader, and learned counts those that were committed. proposals, acks and
+	// sent (snapshots) are recorded on the leader.
 	proposals, commits, received, learned *observe.Counter
 	acks                                  *observe.Summary
 	sent                                  *observe.Counter
-	// propagation is from the leader's stamp to the entry being applied here, by two clocks that
-	// may differ.
+	// propagation is the time from the leader's timestamp until the entry is applied here. It is
+	// subject to clock skew.
 	propagation *observe.Summary
-	// looking counts how often no leader was known; elections are the times until one was, and
-	// syncs those from then until this node served, where it had not.
+	// looking counts the periods without a leader, and elections records their length. followSyncs
+	// and learnerSyncs record the time from finding a leader until this node starts serving.
 	looking                              *observe.Counter
 	elections, followSyncs, learnerSyncs *observe.Summary
 
-	// unavailable are the times from looking until this node could take writes again,
-	// leaderUnavailable those after which it led.
+	// unavailable records the time from losing the leader until this node accepts writes again.
+	// leaderUnavailable records only the periods after which this node was the leader.
 	unavailable, leaderUnavailable *observe.Summary
-	// flushed are how many entries each flush of the log was for, flushes how long it took with its
-	// wait for the device.
+	// flushed records the number of entries per log flush. flushes records the duration of each
+	// flush, including its wait for the device.
 	flushed, flushes *observe.Summary
-	// opened is how long the snapshot and the log took to be read at the start, and loaded how many
-	// entries the log held.
+	// opened records the time to load the snapshot and the log at startup, and loaded records the
+	// number of entries in the log.
 	opened, loaded *observe.Summary
 	failures       *observe.Counter
 
-	// fired are how many connections were told of a change, for changes of which one was.
+	// fired records how many connections were notified of each change that triggered a watch.
 	fired map[jute.EventType]*observe.Summary
 
 	expired                  *observe.Counter
 	snapshots, snapshotFails *observe.Counter
 	mismatches               *observe.Counter
-	acts                     *observe.Counter // what this node has done by itself, as leader, about who belongs and who votes
+	acts                     *observe.Counter // automatic membership changes made as leader
 	applySeconds             *observe.Histogram
 	snapshotTime             *observe.Summary
-	last, min, max           int // sizes of proposals; the owner's
+	last, min, max           int // proposal sizes; used only by the owner
 }
 
 func newMeters(m *observe.Metrics) *meters {
@@ -75,15 +75,15 @@ func (m *meters) proposalSize(n int) {
 	m.last, m.max = n, max(m.max, n)
 }
 
-// told counts the connections that a change was told to.
+// told records how many connections were notified of a change.
 func (m *meters) told(kind jute.EventType, connections int) {
 	if s := m.fired[kind]; s != nil && connections > 0 {
 		s.Add(int64(connections))
 	}
 }
 
-// measure takes the times of an entry that is applied. Those of the log that a start brings back
-// are not told: nobody waited for them.
+// measure records the latencies of an applied entry. Entries replayed at startup are skipped,
+// because no client waited for them.
 func (o *owner) measure(p *proposal, entry *znode.Entry) {
 	if p != nil && p.offered != 0 {
 		o.e.metrics.acks.Add((o.now.Mono - p.offered).Milliseconds())

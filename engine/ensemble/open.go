@@ -17,9 +17,9 @@ import (
 	"cairn/platform/observe"
 )
 
-// Open recovers this node's part of the ensemble from its directory and starts it. It returns
-// before the ensemble serves: a node that is alone elects itself within two flushes; ReadIndex
-// tells when.
+// Open recovers this node's ensemble state from its directory and starts the raft loop. It returns
+// before the ensemble is serving; use ReadIndex to wait for that. A standalone node elects itself
+// within two flushes.
 func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(deps); err != nil {
@@ -58,7 +58,7 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	deps.Observer.Log.Info("ensemble opened", "box", cfg.Box, "snapshot", recovered.Snapshot.Index,
 		"entries", len(recovered.Entries), "commit", recovered.HardState.Commit)
 	if c := recovered.Cut; c.File != "" {
-		deps.Observer.Log.Info("the end of the log was cut", "file", c.File, "at", c.At, "bytes", c.Bytes, "reason", c.Reason)
+		deps.Observer.Log.Info("truncated a torn write at the end of the raft log", "file", c.File, "at", c.At, "bytes", c.Bytes, "reason", c.Reason)
 	}
 	e.report(recovered.Repairs...)
 	if salvager != nil {
@@ -91,10 +91,10 @@ func (e *Ensemble) openEitherLog(disk *membership.Disk) (log *raftlog.Log, r *ra
 	return log, r, s, err
 }
 
-// start builds the owner around what was recovered.
+// start creates the owner from the recovered state.
 func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership.Disk) (*owner, error) {
 	if r.ShorterThanPromised {
-		return nil, fmt.Errorf("open the ensemble in %s: the log ends with record %d and more was promised: %w",
+		return nil, fmt.Errorf("open the ensemble in %s: the log ends at record %d, but later records were acknowledged: %w",
 			e.cfg.Dir, r.LastSeq, raftlog.ErrCorrupt)
 	}
 	if err := e.cfg.runs(e.tree); err != nil {
@@ -106,7 +106,7 @@ func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership
 	}
 	var nonce [8]byte
 	if _, err := io.ReadFull(e.deps.Random, nonce[:]); err != nil {
-		return nil, fmt.Errorf("name this process: %w", err)
+		return nil, fmt.Errorf("generate the process incarnation: %w", err)
 	}
 	keep, err := newKeeper(e.cfg)
 	if err != nil {
@@ -121,7 +121,7 @@ func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership
 		return nil, err
 	}
 	if r.Distrusted {
-		e.deps.Observer.Log.Error("this node's tree was found to differ from the others' before it was started: it serves when it has the leader's")
+		e.deps.Observer.Log.Error("this node's tree had diverged before the restart; not serving until it has the leader's snapshot")
 		o.distrust(0, 0, true)
 	}
 	if err := o.readMembers(); err != nil {
@@ -136,9 +136,9 @@ func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership
 	return o, nil
 }
 
-// enter is the raft id that this node takes part under. A fresh log begins with the configured
-// membership, unless the others are to be asked first: then nobody votes yet, and the log stays
-// empty.
+// initialRaftID returns this node's raft id. A new log is initialized with the configured
+// membership, unless the node must first contact the other servers (Deps.Ask). In that case the log
+// stays empty and has no voters yet.
 func (e *Ensemble) enter(log *raftlog.Log, r *raftlog.Recovered, disk *membership.Disk) (uint64, error) {
 	id := quorum.RaftID(e.cfg.Box, 0)
 	if e.salvaging {
@@ -154,7 +154,7 @@ func (e *Ensemble) enter(log *raftlog.Log, r *raftlog.Recovered, disk *membershi
 	if r.Fresh {
 		r.ConfState = raftlog.ConfState{Voters: e.cfg.Voters, Learners: e.cfg.Learners}
 		if err := log.Append(raftlog.Batch{ConfState: &r.ConfState}); err != nil {
-			return id, fmt.Errorf("begin the log: %w", err)
+			return id, fmt.Errorf("initialize the raft log: %w", err)
 		}
 	}
 	return id, nil
@@ -165,23 +165,23 @@ func (e *Ensemble) raftConfig(id uint64, disk *storage, applied uint64) *raft.Co
 		ID: id, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: disk, Applied: applied,
 		AsyncStorageWrites: true,
 		MaxSizePerMsg:      e.cfg.Limits.RaftMessageBytesMax,
-		// What is applied at once is applied under one hold of the write lock.
+		// This bounds the work done while the write lock is held.
 		MaxCommittedSizePerReady: 4 << 20,
 		// Proposals are bounded before they reach raft.
 		MaxUncommittedEntriesSize: 0,
 		MaxInflightMsgs:           e.cfg.Limits.RaftInflightMax,
 		MaxInflightBytes:          uint64(e.cfg.Limits.RaftInflightMax) * e.cfg.Limits.RaftMessageBytesMax,
 		CheckQuorum:               true, PreVote: true, StepDownOnRemoval: true,
-		// The leader stamps time into what it proposes: a proposal that raft forwards would carry
-		// another node's.
+		// The leader timestamps each entry. A proposal forwarded by raft would bypass that.
 		DisableProposalForwarding: true,
 		ReadOnlyOption:            raft.ReadOnlySafe,
 		Logger:                    raftLogger{e.deps.Observer.Log},
 	}
 }
 
-// Close stops this node's part: what was not proposed is refused, what is in flight is answered
-// with ErrUncertain, and the log is closed after the flush under way. The syncer must outlive it.
+// Close stops this node's ensemble. Writes that are not yet proposed are rejected, in-flight writes
+// fail with ErrUncertain, and the log is closed after the current flush. The syncer must keep
+// running until Close returns.
 func (e *Ensemble) Close() error {
 	if e.ended.Swap(true) {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// corruptLog is the error for a log that the node's own disk cannot repair.
+// corruptLog is the error for a log that cannot be repaired from this node's own files.
 type corruptLog struct {
 	cause   error            // wraps a raftlog.CorruptError
 	salvage *raftlog.Salvage // nil if other nodes' entries cannot help
@@ -19,8 +19,8 @@ func (c *corruptLog) Error() string { return c.cause.Error() }
 
 func (c *corruptLog) Unwrap() error { return c.cause }
 
-// openLog opens the log in the ensemble's directory, with the tree of its newest snapshot. It
-// repairs what the directory alone can repair; for other corruption the error is a corruptLog.
+// openLog opens the log in the ensemble's directory, and loads the tree from the newest snapshot.
+// It repairs corruption from local files where possible, and otherwise returns a corruptLog error.
 func openLog(cfg Config, deps Deps) (*raftlog.Log, *raftlog.Recovered, *znode.Tree, error) {
 	logConfig := raftlog.Config{
 		Dir: cfg.Dir, SegmentBytes: cfg.Limits.LogSegmentBytes, Correct: true,
@@ -60,7 +60,8 @@ func restoreLog(cfg raftlog.Config, deps raftlog.Deps) (*raftlog.Log, *raftlog.R
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("open the ensemble in %s: %w", cfg.Dir, err)
 	}
-	if recovered.Snapshot.Index == 0 { // a corrupt snapshot may have been read before the log was found to need none
+	// Discard any tree read from a corrupt snapshot that the log turned out not to need.
+	if recovered.Snapshot.Index == 0 {
 		tree = znode.New()
 	}
 	return log, recovered, tree, nil

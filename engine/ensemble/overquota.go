@@ -6,17 +6,18 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// overQuotaEvery is how often an exceeded quota is logged at the most; every one is counted.
+// overQuotaEvery is the minimum time between log messages about exceeded quotas. The metric counts
+// every violation.
 const overQuotaEvery = time.Second
 
-// overQuota is what a leader has to log of exceeded quotas.
+// overQuota holds the leader's state for rate-limited logging of exceeded quotas.
 type overQuota struct {
-	last *znode.OverQuota // nil: nothing
-	said time.Duration    // when it was logged last
+	last *znode.OverQuota // the violation to log, or nil
+	said time.Duration    // time of the last log message
 }
 
-// noteOverQuota counts a quota that an entry exceeds, or would. The write lock is held: it is
-// logged later.
+// noteOverQuota counts a quota violation. The caller holds the write lock, so logging is left to
+// logOverQuota.
 func (o *owner) noteOverQuota(over *znode.OverQuota) {
 	if over == nil || !o.raft.Leads() {
 		return
@@ -29,7 +30,7 @@ func (o *owner) noteOverQuota(over *znode.OverQuota) {
 	o.e.deps.Observer.Metrics.Counter("cairn_ensemble_quota_exceeded_total", "limit", kind).Inc()
 }
 
-// logOverQuota logs the last of them, unless one was logged a moment ago.
+// logOverQuota logs the latest quota violation, at most once per overQuotaEvery.
 func (o *owner) logOverQuota() {
 	over := o.quotas.last
 	if o.quotas.last = nil; over == nil || o.quotas.said != 0 && o.now.Mono-o.quotas.said < overQuotaEvery {

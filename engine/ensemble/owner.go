@@ -12,8 +12,9 @@ import (
 	"cairn/platform/clock"
 )
 
-// owner is the raft loop: what only the ensemble's goroutine touches. It changes the tree and the
-// attachments under Ensemble.mu. Its parts have state of their own, and share the loop.
+// owner is the state of the raft loop. Only the ensemble's goroutine accesses it. It modifies the
+// tree and the attached sessions under Ensemble.mu. Each of its components has its own state, and
+// all share one loop.
 type owner struct {
 	*loop
 	writes    *writes
@@ -24,24 +25,25 @@ type owner struct {
 	snap      *snapshots
 	trees     *repair.Trees
 	salvager  *salvager  // nil unless the log is corrupt
-	restore   *restoring // on its way; nil when none is
-	dropped   []uint64   // restores that failed, whose parts are to be unstaged
+	restore   *restoring // the restore in progress, or nil
+	dropped   []uint64   // ids of failed restores whose staged data must be dropped
 
 	nextTick  time.Duration
-	nextState time.Duration // when the leader is told again what this node can run
-	raising   bool          // newer rules are being proposed
-	secretRun bool          // a secret is being proposed
-	acts      []Act         // the last ones of this node, while it leads
+	nextState time.Duration // when to report this node's build to the leader again
+	raising   bool          // a higher rules version is being proposed
+	secretRun bool          // the session secret is being proposed
+	acts      []Act         // this leader's most recent automatic changes
 
 	quotas   overQuota
 	roles    []func(Leadership)
 	toldRole Leadership
 
-	incoming *repair.Snapshot // what raft was told of in this step
-	replaced bool             // the users' part of the tree is another since the subscribers were told last
+	incoming *repair.Snapshot // the snapshot offered to raft in this step
+	replaced bool             // a backup was restored since subscribers were last notified
 }
 
-// newOwner connects the parts. become and the members are still to come.
+// newOwner creates and connects the owner's components. The caller must still set members and call
+// startRaft.
 func newOwner(e *Ensemble, log *raftlog.Log, r *raftlog.Recovered, keep *keeper.Keeper) *owner {
 	l := &loop{e: e, log: log, applied: r.Snapshot.Index, term: r.HardState.Term}
 	o := &owner{loop: l, reads: reads{loop: l}, flushes: &flushes{loop: l, vote: r.HardState.Vote}}
@@ -54,8 +56,9 @@ func newOwner(e *Ensemble, log *raftlog.Log, r *raftlog.Recovered, keep *keeper.
 	return o
 }
 
-// loop is what the owner's parts share: the time of this step, and how this node stands in raft.
-// The owner changes it. Its parts only ask for another round (again), or for the end (doom).
+// loop is the state that the owner's components share: the time of the current step and this node's
+// raft state. The owner modifies it. Components only request another iteration (again) or a
+// shutdown (failLater).
 type loop struct {
 	e    *Ensemble
 	log  *raftlog.Log
@@ -64,22 +67,24 @@ type loop struct {
 
 	now     clock.Now
 	applied uint64 // the index of the last entry in the tree
-	term    uint64 // of the last hard state that was appended
+	term    uint64 // from the last appended hard state
 	raft    membership.Raft
 	members *membership.Members
 
-	again  bool  // something changed that tend must look at in this step
-	doomed error // what ends this node's ensemble, found where it cannot be ended: the lock was held
+	again  bool  // state changed, so maintain must run again in this step
+	doomed error // a fatal error found while the lock was held
 	over   bool
 }
 
-// wrong tells whether this node's tree is not that of the others.
+// diverged reports whether this node's tree differs from the other nodes' trees.
 func (l *loop) wrong() bool { return l.e.wantsTree.Load() }
 
-// doom ends this node's ensemble as soon as the owner looks: the lock may be held.
+// failLater records a fatal error for the owner to act on at its next check. Unlike fail, it may be
+// called with the lock held.
 func (l *loop) doom(err error) { l.doomed = err }
 
-// Step is the ensemble's: take what arrived, let time pass, then do everything that raft has ready.
+// Step runs one iteration of the raft loop: it handles the messages in batch, advances time, and
+// processes raft's Ready.
 func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	o.now, o.raft.Now = now, now.Mono
 	if o.over {
@@ -104,13 +109,13 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 		o.writes.hand()
 		o.drain()
 	}
-	o.incoming = nil // raft did not want it: this node is not so far behind any more
+	o.incoming = nil // raft ignored the snapshot, because this node has caught up
 	o.publish()
 	return o.wake()
 }
 
-// ends tells whether this node's ensemble is over, and ends it when one of its parts has found a
-// reason to.
+// ends reports whether this node's ensemble has stopped. It first stops the ensemble if failLater
+// was called.
 func (o *owner) ends() bool {
 	if o.doomed != nil {
 		o.fail(o.doomed)
@@ -118,8 +123,8 @@ func (o *owner) ends() bool {
 	return o.over
 }
 
-// tick lets raft's time pass. A node that is alone and leads needs none: nobody waits for its
-// heartbeats.
+// tick advances raft's clock and runs the timers. A standalone leader needs no ticks, because it
+// sends no heartbeats.
 func (o *owner) tick() {
 	if o.nextTick == 0 {
 		o.nextTick = o.now.Mono + o.elections.beat()
@@ -141,13 +146,15 @@ func (o *owner) tick() {
 	o.writes.answerSettled(false)
 	if !mute {
 		o.elections.campaign()
-		o.elections.suspect() // and stands at the next step: what has arrived in this one may have brought another leader
+		// The campaign starts in the next step, because this step's messages may reveal a new
+		// leader.
+		o.elections.suspect()
 	}
 	o.elections.awaitSuccessor()
 	o.writes.up.expire(o.writes)
 	o.sessions.tendMoves()
 	for n := 0; o.now.Mono >= o.nextTick; n++ {
-		if n < electionTicks && !mute { // a node that was stopped for an hour does not owe raft an hour of ticks
+		if n < electionTicks && !mute { // after a long pause, skip the excess ticks
 			o.node.Tick()
 			o.reads.tick()
 		}
@@ -155,7 +162,7 @@ func (o *owner) tick() {
 	}
 }
 
-// wake is when the owner has something to do though nothing arrives; 0: never.
+// wake returns the time of the owner's next timer, or 0 if there is none.
 func (o *owner) wake() time.Duration {
 	if o.over {
 		return 0
@@ -193,9 +200,9 @@ func (o *owner) wake() time.Duration {
 	return wake
 }
 
-// tend does what a leader owes the tree: a secret, the end of sessions that were silent, the end of
-// containers and TTL nodes. All are proposals like any other, judged again when they are applied.
-// It also opens the doors when it may.
+// maintain runs the background work that is due, and starts serving clients once that is possible.
+// On the leader this includes creating the session secret and expiring sessions, containers and TTL
+// znodes. These are ordinary proposals, validated again when they are applied.
 func (o *owner) tend() {
 	o.reads.ask()
 	if o.writes.tendHeld(); !o.writes.holding() {

@@ -10,16 +10,18 @@ import (
 )
 
 const (
-	// slowTicks is a silence in heartbeats after which a node that lives was slow: not much more, and
-	// it would have been taken for dead.
+	// slowTicks is the gap between messages, in heartbeats, at which a live node counts as slow. It
+	// is just below the election timeout.
 	slowTicks = 7
-	slowMax   = 2 * silenceTicks // a longer one says nothing: the other was stopped, or cut off
-	slowFor   = time.Minute      // for so long a node that was slow is waited for
+	// slowMax is the longest gap that counts as slowness. A longer gap means that the node was
+	// stopped or partitioned.
+	slowMax = 2 * silenceTicks
+	slowFor = time.Minute // how long timeouts stay doubled
 )
 
-// beat is the time between two heartbeats, by which elections count. Where processors or disks are
-// busy, who is slow would be taken for dead again and again, and votes would come too late. So once a
-// node was nearly given up, or a vote late, it is twice as long for a while.
+// tickInterval returns the current length of a raft tick. With busy CPUs or disks, slow nodes would
+// repeatedly be considered dead and votes would arrive too late. The tick is therefore doubled for
+// slowFor after a node nearly timed out or a vote was late.
 func (v *elections) beat() time.Duration {
 	if v.now.Mono < v.slowUntil {
 		return 2 * v.e.cfg.HeartbeatInterval
@@ -27,15 +29,15 @@ func (v *elections) beat() time.Duration {
 	return v.e.cfg.HeartbeatInterval
 }
 
-// waited takes note of a silence that ended.
+// waited records a gap between messages, and doubles the timeouts if the gap indicates a slow node.
 func (v *elections) waited(silence time.Duration) {
 	if ticks := silence / v.e.cfg.HeartbeatInterval; ticks >= slowTicks && ticks <= slowMax {
 		v.slowUntil = v.now.Mono + slowFor
 	}
 }
 
-// listen measures how long this node has waited when a server is heard: for the leader, or, when it
-// leads itself, for a majority.
+// measureSilence is called when a message arrives from a server. A follower measures how long it
+// waited for the leader, and the leader measures how long it waited for a majority.
 func (v *elections) listen(box uint64) {
 	silence := v.members.Silence(box)
 	switch {
@@ -47,7 +49,7 @@ func (v *elections) listen(box uint64) {
 	}
 }
 
-// apart is how long fewer than a majority were heard.
+// quorumSilence returns the time since this node was last in contact with a majority of the voters.
 func (v *elections) apart() time.Duration {
 	voters := v.raft.Conf.Voters
 	silent := make([]time.Duration, len(voters))
@@ -60,7 +62,8 @@ func (v *elections) apart() time.Duration {
 	return silent[quorum.Majority(len(voters))-1]
 }
 
-// answered measures how long a vote was on its way: who asks for votes has voted for itself.
+// answered measures the round-trip time of a vote request, starting from when this candidate voted
+// for itself.
 func (v *elections) answered(m *pb.Message) {
 	if m.GetType() == pb.MsgVoteResp && m.GetTerm() == v.node.BasicStatus().HardState.GetTerm() {
 		v.waited(v.now.Mono - v.voted)

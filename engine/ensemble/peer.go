@@ -8,7 +8,7 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// takePeer handles a message of another node that is not raft's.
+// takePeer handles a non-raft message from another node.
 func (o *owner) takePeer(box uint64, f *peerFrame) {
 	f.from.box = box
 	switch f.kind {
@@ -24,7 +24,7 @@ func (o *owner) takePeer(box uint64, f *peerFrame) {
 	case frameTransfer:
 		if o.raft.Leads() {
 			if err := o.elections.handTo(f.raft); err != nil {
-				o.e.deps.Observer.Log.Warn("the leadership stays", "asked_by", box, "error", err)
+				o.e.deps.Observer.Log.Warn("leadership transfer rejected", "asked_by", box, "error", err)
 			}
 		}
 	case frameClaim:
@@ -50,8 +50,8 @@ func (o *owner) takePeer(box uint64, f *peerFrame) {
 	}
 }
 
-// takeRaft hands raft a message of another node. What raft does not want (an unknown sender, an old
-// term) it drops.
+// takeRaft passes a message from another node to raft, which drops messages from unknown senders or
+// old terms.
 func (o *owner) takeRaft(m *message) {
 	if o.members.Limbo() {
 		return
@@ -69,7 +69,7 @@ func (o *owner) takeRaft(m *message) {
 	_ = o.node.Step(m.raft)
 }
 
-// heard notes that a node lives.
+// heard records that a message arrived from a node.
 func (o *owner) heard(box uint64) {
 	o.elections.listen(box)
 	o.members.Hear(box)
@@ -82,8 +82,8 @@ func (o *owner) heard(box uint64) {
 	}
 }
 
-// unreachable ends the stream when something that was sent to the leader is lost. It may have been
-// who was heard, too.
+// unreachable handles the loss of messages to a node. If that node is the leader, the forwarding
+// stream is suspended and session activity is reported again.
 func (o *owner) unreachable(box uint64) {
 	for _, id := range o.raft.IDs(box) {
 		o.node.ReportUnreachable(id)
@@ -94,8 +94,9 @@ func (o *owner) unreachable(box uint64) {
 	}
 }
 
-// gone follows the end of another node's connection. On the leader that node's lease ends, and on
-// who comes to lead before it is heard again; a leader that is gone is forgotten.
+// gone handles the closing of another node's connection. The node's lease expires at once if this
+// node is the leader, or becomes the leader before that node reconnects. If the other node was the
+// leader, this node forgets it.
 func (o *owner) gone(box uint64) {
 	o.elections.ended[box] = true
 	o.members.Gone(box)
@@ -109,8 +110,8 @@ func (o *owner) gone(box uint64) {
 	o.elections.forget(box)
 }
 
-// reportState tells the leader what this node can run, and what its tree was when it was compared
-// last: at once when it begins to follow it, and at every beat.
+// reportState sends the leader this node's build, supported rules version and latest digest. It
+// does so as soon as the leader changes, and then every stateInterval.
 func (o *owner) reportState() {
 	if !o.raft.Follows() || o.now.Mono < o.nextState {
 		return
@@ -122,18 +123,19 @@ func (o *owner) reportState() {
 	o.repeatDigest()
 }
 
-// takeState keeps what a member says, if it says it in this node's own term.
+// takeState records a member's build, if the report is from this leader's current term.
 func (o *owner) takeState(box uint64, f *peerFrame) {
 	if !o.raft.Leads() || f.term != o.node.BasicStatus().HardState.GetTerm() || !o.raft.Has(box) {
 		return
 	}
 	if o.members.Say(box, f.rules, f.build) {
-		o.e.deps.Observer.Log.Info("a member's build", "box", box, "build", f.build, "rules", f.rules, "tree_rules", o.e.tree.Rules())
+		o.e.deps.Observer.Log.Info("member reported its build", "box", box, "build", f.build, "rules", f.rules, "tree_rules", o.e.tree.Rules())
 	}
 	o.again = true
 }
 
-// tellPromises tells the members, on the leader, how far each has acknowledged.
+// sendPromises, on the leader, sends all members the highest committed index that each member has
+// acknowledged.
 func (o *owner) tellPromises() {
 	told := o.members.Promises()
 	if told == nil {

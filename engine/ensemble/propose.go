@@ -13,59 +13,58 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// proposal is one write from its arrival to its completion. On the leader there are also those of
-// other nodes, which have no completion here.
+// proposal tracks one write from arrival to completion. The leader also has proposals for forwarded
+// writes, which have no completion there.
 type proposal struct {
 	write Write
 	from  origin
 	done  func(Applied, error)
-	// grant and out are set for a session that is being created: out holds it from the moment at
-	// which it exists.
+	// grant and out are set for a write that creates a session. out owns the session as soon as it
+	// exists.
 	grant func(Grant, error)
 	out   Outbox
 	bytes int64
 	room  int64
-	// data is what this node, leading, has proposed, and entry the same decoded. Nil for long ones:
-	// raft keeps a copy.
+	// data is the encoded entry that this node proposed as leader, and entry is its decoded form.
+	// Both are nil for large writes, to avoid a second copy besides raft's.
 	data  []byte
 	entry *znode.Entry
-	// offered is when this node, leading, proposed it.
+	// offered is when this node proposed the write as leader.
 	offered time.Duration
-	// kept is when it was on this node's disk, 0 where most others had it first.
+	// kept is when the write became durable on this node, or 0 if it was committed before that.
 	kept time.Duration
-	// sent is when it was handed to the leader; 0 for what this node proposes itself.
+	// sent is when the write was forwarded to the leader, or 0 if this node proposed it.
 	sent time.Duration
 }
 
-// writes are the writes on their way: those of this node, and on the leader those that the others
-// hand over.
+// writes tracks this node's in-flight writes and, on the leader, those forwarded by other nodes.
 type writes struct {
 	*loop
 
-	// Proposals: gathered for the next append, and in flight by request id.
-	incarnation  uint64 // tells this process's request ids from those of its predecessors in the log
+	// gathered holds the entries for the next append. pending holds all in-flight proposals.
+	incarnation  uint64 // distinguishes this process's request ids from earlier processes'
 	nextRequest  uint64
 	gathered     []*pb.Entry
 	gathering    gathering
 	pending      map[origin]*proposal
 	pendingBytes int64
-	pendingRoom  int64 // what they may grow the tree by
+	pendingRoom  int64 // how much the pending writes may grow the tree
 	time         leaderTime
 
-	parked   []*proposal // wait for a leader, in order of arrival
-	paused   bool        // the leadership is being handed over: the next leader takes them
+	parked   []*proposal // writes waiting for a leader, in order of arrival
+	paused   bool        // a leadership transfer is in progress, so writes are parked
 	held     held
-	ledTerm  uint64 // the last in which this node led
-	reconfig origin // the client's change of the configuration that was proposed last
+	ledTerm  uint64 // last term in which this node was the leader
+	reconfig origin // the most recently proposed client reconfig
 	settling []settling
 
 	up      uplink              // to the leader
 	streams map[uint64]*inbound // from the other nodes
 }
 
-// originBytes precede the entry in the raft log: a version byte, the node, its process's
-// incarnation, the request id. They tell a node that applies the entry whether somebody waits here
-// for the outcome.
+// Each entry in the raft log starts with an origin header of originBytes: a version byte, the node
+// id, the process incarnation and the request id. A node uses the header to find the local
+// proposal, if any, that waits for the entry's outcome.
 const (
 	originVersion = 1
 	originBytes   = 1 + 3*8
@@ -80,15 +79,15 @@ func (o origin) append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(dst, o.request)
 }
 
-// decodeOrigin reads how a log entry's data begins.
+// decodeOrigin decodes the origin header of a log entry.
 func decodeOrigin(b []byte) (origin, error) {
 	if len(b) < originBytes || b[0] != originVersion {
-		return origin{}, fmt.Errorf("an entry of %d bytes without an origin of version %d", len(b), originVersion)
+		return origin{}, fmt.Errorf("entry of length %d does not start with a version %d origin header", len(b), originVersion)
 	}
 	return origin{binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:]), binary.BigEndian.Uint64(b[17:])}, nil
 }
 
-// decodeProposal splits a log entry's data. The entry may alias b.
+// decodeProposal decodes a log entry's origin and write. The returned entry may alias b.
 func decodeProposal(b []byte) (origin, *znode.Entry, error) {
 	o, err := decodeOrigin(b)
 	if err != nil {
@@ -98,12 +97,12 @@ func decodeProposal(b []byte) (origin, *znode.Entry, error) {
 	return o, e, e.Unmarshal(b[originBytes:])
 }
 
-// decodedBytesMax bounds the writes that are kept decoded while they are in flight. To decode a
-// longer one once more is little beside the rest of it.
+// decodedBytesMax is the size up to which an in-flight write is also kept in decoded form. For
+// larger writes, decoding again is a small part of the total cost.
 const decodedBytesMax = 1 << 10
 
-// decode is the entry in a log entry's data. The node that has proposed it has decoded it already,
-// to see that it can be.
+// decode decodes the write in a log entry. It reuses the result of the leader's validation if p has
+// it. p may be nil.
 func (p *proposal) decode(data []byte) (*znode.Entry, error) {
 	if p != nil && p.entry != nil && bytes.Equal(p.data, data) {
 		return p.entry, nil
@@ -112,8 +111,8 @@ func (p *proposal) decode(data []byte) (*znode.Entry, error) {
 	return e, e.Unmarshal(data[originBytes:])
 }
 
-// propose takes a write of this node: it is proposed here when this node leads, handed to the
-// leader when another does, and parked while there is none to hand it to and one may come soon.
+// propose routes a local write. The leader proposes it, and a follower forwards it. If a leader is
+// expected soon, the write is parked.
 func (w *writes) propose(p *proposal) {
 	if err := w.admit(p); err != nil {
 		w.abandon(p, err)
@@ -137,21 +136,21 @@ func (w *writes) propose(p *proposal) {
 	}
 }
 
-// park keeps a write that nobody can propose now.
+// park queues a write until there is a leader to propose it.
 func (w *writes) park(p *proposal) {
 	p.bytes = int64(entryRoom(&p.write.Entry))
 	w.pendingBytes += p.bytes
 	w.parked = append(w.parked, p)
 }
 
-// course is what becomes of a write now.
+// route says how a write is handled in this node's current state.
 type course uint8
 
 const (
-	courseNone    course = iota // there is no leader, and this node does not wait for one
-	courseLead                  // this node leads and knows all that was committed before
-	courseForward               // another node leads
-	coursePark                  // a leader is expected
+	courseNone    course = iota // reject: no leader is known or expected
+	courseLead                  // propose: this node is the leader and is caught up
+	courseForward               // forward: another node is the leader
+	coursePark                  // queue: a leader is expected soon
 )
 
 func (w *writes) course() course {
@@ -165,12 +164,13 @@ func (w *writes) course() course {
 	case w.raft.Follows():
 		return courseForward
 	case w.raft.Leads() || w.e.serving.Load():
-		return coursePark // an election: nothing is lost yet, and the clients are still here
+		return coursePark // an election is in progress, and clients are still connected
 	}
 	return courseNone
 }
 
-// unpark goes on with what waited for a leader, in its order, or refuses it when the wait is over.
+// unpark proposes or forwards the parked writes in order, or rejects them if no leader is expected
+// any longer.
 func (w *writes) unpark() {
 	if len(w.parked) == 0 || w.course() == coursePark {
 		return
@@ -187,8 +187,8 @@ func (w *writes) unpark() {
 	}
 }
 
-// dropParkedForwards forgets what others handed to this node before it could propose it, and now
-// cannot.
+// dropParkedForwards drops the parked writes that other nodes forwarded, because this node can no
+// longer propose them.
 func (w *writes) dropParkedForwards() {
 	w.parked = slices.DeleteFunc(w.parked, func(p *proposal) bool {
 		if p.from.box == w.e.cfg.Box {
@@ -199,19 +199,20 @@ func (w *writes) dropParkedForwards() {
 	})
 }
 
-// admit says why this node takes no write now. The connection that asks must hold the session.
+// admit returns an error if the in-flight limits are reached or the requesting connection no longer
+// owns its session.
 func (w *writes) admit(p *proposal) error {
 	if n := len(w.pending) + len(w.parked); n >= w.e.cfg.Limits.ProposalsMax {
-		return fmt.Errorf("%d proposals in flight: %w", n, ErrFull)
+		return fmt.Errorf("too many proposals in flight (%d): %w", n, ErrFull)
 	}
 	if room := int64(entryRoom(&p.write.Entry)); w.pendingBytes+room > w.e.cfg.Limits.ProposalsBytesMax {
-		return fmt.Errorf("%d bytes of proposals in flight: %w", w.pendingBytes, ErrFull)
+		return fmt.Errorf("too much data in flight (%d bytes of proposals): %w", w.pendingBytes, ErrFull)
 	}
 	return w.holds(&p.write)
 }
 
-// offer checks, stamps and gathers one write, of this node or another. All that is gathered becomes
-// one append.
+// offer validates and stamps a local or forwarded write, and adds it to the batch for the next
+// append.
 func (w *writes) offer(p *proposal) error {
 	w.reconfigure(p)
 	if err := w.afford(p); err != nil {
@@ -238,17 +239,17 @@ func (w *writes) offer(p *proposal) error {
 	return nil
 }
 
-// encode appends the write to its head, and gives also what others will read there. An entry that
-// is in the log must be applied, by this process and by every one that replays it: what could not
-// be read again is refused here.
+// encode appends the encoded write to head, and also returns the result of decoding it again. Every
+// node must be able to apply every entry in the log, so a write that does not decode is rejected
+// here.
 func (w *writes) encode(p *proposal, head []byte) ([]byte, *znode.Entry, error) {
 	data := p.write.Entry.Marshal(head)
 	if len(data) > w.e.cfg.Limits.ProposalBytesMax {
-		return nil, nil, fmt.Errorf("a write of %d bytes: %w", len(data), ErrTooLarge)
+		return nil, nil, fmt.Errorf("write of %d bytes: %w", len(data), ErrTooLarge)
 	}
 	entry := &znode.Entry{}
 	if err := entry.Unmarshal(data[len(head):]); err != nil {
-		return nil, nil, fmt.Errorf("a write that could not be applied: %w: %w", ErrTooLarge, err)
+		return nil, nil, fmt.Errorf("the encoded write cannot be decoded: %w: %w", ErrTooLarge, err)
 	}
 	return data, entry, nil
 }
@@ -260,17 +261,18 @@ func (w *writes) keepPending(p *proposal, bytes int) {
 	w.pendingRoom += p.room
 }
 
-// afford says why the leader does not propose a write.
+// checkLimits returns an error if a write would exceed the leader's limits on proposals, sessions,
+// disk space or tree size.
 func (w *writes) afford(p *proposal) error {
 	if len(w.pending) >= w.e.cfg.Limits.ProposalsMax {
-		return fmt.Errorf("%d proposals in flight: %w", len(w.pending), ErrFull)
+		return fmt.Errorf("too many proposals in flight (%d): %w", len(w.pending), ErrFull)
 	}
 	entry := &p.write.Entry
 	if entry.Kind == znode.KindCreateSession {
 		if n := w.e.tree.SessionCount() + len(w.pending); n >= w.e.cfg.Limits.SessionsMax {
-			return fmt.Errorf("%d sessions: %w", n, ErrFull)
+			return fmt.Errorf("session limit reached (%d open or pending): %w", n, ErrFull)
 		}
-		return nil // also where the tree is full: who has no session can delete nothing
+		return nil // allowed even if the tree is full: a client needs a session to delete znodes
 	}
 	p.room = w.e.tree.WouldGrow(entry)
 	if err := w.roomFor(entry, p.room); err != nil || p.room == 0 {
@@ -279,17 +281,17 @@ func (w *writes) afford(p *proposal) error {
 	budget, used := w.e.cfg.Limits.TreeBytesMax, w.e.tree.Bytes()+w.pendingRoom
 	switch {
 	case entry.Kind == znode.KindStage:
-		used += w.e.tree.StagedBytes() - w.e.tree.Bytes() // it is to take the tree's place, not to stand beside it
+		used += w.e.tree.StagedBytes() - w.e.tree.Bytes() // the staged tree will replace the current one
 	case entry.Flags&znode.FlagInternal != 0:
-		budget += budget / 8 // what the nodes need to agree on must not be crowded out by what clients store
+		budget += budget / 8 // headroom, so that client data cannot block cluster metadata
 	}
 	if used+p.room > budget {
-		return fmt.Errorf("%d bytes of %d used and %d more asked for: %w", used, budget, p.room, ErrTreeFull)
+		return fmt.Errorf("%d of %d bytes are used, and the write needs %d more: %w", used, budget, p.room, ErrTreeFull)
 	}
 	return nil
 }
 
-// session is the one that asks.
+// session returns the id of the requesting session, whether local or global.
 func (w *Write) session() int64 {
 	if w.Local != 0 {
 		return w.Local
@@ -297,8 +299,8 @@ func (w *Write) session() int64 {
 	return w.Entry.Session
 }
 
-// holds refuses a connection that does not hold the session any more. A session that is gone is the
-// tree's to judge.
+// holds returns ErrSessionMoved if the requesting connection no longer owns the session. A write
+// from a closed session passes, and the tree rejects it when it is applied.
 func (w *writes) holds(write *Write) error {
 	session, from := write.session(), write.From
 	if from == nil {
@@ -316,7 +318,7 @@ func (w *writes) holds(write *Write) error {
 	return fmt.Errorf("session 0x%x: %w", session, ErrSessionMoved)
 }
 
-// stamp writes the leader's part into the entry.
+// stamp sets the entry's fields that the leader is responsible for.
 func (w *writes) stamp(p *proposal) {
 	e := &p.write.Entry
 	e.TimeMs = w.stampNow()
@@ -329,10 +331,10 @@ func (w *writes) stamp(p *proposal) {
 	e.Flags |= w.e.cfg.Flags
 }
 
-// stampNow is the leader's time.
+// stampNow returns the timestamp for a new entry, in Unix milliseconds.
 func (w *writes) stampNow() int64 { return w.time.now(w.now, w.e.tree.TimeMs()) }
 
-// entryRoom is about how long an entry is when encoded.
+// entrySize estimates the encoded size of an entry.
 func entryRoom(e *znode.Entry) int {
 	n := 96 + len(e.Data)
 	for i := range e.Ops {
@@ -341,8 +343,8 @@ func entryRoom(e *znode.Entry) int {
 	return n + 64*len(e.Auth)
 }
 
-// hand gives raft, or the leader, what was gathered, unless that is to wait for more. What raft
-// drops was never appended.
+// submit passes the batched writes to raft or to the leader, unless the batch is still waiting for
+// more. Writes that raft drops were never appended, and fail with ErrNotLeader.
 func (w *writes) hand() {
 	if len(w.gathered) > 0 && (w.course() != courseLead || w.gathering.until(w.now.Mono) <= w.now.Mono) {
 		w.handNow()
@@ -377,14 +379,14 @@ func (w *writes) internal(e znode.Entry, done func(Applied, error)) {
 	w.propose(&proposal{write: Write{Entry: e}, done: done})
 }
 
-// ensureSecret gives a new tree the secret that session passwords are made with.
+// ensureSecret gives a new tree the secret from which session passwords are derived.
 func (o *owner) ensureSecret() {
 	if o.secretRun || o.e.tree.HasSecret() {
 		return
 	}
 	secret := make([]byte, 32)
 	if _, err := io.ReadFull(o.e.deps.Random, secret); err != nil {
-		o.fail(fmt.Errorf("make the cluster's session secret: %w", err))
+		o.fail(fmt.Errorf("generate the cluster's session secret: %w", err))
 		return
 	}
 	o.secretRun = true

@@ -7,38 +7,38 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// reads are the read indexes that wait. All that arrive before one is asked of raft share it; one
-// is under way at a time.
+// reads batches ReadIndex calls. Only one read index request is outstanding in raft at a time, and
+// all calls that arrive before it is issued share it.
 type reads struct {
 	*loop
-	// fresh: a read index taken since this node started, or last lost its leader, has been applied.
-	// The node serves.
+	// fresh is set once a read index has been applied since this node started or last stopped
+	// serving. The node serves only while fresh is set.
 	fresh bool
 
-	next    []func(uint64, error) // not asked for yet
-	asked   []func(uint64, error) // share the request under way
-	context uint64                // of the request under way; 0 when there is none
+	next    []func(uint64, error) // callers waiting for the next request
+	asked   []func(uint64, error) // callers that share the outstanding request
+	context uint64                // id of the outstanding request, or 0
 	count   uint64
-	waited  int    // ticks since it was asked
-	index   uint64 // answered by raft: wait until this is applied
+	waited  int    // ticks since the request was issued
+	index   uint64 // the read index from raft; valid if known is set
 	known   bool
 }
 
-// waiting is how many are not answered yet.
+// waiting returns the number of waiting callers.
 func (r *reads) waiting() int { return len(r.next) + len(r.asked) }
 
-// add parks one read index.
+// add queues a caller for the next read index request.
 func (r *reads) add(done func(uint64, error)) {
 	if r.waiting() >= r.e.cfg.Limits.ReadIndexesMax {
-		done(0, fmt.Errorf("%d read indexes wait: %w", r.waiting(), ErrFull))
+		done(0, fmt.Errorf("too many read index requests are waiting (%d): %w", r.waiting(), ErrFull))
 		return
 	}
 	r.next = append(r.next, done)
 }
 
-// ask starts a request when there is something to ask for and somebody to ask. A leader asks only
-// once it has applied the first entry of its term: raft answers a lone voter at once, from a commit
-// index that a restart may have set back.
+// ask issues a read index request if one is needed and a leader is known. A leader first waits
+// until it has applied an entry of its own term, because raft responds to a single voter
+// immediately with a commit index that may be stale after a restart.
 func (r *reads) ask() {
 	if r.context != 0 || len(r.next) == 0 && r.fresh {
 		return
@@ -53,7 +53,7 @@ func (r *reads) ask() {
 	r.node.ReadIndex(binary.BigEndian.AppendUint64(nil, r.context))
 }
 
-// tick asks again when no answer comes: raft drops a request silently when the leader changes.
+// tick retries a request that has timed out. Raft silently drops requests when the leader changes.
 func (r *reads) tick() {
 	if r.context == 0 || r.known {
 		return
@@ -63,8 +63,7 @@ func (r *reads) tick() {
 	}
 }
 
-// again lets the request under way be asked anew: no answer came, or the leader has changed, and
-// whom it was asked of may have no answer any more.
+// again requeues the callers of the outstanding request, after a timeout or a leader change.
 func (r *reads) again() {
 	if r.context != 0 && !r.known {
 		r.next = append(r.asked, r.next...)
@@ -72,15 +71,15 @@ func (r *reads) again() {
 	}
 }
 
-// confirmed takes raft's answer.
+// confirmed records the read index returned by raft.
 func (r *reads) confirmed(context []byte, index uint64) {
 	if len(context) == 8 && binary.BigEndian.Uint64(context) == r.context {
 		r.index, r.known = index, true
 	}
 }
 
-// due takes the request under way once its index is applied. A new tree has no secret yet: it waits
-// for that.
+// due completes the outstanding request and returns its callers, once the read index is applied and
+// the tree has its session secret.
 func (r *reads) due() (asked []func(uint64, error), ok bool) {
 	if r.context == 0 || !r.known || r.applied < r.index || !r.e.tree.HasSecret() {
 		return nil, false
@@ -91,8 +90,8 @@ func (r *reads) due() (asked []func(uint64, error), ok bool) {
 	return asked, true
 }
 
-// answerReads answers those whose index is applied, once the doors are open: whoever waited may be
-// waiting for that.
+// answerReads completes the reads whose index is applied. It starts serving first, because callers
+// use ReadIndex to wait for that.
 func (o *owner) answerReads() {
 	asked, ok := o.reads.due()
 	if !ok {
@@ -106,7 +105,7 @@ func (o *owner) answerReads() {
 	}
 }
 
-// fail answers all.
+// fail fails all waiting reads with err.
 func (r *reads) fail(err error) {
 	waiting := append(r.asked, r.next...)
 	r.asked, r.next, r.context = nil, nil, 0

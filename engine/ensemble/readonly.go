@@ -7,37 +7,38 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// ErrGlobal: the session is one that all servers keep, and a node that is read-only cannot say
-// whether it is still open. The connection is closed without an answer: its client tries another
-// server, and keeps its session if it finds one that serves in time
+// ErrGlobal means that a client tried to resume a global session on a read-only node, which cannot
+// tell whether the session is still open. The connection is closed without a response. The client
+// then tries another server, and keeps its session if it finds one in time
 // (ReadOnlyZooKeeperServer.validateSession).
-var ErrGlobal = errors.New("a read-only node takes back no session of the ensemble")
+var ErrGlobal = errors.New("a read-only node cannot resume a global session")
 
-// ReadOnly tells whether this node serves those who asked for no more than reads: it has been
-// without a majority for Config.LeaderlessMax, and the tree is as it was then. It ends, with all
-// such connections, when the node serves again.
+// ReadOnly reports whether this node is in read-only mode: it has had no quorum for
+// Config.LeaderlessMax, and serves its last known tree to clients that accept that. When the node
+// regains a quorum, it leaves read-only mode and closes those connections.
 func (e *Ensemble) ReadOnly() bool { return e.readOnly.Load() }
 
-// ViewReadOnly is View for a node that is read-only; ErrNoQuorum says that it is not, or no longer.
+// ViewReadOnly is like View for a node in read-only mode. It returns ErrNoQuorum if the node is not
+// in that mode.
 func (e *Ensemble) ViewReadOnly(f func(t *znode.Tree, w *Watches)) error {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
 	if !e.readOnly.Load() {
-		return fmt.Errorf("not read-only any more: %w", ErrNoQuorum)
+		return fmt.Errorf("the node is no longer in read-only mode: %w", ErrNoQuorum)
 	}
 	f(e.tree, e.watches)
 	return nil
 }
 
-// ConnectReadOnly opens a local session on a node that is read-only, or gives one that is open to
-// another connection (session is then not 0). The connection ends when the node ceases to be
-// read-only. Errors are ErrNoQuorum, ErrGlobal, ErrSessionExpired and ErrFull. granted is called
-// under the lock, before anything can be queued to out.
+// ConnectReadOnly opens a local session on a node in read-only mode or, if session is not 0, moves
+// that local session to out. The connection is closed when the node leaves read-only mode. granted
+// is called under the lock, before anything can be queued to out. The possible errors are
+// ErrNoQuorum, ErrGlobal, ErrSessionExpired and ErrFull.
 func (e *Ensemble) ConnectReadOnly(session int64, password []byte, timeoutMs int32, out Outbox, granted func(Grant)) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !e.readOnly.Load() {
-		return fmt.Errorf("not read-only any more: %w", ErrNoQuorum)
+		return fmt.Errorf("the node is no longer in read-only mode: %w", ErrNoQuorum)
 	}
 	timeoutMs = e.clampTimeout(timeoutMs)
 	var g Grant
@@ -55,7 +56,7 @@ func (e *Ensemble) ConnectReadOnly(session int64, password []byte, timeoutMs int
 	return err
 }
 
-// beReadOnly opens the door to readers where that is wanted and there is something to be read.
+// beReadOnly enters read-only mode if it is enabled and this node has a valid tree.
 func (o *owner) beReadOnly() {
 	if !o.e.cfg.ReadOnlyMode || o.e.readOnly.Load() || !o.e.tree.HasSecret() || o.wrong() || o.members.Limbo() {
 		return
@@ -63,30 +64,31 @@ func (o *owner) beReadOnly() {
 	o.e.mu.Lock()
 	o.e.readOnly.Store(true)
 	o.e.mu.Unlock()
-	o.e.deps.Observer.Log.Warn("read-only: this server knows no leader and serves clients that asked for no more than reads", "zxid", o.e.tree.Zxid())
+	o.e.deps.Observer.Log.Warn("entering read-only mode: this server has no leader, and serves only clients that allow read-only connections", "zxid", o.e.tree.Zxid())
 }
 
-// endReadOnly closes that door and tells whether it was open.
+// endReadOnly clears the read-only flag and reports whether it was set.
 func (o *owner) endReadOnly() bool {
 	o.e.mu.Lock()
 	defer o.e.mu.Unlock()
 	return o.e.readOnly.Swap(false)
 }
 
-// leaveReadOnly sends the readers over to a node that serves everybody, as this one is about to do.
+// leaveReadOnly leaves read-only mode before this node starts serving normally. It disconnects the
+// read-only clients so that they reconnect with write access.
 func (o *owner) leaveReadOnly() {
 	if !o.endReadOnly() {
 		return
 	}
-	o.e.deps.Observer.Log.Info("read-only no more")
+	o.e.deps.Observer.Log.Info("leaving read-only mode")
 	o.sessions.killAll(errReadOnlyOver)
 	if o.e.cfg.LocalSessions {
-		return // their clients come back with them
+		return // the clients resume their local sessions
 	}
 	o.e.mu.Lock()
 	defer o.e.mu.Unlock()
 	o.e.dropLocals()
 }
 
-// errReadOnlyOver ends the connections of a node that is read-only when it is so no more.
-var errReadOnlyOver = errors.New("the server is read-only no more: the client is to come back")
+// errReadOnlyOver is the reason for closing connections when the node leaves read-only mode.
+var errReadOnlyOver = errors.New("the server has left read-only mode; the client must reconnect")

@@ -7,8 +7,8 @@ import (
 	"cairn/engine/ensemble/raftlog"
 )
 
-// drain does what raft has ready until it has nothing more. Appending only queues: the flush runs
-// elsewhere, and what arrives meanwhile joins the next one.
+// drain processes raft's Ready until there is none. Appends are only queued: the syncer flushes
+// them in the background, and appends that arrive during a flush join the next one.
 func (o *owner) drain() {
 	for !o.ends() && o.node.HasReady() {
 		rd := o.node.Ready()
@@ -35,7 +35,7 @@ func (o *owner) drain() {
 	o.flushes.flush()
 }
 
-// append queues what raft wants to be durable.
+// append queues the snapshot, entries and hard state that raft needs to persist.
 func (o *owner) append(m *pb.Message) {
 	if m.GetSnapshot() != nil {
 		if err := o.install(m); err != nil {
@@ -60,7 +60,9 @@ func (o *owner) append(m *pb.Message) {
 		if m.GetTerm() != o.term || m.GetVote() != o.flushes.vote {
 			promised, o.elections.voted = true, o.now.Mono
 			if v := m.GetVote(); v != raft.None && v != o.raft.ID {
-				o.elections.campaignAt = 0 // whoever has this vote is let try: it may wait for a disk, and to stand meanwhile takes it back
+				// Let the candidate that got this vote finish. It may be waiting for a flush, and
+				// campaigning now would disrupt its election.
+				o.elections.campaignAt = 0
 			}
 		}
 		o.term, o.flushes.vote = m.GetTerm(), m.GetVote()

@@ -5,18 +5,20 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// catchUpZxid is the zxid of events that tell what happened while a client was away
+// catchUpZxid is the zxid of events for changes that a client missed while it was disconnected
 // (DataTree.setWatches).
 const catchUpZxid = -1
 
-// Rearm registers the watches that a client had before it reconnected, and queues the events of
-// what it missed since the zxid that it saw last. It is for View: the events precede whatever the
-// connection is answered afterwards. ErrFull says that the connection is to be closed.
+// Rearm restores the watches of a reconnected client, and queues events for the changes since the
+// last zxid that the client saw. Call it within View, so that the events precede all later
+// responses. After ErrFull the connection must be closed.
 //
-// A data watch whose node is gone fires NodeDeleted, one whose node changed fires NodeDataChanged;
-// an exist watch whose node is there fires NodeCreated; a child watch fires NodeDeleted or
-// NodeChildrenChanged. Persistent watches are armed again and told of nothing
-// (DataTree.setWatches).
+// As in DataTree.setWatches:
+//
+//   - A data watch fires NodeDeleted if the znode is gone, and NodeDataChanged if it changed.
+//   - An exist watch fires NodeCreated if the znode exists.
+//   - A child watch fires NodeDeleted or NodeChildrenChanged.
+//   - A persistent watch is restored without events for missed changes.
 func (w *Watches) Rearm(t *znode.Tree, out Outbox, r *jute.SetWatches2Request) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

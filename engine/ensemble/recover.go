@@ -13,16 +13,18 @@ import (
 	"cairn/platform/observe"
 )
 
-// Recovery is what Recover did.
+// Recovery describes the result of Recover.
 type Recovery = repair.Recovery
 
-// Recover makes the node whose directory this is the only voter of its ensemble, from what its own
-// disk holds, when the others are lost for good. It is the last resort: what the lost majority had
-// acknowledged and this disk does not hold is gone, and if the others still live, two ensembles go
-// on from one tree. The node must not run. The configuration keeps the other servers; each comes
-// back as a new member once its directory is empty or set aside.
+// Recover makes this node the only voter of its ensemble, using only the data on its own disk. It
+// is a last resort for when the other servers are permanently lost. Acknowledged writes that are
+// missing from this disk are lost, and if the other servers are still running, the result is a
+// split brain. The node must be stopped.
 //
-// It may be repeated. Nothing is changed until a new snapshot is whole.
+// The other servers stay in the configuration. Each rejoins as a new member once its directory is
+// empty or set aside.
+//
+// Recover is safe to repeat: nothing changes until a new snapshot is completely written.
 func Recover(cfg Config, deps Deps) (Recovery, error) {
 	cfg = cfg.withDefaults()
 	if deps.Observer == nil {

@@ -7,35 +7,35 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// Registration is how this node makes itself known: nodes that live as long as its session, and
-// that is as long as this process. (With several nodes a lease will hold it; alone, nothing can
-// expire it but the next process of this node.)
+// Registration announces this node to the cluster with ephemeral znodes, which belong to a session
+// that lasts as long as this process. In a cluster the session also expires if the node's lease
+// does. On a standalone node, only the next process's registration ends it.
 type Registration struct {
-	// Ops are applied all or none under the node's own authority, together with the end of the
-	// node's old incarnation and all its ephemerals. Ephemerals that they create belong to the
-	// node's session.
+	// Ops are applied atomically and without ACL checks. The same transaction closes the session of
+	// the node's previous incarnation and deletes its ephemerals. Ephemerals that Ops create belong
+	// to the node's session.
 	Ops []jute.Op
 }
 
-// Registered is what came of it.
+// Registered is the result of a registration.
 type Registered struct {
-	// Session of the node: the owner of its ephemerals.
+	// Session is the node's session, which owns its ephemerals.
 	Session int64
-	// Epoch is the czxid of what the ops created: Kafka's broker epoch.
+	// Epoch is the czxid of the created znodes, and serves as Kafka's broker epoch.
 	Epoch int64
-	// Results, one per op.
+	// Results has one element per op.
 	Results []znode.Result
 }
 
-// registering is a registration on its way.
+// registering is a registration in progress.
 type registering struct {
 	ops  []jute.Op
 	done func(Registered, error)
 }
 
-// Register makes this node known, once the ensemble serves: before, it waits. A second registration
-// of the same process adds its ops to the same session. done is called as Propose's is; an op that
-// fails is an error that wraps its code.
+// Register registers this node, waiting until the ensemble is serving if necessary. Further
+// registrations from the same process use the same session. done is called as for Propose. If an op
+// fails, the error wraps its ZooKeeper error code.
 func (e *Ensemble) Register(r Registration, done func(Registered, error)) {
 	if err := e.send(message{kind: msgRegister, occasion: &occasion{register: &registering{ops: r.Ops, done: done}}}); err != nil {
 		done(Registered{}, err)
@@ -47,15 +47,15 @@ const registrationsMax = 64
 func (s *sessions) register(r *registering) {
 	if !s.e.serving.Load() {
 		if len(s.waiting) >= registrationsMax {
-			r.done(Registered{}, fmt.Errorf("%d registrations wait: %w", len(s.waiting), ErrFull))
+			r.done(Registered{}, fmt.Errorf("too many registrations are waiting (%d): %w", len(s.waiting), ErrFull))
 			return
 		}
 		s.waiting = append(s.waiting, r)
 		return
 	}
 	if s.boxLife == 0 {
-		// It must grow with each start of this node, also after the tree has forgotten the last
-		// one: the zxid does, since every registration takes one.
+		// The incarnation must increase with every start, even if the previous session is no longer
+		// in the tree. The zxid does, because every registration consumes one.
 		s.boxLife = uint64(s.e.tree.Zxid()) + 1
 		if old, ok := s.e.tree.BoxSession(s.e.cfg.Box); ok {
 			s.boxLife = max(s.boxLife, old.Incarnation+1)
@@ -77,7 +77,7 @@ func (s *sessions) register(r *registering) {
 	})
 }
 
-// registerWaiting registers what had to wait for the ensemble.
+// registerWaiting proposes the registrations that waited for the ensemble to start serving.
 func (s *sessions) registerWaiting() {
 	waiting := s.waiting
 	s.waiting = nil

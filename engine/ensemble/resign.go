@@ -7,21 +7,21 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// resignMax is how long a leader waits for another to take over; raft gives the transfer up after
-// an election's time.
+// resignMax is how long a leader waits for a leadership transfer. Raft aborts the transfer after
+// one election timeout.
 const resignMax = time.Second
 
-// resignation is a leader's wish to lead no more. Writes wait meanwhile: the next leader takes
-// them.
+// resignation is a leadership transfer in progress. Writes are parked for the next leader in the
+// meantime.
 type resignation struct {
 	done  []func()
 	until time.Duration
 }
 
-// Resign hands the leadership to the voter that is furthest, so that the others need not wait for
-// this node's silence when it stops. done is called once this node does not lead, or when nobody
-// took over within a second; it runs on the ensemble's goroutine, or the caller's when the ensemble
-// is over, and must not block.
+// Resign transfers leadership to the most up-to-date voter, so that stopping this node does not
+// cost an election timeout. done is called once this node is not the leader, or after one second if
+// the transfer fails. It runs on the ensemble's goroutine, or on the caller's if the ensemble has
+// stopped, and must not block.
 func (e *Ensemble) Resign(done func()) {
 	if err := e.send(message{kind: msgResign, occasion: &occasion{resigned: done}}); err != nil {
 		done()
@@ -37,10 +37,11 @@ func (v *elections) resign(done func()) {
 	v.handOver(to, done)
 }
 
-// handOver makes a voter lead. Writes wait meanwhile.
+// startTransfer starts a leadership transfer to the given raft id, and parks new writes until it
+// ends.
 func (v *elections) handOver(to uint64, done func()) {
 	if len(v.leaving.done) == 0 {
-		v.writes.handNow() // raft would drop it from now on
+		v.writes.handNow() // raft drops proposals during a transfer
 		v.leaving.until = v.now.Mono + resignMax
 		v.node.TransferLeader(to)
 	}
@@ -48,8 +49,8 @@ func (v *elections) handOver(to uint64, done func()) {
 	v.writes.paused = true
 }
 
-// successor is the voter that was heard lately and has most of the log; not one that is to vote no
-// more.
+// successor returns the reachable voter with the longest log, excluding voters that are about to be
+// demoted or removed.
 func (v *elections) successor() (best uint64) {
 	if !v.raft.Leads() {
 		return raft.None
@@ -66,17 +67,17 @@ func (v *elections) successor() (best uint64) {
 	return best
 }
 
-// resigned tells those who wait that this node leads no more, or that nobody took over.
+// resigned ends a leadership transfer, successful or not, and calls the waiting callbacks.
 func (v *elections) resigned() {
 	waiting := v.leaving.done
 	v.leaving, v.writes.paused = resignation{}, false
 	for _, done := range waiting {
 		done()
 	}
-	v.again = v.again || len(waiting) > 0 // what was parked goes on
+	v.again = v.again || len(waiting) > 0 // resume the parked writes
 }
 
-// awaitSuccessor gives a resignation up after its time: this node leads on.
+// awaitSuccessor abandons a leadership transfer that has timed out. This node remains the leader.
 func (v *elections) awaitSuccessor() {
 	if len(v.leaving.done) > 0 && v.now.Mono >= v.leaving.until {
 		v.resigned()

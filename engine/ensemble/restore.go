@@ -12,29 +12,32 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// Errors of a restore, after which the tree is what it was.
+// Errors from Restore that leave the tree unchanged.
 var (
-	// ErrOvertaken: another restore was begun, or this one had no part for too long.
+	// ErrOvertaken means that another restore started, or that this one stalled for too long.
 	ErrOvertaken = repair.ErrOvertaken
-	// ErrNoBackup: what was to be restored is no whole tree.
+	// ErrNoBackup means that the input is not a complete, valid backup.
 	ErrNoBackup = repair.ErrNoBackup
 )
 
-// restoring is one restore on its way. Its frames are read off the loop, one at a time.
+// restoring is a restore in progress. A background goroutine reads its frames one at a time.
 type restoring struct {
 	*repair.Restore
 	next func() ([]byte, error)
 	done func(zxid int64, err error)
 }
 
-// Restore puts a backup into the place of the users' part of the tree, on all nodes, all or
-// nothing. next gives the payloads of the backup's frames in their order and then io.EOF; it is
-// called off the loop, and what it returns belongs to the ensemble. It should have seen the whole
-// backup before, since every frame goes through the log of every node. done gets the zxid of the
-// swap. It runs on the ensemble's goroutine or the caller's. All sessions of clients end with the
-// swap. ErrFull: this node is restoring already. ErrTreeFull: the backup does not fit the tree's
-// budget. After ErrUncertain nobody knows whether the swap came to pass; after any other error the
-// tree is what it was.
+// Restore atomically replaces the users' znodes with a backup on all nodes, and closes all client
+// sessions.
+//
+// next returns the payloads of the backup's frames in order, and then io.EOF. It is called on a
+// background goroutine, and the ensemble takes ownership of each payload. Validate the whole backup
+// first, because every frame is written to every node's log.
+//
+// done receives the zxid at which the znodes were replaced. It runs on the ensemble's goroutine or
+// the caller's. The error is ErrFull if this node is already restoring, and ErrTreeFull if the
+// backup exceeds the tree's size limit. After ErrUncertain the restore may or may not have taken
+// effect; after any other error the tree is unchanged.
 func (e *Ensemble) Restore(next func() ([]byte, error), done func(zxid int64, err error)) {
 	r := &restoring{next: next, done: done}
 	if err := e.send(message{kind: msgRestore, occasion: &occasion{restore: r}}); err != nil {
@@ -44,13 +47,13 @@ func (e *Ensemble) Restore(next func() ([]byte, error), done func(zxid int64, er
 
 func (o *owner) restoreBegin(r *restoring) {
 	if o.restore != nil {
-		r.done(0, fmt.Errorf("another restore is under way: %w", ErrFull))
+		r.done(0, fmt.Errorf("another restore is in progress: %w", ErrFull))
 		return
 	}
 	var b [8]byte
 	for id := uint64(0); id == 0; id = binary.BigEndian.Uint64(b[:]) {
 		if _, err := io.ReadFull(o.e.deps.Random, b[:]); err != nil {
-			r.done(0, fmt.Errorf("name the restore: %w", err))
+			r.done(0, fmt.Errorf("generate a restore id: %w", err))
 			return
 		}
 	}
@@ -60,7 +63,7 @@ func (o *owner) restoreBegin(r *restoring) {
 	o.restoreNext(r, next)
 }
 
-// restoreNext does what is next for a restore. The lock may be held.
+// restoreNext performs the next step of a restore. It may be called with the lock held.
 func (o *owner) restoreNext(r *restoring, next repair.Next) {
 	switch next {
 	case repair.Read:
@@ -83,7 +86,7 @@ func (o *owner) restoreNext(r *restoring, next repair.Next) {
 	}
 }
 
-// restoreWent goes on after something that the restore has waited for.
+// restoreResume continues a restore after an asynchronous step, unless the restore has ended.
 func (o *owner) restoreWent(r *restoring, next repair.Next) {
 	if o.restore == r {
 		o.again = true
@@ -91,7 +94,8 @@ func (o *owner) restoreWent(r *restoring, next repair.Next) {
 	}
 }
 
-// restoreEnd tells how a restore ended; what is staged of one that failed is dropped.
+// restoreEnd reports the result of a restore. If it failed, its staged data is scheduled for
+// removal.
 func (o *owner) restoreEnd(r *restoring) {
 	o.restore = nil
 	zxid, uncertain, err := r.End()
@@ -103,13 +107,13 @@ func (o *owner) restoreEnd(r *restoring) {
 	if uncertain {
 		err = errors.Join(ErrUncertain, err)
 	}
-	o.e.deps.Observer.Log.Warn("not restored", "parts", r.Parts(), "error", err)
+	o.e.deps.Observer.Log.Warn("restore failed", "parts", r.Parts(), "error", err)
 	o.dropped, o.again = append(o.dropped, r.ID()), true
 	r.done(0, fmt.Errorf("restore: %w", err))
 }
 
-// unstage drops what failed restores of this node have staged. One that cannot be proposed is
-// dropped by its age.
+// unstage proposes dropping the staged data of this node's failed restores. If the proposal fails,
+// the staged data expires eventually.
 func (o *owner) unstage() {
 	dropped := o.dropped
 	o.dropped = nil
@@ -118,8 +122,8 @@ func (o *owner) unstage() {
 	}
 }
 
-// endLocals ends the local sessions of this node, whose clients know a tree that is no more: nobody
-// else tells them. The write lock is held.
+// endLocals expires this node's local sessions after a restore. The tree closes only global
+// sessions. The caller holds the write lock.
 func (e *Ensemble) endLocals() {
 	for _, id := range slices.Sorted(maps.Keys(e.attached)) {
 		if a := e.forgetLocal(id); a != nil && a.out != nil {

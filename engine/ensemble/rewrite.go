@@ -8,7 +8,7 @@ import (
 	"cairn/engine/internal/damage"
 )
 
-// repairRetryInterval is the pause after a failed attempt, such as on a full device.
+// repairRetryInterval is the delay after a failed repair, for example on a full disk.
 const repairRetryInterval = 10 * time.Second
 
 // memoryRepair repairs the log and the snapshots of a running node from its memory, which needs
@@ -20,31 +20,31 @@ type memoryRepair struct {
 	*loop
 	flushes *flushes
 
-	waiting corruptFiles // found since the attempt under way began
-	current corruptFiles // of the attempt under way; empty if there is none
+	waiting corruptFiles // found since the current attempt began
+	current corruptFiles // being repaired; empty if no attempt is in progress
 	retryAt time.Duration
 }
 
 type corruptFiles struct {
 	reports []damage.Report
-	inLog   bool // one of them is a segment
+	inLog   bool // at least one of the files is a log segment
 }
 
 func (r *memoryRepair) add(reports []damage.Report, inLog bool) {
 	r.waiting = corruptFiles{append(r.waiting.reports, reports...), r.waiting.inLog || inLog}
 }
 
-// due reports whether an attempt is to begin with a snapshot.
+// due reports whether a repair attempt should start, which requires a new snapshot.
 func (r *memoryRepair) due() bool {
 	return len(r.waiting.reports) > 0 && len(r.current.reports) == 0 && r.now.Mono >= r.retryAt && r.applied > 0
 }
 
-// begin starts an attempt with the snapshot that is being cut.
+// begin starts a repair attempt with the snapshot that is being taken.
 func (r *memoryRepair) begin() {
 	r.current, r.waiting, r.disk.rewriting = r.waiting, corruptFiles{}, r.applied
 }
 
-// snapshotWritten continues the attempt.
+// snapshotWritten continues the repair attempt once its snapshot is written or has failed.
 func (r *memoryRepair) snapshotWritten(id raftlog.SnapshotID, err error) {
 	r.disk.rewriting = nothingHeld
 	if err != nil || !r.current.inLog {
@@ -52,7 +52,7 @@ func (r *memoryRepair) snapshotWritten(id raftlog.SnapshotID, err error) {
 		return
 	}
 	var entries []raftlog.Entry
-	if last, _ := r.disk.LastIndex(); last > id.Index { // memory: it does not fail
+	if last, _ := r.disk.LastIndex(); last > id.Index { // in-memory storage cannot fail
 		held, err := r.disk.Entries(id.Index+1, last+1, math.MaxUint64)
 		if err != nil {
 			r.end(err)

@@ -6,8 +6,8 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// changeRole follows raft's role. Writes in flight when leadership ends may still be committed by
-// others: their callers are told that nobody knows.
+// changeRole handles a change of raft's role or leader. Writes that are in flight when this node
+// loses leadership may still be committed by the next leader, so they are held (see held).
 func (o *owner) changeRole(s *raft.SoftState) {
 	led, before := o.raft.Leads(), o.raft.Lead
 	o.elections.role, o.raft.Lead = s.RaftState, s.Lead
@@ -27,7 +27,8 @@ func (o *owner) changeRole(s *raft.SoftState) {
 			o.elections.found()
 		}
 		if !leads {
-			o.elections.leaderHeard = o.now.Mono // that it leads, this node has from the leader itself
+			// a follower learns of a leader only from that leader's messages
+			o.elections.leaderHeard = o.now.Mono
 		}
 	case o.raft.Leaderless == 0:
 		o.elections.look()
@@ -35,31 +36,33 @@ func (o *owner) changeRole(s *raft.SoftState) {
 	if led && !leads {
 		o.elections.resigned()
 		if s.Lead == raft.None {
-			o.elections.campaignAt = o.now.Mono // asking for votes tells those who hear it that this node does not lead
+			// the vote requests tell the followers that this node has stepped down
+			o.elections.campaignAt = o.now.Mono
 		}
 	}
 	if leads {
 		o.writes.ledTerm = o.node.BasicStatus().HardState.GetTerm()
-		o.writes.streams = nil // what was handed to this node before it led was refused
+		o.writes.streams = nil // writes forwarded before this term were rejected
 	}
 	o.reads.again()
-	o.again = true // what is parked may go on
+	o.again = true // parked writes may be able to proceed
 	o.members.ChangeRole()
 	o.trees.ChangeRole()
 	o.nextState = 0
 	o.tellRole()
 }
 
-// awaitLeader closes the doors of a node that has known no leader for so long that the others may
-// have gone on without it. An election is shorter: its clients stay. What this node took longer to
-// find it out, for patience with slow ones, is taken off: the leader counts on it (BoxAnswers).
+// awaitLeader stops serving once this node has had no leader for LeaderlessMax, because the other
+// nodes may have continued without it. Clients stay connected through a normal election, which is
+// shorter. If doubled timeouts (pace.go) delayed the detection, the delay is subtracted, because
+// the leader relies on this bound (keeper.Config.BoxAnswers).
 func (o *owner) awaitLeader() {
 	if o.raft.Leaderless == 0 {
 		return
 	}
 	if max(o.now.Mono-o.raft.Leaderless, o.elections.silence()-o.e.cfg.silenceMax()) >= o.e.cfg.LeaderlessMax {
 		if o.e.serving.Load() {
-			o.e.deps.Observer.Log.Error("clients are sent away", "reason", o.trouble())
+			o.e.deps.Observer.Log.Error("no leader; disconnecting clients", "reason", o.trouble())
 		}
 		if !o.e.readOnly.Load() {
 			o.stopServing(ErrNoQuorum)
@@ -85,9 +88,9 @@ func (o *owner) tellRole() {
 	}
 }
 
-// becomeReady is called when the first entry of this node's own term was applied: it knows all that
-// was committed before. Every session's timer starts anew, in full (ZooKeeper's
-// LeaderSessionTracker does the same).
+// becomeReady is called once the leader has applied the first entry of its own term, and therefore
+// all earlier committed entries. Every session's timeout restarts in full, as in ZooKeeper's
+// LeaderSessionTracker.
 func (o *owner) becomeReady() {
 	o.raft.Ready, o.again, o.raft.ReadySince = true, true, max(o.now.Mono, 1)
 	o.elections.available()
@@ -99,8 +102,7 @@ func (o *owner) becomeReady() {
 	o.tellRole()
 }
 
-// serve opens the doors once the tree is known to be recent and has a secret to make passwords
-// from.
+// serve starts serving clients once the tree is known to be up to date and has a session secret.
 func (o *owner) serve() {
 	if o.e.serving.Load() || !o.reads.fresh || !o.e.tree.HasSecret() || o.wrong() {
 		return
@@ -112,8 +114,9 @@ func (o *owner) serve() {
 	o.sessions.registerWaiting()
 }
 
-// stopServing closes the doors and every connection, so that clients look for another node. Nothing
-// is held for them any more: what this node goes on from may contain it.
+// stopServing closes all client connections, so that the clients try another node. Held writes fail
+// instead of being retried, because this node may continue from a snapshot that already contains
+// them.
 func (o *owner) stopServing(reason error) {
 	o.reads.fresh = false
 	o.writes.giveUp()

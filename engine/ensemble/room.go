@@ -10,49 +10,51 @@ import (
 )
 
 const (
-	// roomInterval is how long a look at the device's free space holds good, and roomBytes after
-	// how many proposed bytes another is due.
+	// Free disk space is checked again after spaceCheckInterval, or after spaceCheckBytes of
+	// proposals.
 	roomInterval = 100 * time.Millisecond
 	roomBytes    = 1 << 20
-	// roomAgain is the pause before a flush that found no room is tried again.
+	// noSpaceRetryInterval is the delay before retrying a flush that failed on a full disk.
 	roomAgain = 250 * time.Millisecond
-	// smallWriteBytes is the longest write of a client that a device short of space still takes:
-	// locks and elections go on.
+	// smallWriteBytes is the largest client write that is accepted while disk space is low, so that
+	// clients' locks and leader elections keep working.
 	smallWriteBytes = 4 << 10
 )
 
-// Space is how the device stands that the ensemble's directory lies on, in bytes.
+// Space describes the space on the device that holds the ensemble's directory, in bytes.
 type Space struct {
-	// Free of the device, and Needed for the next snapshot and the log until then.
+	// Free is the device's free space. Needed is the space required for the next snapshot and for
+	// the log until then.
 	Free, Needed int64
-	// Held is the log's ballast, and Lacks what of it was used.
+	// Held is the full size of the log's ballast (space reserved for a full disk). Lacks is how
+	// much of the ballast has been released.
 	Held, Lacks int64
-	// Waits: the log has no room for its next records.
+	// Waits reports that the log is blocked because the disk is full.
 	Waits bool
 }
 
-// Short: clients' writes of more than 4 KiB are refused.
+// Short reports whether space is so low that client writes above 4 KiB are rejected.
 func (s Space) Short() bool { return s.Free-s.Lacks < s.Needed }
 
-// Out: everything of clients that makes the tree larger is refused.
+// Out reports whether space is so low that all client writes that grow the tree are rejected.
 func (s Space) Out() bool { return s.Short() && 2*s.Lacks > s.Held }
 
-// room is what the owner knows of the space on its device.
+// diskSpace is the owner's cached view of the free space on its device.
 type room struct {
 	lookAt   time.Duration
-	proposed int64 // bytes since the last look
+	proposed int64 // bytes proposed since the last check
 	space    Space
-	told     bool          // that it is short
-	retryAt  time.Duration // when the log is flushed again that found no room; 0: none did
-	// waitsSince is when the log first found none, while retryAt is set.
+	told     bool          // low space has been logged
+	retryAt  time.Duration // when to retry a flush that failed on a full disk, or 0
+	// waitsSince is when the log became blocked. It is valid while retryAt is set.
 	waitsSince time.Duration
 }
 
-// Space looks at the device.
+// Space measures the current space on the device.
 func (e *Ensemble) Space() (Space, error) {
 	u, err := e.deps.FS.Usage(e.cfg.Dir)
 	if err != nil {
-		return Space{}, fmt.Errorf("free space of the ensemble's directory: %w", err)
+		return Space{}, fmt.Errorf("get the free space of the ensemble's directory: %w", err)
 	}
 	status := e.status.Load()
 	return Space{
@@ -61,8 +63,8 @@ func (e *Ensemble) Space() (Space, error) {
 	}, nil
 }
 
-// measureSpace shows it in the metrics: 1 where larger writes of clients are refused, 2 where all
-// that makes the tree larger is, 3 where the log waits.
+// measureSpace registers the low-space gauge. Its value is 1 if large client writes are rejected, 2
+// if all writes that grow the tree are rejected, and 3 if the log is blocked.
 func (e *Ensemble) measureSpace() {
 	e.deps.Observer.Metrics.Gauge("cairn_ensemble_short_of_space", func() float64 {
 		switch s, err := e.Space(); {
@@ -79,8 +81,9 @@ func (e *Ensemble) measureSpace() {
 	})
 }
 
-// roomFor says why the device has no room for a write. What deletes, ends sessions or keeps the
-// nodes in agreement always has: space comes back by it.
+// checkSpace returns an error if the device has too little space for a write. Internal writes, and
+// small writes that do not grow the tree, are always allowed: deleting znodes and closing sessions
+// is how space is reclaimed.
 func (w *writes) roomFor(entry *znode.Entry, grows int64) error {
 	r := &w.disk.room
 	bytes := int64(entryRoom(entry))
@@ -91,41 +94,41 @@ func (w *writes) roomFor(entry *znode.Entry, grows int64) error {
 	if entry.Flags&znode.FlagInternal != 0 || !r.space.Short() || bytes <= smallWriteBytes && !r.space.Out() || grows == 0 && bytes <= smallWriteBytes {
 		return nil
 	}
-	return fmt.Errorf("%d bytes free on the device and %d needed: %w", r.space.Free, r.space.Needed+r.space.Lacks, ErrTreeFull)
+	return fmt.Errorf("not enough disk space: %d bytes free, %d needed: %w", r.space.Free, r.space.Needed+r.space.Lacks, ErrTreeFull)
 }
 
 func (w *writes) lookAtRoom() {
 	r, log := &w.disk.room, w.e.deps.Observer.Log
 	space, err := w.e.Space()
 	if r.lookAt, r.proposed = w.now.Mono+roomInterval, 0; err != nil {
-		return // the log finds out
+		return // a real disk failure will surface in the log's next write
 	}
 	r.space = space
 	switch short := space.Short(); {
 	case short && !r.told:
-		log.Error("the disk is nearly full: larger writes of ZooKeeper clients are refused; delete data or topics, or make room",
+		log.Error("the disk is nearly full, so large ZooKeeper writes are rejected; delete znodes or topics, or free up disk space",
 			"directory", w.e.cfg.Dir, "free_bytes", space.Free, "needed_bytes", space.Needed+space.Lacks)
 	case !short && r.told:
-		log.Info("the disk has room again: all writes of ZooKeeper clients are taken", "directory", w.e.cfg.Dir, "free_bytes", space.Free)
+		log.Info("disk space is available again; accepting all ZooKeeper writes", "directory", w.e.cfg.Dir, "free_bytes", space.Free)
 	}
 	r.told = space.Short()
 }
 
-// awaitRoom keeps what waited for a flush that found no room, and has it tried again. It reports
-// whether err was that.
+// awaitSpace reports whether a flush failed because the disk is full. If so, it keeps the responses
+// that waited for the flush and schedules a retry.
 func (o *owner) awaitRoom(err error) bool {
 	if !errors.Is(err, raftlog.ErrNoRoom) {
 		if o.disk.room.retryAt != 0 && err == nil {
 			o.disk.room.retryAt = 0
 			o.e.logWaits.Store(false)
-			o.e.deps.Observer.Log.Info("the ensemble's log has room again and goes on", "directory", o.e.cfg.Dir)
+			o.e.deps.Observer.Log.Info("disk space is available again; the raft log has resumed writing", "directory", o.e.cfg.Dir)
 		}
 		return false
 	}
 	if o.disk.room.retryAt == 0 {
 		o.e.logWaits.Store(true)
 		o.disk.room.waitsSince = o.now.Mono
-		o.e.deps.Observer.Log.Error("the disk is full: writes wait until there is room for the ensemble's log", "directory", o.e.cfg.Dir, "error", err)
+		o.e.deps.Observer.Log.Error("the disk is full; writes are blocked until there is space for the raft log", "directory", o.e.cfg.Dir, "error", err)
 	}
 	o.disk.room.retryAt = o.now.Mono + roomAgain
 	waits := append(o.flushes.inFlight, o.flushes.unflushed...)
@@ -134,25 +137,25 @@ func (o *owner) awaitRoom(err error) bool {
 	return true
 }
 
-// leaveToOthers lets others lead while this node can write nothing: it applies nothing either,
-// though they have every record, and takes no more once enough waits. Where they go on without it
-// its clients are sent to them; where nobody does, clients stay and read.
+// yieldWhileFull gives up leadership while this node's disk is full. Such a node cannot apply
+// entries, even those that the other nodes have committed. If the others make progress without it,
+// it disconnects its clients so that they move there. Otherwise its clients stay connected and can
+// still read.
 func (o *owner) leaveToOthers() {
 	if len(o.elections.leaving.done) == 0 {
 		o.elections.resign(func() {})
 	}
 	behind := !o.raft.Leads() && o.node.BasicStatus().HardState.GetCommit() > o.applied
 	if behind && o.now.Mono-o.disk.room.waitsSince >= o.e.cfg.LeaderlessMax && o.e.serving.Load() {
-		o.e.deps.Observer.Log.Error("clients are sent away: the disk is full, and the others go on", "directory", o.e.cfg.Dir)
+		o.e.deps.Observer.Log.Error("disconnecting clients: the disk is full, and this node has fallen behind the ensemble", "directory", o.e.cfg.Dir)
 		o.stopServing(errors.Join(ErrNoQuorum, raftlog.ErrNoRoom))
 	}
 }
 
-// snapshotRoomInterval is how often a node looks whether there is room for a snapshot that found
-// none.
+// snapshotSpaceInterval is how often free space is checked after a snapshot failed on a full disk.
 const snapshotRoomInterval = 10 * time.Second
 
-// hasRoom reports whether a snapshot found no room, and there is some now.
+// hasSpace reports whether a snapshot failed on a full disk and there is enough space now.
 func (s *snapshots) hasRoom() bool {
 	if s.roomAt == 0 || s.now.Mono < s.roomAt {
 		return false
@@ -162,8 +165,8 @@ func (s *snapshots) hasRoom() bool {
 	return err == nil && !space.Short()
 }
 
-// compactAt is after how many bytes of log a snapshot is due: sooner on a device short of space,
-// where it lets go of the log.
+// compactAt returns the number of log bytes after which a snapshot is due. The number is lower when
+// disk space is low, because a snapshot allows old segments to be deleted.
 func (s *snapshots) compactAt() int64 {
 	limits := &s.e.cfg.Limits
 	if s.log.BallastLacks() == 0 {

@@ -8,24 +8,24 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// ErrNewer: the tree is under rules that this build does not know. It must not apply them as it
-// sees fit: a newer build is to be started in its place.
-var ErrNewer = errors.New("the tree needs a newer build")
+// ErrNewer means that the tree uses a rules version (the version of the state machine's semantics)
+// that this build does not support. The node must not apply entries, and has to be upgraded.
+var ErrNewer = errors.New("the replicated tree requires a newer cairn version")
 
-// runs says why this node must not apply entries to the tree.
+// checkRules returns ErrNewer if this build does not support the tree's rules version.
 func (c *Config) runs(t *znode.Tree) error {
 	if t.Rules() <= c.Rules {
 		return nil
 	}
-	return fmt.Errorf("%w: its rules are version %d, and this one (%s) knows up to version %d; start the build that the other nodes run",
+	return fmt.Errorf("%w: the tree has rules version %d, and this build (%s) supports up to version %d; start the build that the other nodes run",
 		ErrNewer, t.Rules(), c.Build, c.Rules)
 }
 
-// stateBeat is how often a node repeats what it is.
+// stateInterval returns how often a node reports its build and digest to the leader.
 func (c *Config) stateBeat() time.Duration { return c.TickTime / 2 }
 
-// raiseRules proposes the newest rules that every member can run. One that is replaced by an older
-// build later is not waited for; it stops by itself (ErrNewer).
+// raiseRules proposes the highest rules version that every member supports. A member that is
+// downgraded afterwards stops with ErrNewer.
 func (o *owner) raiseRules() {
 	now := o.e.tree.Rules()
 	if o.e.cfg.Rules <= now || o.raising || !o.raft.Ready || len(o.elections.leaving.done) > 0 {
@@ -36,6 +36,6 @@ func (o *owner) raiseRules() {
 		return
 	}
 	o.raising = true
-	o.e.deps.Observer.Log.Info("every member can run newer rules", "from", now, "to", rules)
+	o.e.deps.Observer.Log.Info("raising the rules version, which all members now support", "from", now, "to", rules)
 	o.writes.internal(znode.Entry{Kind: znode.KindSetRules, Rules: rules}, func(Applied, error) { o.raising = false })
 }

@@ -14,54 +14,58 @@ import (
 	"cairn/platform/vfs"
 )
 
-// A node whose log is corrupt at the start, beyond what its own disk can repair, opens an empty
-// scratch log and takes no part in raft: it neither votes nor acknowledges. It asks the other
-// servers in turn, and changes nothing in its log until one of two things happens:
+// If Open finds corruption that local files cannot repair, the node opens an empty scratch log and
+// takes no part in raft: it neither votes nor acknowledges entries. It polls the other servers in
+// turn, and leaves its log unchanged until one of two things happens:
 //
-//   - They have supplied the missing entries (raftlog.Salvage). That needs no quorum, and servers with
-//     corrupt logs supply each other. The node keeps its raft id, its vote and all its entries.
-//   - One of them has led for a while, so a quorum without this node holds all that is committed. The
-//     node sets its log aside and rejoins under a new raft id.
+//   - The other servers have supplied the missing entries (raftlog.Salvage). This needs no quorum,
+//     and works even if their logs are corrupt too. The node keeps its raft id, its vote and all
+//     its entries.
+//   - Another server has been the leader for a while, which proves that a quorum without this node
+//     has every committed entry. The node sets its log aside and rejoins with a new raft id.
 //
-// Either way the ensemble ends with ErrRejoin, and is opened again.
+// In both cases the ensemble stops with ErrRejoin and is reopened.
 const (
-	// salvageDir holds the scratch log, and salvageReports in it the reports for the next Open.
+	// salvageDir holds the scratch log. salvageReports is the file in it that passes repair reports
+	// to the next Open.
 	salvageDir, salvageReports = "salvage", "reports.json"
-	// salvagePause is the first pause after a round that brought no entries. It doubles up to
-	// salvagePauseMax, since each request makes a server read its log.
+	// salvagePause is the initial backoff after a round of requests that returned no entries. It
+	// doubles up to salvagePauseMax, because each request makes a server read its log.
 	salvagePause, salvagePauseMax = 250 * time.Millisecond, 8 * time.Second
-	// ledTicks is for how many heartbeats a server must lead. A leader that has no quorum without this
-	// node steps down within two election timeouts, which are twice as long on a slow network.
+	// ledTicks is the number of heartbeats for which another server must be the leader before this
+	// node rejoins. A leader without a quorum steps down within two election timeouts, and those
+	// are doubled on a slow network.
 	ledTicks = 6 * electionTicks
 )
 
-// salvager is that procedure. It runs on the loop, which has nothing else to do.
+// salvager runs the procedure described above on the raft loop, which is otherwise idle.
 type salvager struct {
 	*loop
 	cause   error
-	salvage *raftlog.Salvage // nil if entries cannot help
+	salvage *raftlog.Salvage // nil if other nodes' entries cannot repair the log
 
 	asking   bool
-	round    []uint64 // the servers that are still to be asked in this round
-	received []byte   // the pieces that round[0] has sent
+	round    []uint64 // servers not yet asked in this round
+	received []byte   // the data received so far from round[0]
 	nextAt   time.Duration
 	pause    time.Duration
 	ledSince map[uint64]time.Duration
 }
 
-// openSalvaging prepares that procedure for a log that is corrupt, or says what an admin must do.
+// openSalvaging returns a salvager for a corrupt log. If there is no other server, it returns an
+// error that tells the operator what to do.
 func (e *Ensemble) openSalvaging(corrupt *corruptLog, disk *membership.Disk) (*salvager, error) {
 	if e.deps.Ask == nil || !disk.HasOthers(e.cfg.Box, e.cfg.Servers) {
-		return nil, fmt.Errorf("%w; no other node has a copy. Restore the data directory from a copy of it, or move %s away and "+
-			"run `cairn restore` with a backup: the node then starts without its topics", corrupt, e.cfg.Dir)
+		return nil, fmt.Errorf("%w; no other node has a copy. Restore the data directory from a file backup, or move %s away and "+
+			"run `cairn restore` with a cairn backup; in that case the node starts without its topics", corrupt, e.cfg.Dir)
 	}
 	s := &salvager{cause: corrupt.cause, salvage: corrupt.salvage, pause: salvagePause, ledSince: map[uint64]time.Duration{}}
 	if disk.Servers == "" || disk.Ensemble == "" {
-		s.salvage = nil // the node cannot tell which servers to trust with entries
+		s.salvage = nil // without them the node cannot verify who supplies the entries
 	}
 	e.salvaging = true
-	e.report(s.describe(damage.Waiting, "this node takes no part in the ensemble until other nodes supply the lost entries or elect a leader: "+
-		"start all nodes. If they are running, use `cairn cluster recover` on one whose log is intact"))
+	e.report(s.describe(damage.Waiting, "this node stays out of the ensemble until other nodes supply the lost entries or elect a leader: "+
+		"start all nodes. If they are already running, run `cairn cluster recover` on a node whose log is intact"))
 	return s, nil
 }
 
@@ -102,7 +106,7 @@ func (s *salvager) answered(b []byte, err error) membership.Action {
 	}
 	if s.take(server, &a) {
 		if _, missing := s.salvage.Missing(); missing {
-			return membership.Action{} // the same server is asked for more
+			return membership.Action{} // request the rest from the same server
 		}
 		return s.commit()
 	}
@@ -119,14 +123,14 @@ func (s *salvager) answered(b []byte, err error) membership.Action {
 	}
 	if s.round, s.received = s.round[1:], nil; len(s.round) == 0 {
 		if s.salvage == nil || len(s.ledSince) > 0 {
-			s.pause = 2 * salvagePause // no log is read, or the end is near
+			s.pause = 2 * salvagePause // no need to back off: no log is read, or the rejoin is near
 		}
 		s.nextAt, s.pause = s.now.Mono+s.pause, min(2*s.pause, salvagePauseMax)
 	}
 	return membership.Action{}
 }
 
-// take uses the entries in a response, and reports whether it had any that were of use.
+// take consumes the entries in a response, and reports whether they were usable.
 func (s *salvager) take(server uint64, a *membership.Answer) bool {
 	total := len(s.received) + len(a.Entries)
 	if s.salvage == nil || len(a.Entries) == 0 || a.Ensemble != s.members.Ensemble() || total > a.EntriesBytes || a.EntriesBytes > 2*MessageBytesMax(s.e.cfg.Limits) {
@@ -137,7 +141,7 @@ func (s *salvager) take(server uint64, a *membership.Answer) bool {
 	}
 	err := s.salvage.Supply(s.received)
 	if s.received = nil; err != nil {
-		s.e.deps.Observer.Log.Warn("entries from another node are not used", "server", server, "error", err)
+		s.e.deps.Observer.Log.Warn("cannot use the log entries received from another node", "server", server, "error", err)
 		return false
 	}
 	s.pause = salvagePause
@@ -148,7 +152,7 @@ func (s *salvager) commit() membership.Action {
 	const source = "entries of other nodes"
 	reports, err := s.salvage.Commit(source)
 	if err != nil {
-		s.e.deps.Observer.Log.Error("the rebuilt log cannot be written; this node rejoins once the others have a leader", "error", err)
+		s.e.deps.Observer.Log.Error("cannot write the rebuilt log; this node will rejoin once the other nodes have a leader", "error", err)
 		s.salvage = nil
 		return membership.Action{}
 	}
@@ -159,14 +163,15 @@ func (s *salvager) commit() membership.Action {
 	return membership.Action{End: fmt.Errorf("%w: its log was rebuilt from %s", ErrRejoin, source)}
 }
 
-// leaveReports writes the reports for the next Open to show. The repair does not depend on that.
+// leaveReports saves the reports for the next Open to log. Errors are ignored, because the repair
+// does not depend on the reports.
 func (s *salvager) leaveReports(reports ...damage.Report) {
 	if b, err := json.Marshal(reports); err == nil {
 		_ = vfs.WriteFile(s.e.deps.FS, path.Join(s.e.cfg.Dir, salvageDir, salvageReports), b)
 	}
 }
 
-// finishSalvage shows the reports that a salvager has left, and removes its directory.
+// finishSalvage logs the reports of a completed salvage, and removes the salvage directory.
 func (e *Ensemble) finishSalvage() error {
 	dir := path.Join(e.cfg.Dir, salvageDir)
 	var reports []damage.Report

@@ -12,41 +12,47 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// sessions are what the owner keeps of them: on the leader when each expires, and what this node
-// owes the clients that come back. Who holds which session on this node is in Ensemble.attached,
-// under the lock.
+// sessions is the owner's session state: pending reconnects and registrations and, on the leader,
+// the expiry timers. Ensemble.attached maps sessions to connections, under the lock.
 type sessions struct {
 	*loop
 	writes *writes
 	reads  *reads
 
 	keep      *keeper.Keeper
-	nextKeep  time.Duration // when the keeper is to be asked again
-	nextTouch time.Duration // when the leader is told again who was heard
-	retell    bool          // a report of who was heard may have been lost
-	nextLocal time.Duration // when local sessions are looked at again
+	nextKeep  time.Duration // when to run the keeper next
+	nextTouch time.Duration // when to send the next activity report to the leader
+	retell    bool          // an activity report may have been lost
+	nextLocal time.Duration // when to check local sessions for expiry next
 
-	moves   []*message // sessions that are moved again, at movesAt
+	moves   []*message // session moves to retry at movesAt
 	movesAt time.Duration
 
 	waiting []*registering
-	boxLife uint64 // the incarnation that this process registers under; 0 before the first
+	boxLife uint64 // this process's registered incarnation; 0 until it registers
 }
 
-// attachment is what this node knows of a session that one of its connections holds, or held: when
-// its client was last heard from, which the leader's keeper is told of at every sweep.
+// attachment is this node's state for a session that is, or was, connected here. It includes the
+// client's last activity, which is reported to the leader's keeper periodically.
 type attachment struct {
-	out       Outbox // nil after a Detach
-	refused   bool   // takes no more writes of out: one had no outcome, or its client is back on another connection
+	out Outbox // nil after Detach
+	// refused rejects further writes from out, because one write had no outcome or the client has
+	// reconnected.
+	refused   bool
 	timeoutMs int32
-	touched   atomic.Int64  // monotonic nanoseconds; 0 when nothing was heard since the last sweep
-	told      time.Duration // touched, when the leader was told of it last; the owner's
-	asked     uint64        // the request id of its last write, and of the last one that was applied; the owner's
-	applied   uint64
-	local     bool // a session of this node's own, whose time is kept here
+	// touched is the time of the last activity in monotonic nanoseconds, or 0 if there was none
+	// since the last report.
+	touched atomic.Int64
+	told    time.Duration // last value of touched sent to the leader; owner only
+	// asked is the request id of the session's last write, and applied is that of its last applied
+	// write. Only the owner uses them.
+	asked   uint64
+	applied uint64
+	local   bool // a local session, which this node expires
 }
 
-// attach gives a session to a connection, and kills the one that held it. The write lock is held.
+// attach assigns a session to a connection, and closes the session's previous connection. The
+// caller holds the write lock.
 func (e *Ensemble) attach(session int64, out Outbox, timeoutMs int32) {
 	a := e.attached[session]
 	if a == nil {
@@ -60,8 +66,8 @@ func (e *Ensemble) attach(session int64, out Outbox, timeoutMs int32) {
 	a.touched.Store(int64(e.deps.Runtime.Clock().Now().Mono))
 }
 
-// dismiss ends the connection that held a session which another one has now. The write lock is
-// held.
+// dismiss closes the previous connection of a session that has moved. The caller holds the write
+// lock.
 func (e *Ensemble) dismiss(a *attachment, session int64) {
 	if a.out != nil {
 		e.watches.removeAll(a.out)
@@ -69,14 +75,15 @@ func (e *Ensemble) dismiss(a *attachment, session int64) {
 	}
 }
 
-// reattach gives an open session to another connection, after checking the password. A session that
-// another node held is moved by a committed entry first, and so is every session of a node that
-// does not lead: the leader, who keeps the time of all, says whether it is still open. One that
-// comes back with another timeout is too: as in ZooKeeper that one counts from now on, also for the
-// next leader.
+// reattach checks the password and moves an open session to a new connection. It first commits a
+// move entry in each of these cases:
 //
-// What the client finds then must stay true. So a write that is on its way comes to pass before the
-// session is given to the new connection, or never does.
+//   - Another node owned the session.
+//   - This node is not the leader. Only the leader knows whether the session has expired.
+//   - The client requests a different timeout. As in ZooKeeper, the new timeout applies from now
+//     on, also under later leaders.
+//   - A write from the old connection is in flight. That write must be applied before the move or
+//     never, so that it cannot change what the client reads after reconnecting.
 func (s *sessions) reattach(m *message) {
 	if err := s.e.refusal(); err != nil {
 		m.grant(Grant{}, err)
@@ -84,9 +91,9 @@ func (s *sessions) reattach(m *message) {
 	}
 	session, open := s.e.tree.Session(m.session)
 	if !open && !m.ok {
-		// It may have been opened through another node a moment ago: this one looks again when it
-		// has caught up. The leader too: the others may have committed what its own disk has not
-		// taken yet.
+		// The session may just have been created through another node, so look again after a read
+		// index. This applies to the leader too, because its followers can commit an entry before
+		// the leader has flushed it.
 		ask := *m
 		ask.ok = true
 		s.reads.add(func(_ uint64, err error) {
@@ -104,7 +111,7 @@ func (s *sessions) reattach(m *message) {
 		return
 	}
 	if s.raft.Ready && !s.keep.Touch(s.now, m.session) {
-		m.grant(Grant{}, fmt.Errorf("session 0x%x, whose end is proposed: %w", m.session, ErrSessionExpired))
+		m.grant(Grant{}, fmt.Errorf("session 0x%x is about to expire: %w", m.session, ErrSessionExpired))
 		return
 	}
 	if busy := s.bar(m.session); session.Box == s.e.cfg.Box && s.raft.Ready && session.TimeoutMs == m.timeoutMs && !busy {
@@ -116,7 +123,8 @@ func (s *sessions) reattach(m *message) {
 	}
 	move := znode.Entry{Kind: znode.KindMoveSession, Session: m.session, TimeoutMs: m.timeoutMs}
 	occasion := *m.occasion
-	ask := message{kind: msgReattach, ok: m.ok, occasion: &occasion} // the batch's memory ends with the step
+	// copied, because m is valid only during this step
+	ask := message{kind: msgReattach, ok: m.ok, occasion: &occasion}
 	if ask.began == 0 {
 		ask.began = s.now.Mono
 	}
@@ -136,8 +144,8 @@ func (s *sessions) reattach(m *message) {
 	})
 }
 
-// bar takes no more writes of the connection that holds a session. It reports whether one may be on
-// its way.
+// fence rejects further writes from the session's current connection. It reports whether a write
+// may still be in flight.
 func (s *sessions) bar(session int64) bool {
 	s.e.mu.Lock()
 	defer s.e.mu.Unlock()
@@ -149,12 +157,11 @@ func (s *sessions) bar(session int64) bool {
 	return a.asked > a.applied
 }
 
-// moveAgainAfter is the pause before a session is moved again.
+// moveAgainAfter is the delay before a session move is retried.
 const moveAgainAfter = 20 * time.Millisecond
 
-// moveAgain moves a session once more, whose move was on its way to a leader that is lost: its
-// client comes here because the leader's node is gone, as often as not, and a move that is done
-// twice is done once.
+// moveAgain schedules a retry of a session move that was in flight when the leader was lost. This
+// is common, because clients often reconnect when the leader's node fails. Moves are idempotent.
 func (s *sessions) moveAgain(m *message) {
 	s.moves = append(s.moves, m)
 	s.movesAt = s.now.Mono + moveAgainAfter
@@ -171,13 +178,14 @@ func (s *sessions) tendMoves() {
 	}
 }
 
-// granted attaches and answers. The write lock is held, so that no event is lost between the two.
+// granted attaches the session and responds to the client. The caller holds the write lock, so no
+// event is lost between the two steps.
 func (s *sessions) granted(m *message) {
 	s.e.attach(m.session, m.out, m.timeoutMs)
 	m.grant(Grant{Session: m.session, Password: s.e.tree.Password(m.session), TimeoutMs: m.timeoutMs}, nil)
 }
 
-// killAll ends every connection that holds a session.
+// killAll closes every connection that owns a session.
 func (s *sessions) killAll(reason error) {
 	s.e.mu.Lock()
 	defer s.e.mu.Unlock()
@@ -193,7 +201,7 @@ func (s *sessions) killAll(reason error) {
 	}
 }
 
-// Holder is the connection that holds a session on this node, or nil.
+// Holder returns the connection that owns a session on this node, or nil.
 func (e *Ensemble) Holder(session int64) Outbox {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
@@ -203,7 +211,8 @@ func (e *Ensemble) Holder(session int64) Outbox {
 	return nil
 }
 
-// changed follows sessions that came and went. The write lock is held.
+// changed updates the attachments and the keeper after an entry has opened, moved or closed
+// sessions. The caller holds the write lock.
 func (s *sessions) changed(entry *znode.Entry, outcome *znode.Outcome, p *proposal) {
 	switch entry.Kind {
 	case znode.KindCreateSession:
@@ -226,13 +235,13 @@ func (s *sessions) changed(entry *znode.Entry, outcome *znode.Outcome, p *propos
 		a := s.e.attached[id]
 		delete(s.e.attached, id)
 		if a == nil || a.out == nil || p != nil && p.write.From == a.out {
-			continue // the connection that asked is answered and closes itself
+			continue // the requesting connection closes itself after its response
 		}
 		a.out.Kill(fmt.Errorf("session 0x%x: %w", id, ErrSessionExpired))
 	}
 }
 
-// opened tells the keeper of a session if there is one of that id.
+// opened starts the keeper's timer for the session, if the session exists.
 func (s *sessions) opened(id int64) {
 	if session, ok := s.e.tree.Session(id); ok {
 		s.keepSession(session)

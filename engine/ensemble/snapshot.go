@@ -11,28 +11,28 @@ import (
 	"cairn/platform/vfs"
 )
 
-// snapshots are the snapshots and backups that this node writes, one at a time.
+// snapshots schedules this node's snapshots and backups. Only one is written at a time.
 type snapshots struct {
 	*loop
 	reads   *reads
 	flushes *flushes
 	repair  memoryRepair
 
-	entries  uint64 // applied since the last snapshot was cut
-	logBytes int64  // appended since then
+	entries  uint64 // entries applied since the last snapshot started
+	logBytes int64  // bytes appended since the last snapshot started
 	running  bool
-	retryAt  uint64 // entries at which a failed one is tried again
-	// roomAt is when to look whether there is room for one that found none; 0: none did.
+	retryAt  uint64 // value of entries at which a failed snapshot is retried
+	// spaceCheckAt is when to check free space after a snapshot failed on a full disk, or 0.
 	roomAt time.Duration
-	// restUntil is when one may be written again only because a member wants it.
+	// cooldownUntil is the earliest time for a snapshot that only a lagging member needs.
 	restUntil time.Duration
 	last      SnapshotStatus
 
-	backup *backingUp // on its way; nil when none is
-	recent *backingUp // the same, when it may be cut
+	backup *backingUp // the waiting or running backup, or nil
+	recent *backingUp // backup, once its read index is applied and it can start
 }
 
-// startedFrom is the snapshot whose tree this node went on from.
+// startedFrom returns the status of a snapshot that was loaded or installed.
 func startedFrom(index uint64, t *znode.Tree) SnapshotStatus {
 	s := SnapshotStatus{Index: index}
 	if index > 0 {
@@ -41,7 +41,7 @@ func startedFrom(index uint64, t *znode.Tree) SnapshotStatus {
 	return s
 }
 
-// writtenSnapshot is one that is being written off the loop.
+// writtenSnapshot is a snapshot that a background goroutine is writing.
 type writtenSnapshot struct {
 	meta  raftlog.SnapshotMeta
 	tree  *znode.Tree
@@ -50,13 +50,13 @@ type writtenSnapshot struct {
 	at    time.Time
 	began time.Duration
 	bytes int64
-	// repairs: a memoryRepair waits for it.
+	// repairs is set if a memoryRepair is waiting for this snapshot.
 	repairs bool
 }
 
-// writeIfDue cuts the tree at the applied index, without stopping: from here on the first change of
-// a node saves what it was, and the file is written elsewhere, in chunks, each under a short hold
-// of the read lock.
+// writeIfDue starts a snapshot at the applied index if one is due. Writes continue, because the
+// snapshot is copy-on-write: the first change to a znode saves its old state. A background
+// goroutine writes the file in chunks, holding the read lock briefly for each.
 func (s *snapshots) writeIfDue() {
 	limits := &s.e.cfg.Limits
 	wanted := s.disk.wanted && s.now.Mono >= s.restUntil
@@ -71,7 +71,7 @@ func (s *snapshots) writeIfDue() {
 	s.disk.wanted = false
 	term, err := s.disk.Term(s.applied)
 	if err != nil {
-		s.doom(fmt.Errorf("term of applied entry %d: %w", s.applied, err))
+		s.doom(fmt.Errorf("look up the term of applied entry %d: %w", s.applied, err))
 		return
 	}
 	s.e.mu.Lock()
@@ -79,7 +79,7 @@ func (s *snapshots) writeIfDue() {
 	cut, err := tree.Cut()
 	s.e.mu.Unlock()
 	if err != nil {
-		s.doom(fmt.Errorf("cut a snapshot at index %d: %w", s.applied, err)) // one at a time: a bug
+		s.doom(fmt.Errorf("start a snapshot at index %d: %w", s.applied, err)) // a bug: another Cut is still open
 		return
 	}
 	w := &writtenSnapshot{tree: tree, cut: cut, zxid: tree.Zxid(), at: s.now.Wall, began: s.now.Mono, repairs: repairs}
@@ -93,18 +93,18 @@ func (s *snapshots) writeIfDue() {
 		func() { e.box.Post(message{kind: msgSnapshotWritten, err: err, occasion: &occasion{snapshot: w}}) })
 }
 
-// snapshotRest is how long, as a multiple of the time that the last one took, no snapshot is
-// written only because a member wants one. Where writes come so fast that the log cannot be kept
-// until a snapshot is written, the disk is spared.
+// snapshotCooldown is the pause before another snapshot is taken for a lagging member, as a
+// multiple of the last snapshot's duration. It prevents continuous snapshots when writes are so
+// fast that the log is compacted before each snapshot completes.
 const snapshotRest = 4
 
-// errReplaced ends a snapshot of a tree that the leader's snapshot has replaced.
-var errReplaced = errors.New("the leader's snapshot is newer")
+// errReplaced aborts a snapshot whose tree was replaced by the leader's snapshot.
+var errReplaced = errors.New("superseded by a newer snapshot from the leader")
 
-// snapshotChunkBytes is about how much of a snapshot is written under one hold of the read lock.
+// snapshotChunkBytes is about how much of a snapshot is encoded each time the read lock is held.
 const snapshotChunkBytes = 256 << 10
 
-// writeSnapshot runs off the loop.
+// writeSnapshot runs on a background goroutine.
 func (e *Ensemble) writeSnapshot(log *raftlog.Log, w *writtenSnapshot) error {
 	file, err := log.CreateSnapshot(w.meta)
 	if err != nil {
@@ -118,8 +118,8 @@ func (e *Ensemble) writeSnapshot(log *raftlog.Log, w *writtenSnapshot) error {
 	return err
 }
 
-// writeCut writes a cut of the tree in chunks of about that many bytes, each under a short hold of
-// the read lock. It runs off the loop.
+// writeCut writes a point-in-time view of the tree in chunks of about chunkBytes, holding the read
+// lock briefly for each. It runs on a background goroutine.
 func (e *Ensemble) writeCut(to io.Writer, tree *znode.Tree, cut *znode.Cut, chunkBytes int) error {
 	buffer := make([]byte, 0, chunkBytes+64<<10)
 	for more := true; more; {
@@ -145,8 +145,9 @@ func (e *Ensemble) writeCut(to io.Writer, tree *znode.Tree, cut *znode.Cut, chun
 	return nil
 }
 
-// written closes the cut and lets the log forget what the previous snapshot covers. A snapshot that
-// could not be written (a full disk) is no failure of the log: it is tried again later, and shown.
+// written handles the end of a snapshot: it closes the Cut, and lets the log delete the segments
+// that the previous snapshot covers. A failed snapshot, for example on a full disk, is not fatal.
+// It is shown in Status and retried later.
 func (s *snapshots) written(w *writtenSnapshot, err error) {
 	s.e.mu.Lock()
 	w.cut.Close()
@@ -158,7 +159,7 @@ func (s *snapshots) written(w *writtenSnapshot, err error) {
 		if w.repairs {
 			s.repair.snapshotWritten(w.meta.SnapshotID, errReplaced)
 		}
-		return // what was written nevertheless is set aside with the others
+		return // a completed file is set aside with the other obsolete snapshots
 	}
 	if err == nil {
 		err = s.log.MarkSnapshot(w.meta.SnapshotID)
@@ -177,7 +178,7 @@ func (s *snapshots) written(w *writtenSnapshot, err error) {
 		if errors.Is(err, vfs.ErrNoSpace) {
 			s.roomAt = s.now.Mono + snapshotRoomInterval
 		}
-		s.e.deps.Observer.Log.Error("snapshot not written, to be tried again", "index", w.meta.Index, "error", err)
+		s.e.deps.Observer.Log.Error("snapshot failed and will be retried", "index", w.meta.Index, "error", err)
 		return
 	}
 	s.e.metrics.snapshots.Inc()

@@ -9,39 +9,42 @@ import (
 	"cairn/engine/ensemble/raftlog"
 )
 
-// Status is what four-letter words, the admin server and `cairn doctor` show of the ensemble. It is
-// as of the owner's last step.
+// Status is the ensemble's state as of the owner's last step. The four-letter words, the admin
+// server and `cairn doctor` show it.
 type Status struct {
 	Box     uint64
 	Role    string // leader, follower, candidate
-	Leader  uint64 // the node that leads; 0: none known
+	Leader  uint64 // the leader's node id, or 0 if unknown
 	Term    uint64
-	Applied uint64 // index
+	Applied uint64 // raft index of the last applied entry
 	Zxid    int64
 	Rules   uint32
 	Voters  []uint64
 	// Learners are ZooKeeper's observers.
 	Learners []uint64
 	Serving  bool
-	// Several: this node was configured as one of several servers, whatever became of the others.
+	// Several reports whether this node is configured for a multi-server ensemble, whether or not
+	// the other servers are still members.
 	Several bool
-	// LeadsSince is when this node began to lead, of the process's clock; 0 when it does not.
+	// LeadsSince is the monotonic time at which this node became the leader, or 0 if it is not the
+	// leader.
 	LeadsSince time.Duration
-	// ReadOnly: it serves clients that asked for no more than reads.
+	// ReadOnly reports whether the node is in read-only mode.
 	ReadOnly bool
-	// Differs: this node's tree was found not to be that of the others; it serves again when it has
-	// been brought the leader's.
+	// Differs reports that this node's tree has diverged. The node serves again once it has
+	// received the leader's snapshot.
 	Differs bool
 	Failed  error
 
 	Nodes, Ephemerals, Containers, TTLs int
 	Sessions                            int
-	// DataSize is ZooKeeper's approximate_data_size; TreeBytes what the tree takes, of at most
-	// TreeBytesMax.
+	// DataSize is ZooKeeper's approximate_data_size. TreeBytes is the tree's memory use, and
+	// TreeBytesMax is its limit.
 	DataSize, TreeBytes, TreeBytesMax int64
 
-	// InFlight proposals and ReadsWaiting, which syncs are, and the encoded sizes of the last,
-	// smallest and largest ever proposed; -1 before the first.
+	// InFlight counts in-flight proposals, and ReadsWaiting counts waiting read index requests,
+	// including syncs. ProposalLast, ProposalMin and ProposalMax are encoded proposal sizes, and -1
+	// before the first proposal.
 	InFlight, ReadsWaiting                   int
 	ProposalLast, ProposalMin, ProposalMax   int
 	Snapshot                                 SnapshotStatus
@@ -52,28 +55,28 @@ type Status struct {
 type SnapshotStatus struct {
 	Index uint64
 	Zxid  int64
-	// At is when it was cut, or, of one that this process went on from, the time of the last entry
-	// in it. Zero: there is none.
+	// At is when the snapshot was started or, for a loaded snapshot, the time of its last entry. It
+	// is zero if there is no snapshot.
 	At    time.Time
 	Bytes int64
 	Took  time.Duration
-	// Err of the last attempt, if it failed; it is tried again.
+	// Err is the error of the last attempt, if that failed. Failed snapshots are retried.
 	Err error
 }
 
-// Status returns the present status. It never blocks.
+// Status returns the current status. It never blocks.
 func (e *Ensemble) Status() Status {
 	s := *e.status.Load()
 	s.ReadsWaiting = int(e.readsWaiting.Load())
 	return s
 }
 
-// LogSynced is how far this node's log is on stable storage, for tests that cut the power: what
-// lies behind it in the last file may be lost.
+// LogSynced returns the position up to which this node's log is durable. Tests that simulate a
+// power cut may discard anything after it in the last segment.
 func (e *Ensemble) LogSynced() raftlog.Position { return e.log.Synced() }
 
-// publish makes the status of this step visible. Only the owner changes the tree, so that it may
-// read it without lock.
+// publish publishes the status at the end of a step. It reads the tree without the lock, which is
+// safe because only the owner modifies the tree.
 func (o *owner) publish() {
 	t := o.e.tree
 	o.e.readsWaiting.Store(int64(o.reads.waiting()))
@@ -96,7 +99,7 @@ func (o *owner) publish() {
 	o.e.status.Store(s)
 }
 
-// leadsSince is since when this node is ready to lead, 0 when it is not.
+// leadsSince returns when this node became ready as leader, or 0 if it is not.
 func (o *owner) leadsSince() time.Duration {
 	if !o.raft.Ready {
 		return 0
@@ -115,5 +118,5 @@ func roleName(r raft.StateType) string {
 	}
 }
 
-// RaftID is the raft id under which this node takes part. Its low half is the server's number.
+// RaftID returns this node's raft id. The low 32 bits are the server id.
 func (e *Ensemble) RaftID() uint64 { return e.raftID.Load() }

@@ -11,45 +11,47 @@ import (
 	"cairn/engine/ensemble/raftlog"
 )
 
-// storage is the tail of the log in memory, where raft reads it. The bytes on disk are raftlog's.
+// storage is the in-memory tail of the log, from which raft reads. Package raftlog keeps the log on
+// disk.
 type storage struct {
 	*raft.MemoryStorage
-	bytes int64 // of the entries' data since the last compaction
+	bytes int64 // approximate size of the entries in memory
 	count int
 
-	// latest is the newest snapshot on disk, which a node that lags is brought. The log in memory
-	// continues it, or it is of no use: then wanted asks the owner for another.
+	// latest is the newest snapshot on disk, which is sent to lagging nodes. It is usable only if
+	// the in-memory log continues from it. Otherwise wanted is set, and the owner takes a new one.
 	latest raftlog.SnapshotMeta
 	wanted bool
-	// sending are nodes that are being brought a snapshot.
-	sending map[uint64]uint64 // the raft id of each node
-	// confIndex is where the membership changed last. Raft refuses a snapshot that does not name
-	// its receiver: an older one is of no use to a node that has just come.
+	// sending holds the nodes to which a snapshot is being sent.
+	sending map[uint64]uint64 // node id → raft id
+	// confIndex is the index of the last membership change. Raft rejects a snapshot whose
+	// membership lacks the receiver, so an older snapshot is useless to a new member.
 	confIndex uint64
-	// catching are members, by raft id, that are being brought a snapshot or have just taken it and
-	// are not near yet, each with the index behind which the log stays for it, so that it need not
-	// be brought another one right after.
+	// catchingUp maps the raft id of each member that is receiving a snapshot, or catching up after
+	// one, to the index after which it needs the log. Keeping those entries avoids sending it
+	// another snapshot right away.
 	catching map[uint64]uint64
-	// awaited is the index of the snapshot that is being written, or waits to be sent, for a member
-	// that needs one: the log stays behind it, or it would be of no use when it is there.
-	// nothingHeld when there is none.
+	// awaited is the index of a snapshot that is being written or waiting to be sent for a lagging
+	// member, or nothingHeld. The entries after it are kept, because the snapshot would be useless
+	// without them.
 	awaited uint64
-	// held is the index behind which entries stay for a tree that is to come; nothingHeld when none
-	// is. The bound is the same.
+	// held is the index after which entries are kept to bring a replacement tree up to date, or
+	// nothingHeld. sendingFactor limits these entries too.
 	held uint64
-	// rewriting is the same for the snapshot that a memoryRepair waits for.
+	// rewriting is like held, for the snapshot that a memoryRepair is waiting for.
 	rewriting uint64
 
-	room room // on the device
+	room room
 }
 
 const nothingHeld = math.MaxUint64
 
-// sendingFactor bounds what stays for nodes that are brought a snapshot, as a multiple of what
-// stays otherwise.
+// sendingFactor limits the log that is kept for nodes receiving a snapshot, as a multiple of the
+// normal limit.
 const sendingFactor = 4
 
-// Snapshot implements raft.Storage: what a node gets whose next entry is not in memory any more.
+// Snapshot implements raft.Storage. Raft calls it when a follower needs an entry that is no longer
+// in memory.
 func (s *storage) Snapshot() (*pb.Snapshot, error) {
 	first, err := s.FirstIndex()
 	if err != nil {
@@ -64,8 +66,8 @@ func (s *storage) Snapshot() (*pb.Snapshot, error) {
 	}}, nil
 }
 
-// newStorage fills the memory from what was recovered. raft finds the membership in the snapshot
-// that begins the log; changes of it that follow in the log are applied again.
+// newStorage loads the recovered log into memory. Raft takes the membership from the snapshot at
+// the start of the log, and later configuration changes are applied again.
 func newStorage(r *raftlog.Recovered) (*storage, error) {
 	s := &storage{MemoryStorage: raft.NewMemoryStorage(), sending: make(map[uint64]uint64), catching: make(map[uint64]uint64), held: nothingHeld, awaited: nothingHeld, rewriting: nothingHeld}
 	s.latest = raftlog.SnapshotMeta{SnapshotID: r.Snapshot, ConfState: r.ConfState}
@@ -73,11 +75,11 @@ func newStorage(r *raftlog.Recovered) (*storage, error) {
 		ConfState: raftConf(r.ConfState), Index: new(r.Snapshot.Index), Term: new(r.Snapshot.Term),
 	}}
 	if err := s.ApplySnapshot(begin); err != nil {
-		return nil, fmt.Errorf("hand the snapshot at index %d to raft: %w", r.Snapshot.Index, err)
+		return nil, fmt.Errorf("load the snapshot at index %d into raft: %w", r.Snapshot.Index, err)
 	}
 	hard := &pb.HardState{Term: new(r.HardState.Term), Vote: new(r.HardState.Vote), Commit: new(r.HardState.Commit)}
 	if err := s.SetHardState(hard); err != nil {
-		return nil, fmt.Errorf("hand the hard state to raft: %w", err)
+		return nil, fmt.Errorf("load the hard state into raft: %w", err)
 	}
 	entries := make([]*pb.Entry, len(r.Entries))
 	for i := range r.Entries {
@@ -91,7 +93,7 @@ func newStorage(r *raftlog.Recovered) (*storage, error) {
 	return s, nil
 }
 
-// add appends entries; later ones replace earlier ones from their index on.
+// add appends entries, replacing any existing entries at the same or a higher index.
 func (s *storage) add(entries []*pb.Entry) error {
 	if len(entries) == 0 {
 		return nil
@@ -101,14 +103,14 @@ func (s *storage) add(entries []*pb.Entry) error {
 	}
 	s.count += len(entries)
 	if err := s.Append(entries); err != nil {
-		return fmt.Errorf("append %d entries from %d: %w", len(entries), entries[0].GetIndex(), err)
+		return fmt.Errorf("append to the in-memory log (count %d, first index %d): %w", len(entries), entries[0].GetIndex(), err)
 	}
 	return nil
 }
 
-// compact lets go of applied entries once there are many. A node that is alone keeps none of them
-// (keep is 0); with others, the last keep stay for followers that lag, unless they are too many
-// bytes. Each call that does something copies what stays, hence the thresholds.
+// compact drops applied entries from memory once enough have accumulated. The last keep entries are
+// retained for lagging followers, unless the log exceeds bytesMax; keep is 0 on a standalone node.
+// Each compaction copies the retained entries, so thresholds keep it infrequent.
 func (s *storage) compact(applied, keep uint64, bytesMax int64) error {
 	const countMin, bytesMin = 1024, 1 << 20
 	full := s.bytes > bytesMax
@@ -124,14 +126,14 @@ func (s *storage) compact(applied, keep uint64, bytesMax int64) error {
 	to := applied - min(keep, applied)
 	if held := s.heldFor(); held < to && s.bytes < sendingFactor*bytesMax {
 		if to = held; to < first+uint64(s.count)/2 {
-			return err // what stays is copied: not for every step that somebody has come nearer
+			return err // not worth the copy until half of the entries can be dropped
 		}
 	}
 	if err != nil || to < first {
 		return err
 	}
 	if err := s.Compact(to); err != nil {
-		return fmt.Errorf("compact the log in memory to %d: %w", to, err)
+		return fmt.Errorf("compact the in-memory log to index %d: %w", to, err)
 	}
 	last, err := s.LastIndex()
 	left := int(last - to)
@@ -139,7 +141,7 @@ func (s *storage) compact(applied, keep uint64, bytesMax int64) error {
 	return err
 }
 
-// heldFor is the least index behind which somebody needs the log.
+// heldFor returns the lowest index after which entries must be retained.
 func (s *storage) heldFor() uint64 {
 	held := min(s.held, s.awaited, s.rewriting)
 	for _, index := range s.catching {
@@ -148,10 +150,10 @@ func (s *storage) heldFor() uint64 {
 	return held
 }
 
-// replace begins the memory anew behind a snapshot that came from the leader.
+// replace resets the in-memory log to start after a snapshot from the leader.
 func (s *storage) replace(m raftlog.SnapshotMeta, snapshot *pb.Snapshot) error {
 	if err := s.ApplySnapshot(snapshot); err != nil {
-		return fmt.Errorf("go on from the leader's snapshot at index %d: %w", m.Index, err)
+		return fmt.Errorf("install the leader's snapshot at index %d: %w", m.Index, err)
 	}
 	s.bytes, s.count, s.latest, s.wanted, s.awaited = 0, 0, m, false, nothingHeld
 	return nil
@@ -167,7 +169,8 @@ func confOf(c *pb.ConfState) raftlog.ConfState {
 		LearnersNext: c.GetLearnersNext(), AutoLeave: c.GetAutoLeave()}.Clone()
 }
 
-// raftLogger passes raft's words on. Panic and Fatal are bugs or a damaged log: the node stops.
+// raftLogger adapts slog to raft.Logger. Raft calls Panic and Fatal for bugs or a corrupt log, and
+// both stop the node.
 type raftLogger struct{ log *slog.Logger }
 
 func (l raftLogger) Debug(v ...any)              { l.log.Debug(fmt.Sprint(v...)) }

@@ -8,24 +8,24 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// subscription is one follower of a part of the tree.
+// subscription is one subscriber to a subtree.
 type subscription struct {
-	prefix string // without a slash at its end; empty is the whole tree
+	prefix string // no trailing slash; empty means the whole tree
 	f      func(Batch)
-	// changes of the batch that is being applied.
+	// changes collects the matching changes of the batch that is being applied.
 	changes []znode.Change
 }
 
-// subscribe tells the present state and enlists, under one hold of the lock.
+// subscribe registers f and sends it the current state, atomically under the write lock.
 func (e *Ensemble) subscribe(prefix string, f func(Batch)) (cancel func(), err error) {
 	if prefix != "/" && !jute.ValidPath(prefix) {
-		return nil, fmt.Errorf("subscribe to %q: not a path", prefix)
+		return nil, fmt.Errorf("subscribe to %q: invalid znode path", prefix)
 	}
 	s := &subscription{prefix: strings.TrimSuffix(prefix, "/"), f: f}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(e.subscribers) >= e.cfg.Limits.SubscribersMax {
-		return nil, fmt.Errorf("subscribe to %q: %d subscribers: %w", prefix, len(e.subscribers), ErrFull)
+		return nil, fmt.Errorf("subscribe to %q: subscriber limit reached (%d): %w", prefix, len(e.subscribers), ErrFull)
 	}
 	e.subscribers = append(e.subscribers, s)
 	s.tellAll(e.tree, e.appliedIndex)
@@ -34,7 +34,7 @@ func (e *Ensemble) subscribe(prefix string, f func(Batch)) (cancel func(), err e
 		defer e.mu.Unlock()
 		for i, other := range e.subscribers {
 			if other == s {
-				// A new slice: the old one may be in use by the batch that is being told.
+				// Copy the slice, because a notification in progress may be using the old one.
 				e.subscribers = append(append([]*subscription{}, e.subscribers[:i]...), e.subscribers[i+1:]...)
 				return
 			}
@@ -42,7 +42,7 @@ func (e *Ensemble) subscribe(prefix string, f func(Batch)) (cancel func(), err e
 	}, nil
 }
 
-// tellAll tells the whole present state.
+// sendInitial sends the subscriber the full current state under its prefix.
 func (s *subscription) tellAll(t *znode.Tree, index uint64) {
 	b := Batch{Zxid: t.Zxid(), Index: index, Initial: true, Tree: t}
 	top := s.prefix
@@ -56,17 +56,17 @@ func (s *subscription) tellAll(t *znode.Tree, index uint64) {
 	s.f(b)
 }
 
-// wants tells whether a path is at or below the prefix.
+// wants reports whether path is at or below the prefix.
 func (s *subscription) wants(path string) bool {
 	return strings.HasPrefix(path, s.prefix) && (len(path) == len(s.prefix) || path[len(s.prefix)] == '/')
 }
 
-// within tells whether all that is wanted is at or below a path.
+// within reports whether the prefix is at or below path.
 func (s *subscription) within(path string) bool {
 	return strings.HasPrefix(s.prefix, path) && (len(s.prefix) == len(path) || s.prefix[len(path)] == '/')
 }
 
-// gather keeps an entry's changes for the subscribers. The write lock is held.
+// gather collects an entry's changes for the subscribers. The caller holds the write lock.
 func (o *owner) gather(changes []znode.Change) {
 	for _, s := range o.e.subscribers {
 		for i := range changes {
@@ -77,7 +77,8 @@ func (o *owner) gather(changes []znode.Change) {
 	}
 }
 
-// tellSubscribers ends a batch. The write lock is held.
+// notifySubscribers sends each subscriber its changes at the end of a batch. The caller holds the
+// write lock.
 func (o *owner) tellSubscribers() {
 	o.e.appliedIndex = o.applied
 	replaced := o.replaced

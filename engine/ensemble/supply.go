@@ -8,18 +8,20 @@ import (
 	"cairn/engine/ensemble/raftlog"
 )
 
-// supplyPieceBytes is how much one response carries; in base64 it must fit into the link's 64 KiB.
+// supplyPieceBytes is the amount of log data in one response. Encoded as base64, it must fit the
+// link's limit of 64 KiB.
 const supplyPieceBytes = 32 << 10
 
 // supplier responds to servers that request entries for their corrupt logs; see salvage.go. It reads
 // the files rather than raft's memory, so it also works while this node's own log is corrupt.
 type supplier struct {
-	mu      sync.Mutex // one read of the log at a time; protects the fields below
+	mu      sync.Mutex // serializes reads of the log; protects the fields below
 	before  raftlog.EntryID
-	entries []byte // that precede it, until their last piece is sent
+	entries []byte // cached entries preceding before, until the last piece is sent
 }
 
-// supply adds a piece of the requested entries to a response. It reads the log off the loop.
+// supply adds a piece of the requested entries to a response. It reads the log on a background
+// goroutine.
 func (e *Ensemble) supply(want membership.EntriesRequest, response []byte, reply func([]byte)) {
 	e.deps.Runtime.Spawn("supply", func() {
 		var a membership.Answer
@@ -28,7 +30,7 @@ func (e *Ensemble) supply(want membership.EntriesRequest, response []byte, reply
 		}
 		a.Servers = ""
 		a.Entries, a.EntriesBytes = e.supplier.piece(e, want)
-		response, _ = json.Marshal(a) // numbers and strings only
+		response, _ = json.Marshal(a) // cannot fail: numbers and strings only
 	}, func() { reply(response) })
 }
 
@@ -39,7 +41,7 @@ func (s *supplier) piece(e *Ensemble, want membership.EntriesRequest) (piece []b
 		var err error
 		s.before = before
 		if s.entries, err = raftlog.Predecessors(e.deps.FS, e.cfg.Dir, before); err != nil {
-			e.deps.Observer.Log.Warn("entries for another node's corrupt log cannot be read", "error", err)
+			e.deps.Observer.Log.Warn("cannot read the entries that another node requested to repair its log", "error", err)
 		}
 	}
 	total = len(s.entries)

@@ -6,15 +6,16 @@ import (
 	"cairn/platform/clock"
 )
 
-// leaderTime is the time that a leader writes into entries. It never goes back, whatever the clock
-// does. While the clock is behind it, it goes on half as fast, so that the two meet again and TTL
-// nodes end meanwhile: one write at a wrong time would keep them for as long as that is ahead.
+// leaderTime generates the timestamps that the leader writes into entries. They never decrease,
+// even if the wall clock does. While the wall clock is behind, the timestamps advance at half
+// speed, so the clock eventually catches up. If they stood still instead, one write with a future
+// timestamp would stop TTL znodes from expiring until that time.
 type leaderTime struct {
-	ms int64         // the last time that was not derived
-	at time.Duration // when that was
+	ms int64         // last timestamp taken from the clock or the tree
+	at time.Duration // monotonic time at which ms was taken
 }
 
-// now is the time, not before that of the tree.
+// now returns the next timestamp, which is never before treeMs.
 func (l *leaderTime) now(now clock.Now, treeMs int64) int64 {
 	is := l.ms + (now.Mono-l.at).Milliseconds()/2
 	if given := max(treeMs, now.UnixMilli()); given > is {

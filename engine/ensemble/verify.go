@@ -11,18 +11,19 @@ import (
 	"cairn/engine/internal/smallfile"
 )
 
-// verifier is what verifications of the files, which run off the loop, share.
+// verifier is the state shared by the background jobs that verify the ensemble's files.
 type verifier struct {
-	files   *smallfile.Dir // of the ensemble's directory
-	history damage.History // of the log and the snapshots
+	files   *smallfile.Dir // the small files in the ensemble's directory
+	history damage.History // corruption found in the log and the snapshots
 
 	mu     sync.Mutex // held while a verification runs, so that none touches a file after Close
 	closed bool
 }
 
-// Verify verifies the ensemble's files once, from the device, and starts the repair of those that
-// are corrupt. also verifies the caller's files as a part of the same job; like the rest, it does
-// not run after Close. Verify does not block. done is called once, on any goroutine.
+// Verify reads the ensemble's files from the device once, and starts repairing those that are
+// corrupt. The function also lets the caller verify its own files in the same background job; like
+// the rest of the job, it does not run after Close. Verify does not block. done is called once, on
+// any goroutine.
 func (e *Ensemble) Verify(also func() damage.Result, done func(damage.Result)) {
 	var total damage.Result
 	e.deps.Runtime.Spawn("verify", func() {
@@ -49,8 +50,8 @@ func (e *Ensemble) verifyLog() damage.Result {
 	return damage.Result{Files: v.Files, Bytes: v.Bytes, Reports: e.startRepair(slices.Concat(v.Segments, v.Snapshots), len(v.Segments) > 0)}
 }
 
-// verifyBeforeSending checks a snapshot that another node is about to get. That node would refuse a
-// corrupt one again and again, and only this node can replace it.
+// verifyBeforeSending verifies a snapshot before it is sent to another node. The receiver would
+// reject a corrupt snapshot on every attempt, and only this node can replace it.
 func (e *Ensemble) verifyBeforeSending(index uint64) error {
 	_, bad := e.log.VerifySnapshot(index)
 	if bad == nil {
@@ -60,7 +61,8 @@ func (e *Ensemble) verifyBeforeSending(index uint64) error {
 	return bad
 }
 
-// startRepair quarantines corrupt files and has the owner repair them. It runs off the loop.
+// startRepair quarantines corrupt files and asks the owner to repair them. It runs on a background
+// goroutine.
 func (e *Ensemble) startRepair(corrupt []*raftlog.CorruptError, inLog bool) (reports []damage.Report) {
 	known := e.verifier.history.Reports()
 	var found []damage.Report
@@ -88,7 +90,7 @@ func (e *Ensemble) report(reports ...damage.Report) {
 	e.verifier.history.Add(reports...)
 }
 
-// onLoop has the owner call f, unless the ensemble has ended.
+// onLoop runs f on the ensemble's goroutine, unless the ensemble has stopped.
 func (e *Ensemble) onLoop(f func(*owner)) {
 	e.box.Post(message{kind: msgCall, occasion: &occasion{call: f}})
 }
@@ -102,7 +104,7 @@ func (v *verifier) run(f func()) {
 	}
 }
 
-// close waits for the verification under way, and prevents further ones.
+// close waits for a running verification, and prevents further ones.
 func (v *verifier) close() {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -9,23 +9,25 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// WatchKind is what a connection registers.
+// WatchKind is the kind of watch that a connection registers.
 type WatchKind uint8
 
 // The kinds of watches.
 const (
-	// WatchData fires once for the node at the path: created, changed, deleted (getData, exists).
+	// WatchData fires once when the znode is created, changed or deleted (getData, exists).
 	WatchData WatchKind = iota
-	// WatchChildren fires once when the node's children change or it is deleted (getChildren).
+	// WatchChildren fires once when the znode's children change or it is deleted (getChildren).
 	WatchChildren
-	// WatchPersistent is both and stays (addWatch, mode 0).
+	// WatchPersistent combines WatchData and WatchChildren, and is not removed when it fires
+	// (addWatch, mode 0).
 	WatchPersistent
-	// WatchRecursive stays and fires for the node and everything below it, never for changed
-	// children (addWatch, mode 1).
+	// WatchRecursive is a persistent watch on a znode and all its descendants. It never fires
+	// NodeChildrenChanged (addWatch, mode 1).
 	WatchRecursive
 )
 
-// modes is a set of ways in which one connection watches one path in one table (WatchStats).
+// modes is the set of watch modes that one connection has on one path in one table (ZooKeeper's
+// WatchStats).
 type modes uint8
 
 const (
@@ -35,36 +37,36 @@ const (
 	anyMode = oneShot | persistent | recursive
 )
 
-// table is one of ZooKeeper's two WatchManagers.
+// table holds either the data watches or the child watches, like a ZooKeeper WatchManager.
 type table struct {
 	paths map[string]map[Outbox]modes
-	// recursive counts the (connection, path) pairs that watch recursively: with none, ancestors
-	// are not looked at.
+	// recursive counts the (connection, path) pairs with a recursive watch. If it is 0, firing
+	// skips the ancestors.
 	recursive int
-	// other is the other table, and counts are both tables' together.
+	// other is the other table. counts is shared by both tables.
 	other  *table
 	counts *WatchCounts
 }
 
-// Watches are the watches of this node's connections. The rules are those of WatchManager and
-// DataTree in ZooKeeper 3.9.5: modes are bit sets, so that a one-shot and a persistent watch on one
-// path coexist and deliver one event.
+// Watches holds the watches of this node's connections. It follows WatchManager and DataTree in
+// ZooKeeper 3.9.5: modes are bit sets, so a one-shot and a persistent watch on the same path
+// coexist and deliver one event.
 //
-// Readers register under the ensemble's read lock, several at a time; hence a lock of its own,
-// which is innermost: only Outbox methods are called while it is held. Firing happens under the
-// ensemble's write lock.
+// Readers register watches concurrently under the ensemble's read lock, so Watches has its own
+// mutex. That mutex is acquired last, and only Outbox methods are called while it is held. Watches
+// fire under the ensemble's write lock.
 type Watches struct {
 	mu       sync.Mutex // protects everything below
 	data     table
 	child    table
-	watchers map[Outbox]map[string]struct{} // which paths a connection has in either table
-	pairs    int                            // entries of watchers' sets, the number that limits bound
+	watchers map[Outbox]map[string]struct{} // each connection's watched paths
+	pairs    int                            // number of (connection, path) pairs; limited by max
 	max      int
 	maxEach  int
 	fired    uint64
-	counts   WatchCounts // of both tables; the connections are counted when asked for
+	counts   WatchCounts // for both tables; Connections is filled in by Counts
 
-	told map[Outbox]struct{} // who was told of the change being fired
+	told map[Outbox]struct{} // connections already notified of the current change
 }
 
 func newWatches(limit, limitEach int) *Watches {
@@ -76,8 +78,9 @@ func newWatches(limit, limitEach int) *Watches {
 	return w
 }
 
-// Add registers a watch of the connection. ErrFull says that the connection, or the node, has its
-// maximum: the connection is to be closed, because a watch that is silently not there loses events.
+// Add registers a watch for a connection. It returns ErrFull if the connection or the node has
+// reached its watch limit. The connection must then be closed, or its client would silently miss
+// events.
 func (w *Watches) Add(out Outbox, path string, kind WatchKind) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -105,14 +108,14 @@ func (w *Watches) add(out Outbox, path string, kind WatchKind) error {
 	return nil
 }
 
-// own notes that the connection has something at the path.
+// own records that the connection watches path, subject to the limits.
 func (w *Watches) own(out Outbox, path string) error {
 	paths := w.watchers[out]
 	if _, ok := paths[path]; ok {
 		return nil
 	}
 	if w.pairs >= w.max || len(paths) >= w.maxEach {
-		return fmt.Errorf("watch on %q: %d of this connection and %d in all: %w", path, len(paths), w.pairs, ErrFull)
+		return fmt.Errorf("watch %q: watch limit reached (%d on this connection, %d on this node): %w", path, len(paths), w.pairs, ErrFull)
 	}
 	if paths == nil {
 		paths = make(map[string]struct{})
@@ -123,7 +126,7 @@ func (w *Watches) own(out Outbox, path string) error {
 	return nil
 }
 
-// disown forgets the pair when neither table has it any more.
+// disown removes the (connection, path) pair if neither table contains it any longer.
 func (w *Watches) disown(out Outbox, path string) {
 	if w.data.paths[path][out]|w.child.paths[path][out] != 0 {
 		return
@@ -149,7 +152,8 @@ func (t *table) add(path string, out Outbox, m modes) {
 	t.set(path, outs, out, outs[out]|m)
 }
 
-// set replaces the modes of one pair and keeps count; none removes it.
+// set replaces a connection's modes on a path and updates the counts. An empty set removes the
+// watch.
 func (t *table) set(path string, outs map[Outbox]modes, out Outbox, m modes) {
 	old := outs[out]
 	if old&recursive != 0 {
@@ -175,14 +179,16 @@ func (t *table) set(path string, outs map[Outbox]modes, out Outbox, m modes) {
 	}
 }
 
-// countPath counts a path that came to this table or went from it, once for both tables.
+// countPath adjusts the path count by n when a path enters or leaves this table. A path that is in
+// both tables counts once.
 func (t *table) countPath(path string, n int) {
 	if _, both := t.other.paths[path]; !both {
 		t.counts.Paths += n
 	}
 }
 
-// Remove ends the connection's watches of that type on the path and tells whether there were any.
+// Remove removes the connection's watches of the given type on path, and reports whether there were
+// any.
 func (w *Watches) Remove(out Outbox, path string, kind jute.WatcherType) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -198,7 +204,7 @@ func (w *Watches) Remove(out Outbox, path string, kind jute.WatcherType) bool {
 	return removed
 }
 
-// Has tells whether the connection has a watch of that type on the path (checkWatches).
+// Has reports whether the connection has a watch of the given type on path (checkWatches).
 func (w *Watches) Has(out Outbox, path string, kind jute.WatcherType) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -215,7 +221,7 @@ type tableModes struct {
 	modes modes
 }
 
-// tables says where watches of a type lie (DataTree.removeWatch).
+// tables returns the tables and modes that a watcher type covers (DataTree.removeWatch).
 func (w *Watches) tables(kind jute.WatcherType) []tableModes {
 	switch kind {
 	case jute.WatcherChildren:
@@ -231,7 +237,7 @@ func (w *Watches) tables(kind jute.WatcherType) []tableModes {
 	}
 }
 
-// removeAll forgets a connection.
+// removeAll removes all watches of a connection.
 func (w *Watches) removeAll(out Outbox) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -247,8 +253,8 @@ func (w *Watches) removeAll(out Outbox) {
 	delete(w.watchers, out)
 }
 
-// fire tells the connections about one change (DataTree.createNode, deleteNode, setData), and says
-// how many had a watch for it. The ensemble's write lock is held.
+// fire triggers the watches for one change (DataTree.createNode, deleteNode, setData), and returns
+// how many connections had a matching watch. The caller holds the ensemble's write lock.
 func (w *Watches) fire(c *znode.Change) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -261,14 +267,14 @@ func (w *Watches) fire(c *znode.Change) int {
 		w.trigger(&w.data, event, c.ACL)
 	case jute.EventNodeDeleted:
 		w.trigger(&w.data, event, c.ACL)
-		// A connection that the data table has told is not told again by the child table.
+		// A connection with watches in both tables gets only one event.
 		w.trigger(&w.child, event, c.ACL)
 	case jute.EventNodeChildrenChanged:
 		w.trigger(&w.child, event, c.ACL)
 	}
 	told := len(w.told)
 	if told > 1024 {
-		w.told = make(map[Outbox]struct{}) // clearing costs the size that it once had
+		w.told = make(map[Outbox]struct{}) // clearing a map costs time proportional to its peak size
 	}
 	clear(w.told)
 	return told
@@ -297,8 +303,8 @@ func (w *Watches) trigger(t *table, e Event, acl []jute.ACL) {
 	}
 }
 
-// tell queues an event unless the connection was told of this change, or may not read what it is
-// about.
+// tell queues an event, unless the connection was already notified of this change or is not
+// authorized to read the znode.
 func (w *Watches) tell(out Outbox, e Event, acl []jute.ACL) {
 	if _, ok := w.told[out]; ok {
 		return
@@ -313,15 +319,15 @@ func (w *Watches) deliver(out Outbox, e Event, acl []jute.ACL) {
 	}
 	w.fired++
 	if !out.Event(e) {
-		out.Kill(fmt.Errorf("events wait unread: %w", ErrFull))
+		out.Kill(fmt.Errorf("the client is not reading its watch events: %w", ErrFull))
 	}
 }
 
-// WatchCounts are the sums that wchs shows.
+// WatchCounts holds the totals that the four-letter word wchs shows.
 type WatchCounts struct{ Connections, Paths, Watches int }
 
-// Counts are kept as watches come and go: srvr and mntr are answered to everybody. A persistent
-// watch counts in both tables, as ZooKeeper's does.
+// Counts returns the watch totals. They are maintained incrementally, because any client can
+// request them with srvr or mntr. A persistent watch counts in both tables, as in ZooKeeper.
 func (w *Watches) Counts() WatchCounts {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -330,8 +336,8 @@ func (w *Watches) Counts() WatchCounts {
 	return c
 }
 
-// Each calls f for every (connection, path) pair, for wchc and wchp, until f returns false. It
-// holds the lock: f must only copy.
+// Each calls f for every (connection, path) pair until f returns false. It serves wchc and wchp.
+// The mutex is held, so f must only copy its arguments.
 func (w *Watches) Each(f func(out Outbox, path string) bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
