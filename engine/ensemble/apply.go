@@ -32,12 +32,12 @@ func (o *owner) apply(entries []*pb.Entry) {
 			o.applyConfChange(entry)
 		}
 	}
-	if o.raft.Leads() && !o.raft.Ready && !o.wrong() && entries[len(entries)-1].GetTerm() == o.node.BasicStatus().HardState.GetTerm() {
+	if o.raft.Leads() && !o.raft.Ready && !o.diverged() && entries[len(entries)-1].GetTerm() == o.node.BasicStatus().HardState.GetTerm() {
 		o.becomeReady()
 	}
 	// the batch may be what this node needs to start serving
 	o.again = o.again || !o.e.serving.Load() || o.trees.Open()
-	o.followCatching()
+	o.trackCatchUp()
 	if err := o.disk.compact(o.applied, o.catchUp(), o.e.cfg.Limits.SnapshotLogBytes); err != nil {
 		o.fail(err)
 		return
@@ -55,29 +55,29 @@ func (o *owner) catchUp() uint64 {
 
 // trackCatchUp updates the progress of the members that were sent a snapshot, and stops retaining
 // the log for those that have caught up or were removed.
-func (o *owner) followCatching() {
-	catching := o.disk.catching
+func (o *owner) trackCatchUp() {
+	catchingUp := o.disk.catchingUp
 	if !o.raft.Leads() {
 		o.disk.awaited = nothingHeld
-		clear(catching)
+		clear(catchingUp)
 	}
-	if len(catching) == 0 {
+	if len(catchingUp) == 0 {
 		return
 	}
 	members := 0
 	o.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		index, is := catching[id]
+		index, is := catchingUp[id]
 		switch {
 		case !is:
 		case p.Match+o.catchUp() >= o.applied:
-			delete(catching, id)
+			delete(catchingUp, id)
 		default:
-			catching[id] = max(index, p.Match)
+			catchingUp[id] = max(index, p.Match)
 			members++
 		}
 	})
-	if members < len(catching) {
-		clear(catching) // A member was removed. The others may need another snapshot as a result.
+	if members < len(catchingUp) {
+		clear(catchingUp) // A member was removed. The others may need another snapshot as a result.
 	}
 }
 
@@ -87,12 +87,12 @@ func (o *owner) applyLocked(entries []*pb.Entry) {
 	began := o.e.deps.Runtime.Clock().Now().Mono
 	for _, entry := range entries {
 		if entry.GetIndex() != o.applied+1 {
-			o.doom(fmt.Errorf("entry %d does not directly follow the last applied entry %d", entry.GetIndex(), o.applied))
+			o.failLater(fmt.Errorf("entry %d does not directly follow the last applied entry %d", entry.GetIndex(), o.applied))
 			return
 		}
 		if entry.GetType() == pb.EntryNormal && len(entry.GetData()) > 0 {
 			if err := o.applyEntry(entry.GetData()); err != nil {
-				o.doom(fmt.Errorf("apply entry %d: %w", entry.GetIndex(), err))
+				o.failLater(fmt.Errorf("apply entry %d: %w", entry.GetIndex(), err))
 				return
 			}
 		}
@@ -105,7 +105,7 @@ func (o *owner) applyLocked(entries []*pb.Entry) {
 	if o.raft.Follows() {
 		o.e.metrics.learned.Add(len(entries))
 	}
-	o.tellSubscribers()
+	o.notifySubscribers()
 	o.e.metrics.applySeconds.Observe((o.e.deps.Runtime.Clock().Now().Mono - began).Seconds())
 }
 
@@ -115,7 +115,7 @@ func (o *owner) applyEntry(data []byte) error {
 	if err != nil {
 		return err
 	}
-	p := o.writes.settle(from)
+	p := o.writes.removePending(from)
 	entry, err := p.decode(data)
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func (o *owner) applyEntry(data []byte) error {
 	if p != nil {
 		p.kept = o.flushes.done.when(o.applied + 1)
 	}
-	if from.box != o.e.cfg.Box {
+	if from.nodeID != o.e.cfg.Box {
 		p = nil // its completion runs on the node where the write originated
 	}
 	if p != nil {
@@ -154,7 +154,7 @@ func (o *owner) applyEntry(data []byte) error {
 	if p != nil {
 		o.writes.complete(p, outcome)
 	}
-	return o.e.cfg.runs(o.e.tree) // the entry may have raised the rules version
+	return o.e.cfg.checkRules(o.e.tree) // the entry may have raised the rules version
 }
 
 // applyConfChange applies a committed raft configuration change.

@@ -25,7 +25,7 @@ type BackupInfo struct {
 }
 
 // backupJob is a backup that is waiting or in progress.
-type backingUp struct {
+type backupJob struct {
 	w    io.Writer
 	done func(BackupInfo, error)
 	tree *znode.Tree
@@ -37,7 +37,7 @@ type backingUp struct {
 
 // backupStartTimeout is how long a backup waits for a leader to be elected and for a snapshot in
 // progress to finish.
-const backupPatience = time.Minute
+const backupStartTimeout = time.Minute
 
 // Backup writes the users' znodes to w, in the format of package znode. The backup is consistent at
 // one raft index and contains every write that the ensemble acknowledged before the call. Writes
@@ -50,20 +50,20 @@ const backupPatience = time.Minute
 // Only one backup can wait or run at a time; a second one fails with ErrFull. The error is
 // ErrNoQuorum if this node has had no leader for a minute or its tree has diverged.
 func (e *Ensemble) Backup(w io.Writer, done func(BackupInfo, error)) {
-	b := &backingUp{w: w, done: done}
-	if err := e.send(message{kind: msgBackup, occasion: &occasion{backup: b}}); err != nil {
+	b := &backupJob{w: w, done: done}
+	if err := e.send(message{kind: msgBackup, extras: &extras{backup: b}}); err != nil {
 		done(BackupInfo{}, err)
 	}
 }
 
 // backUp accepts a backup request. The backup starts after a read index confirms that this node has
 // applied every acknowledged write.
-func (s *snapshots) backUp(b *backingUp) {
+func (s *snapshots) backUp(b *backupJob) {
 	if s.backup != nil {
 		b.done(BackupInfo{}, fmt.Errorf("another backup is in progress: %w", ErrFull))
 		return
 	}
-	b.failAt = s.now.Mono + backupPatience
+	b.failAt = s.now.Mono + backupStartTimeout
 	s.backup = b
 	s.reads.add(func(_ uint64, err error) {
 		if s.backup != b {
@@ -81,7 +81,7 @@ func (s *snapshots) backUp(b *backingUp) {
 // backupIfDue starts the waiting backup unless a snapshot is being written. The tree supports only
 // one point-in-time view (znode.Cut) at a time.
 func (s *snapshots) backupIfDue() {
-	if b := s.backup; b != nil && b.cut == nil && (s.now.Mono >= b.failAt || s.wrong()) {
+	if b := s.backup; b != nil && b.cut == nil && (s.now.Mono >= b.failAt || s.diverged()) {
 		s.backedUp(b, fmt.Errorf("cannot start without a leader and an up-to-date tree: %w", ErrNoQuorum))
 	}
 	b := s.recent
@@ -94,7 +94,7 @@ func (s *snapshots) backupIfDue() {
 	cut, err := b.tree.CutBackup()
 	s.e.mu.Unlock()
 	if err != nil {
-		s.doom(fmt.Errorf("start a backup at index %d: %w", s.applied, err)) // a bug: another Cut is still open
+		s.failLater(fmt.Errorf("start a backup at index %d: %w", s.applied, err)) // a bug: another Cut is still open
 		return
 	}
 	b.cut, b.info = cut, BackupInfo{Zxid: cut.Zxid(), Index: s.applied}
@@ -103,12 +103,12 @@ func (s *snapshots) backupIfDue() {
 	began := s.now.Mono
 	e.deps.Runtime.Spawn("backup", func() { err = e.writeBackup(b) },
 		func() {
-			e.box.Post(message{kind: msgBackupWritten, err: err, occasion: &occasion{backup: b, began: began}})
+			e.inbox.Post(message{kind: msgBackupWritten, err: err, extras: &extras{backup: b, began: began}})
 		})
 }
 
 // writeBackup runs on a background goroutine.
-func (e *Ensemble) writeBackup(b *backingUp) error {
+func (e *Ensemble) writeBackup(b *backupJob) error {
 	counted := &countingWriter{w: b.w}
 	if err := e.writeCut(counted, b.tree, b.cut, BackupFrameBytes); err != nil {
 		return err
@@ -129,12 +129,12 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 }
 
 // backupWritten closes the backup's Cut and reports the result to the caller of Backup.
-func (s *snapshots) backupWritten(b *backingUp, began time.Duration, err error) {
+func (s *snapshots) backupWritten(b *backupJob, began time.Duration, err error) {
 	s.e.mu.Lock()
 	b.cut.Close()
 	s.e.mu.Unlock()
 	s.running, s.again = false, true
-	if err == nil && s.wrong() {
+	if err == nil && s.diverged() {
 		err = errors.Join(ErrNoQuorum, errDiffers) // the tree diverged during the backup, which may be wrong
 	}
 	if err == nil {
@@ -144,7 +144,7 @@ func (s *snapshots) backupWritten(b *backingUp, began time.Duration, err error) 
 	s.backedUp(b, err)
 }
 
-func (s *snapshots) backedUp(b *backingUp, err error) {
+func (s *snapshots) backedUp(b *backupJob, err error) {
 	if s.backup == b {
 		s.backup = nil
 	}

@@ -113,11 +113,11 @@ func TestTheLogInMemoryStaysForWhoCatchesUp(t *testing.T) {
 		return first
 	}
 	applied := add(3000, make([]byte, 100))
-	s.catching[2] = 10
+	s.catchingUp[2] = 10
 	if got := first(applied); got != 1 {
 		t.Fatalf("the log begins with %d for a step of ten", got)
 	}
-	s.catching[2], s.catching[3] = 2000, 1900
+	s.catchingUp[2], s.catchingUp[3] = 2000, 1900
 	if got := first(applied); got != 1901 {
 		t.Fatalf("the log begins with %d, and 1901 is needed", got)
 	}

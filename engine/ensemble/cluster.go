@@ -74,7 +74,7 @@ var ErrAlone = errors.New("this server is standalone and has no other members")
 // Cluster calls done with the leader's view of the ensemble, or with this server's view if no
 // leader is known. done runs on the caller's goroutine or another one, and must not block.
 func (e *Ensemble) Cluster(done func(Cluster, error)) {
-	if err := e.send(message{kind: msgCluster, occasion: &occasion{cluster: done}}); err != nil {
+	if err := e.send(message{kind: msgCluster, extras: &extras{cluster: done}}); err != nil {
 		done(Cluster{}, err)
 	}
 }
@@ -85,10 +85,10 @@ func (o *owner) cluster(done func(Cluster, error)) {
 		done(Cluster{}, ErrAlone)
 		return
 	case o.raft.Leads() || o.raft.Lead == raft.None || o.e.deps.Ask == nil:
-		done(o.survey(), nil)
+		done(o.describeCluster(), nil)
 		return
 	}
-	own := o.survey()
+	own := o.describeCluster()
 	o.e.deps.Ask(o.raft.Leader(), o.members.Question(true), func(b []byte, err error) {
 		var c Cluster
 		if err == nil {
@@ -103,7 +103,7 @@ func (o *owner) cluster(done func(Cluster, error)) {
 }
 
 // describeCluster returns this server's view of the ensemble.
-func (o *owner) survey() Cluster {
+func (o *owner) describeCluster() Cluster {
 	c := Cluster{
 		Server: o.e.cfg.Box, Leader: o.raft.Leader(), Serving: o.e.serving.Load(), Term: o.node.BasicStatus().HardState.GetTerm(),
 		Zxid: o.e.tree.Zxid(), Rules: o.e.tree.Rules(), Version: o.members.Servers().Version,
@@ -199,7 +199,7 @@ func (e *Ensemble) Reconfigure(q jute.ReconfigRequest, done func(Applied, error)
 // Transfer asks the leader to transfer leadership to server. A nil error means only that the
 // transfer was requested; watch the leadership to see whether it succeeded.
 func (e *Ensemble) Transfer(server uint64, done func(error)) {
-	if err := e.send(message{kind: msgTransfer, box: server, occasion: &occasion{fault: done}}); err != nil {
+	if err := e.send(message{kind: msgTransfer, nodeID: server, extras: &extras{fault: done}}); err != nil {
 		done(err)
 	}
 }
@@ -212,12 +212,12 @@ func (o *owner) transfer(server uint64, done func(error)) {
 		o.e.deps.Transport.Send(o.raft.Leader(), words(frameTransfer, server), false)
 		done(nil)
 	default:
-		done(o.elections.handTo(server))
+		done(o.elections.transferTo(server))
 	}
 }
 
 // transferTo starts a leadership transfer to server, which must be a reachable voter.
-func (v *elections) handTo(server uint64) error {
+func (v *elections) transferTo(server uint64) error {
 	if server == v.e.cfg.Box {
 		return nil
 	}
@@ -228,7 +228,7 @@ func (v *elections) handTo(server uint64) error {
 		if !v.raft.Lives(id) {
 			return fmt.Errorf("server %d is unreachable", server)
 		}
-		v.handOver(id, func() {})
+		v.startTransfer(id, func() {})
 		return nil
 	}
 	return fmt.Errorf("server %d is not a voter", server)

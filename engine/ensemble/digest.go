@@ -59,10 +59,10 @@ func (o *owner) repeatDigest() {
 }
 
 // compareDigests notifies each node whose tree has diverged.
-func (o *owner) judge() {
+func (o *owner) compareDigests() {
 	for _, found := range o.trees.Judge() {
 		if found.Server == o.e.cfg.Box {
-			o.differ(found.Index, found.Right)
+			o.markDiverged(found.Index, found.Right)
 			return
 		}
 		o.e.deps.Observer.Log.Error("a member's tree has diverged; telling it to fetch a snapshot from this node", "box", found.Server, "index", found.Index)
@@ -72,7 +72,7 @@ func (o *owner) judge() {
 
 // markDiverged stops everything that depends on this node's tree. The raft log and votes are not
 // affected, so the node continues to take part in raft.
-func (o *owner) differ(index, right uint64) {
+func (o *owner) markDiverged(index, right uint64) {
 	o.e.metrics.mismatches.Inc()
 	o.e.deps.Observer.Log.Error("this node's tree has diverged from the other nodes' trees; not serving until it has the leader's snapshot",
 		"index", index, "digest", fmt.Sprintf("%016x", o.trees.Digest(index)), "right", fmt.Sprintf("%016x", right))
@@ -80,7 +80,7 @@ func (o *owner) differ(index, right uint64) {
 	log := o.log
 	var err error
 	o.e.deps.Runtime.Spawn("distrust", func() { err = log.Distrust() },
-		func() { o.e.box.Post(message{kind: msgDistrusted, err: err}) })
+		func() { o.e.inbox.Post(message{kind: msgDistrusted, err: err}) })
 }
 
 // distrust stops serving clients and fails the requests that depend on the tree. noted reports
@@ -96,7 +96,7 @@ func (o *owner) distrust(index, right uint64, noted bool) {
 		o.sessions.keep.Follow()
 		o.writes.failPending(ErrUncertain)
 		o.writes.dropParkedForwards()
-		o.tellRole()
+		o.notifyRole()
 	}
 	o.again = true // so that queued writes are rejected
 }

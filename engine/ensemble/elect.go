@@ -17,8 +17,8 @@ const (
 	silenceTicks = electionTicks + 1
 	// staggerTicks is how long the second voter waits for the first to campaign. The third voter
 	// waits three times as long.
-	turnTicks  = 2
-	againTicks = 4 // delay after a failed campaign
+	staggerTicks = 2
+	retryTicks   = 4 // delay after a failed campaign
 )
 
 // elections tracks the current and previous leader, and decides when this node campaigns.
@@ -26,24 +26,24 @@ type elections struct {
 	*loop
 	writes *writes
 
-	role        raft.StateType
-	lastLead    uint64          // server id of the most recent leader
-	leaderHeard time.Duration   // time of the last message from the leader
-	foundAt     time.Duration   // when the current leader became known
-	lookedAt    time.Duration   // when writes became impossible for lack of a leader, or 0
-	ended       map[uint64]bool // servers that disconnected and have sent nothing since
-	slowUntil   time.Duration   // timeouts are doubled until this time (pace.go)
+	role             raft.StateType
+	lastLead         uint64          // server id of the most recent leader
+	leaderHeard      time.Duration   // time of the last message from the leader
+	foundAt          time.Duration   // when the current leader became known
+	unavailableSince time.Duration   // when writes became impossible for lack of a leader, or 0
+	ended            map[uint64]bool // servers that disconnected and have sent nothing since
+	slowUntil        time.Duration   // timeouts are doubled until this time (pace.go)
 
-	campaignAt time.Duration // when to campaign; 0 means never
-	stood      time.Duration // time of this node's last campaign
-	voted      time.Duration // time of this node's last vote or term change
-	leaving    resignation
+	campaignAt   time.Duration // when to campaign; 0 means never
+	campaignedAt time.Duration // time of this node's last campaign
+	voted        time.Duration // time of this node's last vote or term change
+	leaving      resignation
 }
 
 // checkHeartbeat returns ErrForgot if a heartbeat's commit index is beyond the end of the log. The
 // leader never sends a commit index above what this node has acknowledged, so the log must have
 // lost entries. Raft itself would panic on such a heartbeat.
-func (v *elections) promised(m *pb.Message) error {
+func (v *elections) checkHeartbeat(m *pb.Message) error {
 	if m.GetType() != pb.MsgHeartbeat || m.GetTerm() < v.node.BasicStatus().HardState.GetTerm() {
 		return nil
 	}
@@ -58,8 +58,8 @@ func (v *elections) promised(m *pb.Message) error {
 // forget handles evidence that a node is no longer the leader. If this node was following it, this
 // node can now vote for another candidate, and schedules its own campaign. Voters campaign in order
 // of their ids to avoid a split vote.
-func (v *elections) forget(box uint64) {
-	if box != v.raft.Leader() || box == v.e.cfg.Box {
+func (v *elections) forget(nodeID uint64) {
+	if nodeID != v.raft.Leader() || nodeID == v.e.cfg.Box {
 		return
 	}
 	if err := v.node.ForgetLeader(); err != nil {
@@ -67,7 +67,7 @@ func (v *elections) forget(box uint64) {
 	}
 	if v.raft.Votes() {
 		// Even the first voter waits, so that the others have time to notice the leader's loss.
-		v.campaignAt = v.now.Mono + v.beat()/2 + v.turn(box)
+		v.campaignAt = v.now.Mono + v.tickInterval()/2 + v.campaignDelay(nodeID)
 	}
 }
 
@@ -84,21 +84,21 @@ func (v *elections) deposed(m *pb.Message) {
 
 // campaignDelay returns how long this node waits for voters with lower ids to campaign first.
 // nodeID is the previous leader, which is not counted.
-func (v *elections) turn(box uint64) time.Duration {
+func (v *elections) campaignDelay(nodeID uint64) time.Duration {
 	rank := 0
 	for _, voter := range v.raft.Conf.Voters {
-		if quorum.ServerOf(voter) != box && voter < v.raft.ID {
+		if quorum.ServerOf(voter) != nodeID && voter < v.raft.ID {
 			rank++
 		}
 	}
-	return turnTicks * v.beat() * (1<<rank - 1)
+	return staggerTicks * v.tickInterval() * (1<<rank - 1)
 }
 
 // scheduleCampaign schedules a campaign if the leader is silent or an election had no winner.
 // Raft's own randomized timeout takes up to twice as long and can split the vote, so the voters
 // campaign in a fixed order and raft's timeout is only a fallback. PreVote keeps the campaign from
 // disrupting a leader that the other voters can still reach.
-func (v *elections) suspect() {
+func (v *elections) scheduleCampaign() {
 	if v.campaignAt != 0 || !v.raft.Votes() {
 		return
 	}
@@ -107,13 +107,13 @@ func (v *elections) suspect() {
 	case v.role == raft.StateCandidate || v.raft.Leads():
 		return // votes are in flight, and may be waiting for a flush
 	case v.raft.Lead == raft.None:
-		since, ticks = max(v.raft.Leaderless, v.stood, v.voted), againTicks
+		since, ticks = max(v.raft.Leaderless, v.campaignedAt, v.voted), retryTicks
 		if since == v.voted {
 			ticks = electionTicks // the candidate's votes may be waiting for a flush
 		}
 	}
-	if since != 0 && v.now.Mono-since >= time.Duration(ticks)*v.beat() {
-		v.campaignAt = v.now.Mono + v.turn(v.lastLead)
+	if since != 0 && v.now.Mono-since >= time.Duration(ticks)*v.tickInterval() {
+		v.campaignAt = v.now.Mono + v.campaignDelay(v.lastLead)
 	}
 }
 
@@ -124,8 +124,8 @@ func (v *elections) campaign() {
 		return
 	}
 	v.campaignAt = 0
-	if v.raft.Lead == raft.None || v.silence() >= silenceTicks*v.beat() {
-		v.stood = v.now.Mono
+	if v.raft.Lead == raft.None || v.silence() >= silenceTicks*v.tickInterval() {
+		v.campaignedAt = v.now.Mono
 		_ = v.node.Campaign() // fails only if this node is no longer a voter
 	}
 }

@@ -47,11 +47,11 @@ func (o *owner) end(reason error) {
 		r.done(Registered{}, reason)
 	}
 	o.sessions.waiting = nil
-	l := Leadership{Term: o.toldRole.Term}
+	l := Leadership{Term: o.notifiedRole.Term}
 	for _, f := range o.roles {
 		f(l)
 	}
-	o.toldRole = l
+	o.notifiedRole = l
 	o.sessions.killAll(reason)
 	o.publish()
 }

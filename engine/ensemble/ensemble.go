@@ -14,10 +14,10 @@ import (
 // Ensemble is one node's member of the ensemble. Its methods are safe for concurrent use unless
 // documented otherwise.
 type Ensemble struct {
-	cfg  Config
-	deps Deps
-	box  *mailbox.Mailbox[message]
-	log  *raftlog.Log
+	cfg   Config
+	deps  Deps
+	inbox *mailbox.Mailbox[message]
+	log   *raftlog.Log
 
 	// mu protects the tree, the attached sessions and the subscribers, and orders watch events with
 	// responses. The owner takes the write lock once per committed batch, and briefly for session
@@ -48,7 +48,7 @@ type Ensemble struct {
 	raftID       atomic.Uint64
 	wantsTree    atomic.Bool // the tree has diverged and must be replaced
 	logWaits     atomic.Bool // the log is waiting for free disk space
-	metrics      *meters
+	metrics      *metricSet
 	verifier     verifier
 	supplier     supplier
 	salvaging    bool // log is a scratch log: see salvage.go
@@ -211,7 +211,7 @@ func (e *Ensemble) CreateSession(timeoutMs int32, out Outbox, done func(Grant, e
 // ErrSessionExpired. done runs on the ensemble's goroutine under the lock, or on the caller's after
 // an error.
 func (e *Ensemble) Reattach(session int64, password []byte, timeoutMs int32, out Outbox, done func(Grant, error)) {
-	m := message{kind: msgReattach, occasion: &occasion{session: session, password: string(password), timeoutMs: e.clampTimeout(timeoutMs), out: out, grant: done}}
+	m := message{kind: msgReattach, extras: &extras{session: session, password: string(password), timeoutMs: e.clampTimeout(timeoutMs), out: out, grant: done}}
 	if IsLocal(session) && e.retakeLocal(&m) {
 		return
 	}
@@ -252,7 +252,7 @@ func (e *Ensemble) Subscribe(prefix string, f func(Batch)) (cancel func(), err e
 // Leadership calls f with this node's current role and on every change. f runs on the ensemble's
 // goroutine and must not block.
 func (e *Ensemble) Leadership(f func(Leadership)) {
-	_ = e.send(message{kind: msgLeadership, occasion: &occasion{leadership: f}}) // a stopped ensemble has no role to report
+	_ = e.send(message{kind: msgLeadership, extras: &extras{leadership: f}}) // a stopped ensemble has no role to report
 }
 
 // Receive accepts a message from another node's Transport, and takes ownership of b. It returns an
@@ -261,20 +261,20 @@ func (e *Ensemble) Leadership(f func(Leadership)) {
 func (e *Ensemble) Receive(from uint64, b []byte) error { return e.receive(from, b) }
 
 // Unreachable reports that non-urgent messages to a node may have been lost.
-func (e *Ensemble) Unreachable(box uint64) {
-	_ = e.send(message{kind: msgUnreachable, box: box})
+func (e *Ensemble) Unreachable(nodeID uint64) {
+	_ = e.send(message{kind: msgUnreachable, nodeID: nodeID})
 }
 
 // Gone reports that the connection from a node has closed, which happens immediately when its
 // process dies. If that node was the leader, an election starts without waiting for the election
 // timeout. If the leader is in fact alive, the other voters reject the campaign.
-func (e *Ensemble) Gone(box uint64) {
-	_ = e.send(message{kind: msgGone, box: box})
+func (e *Ensemble) Gone(nodeID uint64) {
+	_ = e.send(message{kind: msgGone, nodeID: nodeID})
 }
 
 // SnapshotSent reports the result of Transport.SendSnapshot.
-func (e *Ensemble) SnapshotSent(box uint64, ok bool) {
-	_ = e.send(message{kind: msgSnapshotSent, box: box, ok: ok})
+func (e *Ensemble) SnapshotSent(nodeID uint64, ok bool) {
+	_ = e.send(message{kind: msgSnapshotSent, nodeID: nodeID, ok: ok})
 }
 
 // Serving reports whether View and Propose can succeed.
@@ -306,7 +306,7 @@ func (e *Ensemble) send(m message) error {
 	if err := e.refusal(); err != nil && err != ErrNoQuorum {
 		return err
 	}
-	switch err := e.box.Send(m); err {
+	switch err := e.inbox.Send(m); err {
 	case nil:
 		return nil
 	case mailbox.ErrFull:

@@ -20,11 +20,11 @@ var errUnwanted = errors.New("not requested")
 
 // askTreeTicks is the number of heartbeats between requests for a replacement tree. The request is
 // repeated because the leader may not have a usable snapshot yet.
-const askTreeBeats = 4
+const askTreeTicks = 4
 
 // repairTree takes the next step in replacing a diverged tree (see repair.Trees).
-func (o *owner) mend() {
-	if !o.wrong() {
+func (o *owner) repairTree() {
+	if !o.diverged() {
 		return
 	}
 	if o.raft.Leads() && !o.writes.paused {
@@ -34,7 +34,7 @@ func (o *owner) mend() {
 	if o.trees.CountsAlone() && !o.snap.running {
 		o.trustAlone()
 	}
-	if want, due := o.trees.Wants(askTreeBeats * o.e.cfg.HeartbeatInterval); due {
+	if want, due := o.trees.Wants(askTreeTicks * o.e.cfg.HeartbeatInterval); due {
 		o.e.deps.Transport.Send(o.raft.Leader(), words(frameAsk, want.Index, want.Right, want.Least), false)
 	}
 	if !o.snap.running { // no snapshot of the diverged tree is being written
@@ -44,20 +44,20 @@ func (o *owner) mend() {
 
 // takeAsk sends a snapshot to a member whose tree has diverged. A request that cannot be served now
 // is dropped, and the member retries.
-func (o *owner) takeAsk(box uint64, f *peerFrame) {
-	if !o.raft.Ready || !o.raft.Has(box) {
+func (o *owner) takeAsk(nodeID uint64, f *peerFrame) {
+	if !o.raft.Ready || !o.raft.Has(nodeID) {
 		return
 	}
-	if _, under := o.disk.sending[box]; under {
+	if _, under := o.disk.sending[nodeID]; under {
 		return
 	}
 	if o.trees.Differs(f.index, f.digest) {
-		o.e.deps.Observer.Log.Error("cannot send a replacement tree: the member expects a different digest than this node has", "box", box, "index", f.index)
+		o.e.deps.Observer.Log.Error("cannot send a replacement tree: the member expects a different digest than this node has", "box", nodeID, "index", f.index)
 		return
 	}
 	if latest := o.disk.latest; latest.Index > 0 && latest.Index >= f.least {
-		o.disk.sending[box] = raft.None // raft did not request this transfer
-		o.e.deps.Transport.SendSnapshot(box, latest.Index, words(frameTree, latest.Index, latest.Term))
+		o.disk.sending[nodeID] = raft.None // raft did not request this transfer
+		o.e.deps.Transport.SendSnapshot(nodeID, latest.Index, words(frameTree, latest.Index, latest.Term))
 		return
 	}
 	o.disk.wanted = o.disk.wanted || o.applied >= f.least
@@ -117,7 +117,7 @@ func (o *owner) exchange() {
 		o.disk.held = o.applied
 		return
 	}
-	if err := o.e.cfg.runs(in.Tree); err != nil {
+	if err := o.e.cfg.checkRules(in.Tree); err != nil {
 		o.fail(err)
 		return
 	}
@@ -174,7 +174,7 @@ func (o *owner) trust(id raftlog.SnapshotID) {
 	log := o.log
 	var err error
 	o.e.deps.Runtime.Spawn("trust", func() { err = log.Trust(id.Index) },
-		func() { o.e.box.Post(message{kind: msgTrusted, err: err, occasion: &occasion{trusted: id}}) })
+		func() { o.e.inbox.Post(message{kind: msgTrusted, err: err, extras: &extras{trusted: id}}) })
 }
 
 // trusted handles the result of setting aside the old snapshots. If that failed, the node requests

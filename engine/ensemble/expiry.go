@@ -11,7 +11,7 @@ import (
 
 const (
 	// nodeLease is how long another node may be silent before its registration expires.
-	boxLease = 1500 * time.Millisecond
+	nodeLease = 1500 * time.Millisecond
 	// reportInterval is the time between a follower's reports of active sessions. The leader
 	// assumes that the reports arrive as long as the follower's heartbeat responses do.
 	reportInterval = 250 * time.Millisecond
@@ -19,7 +19,7 @@ const (
 
 func newKeeper(c Config) (*keeper.Keeper, error) {
 	k := keeper.Default()
-	k.Tick, k.SelfBox, k.BoxLease, k.BoxSilence = c.TickTime, c.Box, boxLease, 2*reportInterval
+	k.Tick, k.SelfBox, k.BoxLease, k.BoxSilence = c.TickTime, c.Box, nodeLease, 2*reportInterval
 	// A partitioned node first takes silenceMax to notice that it has no leader, and then serves
 	// for LeaderlessMax.
 	k.BoxAnswers = c.silenceMax() + c.LeaderlessMax
@@ -32,7 +32,7 @@ func newKeeper(c Config) (*keeper.Keeper, error) {
 }
 
 // runKeeper reports session activity to the keeper, and proposes the expirations that are due.
-func (s *sessions) keepOrder() {
+func (s *sessions) runKeeper() {
 	s.e.mu.RLock()
 	for id, a := range s.e.attached {
 		if a.local {
@@ -68,7 +68,7 @@ func (s *sessions) keepSession(session znode.SessionInfo) {
 // sessions that expire at each time. It serves the four-letter word dump. The result is empty
 // unless this node is the leader. done runs on the ensemble's goroutine and must not block.
 func (e *Ensemble) Deadlines(done func(at []time.Time, sessions [][]int64)) {
-	if err := e.send(message{kind: msgDeadlines, occasion: &occasion{deadlines: done}}); err != nil {
+	if err := e.send(message{kind: msgDeadlines, extras: &extras{deadlines: done}}); err != nil {
 		done(nil, nil)
 	}
 }
@@ -92,7 +92,7 @@ const (
 	// resendMax is how much past activity is reported again after a report was lost. A stalled
 	// connection is normally closed sooner than this. A session may outlive its timeout by this
 	// much.
-	retellMax = 3 * time.Second
+	resendMax = 3 * time.Second
 )
 
 // reportTouched sends the leader the sessions that were active since the last report.
@@ -101,8 +101,8 @@ func (s *sessions) reportTouched() {
 		return
 	}
 	s.nextTouch = s.now.Mono + min(reportInterval, s.e.cfg.TickTime/2)
-	retell := s.retell
-	s.retell = false
+	resend := s.resend
+	s.resend = false
 	b := []byte{frameTouched}
 	s.e.mu.RLock()
 	defer s.e.mu.RUnlock()
@@ -112,7 +112,7 @@ func (s *sessions) reportTouched() {
 		}
 		if at := time.Duration(a.touched.Swap(0)); at != 0 {
 			a.told = at
-		} else if !retell || s.now.Mono-a.told > retellMax {
+		} else if !resend || s.now.Mono-a.told > resendMax {
 			continue
 		}
 		b = binary.BigEndian.AppendUint64(b, uint64(id))

@@ -56,7 +56,7 @@ func (t *flushTimes) when(index uint64) (at time.Duration) {
 // sendAfterFlush sends responses once everything appended before them is durable. A new commit
 // index alone does not cause a flush, because the leader resends it; it is written with the next
 // flush.
-func (f *flushes) owe(responses []*pb.Message) {
+func (f *flushes) sendAfterFlush(responses []*pb.Message) {
 	switch {
 	case f.unsynced:
 		f.unflushed = append(f.unflushed, responses...)
@@ -70,7 +70,7 @@ func (f *flushes) owe(responses []*pb.Message) {
 // flush requests a flush from the syncer. If one is in progress, the next is requested when it
 // completes.
 func (f *flushes) flush() {
-	if f.flushing || !f.unsynced || f.over || f.now.Mono < f.disk.room.retryAt {
+	if f.flushing || !f.unsynced || f.over || f.now.Mono < f.disk.device.retryAt {
 		return
 	}
 	f.flushing, f.unsynced = true, false
@@ -79,15 +79,15 @@ func (f *flushes) flush() {
 	}
 	f.appended, f.flushedAt, f.asked = 0, f.now.Mono, f.last
 	f.inFlight, f.unflushed = f.unflushed, f.inFlight[:0]
-	box := f.e.box
-	f.e.deps.Syncer.Submit(syncer.Raft, f.log, func(err error) { box.Post(message{kind: msgFlushed, err: err}) })
+	inbox := f.e.inbox
+	f.e.deps.Syncer.Submit(syncer.Raft, f.log, func(err error) { inbox.Post(message{kind: msgFlushed, err: err}) })
 }
 
 // flushed sends the responses that waited for the completed flush.
 func (o *owner) flushed(err error) {
 	o.flushes.flushing = false
 	o.e.metrics.flushes.Add((o.now.Mono - o.flushes.flushedAt).Milliseconds())
-	if o.awaitRoom(err) {
+	if o.awaitSpace(err) {
 		return
 	}
 	if err != nil {
@@ -128,7 +128,7 @@ func (f *flushes) transmit(m *pb.Message) {
 	}
 	b, err := proto.Marshal(m)
 	if err != nil {
-		f.doom(fmt.Errorf("encode a raft message of type %v: %w", m.GetType(), err))
+		f.failLater(fmt.Errorf("encode a raft message of type %v: %w", m.GetType(), err))
 		return
 	}
 	to := quorum.ServerOf(m.GetTo())
@@ -136,7 +136,7 @@ func (f *flushes) transmit(m *pb.Message) {
 	case pb.MsgSnap:
 		index := m.GetSnapshot().GetMetadata().GetIndex()
 		f.e.metrics.sent.Inc()
-		f.disk.sending[to], f.disk.catching[m.GetTo()] = m.GetTo(), index
+		f.disk.sending[to], f.disk.catchingUp[m.GetTo()] = m.GetTo(), index
 		f.disk.awaited = nothingHeld
 		transport.SendSnapshot(to, index, append([]byte{frameRaft}, b...))
 	case pb.MsgHeartbeat, pb.MsgHeartbeatResp, pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgTimeoutNow,

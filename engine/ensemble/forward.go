@@ -34,7 +34,7 @@ func (w *writes) forward(p *proposal) error {
 		u.to, u.term = w.raft.Leader(), w.term
 		u.stream, u.next = max(u.stream+1, u.term<<streamTermShift), 0
 	}
-	head := binary.BigEndian.AppendUint64(make([]byte, 0, forwardHead+entryRoom(&p.write.Entry)), p.from.request)
+	head := binary.BigEndian.AppendUint64(make([]byte, 0, forwardHead+entrySize(&p.write.Entry)), p.from.request)
 	data, _, err := w.encode(p, head[:forwardHead])
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (w *writes) forward(p *proposal) error {
 }
 
 // submit sends the batched writes, unless the batch is still waiting for more.
-func (u *uplink) hand(w *writes) {
+func (u *uplink) submit(w *writes) {
 	if len(u.gathered) == 0 || u.gathering.until(w.now.Mono) > w.now.Mono {
 		return
 	}
@@ -74,14 +74,14 @@ func (u *uplink) hand(w *writes) {
 func (u *uplink) forget() {
 	clear(u.gathered)
 	u.gathered = u.gathered[:0]
-	u.gathering.handed()
+	u.gathering.startBatch()
 }
 
 // follow suspends the stream if the leader or the term has changed. The writes already sent may or
 // may not be committed.
 func (u *uplink) follow(w *writes) {
 	if u.to != 0 && (u.to != w.raft.Leader() || u.term != w.node.BasicStatus().HardState.GetTerm()) {
-		u.rest(w)
+		u.suspend(w)
 	}
 }
 
@@ -102,12 +102,12 @@ func (u *uplink) expire(w *writes) {
 }
 
 // suspend closes the stream, and holds the sent writes that have no outcome yet (see held).
-func (u *uplink) rest(w *writes) { w.hold(u.part(w), u.term) }
+func (u *uplink) suspend(w *writes) { w.hold(u.closeStream(w), u.term) }
 
 // end closes the stream, and fails the sent writes that have no outcome yet with ErrUncertain.
 func (u *uplink) end(w *writes) {
-	for _, from := range u.part(w) {
-		if p := w.settle(from); p != nil {
+	for _, from := range u.closeStream(w) {
+		if p := w.removePending(from); p != nil {
 			w.abandon(p, ErrUncertain)
 		}
 	}
@@ -115,13 +115,13 @@ func (u *uplink) end(w *writes) {
 
 // closeStream closes the stream and returns the writes that were sent on it. Unsent writes are
 // parked until there is a leader. The next call to forward opens a new stream.
-func (u *uplink) part(w *writes) []origin {
+func (u *uplink) closeStream(w *writes) []origin {
 	sent := max(len(u.waiting)-len(u.gathered), 0)
 	waiting, unsent := u.waiting[:sent], u.waiting[sent:]
 	u.to, u.waiting = 0, nil
 	u.forget()
 	for _, from := range unsent {
-		if p := w.settle(from); p != nil {
+		if p := w.removePending(from); p != nil {
 			p.sent = 0
 			w.park(p)
 		}
@@ -132,10 +132,10 @@ func (u *uplink) part(w *writes) []origin {
 // refused handles the leader's response that it did not propose a forwarded write.
 func (w *writes) refused(from origin, reason error) {
 	if p := w.pending[from]; p != nil && (reason != ErrNotLeader || !p.holdable()) {
-		w.abandon(w.settle(from), reason)
+		w.abandon(w.removePending(from), reason)
 	}
 	if reason == ErrNotLeader && slices.Contains(w.up.waiting, from) {
-		w.up.rest(w) // retry with the current or the next leader
+		w.up.suspend(w) // retry with the current or the next leader
 	}
 }
 
@@ -149,7 +149,7 @@ type inbound struct {
 
 // takeForward proposes the writes forwarded by another node, in stream order.
 func (w *writes) takeForward(f *peerFrame) {
-	s := w.streams[f.from.box]
+	s := w.streams[f.from.nodeID]
 	if s == nil || s.incarnation != f.from.incarnation || f.stream > s.stream {
 		s = &inbound{incarnation: f.from.incarnation, stream: f.stream}
 		if len(f.writes) > 0 {
@@ -158,10 +158,10 @@ func (w *writes) takeForward(f *peerFrame) {
 		if w.streams == nil {
 			w.streams = make(map[uint64]*inbound)
 		}
-		w.streams[f.from.box] = s
+		w.streams[f.from.nodeID] = s
 	}
 	for i, write := range f.writes {
-		from := origin{f.from.box, f.from.incarnation, write.request}
+		from := origin{f.from.nodeID, f.from.incarnation, write.request}
 		if err := w.takeWrite(s, f.stream, f.sequence+uint64(i), from, write.entry); err != nil {
 			w.refuseForward(from, err)
 		}
@@ -176,7 +176,7 @@ func (w *writes) takeWrite(s *inbound, stream, sequence uint64, from origin, ent
 	case stream>>streamTermShift != 0 && stream>>streamTermShift != w.node.BasicStatus().HardState.GetTerm():
 		// The write was sent to the leader of another term, and may have been retried since.
 		return ErrNotLeader
-	case stream < s.stream || s.broken || sequence != s.next || !w.raft.Leads() || w.wrong():
+	case stream < s.stream || s.broken || sequence != s.next || !w.raft.Leads() || w.diverged():
 		s.broken = s.broken || stream == s.stream
 		return ErrNotLeader
 	}
@@ -186,7 +186,7 @@ func (w *writes) takeWrite(s *inbound, stream, sequence uint64, from origin, ent
 		return ErrNotLeader
 	}
 	p := &proposal{write: Write{Entry: *entry}, from: from}
-	if w.course() == coursePark {
+	if w.route() == routePark {
 		return w.parkForward(p)
 	}
 	return w.offer(p)
@@ -205,9 +205,9 @@ func (w *writes) parkForward(p *proposal) error {
 // refuseForward tells the forwarding node that its write was not proposed. After ErrNotLeader the
 // rest of the stream is rejected too, so that later writes cannot overtake the rejected one.
 func (w *writes) refuseForward(from origin, err error) {
-	s := w.streams[from.box]
+	s := w.streams[from.nodeID]
 	if s != nil && s.incarnation == from.incarnation && from.request >= s.first && errors.Is(err, ErrNotLeader) {
 		s.broken = true
 	}
-	w.e.deps.Transport.Send(from.box, append(words(frameRefused, from.incarnation, from.request), refusalNumber(err)), false)
+	w.e.deps.Transport.Send(from.nodeID, append(words(frameRefused, from.incarnation, from.request), refusalNumber(err)), false)
 }

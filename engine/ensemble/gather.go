@@ -7,13 +7,13 @@ const (
 	// that batching is worthwhile.
 	writersMax = 16
 	// writerWindow is how long after its last write a session is expected to write again.
-	writerLately = 10 * time.Millisecond
+	writerWindow = 10 * time.Millisecond
 	// gatherEntriesMax and gatherBytesMax are the sizes at which a batch is sent without further
 	// waiting.
 	gatherEntriesMax, gatherBytesMax = 256, 256 << 10
 	// After futileMax consecutive waits that no other session joined, the next futilePause batches
 	// are sent without waiting.
-	vainMax, vainPause = 3, 32
+	futileMax, futilePause = 3, 32
 )
 
 // gathering implements group commit with a bounded delay, like ZooKeeper's flushDelay (0 by default
@@ -35,7 +35,7 @@ type gathering struct {
 	urgent  bool // the batch contains a write that must not wait
 	waits   bool // the batch has started to wait
 	joined  bool // another session joined the batch while it waited
-	vain    int  // consecutive waits that no session joined
+	futile  int  // consecutive waits that no session joined
 	pause   int  // remaining batches to send without waiting
 }
 
@@ -91,26 +91,26 @@ func (g *gathering) until(now time.Duration) time.Duration {
 func (g *gathering) expected() (until time.Duration) {
 	for i := range g.writers {
 		if w := &g.writers[i]; w.session != 0 && !w.here {
-			until = max(until, w.at+writerLately)
+			until = max(until, w.at+writerWindow)
 		}
 	}
 	return until
 }
 
 // startBatch starts a new batch after the previous one was sent or dropped.
-func (g *gathering) handed() {
+func (g *gathering) startBatch() {
 	switch {
 	case g.pause > 0:
 		g.pause--
 	case !g.waits:
 	case g.joined:
-		g.vain = 0
-	case g.vain < vainMax-1:
-		g.vain++
+		g.futile = 0
+	case g.futile < futileMax-1:
+		g.futile++
 	// No session joins, so the clients are probably waiting for each other. Stop waiting for a
 	// while, then try again.
 	default:
-		g.pause = vainPause
+		g.pause = futilePause
 	}
 	g.entries, g.bytes = 0, 0
 	g.waits, g.joined, g.urgent = false, false, false

@@ -24,14 +24,14 @@ func TestWhoWritesAloneNeverWaits(t *testing.T) {
 		if wait := g.put(time.Duration(i)*300*time.Microsecond, 7); wait != 0 {
 			t.Fatalf("write %d waits for %v", i, wait)
 		}
-		g.handed()
+		g.startBatch()
 	}
 }
 
 func TestAWriteWaitsForWhoWroteLately(t *testing.T) {
 	g := gathering{delay: ms}
 	g.put(0, 1, 2)
-	g.handed()
+	g.startBatch()
 	if wait := g.put(5*ms, 1); wait != ms {
 		t.Fatalf("session 2 wrote 5 ms ago: wait %v", wait)
 	}
@@ -41,8 +41,8 @@ func TestAWriteWaitsForWhoWroteLately(t *testing.T) {
 	if wait := g.put(5*ms+ms/2, 2); wait != 0 {
 		t.Fatalf("both are here: wait %v", wait)
 	}
-	g.handed()
-	if wait := g.put(5*ms+ms/2+writerLately, 1); wait != 0 {
+	g.startBatch()
+	if wait := g.put(5*ms+ms/2+writerWindow, 1); wait != 0 {
 		t.Fatalf("session 2 has not written for long: wait %v", wait)
 	}
 }
@@ -51,8 +51,8 @@ func TestAWriteWaitsForWhoWroteLately(t *testing.T) {
 func TestAWaitEndsWithItsReason(t *testing.T) {
 	g := gathering{delay: time.Minute}
 	g.put(0, 1, 2)
-	g.handed()
-	if wait := g.put(3*ms, 1); wait != writerLately-3*ms {
+	g.startBatch()
+	if wait := g.put(3*ms, 1); wait != writerWindow-3*ms {
 		t.Fatalf("session 2 wrote 3 ms ago: wait %v", wait)
 	}
 }
@@ -62,13 +62,13 @@ func TestNobodyJoinsItself(t *testing.T) {
 	g := gathering{delay: ms}
 	now := time.Duration(0)
 	g.put(now, 2)
-	g.handed()
-	for range vainMax {
+	g.startBatch()
+	for range futileMax {
 		if now += ms / 2; g.put(now, 1) == 0 {
 			t.Fatal("no wait")
 		}
 		g.put(now+ms/2, 1)
-		g.handed()
+		g.startBatch()
 	}
 	if now += ms; g.put(now, 1) != 0 {
 		t.Fatal("it waits on though nobody else came")
@@ -80,7 +80,7 @@ func TestManyAreNotKeptWaiting(t *testing.T) {
 	for s := int64(1); s <= 100; s++ {
 		g.add(0, 0, s, 100)
 	}
-	g.handed()
+	g.startBatch()
 	for s := int64(1); s < gatherEntriesMax; s++ {
 		if wait := g.put(ms, 1); wait != ms {
 			t.Fatalf("%d entries: wait %v", s, wait)
@@ -89,12 +89,12 @@ func TestManyAreNotKeptWaiting(t *testing.T) {
 	if wait := g.put(ms, 1); wait != 0 {
 		t.Fatalf("%d entries: wait %v", gatherEntriesMax, wait)
 	}
-	g.handed()
+	g.startBatch()
 	g.add(2*ms, 0, 1, gatherBytesMax)
 	if wait := g.until(2*ms) - 2*ms; wait != 0 {
 		t.Fatalf("%d bytes: wait %v", gatherBytesMax, wait)
 	}
-	g.handed()
+	g.startBatch()
 	if wait := g.put(3*ms, 1, 0); wait != 0 {
 		t.Fatalf("with a write of the box's own: wait %v", wait)
 	}
@@ -104,14 +104,14 @@ func TestManyAreNotKeptWaiting(t *testing.T) {
 func TestAWriteWaitsOnce(t *testing.T) {
 	g := gathering{delay: ms}
 	g.put(0, 1, 2)
-	g.handed()
-	for i := range vainMax + 1 {
+	g.startBatch()
+	for i := range futileMax + 1 {
 		now := ms + time.Duration(i)*ms
 		g.add(now, ms, 1, 100)
 		if wait := g.until(now) - now; wait != 0 {
 			t.Fatalf("it waits %v more", wait)
 		}
-		g.handed()
+		g.startBatch()
 	}
 	if wait := g.put(8*ms, 1); wait != ms {
 		t.Fatalf("session 2 wrote 8 ms ago: wait %v", wait)
@@ -129,22 +129,22 @@ func TestWaitsInVainAreGivenUp(t *testing.T) {
 			waits++
 			now += wait
 		}
-		g.handed()
+		g.startBatch()
 		now += 300 * time.Microsecond
 	}
-	if waits < writes/(vainPause+1)-1 || waits > writes/(vainPause+1)+vainMax+1 {
+	if waits < writes/(futilePause+1)-1 || waits > writes/(futilePause+1)+futileMax+1 {
 		t.Fatalf("%d waits in %d writes", waits, writes)
 	}
 	// From the first wait that somebody joins on, they wait again.
 	for g.put(now, 1) == 0 {
-		g.handed()
+		g.startBatch()
 		now += 300 * time.Microsecond
 		g.put(now, 2)
-		g.handed()
+		g.startBatch()
 		now += 300 * time.Microsecond
 	}
 	g.put(now+ms/2, 3)
-	g.handed()
+	g.startBatch()
 	if now += 2 * ms; g.put(now, 1) != ms {
 		t.Fatal("nobody waits though the last wait was joined")
 	}
@@ -153,7 +153,7 @@ func TestWaitsInVainAreGivenUp(t *testing.T) {
 func TestWithoutADelayNobodyWaits(t *testing.T) {
 	var g gathering
 	g.put(0, 1, 2, 3)
-	g.handed()
+	g.startBatch()
 	if wait := g.put(ms, 1); wait != 0 {
 		t.Fatalf("wait %v", wait)
 	}
@@ -190,7 +190,7 @@ func company(t *testing.T, seed uint64, leads bool) (net *network, b *box, sessi
 	if !net.s.RunUntil(time.Second, func() bool { return acked == 2 }) {
 		t.Fatal("no answers")
 	}
-	net.s.RunFor(writerLately / 4) // what is under way on the slowest box ends
+	net.s.RunFor(writerWindow / 4) // what is under way on the slowest box ends
 	return net, b, sessions
 }
 

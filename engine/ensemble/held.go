@@ -47,7 +47,7 @@ func (w *writes) hold(waiting []origin, term uint64) {
 		case p.holdable():
 			h.waiting = append(h.waiting, from)
 		default:
-			failed = append(failed, w.settle(from))
+			failed = append(failed, w.removePending(from))
 		}
 	}
 	h.term = max(h.term, term)
@@ -69,7 +69,7 @@ func (w *writes) accept(p *proposal) {
 		w.abandon(p, err)
 		return
 	}
-	p.from.box = w.e.cfg.Box
+	p.from.nodeID = w.e.cfg.Box
 	w.park(p)
 }
 
@@ -92,7 +92,7 @@ func (w *writes) holding() bool {
 func (h *held) passed(term uint64) { h.over = h.over || len(h.waiting) > 0 && term > h.term }
 
 // resolveHeld retries or fails the held writes, or sends a barrier, whichever is due.
-func (w *writes) tendHeld() {
+func (w *writes) resolveHeld() {
 	h := &w.held
 	switch {
 	case !w.holding():
@@ -112,10 +112,10 @@ func (w *writes) tendHeld() {
 func (w *writes) release() {
 	var lost []*proposal
 	for _, from := range w.held.waiting {
-		if p := w.settle(from); p != nil && w.overtaken(p) {
+		if p := w.removePending(from); p != nil && w.overtaken(p) {
 			w.abandon(p, ErrUncertain)
 		} else if p != nil {
-			p.sent, p.room, p.bytes = 0, 0, int64(entryRoom(&p.write.Entry))
+			p.sent, p.growth, p.bytes = 0, 0, int64(entrySize(&p.write.Entry))
 			w.pendingBytes += p.bytes
 			lost = append(lost, p)
 		}
@@ -142,7 +142,7 @@ func (w *writes) giveUp() {
 	waiting := w.held.waiting
 	w.held = held{barrier: w.held.barrier + 1}
 	for _, from := range waiting {
-		if p := w.settle(from); p != nil {
+		if p := w.removePending(from); p != nil {
 			w.abandon(p, ErrUncertain)
 		}
 	}
@@ -154,12 +154,12 @@ func (w *writes) giveUp() {
 func (w *writes) askBarrier() {
 	h := &w.held
 	h.next = w.now.Mono + barrierPause
-	turn := h.barrier
+	generation := h.barrier
 	p := &proposal{
 		write: Write{Entry: znode.Entry{Kind: znode.KindNoop, Flags: znode.FlagInternal}},
 		from:  origin{w.e.cfg.Box, w.incarnation, w.nextRequest},
 		done: func(_ Applied, err error) {
-			w.held.over = w.held.over || err == nil && turn == w.held.barrier
+			w.held.over = w.held.over || err == nil && generation == w.held.barrier
 		},
 	}
 	w.nextRequest++
@@ -173,14 +173,14 @@ func (w *writes) askBarrier() {
 func (w *writes) holdProposed() {
 	mine := make([]origin, 0, len(w.pending))
 	for from := range w.pending {
-		if from.box == w.e.cfg.Box {
+		if from.nodeID == w.e.cfg.Box {
 			mine = append(mine, from)
 		} else {
-			w.settle(from)
+			w.removePending(from)
 		}
 	}
 	slices.SortFunc(mine, func(a, b origin) int { return cmp.Compare(a.request, b.request) })
 	w.gathered = nil
-	w.gathering.handed()
+	w.gathering.startBatch()
 	w.hold(mine, w.ledTerm)
 }

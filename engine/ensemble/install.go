@@ -45,16 +45,16 @@ func (e *Ensemble) ReceiveSnapshot(from uint64, msg []byte, size int64, r io.Rea
 	if err != nil {
 		return err
 	}
-	return e.send(message{kind: msgSnapshotCame, box: from, raft: head.raft, occasion: &occasion{incoming: in}})
+	return e.send(message{kind: msgSnapshotReceived, nodeID: from, raft: head.raft, extras: &extras{incoming: in}})
 }
 
 // snapshotReceived handles a received snapshot that is durable on this node. Raft decides whether
 // to install it, unless it was requested to replace a diverged tree.
-func (o *owner) snapshotCame(m *message) {
+func (o *owner) snapshotReceived(m *message) {
 	if o.members.Limbo() {
 		return
 	}
-	o.heard(m.box)
+	o.heard(m.nodeID)
 	if m.raft == nil {
 		o.trees.Came(m.incoming)
 		return
@@ -64,16 +64,16 @@ func (o *owner) snapshotCame(m *message) {
 }
 
 // snapshotSent reports the result of a snapshot transfer to raft, if raft started the transfer.
-func (o *owner) snapshotSent(box uint64, ok bool) {
-	id := o.disk.sending[box]
-	delete(o.disk.sending, box)
+func (o *owner) snapshotSent(nodeID uint64, ok bool) {
+	id := o.disk.sending[nodeID]
+	delete(o.disk.sending, nodeID)
 	if id == raft.None {
 		return
 	}
 	status := raft.SnapshotFinish
 	if !ok {
 		status = raft.SnapshotFailure
-		delete(o.disk.catching, id)
+		delete(o.disk.catchingUp, id)
 	}
 	o.node.ReportSnapshot(id, status)
 }
@@ -87,7 +87,7 @@ func (o *owner) install(m *pb.Message) error {
 	if in == nil || in.Meta.Index != head.GetIndex() || in.Meta.Term != head.GetTerm() {
 		return fmt.Errorf("raft wants to install snapshot %d of term %d, which was not received", head.GetIndex(), head.GetTerm())
 	}
-	if err := o.e.cfg.runs(in.Tree); err != nil {
+	if err := o.e.cfg.checkRules(in.Tree); err != nil {
 		return err
 	}
 	if m.Term != nil {
@@ -131,6 +131,6 @@ func (o *owner) replaceTree(tree *znode.Tree) {
 	o.e.digests = nil
 	for _, s := range o.e.subscribers {
 		s.changes = nil
-		s.tellAll(o.e.tree, o.applied)
+		s.sendInitial(o.e.tree, o.applied)
 	}
 }

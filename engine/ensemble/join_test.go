@@ -375,7 +375,7 @@ func (a *asking) late(id uint64) {
 	for other, from := range a.boxes {
 		if other != id {
 			from.Answer(id, question, func(answer []byte) {
-				b.box.Post(message{kind: msgAnswer, box: other, occasion: &occasion{answer: answer, purpose: membership.ForPromises}})
+				b.inbox.Post(message{kind: msgAnswer, nodeID: other, extras: &extras{answer: answer, purpose: membership.ForPromises}})
 			})
 		}
 	}

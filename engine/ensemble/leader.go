@@ -13,19 +13,19 @@ func (v *elections) silence() time.Duration {
 // forgetSilentLeader makes an observer forget an unreachable leader. Raft's election timeout
 // applies only to voters, so a partitioned or removed observer would otherwise serve stale data
 // forever.
-func (v *elections) missLeader() {
+func (v *elections) forgetSilentLeader() {
 	if !v.raft.Follows() || v.raft.Votes() ||
-		v.silence() < 2*electionTicks*v.beat() {
+		v.silence() < 2*electionTicks*v.tickInterval() {
 		return
 	}
 	_ = v.node.ForgetLeader() // valid only on a follower, which was checked above
 }
 
 // beginLeaderless records the start of a period without a leader.
-func (v *elections) look() {
+func (v *elections) beginLeaderless() {
 	v.raft.Leaderless = max(v.now.Mono, 1)
-	if v.lookedAt == 0 {
-		v.lookedAt = v.raft.Leaderless
+	if v.unavailableSince == 0 {
+		v.unavailableSince = v.raft.Leaderless
 	}
 	if !v.raft.Alone() {
 		v.e.metrics.looking.Inc()
@@ -33,7 +33,7 @@ func (v *elections) look() {
 }
 
 // endLeaderless records that a leader is known again.
-func (v *elections) found() {
+func (v *elections) endLeaderless() {
 	if v.raft.Leaderless != 0 && !v.raft.Alone() {
 		v.e.metrics.elections.Add((v.now.Mono - v.raft.Leaderless).Milliseconds())
 	}
@@ -45,11 +45,11 @@ func (v *elections) found() {
 
 // available records the end of a period in which this node could not accept writes.
 func (v *elections) available() {
-	if v.lookedAt == 0 || v.raft.Alone() {
+	if v.unavailableSince == 0 || v.raft.Alone() {
 		return
 	}
-	ms := (v.now.Mono - v.lookedAt).Milliseconds()
-	v.lookedAt = 0
+	ms := (v.now.Mono - v.unavailableSince).Milliseconds()
+	v.unavailableSince = 0
 	v.e.metrics.unavailable.Add(ms)
 	if v.raft.Ready {
 		v.e.metrics.leaderUnavailable.Add(ms)

@@ -22,7 +22,7 @@ import (
 const localBit = znode.LocalBit
 
 // seedLocalIDs chooses the random start of this process's local session ids.
-func (e *Ensemble) drawLocals() error {
+func (e *Ensemble) seedLocalIDs() error {
 	var b [8]byte
 	if _, err := io.ReadFull(e.deps.Random, b[:]); err != nil {
 		return fmt.Errorf("generate the first local session id: %w", err)
@@ -76,7 +76,7 @@ func (e *Ensemble) forgetLocal(session int64) *attachment {
 }
 
 // expireLocals expires the local sessions that have timed out.
-func (s *sessions) tendLocals() {
+func (s *sessions) expireLocals() {
 	if s.now.Mono < s.nextLocal {
 		return
 	}

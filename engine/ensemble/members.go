@@ -55,7 +55,7 @@ func (o *owner) newMembers(disk membership.Disk) *membership.Members {
 	if deps.Ask != nil {
 		d.Ask = func(server uint64, purpose membership.Purpose, question []byte) {
 			deps.Ask(server, question, func(b []byte, err error) {
-				o.e.box.Post(message{kind: msgAnswer, box: server, err: err, occasion: &occasion{answer: b, purpose: purpose}})
+				o.e.inbox.Post(message{kind: msgAnswer, nodeID: server, err: err, extras: &extras{answer: b, purpose: purpose}})
 			})
 		}
 	}
@@ -67,7 +67,7 @@ func (o *owner) newMembers(disk membership.Disk) *membership.Members {
 	}
 	return membership.New(membership.Config{
 		Server: cfg.Box, Dir: cfg.Dir, Voters: cfg.Voters, Learners: cfg.Learners, Servers: cfg.Servers, Admit: cfg.Admit, AwayMax: cfg.VoterAwayMax,
-		VotersMin: cfg.VotersMin, Rules: cfg.Rules, Build: cfg.Build, Heartbeat: cfg.HeartbeatInterval, Beat: cfg.stateBeat(), Unnamed: cfg.unnamed,
+		VotersMin: cfg.VotersMin, Rules: cfg.Rules, Build: cfg.Build, Heartbeat: cfg.HeartbeatInterval, Beat: cfg.stateInterval(), Unnamed: cfg.unnamed,
 		Salvaging: o.e.salvaging,
 	}, d, &o.raft, disk)
 }
@@ -117,7 +117,7 @@ func (o *owner) begin(b *membership.Beginning) {
 		return
 	}
 	o.flushes.unsynced = true
-	if err := o.become(b.ID, &raftlog.Recovered{ConfState: conf}); err != nil {
+	if err := o.startRaft(b.ID, &raftlog.Recovered{ConfState: conf}); err != nil {
 		o.fail(err)
 		return
 	}
@@ -129,7 +129,7 @@ func (o *owner) begin(b *membership.Beginning) {
 }
 
 // startRaft creates the raft node with the given id from the recovered state.
-func (o *owner) become(id uint64, r *raftlog.Recovered) error {
+func (o *owner) startRaft(id uint64, r *raftlog.Recovered) error {
 	disk, err := newStorage(r)
 	if err != nil {
 		return err
@@ -211,7 +211,7 @@ func (e *Ensemble) Answer(from uint64, question []byte, done func([]byte)) {
 		done(nil)
 		return
 	}
-	if err := e.send(message{kind: msgAsk, box: from, occasion: &occasion{question: q, reply: done}}); err != nil {
+	if err := e.send(message{kind: msgAsk, nodeID: from, extras: &extras{question: q, reply: done}}); err != nil {
 		done(nil)
 	}
 }
@@ -229,13 +229,13 @@ func (o *owner) respond(q *membership.Question, reply func([]byte)) {
 // answer builds the response to a request for the cluster's status or the requester's membership.
 func (o *owner) answer(q *membership.Question) []byte {
 	if q.Cluster {
-		b, err := json.Marshal(o.survey())
+		b, err := json.Marshal(o.describeCluster())
 		if err != nil {
 			return nil
 		}
 		return b
 	}
-	b, a := o.members.Answer(q, membership.Tree{Rules: o.e.tree.Rules(), Serving: o.e.serving.Load(), Wrong: o.wrong()})
+	b, a := o.members.Answer(q, membership.Tree{Rules: o.e.tree.Rules(), Serving: o.e.serving.Load(), Wrong: o.diverged()})
 	o.do(a)
 	return b
 }
@@ -254,7 +254,7 @@ func (e *Ensemble) Learners() []Learner {
 }
 
 // publishLearners refreshes the result of Learners when that is due.
-func (o *owner) learn() {
+func (o *owner) publishLearners() {
 	all, due := o.members.Learners()
 	switch {
 	case !due || slices.Equal(all, o.e.Learners()):

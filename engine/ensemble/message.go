@@ -25,7 +25,7 @@ const (
 	msgGone
 	msgResign
 	msgSnapshotSent
-	msgSnapshotCame
+	msgSnapshotReceived
 	msgFlushed
 	msgSnapshotWritten
 	msgBackup
@@ -48,17 +48,17 @@ const (
 type message struct {
 	kind     messageKind
 	ok       bool
-	box      uint64 // id of the other node
+	nodeID   uint64 // id of the other node
 	proposal *proposal
 	raft     *pb.Message
 	peer     *peerFrame
 	read     func(uint64, error)
 	err      error
-	*occasion
+	*extras
 }
 
 // extras holds the fields of infrequent messages.
-type occasion struct {
+type extras struct {
 	grant      func(Grant, error)
 	out        Outbox
 	session    int64
@@ -76,7 +76,7 @@ type occasion struct {
 	fault      func(error)
 	snapshot   *writtenSnapshot
 	incoming   *repair.Snapshot
-	backup     *backingUp
+	backup     *backupJob
 	began      time.Duration
 	restore    *restoring
 	frame      []byte
@@ -101,18 +101,18 @@ func (o *owner) take(m *message) {
 	case msgReceive:
 		o.takeRaft(m)
 	case msgPeer:
-		o.heard(m.box)
-		o.takePeer(m.box, m.peer)
+		o.heard(m.nodeID)
+		o.takePeer(m.nodeID, m.peer)
 	case msgUnreachable:
-		o.unreachable(m.box)
+		o.unreachable(m.nodeID)
 	case msgGone:
-		o.gone(m.box)
+		o.gone(m.nodeID)
 	case msgResign:
 		o.elections.resign(m.resigned)
-	case msgSnapshotCame:
-		o.snapshotCame(m)
+	case msgSnapshotReceived:
+		o.snapshotReceived(m)
 	case msgSnapshotSent:
-		o.snapshotSent(m.box, m.ok)
+		o.snapshotSent(m.nodeID, m.ok)
 	case msgFlushed:
 		o.flushed(m.err)
 	case msgSnapshotWritten:
@@ -124,7 +124,7 @@ func (o *owner) take(m *message) {
 	case msgRestore:
 		o.restoreBegin(m.restore)
 	case msgRestoreFrame:
-		o.restoreWent(m.restore, m.restore.Read(m.frame, m.err))
+		o.restoreResume(m.restore, m.restore.Read(m.frame, m.err))
 	case msgDistrusted:
 		o.distrusted(m.err)
 	case msgTrusted:
@@ -134,12 +134,12 @@ func (o *owner) take(m *message) {
 	case msgAsk:
 		o.respond(&m.question, m.reply)
 	case msgAnswer:
-		o.do(o.members.Answered(m.box, m.purpose, m.answer, m.err))
+		o.do(o.members.Answered(m.nodeID, m.purpose, m.answer, m.err))
 		o.again = o.again || o.members.DiskDue()
 	case msgCluster:
 		o.cluster(m.cluster)
 	case msgTransfer:
-		o.transfer(m.box, m.fault)
+		o.transfer(m.nodeID, m.fault)
 	case msgCall:
 		m.call(o)
 	case msgClose:

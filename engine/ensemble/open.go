@@ -29,9 +29,9 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 		deps.Observer = observe.Discard()
 	}
 	e := &Ensemble{cfg: cfg, deps: deps, attached: make(map[int64]*attachment)}
-	e.metrics = newMeters(deps.Observer.Metrics)
+	e.metrics = newMetricSet(deps.Observer.Metrics)
 	e.watches = newWatches(cfg.Limits.WatchesMax, cfg.Limits.WatchesPerConnectionMax)
-	if err := e.drawLocals(); err != nil {
+	if err := e.seedLocalIDs(); err != nil {
 		return nil, err
 	}
 	e.verifier.files = smallfile.NewDir(deps.FS, cfg.Dir, deps.Observer.Log)
@@ -66,8 +66,8 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	}
 	e.log = log
 	e.measureSpace()
-	e.box = mailbox.New(deps.Runtime, "ensemble", cfg.Limits.MailboxMax, o)
-	e.box.Wake()
+	e.inbox = mailbox.New(deps.Runtime, "ensemble", cfg.Limits.MailboxMax, o)
+	e.inbox.Wake()
 	return e, nil
 }
 
@@ -97,10 +97,10 @@ func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership
 		return nil, fmt.Errorf("open the ensemble in %s: the log ends at record %d, but later records were acknowledged: %w",
 			e.cfg.Dir, r.LastSeq, raftlog.ErrCorrupt)
 	}
-	if err := e.cfg.runs(e.tree); err != nil {
+	if err := e.cfg.checkRules(e.tree); err != nil {
 		return nil, fmt.Errorf("open the ensemble in %s: %w", e.cfg.Dir, err)
 	}
-	id, err := e.enter(log, r, &disk)
+	id, err := e.initialRaftID(log, r, &disk)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership
 	o.members = o.newMembers(disk)
 	o.snap.last = startedFrom(r.Snapshot.Index, e.tree)
 	e.appliedIndex = o.applied
-	if err := o.become(id, r); err != nil {
+	if err := o.startRaft(id, r); err != nil {
 		return nil, err
 	}
 	if r.Distrusted {
@@ -139,7 +139,7 @@ func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership
 // initialRaftID returns this node's raft id. A new log is initialized with the configured
 // membership, unless the node must first contact the other servers (Deps.Ask). In that case the log
 // stays empty and has no voters yet.
-func (e *Ensemble) enter(log *raftlog.Log, r *raftlog.Recovered, disk *membership.Disk) (uint64, error) {
+func (e *Ensemble) initialRaftID(log *raftlog.Log, r *raftlog.Recovered, disk *membership.Disk) (uint64, error) {
 	id := quorum.RaftID(e.cfg.Box, 0)
 	if e.salvaging {
 		return id, nil
@@ -186,8 +186,8 @@ func (e *Ensemble) Close() error {
 	if e.ended.Swap(true) {
 		return nil
 	}
-	e.box.Post(message{kind: msgClose})
-	e.box.Close()
+	e.inbox.Post(message{kind: msgClose})
+	e.inbox.Close()
 	defer e.verifier.close() // a verification ends early once the log is closed
 	return e.log.Close()
 }

@@ -34,9 +34,9 @@ type owner struct {
 	secretRun bool          // the session secret is being proposed
 	acts      []Act         // this leader's most recent automatic changes
 
-	quotas   overQuota
-	roles    []func(Leadership)
-	toldRole Leadership
+	quotas       overQuota
+	roles        []func(Leadership)
+	notifiedRole Leadership
 
 	incoming *repair.Snapshot // the snapshot offered to raft in this step
 	replaced bool             // a backup was restored since subscribers were last notified
@@ -71,17 +71,17 @@ type loop struct {
 	raft    membership.Raft
 	members *membership.Members
 
-	again  bool  // state changed, so maintain must run again in this step
-	doomed error // a fatal error found while the lock was held
-	over   bool
+	again bool  // state changed, so maintain must run again in this step
+	fatal error // a fatal error found while the lock was held
+	over  bool
 }
 
 // diverged reports whether this node's tree differs from the other nodes' trees.
-func (l *loop) wrong() bool { return l.e.wantsTree.Load() }
+func (l *loop) diverged() bool { return l.e.wantsTree.Load() }
 
 // failLater records a fatal error for the owner to act on at its next check. Unlike fail, it may be
 // called with the lock held.
-func (l *loop) doom(err error) { l.doomed = err }
+func (l *loop) failLater(err error) { l.fatal = err }
 
 // Step runs one iteration of the raft loop: it handles the messages in batch, advances time, and
 // processes raft's Ready.
@@ -105,8 +105,8 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	o.tick()
 	for again := true; again && !o.ends(); again = o.again {
 		o.again = false
-		o.tend()
-		o.writes.hand()
+		o.maintain()
+		o.writes.submit()
 		o.drain()
 	}
 	o.incoming = nil // raft ignored the snapshot, because this node has caught up
@@ -117,8 +117,8 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 // ends reports whether this node's ensemble has stopped. It first stops the ensemble if failLater
 // was called.
 func (o *owner) ends() bool {
-	if o.doomed != nil {
-		o.fail(o.doomed)
+	if o.fatal != nil {
+		o.fail(o.fatal)
 	}
 	return o.over
 }
@@ -127,17 +127,17 @@ func (o *owner) ends() bool {
 // sends no heartbeats.
 func (o *owner) tick() {
 	if o.nextTick == 0 {
-		o.nextTick = o.now.Mono + o.elections.beat()
+		o.nextTick = o.now.Mono + o.elections.tickInterval()
 	}
 	if o.raft.Alone() && o.raft.Leads() {
 		o.nextTick = 0
 		return
 	}
 	if o.raft.Lead == raft.None && o.raft.Leaderless == 0 && !o.members.Limbo() {
-		o.elections.look()
+		o.elections.beginLeaderless()
 	}
 	mute := o.members.Mute()
-	o.elections.missLeader()
+	o.elections.forgetSilentLeader()
 	o.do(o.members.Ask())
 	if o.salvager != nil {
 		o.salvager.ask()
@@ -148,17 +148,17 @@ func (o *owner) tick() {
 		o.elections.campaign()
 		// The campaign starts in the next step, because this step's messages may reveal a new
 		// leader.
-		o.elections.suspect()
+		o.elections.scheduleCampaign()
 	}
 	o.elections.awaitSuccessor()
 	o.writes.up.expire(o.writes)
-	o.sessions.tendMoves()
+	o.sessions.retryMoves()
 	for n := 0; o.now.Mono >= o.nextTick; n++ {
 		if n < electionTicks && !mute { // after a long pause, skip the excess ticks
 			o.node.Tick()
 			o.reads.tick()
 		}
-		o.nextTick += o.elections.beat()
+		o.nextTick += o.elections.tickInterval()
 	}
 }
 
@@ -191,8 +191,8 @@ func (o *owner) wake() time.Duration {
 	if b := o.snap.backup; b != nil && b.cut == nil {
 		at(b.failAt)
 	}
-	if o.disk.room.retryAt != 0 && !o.flushes.flushing {
-		at(o.disk.room.retryAt)
+	if o.disk.device.retryAt != 0 && !o.flushes.flushing {
+		at(o.disk.device.retryAt)
 	}
 	if o.restore != nil && o.restore.Wake() != 0 {
 		at(o.restore.Wake())
@@ -203,21 +203,21 @@ func (o *owner) wake() time.Duration {
 // maintain runs the background work that is due, and starts serving clients once that is possible.
 // On the leader this includes creating the session secret and expiring sessions, containers and TTL
 // znodes. These are ordinary proposals, validated again when they are applied.
-func (o *owner) tend() {
+func (o *owner) maintain() {
 	o.reads.ask()
-	if o.writes.tendHeld(); !o.writes.holding() {
+	if o.writes.resolveHeld(); !o.writes.holding() {
 		o.writes.unpark()
 	}
-	o.sessions.tendLocals()
-	o.learn()
+	o.sessions.expireLocals()
+	o.publishLearners()
 	o.sessions.reportTouched()
 	o.reportState()
-	o.judge()
-	o.mend()
+	o.compareDigests()
+	o.repairTree()
 	o.snap.writeIfDue()
 	o.writeDisk()
 	o.do(o.members.StandForDisk())
-	o.tellPromises()
+	o.sendPromises()
 	o.snap.backupIfDue()
 	if r := o.restore; r != nil {
 		o.restoreNext(r, r.Due(o.now.Mono))
@@ -228,7 +228,7 @@ func (o *owner) tend() {
 		o.do(o.members.Tend(o.writes.stampNow(), o.writes.reconfiguring()))
 		o.raiseRules()
 		if o.now.Mono >= o.sessions.nextKeep {
-			o.sessions.keepOrder()
+			o.sessions.runKeeper()
 		}
 	}
 	o.serve()

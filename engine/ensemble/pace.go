@@ -22,7 +22,7 @@ const (
 // tickInterval returns the current length of a raft tick. With busy CPUs or disks, slow nodes would
 // repeatedly be considered dead and votes would arrive too late. The tick is therefore doubled for
 // slowFor after a node nearly timed out or a vote was late.
-func (v *elections) beat() time.Duration {
+func (v *elections) tickInterval() time.Duration {
 	if v.now.Mono < v.slowUntil {
 		return 2 * v.e.cfg.HeartbeatInterval
 	}
@@ -38,19 +38,19 @@ func (v *elections) waited(silence time.Duration) {
 
 // measureSilence is called when a message arrives from a server. A follower measures how long it
 // waited for the leader, and the leader measures how long it waited for a majority.
-func (v *elections) listen(box uint64) {
-	silence := v.members.Silence(box)
+func (v *elections) measureSilence(nodeID uint64) {
+	silence := v.members.Silence(nodeID)
 	switch {
-	case silence < slowTicks*v.e.cfg.HeartbeatInterval || v.ended[box]:
+	case silence < slowTicks*v.e.cfg.HeartbeatInterval || v.ended[nodeID]:
 	case v.raft.Leads():
-		v.waited(v.apart())
-	case box == v.raft.Leader():
+		v.waited(v.quorumSilence())
+	case nodeID == v.raft.Leader():
 		v.waited(silence)
 	}
 }
 
 // quorumSilence returns the time since this node was last in contact with a majority of the voters.
-func (v *elections) apart() time.Duration {
+func (v *elections) quorumSilence() time.Duration {
 	voters := v.raft.Conf.Voters
 	silent := make([]time.Duration, len(voters))
 	for i, voter := range voters {

@@ -9,26 +9,26 @@ import (
 )
 
 // takePeer handles a non-raft message from another node.
-func (o *owner) takePeer(box uint64, f *peerFrame) {
-	f.from.box = box
+func (o *owner) takePeer(nodeID uint64, f *peerFrame) {
+	f.from.nodeID = nodeID
 	switch f.kind {
 	case frameForward:
 		o.writes.takeForward(f)
 	case frameRefused:
-		f.from.box = o.e.cfg.Box
+		f.from.nodeID = o.e.cfg.Box
 		o.writes.refused(f.from, f.reason)
 	case framePromises:
-		if box == o.raft.Leader() {
+		if nodeID == o.raft.Leader() {
 			o.members.Promise(f.promises)
 		}
 	case frameTransfer:
 		if o.raft.Leads() {
-			if err := o.elections.handTo(f.raft); err != nil {
-				o.e.deps.Observer.Log.Warn("leadership transfer rejected", "asked_by", box, "error", err)
+			if err := o.elections.transferTo(f.raft); err != nil {
+				o.e.deps.Observer.Log.Warn("leadership transfer rejected", "asked_by", nodeID, "error", err)
 			}
 		}
 	case frameClaim:
-		if quorum.ServerOf(f.raft) == box {
+		if quorum.ServerOf(f.raft) == nodeID {
 			o.do(o.members.Claimed(f.raft, f.disk))
 		}
 	case frameTouched:
@@ -38,15 +38,15 @@ func (o *owner) takePeer(box uint64, f *peerFrame) {
 			}
 		}
 	case frameState:
-		o.takeState(box, f)
+		o.takeState(nodeID, f)
 	case frameDigest:
-		o.trees.Said(box, f.index, f.digest, o.applied)
+		o.trees.Said(nodeID, f.index, f.digest, o.applied)
 	case frameDiffers:
-		if o.trees.Told(box, f.index, f.digest) {
-			o.differ(f.index, f.digest)
+		if o.trees.Told(nodeID, f.index, f.digest) {
+			o.markDiverged(f.index, f.digest)
 		}
 	case frameAsk:
-		o.takeAsk(box, f)
+		o.takeAsk(nodeID, f)
 	}
 }
 
@@ -56,8 +56,8 @@ func (o *owner) takeRaft(m *message) {
 	if o.members.Limbo() {
 		return
 	}
-	o.heard(m.box)
-	if err := o.elections.promised(m.raft); err != nil {
+	o.heard(m.nodeID)
+	if err := o.elections.checkHeartbeat(m.raft); err != nil {
 		o.do(o.members.Rejoin(err))
 		return
 	}
@@ -70,44 +70,44 @@ func (o *owner) takeRaft(m *message) {
 }
 
 // heard records that a message arrived from a node.
-func (o *owner) heard(box uint64) {
-	o.elections.listen(box)
-	o.members.Hear(box)
-	delete(o.elections.ended, box)
-	if box == o.raft.Leader() {
+func (o *owner) heard(nodeID uint64) {
+	o.elections.measureSilence(nodeID)
+	o.members.Hear(nodeID)
+	delete(o.elections.ended, nodeID)
+	if nodeID == o.raft.Leader() {
 		o.elections.leaderHeard = o.now.Mono
 	}
 	if o.raft.Ready {
-		o.sessions.keep.Heard(o.now, box)
+		o.sessions.keep.Heard(o.now, nodeID)
 	}
 }
 
 // unreachable handles the loss of messages to a node. If that node is the leader, the forwarding
 // stream is suspended and session activity is reported again.
-func (o *owner) unreachable(box uint64) {
-	for _, id := range o.raft.IDs(box) {
+func (o *owner) unreachable(nodeID uint64) {
+	for _, id := range o.raft.IDs(nodeID) {
 		o.node.ReportUnreachable(id)
 	}
-	o.sessions.retell = o.sessions.retell || box == o.raft.Leader()
-	if o.writes.up.to == box {
-		o.writes.up.rest(o.writes)
+	o.sessions.resend = o.sessions.resend || nodeID == o.raft.Leader()
+	if o.writes.up.to == nodeID {
+		o.writes.up.suspend(o.writes)
 	}
 }
 
 // gone handles the closing of another node's connection. The node's lease expires at once if this
 // node is the leader, or becomes the leader before that node reconnects. If the other node was the
 // leader, this node forgets it.
-func (o *owner) gone(box uint64) {
-	o.elections.ended[box] = true
-	o.members.Gone(box)
-	for _, id := range o.raft.IDs(box) {
-		delete(o.disk.catching, id)
+func (o *owner) gone(nodeID uint64) {
+	o.elections.ended[nodeID] = true
+	o.members.Gone(nodeID)
+	for _, id := range o.raft.IDs(nodeID) {
+		delete(o.disk.catchingUp, id)
 	}
 	if o.raft.Ready {
-		o.sessions.keep.Gone(o.now, box)
+		o.sessions.keep.Gone(o.now, nodeID)
 		o.sessions.nextKeep = o.now.Mono
 	}
-	o.elections.forget(box)
+	o.elections.forget(nodeID)
 }
 
 // reportState sends the leader this node's build, supported rules version and latest digest. It
@@ -116,7 +116,7 @@ func (o *owner) reportState() {
 	if !o.raft.Follows() || o.now.Mono < o.nextState {
 		return
 	}
-	o.nextState = o.now.Mono + o.e.cfg.stateBeat()
+	o.nextState = o.now.Mono + o.e.cfg.stateInterval()
 	b := binary.BigEndian.AppendUint64([]byte{frameState}, o.node.BasicStatus().HardState.GetTerm())
 	b = binary.BigEndian.AppendUint32(b, o.e.cfg.Rules)
 	o.e.deps.Transport.Send(o.raft.Leader(), append(b, o.e.cfg.Build...), false)
@@ -124,19 +124,19 @@ func (o *owner) reportState() {
 }
 
 // takeState records a member's build, if the report is from this leader's current term.
-func (o *owner) takeState(box uint64, f *peerFrame) {
-	if !o.raft.Leads() || f.term != o.node.BasicStatus().HardState.GetTerm() || !o.raft.Has(box) {
+func (o *owner) takeState(nodeID uint64, f *peerFrame) {
+	if !o.raft.Leads() || f.term != o.node.BasicStatus().HardState.GetTerm() || !o.raft.Has(nodeID) {
 		return
 	}
-	if o.members.Say(box, f.rules, f.build) {
-		o.e.deps.Observer.Log.Info("member reported its build", "box", box, "build", f.build, "rules", f.rules, "tree_rules", o.e.tree.Rules())
+	if o.members.Say(nodeID, f.rules, f.build) {
+		o.e.deps.Observer.Log.Info("member reported its build", "box", nodeID, "build", f.build, "rules", f.rules, "tree_rules", o.e.tree.Rules())
 	}
 	o.again = true
 }
 
 // sendPromises, on the leader, sends all members the highest committed index that each member has
 // acknowledged.
-func (o *owner) tellPromises() {
+func (o *owner) sendPromises() {
 	told := o.members.Promises()
 	if told == nil {
 		return

@@ -21,10 +21,10 @@ type proposal struct {
 	done  func(Applied, error)
 	// grant and out are set for a write that creates a session. out owns the session as soon as it
 	// exists.
-	grant func(Grant, error)
-	out   Outbox
-	bytes int64
-	room  int64
+	grant  func(Grant, error)
+	out    Outbox
+	bytes  int64
+	growth int64
 	// data is the encoded entry that this node proposed as leader, and entry is its decoded form.
 	// Both are nil for large writes, to avoid a second copy besides raft's.
 	data  []byte
@@ -42,14 +42,14 @@ type writes struct {
 	*loop
 
 	// gathered holds the entries for the next append. pending holds all in-flight proposals.
-	incarnation  uint64 // distinguishes this process's request ids from earlier processes'
-	nextRequest  uint64
-	gathered     []*pb.Entry
-	gathering    gathering
-	pending      map[origin]*proposal
-	pendingBytes int64
-	pendingRoom  int64 // how much the pending writes may grow the tree
-	time         leaderTime
+	incarnation   uint64 // distinguishes this process's request ids from earlier processes'
+	nextRequest   uint64
+	gathered      []*pb.Entry
+	gathering     gathering
+	pending       map[origin]*proposal
+	pendingBytes  int64
+	pendingGrowth int64 // how much the pending writes may grow the tree
+	time          leaderTime
 
 	parked   []*proposal // writes waiting for a leader, in order of arrival
 	paused   bool        // a leadership transfer is in progress, so writes are parked
@@ -70,11 +70,11 @@ const (
 	originBytes   = 1 + 3*8
 )
 
-type origin struct{ box, incarnation, request uint64 }
+type origin struct{ nodeID, incarnation, request uint64 }
 
 func (o origin) append(dst []byte) []byte {
 	dst = append(dst, originVersion)
-	dst = binary.BigEndian.AppendUint64(dst, o.box)
+	dst = binary.BigEndian.AppendUint64(dst, o.nodeID)
 	dst = binary.BigEndian.AppendUint64(dst, o.incarnation)
 	return binary.BigEndian.AppendUint64(dst, o.request)
 }
@@ -120,16 +120,16 @@ func (w *writes) propose(p *proposal) {
 	}
 	p.from = origin{w.e.cfg.Box, w.incarnation, w.nextRequest}
 	w.nextRequest++
-	switch w.course() {
-	case courseLead:
+	switch w.route() {
+	case routeLead:
 		if err := w.offer(p); err != nil {
 			w.abandon(p, err)
 		}
-	case courseForward:
+	case routeForward:
 		if err := w.forward(p); err != nil {
 			w.abandon(p, err)
 		}
-	case coursePark:
+	case routePark:
 		w.park(p)
 	default:
 		w.abandon(p, ErrNoQuorum)
@@ -138,48 +138,48 @@ func (w *writes) propose(p *proposal) {
 
 // park queues a write until there is a leader to propose it.
 func (w *writes) park(p *proposal) {
-	p.bytes = int64(entryRoom(&p.write.Entry))
+	p.bytes = int64(entrySize(&p.write.Entry))
 	w.pendingBytes += p.bytes
 	w.parked = append(w.parked, p)
 }
 
 // route says how a write is handled in this node's current state.
-type course uint8
+type route uint8
 
 const (
-	courseNone    course = iota // reject: no leader is known or expected
-	courseLead                  // propose: this node is the leader and is caught up
-	courseForward               // forward: another node is the leader
-	coursePark                  // queue: a leader is expected soon
+	routeNone    route = iota // reject: no leader is known or expected
+	routeLead                 // propose: this node is the leader and is caught up
+	routeForward              // forward: another node is the leader
+	routePark                 // queue: a leader is expected soon
 )
 
-func (w *writes) course() course {
+func (w *writes) route() route {
 	switch {
-	case w.wrong():
-		return courseNone
+	case w.diverged():
+		return routeNone
 	case w.paused:
-		return coursePark
+		return routePark
 	case w.raft.Ready:
-		return courseLead
+		return routeLead
 	case w.raft.Follows():
-		return courseForward
+		return routeForward
 	case w.raft.Leads() || w.e.serving.Load():
-		return coursePark // an election is in progress, and clients are still connected
+		return routePark // an election is in progress, and clients are still connected
 	}
-	return courseNone
+	return routeNone
 }
 
 // unpark proposes or forwards the parked writes in order, or rejects them if no leader is expected
 // any longer.
 func (w *writes) unpark() {
-	if len(w.parked) == 0 || w.course() == coursePark {
+	if len(w.parked) == 0 || w.route() == routePark {
 		return
 	}
 	parked := w.parked
 	w.parked = nil
 	for _, p := range parked {
 		w.pendingBytes -= p.bytes
-		if p.from.box == w.e.cfg.Box {
+		if p.from.nodeID == w.e.cfg.Box {
 			w.propose(p)
 		} else if err := w.offer(p); err != nil {
 			w.refuseForward(p.from, err)
@@ -191,7 +191,7 @@ func (w *writes) unpark() {
 // longer propose them.
 func (w *writes) dropParkedForwards() {
 	w.parked = slices.DeleteFunc(w.parked, func(p *proposal) bool {
-		if p.from.box == w.e.cfg.Box {
+		if p.from.nodeID == w.e.cfg.Box {
 			return false
 		}
 		w.pendingBytes -= p.bytes
@@ -205,7 +205,7 @@ func (w *writes) admit(p *proposal) error {
 	if n := len(w.pending) + len(w.parked); n >= w.e.cfg.Limits.ProposalsMax {
 		return fmt.Errorf("too many proposals in flight (%d): %w", n, ErrFull)
 	}
-	if room := int64(entryRoom(&p.write.Entry)); w.pendingBytes+room > w.e.cfg.Limits.ProposalsBytesMax {
+	if size := int64(entrySize(&p.write.Entry)); w.pendingBytes+size > w.e.cfg.Limits.ProposalsBytesMax {
 		return fmt.Errorf("too much data in flight (%d bytes of proposals): %w", w.pendingBytes, ErrFull)
 	}
 	return w.holds(&p.write)
@@ -215,11 +215,11 @@ func (w *writes) admit(p *proposal) error {
 // append.
 func (w *writes) offer(p *proposal) error {
 	w.reconfigure(p)
-	if err := w.afford(p); err != nil {
+	if err := w.checkLimits(p); err != nil {
 		return err
 	}
 	w.stamp(p)
-	data, entry, err := w.encode(p, p.from.append(make([]byte, 0, originBytes+entryRoom(&p.write.Entry))))
+	data, entry, err := w.encode(p, p.from.append(make([]byte, 0, originBytes+entrySize(&p.write.Entry))))
 	if err != nil {
 		return err
 	}
@@ -229,7 +229,7 @@ func (w *writes) offer(p *proposal) error {
 	w.keepPending(p, len(data))
 	w.gathered = append(w.gathered, &pb.Entry{Data: data})
 	waited := time.Duration(0)
-	if p.from.box != w.e.cfg.Box {
+	if p.from.nodeID != w.e.cfg.Box {
 		waited = w.gathering.delay
 	}
 	w.gathering.add(w.now.Mono, waited, p.write.Entry.Session, len(data))
@@ -258,12 +258,12 @@ func (w *writes) keepPending(p *proposal, bytes int) {
 	p.bytes = int64(bytes)
 	w.pending[p.from] = p
 	w.pendingBytes += p.bytes
-	w.pendingRoom += p.room
+	w.pendingGrowth += p.growth
 }
 
 // checkLimits returns an error if a write would exceed the leader's limits on proposals, sessions,
 // disk space or tree size.
-func (w *writes) afford(p *proposal) error {
+func (w *writes) checkLimits(p *proposal) error {
 	if len(w.pending) >= w.e.cfg.Limits.ProposalsMax {
 		return fmt.Errorf("too many proposals in flight (%d): %w", len(w.pending), ErrFull)
 	}
@@ -274,19 +274,19 @@ func (w *writes) afford(p *proposal) error {
 		}
 		return nil // allowed even if the tree is full: a client needs a session to delete znodes
 	}
-	p.room = w.e.tree.WouldGrow(entry)
-	if err := w.roomFor(entry, p.room); err != nil || p.room == 0 {
+	p.growth = w.e.tree.WouldGrow(entry)
+	if err := w.checkSpace(entry, p.growth); err != nil || p.growth == 0 {
 		return err
 	}
-	budget, used := w.e.cfg.Limits.TreeBytesMax, w.e.tree.Bytes()+w.pendingRoom
+	budget, used := w.e.cfg.Limits.TreeBytesMax, w.e.tree.Bytes()+w.pendingGrowth
 	switch {
 	case entry.Kind == znode.KindStage:
 		used += w.e.tree.StagedBytes() - w.e.tree.Bytes() // the staged tree will replace the current one
 	case entry.Flags&znode.FlagInternal != 0:
 		budget += budget / 8 // headroom, so that client data cannot block cluster metadata
 	}
-	if used+p.room > budget {
-		return fmt.Errorf("%d of %d bytes are used, and the write needs %d more: %w", used, budget, p.room, ErrTreeFull)
+	if used+p.growth > budget {
+		return fmt.Errorf("%d of %d bytes are used, and the write needs %d more: %w", used, budget, p.growth, ErrTreeFull)
 	}
 	return nil
 }
@@ -326,7 +326,7 @@ func (w *writes) stamp(p *proposal) {
 		e.Rules = w.e.tree.Rules()
 	}
 	if e.Kind != znode.KindExpireSession && e.Kind != znode.KindExpireBox {
-		e.Box = p.from.box
+		e.Box = p.from.nodeID
 	}
 	e.Flags |= w.e.cfg.Flags
 }
@@ -335,7 +335,7 @@ func (w *writes) stamp(p *proposal) {
 func (w *writes) stampNow() int64 { return w.time.now(w.now, w.e.tree.TimeMs()) }
 
 // entrySize estimates the encoded size of an entry.
-func entryRoom(e *znode.Entry) int {
+func entrySize(e *znode.Entry) int {
 	n := 96 + len(e.Data)
 	for i := range e.Ops {
 		n += 48 + len(e.Ops[i].Path) + len(e.Ops[i].Data) + 48*len(e.Ops[i].ACL)
@@ -345,26 +345,26 @@ func entryRoom(e *znode.Entry) int {
 
 // submit passes the batched writes to raft or to the leader, unless the batch is still waiting for
 // more. Writes that raft drops were never appended, and fail with ErrNotLeader.
-func (w *writes) hand() {
-	if len(w.gathered) > 0 && (w.course() != courseLead || w.gathering.until(w.now.Mono) <= w.now.Mono) {
-		w.handNow()
+func (w *writes) submit() {
+	if len(w.gathered) > 0 && (w.route() != routeLead || w.gathering.until(w.now.Mono) <= w.now.Mono) {
+		w.submitNow()
 	}
-	w.up.hand(w)
+	w.up.submit(w)
 }
 
-func (w *writes) handNow() {
+func (w *writes) submitNow() {
 	if len(w.gathered) == 0 || w.over {
 		return
 	}
 	entries := w.gathered
 	w.gathered = nil
-	w.gathering.handed()
+	w.gathering.startBatch()
 	if err := w.node.Step(&pb.Message{Type: pb.MsgProp.Enum(), From: new(w.raft.ID), Entries: entries}); err == nil {
 		return
 	}
 	for _, entry := range entries {
 		from, err := decodeOrigin(entry.GetData())
-		if p := w.settle(from); err == nil && p != nil {
+		if p := w.removePending(from); err == nil && p != nil {
 			w.decline(p, ErrNotLeader)
 		}
 	}

@@ -76,7 +76,7 @@ func (o *owner) append(m *pb.Message) {
 		return
 	}
 	o.flushes.unsynced = o.flushes.unsynced || promised
-	o.flushes.owe(m.GetResponses())
+	o.flushes.sendAfterFlush(m.GetResponses())
 }
 
 // logEntries converts raft's entries for the log. The data is shared.

@@ -27,7 +27,7 @@ func (e *Ensemble) receive(from uint64, b []byte) error {
 		if err != nil {
 			return fmt.Errorf("decode a message of length %d from node %d: %w", len(b), from, err)
 		}
-		return e.send(message{kind: msgPeer, box: from, peer: frame})
+		return e.send(message{kind: msgPeer, nodeID: from, peer: frame})
 	}
 	b = b[1:]
 	m, err := e.decodeRaft(from, b)
@@ -40,7 +40,7 @@ func (e *Ensemble) receive(from uint64, b []byte) error {
 	if m.GetType() == pb.MsgSnap {
 		return fmt.Errorf("snapshot message from node %d arrived without a snapshot file", from)
 	}
-	return e.send(message{kind: msgReceive, box: from, raft: m})
+	return e.send(message{kind: msgReceive, nodeID: from, raft: m})
 }
 
 // decodeRaft decodes a raft message and validates its sender, recipient and type.

@@ -44,7 +44,7 @@ func Recover(cfg Config, deps Deps) (Recovery, error) {
 			if err := cfg.replay(tree, pb.EntryType(e.Type), e.Data); err != nil {
 				return err
 			}
-			return cfg.runs(tree)
+			return cfg.checkRules(tree)
 		},
 		Apply: func(e *znode.Entry) znode.Outcome { return cfg.apply(tree, e) },
 	}

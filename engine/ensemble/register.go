@@ -37,7 +37,7 @@ type registering struct {
 // registrations from the same process use the same session. done is called as for Propose. If an op
 // fails, the error wraps its ZooKeeper error code.
 func (e *Ensemble) Register(r Registration, done func(Registered, error)) {
-	if err := e.send(message{kind: msgRegister, occasion: &occasion{register: &registering{ops: r.Ops, done: done}}}); err != nil {
+	if err := e.send(message{kind: msgRegister, extras: &extras{register: &registering{ops: r.Ops, done: done}}}); err != nil {
 		done(Registered{}, err)
 	}
 }
@@ -53,16 +53,16 @@ func (s *sessions) register(r *registering) {
 		s.waiting = append(s.waiting, r)
 		return
 	}
-	if s.boxLife == 0 {
+	if s.nodeIncarnation == 0 {
 		// The incarnation must increase with every start, even if the previous session is no longer
 		// in the tree. The zxid does, because every registration consumes one.
-		s.boxLife = uint64(s.e.tree.Zxid()) + 1
+		s.nodeIncarnation = uint64(s.e.tree.Zxid()) + 1
 		if old, ok := s.e.tree.BoxSession(s.e.cfg.Box); ok {
-			s.boxLife = max(s.boxLife, old.Incarnation+1)
+			s.nodeIncarnation = max(s.nodeIncarnation, old.Incarnation+1)
 		}
 	}
 	entry := znode.Entry{
-		Kind: znode.KindRegister, Incarnation: s.boxLife, Ops: r.ops,
+		Kind: znode.KindRegister, Incarnation: s.nodeIncarnation, Ops: r.ops,
 		TimeoutMs: int32(s.e.cfg.SessionTimeoutMin.Milliseconds()),
 	}
 	s.writes.internal(entry, func(out Applied, err error) {

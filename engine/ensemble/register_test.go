@@ -60,10 +60,10 @@ func TestABoxIsRegisteredWhileItIsHeard(t *testing.T) {
 		gone     bool
 		min, max time.Duration
 	}{
-		{"a silent follower", false, false, boxLease - 100*time.Millisecond, boxLease + 200*time.Millisecond},
+		{"a silent follower", false, false, nodeLease - 100*time.Millisecond, nodeLease + 200*time.Millisecond},
 		{"a follower whose connection ends", false, true, 0, 200 * time.Millisecond},
-		{"a silent leader", true, false, boxLease / 2, 2*boxLease + 200*time.Millisecond},
-		{"a leader whose connection ends", true, true, 0, boxLease / 2},
+		{"a silent leader", true, false, nodeLease / 2, 2*nodeLease + 200*time.Millisecond},
+		{"a leader whose connection ends", true, true, 0, nodeLease / 2},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			net := three(t, 5, limits.ZooKeeper{})
@@ -75,12 +75,12 @@ func TestABoxIsRegisteredWhileItIsHeard(t *testing.T) {
 			}
 			id := gone.cfg.Box
 			net.cut[id] = true
-			net.s.RunFor(boxLease / 3)
+			net.s.RunFor(nodeLease / 3)
 			if _, _, ok := other.get(boxPath(id)); !ok {
 				t.Fatal("a silence of a third of the lease ended the registration")
 			}
 			clear(net.cut)
-			net.s.RunFor(3 * boxLease)
+			net.s.RunFor(3 * nodeLease)
 			leader = net.leader(t)
 			if _, _, ok := other.get(boxPath(id)); !ok {
 				t.Fatal("a box that is heard lost its registration")

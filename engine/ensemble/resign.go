@@ -23,7 +23,7 @@ type resignation struct {
 // the transfer fails. It runs on the ensemble's goroutine, or on the caller's if the ensemble has
 // stopped, and must not block.
 func (e *Ensemble) Resign(done func()) {
-	if err := e.send(message{kind: msgResign, occasion: &occasion{resigned: done}}); err != nil {
+	if err := e.send(message{kind: msgResign, extras: &extras{resigned: done}}); err != nil {
 		done()
 	}
 }
@@ -34,14 +34,14 @@ func (v *elections) resign(done func()) {
 		done()
 		return
 	}
-	v.handOver(to, done)
+	v.startTransfer(to, done)
 }
 
 // startTransfer starts a leadership transfer to the given raft id, and parks new writes until it
 // ends.
-func (v *elections) handOver(to uint64, done func()) {
+func (v *elections) startTransfer(to uint64, done func()) {
 	if len(v.leaving.done) == 0 {
-		v.writes.handNow() // raft drops proposals during a transfer
+		v.writes.submitNow() // raft drops proposals during a transfer
 		v.leaving.until = v.now.Mono + resignMax
 		v.node.TransferLeader(to)
 	}

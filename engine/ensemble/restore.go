@@ -40,7 +40,7 @@ type restoring struct {
 // effect; after any other error the tree is unchanged.
 func (e *Ensemble) Restore(next func() ([]byte, error), done func(zxid int64, err error)) {
 	r := &restoring{next: next, done: done}
-	if err := e.send(message{kind: msgRestore, occasion: &occasion{restore: r}}); err != nil {
+	if err := e.send(message{kind: msgRestore, extras: &extras{restore: r}}); err != nil {
 		done(0, err)
 	}
 }
@@ -71,15 +71,15 @@ func (o *owner) restoreNext(r *restoring, next repair.Next) {
 		var err error
 		o.e.deps.Runtime.Spawn("restore", func() { frame, err = r.next() },
 			func() {
-				o.e.box.Post(message{kind: msgRestoreFrame, err: err, occasion: &occasion{restore: r, frame: frame}})
+				o.e.inbox.Post(message{kind: msgRestoreFrame, err: err, extras: &extras{restore: r, frame: frame}})
 			})
 	case repair.Propose:
 		o.writes.internal(r.Entry(), func(out Applied, err error) {
 			final := errors.Is(err, ErrTreeFull) || errors.Is(err, ErrTooLarge) || errors.Is(err, ErrClosed) || errors.Is(err, ErrFailed)
-			o.restoreWent(r, r.Proposed(o.now.Mono, o.e.tree, out.Outcome, err, final))
+			o.restoreResume(r, r.Proposed(o.now.Mono, o.e.tree, out.Outcome, err, final))
 		})
 	case repair.Look:
-		o.reads.add(func(_ uint64, err error) { o.restoreWent(r, r.Looked(o.now.Mono, o.e.tree, err)) })
+		o.reads.add(func(_ uint64, err error) { o.restoreResume(r, r.Looked(o.now.Mono, o.e.tree, err)) })
 		o.again = true
 	case repair.End:
 		o.restoreEnd(r)
@@ -87,7 +87,7 @@ func (o *owner) restoreNext(r *restoring, next repair.Next) {
 }
 
 // restoreResume continues a restore after an asynchronous step, unless the restore has ended.
-func (o *owner) restoreWent(r *restoring, next repair.Next) {
+func (o *owner) restoreResume(r *restoring, next repair.Next) {
 	if o.restore == r {
 		o.again = true
 		o.restoreNext(r, next)

@@ -14,7 +14,7 @@ func (o *owner) changeRole(s *raft.SoftState) {
 	leads := o.raft.Leads()
 	o.e.deps.Observer.Log.Info("raft role", "role", s.RaftState.String(), "leader", quorum.ServerOf(s.Lead))
 	if led && !leads {
-		o.raft.Ready, o.elections.leaderHeard = false, o.now.Mono-o.elections.apart()
+		o.raft.Ready, o.elections.leaderHeard = false, o.now.Mono-o.elections.quorumSilence()
 		o.writes.dropParkedForwards()
 		o.sessions.keep.Follow()
 		o.members.Deposed()
@@ -24,14 +24,14 @@ func (o *owner) changeRole(s *raft.SoftState) {
 	case s.Lead != raft.None:
 		o.elections.campaignAt, o.elections.lastLead = 0, quorum.ServerOf(s.Lead)
 		if s.Lead != before {
-			o.elections.found()
+			o.elections.endLeaderless()
 		}
 		if !leads {
 			// a follower learns of a leader only from that leader's messages
 			o.elections.leaderHeard = o.now.Mono
 		}
 	case o.raft.Leaderless == 0:
-		o.elections.look()
+		o.elections.beginLeaderless()
 	}
 	if led && !leads {
 		o.elections.resigned()
@@ -49,7 +49,7 @@ func (o *owner) changeRole(s *raft.SoftState) {
 	o.members.ChangeRole()
 	o.trees.ChangeRole()
 	o.nextState = 0
-	o.tellRole()
+	o.notifyRole()
 }
 
 // awaitLeader stops serving once this node has had no leader for LeaderlessMax, because the other
@@ -77,12 +77,12 @@ func (o *owner) leadership() Leadership {
 	return Leadership{Leader: o.raft.Ready, Term: o.node.BasicStatus().HardState.GetTerm(), Box: o.raft.Leader()}
 }
 
-func (o *owner) tellRole() {
+func (o *owner) notifyRole() {
 	l := o.leadership()
-	if l == o.toldRole {
+	if l == o.notifiedRole {
 		return
 	}
-	o.toldRole = l
+	o.notifiedRole = l
 	for _, f := range o.roles {
 		f(l)
 	}
@@ -95,16 +95,16 @@ func (o *owner) becomeReady() {
 	o.raft.Ready, o.again, o.raft.ReadySince = true, true, max(o.now.Mono, 1)
 	o.elections.available()
 	o.sessions.keep.Lead(o.now, o.e.tree.Sessions(), o.elections.silence())
-	for box := range o.elections.ended {
-		o.sessions.keep.Gone(o.now, box)
+	for nodeID := range o.elections.ended {
+		o.sessions.keep.Gone(o.now, nodeID)
 	}
 	o.sessions.nextKeep = o.now.Mono
-	o.tellRole()
+	o.notifyRole()
 }
 
 // serve starts serving clients once the tree is known to be up to date and has a session secret.
 func (o *owner) serve() {
-	if o.e.serving.Load() || !o.reads.fresh || !o.e.tree.HasSecret() || o.wrong() {
+	if o.e.serving.Load() || !o.reads.fresh || !o.e.tree.HasSecret() || o.diverged() {
 		return
 	}
 	o.leaveReadOnly()

@@ -13,7 +13,7 @@ import (
 var ErrNewer = errors.New("the replicated tree requires a newer cairn version")
 
 // checkRules returns ErrNewer if this build does not support the tree's rules version.
-func (c *Config) runs(t *znode.Tree) error {
+func (c *Config) checkRules(t *znode.Tree) error {
 	if t.Rules() <= c.Rules {
 		return nil
 	}
@@ -22,7 +22,7 @@ func (c *Config) runs(t *znode.Tree) error {
 }
 
 // stateInterval returns how often a node reports its build and digest to the leader.
-func (c *Config) stateBeat() time.Duration { return c.TickTime / 2 }
+func (c *Config) stateInterval() time.Duration { return c.TickTime / 2 }
 
 // raiseRules proposes the highest rules version that every member supports. A member that is
 // downgraded afterwards stops with ErrNewer.

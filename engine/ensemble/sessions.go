@@ -22,14 +22,14 @@ type sessions struct {
 	keep      *keeper.Keeper
 	nextKeep  time.Duration // when to run the keeper next
 	nextTouch time.Duration // when to send the next activity report to the leader
-	retell    bool          // an activity report may have been lost
+	resend    bool          // an activity report may have been lost
 	nextLocal time.Duration // when to check local sessions for expiry next
 
 	moves   []*message // session moves to retry at movesAt
 	movesAt time.Duration
 
-	waiting []*registering
-	boxLife uint64 // this process's registered incarnation; 0 until it registers
+	waiting         []*registering
+	nodeIncarnation uint64 // this process's registered incarnation; 0 until it registers
 }
 
 // attachment is this node's state for a session that is, or was, connected here. It includes the
@@ -114,7 +114,7 @@ func (s *sessions) reattach(m *message) {
 		m.grant(Grant{}, fmt.Errorf("session 0x%x is about to expire: %w", m.session, ErrSessionExpired))
 		return
 	}
-	if busy := s.bar(m.session); session.Box == s.e.cfg.Box && s.raft.Ready && session.TimeoutMs == m.timeoutMs && !busy {
+	if busy := s.fence(m.session); session.Box == s.e.cfg.Box && s.raft.Ready && session.TimeoutMs == m.timeoutMs && !busy {
 		s.e.mu.Lock()
 		defer s.e.mu.Unlock()
 		s.keepSession(session)
@@ -122,9 +122,9 @@ func (s *sessions) reattach(m *message) {
 		return
 	}
 	move := znode.Entry{Kind: znode.KindMoveSession, Session: m.session, TimeoutMs: m.timeoutMs}
-	occasion := *m.occasion
+	extras := *m.extras
 	// copied, because m is valid only during this step
-	ask := message{kind: msgReattach, ok: m.ok, occasion: &occasion}
+	ask := message{kind: msgReattach, ok: m.ok, extras: &extras}
 	if ask.began == 0 {
 		ask.began = s.now.Mono
 	}
@@ -146,7 +146,7 @@ func (s *sessions) reattach(m *message) {
 
 // fence rejects further writes from the session's current connection. It reports whether a write
 // may still be in flight.
-func (s *sessions) bar(session int64) bool {
+func (s *sessions) fence(session int64) bool {
 	s.e.mu.Lock()
 	defer s.e.mu.Unlock()
 	a := s.e.attached[session]
@@ -167,7 +167,7 @@ func (s *sessions) moveAgain(m *message) {
 	s.movesAt = s.now.Mono + moveAgainAfter
 }
 
-func (s *sessions) tendMoves() {
+func (s *sessions) retryMoves() {
 	if len(s.moves) == 0 || s.now.Mono < s.movesAt {
 		return
 	}

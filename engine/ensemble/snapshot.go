@@ -23,13 +23,13 @@ type snapshots struct {
 	running  bool
 	retryAt  uint64 // value of entries at which a failed snapshot is retried
 	// spaceCheckAt is when to check free space after a snapshot failed on a full disk, or 0.
-	roomAt time.Duration
+	spaceCheckAt time.Duration
 	// cooldownUntil is the earliest time for a snapshot that only a lagging member needs.
-	restUntil time.Duration
-	last      SnapshotStatus
+	cooldownUntil time.Duration
+	last          SnapshotStatus
 
-	backup *backingUp // the waiting or running backup, or nil
-	recent *backingUp // backup, once its read index is applied and it can start
+	backup *backupJob // the waiting or running backup, or nil
+	recent *backupJob // backup, once its read index is applied and it can start
 }
 
 // startedFrom returns the status of a snapshot that was loaded or installed.
@@ -59,10 +59,10 @@ type writtenSnapshot struct {
 // goroutine writes the file in chunks, holding the read lock briefly for each.
 func (s *snapshots) writeIfDue() {
 	limits := &s.e.cfg.Limits
-	wanted := s.disk.wanted && s.now.Mono >= s.restUntil
+	wanted := s.disk.wanted && s.now.Mono >= s.cooldownUntil
 	due := s.entries >= limits.SnapshotEntries || s.logBytes >= s.compactAt() || wanted
 	repairs := s.repair.due()
-	if s.wrong() || s.running || !repairs && (s.entries < s.retryAt && !s.hasRoom() || !due || s.applied == s.last.Index) {
+	if s.diverged() || s.running || !repairs && (s.entries < s.retryAt && !s.hasSpace() || !due || s.applied == s.last.Index) {
 		return
 	}
 	if s.disk.awaited = nothingHeld; s.disk.wanted {
@@ -71,7 +71,7 @@ func (s *snapshots) writeIfDue() {
 	s.disk.wanted = false
 	term, err := s.disk.Term(s.applied)
 	if err != nil {
-		s.doom(fmt.Errorf("look up the term of applied entry %d: %w", s.applied, err))
+		s.failLater(fmt.Errorf("look up the term of applied entry %d: %w", s.applied, err))
 		return
 	}
 	s.e.mu.Lock()
@@ -79,7 +79,7 @@ func (s *snapshots) writeIfDue() {
 	cut, err := tree.Cut()
 	s.e.mu.Unlock()
 	if err != nil {
-		s.doom(fmt.Errorf("start a snapshot at index %d: %w", s.applied, err)) // a bug: another Cut is still open
+		s.failLater(fmt.Errorf("start a snapshot at index %d: %w", s.applied, err)) // a bug: another Cut is still open
 		return
 	}
 	w := &writtenSnapshot{tree: tree, cut: cut, zxid: tree.Zxid(), at: s.now.Wall, began: s.now.Mono, repairs: repairs}
@@ -87,16 +87,16 @@ func (s *snapshots) writeIfDue() {
 		s.repair.begin()
 	}
 	w.meta = raftlog.SnapshotMeta{SnapshotID: raftlog.SnapshotID{Index: s.applied, Term: term}, ConfState: s.raft.Conf.Clone()}
-	s.running, s.entries, s.logBytes, s.retryAt, s.roomAt = true, 0, 0, 0, 0
+	s.running, s.entries, s.logBytes, s.retryAt, s.spaceCheckAt = true, 0, 0, 0, 0
 	e, log := s.e, s.log
 	e.deps.Runtime.Spawn("snapshot", func() { err = e.writeSnapshot(log, w) },
-		func() { e.box.Post(message{kind: msgSnapshotWritten, err: err, occasion: &occasion{snapshot: w}}) })
+		func() { e.inbox.Post(message{kind: msgSnapshotWritten, err: err, extras: &extras{snapshot: w}}) })
 }
 
 // snapshotCooldown is the pause before another snapshot is taken for a lagging member, as a
 // multiple of the last snapshot's duration. It prevents continuous snapshots when writes are so
 // fast that the log is compacted before each snapshot completes.
-const snapshotRest = 4
+const snapshotCooldown = 4
 
 // errReplaced aborts a snapshot whose tree was replaced by the leader's snapshot.
 var errReplaced = errors.New("superseded by a newer snapshot from the leader")
@@ -154,7 +154,7 @@ func (s *snapshots) written(w *writtenSnapshot, err error) {
 	s.e.mu.Unlock()
 	s.running = false
 	took := s.now.Mono - w.began
-	if errors.Is(err, errReplaced) || s.e.tree != w.tree || s.wrong() {
+	if errors.Is(err, errReplaced) || s.e.tree != w.tree || s.diverged() {
 		s.again, s.disk.awaited = true, nothingHeld
 		if w.repairs {
 			s.repair.snapshotWritten(w.meta.SnapshotID, errReplaced)
@@ -168,7 +168,7 @@ func (s *snapshots) written(w *writtenSnapshot, err error) {
 	if w.repairs {
 		s.repair.snapshotWritten(w.meta.SnapshotID, err)
 	}
-	s.restUntil = s.now.Mono + snapshotRest*took
+	s.cooldownUntil = s.now.Mono + snapshotCooldown*took
 	if err != nil {
 		s.disk.awaited = nothingHeld
 		s.e.metrics.snapshotFails.Inc()
@@ -176,7 +176,7 @@ func (s *snapshots) written(w *writtenSnapshot, err error) {
 		s.entries += s.e.cfg.Limits.SnapshotEntries // still due
 		s.retryAt = s.entries + max(s.e.cfg.Limits.SnapshotEntries/16, 1)
 		if errors.Is(err, vfs.ErrNoSpace) {
-			s.roomAt = s.now.Mono + snapshotRoomInterval
+			s.spaceCheckAt = s.now.Mono + snapshotSpaceInterval
 		}
 		s.e.deps.Observer.Log.Error("snapshot failed and will be retried", "index", w.meta.Index, "error", err)
 		return

@@ -82,14 +82,14 @@ func (o *owner) publish() {
 	o.e.readsWaiting.Store(int64(o.reads.waiting()))
 	old := o.e.status.Load()
 	if old != nil && !o.over && old.Applied == o.applied && old.InFlight == len(o.writes.pending) && old.Leader == o.raft.Leader() &&
-		old.Differs == o.wrong() &&
+		old.Differs == o.diverged() &&
 		old.Role == roleName(o.elections.role) && old.Serving == o.e.serving.Load() && old.ReadOnly == o.e.readOnly.Load() && old.Snapshot.Index == o.snap.last.Index &&
 		(old.Snapshot.Err == nil) == (o.snap.last.Err == nil) {
 		return
 	}
 	s := &Status{
 		Box: o.e.cfg.Box, Role: roleName(o.elections.role), Leader: o.raft.Leader(), Term: o.term, Applied: o.applied, Zxid: t.Zxid(),
-		Rules: t.Rules(), Several: len(o.e.cfg.Servers.Servers) > 0 || !o.raft.Alone(), LeadsSince: o.leadsSince(), Voters: membership.Servers(o.raft.Conf.Voters), Learners: membership.Servers(o.raft.Conf.Learners), Serving: o.e.serving.Load(), ReadOnly: o.e.readOnly.Load(), Differs: o.wrong(), Failed: o.e.Failed(),
+		Rules: t.Rules(), Several: len(o.e.cfg.Servers.Servers) > 0 || !o.raft.Alone(), LeadsSince: o.leadsSince(), Voters: membership.Servers(o.raft.Conf.Voters), Learners: membership.Servers(o.raft.Conf.Learners), Serving: o.e.serving.Load(), ReadOnly: o.e.readOnly.Load(), Differs: o.diverged(), Failed: o.e.Failed(),
 		Nodes: t.NodeCount(), Ephemerals: t.EphemeralsCount(), Containers: t.ContainersCount(), TTLs: t.TTLCount(),
 		Sessions: t.SessionCount(), DataSize: t.DataSize(), TreeBytes: t.Bytes(), TreeBytesMax: o.e.cfg.Limits.TreeBytesMax,
 		InFlight: len(o.writes.pending), Snapshot: o.snap.last, LogBytesSinceSnapshot: o.snap.logBytes,

@@ -30,7 +30,7 @@ type storage struct {
 	// catchingUp maps the raft id of each member that is receiving a snapshot, or catching up after
 	// one, to the index after which it needs the log. Keeping those entries avoids sending it
 	// another snapshot right away.
-	catching map[uint64]uint64
+	catchingUp map[uint64]uint64
 	// awaited is the index of a snapshot that is being written or waiting to be sent for a lagging
 	// member, or nothingHeld. The entries after it are kept, because the snapshot would be useless
 	// without them.
@@ -41,7 +41,7 @@ type storage struct {
 	// rewriting is like held, for the snapshot that a memoryRepair is waiting for.
 	rewriting uint64
 
-	room room
+	device diskSpace
 }
 
 const nothingHeld = math.MaxUint64
@@ -69,7 +69,7 @@ func (s *storage) Snapshot() (*pb.Snapshot, error) {
 // newStorage loads the recovered log into memory. Raft takes the membership from the snapshot at
 // the start of the log, and later configuration changes are applied again.
 func newStorage(r *raftlog.Recovered) (*storage, error) {
-	s := &storage{MemoryStorage: raft.NewMemoryStorage(), sending: make(map[uint64]uint64), catching: make(map[uint64]uint64), held: nothingHeld, awaited: nothingHeld, rewriting: nothingHeld}
+	s := &storage{MemoryStorage: raft.NewMemoryStorage(), sending: make(map[uint64]uint64), catchingUp: make(map[uint64]uint64), held: nothingHeld, awaited: nothingHeld, rewriting: nothingHeld}
 	s.latest = raftlog.SnapshotMeta{SnapshotID: r.Snapshot, ConfState: r.ConfState}
 	begin := &pb.Snapshot{Metadata: &pb.SnapshotMetadata{
 		ConfState: raftConf(r.ConfState), Index: new(r.Snapshot.Index), Term: new(r.Snapshot.Term),
@@ -144,7 +144,7 @@ func (s *storage) compact(applied, keep uint64, bytesMax int64) error {
 // heldFor returns the lowest index after which entries must be retained.
 func (s *storage) heldFor() uint64 {
 	held := min(s.held, s.awaited, s.rewriting)
-	for _, index := range s.catching {
+	for _, index := range s.catchingUp {
 		held = min(held, index)
 	}
 	return held

@@ -28,7 +28,7 @@ func (e *Ensemble) subscribe(prefix string, f func(Batch)) (cancel func(), err e
 		return nil, fmt.Errorf("subscribe to %q: subscriber limit reached (%d): %w", prefix, len(e.subscribers), ErrFull)
 	}
 	e.subscribers = append(e.subscribers, s)
-	s.tellAll(e.tree, e.appliedIndex)
+	s.sendInitial(e.tree, e.appliedIndex)
 	return func() {
 		e.mu.Lock()
 		defer e.mu.Unlock()
@@ -43,7 +43,7 @@ func (e *Ensemble) subscribe(prefix string, f func(Batch)) (cancel func(), err e
 }
 
 // sendInitial sends the subscriber the full current state under its prefix.
-func (s *subscription) tellAll(t *znode.Tree, index uint64) {
+func (s *subscription) sendInitial(t *znode.Tree, index uint64) {
 	b := Batch{Zxid: t.Zxid(), Index: index, Initial: true, Tree: t}
 	top := s.prefix
 	if top == "" {
@@ -79,14 +79,14 @@ func (o *owner) gather(changes []znode.Change) {
 
 // notifySubscribers sends each subscriber its changes at the end of a batch. The caller holds the
 // write lock.
-func (o *owner) tellSubscribers() {
+func (o *owner) notifySubscribers() {
 	o.e.appliedIndex = o.applied
 	replaced := o.replaced
 	o.replaced = false
 	for _, s := range o.e.subscribers {
 		if replaced && !s.within(znode.PathCairn) {
 			s.changes = nil
-			s.tellAll(o.e.tree, o.applied)
+			s.sendInitial(o.e.tree, o.applied)
 			continue
 		}
 		if len(s.changes) == 0 {

@@ -92,7 +92,7 @@ func (e *Ensemble) report(reports ...damage.Report) {
 
 // onLoop runs f on the ensemble's goroutine, unless the ensemble has stopped.
 func (e *Ensemble) onLoop(f func(*owner)) {
-	e.box.Post(message{kind: msgCall, occasion: &occasion{call: f}})
+	e.inbox.Post(message{kind: msgCall, extras: &extras{call: f}})
 }
 
 // run calls f unless the ensemble is closed.

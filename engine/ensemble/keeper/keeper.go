@@ -77,17 +77,17 @@ func (k *Keeper) Touch(now clock.Now, id int64) bool {
 
 // Heard records a message from a node and renews its lease. While a node's messages arrive, its
 // reports of session activity are assumed to arrive too.
-func (k *Keeper) Heard(now clock.Now, box uint64) {
+func (k *Keeper) Heard(now clock.Now, nodeID uint64) {
 	if k.leading {
-		k.leases.heard(box, now.Mono+k.cfg.BoxLease)
-		k.sessions.hear(box, now.Mono)
+		k.leases.heard(nodeID, now.Mono+k.cfg.BoxLease)
+		k.sessions.hear(nodeID, now.Mono)
 	}
 }
 
 // Gone expires the lease of a node whose connection has closed.
-func (k *Keeper) Gone(now clock.Now, box uint64) {
+func (k *Keeper) Gone(now clock.Now, nodeID uint64) {
 	if k.leading {
-		k.leases.heard(box, now.Mono)
+		k.leases.heard(nodeID, now.Mono)
 	}
 }
 

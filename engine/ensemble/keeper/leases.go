@@ -11,7 +11,7 @@ import (
 type leases struct{ list []lease }
 
 type lease struct {
-	box         uint64
+	nodeID      uint64
 	incarnation uint64
 	session     int64
 	until       time.Duration
@@ -19,12 +19,12 @@ type lease struct {
 	over        bool // expiry was proposed; only a new registration renews it
 }
 
-func (l *leases) find(box uint64) (int, bool) {
-	return slices.BinarySearchFunc(l.list, box, func(a lease, box uint64) int {
+func (l *leases) find(nodeID uint64) (int, bool) {
+	return slices.BinarySearchFunc(l.list, nodeID, func(a lease, nodeID uint64) int {
 		switch {
-		case a.box < box:
+		case a.nodeID < nodeID:
 			return -1
-		case a.box > box:
+		case a.nodeID > nodeID:
 			return 1
 		}
 		return 0
@@ -37,7 +37,7 @@ func (l *leases) open(s znode.SessionInfo, until time.Duration, self uint64) {
 		l.list = slices.Insert(l.list, i, lease{})
 	}
 	l.list[i] = lease{
-		box: s.Box, incarnation: s.Incarnation, session: s.ID, until: until, self: s.Box == self && self != 0,
+		nodeID: s.Box, incarnation: s.Incarnation, session: s.ID, until: until, self: s.Box == self && self != 0,
 	}
 }
 
@@ -45,8 +45,8 @@ func (l *leases) close(session int64) {
 	l.list = slices.DeleteFunc(l.list, func(a lease) bool { return a.session == session })
 }
 
-func (l *leases) heard(box uint64, until time.Duration) {
-	if i, found := l.find(box); found && !l.list[i].over {
+func (l *leases) heard(nodeID uint64, until time.Duration) {
+	if i, found := l.find(nodeID); found && !l.list[i].over {
 		l.list[i].until = until
 	}
 }
@@ -61,7 +61,7 @@ func (l *leases) expired(propose []*znode.Entry, most int, now, again time.Durat
 		}
 		a.over, a.until = true, now+again
 		propose = append(propose, &znode.Entry{
-			Kind: znode.KindExpireBox, Flags: znode.FlagInternal, Box: a.box, Incarnation: a.incarnation,
+			Kind: znode.KindExpireBox, Flags: znode.FlagInternal, Box: a.nodeID, Incarnation: a.incarnation,
 		})
 	}
 	return propose

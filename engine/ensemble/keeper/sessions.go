@@ -10,17 +10,17 @@ import (
 // sessions groups client sessions by deadline into buckets of one tick (ZooKeeper's ExpiryQueue). A
 // touch that leaves the session in its bucket costs one map lookup.
 type sessions struct {
-	tick    time.Duration
-	byID    map[int64]*timer
-	buckets map[int64]map[int64]struct{} // tick number → session ids
-	next    int64                        // first tick that has not been processed
-	due     []int64                      // expired but not yet proposed; by deadline, then id
-	voices  voices
+	tick     time.Duration
+	byID     map[int64]*timer
+	buckets  map[int64]map[int64]struct{} // tick number → session ids
+	next     int64                        // first tick that has not been processed
+	due      []int64                      // expired but not yet proposed; by deadline, then id
+	liveness liveness
 }
 
 type timer struct {
 	timeout time.Duration
-	box     uint64
+	nodeID  uint64
 	bucket  int64
 	closing bool // expired; a touch no longer renews it
 	queued  bool // listed in sessions.due
@@ -29,7 +29,7 @@ type timer struct {
 func newSessions(cfg Config, now time.Duration) sessions {
 	return sessions{
 		tick: cfg.Tick, byID: make(map[int64]*timer), buckets: make(map[int64]map[int64]struct{}), next: int64(now/cfg.Tick) + 1,
-		voices: newVoices(cfg, now),
+		liveness: newLiveness(cfg, now),
 	}
 }
 
@@ -46,7 +46,7 @@ func (s *sessions) open(info znode.SessionInfo, now time.Duration) {
 		s.leave(info.ID, t)
 	}
 	t.timeout = time.Duration(info.TimeoutMs) * time.Millisecond
-	t.box, t.closing = info.Box, false
+	t.nodeID, t.closing = info.Box, false
 	s.enter(info.ID, t, s.bucketOf(now+t.timeout))
 }
 
@@ -100,7 +100,7 @@ func (s *sessions) expired(propose []*znode.Entry, most int, now time.Duration) 
 		slices.Sort(ticks)
 		s.next = last + 1
 		for _, tick := range ticks {
-			s.ripe(tick, now)
+			s.expireBucket(tick, now)
 		}
 	} else {
 		s.next = max(s.next, last+1)
@@ -117,7 +117,7 @@ func (s *sessions) expired(propose []*znode.Entry, most int, now time.Duration) 
 			continue
 		}
 		propose = append(propose, &znode.Entry{
-			Kind: znode.KindExpireSession, Flags: znode.FlagInternal, Session: id, Box: t.box,
+			Kind: znode.KindExpireSession, Flags: znode.FlagInternal, Session: id, Box: t.nodeID,
 		})
 	}
 	s.due = slices.Delete(s.due, 0, n)
@@ -129,12 +129,12 @@ func (s *sessions) expired(propose []*znode.Entry, most int, now time.Duration) 
 
 // hear records a message from a node. If the node had been unreachable, the timeouts of all its
 // sessions restart, because it may have served their clients until now.
-func (s *sessions) hear(box uint64, now time.Duration) {
-	if !s.voices.hear(box, now) {
+func (s *sessions) hear(nodeID uint64, now time.Duration) {
+	if !s.liveness.hear(nodeID, now) {
 		return
 	}
 	for id, t := range s.byID {
-		if t.box == box {
+		if t.nodeID == nodeID {
 			s.touch(id, now)
 		}
 	}
@@ -143,7 +143,7 @@ func (s *sessions) hear(box uint64, now time.Duration) {
 // expireBucket queues the sessions of a tick in due. It also moves them to the next bucket, so that
 // a lost proposal is repeated. A session on an unreachable node is postponed until a full timeout
 // after the last moment at which that node could have responded to the client.
-func (s *sessions) ripe(tick int64, now time.Duration) {
+func (s *sessions) expireBucket(tick int64, now time.Duration) {
 	ids := make([]int64, 0, len(s.buckets[tick]))
 	for id := range s.buckets[tick] {
 		ids = append(ids, id)
@@ -152,7 +152,7 @@ func (s *sessions) ripe(tick int64, now time.Duration) {
 	delete(s.buckets, tick)
 	for _, id := range ids {
 		t := s.byID[id]
-		if until := s.voices.until(t.box, now); !t.closing && until != 0 && int64((until+t.timeout)/s.tick) >= tick {
+		if until := s.liveness.until(t.nodeID, now); !t.closing && until != 0 && int64((until+t.timeout)/s.tick) >= tick {
 			s.enter(id, t, s.bucketOf(until+t.timeout))
 			continue
 		}

@@ -7,24 +7,24 @@ import (
 )
 
 // admitApplicant proposes adding one server that has asked to join, as an observer.
-func (m *Members) takeIn(stamp int64) Action {
-	for server, s := range m.strangers {
-		if s.line == "" || m.raft.Now-s.at > waitsMax {
+func (m *Members) admitApplicant(stamp int64) Action {
+	for server, s := range m.applicants {
+		if s.line == "" || m.raft.Now-s.at > applicantTimeout {
 			continue
 		}
 		next, err := m.servers.Admit(int64(server), s.line)
 		if err != nil {
-			m.leaveOut(server, err)
+			m.logRejection(server, err)
 			continue
 		}
-		delete(m.strangers, server)
+		delete(m.applicants, server)
 		return m.proposeServers(next, stamp, fmt.Sprintf("server %d joins the ensemble", server))
 	}
 	return Action{}
 }
 
 // logRejection logs why a server cannot join, once per server and reason.
-func (m *Members) leaveOut(server uint64, err error) {
+func (m *Members) logRejection(server uint64, err error) {
 	c := &m.changes
 	if c.refused == nil || len(c.refused) > quorum.ServersMax {
 		c.refused = map[uint64]string{}

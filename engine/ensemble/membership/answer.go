@@ -17,7 +17,7 @@ type Tree struct {
 // Answer returns the encoded response to another server's membership request, and the action that
 // the request requires.
 func (m *Members) Answer(q *Question, t Tree) ([]byte, Action) {
-	a, act := m.stand(q, t)
+	a, act := m.status(q, t)
 	a.Disk, a.Ensemble = m.disk.Name, m.disk.Ensemble
 	a.Kin, a.Led = m.relation(q) == relationSame, m.raft.Lead != 0
 	a.Leads = new(m.raft.Ready)
@@ -27,11 +27,11 @@ func (m *Members) Answer(q *Question, t Tree) ([]byte, Action) {
 	return encode(a), act
 }
 
-func (m *Members) stand(q *Question, t Tree) (Answer, Action) {
+func (m *Members) status(q *Question, t Tree) (Answer, Action) {
 	is := func(s Standing) (Answer, Action) { return Answer{Standing: s}, Action{} }
 	switch {
 	case m.Limbo():
-		return m.meet(q)
+		return m.respondEmpty(q)
 	case m.relation(q) == relationForeign:
 		return is(StandingForeign)
 	case t.Wrong:
@@ -44,13 +44,13 @@ func (m *Members) stand(q *Question, t Tree) (Answer, Action) {
 	case q.Raft == 0 && q.Rules != 0 && q.Rules < t.Rules:
 		return Answer{Standing: StandingOlder, Rules: t.Rules, Build: m.cfg.Build}, Action{}
 	case q.Raft != 0:
-		return m.standBegun(q, t), Action{}
+		return m.statusOfStarted(q, t), Action{}
 	}
-	return m.standEmpty(q)
+	return m.statusOfEmpty(q)
 }
 
 // statusOfStarted returns the status of a requester that already has a raft id and a log.
-func (m *Members) standBegun(q *Question, t Tree) Answer {
+func (m *Members) statusOfStarted(q *Question, t Tree) Answer {
 	member, ok := m.roster.Member(q.Server)
 	switch {
 	case ok && member.Raft == q.Raft: // it is a current member
@@ -62,18 +62,18 @@ func (m *Members) standBegun(q *Question, t Tree) Answer {
 }
 
 // statusOfEmpty returns the status of a requester with an empty data directory.
-func (m *Members) standEmpty(q *Question) (Answer, Action) {
+func (m *Members) statusOfEmpty(q *Question) (Answer, Action) {
 	member, ok := m.roster.Member(q.Server)
 	wait := Answer{Standing: StandingWait}
 	switch {
 	case !ok || member.LeftMs != 0:
-		m.waits(q)
+		m.noteApplicant(q)
 		return Answer{Standing: StandingStranger}, Action{}
 	case member.Disk == q.Disk:
 		return Answer{Standing: StandingMember, Raft: member.Raft, Founders: m.roster.Founders, Learners: m.roster.FoundingLearners}, Action{}
 	case !m.raft.Ready:
 		return wait, Action{}
-	case member.Disk == "" && !unclaimed(member) && m.raft.Now-m.raft.ReadySince < foundingWait:
+	case member.Disk == "" && !unclaimed(member) && m.raft.Now-m.raft.ReadySince < bootstrapWait:
 		// Another server may have told it to start as a founder, in which case it will claim its
 		// raft id.
 		return wait, Action{}
@@ -86,7 +86,7 @@ func (m *Members) standEmpty(q *Question) (Answer, Action) {
 
 // respondEmpty responds for a node whose own directory is still empty. It durably records the
 // requester's disk before reporting that it is empty too.
-func (m *Members) meet(q *Question) (Answer, Action) {
+func (m *Members) respondEmpty(q *Question) (Answer, Action) {
 	if q.Raft != 0 || m.cfg.Salvaging || m.disk.Corrupt {
 		return Answer{Standing: StandingWait}, Action{}
 	}
@@ -99,10 +99,10 @@ func (m *Members) meet(q *Question) (Answer, Action) {
 }
 
 // applicantTimeout is how long after its last request a server counts as waiting to be added.
-const waitsMax = 3 * time.Second
+const applicantTimeout = 3 * time.Second
 
 // applicant is a server that has asked to join and is not a member.
-type stranger struct {
+type applicant struct {
 	at   time.Duration
 	line string // the configuration line that it supplied, if any
 }
@@ -112,17 +112,17 @@ type stranger struct {
 const lineMax = 1024
 
 // noteApplicant records a request from a server that is not a member yet.
-func (m *Members) waits(q *Question) {
-	if m.strangers == nil {
-		m.strangers = map[uint64]stranger{}
+func (m *Members) noteApplicant(q *Question) {
+	if m.applicants == nil {
+		m.applicants = map[uint64]applicant{}
 	}
-	for server, s := range m.strangers {
-		if m.raft.Now-s.at > waitsMax {
-			delete(m.strangers, server)
+	for server, s := range m.applicants {
+		if m.raft.Now-s.at > applicantTimeout {
+			delete(m.applicants, server)
 		}
 	}
-	if len(m.strangers) < quorum.ServersMax && len(q.Line) <= lineMax {
-		m.strangers[q.Server] = stranger{m.raft.Now, q.Line}
+	if len(m.applicants) < quorum.ServersMax && len(q.Line) <= lineMax {
+		m.applicants[q.Server] = applicant{m.raft.Now, q.Line}
 	}
 }
 

@@ -25,7 +25,7 @@ import (
 //     and the operator decides what to do (Disk.Discard, or a recovery).
 
 // generateID returns a random ensemble id.
-func drawID(random io.Reader) (string, error) {
+func generateID(random io.Reader) (string, error) {
 	var b [16]byte
 	if _, err := io.ReadFull(random, b[:]); err != nil {
 		return "", fmt.Errorf("generate the ensemble id: %w", err)
@@ -48,7 +48,7 @@ func (m *Members) nameOps() []jute.Op {
 	if m.identity.ID != "" || m.deps.Ask == nil || m.cfg.Unnamed {
 		return nil
 	}
-	id, err := drawID(m.deps.Random)
+	id, err := generateID(m.deps.Random)
 	if err != nil {
 		m.deps.Log.Error("cannot assign an id to the ensemble; will retry", "error", err)
 		return nil
@@ -72,7 +72,7 @@ func Renamed(t *znode.Tree, random io.Reader) (quorum.Identity, error) {
 	if err != nil {
 		return i, err
 	}
-	id, err := drawID(random)
+	id, err := generateID(random)
 	return i.Renamed(id), err
 }
 
@@ -83,13 +83,13 @@ func (m *Members) readIdentity(t *znode.Tree) error {
 		return err
 	}
 	m.identity = i
-	m.belong(i.ID)
+	m.setEnsemble(i.ID)
 	return nil
 }
 
 // setEnsemble records which ensemble this node's disk belongs to. The ensemble's lock may be held,
 // so writing the file is left to WriteDisk.
-func (m *Members) belong(id string) {
+func (m *Members) setEnsemble(id string) {
 	if id == "" || id == m.disk.Ensemble {
 		return
 	}
@@ -120,11 +120,11 @@ func (m *Members) named(id string) {
 }
 
 // knownDisksMax limits the number of disk names in a request.
-const kinMax = 2 * quorum.ServersMax
+const knownDisksMax = 2 * quorum.ServersMax
 
 // knownDisks returns the names of the disks that this node knows. They identify its ensemble if the
 // ensemble id is unknown.
-func (m *Members) kin() []string {
+func (m *Members) knownDisks() []string {
 	disks := []string{m.disk.Name}
 	for _, disk := range m.disk.Heard {
 		disks = append(disks, disk)
@@ -136,7 +136,7 @@ func (m *Members) kin() []string {
 	}
 	slices.Sort(disks)
 	disks = slices.Compact(disks)
-	return disks[:min(len(disks), kinMax)]
+	return disks[:min(len(disks), knownDisksMax)]
 }
 
 // relation says whether a requester's disk belongs to this node's ensemble.
@@ -159,7 +159,7 @@ func (m *Members) relation(q *Question) relation {
 	case q.Kin == nil:
 		return relationUnknown // an older build without ensemble ids
 	}
-	own := m.kin()
+	own := m.knownDisks()
 	if slices.ContainsFunc(q.Kin, func(disk string) bool { return slices.Contains(own, disk) }) {
 		return relationSame
 	}
@@ -169,15 +169,15 @@ func (m *Members) relation(q *Question) relation {
 // fromOtherEnsemble reports whether a response comes from a different ensemble, and logs that once.
 // This node considers itself the misplaced one only if the other ensemble has a leader. Otherwise
 // it may hold the last copy of its own ensemble's data while its peers are down.
-func (m *Members) estranged(server uint64, a *Answer) bool {
+func (m *Members) fromOtherEnsemble(server uint64, a *Answer) bool {
 	if a.Standing != StandingForeign && (a.Kin || a.Ensemble == "" || m.disk.Ensemble == "" || a.Ensemble == m.disk.Ensemble) {
 		return false
 	}
 	j, log := &m.joining, m.deps.Log
 	whose := fmt.Sprintf("this node's disk belongs to ensemble %s, but the disk of server %d belongs to ensemble %s", shownID(m.disk.Ensemble), server, shownID(a.Ensemble))
 	switch {
-	case a.Led && !j.stranger:
-		j.stranger = true
+	case a.Led && !j.misplaced:
+		j.misplaced = true
 		j.foreign = whose + fmt.Sprintf(", which has a leader. This node's data is neither modified nor served. Unless the address of server %d is wrong, "+
 			"stop this node, and keep or discard its data with `cairn cluster rejoin`", server)
 		log.Error("this node belongs to a different ensemble", "reason", j.foreign, "dir", m.cfg.Dir)

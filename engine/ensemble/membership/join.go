@@ -30,7 +30,7 @@ const (
 	askIntervalMax = 500 * time.Millisecond
 	// bootstrapWait is how long a majority of empty voters waits for unreachable servers before it
 	// bootstraps without them. One of those servers might hold an existing ensemble's data.
-	foundingWait = 3 * time.Second
+	bootstrapWait = 3 * time.Second
 	// outsideWait is how long a member has no leader before it polls the other servers. It may
 	// belong to a different ensemble, or lack the ensemble id that it needs in order to connect.
 	outsideWait = 500 * time.Millisecond
@@ -53,7 +53,7 @@ type joining struct {
 	foreign string // explanation if a server belongs to another ensemble
 	// misplaced means that the other ensemble has a leader, so this node is the one that does not
 	// belong here.
-	stranger bool
+	misplaced bool
 }
 
 // Beginning holds the parameters with which a node starts taking part in raft.
@@ -103,7 +103,7 @@ func (m *Members) Question(cluster bool) []byte { return encode(m.question(clust
 func (m *Members) question(cluster bool) Question {
 	q := Question{Server: m.cfg.Server, Disk: m.disk.Name, Raft: m.disk.Raft, Rules: m.cfg.Rules, Cluster: cluster}
 	if q.Ensemble = m.disk.Ensemble; q.Ensemble == "" && q.Raft != 0 {
-		q.Kin = m.kin()
+		q.Kin = m.knownDisks()
 	}
 	if s, ok := m.cfg.Servers.Server(int64(q.Server)); ok && m.cfg.Admit {
 		q.Line = s.Text()
@@ -149,18 +149,18 @@ func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) 
 	if err != nil || json.Unmarshal(b, &a) != nil || m.nameless() && !a.Kin {
 		return Action{}
 	}
-	if !m.Limbo() && m.estranged(server, &a) {
+	if !m.Limbo() && m.fromOtherEnsemble(server, &a) {
 		return Action{} // ignore the other ensemble's server addresses
 	}
 	j.answers[server] = a
 	m.learnServers(&a)
 	switch {
 	case m.Limbo():
-		m.say(server, a)
+		m.logStatus(server, a)
 		act, _ := m.decide()
 		return act
 	case m.disk.Ensemble == "" && a.Kin:
-		m.belong(a.Ensemble)
+		m.setEnsemble(a.Ensemble)
 	case a.Standing == StandingRemoved && a.Given >= quorum.IncarnationOf(m.disk.Raft) && m.raft.LeaderlessFor(removedWait) && m.trusts(&a):
 		return m.Rejoin(fmt.Errorf("%w (reported by server %d)", ErrRemoved, server))
 	}
@@ -190,7 +190,7 @@ func (m *Members) learnServers(a *Answer) {
 func (m *Members) trusts(a *Answer) bool { return a.Kin || m.disk.Ensemble == "" && a.Ensemble == "" }
 
 // logStatus logs why this node cannot join yet, once for each reason.
-func (m *Members) say(server uint64, a Answer) {
+func (m *Members) logStatus(server uint64, a Answer) {
 	if m.joining.said == a.Standing {
 		return
 	}
@@ -244,7 +244,7 @@ func (m *Members) why() string {
 			silent++
 		}
 	}
-	return fmt.Sprintf("no response from %d of the %d other servers", silent, len(others))
+	return fmt.Sprintf("it is polling the other servers (not responding: %d of %d)", silent, len(others))
 }
 
 // decide joins or bootstraps the ensemble if the responses allow it, and reports whether they did.
@@ -264,7 +264,7 @@ func (m *Members) decide() (a Action, decided bool) {
 			}
 		}
 	}
-	if !m.mayFound() {
+	if !m.mayBootstrap() {
 		return Action{}, false
 	}
 	return m.begin(Beginning{founder, m.cfg.Voters, m.cfg.Learners}, ""), true
@@ -282,12 +282,12 @@ func (m *Members) left(a *Answer) bool {
 			return true
 		}
 	}
-	return m.raft.Now-m.joining.since < foundingWait
+	return m.raft.Now-m.joining.since < bootstrapWait
 }
 
 // mayBootstrap reports whether this node may bootstrap the ensemble: all servers are empty, or a
 // majority of the voters is empty and the rest have not responded for bootstrapWait.
-func (m *Members) mayFound() bool {
+func (m *Members) mayBootstrap() bool {
 	voters := m.cfg.Voters
 	if m.disk.Corrupt || !slices.Contains(voters, m.cfg.Server) {
 		return false
@@ -307,7 +307,7 @@ func (m *Members) mayFound() bool {
 			empty++
 		}
 	}
-	return all || empty >= quorum.Majority(len(voters)) && m.raft.Now-m.joining.since >= foundingWait
+	return all || empty >= quorum.Majority(len(voters)) && m.raft.Now-m.joining.since >= bootstrapWait
 }
 
 // begin durably records this node's raft id. ensemble is the id of the ensemble that it joins, or

@@ -73,7 +73,7 @@ type Build struct {
 
 // buildReportIntervals is the number of reporting intervals for which a member's report is valid. A
 // silent member may come back with a different build.
-const buildBeats = 4
+const buildReportIntervals = 4
 
 // Say records a member's reported build, and reports whether it has changed.
 func (m *Members) Say(server uint64, rules uint32, name string) bool {
@@ -101,7 +101,7 @@ func (m *Members) Rules() uint32 {
 			continue
 		}
 		b, ok := m.builds[server]
-		if !ok || m.raft.Now-b.at > buildBeats*m.cfg.Beat {
+		if !ok || m.raft.Now-b.at > buildReportIntervals*m.cfg.Beat {
 			return 0
 		}
 		rules = min(rules, b.Rules)

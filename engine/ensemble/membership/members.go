@@ -94,15 +94,15 @@ type Members struct {
 	recalled   quorum.Config // from member.json, while corruption has left the node without a tree
 	peersStale bool          // the copy in member.json may be out of date
 
-	joining   joining
-	promises  promises
-	changes   changes
-	strangers map[uint64]stranger      // non-members that have asked to join
-	heard     map[uint64]time.Duration // time of the last message from each server
-	builds    map[uint64]Build         // builds reported to this leader in its term
+	joining    joining
+	promises   promises
+	changes    changes
+	applicants map[uint64]applicant     // non-members that have asked to join
+	heard      map[uint64]time.Duration // time of the last message from each server
+	builds     map[uint64]Build         // builds reported to this leader in its term
 
 	nextLearn time.Duration // when Learners is due again
-	watch     watch
+	liveness  liveness
 }
 
 // changes tracks the leader's membership changes in progress.
@@ -126,7 +126,7 @@ const (
 	// resignDelayTicks is how many heartbeats a leader waits before it resigns after being demoted
 	// or removed. This lets the followers apply that decision and respond to their clients before
 	// the leader changes.
-	partBeats = 3
+	resignDelayTicks = 3
 	// resignPause is the delay before the leader retries a leadership transfer.
 	resignPause = time.Second
 )
@@ -217,9 +217,9 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 		return Action{}
 	}
 	c.next = m.raft.Now + TendInterval
-	m.lookOut()
+	m.sampleLiveness()
 	if len(m.roster.Members) == 0 {
-		return m.found()
+		return m.proposeInitial()
 	}
 	if ops := m.nameOps(); len(ops) > 0 {
 		m.deps.Log.Info("assigning an id to the ensemble")
@@ -236,7 +236,7 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 		return Action{}
 	}
 	if m.cfg.Admit && !reconfiguring && m.Settled() {
-		if a := m.takeIn(stamp); a.Propose != nil {
+		if a := m.admitApplicant(stamp); a.Propose != nil {
 			return a
 		}
 		if a := m.assign(stamp); a.Propose != nil {
@@ -258,7 +258,7 @@ func (m *Members) follow() Action {
 	case !parts:
 		c.parts = 0
 	case c.parts == 0:
-		c.parts = m.raft.Now + partBeats*m.cfg.Heartbeat
+		c.parts = m.raft.Now + resignDelayTicks*m.cfg.Heartbeat
 		c.next = min(c.next, c.parts)
 	case step.Empty() && m.raft.Now >= c.parts:
 		c.parts, c.next = 0, m.raft.Now+resignPause
@@ -273,7 +273,7 @@ func (m *Members) follow() Action {
 }
 
 // proposeInitial proposes the initial roster, configuration and id of a new ensemble.
-func (m *Members) found() Action {
+func (m *Members) proposeInitial() Action {
 	disks := map[uint64]string{m.cfg.Server: m.disk.Name}
 	for server, disk := range m.disk.Heard {
 		disks[server] = disk

@@ -109,10 +109,10 @@ func TestAnEmptyDirectoryBeginsAsTheOthersSay(t *testing.T) {
 	}{
 		{"all are empty", []Answer{{Standing: StandingEmpty}, {Standing: StandingEmpty}}, 0, 1},
 		{"most are empty, a moment ago", []Answer{{Standing: StandingEmpty}}, 0, 0},
-		{"most are empty, for long", []Answer{{Standing: StandingEmpty}}, foundingWait, 1},
+		{"most are empty, for long", []Answer{{Standing: StandingEmpty}}, bootstrapWait, 1},
 		{"one has begun and knows it", []Answer{{Standing: StandingFounder}}, 0, 1},
 		{"another disk had its place", []Answer{{Standing: StandingMember, Raft: quorum.RaftID(1, 2), Founders: []uint64{2, 3}}}, 0, quorum.RaftID(1, 2)},
-		{"somebody has begun without it", []Answer{{Standing: StandingEmpty}, {Standing: StandingStranger}}, foundingWait, 0},
+		{"somebody has begun without it", []Answer{{Standing: StandingEmpty}, {Standing: StandingStranger}}, bootstrapWait, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := start(t)
@@ -180,7 +180,7 @@ func TestWhoAsksIsTold(t *testing.T) {
 func TestTheLeaderLetsRaftFollow(t *testing.T) {
 	n := lead(t)
 	q := jute.ReconfigRequest{Joining: "server.4=" + config(4).Servers[0].Text(), Leaving: "1", CurConfigID: -1}
-	n.waits(&Question{Server: 4})
+	n.noteApplicant(&Question{Server: 4})
 	e := &znode.Entry{Kind: znode.KindReconfig, Data: q.Append(nil)}
 	if !n.Reconfigure(e, 0, false) {
 		t.Fatal(jute.Code(e.Ops[0].Version))

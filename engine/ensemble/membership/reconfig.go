@@ -45,8 +45,8 @@ func (m *Members) reconfigured(request []byte, reconfiguring bool) (quorum.Confi
 	live, peers := 0, m.raft.peers()
 	for _, s := range next.Servers {
 		own, ok := m.roster.Member(uint64(s.ID))
-		waits, there := m.strangers[uint64(s.ID)]
-		if !s.Observer && (ok && peers.Live(own.Raft) || there && m.raft.Now-waits.at <= waitsMax) {
+		waits, there := m.applicants[uint64(s.ID)]
+		if !s.Observer && (ok && peers.Live(own.Raft) || there && m.raft.Now-waits.at <= applicantTimeout) {
 			live++
 		}
 	}

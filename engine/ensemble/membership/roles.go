@@ -13,16 +13,16 @@ const (
 	spreadInterval = 10 * time.Second
 	// reachableMin is how long a server must be reachable before it is promoted to balance the
 	// racks.
-	thereMin = 30 * time.Second
+	reachableMin = 30 * time.Second
 	// sampleMax is the most time that one liveness sample can account for. A paused process has not
 	// observed its peers during the pause.
-	lookMax = time.Second
+	sampleMax = time.Second
 )
 
 // liveness tracks how long each server has been reachable or unreachable. It sums the intervals
 // between samples instead of comparing timestamps, so a leader that was suspended does not consider
 // the others dead. A new leader starts from zero, to avoid replacing voters too early.
-type watch struct {
+type liveness struct {
 	term       time.Duration // when this node became the leader
 	last       time.Duration
 	seen       map[uint64]seen
@@ -32,12 +32,12 @@ type watch struct {
 type seen struct{ away, there time.Duration }
 
 // sampleLiveness updates how long each server has been reachable or unreachable.
-func (m *Members) lookOut() {
-	w := &m.watch
+func (m *Members) sampleLiveness() {
+	w := &m.liveness
 	if w.term != m.raft.ReadySince || w.seen == nil {
-		*w = watch{term: m.raft.ReadySince, last: m.raft.Now, seen: map[uint64]seen{}}
+		*w = liveness{term: m.raft.ReadySince, last: m.raft.Now, seen: map[uint64]seen{}}
 	}
-	step := min(m.raft.Now-w.last, lookMax)
+	step := min(m.raft.Now-w.last, sampleMax)
 	w.last = m.raft.Now
 	for _, s := range m.servers.Servers {
 		id := uint64(s.ID)
@@ -51,7 +51,7 @@ func (m *Members) lookOut() {
 
 // assign proposes a new set of voters if quorum.Roles calls for one.
 func (m *Members) assign(stamp int64) Action {
-	w := &m.watch
+	w := &m.liveness
 	if m.servers.Participants() == len(m.servers.Servers) && len(m.servers.Servers) < quorum.VotersMost {
 		return Action{} // no observer to promote, and too few voters to demote any
 	}
@@ -63,7 +63,7 @@ func (m *Members) assign(stamp int64) Action {
 	if rack == nil {
 		rack = func(int64) (string, bool) { return "", true }
 	}
-	roles := quorum.Roles{Seats: m.seats(), AwayMax: m.cfg.AwayMax, ThereMin: thereMin, Rack: rack}
+	roles := quorum.Roles{Seats: m.seats(), AwayMax: m.cfg.AwayMax, ThereMin: reachableMin, Rack: rack}
 	roles.Pending = m.servers.Participants() != len(m.raft.Conf.Voters)
 	votes, why := roles.Next(spread)
 	if votes == nil || m.deps.Paused != nil && m.deps.Paused() {
@@ -76,7 +76,7 @@ func (m *Members) seats() (all []quorum.Seat) {
 	peers := m.peers()
 	for _, s := range m.servers.Servers {
 		member, ok := m.roster.Member(uint64(s.ID))
-		at := m.watch.seen[uint64(s.ID)]
+		at := m.liveness.seen[uint64(s.ID)]
 		if s.Displaced() && at.away > 0 { // usually its disk was lost, so replace it at once
 			at.away = max(at.away, m.cfg.AwayMax)
 		}

@@ -72,7 +72,7 @@ func (l *Log) take() (taken frames, drop uint64, r *rewrite, err error) {
 // flushes the directory if the library started a new segment. The caller holds fileMu.
 func (l *Log) write(frames []byte, ends []int) error {
 	synced := l.Synced()
-	if err := l.blank(len(frames) + len(ends)*varintBytesMax); err != nil {
+	if err := l.preallocate(len(frames) + len(ends)*varintBytesMax); err != nil {
 		return err
 	}
 	l.batch.Clear()
@@ -92,7 +92,7 @@ func (l *Log) write(frames []byte, ends []int) error {
 	added := l.follow(frames, ends)
 	l.unproven = true
 	if len(added) > 0 {
-		if err := l.settle(added); err != nil {
+		if err := l.syncNewSegments(added); err != nil {
 			return err
 		}
 	}
@@ -142,7 +142,7 @@ func (l *Log) follow(frames []byte, ends []int) (added []uint64) {
 
 // syncNewSegments makes the directory entries of new segments durable, and opens the last segment.
 // The library has already flushed the earlier ones.
-func (l *Log) settle(added []uint64) error {
+func (l *Log) syncNewSegments(added []uint64) error {
 	for _, first := range added {
 		if _, err := l.deps.FS.Stat(path.Join(l.walDir, segmentName(first))); err != nil {
 			return fmt.Errorf("the WAL library did not create the expected segment %s: %w", segmentName(first), err)
@@ -193,7 +193,7 @@ func (l *Log) MarkSnapshot(m SnapshotID) error {
 	// dropSegments relies on that.
 	l.push(frame{kind: kindMarker, index: m.Index, term: m.Term})
 	l.push(hardStateFrame(l.hardState))
-	if len(l.good) == snapshotsKept || len(l.good) > 0 && l.lean() {
+	if len(l.good) == snapshotsKept || len(l.good) > 0 && l.lowOnSpace() {
 		l.drop = l.good[0].Index
 	}
 	return nil

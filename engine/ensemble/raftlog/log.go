@@ -213,7 +213,7 @@ func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, 
 		return nil, fmt.Errorf("check whether the snapshots are marked as diverged: %w", err)
 	}
 	if loose {
-		if err := shorten(l.deps.FS, l.walDir, &l.segments[len(l.segments)-1]); err != nil {
+		if err := truncateTail(l.deps.FS, l.walDir, &l.segments[len(l.segments)-1]); err != nil {
 			return nil, err
 		}
 	}
@@ -410,7 +410,7 @@ func (l *Log) proveLastWrite() {
 func (l *Log) release() error {
 	var errs []error
 	if f := l.tail.file; f != nil {
-		if end := l.segments[len(l.segments)-1].bytes; l.tail.blank > end && l.Failed() == nil {
+		if end := l.segments[len(l.segments)-1].bytes; l.tail.zeroedTo > end && l.Failed() == nil {
 			errs = append(errs, f.Truncate(end)) // no flush needed: recovery handles trailing zeros
 		}
 		errs = append(errs, f.Close())

@@ -205,7 +205,7 @@ func validate(fs vfs.FS, dir, name string, first uint64, last, correct bool, vis
 		position += n
 	}
 	s.bytes, s.loose = int64(position), position < len(b)
-	if zeros := len(b) - size; last && s.cut.File == "" && zeros > blankStep {
+	if zeros := len(b) - size; last && s.cut.File == "" && zeros > preallocBytes {
 		s.cut = Cut{File: name, At: s.bytes, Reason: fmt.Sprintf("%d bytes of trailing zeros, more than is preallocated: unflushed records were lost", zeros)}
 	}
 	return s, nil
@@ -269,7 +269,7 @@ func readFile(fs vfs.FS, dir, name string) (b []byte, err error) {
 
 // truncateTail truncates a segment after its last record, and flushes the truncation before
 // anything new is appended.
-func shorten(fs vfs.FS, dir string, s *segment) (err error) {
+func truncateTail(fs vfs.FS, dir string, s *segment) (err error) {
 	name := path.Join(dir, segmentName(s.first))
 	f, err := fs.Open(name, vfs.ReadWrite)
 	if err != nil {

@@ -212,7 +212,7 @@ func (l *Log) keep(id SnapshotID) error {
 		l.good = slices.Insert(l.good, at, id)
 	}
 	kept := snapshotsKept
-	if l.lean() {
+	if l.lowOnSpace() {
 		kept = 1
 	}
 	for len(l.good) > kept {

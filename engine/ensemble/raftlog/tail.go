@@ -9,7 +9,7 @@ import (
 )
 
 // preallocBytes is how far the active segment is filled with zeros beyond its last record.
-const blankStep = 128 << 10
+const preallocBytes = 128 << 10
 
 // zeros is the buffer that preallocate writes repeatedly.
 var zeros [16 << 10]byte
@@ -22,7 +22,7 @@ type tail struct {
 	file vfs.File
 	// zeroedTo is the end position of the preallocated zeros. There are none if it is not beyond
 	// the last record.
-	blank int64
+	zeroedTo int64
 }
 
 // openTail opens the active segment, which the library has created, and closes the previous one.
@@ -48,14 +48,14 @@ func (l *Log) openTail() (err error) {
 // existing zeros. Large writes skip this, because the zeros would cost more than they save. Zeros
 // never extend beyond SegmentBytes, so only the last segment can end in zeros. A full device is not
 // an error here, because the records themselves may still fit.
-func (l *Log) blank(n int) error {
+func (l *Log) preallocate(n int) error {
 	s := &l.segments[len(l.segments)-1]
 	end := s.bytes + int64(n)
-	if n > blankStep/8 || end <= l.tail.blank || end >= int64(l.cfg.SegmentBytes) {
+	if n > preallocBytes/8 || end <= l.tail.zeroedTo || end >= int64(l.cfg.SegmentBytes) {
 		return nil
 	}
-	at := max(l.tail.blank, s.bytes)
-	end = min(s.bytes+blankStep, int64(l.cfg.SegmentBytes))
+	at := max(l.tail.zeroedTo, s.bytes)
+	end = min(s.bytes+preallocBytes, int64(l.cfg.SegmentBytes))
 	for at < end {
 		piece := zeros[:min(int64(len(zeros)), end-at)]
 		if _, err := l.tail.file.WriteAt(piece, at); errors.Is(err, vfs.ErrNoSpace) {
@@ -64,7 +64,7 @@ func (l *Log) blank(n int) error {
 			return fmt.Errorf("preallocate segment %s: %w", segmentName(s.first), err)
 		}
 		at += int64(len(piece))
-		l.tail.blank = at
+		l.tail.zeroedTo = at
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func TestSmallWritesDoNotChangeTheLength(t *testing.T) {
 		put(t, l, i, strings.Repeat("x", 100))
 		lengths[fileBytes(t, dir, l)] = true
 	}
-	if written := l.Synced().Length; len(lengths) != int(written/blankStep)+1 {
+	if written := l.Synced().Length; len(lengths) != int(written/preallocBytes)+1 {
 		t.Fatalf("%d lengths while %d bytes were written in %d writes", len(lengths), written, writes)
 	}
 	put(t, l, writes+1, strings.Repeat("x", 1<<20))
@@ -83,7 +83,7 @@ func TestZerosBehindTheRecordsAreNoDamage(t *testing.T) {
 // More zeros than the segment is filled with ahead stand where records were: they are taken away,
 // and it is said.
 func TestTooManyZerosAreReported(t *testing.T) {
-	for zeros, reported := range map[int]bool{blankStep: false, blankStep + 1: true} {
+	for zeros, reported := range map[int]bool{preallocBytes: false, preallocBytes + 1: true} {
 		dir := tempDir(t)
 		l, _ := open(t, dir, 0)
 		put(t, l, 1, "entry")

@@ -49,12 +49,12 @@ func (d *digests) at(index uint64) (digest uint64, ok bool) {
 // voters is correct. If no majority agrees, for example because voters are offline, the leader's
 // digest is taken as correct, since repairs use the leader's snapshot. The zero value is empty.
 type poll struct {
-	questions [digestsKept]question
-	open      bool // at least one comparison is open
+	comparisons [digestsKept]comparison
+	open        bool // at least one comparison is open
 }
 
 // comparison holds the digests reported for one index.
-type question struct {
+type comparison struct {
 	index   uint64
 	since   time.Duration
 	said    map[uint64]uint64 // server → digest
@@ -70,13 +70,13 @@ const PollWait = 10 * time.Second
 
 // record stores the digest that a member, possibly the leader itself, reports at an index for which
 // digestDue is true.
-func (p *poll) say(now time.Duration, index, server, digest uint64) {
-	q := &p.questions[slot(index)]
+func (p *poll) record(now time.Duration, index, server, digest uint64) {
+	q := &p.comparisons[slot(index)]
 	if index < q.index {
 		return
 	}
 	if index > q.index {
-		*q = question{index: index, since: now, said: make(map[uint64]uint64)}
+		*q = comparison{index: index, since: now, said: make(map[uint64]uint64)}
 	}
 	q.said[server] = digest
 	q.open, p.open = true, true
@@ -92,8 +92,8 @@ func (p *poll) step(now time.Duration, self uint64, voters []uint64) (found []Fi
 		return nil
 	}
 	p.open = false
-	for i := range p.questions {
-		q := &p.questions[i]
+	for i := range p.comparisons {
+		q := &p.comparisons[i]
 		if !q.open {
 			continue
 		}
@@ -115,7 +115,7 @@ func (p *poll) step(now time.Duration, self uint64, voters []uint64) (found []Fi
 }
 
 // decide determines the correct digest, if there are enough reports.
-func (q *question) decide(self uint64, voters []uint64, waited bool) {
+func (q *comparison) decide(self uint64, voters []uint64, waited bool) {
 	own, known := q.said[self]
 	if q.decided || !known {
 		return

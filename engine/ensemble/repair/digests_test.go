@@ -62,7 +62,7 @@ func TestPoll(t *testing.T) {
 				voters = append(voters, box)
 			}
 			for box, digest := range row.said {
-				p.say(time.Hour, at, box, digest)
+				p.record(time.Hour, at, box, digest)
 			}
 			if got := fmt.Sprint(p.step(time.Hour+row.after, 1, voters)); got != row.want {
 				t.Errorf("found %s, want %s", got, row.want)
@@ -78,15 +78,15 @@ func TestPoll(t *testing.T) {
 	var p poll
 	voters := []uint64{1, 2, 3}
 	for box := uint64(1); box <= 2; box++ {
-		p.say(0, at, box, 7)
-		p.say(0, at+DigestEvery*digestsKept, box, 70)
+		p.record(0, at, box, 7)
+		p.record(0, at+DigestEvery*digestsKept, box, 70)
 	}
 	p.step(0, 1, voters)
-	p.say(0, at, 3, 9)
+	p.record(0, at, 3, 9)
 	if got := p.step(0, 1, voters); len(got) != 0 {
 		t.Errorf("an old index: %v", got)
 	}
-	p.say(0, at+DigestEvery*digestsKept, 3, 9)
+	p.record(0, at+DigestEvery*digestsKept, 3, 9)
 	if got := p.step(0, 1, voters); len(got) != 1 || got[0].Right != 70 {
 		t.Errorf("late: %v", got)
 	}

@@ -68,7 +68,7 @@ func (s *Survivor) Recover() (Recovery, error) {
 		return out, err
 	}
 	out.RaftID, out.Zxid, out.Nodes, out.IndexOfStart = own, s.Tree.Zxid(), s.Tree.NodeCount(), id.Index
-	return out, s.goOn(raftlog.SnapshotMeta{SnapshotID: id, ConfState: raftlog.ConfState{Voters: []uint64{own}}})
+	return out, s.writeSnapshot(raftlog.SnapshotMeta{SnapshotID: id, ConfState: raftlog.ConfState{Voters: []uint64{own}}})
 }
 
 // voteAlone updates the tree for the recovery: the ensemble gets a new id, and every server gets a
@@ -124,7 +124,7 @@ func (s *Survivor) alone() (quorum.Roster, quorum.Config, error) {
 }
 
 // writeSnapshot writes the tree as a snapshot that replaces the log.
-func (s *Survivor) goOn(meta raftlog.SnapshotMeta) error {
+func (s *Survivor) writeSnapshot(meta raftlog.SnapshotMeta) error {
 	file, err := s.Log.CreateSnapshot(meta)
 	if err != nil {
 		return err

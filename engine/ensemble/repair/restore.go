@@ -22,7 +22,7 @@ const (
 	// effect.
 	restorePause = 200 * time.Millisecond
 	// restoreTimeout is how long a restore keeps retrying without progress.
-	restorePatience = time.Minute
+	restoreTimeout = time.Minute
 )
 
 // Restore is the state machine of one restore. Each frame of the backup is proposed as a part that
@@ -74,7 +74,7 @@ const (
 // NewRestore starts a restore. id must be random and non-zero. unanswered is the error to report if
 // the restore times out without any other error.
 func NewRestore(id uint64, now time.Duration, unanswered error) (*Restore, Next) {
-	return &Restore{id: id, failAt: now + restorePatience, cause: unanswered}, Read
+	return &Restore{id: id, failAt: now + restoreTimeout, cause: unanswered}, Read
 }
 
 // Read accepts the next frame, or io.EOF after the last one.
@@ -147,7 +147,7 @@ func (r *Restore) Looked(now time.Duration, t *znode.Tree, err error) Next {
 		return r.end(nil)
 	case r.frame != nil && id == r.id && parts == r.part+1:
 		r.part++
-		r.failAt = now + restorePatience
+		r.failAt = now + restoreTimeout
 		r.state = restoreReads
 		return Read
 	case id == r.id && parts == r.part, r.frame != nil && r.part == 0 && id != r.id:

@@ -110,10 +110,10 @@ func TestARestoreEnds(t *testing.T) {
 		return r, znode.New()
 	}
 	r, _ := begin()
-	if r.Due(restorePatience) != Propose { // it has something to do
+	if r.Due(restoreTimeout) != Propose { // it has something to do
 		t.Fatal("it gives up a part that it has not tried")
 	}
-	if r.Due(restorePatience) != End {
+	if r.Due(restoreTimeout) != End {
 		t.Fatal("it waits for ever")
 	}
 	if _, uncertain, err := r.End(); !errors.Is(err, errLost) || uncertain {

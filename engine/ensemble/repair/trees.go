@@ -24,13 +24,13 @@ type Trees struct {
 	server uint64
 	raft   *membership.Raft
 
-	own   digests
-	poll  poll
-	wrong *wrong // nil unless this node's tree has diverged
+	own        digests
+	poll       poll
+	divergence *divergence // nil unless this node's tree has diverged
 }
 
 // divergence is the repair state of a node whose tree has diverged.
-type wrong struct {
+type divergence struct {
 	want      Want
 	nextAsk   time.Duration
 	noted     bool // the divergence is recorded on disk
@@ -58,20 +58,20 @@ type Snapshot struct {
 func NewTrees(server uint64, raft *membership.Raft) *Trees { return &Trees{server: server, raft: raft} }
 
 // Due reports whether to record a digest after applying the entry at index.
-func (t *Trees) Due(index uint64) bool { return digestDue(index) && t.wrong == nil }
+func (t *Trees) Due(index uint64) bool { return digestDue(index) && t.divergence == nil }
 
 // Note records this node's digest at index.
 func (t *Trees) Note(index, digest uint64) {
 	t.own.note(index, digest)
 	if t.raft.Leads() {
-		t.poll.say(t.raft.Now, index, t.server, digest)
+		t.poll.record(t.raft.Now, index, t.server, digest)
 	}
 }
 
 // Last returns this node's latest digest, for sending to the leader.
 func (t *Trees) Last() (index, digest uint64, ok bool) {
 	index, digest, ok = t.own.latest()
-	return index, digest, ok && t.wrong == nil
+	return index, digest, ok && t.divergence == nil
 }
 
 // Differs reports whether this node recorded a different digest at index. It returns false if there
@@ -84,13 +84,13 @@ func (t *Trees) Differs(index, digest uint64) bool {
 // Said records, on the leader, a digest that a member reported. applied is the leader's applied
 // index.
 func (t *Trees) Said(server, index, digest, applied uint64) {
-	if !t.raft.Leads() || t.wrong != nil || !t.raft.Has(server) || !digestDue(index) || index > applied+DigestEvery {
+	if !t.raft.Leads() || t.divergence != nil || !t.raft.Has(server) || !digestDue(index) || index > applied+DigestEvery {
 		return
 	}
 	if own, ok := t.own.at(index); ok {
-		t.poll.say(t.raft.Now, index, t.server, own) // it may predate this node's leadership
+		t.poll.record(t.raft.Now, index, t.server, own) // it may predate this node's leadership
 	}
-	t.poll.say(t.raft.Now, index, server, digest)
+	t.poll.record(t.raft.Now, index, server, digest)
 }
 
 // Open reports whether Judge has comparisons to process.
@@ -99,7 +99,7 @@ func (t *Trees) Open() bool { return t.poll.open }
 // Judge returns the members whose trees have diverged. If this node is among them, the result ends
 // with it, and the next leader finds the rest.
 func (t *Trees) Judge() []Finding {
-	if !t.poll.open || !t.raft.Leads() || t.wrong != nil {
+	if !t.poll.open || !t.raft.Leads() || t.divergence != nil {
 		return nil
 	}
 	found := t.poll.step(t.raft.Now, t.server, t.raft.Voters())
@@ -115,7 +115,7 @@ func (t *Trees) ChangeRole() { t.poll = poll{} }
 // Told reports whether a divergence notice comes from the leader and still applies. This node's
 // tree may have been replaced since the notice was sent.
 func (t *Trees) Told(server, index, right uint64) bool {
-	return server == t.raft.Leader() && t.wrong == nil && t.Differs(index, right)
+	return server == t.raft.Leader() && t.divergence == nil && t.Differs(index, right)
 }
 
 // Digest returns this node's digest at index. The result is meaningless if none is recorded there.
@@ -127,20 +127,20 @@ func (t *Trees) Digest(index uint64) uint64 {
 // Distrust marks this node's tree as diverged. noted reports whether that is already recorded on
 // disk.
 func (t *Trees) Distrust(index, right, applied uint64, noted bool) {
-	t.wrong = &wrong{want: Want{Index: index, Right: right, Least: applied}, noted: noted}
+	t.divergence = &divergence{want: Want{Index: index, Right: right, Least: applied}, noted: noted}
 }
 
 // Noted reports that the divergence is now recorded on disk.
 func (t *Trees) Noted() {
-	if t.wrong != nil {
-		t.wrong.noted = true
+	if t.divergence != nil {
+		t.divergence.noted = true
 	}
 }
 
 // Wants returns the snapshot request to send to the leader, if one is due. The request is repeated
 // after pause, because the leader may not have a usable snapshot yet.
 func (t *Trees) Wants(pause time.Duration) (w Want, due bool) {
-	d := t.wrong
+	d := t.divergence
 	if d == nil || d.came != nil || !t.raft.Follows() || t.raft.Now < d.nextAsk {
 		return w, false
 	}
@@ -150,7 +150,7 @@ func (t *Trees) Wants(pause time.Duration) (w Want, due bool) {
 
 // Came accepts a snapshot that this node requested.
 func (t *Trees) Came(s *Snapshot) {
-	if d := t.wrong; d != nil && s.Meta.Index >= d.want.Least {
+	if d := t.divergence; d != nil && s.Meta.Index >= d.want.Least {
 		d.came = s
 	}
 }
@@ -158,14 +158,14 @@ func (t *Trees) Came(s *Snapshot) {
 // Useless discards a received snapshot that the in-memory log does not continue, so that Wants
 // requests a newer one.
 func (t *Trees) Useless(applied uint64) {
-	d := t.wrong
+	d := t.divergence
 	d.came, d.want.Least, d.nextAsk = nil, applied, 0
 }
 
 // Installed reports that raft has replaced this node's tree with a snapshot.
 func (t *Trees) Installed(id raftlog.SnapshotID) {
-	if t.own = (digests{}); t.wrong != nil {
-		t.wrong.came, t.wrong.installed = nil, id
+	if t.own = (digests{}); t.divergence != nil {
+		t.divergence.came, t.divergence.installed = nil, id
 	}
 }
 
@@ -173,7 +173,7 @@ func (t *Trees) Installed(id raftlog.SnapshotID) {
 // the snapshot's. If raft has installed a snapshot in the meantime, Heal returns that snapshot's id
 // instead.
 func (t *Trees) Heal(applied uint64) (came *Snapshot, installed raftlog.SnapshotID) {
-	switch d := t.wrong; {
+	switch d := t.divergence; {
 	case d == nil || !d.noted:
 	case d.installed.Index > 0:
 		return nil, d.installed
@@ -185,7 +185,9 @@ func (t *Trees) Heal(applied uint64) (came *Snapshot, installed raftlog.Snapshot
 
 // CountsAlone reports whether this node's tree has diverged but the node is now the only voter, so
 // that no other tree can take precedence.
-func (t *Trees) CountsAlone() bool { return t.wrong != nil && t.wrong.noted && t.raft.VotesAlone() }
+func (t *Trees) CountsAlone() bool {
+	return t.divergence != nil && t.divergence.noted && t.raft.VotesAlone()
+}
 
 // Trust clears the divergence and all recorded digests.
-func (t *Trees) Trust() { t.own, t.poll, t.wrong = digests{}, poll{}, nil }
+func (t *Trees) Trust() { t.own, t.poll, t.divergence = digests{}, poll{}, nil }

@@ -31,11 +31,11 @@ type Room struct {
 // own returns the children of all subtrees in Config.Rooms, including the user accounts only if
 // users is set.
 func (s *Spool) own(users bool) (own []carry.Own, err error) {
-	for _, room := range s.cfg.Rooms {
-		if room.Users && !users {
+	for _, subtree := range s.cfg.Rooms {
+		if subtree.Users && !users {
 			continue
 		}
-		for child, data := range s.children(room.Path, &err) {
+		for child, data := range s.children(subtree.Path, &err) {
 			own = append(own, carry.Own{Path: child, Data: data})
 		}
 	}
@@ -44,11 +44,11 @@ func (s *Spool) own(users bool) (own []carry.Own, err error) {
 }
 
 // children returns the data of a subtree's children, keyed by path.
-func (s *Spool) children(room string, err *error) map[string][]byte {
+func (s *Spool) children(subtree string, err *error) map[string][]byte {
 	found := map[string][]byte{}
 	failed := s.cfg.Ensemble().View(func(t *znode.Tree, _ *ensemble.Watches) {
-		t.Walk(room, func(p string, data []byte, _ jute.Stat) bool {
-			if path.Dir(p) == room {
+		t.Walk(subtree, func(p string, data []byte, _ jute.Stat) bool {
+			if path.Dir(p) == subtree {
 				found[p] = data
 			}
 			return true
@@ -85,33 +85,33 @@ const (
 // putOwn restores each subtree for which the backup has at least one znode. Other subtrees are left
 // unchanged, because deleting all ACLs could open the cluster to every client.
 func (s *Spool) putOwn(own []carry.Own) error {
-	for _, room := range s.cfg.Rooms {
+	for _, subtree := range s.cfg.Rooms {
 		want := map[string][]byte{}
 		for _, o := range own {
-			if path.Dir(o.Path) == room.Path {
+			if path.Dir(o.Path) == subtree.Path {
 				want[o.Path] = o.Data
 			}
 		}
 		if len(want) == 0 {
 			continue
 		}
-		if err := s.fill(room, want); err != nil {
-			return fmt.Errorf("the znodes were restored, but %s was not; run the restore again: %w", room.Path, err)
+		if err := s.fill(subtree, want); err != nil {
+			return fmt.Errorf("the znodes were restored, but %s was not; run the restore again: %w", subtree.Path, err)
 		}
 	}
 	return nil
 }
 
-func (s *Spool) fill(room Room, want map[string][]byte) (err error) {
+func (s *Spool) fill(subtree Room, want map[string][]byte) (err error) {
 	for range ownTries {
 		err = nil
-		ops := []jute.Op{{Type: znode.OpEnsure, Path: room.Path}}
-		have := s.children(room.Path, &err)
+		ops := []jute.Op{{Type: znode.OpEnsure, Path: subtree.Path}}
+		have := s.children(subtree.Path, &err)
 		if err != nil {
 			return err
 		}
 		for p := range have {
-			if _, stays := want[p]; !stays && !room.Users {
+			if _, stays := want[p]; !stays && !subtree.Users {
 				ops = append(ops, jute.Op{Type: jute.OpDelete, Path: p, Version: -1})
 			}
 		}
@@ -122,7 +122,7 @@ func (s *Spool) fill(room Room, want map[string][]byte) (err error) {
 				ops = append(ops, jute.Op{Type: jute.OpSetData, Path: p, Data: data, Version: -1})
 			}
 		}
-		if err = s.change(ops); err == nil || !errors.Is(err, errMeanwhile) {
+		if err = s.change(ops); err == nil || !errors.Is(err, errConflict) {
 			return err
 		}
 	}
@@ -132,7 +132,7 @@ func (s *Spool) fill(room Room, want map[string][]byte) (err error) {
 var openACL = []jute.ACL{{Perms: jute.PermAll, ID: jute.ID{Scheme: "world", ID: "anyone"}}}
 
 // errConflict means that the subtree was modified concurrently.
-var errMeanwhile = errors.New("modified concurrently")
+var errConflict = errors.New("modified concurrently")
 
 // change applies ops in batches that fit in one log entry.
 func (s *Spool) change(ops []jute.Op) error {
@@ -146,7 +146,7 @@ func (s *Spool) change(ops []jute.Op) error {
 		e := znode.Entry{Kind: znode.KindMulti, Flags: znode.FlagInternal, Ops: ops[:n]}
 		s.cfg.Ensemble().Propose(ensemble.Write{Entry: e}, func(out ensemble.Applied, err error) {
 			if err == nil && out.Err != 0 {
-				err = fmt.Errorf("%w: %w", errMeanwhile, out.Err)
+				err = fmt.Errorf("%w: %w", errConflict, out.Err)
 			}
 			done <- err
 		})

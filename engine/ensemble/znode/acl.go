@@ -8,7 +8,7 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// Permits reports whether acls grant any of the permissions in perm to who
+// Permits reports whether acls grant the requester any of the permissions in perm
 // (ZooKeeperServer.checkACL). An empty list permits everything, and an id with the scheme super is
 // always permitted.
 func Permits(acls []jute.ACL, perm int32, who Access) bool {
@@ -60,14 +60,14 @@ func (x *txn) permits(id nodeID, perm int32) bool {
 	return x.t.permits(id, perm, x.acc)
 }
 
-// permits checks a znode's ACL, using the cache in who if there is one.
+// permits checks a znode's ACL, using the requester's cache if there is one.
 func (t *Tree) permits(id nodeID, perm int32, who Access) bool {
 	acl := t.node(id).acl
 	list := t.acls.list(acl)
 	if who.asked == nil || len(list) <= aclShort {
 		return Permits(list, perm, who)
 	}
-	ask := question{acl, perm}
+	ask := aclCheck{acl, perm}
 	permitted, known := who.asked[ask]
 	if !known {
 		permitted = Permits(list, perm, who)
@@ -81,7 +81,7 @@ func (t *Tree) permits(id nodeID, perm int32, who Access) bool {
 const aclShort = 8
 
 // aclCheck is the key of a cached permission check.
-type question struct {
+type aclCheck struct {
 	acl  aclID
 	perm int32
 }

@@ -33,8 +33,8 @@ func newACLTable() aclTable {
 
 // intern returns the id of a list, adding the list if necessary. It does not take a reference.
 func (x *aclTable) intern(list []jute.ACL) aclID {
-	var room [128]byte
-	key := jute.AppendACLs(room[:0], list)
+	var buffer [128]byte
+	key := jute.AppendACLs(buffer[:0], list)
 	if id, ok := x.ids[string(key)]; ok {
 		return id
 	}

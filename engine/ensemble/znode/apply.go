@@ -177,7 +177,7 @@ func (x *txn) checkSession() jute.Code {
 	if s == nil {
 		return jute.SessionExpired
 	}
-	if x.e.Box != 0 && s.box != x.e.Box {
+	if x.e.Box != 0 && s.serverID != x.e.Box {
 		return jute.SessionMoved
 	}
 	return jute.OK

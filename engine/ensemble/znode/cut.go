@@ -227,7 +227,7 @@ func (c *Cut) record(dst []byte) []byte {
 		s := &c.sessions[c.session]
 		dst = binary.AppendVarint(append(dst, recordSession), s.id)
 		dst = binary.AppendVarint(dst, int64(s.timeoutMs))
-		dst = binary.AppendUvarint(binary.AppendUvarint(dst, s.box), s.incarnation)
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, s.serverID), s.incarnation)
 		c.session++
 	case stageNodes:
 		if c.next == c.limit {

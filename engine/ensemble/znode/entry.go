@@ -163,13 +163,13 @@ type Access struct {
 	SkipACL  bool // zookeeper.skipACL: ACLs are ignored, but /cairn stays protected
 	Barred   bool // unauthenticated in a cluster with users: /cairn/kafka is hidden
 
-	asked map[question]bool // cached results for long ACL lists; nil disables caching
+	asked map[aclCheck]bool // cached results for long ACL lists; nil disables caching
 }
 
 // Remembering returns a copy of a that caches the results of checks against long ACL lists. The
 // copy is valid only until the tree's lock is released.
 func (a Access) Remembering() Access {
-	a.asked = make(map[question]bool)
+	a.asked = make(map[aclCheck]bool)
 	return a
 }
 

@@ -22,7 +22,7 @@ func within(path, root string) bool {
 // mayNotWrite reports whether a client is trying to write to /cairn or below it.
 func (x *txn) mayNotWrite(path string) bool { return !x.acc.Internal && within(path, PathCairn) }
 
-// Hidden reports whether who is denied access to path, regardless of its ACL and of whether it
+// Hidden reports whether a requester is denied access to path, regardless of its ACL and whether it
 // exists.
 func Hidden(path string, who Access) bool { return hidden(path, who) }
 
@@ -31,7 +31,7 @@ func hidden(path string, who Access) bool {
 	return !who.Internal && (within(path, PathSecret) || who.Barred && within(path, PathKafka))
 }
 
-// MayRead reports whether who may read the znode at path, given its ACL list. It is also checked
+// MayRead reports whether a requester may read the znode at path, given its ACL list. It is checked
 // for every watch event (Change.ACL), so clients are not notified about znodes that they cannot
 // read.
 func MayRead(path string, acls []jute.ACL, who Access) bool {

@@ -10,7 +10,7 @@ import (
 // after the lock is released. As in FinalRequestProcessor, existence is checked before the READ
 // permission, and paths are not validated.
 
-// readable looks up a znode, and checks that who has the permission perm on it.
+// readable looks up a znode, and checks that the requester has the permission perm on it.
 func (t *Tree) readable(path string, who Access, perm int32) (nodeID, jute.Code) {
 	if hidden(path, who) {
 		return 0, jute.NoAuth

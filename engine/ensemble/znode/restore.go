@@ -51,13 +51,13 @@ type restorer struct {
 	// A backup's znodes are linked as they arrive, so that little work remains when the backup
 	// replaces the tree. paths has one element per znode. orphans are the znodes that arrived
 	// before their parents.
-	places []place
-	loose  []nodeID
+	paths   []pathInfo
+	orphans []nodeID
 }
 
 // pathInfo holds what the digest and the size counters need to know about a znode's path. A size of
 // 0 means that the path is not known yet, because the znode or an ancestor is an orphan.
-type place struct {
+type pathInfo struct {
 	hash uint64
 	size uint32
 }
@@ -194,10 +194,10 @@ func (s *restorer) staged(d *decoder) *restorer {
 }
 
 func (s *restorer) session(d *decoder) {
-	v := &session{id: d.varint(), timeoutMs: d.int32(), box: d.uvarint(), incarnation: d.uvarint()}
-	_, boxTwice := s.t.boxes[v.box]
+	v := &session{id: d.varint(), timeoutMs: d.int32(), serverID: d.uvarint(), incarnation: d.uvarint()}
+	_, boxTwice := s.t.registrations[v.serverID]
 	if d.err != nil || s.t.sessions[v.id] != nil || v.incarnation != 0 && boxTwice {
-		d.fail("duplicate session %#x of server %d", v.id, v.box)
+		d.fail("duplicate session %#x of server %d", v.id, v.serverID)
 		return
 	}
 	s.t.openSession(v)
@@ -247,7 +247,7 @@ func (s *restorer) node(d *decoder) {
 	t.setBlob(at, makeBlob(string(name), data))
 	t.acls.hold(n.acl)
 	t.own(at)
-	if s.backup != nil && !s.settle(at) {
+	if s.backup != nil && !s.linkEarly(at) {
 		d.fail("znode %d has the same name as a sibling", old)
 	}
 }
@@ -255,15 +255,15 @@ func (s *restorer) node(d *decoder) {
 // linkEarly links a backup's newly decoded znode if its parent has arrived, and adds it to the
 // digest and the counters if its path is known. It returns false if the parent already has a child
 // with that name.
-func (s *restorer) settle(id nodeID) bool {
+func (s *restorer) linkEarly(id nodeID) bool {
 	t := s.t
-	at := place{hash: sumRoot, size: 1}
+	at := pathInfo{hash: sumRoot, size: 1}
 	if id != rootID {
 		name := t.name(id)
 		i, found := slices.BinarySearch(s.olds[:len(s.olds)-1], t.node(id).parent)
 		if !found {
-			s.loose = append(s.loose, id)
-			s.places = append(s.places, place{})
+			s.orphans = append(s.orphans, id)
+			s.paths = append(s.paths, pathInfo{})
 			return true
 		}
 		parent := nodeID(i) + rootID
@@ -272,17 +272,17 @@ func (s *restorer) settle(id nodeID) bool {
 		}
 		t.link(parent, id)
 		t.index.add(parent, name, id)
-		up := s.places[i]
+		up := s.paths[i]
 		if up.size == 0 {
-			s.places = append(s.places, place{})
+			s.paths = append(s.paths, pathInfo{})
 			return true
 		}
-		at = place{pathHash(up.hash, name), up.size + 1 + uint32(len(name))}
+		at = pathInfo{pathHash(up.hash, name), up.size + 1 + uint32(len(name))}
 		if parent == rootID {
 			at.size--
 		}
 	}
-	s.places = append(s.places, at)
+	s.paths = append(s.paths, at)
 	t.sum(id, at.hash)
 	t.count(id, 1, int(at.size))
 	return true
@@ -290,7 +290,7 @@ func (s *restorer) settle(id nodeID) bool {
 
 // bytes estimates the restorer's own memory use, excluding the tree.
 func (s *restorer) bytes() int64 {
-	return int64(20*len(s.olds) + 4*len(s.loose) + 16*len(s.acls))
+	return int64(20*len(s.olds) + 4*len(s.orphans) + 16*len(s.acls))
 }
 
 // finish links the znodes, recomputes the derived state, and checks that they form a single tree.
@@ -299,7 +299,7 @@ func (s *restorer) finish() error {
 	if uint64(len(s.olds)) != s.nodes || len(s.olds) == 0 {
 		return fmt.Errorf("%w: znode count is %d, but the header says %d", ErrSnapshot, len(s.olds), s.nodes)
 	}
-	if s.backup != nil && len(s.loose) == 0 {
+	if s.backup != nil && len(s.orphans) == 0 {
 		if uint64(t.live) != s.nodes {
 			return fmt.Errorf("%w: only %d of %d znodes can be reached from the root", ErrSnapshot, t.live, s.nodes)
 		}

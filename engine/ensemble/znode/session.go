@@ -11,7 +11,7 @@ import (
 type session struct {
 	id          int64
 	timeoutMs   int32
-	box         uint64 // the server that the session is attached to or registers
+	serverID    uint64 // the server that the session is attached to or registers
 	incarnation uint64 // set for a server's session; 0 for a client's
 	ephemerals  map[nodeID]struct{}
 }
@@ -38,7 +38,7 @@ type SessionInfo struct {
 func (s SessionInfo) IsBox() bool { return s.Incarnation != 0 }
 
 func (s *session) info() SessionInfo {
-	return SessionInfo{ID: s.id, TimeoutMs: s.timeoutMs, Box: s.box, Incarnation: s.incarnation, Ephemerals: len(s.ephemerals)}
+	return SessionInfo{ID: s.id, TimeoutMs: s.timeoutMs, Box: s.serverID, Incarnation: s.incarnation, Ephemerals: len(s.ephemerals)}
 }
 
 // Session returns the open session with the given id.
@@ -63,8 +63,8 @@ func (t *Tree) Sessions() []SessionInfo {
 }
 
 // BoxSession returns the session of a server's registration.
-func (t *Tree) BoxSession(box uint64) (SessionInfo, bool) {
-	id, ok := t.boxes[box]
+func (t *Tree) BoxSession(serverID uint64) (SessionInfo, bool) {
+	id, ok := t.registrations[serverID]
 	if !ok {
 		return SessionInfo{}, false
 	}
@@ -95,8 +95,8 @@ func (t *Tree) Ephemerals(session int64, prefix string) []string {
 // SessionIDOf derives a session id from the zxid and the server that create the session: 7 bits of
 // the server id above 56 bits of the zxid. The id is positive, so it never collides with the
 // markers for containers and TTL znodes (EphemeralType).
-func SessionIDOf(zxid int64, box uint64) int64 {
-	return zxid&(1<<56-1) | int64(box&0x7f)<<56
+func SessionIDOf(zxid int64, serverID uint64) int64 {
+	return zxid&(1<<56-1) | int64(serverID&0x7f)<<56
 }
 
 // LocalBit is set in the id of a session that was created as a local session, known to only one
@@ -107,7 +107,7 @@ const LocalBit = 1 << 55
 func (t *Tree) openSession(s *session) {
 	t.sessions[s.id] = s
 	if s.incarnation != 0 {
-		t.boxes[s.box] = s.id
+		t.registrations[s.serverID] = s.id
 	}
 	t.sessionSum += s.sum()
 }
@@ -115,8 +115,8 @@ func (t *Tree) openSession(s *session) {
 // dropSession removes a session. Its ephemerals must already be deleted.
 func (t *Tree) dropSession(s *session) {
 	delete(t.sessions, s.id)
-	if s.incarnation != 0 && t.boxes[s.box] == s.id {
-		delete(t.boxes, s.box)
+	if s.incarnation != 0 && t.registrations[s.serverID] == s.id {
+		delete(t.registrations, s.serverID)
 	}
 	t.sessionSum -= s.sum()
 }
@@ -127,7 +127,7 @@ func (x *txn) createSession() jute.Code {
 	if e.TimeoutMs <= 0 {
 		return jute.BadArguments
 	}
-	s := &session{id: SessionIDOf(x.zxid, e.Box), timeoutMs: e.TimeoutMs, box: e.Box}
+	s := &session{id: SessionIDOf(x.zxid, e.Box), timeoutMs: e.TimeoutMs, serverID: e.Box}
 	if e.Session != 0 {
 		if e.Session < 0 || e.Session&LocalBit == 0 {
 			return jute.BadArguments
@@ -153,7 +153,7 @@ func (x *txn) moveSession() jute.Code {
 		return jute.SessionExpired
 	}
 	x.t.sessionSum -= s.sum()
-	s.box = x.e.Box
+	s.serverID = x.e.Box
 	if x.e.TimeoutMs > 0 {
 		s.timeoutMs = x.e.TimeoutMs
 	}
@@ -168,7 +168,7 @@ func (x *txn) closeSession(id int64) jute.Code {
 	if s == nil || s.incarnation != 0 {
 		return jute.OK
 	}
-	if x.e.Kind == KindExpireSession && s.box != x.e.Box {
+	if x.e.Kind == KindExpireSession && s.serverID != x.e.Box {
 		return jute.SessionMoved
 	}
 	x.endSession(s)
@@ -185,7 +185,7 @@ func (x *txn) endSession(s *session) {
 
 // expireBox applies KindExpireBox.
 func (x *txn) expireBox() jute.Code {
-	s := x.t.sessions[x.t.boxes[x.e.Box]]
+	s := x.t.sessions[x.t.registrations[x.e.Box]]
 	if s == nil || s.incarnation != x.e.Incarnation {
 		return jute.SessionExpired
 	}
@@ -201,7 +201,7 @@ func (x *txn) register() jute.Code {
 	if e.Incarnation == 0 || e.Box == 0 || !e.has(FlagInternal) {
 		return jute.BadArguments
 	}
-	old := t.sessions[t.boxes[e.Box]]
+	old := t.sessions[t.registrations[e.Box]]
 	if old != nil && old.incarnation > e.Incarnation {
 		return jute.BadVersion
 	}
@@ -212,7 +212,7 @@ func (x *txn) register() jute.Code {
 		if old != nil {
 			x.endSession(old)
 		}
-		s = &session{id: SessionIDOf(x.zxid, e.Box), timeoutMs: e.TimeoutMs, box: e.Box, incarnation: e.Incarnation}
+		s = &session{id: SessionIDOf(x.zxid, e.Box), timeoutMs: e.TimeoutMs, serverID: e.Box, incarnation: e.Incarnation}
 		t.openSession(s)
 	}
 	x.owner = s.id

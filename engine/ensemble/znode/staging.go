@@ -183,16 +183,16 @@ func (t *Tree) graft(from *Tree, path string) {
 	if top == 0 {
 		return
 	}
-	type place struct {
+	type pathInfo struct {
 		id   nodeID
 		hash uint64
 		size int // of the path
 	}
 	parentPath, _, _ := jute.SplitPath(path)
 	parent, hash := t.lookup(parentPath)
-	places := map[nodeID]place{from.node(top).parent: {parent, hash, len(path) - len(from.name(top)) - 1}}
+	paths := map[nodeID]pathInfo{from.node(top).parent: {parent, hash, len(path) - len(from.name(top)) - 1}}
 	from.walk(top, func(old nodeID) bool {
-		n, up := *from.node(old), places[from.node(old).parent]
+		n, up := *from.node(old), paths[from.node(old).parent]
 		id, name := t.alloc(), from.name(old)
 		n.acl = t.acls.intern(from.acls.list(n.acl))
 		n.parent, n.first, n.next, n.prev, n.children = 0, 0, 0, 0, 0
@@ -201,11 +201,11 @@ func (t *Tree) graft(from *Tree, path string) {
 		t.acls.hold(n.acl)
 		t.link(up.id, id)
 		t.index.add(up.id, name, id)
-		at := place{id, pathHash(up.hash, name), up.size + 1 + len(name)}
+		at := pathInfo{id, pathHash(up.hash, name), up.size + 1 + len(name)}
 		t.sum(id, at.hash)
 		t.count(id, 1, at.size)
 		if from.node(old).first != 0 {
-			places[old] = at
+			paths[old] = at
 		}
 		return true
 	})
@@ -216,7 +216,7 @@ func (t *Tree) graft(from *Tree, path string) {
 func (t *Tree) become(into *Tree) {
 	if c := t.cut; c != nil {
 		left := *t
-		left.sessions, left.boxes, left.staging = nil, nil, nil
+		left.sessions, left.registrations, left.staging = nil, nil, nil
 		c.t = &left
 		t.cut = nil
 	}

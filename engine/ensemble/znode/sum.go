@@ -64,7 +64,7 @@ func (t *Tree) dataSum(id nodeID, path uint64) uint64 {
 
 func (s *session) sum() uint64 {
 	h := mix(uint64(s.id), uint64(uint32(s.timeoutMs)))
-	h = mix(h, s.box)
+	h = mix(h, s.serverID)
 	return mix(h, s.incarnation)
 }
 

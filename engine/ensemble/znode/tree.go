@@ -26,8 +26,8 @@ type Tree struct {
 	acls   aclTable
 	quotas quotaTrie
 
-	sessions map[int64]*session
-	boxes    map[uint64]int64 // server id → id of its registration's session
+	sessions      map[int64]*session
+	registrations map[uint64]int64 // server id → id of its registration's session
 
 	zxid   int64
 	timeMs int64
@@ -93,9 +93,9 @@ func New() *Tree {
 // empty returns a tree with no znodes, in which the root's id is reserved.
 func empty() *Tree {
 	t := &Tree{
-		acls:     newACLTable(),
-		sessions: make(map[int64]*session),
-		boxes:    make(map[uint64]int64),
+		acls:          newACLTable(),
+		sessions:      make(map[int64]*session),
+		registrations: make(map[uint64]int64),
 	}
 	t.index.seed = maphash.MakeSeed()
 	t.nodes = append(t.nodes, new([chunkNodes]node))

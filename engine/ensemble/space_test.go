@@ -44,7 +44,7 @@ func TestWithAFullDeviceTheEnsembleGoesOn(t *testing.T) {
 			b.must(op(client, create(fmt.Sprint("/large", i), large, jute.Persistent)))
 		}
 		stuff(t, filepath.Join(dir, "others"))
-		time.Sleep(2 * roomInterval) // the last look no longer holds good
+		time.Sleep(2 * spaceCheckInterval) // the last look no longer holds good
 		for round := range 2 {
 			if _, err := b.do(op(client, create("/more", large, jute.Persistent)), nil); !errors.Is(err, ErrTreeFull) {
 				t.Fatalf("round %d: a large znode on a full device: %v", round, err)
@@ -69,7 +69,7 @@ func TestWithAFullDeviceTheEnsembleGoesOn(t *testing.T) {
 		if err := os.Remove(filepath.Join(dir, "others")); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(2 * roomInterval)
+		time.Sleep(2 * spaceCheckInterval)
 		b.must(op(b.session(&outbox{}, 4000).Session, create("/more", large, jute.Persistent)))
 	})
 }

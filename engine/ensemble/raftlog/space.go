@@ -113,7 +113,7 @@ func (l *Log) rewind() error {
 	if err := l.deps.FS.SyncDir(l.walDir); err != nil {
 		return err
 	}
-	if err := shorten(l.deps.FS, l.walDir, tail); err != nil {
+	if err := truncateTail(l.deps.FS, l.walDir, tail); err != nil {
 		return err
 	}
 	if err := l.openTail(); err != nil {
@@ -163,7 +163,7 @@ func (l *Log) dropOlderSnapshot() bool {
 
 // lowOnSpace reports whether some ballast has been released. In that state only one snapshot is
 // kept, with the part of the log that it needs.
-func (l *Log) lean() bool { return l.ballast.Lacks() > 0 }
+func (l *Log) lowOnSpace() bool { return l.ballast.Lacks() > 0 }
 
 // writeSnapshotAt writes part of a snapshot file. On a full device it may release the older
 // snapshot and half of the ballast, because a new snapshot lets much of the log be deleted.
@@ -178,7 +178,7 @@ func (l *Log) writeSnapshotAt(f vfs.File, b []byte, at int64) error {
 
 // refill reserves released ballast again if there is space for it. The caller holds fileMu.
 func (l *Log) refill(now time.Duration) {
-	if now >= l.refillAt && l.lean() {
+	if now >= l.refillAt && l.lowOnSpace() {
 		l.refillAt = now + refillInterval
 		l.ballast.Refill(l.ballastSpare())
 	}

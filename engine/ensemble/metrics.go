@@ -8,7 +8,7 @@ import (
 
 // metricSet holds this package's metrics. Where ZooKeeper's ServerMetrics has an equivalent, the
 // metric uses its name and unit (milliseconds), so that existing dashboards work.
-type meters struct {
+type metricSet struct {
 	// commits counts applied entries on every node. On a follower, received counts the entries
 	// received from the leader, and learned counts those that were committed. proposals, acks and
 	// sent (snapshots) are recorded on the leader.
@@ -46,8 +46,8 @@ type meters struct {
 	last, min, max           int // proposal sizes; used only by the owner
 }
 
-func newMeters(m *observe.Metrics) *meters {
-	return &meters{
+func newMetricSet(m *observe.Metrics) *metricSet {
+	return &metricSet{
 		proposals: m.Counter("proposal_count"), commits: m.Counter("commit_count"),
 		received: m.Counter("learner_proposal_received_count"), learned: m.Counter("learner_commit_received_count"),
 		acks: m.Summary("quorum_ack_latency"), sent: m.Counter("snap_count"), propagation: m.Summary("propagation_latency"),
@@ -68,7 +68,7 @@ func newMeters(m *observe.Metrics) *meters {
 	}
 }
 
-func (m *meters) proposalSize(n int) {
+func (m *metricSet) proposalSize(n int) {
 	if m.min < 0 || n < m.min {
 		m.min = n
 	}
@@ -76,7 +76,7 @@ func (m *meters) proposalSize(n int) {
 }
 
 // told records how many connections were notified of a change.
-func (m *meters) told(kind jute.EventType, connections int) {
+func (m *metricSet) told(kind jute.EventType, connections int) {
 	if s := m.fired[kind]; s != nil && connections > 0 {
 		s.Add(int64(connections))
 	}

@@ -12,10 +12,10 @@ import (
 const (
 	// Free disk space is checked again after spaceCheckInterval, or after spaceCheckBytes of
 	// proposals.
-	roomInterval = 100 * time.Millisecond
-	roomBytes    = 1 << 20
+	spaceCheckInterval = 100 * time.Millisecond
+	spaceCheckBytes    = 1 << 20
 	// noSpaceRetryInterval is the delay before retrying a flush that failed on a full disk.
-	roomAgain = 250 * time.Millisecond
+	noSpaceRetryInterval = 250 * time.Millisecond
 	// smallWriteBytes is the largest client write that is accepted while disk space is low, so that
 	// clients' locks and leader elections keep working.
 	smallWriteBytes = 4 << 10
@@ -40,8 +40,8 @@ func (s Space) Short() bool { return s.Free-s.Lacks < s.Needed }
 func (s Space) Out() bool { return s.Short() && 2*s.Lacks > s.Held }
 
 // diskSpace is the owner's cached view of the free space on its device.
-type room struct {
-	lookAt   time.Duration
+type diskSpace struct {
+	checkAt  time.Duration
 	proposed int64 // bytes proposed since the last check
 	space    Space
 	told     bool          // low space has been logged
@@ -84,12 +84,12 @@ func (e *Ensemble) measureSpace() {
 // checkSpace returns an error if the device has too little space for a write. Internal writes, and
 // small writes that do not grow the tree, are always allowed: deleting znodes and closing sessions
 // is how space is reclaimed.
-func (w *writes) roomFor(entry *znode.Entry, grows int64) error {
-	r := &w.disk.room
-	bytes := int64(entryRoom(entry))
+func (w *writes) checkSpace(entry *znode.Entry, grows int64) error {
+	r := &w.disk.device
+	bytes := int64(entrySize(entry))
 	r.proposed += bytes
-	if w.now.Mono >= r.lookAt || r.proposed >= roomBytes {
-		w.lookAtRoom()
+	if w.now.Mono >= r.checkAt || r.proposed >= spaceCheckBytes {
+		w.refreshSpace()
 	}
 	if entry.Flags&znode.FlagInternal != 0 || !r.space.Short() || bytes <= smallWriteBytes && !r.space.Out() || grows == 0 && bytes <= smallWriteBytes {
 		return nil
@@ -97,10 +97,10 @@ func (w *writes) roomFor(entry *znode.Entry, grows int64) error {
 	return fmt.Errorf("not enough disk space: %d bytes free, %d needed: %w", r.space.Free, r.space.Needed+r.space.Lacks, ErrTreeFull)
 }
 
-func (w *writes) lookAtRoom() {
-	r, log := &w.disk.room, w.e.deps.Observer.Log
+func (w *writes) refreshSpace() {
+	r, log := &w.disk.device, w.e.deps.Observer.Log
 	space, err := w.e.Space()
-	if r.lookAt, r.proposed = w.now.Mono+roomInterval, 0; err != nil {
+	if r.checkAt, r.proposed = w.now.Mono+spaceCheckInterval, 0; err != nil {
 		return // a real disk failure will surface in the log's next write
 	}
 	r.space = space
@@ -116,24 +116,24 @@ func (w *writes) lookAtRoom() {
 
 // awaitSpace reports whether a flush failed because the disk is full. If so, it keeps the responses
 // that waited for the flush and schedules a retry.
-func (o *owner) awaitRoom(err error) bool {
+func (o *owner) awaitSpace(err error) bool {
 	if !errors.Is(err, raftlog.ErrNoRoom) {
-		if o.disk.room.retryAt != 0 && err == nil {
-			o.disk.room.retryAt = 0
+		if o.disk.device.retryAt != 0 && err == nil {
+			o.disk.device.retryAt = 0
 			o.e.logWaits.Store(false)
 			o.e.deps.Observer.Log.Info("disk space is available again; the raft log has resumed writing", "directory", o.e.cfg.Dir)
 		}
 		return false
 	}
-	if o.disk.room.retryAt == 0 {
+	if o.disk.device.retryAt == 0 {
 		o.e.logWaits.Store(true)
-		o.disk.room.waitsSince = o.now.Mono
+		o.disk.device.waitsSince = o.now.Mono
 		o.e.deps.Observer.Log.Error("the disk is full; writes are blocked until there is space for the raft log", "directory", o.e.cfg.Dir, "error", err)
 	}
-	o.disk.room.retryAt = o.now.Mono + roomAgain
+	o.disk.device.retryAt = o.now.Mono + noSpaceRetryInterval
 	waits := append(o.flushes.inFlight, o.flushes.unflushed...)
 	o.flushes.inFlight, o.flushes.unflushed, o.flushes.unsynced = o.flushes.unflushed[:0:0], waits, true
-	o.leaveToOthers()
+	o.yieldWhileFull()
 	return true
 }
 
@@ -141,26 +141,26 @@ func (o *owner) awaitRoom(err error) bool {
 // entries, even those that the other nodes have committed. If the others make progress without it,
 // it disconnects its clients so that they move there. Otherwise its clients stay connected and can
 // still read.
-func (o *owner) leaveToOthers() {
+func (o *owner) yieldWhileFull() {
 	if len(o.elections.leaving.done) == 0 {
 		o.elections.resign(func() {})
 	}
 	behind := !o.raft.Leads() && o.node.BasicStatus().HardState.GetCommit() > o.applied
-	if behind && o.now.Mono-o.disk.room.waitsSince >= o.e.cfg.LeaderlessMax && o.e.serving.Load() {
+	if behind && o.now.Mono-o.disk.device.waitsSince >= o.e.cfg.LeaderlessMax && o.e.serving.Load() {
 		o.e.deps.Observer.Log.Error("disconnecting clients: the disk is full, and this node has fallen behind the ensemble", "directory", o.e.cfg.Dir)
 		o.stopServing(errors.Join(ErrNoQuorum, raftlog.ErrNoRoom))
 	}
 }
 
 // snapshotSpaceInterval is how often free space is checked after a snapshot failed on a full disk.
-const snapshotRoomInterval = 10 * time.Second
+const snapshotSpaceInterval = 10 * time.Second
 
 // hasSpace reports whether a snapshot failed on a full disk and there is enough space now.
-func (s *snapshots) hasRoom() bool {
-	if s.roomAt == 0 || s.now.Mono < s.roomAt {
+func (s *snapshots) hasSpace() bool {
+	if s.spaceCheckAt == 0 || s.now.Mono < s.spaceCheckAt {
 		return false
 	}
-	s.roomAt = s.now.Mono + snapshotRoomInterval
+	s.spaceCheckAt = s.now.Mono + snapshotSpaceInterval
 	space, err := s.e.Space()
 	return err == nil && !space.Short()
 }

@@ -12,14 +12,14 @@ import (
 )
 
 // removePending removes an in-flight proposal and returns it, or nil if there is none.
-func (w *writes) settle(from origin) *proposal {
+func (w *writes) removePending(from origin) *proposal {
 	p := w.pending[from]
 	if p == nil {
 		return nil
 	}
 	delete(w.pending, from)
 	w.pendingBytes -= p.bytes
-	w.pendingRoom -= p.room
+	w.pendingGrowth -= p.growth
 	return p
 }
 
@@ -78,7 +78,7 @@ func (w *writes) answerSettled(all bool) {
 
 // decline tells the originator of a write that the write was not proposed.
 func (w *writes) decline(p *proposal, err error) {
-	if p.from.box == w.e.cfg.Box {
+	if p.from.nodeID == w.e.cfg.Box {
 		w.abandon(p, err)
 		return
 	}
@@ -106,8 +106,8 @@ func (w *writes) abandon(p *proposal, err error) {
 func (w *writes) failPending(err error) {
 	mine := make([]*proposal, 0, len(w.pending))
 	for from, p := range w.pending {
-		w.settle(from)
-		if from.box == w.e.cfg.Box {
+		w.removePending(from)
+		if from.nodeID == w.e.cfg.Box {
 			mine = append(mine, p)
 		}
 	}
@@ -116,6 +116,6 @@ func (w *writes) failPending(err error) {
 		w.abandon(p, err)
 	}
 	w.gathered = nil
-	w.gathering.handed()
+	w.gathering.startBatch()
 	w.up.forget()
 }
