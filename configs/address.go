@@ -9,15 +9,15 @@ import (
 	"unicode"
 )
 
-// AddressList is a list of addresses, which a file may also write as one text, as flags and
-// variables do.
+// AddressList is a list of addresses. A configuration file may also give it as a single string, as
+// flags and environment variables do.
 type AddressList []string
 
 // UnmarshalTOML implements toml.Unmarshaler.
 func (l *AddressList) UnmarshalTOML(value any) error {
 	*l = nil
 	if text, ok := value.(string); ok {
-		*l = AddressList{text} // taken apart with the others
+		*l = AddressList{text} // split later, by cleanAddresses
 		return nil
 	}
 	list, ok := value.([]any)
@@ -32,14 +32,16 @@ func (l *AddressList) UnmarshalTOML(value any) error {
 	return nil
 }
 
-// inTheClear are the schemes that an address may have in front, as browsers, clients and other
-// settings write them.
+// plaintextSchemes are the URL schemes that an address may begin with. Users copy such addresses
+// from browsers, clients and other settings.
 var inTheClear = []string{"http", "plaintext", "kafka", "zookeeper", "zk", "tcp"}
 
-// Addresses takes addresses apart as people have them: with commas, blanks or both between, a comma
-// at the end, a scheme in front of each, and a path behind. One without a port gets port, where
-// that is not empty. The path is a ZooKeeper client's chroot, which stands once behind all of them
-// (ConnectStringParser), or behind each; it is empty or begins with a slash.
+// Addresses parses a list of addresses leniently. Addresses may be separated by commas, spaces or
+// both, and the list may end in a comma. Each address may have a scheme and a path. If port is not
+// empty, it is the default port.
+//
+// The path is a ZooKeeper chroot. It may appear once after the last address, as in ZooKeeper's
+// ConnectStringParser, or after each address. The returned chroot is empty or begins with a slash.
 func Addresses(text, port string) (addresses []string, chroot string, err error) {
 	for _, one := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
 		address, path, err := cleanAddress(one, port)
@@ -74,12 +76,12 @@ func cleanAddress(text, port string) (address, path string, err error) {
 	}
 	host := strings.Trim(address, "[]")
 	if _, err := netip.ParseAddr(host); err != nil && strings.Contains(host, ":") {
-		return address, path, nil // who uses it says what is wrong
+		return address, path, nil // invalid; the code that uses the address reports the error
 	}
 	return net.JoinHostPort(host, port), path, nil
 }
 
-// cleanAddresses brings the addresses of all settings into the form host:port.
+// cleanAddresses normalizes the addresses in all settings to host:port.
 func (c *Config) cleanAddresses() error {
 	clean := func(name, text string) ([]string, error) {
 		list, path, err := Addresses(text, "")
@@ -104,5 +106,5 @@ func (c *Config) cleanAddresses() error {
 	return err
 }
 
-// addressSettings are the settings that are one address.
+// addressSettings are the settings whose value is a single address.
 var addressSettings = []string{"kafka-listen", "zookeeper-listen", "http-listen", "link-listen", "kafka-advertise"}

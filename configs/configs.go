@@ -1,9 +1,9 @@
-// Package configs holds every setting of a node. A setting comes from the defaults, cairn.toml, the
-// CAIRN_* variables and the flags; the last of them that sets it wins. Keys have the same effect in
-// any letter case.
+// Package configs holds every setting of a node. In increasing order of precedence, a setting comes
+// from the defaults, cairn.toml, the CAIRN_* environment variables and the flags. Keys are
+// case-insensitive.
 //
-// The package reads and checks settings and applies none. An unknown key is an error that names the
-// nearest known key. It starts no goroutine.
+// The package reads and validates settings but does not apply them. An unknown key is an error that
+// suggests the closest known key. The package starts no goroutine.
 package configs
 
 import (
@@ -21,8 +21,9 @@ import (
 	"cairn/engine/broker/settings"
 )
 
-// Config holds all settings of a node. A field's toml name is also the name of its flag. The
-// environment variable has the same name in capitals, with CAIRN_ in front and _ for each hyphen.
+// Config holds all settings of a node. A field's toml name is also the name of its flag. Its
+// environment variable is that name in upper case, with the prefix CAIRN_ and with underscores for
+// hyphens.
 type Config struct {
 	// Data is the directory that holds everything that the node stores.
 	Data string `toml:"data"`
@@ -32,70 +33,72 @@ type Config struct {
 	KafkaListen     string `toml:"kafka-listen"`
 	ZooKeeperListen string `toml:"zookeeper-listen"`
 	HTTPListen      string `toml:"http-listen"`
-	// KafkaAdvertise is the host:port that Kafka clients are told to connect to. Empty means the
-	// address that the client has connected to.
+	// KafkaAdvertise is the host:port advertised to Kafka clients. Empty means the address that the
+	// client connected to.
 	KafkaAdvertise string `toml:"kafka-advertise"`
-	// Lan makes each listener whose address is not set listen on all interfaces instead of
-	// loopback. With SecretFile, its clients log in there.
+	// Lan makes listeners without an explicit address listen on all interfaces instead of loopback.
+	// If SecretFile is also set, these listeners require authentication.
 	Lan bool `toml:"lan"`
-	// ZooCfg is the path of an Apache ZooKeeper zoo.cfg. The node then serves ZooKeeper alone, as
-	// that file says.
+	// ZooCfg is the path of an Apache ZooKeeper zoo.cfg. The node then serves only ZooKeeper, as
+	// configured by that file.
 	ZooCfg string `toml:"zoo-cfg"`
-	// Join lists the addresses (host:port) of all nodes of the cluster, this one included. Every
-	// node must have the same list in the same order. Empty means that the node is alone.
+	// Join lists the addresses (host:port) of all nodes of the cluster, including this one. Every
+	// node must have the same list in the same order. Empty means a standalone node.
 	Join AddressList `toml:"join"`
-	// LinkListen is the address for the other nodes of the cluster.
+	// LinkListen is the listen address for the other nodes of the cluster.
 	LinkListen string `toml:"link-listen"`
-	// Box is this node's position in Join, counted from 1. 0 means the entry with an address of
-	// this host and the port of LinkListen.
+	// Box is this node's number: its position in Join, starting at 1. 0 selects the entry that has
+	// an address of this machine and the port of LinkListen.
 	Box int `toml:"box"`
-	// Node is another name of Box.
+	// Node is an alias of Box.
 	Node int `toml:"node"`
-	// SecretFile is the path of a file with the secret of a cluster, as `cairn cluster secret`
-	// prints it. A machine that belongs to no cluster then looks for one with that secret on the
-	// LAN, and at the addresses of Join.
+	// SecretFile is the path of a file with the cluster's join secret, as printed by `cairn cluster
+	// secret`. A machine without a cluster then looks for a cluster with that secret, on the LAN
+	// and at the addresses in Join.
 	SecretFile string `toml:"secret-file"`
-	// Expect is how many machines are switched on at the beginning, all with the same secret:
-	// together they found the cluster. 0 means that this machine only joins one.
+	// Expect is the initial number of machines, all with the same join secret, that bootstrap a new
+	// cluster together. 0 means that this machine only joins an existing cluster.
 	Expect int `toml:"expect"`
-	// LinearizableReads makes each read of a ZooKeeper client see all writes acknowledged before
-	// it. Each read then waits for a round trip between the nodes.
+	// LinearizableReads makes each ZooKeeper read see all writes that were acknowledged before it.
+	// Each read then waits for a round trip between the nodes.
 	LinearizableReads bool `toml:"linearizable-reads"`
-	// RequireData makes the node refuse a data directory in which no node has run yet. It is for
-	// data on a disk that may not be mounted.
+	// RequireData makes the node refuse to start with an uninitialized data directory. It protects
+	// against a data disk that is not mounted.
 	RequireData bool `toml:"require-data"`
-	// SkipBusyPorts makes the node leave out a listener for clients whose port another program has.
-	// It opens that port when it is free.
+	// SkipBusyPorts makes the node start without a client listener whose port is in use by another
+	// program. The node opens the listener once the port is free.
 	SkipBusyPorts bool `toml:"skip-busy-ports"`
-	// HeedSettings makes the node honour each setting, or refuse to start, on data of the first
-	// release too. That release took some settings and ignored them, so that later ones do so there.
+	// HeedSettings enables strict settings on a data directory created by the first release: the
+	// node applies every setting or refuses to start. The first release accepted some settings but
+	// ignored them, and later releases keep ignoring them on such a directory unless this is set.
 	HeedSettings bool `toml:"heed-settings"`
-	// PublicMetrics gives /metrics to whoever reaches the HTTP port. Without it, they want a login once
-	// the cluster has users.
+	// PublicMetrics serves /metrics without authentication. Otherwise /metrics requires a login
+	// once the cluster has users.
 	PublicMetrics bool `toml:"public-metrics"`
-	// Roles says what the node serves: kafka, zookeeper, or both with a comma between them.
+	// Roles lists the protocols that the node serves: kafka, zookeeper, or both separated by a
+	// comma.
 	Roles string `toml:"roles"`
 	// LogLevel is debug, info, warn or error.
 	LogLevel string `toml:"log-level"`
-	// Memory is how much memory the process may use, such as 512MiB. Empty means a share of the
-	// memory of the cgroup or the host.
+	// Memory is the memory limit of the process, such as 512MiB. Empty means a quarter of the
+	// memory of the cgroup or the machine.
 	Memory string `toml:"memory"`
-	// Clock is "trusted" if the operator vouches for the wall clock. Retention by time then needs
-	// no other proof of the time.
+	// Clock is "trusted" if the operator declares the wall clock correct. Time-based retention then
+	// relies on the clock without further evidence.
 	Clock string `toml:"clock"`
-	// SlowRequests is the duration, such as 500ms, from which a request is logged as slow. Empty
-	// means that no request is logged.
+	// SlowRequests is the threshold, such as 500ms, above which a request is logged as slow. Empty
+	// disables this logging.
 	SlowRequests string `toml:"slow-requests"`
-	// Kafka are broker settings by Kafka's own names, such as log.retention.hours.
+	// Kafka holds broker settings under Kafka's own names, such as log.retention.hours.
 	Kafka map[string]any `toml:"kafka"`
 
-	// Unkept lists the settings that were given but have no effect. Finish fills it.
+	// Unkept lists the ignored settings: those that are set but have no effect. Finish fills it in.
 	Unkept []Unkept `toml:"-"`
 
-	given map[string]bool // keys that somebody has set
+	given map[string]bool // keys that were set explicitly
 }
 
-// Default ports: the usual ones of Kafka and ZooKeeper, and two of cairn's own.
+// Default ports: the standard ports of Kafka and ZooKeeper, and two that are specific to cairn.
 const (
 	kafkaPort     = "9092"
 	zookeeperPort = "2181"
@@ -123,7 +126,7 @@ func Defaults() Config {
 	}
 }
 
-// strings are the settings that are one word, by name.
+// strings returns the string-valued settings, by name.
 func (c *Config) strings() map[string]*string {
 	return map[string]*string{
 		"data": &c.Data, "kafka-listen": &c.KafkaListen, "zookeeper-listen": &c.ZooKeeperListen, "http-listen": &c.HTTPListen,
@@ -133,7 +136,7 @@ func (c *Config) strings() map[string]*string {
 	}
 }
 
-// switches are the settings that are true or false, by name.
+// switches returns the boolean settings, by name.
 func (c *Config) switches() map[string]*bool {
 	return map[string]*bool{
 		"lan": &c.Lan, "linearizable-reads": &c.LinearizableReads, "require-data": &c.RequireData, "skip-busy-ports": &c.SkipBusyPorts,
@@ -141,7 +144,7 @@ func (c *Config) switches() map[string]*bool {
 	}
 }
 
-// Names are the names of all settings, sorted.
+// Names returns the names of all settings, sorted.
 func Names() []string {
 	c := Defaults()
 	names := slices.AppendSeq(slices.Collect(maps.Keys(c.strings())), maps.Keys(c.switches()))
@@ -153,7 +156,7 @@ func Names() []string {
 // Given reports whether a setting was set by a file, a variable or a flag.
 func (c *Config) Given(name string) bool { return c.given[name] }
 
-// Set sets one setting from its text, as a flag or a variable does.
+// Set parses value and assigns it to the named setting, as for a flag or an environment variable.
 func (c *Config) Set(name, value string) error {
 	if p, ok := c.strings()[name]; ok {
 		*p = value
@@ -242,9 +245,10 @@ func (c *Config) Finish() error {
 	return err
 }
 
-// AsksLogin tells whether a port for clients is open to other machines because of Lan, on a machine
-// that finds its cluster by a secret. Nobody looks after such machines, and they may stand anywhere:
-// their clients log in. An address that somebody has chosen says for itself who may come.
+// AsksLogin reports whether the listener with the given setting name requires authentication by
+// default. That is the case if Lan exposes it and the node uses a join secret, because such
+// machines are unattended and may be on an untrusted network. A listener with an explicit address
+// is exempt.
 func (c *Config) AsksLogin(name string) bool { return c.Lan && c.SecretFile != "" && !c.given[name] }
 
 // JoinMax is the maximum number of nodes of a cluster.
@@ -273,8 +277,8 @@ func (c *Config) checkJoin() error {
 	return c.checkJoined()
 }
 
-// checkSecret is checkJoin for a machine that finds its cluster by a secret. Join then names places
-// to look.
+// checkSecret is checkJoin for a node that uses a join secret. Join then only lists addresses at
+// which to look for the cluster.
 func (c *Config) checkSecret() error {
 	switch {
 	case c.ZooCfg != "":
@@ -307,7 +311,7 @@ func (c *Config) checkJoined() error {
 // HasRole reports whether the node serves a role.
 func (c *Config) HasRole(role string) bool { return slices.Contains(strings.Split(c.Roles, ","), role) }
 
-// Level is the log level.
+// Level returns the log level.
 func (c *Config) Level() (slog.Level, error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(c.LogLevel)); err != nil {
@@ -316,7 +320,7 @@ func (c *Config) Level() (slog.Level, error) {
 	return l, nil
 }
 
-// SlowFrom returns the duration from which a request is slow, or 0 if none is logged.
+// SlowFrom returns the threshold for logging slow requests, or 0 if that logging is disabled.
 func (c *Config) SlowFrom() (time.Duration, error) {
 	if c.SlowRequests == "" {
 		return 0, nil
@@ -351,8 +355,8 @@ func (c *Config) MemoryBytes() (uint64, error) {
 	return 0, fmt.Errorf("memory is %q, want a size such as 512MiB", c.Memory)
 }
 
-// KafkaSettings returns the broker settings as strings, by Kafka's names. TOML reads a name with
-// dots as nested tables; KafkaSettings joins them again.
+// KafkaSettings returns the broker settings as strings, keyed by Kafka's names. TOML parses an
+// unquoted dotted name as nested tables; KafkaSettings joins the parts again.
 func (c *Config) KafkaSettings() (map[string]string, error) {
 	out := map[string]string{}
 	return out, flatten(out, "", c.Kafka)

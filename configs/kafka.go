@@ -11,7 +11,8 @@ import (
 	"cairn/engine/broker/settings"
 )
 
-// KafkaStartup returns what the broker is started with, apart from the node's id and strictness.
+// KafkaStartup returns the broker's startup settings. The caller fills in the node id and the
+// strict mode.
 func (c *Config) KafkaStartup() (settings.Startup, error) {
 	values, err := c.KafkaSettings()
 	s := settings.Startup{Listen: c.KafkaListen, ListenChosen: c.Given("kafka-listen"), Secure: c.AsksLogin("kafka-listen"), Settings: values}
@@ -27,8 +28,8 @@ func (c *Config) KafkaStartup() (settings.Startup, error) {
 	return s, err
 }
 
-// DistinctPorts returns an error if two listeners of a node cannot both be opened. The addresses
-// are host:port, by the name of their setting; empty ones are ignored.
+// DistinctPorts returns an error if two listeners of a node have conflicting addresses. listeners
+// maps setting names to host:port; empty addresses are ignored.
 func DistinctPorts(listeners map[string]string) error {
 	names := slices.Sorted(maps.Keys(listeners))
 	for i, a := range names {

@@ -13,28 +13,29 @@ import (
 	"cairn/platform/appliance/settings"
 )
 
-// machineOwn are the tables and keys that only a machine knows whose only program is cairn.
+// applianceSettings are the tables and keys that exist only on a machine that runs the cairn image.
 type machineOwn struct {
 	Secret  string           `toml:"secret"`
 	Admin   settings.Admin   `toml:"admin"`
 	Network settings.Network `toml:"network"`
 }
 
-// notOnMachine are settings that such a machine decides itself, and what to say instead.
+// unsupportedOnAppliance maps the settings that the cairn image does not allow to advice for the
+// user.
 var notOnMachine = map[string]string{
 	"data":        "the cairn image always stores its data on the machine's own disk: remove this setting",
 	"secret-file": "the cairn image has no such file: set the join secret directly, as secret = \"…\"",
 	"zoo-cfg":     "the cairn image has no such file: put the equivalent settings in cairn.toml",
 }
 
-// ForMachine reads the cairn.toml of a machine whose only program is cairn. A machine that has a
-// secret listens on the LAN unless the file says otherwise: nobody else would ever reach it.
-// It applies all of the start's validation that needs no file of the machine.
+// ForMachine parses the cairn.toml of a machine that runs the cairn image. If the file has a join
+// secret, lan defaults to true, because the machine would otherwise be unreachable. ForMachine
+// performs all startup validation that does not need the machine's own files.
 func ForMachine(file []byte) (s settings.Settings, err error) {
 	return forMachine(file, func(*Config) error { return nil })
 }
 
-// ForMachineWith returns ForMachine with a further check of the node's settings.
+// ForMachineWith returns a function like ForMachine that also calls check on the node's settings.
 func ForMachineWith(check func(*Config) error) func(file []byte) (settings.Settings, error) {
 	return func(file []byte) (settings.Settings, error) { return forMachine(file, check) }
 }
@@ -47,7 +48,8 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 	var own machineOwn
 	meta, err := toml.Decode(text, &own)
 	if wrong, ok := errors.AsType[toml.ParseError](err); ok && (strings.EqualFold(wrong.LastKey, "secret") || strings.EqualFold(wrong.LastKey, "admin.password")) {
-		return s, fmt.Errorf("line %d: write %s in quotes", wrong.Position.Line, wrong.LastKey) // the parser's own words repeat a part of it
+		// the parser's own error would leak part of the value
+		return s, fmt.Errorf("line %d: write %s in quotes", wrong.Position.Line, wrong.LastKey)
 	}
 	if err != nil {
 		return s, err
@@ -87,7 +89,8 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 	return s, errors.Join(s.Check(), checkNode(&s, check))
 }
 
-// checkNode checks the node's part, and has it listen on the LAN.
+// checkNode validates the node's part of the settings, and enables lan by default if there is a
+// join secret.
 func checkNode(s *settings.Settings, check func(*Config) error) error {
 	c := Defaults()
 	if err := c.read(string(s.Node)); err != nil {
@@ -97,7 +100,7 @@ func checkNode(s *settings.Settings, check func(*Config) error) error {
 		return errors.New("expect requires a join secret: set it as secret = \"…\"")
 	}
 	if s.Secret != "" {
-		c.SecretFile, c.given["secret-file"] = "secret", true // the machine has one
+		c.SecretFile, c.given["secret-file"] = "secret", true // placeholder: the machine provides the file
 		if !c.given["lan"] {
 			s.Node = append([]byte("lan = true\n"), s.Node...)
 			c.Lan = true
@@ -112,8 +115,8 @@ func checkNode(s *settings.Settings, check func(*Config) error) error {
 	return check(&c)
 }
 
-// checkStart applies the start's validation of [kafka] and ports. A machine's data is never
-// the first release's, so it is strict.
+// checkStart validates [kafka] and the ports as a start would. It always uses strict mode, because
+// the data directory of a cairn image was never created by the first release.
 func (c *Config) checkStart() error {
 	listeners := map[string]string{"http-listen": c.HTTPListen}
 	if c.HasRole(RoleZooKeeper) {
@@ -139,7 +142,7 @@ func (c *Config) checkStart() error {
 	return DistinctPorts(listeners)
 }
 
-// keysOf lists the keys that a type takes, with dots between the tables.
+// keysOf lists the TOML keys of a type, with dots between table names.
 func keysOf(t reflect.Type, before string) (keys []string) {
 	if t.Kind() == reflect.Slice {
 		t = t.Elem()

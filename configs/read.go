@@ -15,7 +15,7 @@ import (
 	"cairn/platform/plaintext"
 )
 
-// ReadFile takes what a cairn.toml says.
+// ReadFile applies the settings in a cairn.toml.
 func (c *Config) ReadFile(name string) error {
 	file, err := plaintext.ReadFile(name)
 	if err != nil {
@@ -31,19 +31,19 @@ func (c *Config) ReadFile(name string) error {
 	return nil
 }
 
-// textOf returns what a file says in UTF-8, with line ends that TOML knows.
+// textOf converts a file's contents to UTF-8 with line endings that TOML accepts.
 func textOf(file []byte) (string, error) {
 	text, _ := plaintext.Decode(file)
 	if !utf8.Valid(text) {
 		return "", fmt.Errorf("line %d is not valid UTF-8: save the file as UTF-8", lineOfBadText(text))
 	}
 	if !bytes.ContainsRune(text, '\n') {
-		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n")) // lines as old editors end them
+		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n")) // CR-only line endings from old editors
 	}
 	return string(text), nil
 }
 
-// read takes what TOML says.
+// read applies the settings in a TOML document.
 func (c *Config) read(text string) error {
 	meta, err := toml.Decode(text, c)
 	if err != nil {
@@ -56,10 +56,10 @@ func (c *Config) read(text string) error {
 	if err := checkCase("", all); err != nil {
 		return err
 	}
-	// The decoder matches keys in any letter case, and reports them as they are written.
+	// The decoder matches keys case-insensitively, but reports them as written.
 	for _, key := range meta.Undecoded() {
 		if strings.EqualFold(key[0], "kafka") {
-			continue // free names, checked by the broker's own registry
+			continue // the broker's registry of settings validates these names
 		}
 		return unknown("setting", key.String(), Names())
 	}
@@ -72,8 +72,8 @@ func (c *Config) read(text string) error {
 	return nil
 }
 
-// checkCase refuses keys that differ only in letter case and have different values, in a table and
-// below it. The decoder would take one of them at random.
+// checkCase rejects keys that differ only in case and have different values, in a table and its
+// subtables. The decoder would pick one of them at random.
 func checkCase(prefix string, value any) error {
 	switch value := value.(type) {
 	case []map[string]any:
@@ -97,8 +97,8 @@ func checkCase(prefix string, value any) error {
 	return nil
 }
 
-// misplaced returns an error if a key of a table is one of the node's own settings. That happens to
-// a line that is added at the end of a file.
+// misplaced returns an error if a key inside a table is one of the node's top-level settings. This
+// happens when a line is appended to the end of a file.
 func misplaced(table, key string) error {
 	if !slices.Contains(Names(), strings.ToLower(key)) {
 		return nil
@@ -117,19 +117,19 @@ func lineOfBadText(text []byte) int {
 	return line
 }
 
-// kubernetesMade are the variables that Kubernetes puts into every pod for a Service whose name is
-// cairn or begins with cairn- (kubelet's envvars.FromServices).
+// kubernetesMade matches the variables that Kubernetes injects into every pod for a Service whose
+// name is cairn or begins with cairn- (kubelet's envvars.FromServices).
 var kubernetesMade = regexp.MustCompile(`^CAIRN_(.+_)?(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_.+)?)$`)
 
-// notSettings are the CAIRN_* variables that others read, in the form of a setting's name. A shell
-// that has them can still start a node.
+// notSettings are the CAIRN_* variables that are not node settings, spelled like setting names.
+// They are skipped so that a node can start in a shell that has them set.
 var notSettings = []string{
 	"config",
 	"auth", "bootstrap", "ca", "cert", "http", "password-file", "servers", "user", // the client commands
 	"binary", "cache", "debian-mirror", "gpg-key", "minisign-key", "minisign-password", // the build and test scripts
 }
 
-// ReadEnvironment takes the CAIRN_* variables; environ is os.Environ's form.
+// ReadEnvironment applies the CAIRN_* variables. environ has the format of os.Environ.
 func (c *Config) ReadEnvironment(environ []string) error {
 	for _, entry := range environ {
 		key, value, _ := strings.Cut(entry, "=")

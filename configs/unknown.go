@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// unknown is the error for a name that is not known; it names the nearest one that is.
+// unknown returns the error for an unknown name. It suggests the closest known name.
 func unknown(what, name string, known []string) error {
 	best, distance := "", len(name)/2+2
 	for _, k := range known {
@@ -19,7 +19,7 @@ func unknown(what, name string, known []string) error {
 	return fmt.Errorf("unknown %s %q; did you mean %q?", what, name, best)
 }
 
-// edits is the Levenshtein distance.
+// edits returns the Levenshtein distance between a and b.
 func edits(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

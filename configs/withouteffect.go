@@ -1,9 +1,9 @@
 package configs
 
-// Unkept is a setting that was given and does nothing, in whole or in part.
+// Unkept is an ignored setting: it is set, but has no effect, in whole or in part.
 type Unkept struct{ Name, Why string }
 
-// findUnkept finds the settings that others leave without effect.
+// findIgnored records the settings that have no effect because of other settings.
 func (c *Config) findUnkept() {
 	const (
 		fileSays  = "the zoo.cfg file determines the protocols and listen addresses"

@@ -26,7 +26,7 @@ func aclCommand() *cobra.Command {
 	return c
 }
 
-// aclOn are the flags that name what an ACL is about.
+// aclResourceFlags are the flags that select the resources and the client host of an ACL.
 type aclOn struct {
 	topics, groups, transactions *[]string
 	cluster                      *bool
@@ -47,7 +47,8 @@ func (o aclOn) named() bool {
 	return len(*o.topics)+len(*o.groups)+len(*o.transactions) > 0 || *o.cluster
 }
 
-// each calls f with a builder for each thing that is named, of which there must be one.
+// each calls f with an ACL builder for each resource that the flags name. It is a usage error if
+// they name none.
 func (o aclOn) each(f func(*kadm.ACLBuilder) error) error {
 	if !o.named() {
 		return usage("no resource specified: use --topic, --group, --transactional-id or --cluster")
@@ -72,7 +73,7 @@ func (o aclOn) each(f func(*kadm.ACLBuilder) error) error {
 	return err
 }
 
-// principalOf is a user as ACLs name it.
+// principalOf returns the ACL principal of a user name.
 func principalOf(user string) string {
 	if strings.HasPrefix(user, acl.UserPrefix) {
 		return user
@@ -230,7 +231,8 @@ func aclList() *cobra.Command {
 	return c
 }
 
-// wordOf writes one of Kafka's words as this command takes it.
+// cliName returns the name of a Kafka enum value as the command line spells it: in lower case, with
+// hyphens.
 func wordOf(word fmt.Stringer) string {
 	return strings.ToLower(strings.ReplaceAll(word.String(), "_", "-"))
 }

@@ -13,8 +13,8 @@ import (
 	"cairn/platform/appliance"
 )
 
-// asMachine runs the program as all there is on a machine, if the kernel has started it first. Only
-// the image's binary can do that: the others are spared what it takes.
+// runAsInit runs cairn as the machine's init process if it has PID 1, and returns otherwise. Only
+// the binary for the cairn image includes this code, which keeps the regular binary smaller.
 func asMachine() {
 	if os.Getpid() != 1 {
 		return

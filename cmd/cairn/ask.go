@@ -15,15 +15,15 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// consoleAt is how a command reaches a node by HTTP: its port, or its unix socket.
+// consoleClient is a client for a node's HTTP API, over TCP or over the node's unix socket.
 type consoleAt struct {
 	client *http.Client
-	base   string // of URLs
-	at     string // for people
+	base   string // URL prefix: scheme and host
+	at     string // address to show in messages
 	login  login
 }
 
-// consoleOf finds the node that the flags name.
+// consoleOf returns a client for the node that the flags select.
 func consoleOf(c *cobra.Command) (*consoleAt, error) {
 	if n := findNearby(c, "http", "CAIRN_HTTP"); n != "" {
 		return n.console(), nil
@@ -46,8 +46,8 @@ func consoleOf(c *cobra.Command) (*consoleAt, error) {
 	return at, err
 }
 
-// consoleNear is consoleOf, but for a command whose --user says whom it is about: on the node's
-// machine it asks as nobody.
+// localConsoleOf is like consoleOf, for commands whose --user names the subject of the command and
+// not a login. On the node's own machine it uses the unix socket, which needs no login.
 func consoleNear(c *cobra.Command) (*consoleAt, error) {
 	if !c.Flags().Changed("http") && os.Getenv("CAIRN_HTTP") == "" {
 		if n, _ := thisNode(c.Context()); n != "" {
@@ -57,7 +57,7 @@ func consoleNear(c *cobra.Command) (*consoleAt, error) {
 	return consoleOf(c)
 }
 
-// do sends a request to a path.
+// do sends a request for path, with the user's credentials if there are any.
 func (at *consoleAt) do(ctx context.Context, method, path string, header http.Header, body io.Reader) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, method, at.base+path, body)
 	if err != nil {
@@ -66,7 +66,7 @@ func (at *consoleAt) do(ctx context.Context, method, path string, header http.He
 	if header != nil {
 		r.Header = header
 	}
-	if at.login.user != "" { // beside what ZooKeeper's commands want to know
+	if at.login.user != "" { // keep the Authorization header of ZooKeeper's admin commands
 		others := r.Header.Values("Authorization")
 		r.SetBasicAuth(at.login.user, at.login.password)
 		r.Header["Authorization"] = append(others, r.Header.Get("Authorization"))
@@ -74,7 +74,8 @@ func (at *consoleAt) do(ctx context.Context, method, path string, header http.He
 	return at.client.Do(r)
 }
 
-// refusedBy is what a node says to somebody who may not ask; nil: it is another answer.
+// authError returns the error for a response that rejects the caller's login or permissions, and
+// nil for any other response.
 func refusedBy(answer *http.Response, said []byte) error {
 	switch answer.StatusCode {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests:
@@ -85,7 +86,8 @@ func refusedBy(answer *http.Response, said []byte) error {
 	return nil
 }
 
-// consoleCall asks a node by HTTP.
+// consoleCall sends a request to a node's HTTP API and decodes the JSON response into into, unless
+// into is nil.
 func consoleCall(c *cobra.Command, method, path string, body []byte, into any) error {
 	return consoleCallWithin(30*time.Second, c, method, path, body, into)
 }
@@ -104,18 +106,18 @@ func consoleCallWithin(limit time.Duration, c *cobra.Command, method, path strin
 	return json.Unmarshal(said, into)
 }
 
-// call gives what the node answers, or why it does not do what it is asked for.
+// call sends a JSON request and returns the response body, or the error that the node reported.
 func (at *consoleAt) call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 	return at.send(ctx, method, path, "application/json", bytes.NewReader(body))
 }
 
-// send is call with a body of any kind, which may take its time.
+// send is like call, but streams a request body of any content type.
 func (at *consoleAt) send(ctx context.Context, method, path, kind string, body io.Reader) ([]byte, error) {
 	answer, err := at.do(ctx, method, path, http.Header{"Content-Type": {kind}}, body)
 	if err != nil {
 		return nil, unreachable("cairn's HTTP API", at.at, "--http", err)
 	}
-	defer func() { _ = answer.Body.Close() }() // it was only read
+	defer func() { _ = answer.Body.Close() }() // read-only
 	said, err := io.ReadAll(io.LimitReader(answer.Body, answerBytesMax))
 	if err != nil || answer.StatusCode == http.StatusOK {
 		return said, err
@@ -126,13 +128,14 @@ func (at *consoleAt) send(ctx context.Context, method, path, kind string, body i
 	if json.Unmarshal(said, &failed) != nil || failed.Error == "" {
 		failed.Error = strings.TrimSpace(string(said))
 	}
-	if answer.StatusCode == http.StatusUnauthorized && at.login.user != "" { // the command may be about another user
+	// name the login, because the command may concern another user
+	if answer.StatusCode == http.StatusUnauthorized && at.login.user != "" {
 		failed.Error = "login as " + at.login.user + ": " + failed.Error
 	}
 	return nil, &saidNo{answer.StatusCode, failed.Error}
 }
 
-// saidNo is an answer that says why there is none.
+// statusError is an HTTP error response from a node.
 type saidNo struct {
 	status int
 	said   string

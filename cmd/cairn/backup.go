@@ -43,7 +43,7 @@ func backupCommand() *cobra.Command {
 		case *users && *to == "":
 			return usage("--users requires --to: ZooKeeper's data format cannot store users")
 		case *users:
-			syscall.Umask(0o077) // the file is its owner's alone
+			syscall.Umask(0o077) // only the owner may read the file
 			return backup(c, zkadmin.FormatCairnUsers, func(int64) string { return *to })
 		case *to != "":
 			return backup(c, zkadmin.FormatCairn, func(int64) string { return *to })
@@ -53,25 +53,26 @@ func backupCommand() *cobra.Command {
 	return c
 }
 
-// addCarryFlags gives a command the flags that name a box's console and who asks there.
+// addBackupFlags adds the flags that select a node's HTTP API and authenticate to it.
 func addCarryFlags(c *cobra.Command) {
 	addHTTP(c)
 	c.Flags().String("auth", envOr("CAIRN_AUTH", ""), "digest credentials as user:password, needed if the root znode has a restrictive ACL (or CAIRN_AUTH)")
 }
 
-// commandRequest is a request for one of the AdminServer's commands.
+// commandRequest calls one of ZooKeeper's AdminServer commands. The caller closes the response
+// body.
 func commandRequest(c *cobra.Command, method, command string, query url.Values, body io.Reader) (*http.Response, error) {
 	at, err := consoleOf(c)
 	if err != nil {
 		return nil, err
 	}
-	header := http.Header{"Authorization": {"ip"}} // who comes from this address; the root's ACLs decide
+	header := http.Header{"Authorization": {"ip"}} // authenticate by IP address; the root znode's ACL decides
 	if auth, _ := c.Flags().GetString("auth"); auth != "" {
 		header.Set("Authorization", "digest "+auth)
 	}
 	if body != nil {
 		header.Set("Content-Type", "application/octet-stream")
-		header.Set("Expect", "100-continue") // who may not restore is told before all of it is sent
+		header.Set("Expect", "100-continue") // reject an unauthorized restore before the upload
 	}
 	answer, err := at.do(c.Context(), method, "/commands/"+command+"?"+query.Encode(), header, body)
 	if err != nil {
@@ -99,18 +100,19 @@ func commandRequest(c *cobra.Command, method, command string, query url.Values, 
 	return answer, nil
 }
 
-// refused is what the box said, with what to do about it.
+// refused turns the node's error response into an error that suggests a remedy.
 func refused(status int, reason string) error {
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return fmt.Errorf("%s: all permissions on the root znode are required; authenticate with --auth user:password", reason)
-	case http.StatusOK: // it does not serve
+	case http.StatusOK: // the node is not serving
 		return &exitError{exitUnready, errors.New(reason)}
 	}
 	return errors.New(reason)
 }
 
-// backup writes what the box answers to a file, whose name may depend on the zxid.
+// backup downloads a snapshot in the given format. name returns the file name for the snapshot's
+// zxid.
 func backup(c *cobra.Command, format string, name func(zxid int64) string) error {
 	answer, err := commandRequest(c, http.MethodGet, "snapshot", url.Values{"format": {format}}, nil)
 	if err != nil {
@@ -149,8 +151,8 @@ func backup(c *cobra.Command, format string, name func(zxid int64) string) error
 	return nil
 }
 
-// backupToZooKeeper writes a snapshot where a ZooKeeper looks for it, if it would find nothing else
-// there.
+// backupToZooKeeper writes a snapshot into a ZooKeeper data directory. It fails if the directory
+// already has snapshots or transaction logs.
 func backupToZooKeeper(c *cobra.Command, dir string) error {
 	at := filepath.Join(dir, "version-2")
 	if err := vfs.OS().MkdirAll(at); err != nil {

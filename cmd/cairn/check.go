@@ -13,7 +13,7 @@ import (
 	"cairn/platform/vfs"
 )
 
-// printCheck is `cairn start --check`.
+// printCheck implements `cairn start --check`.
 func printCheck(out printer, cfg *configs.Config) error {
 	nc, err := nodeConfig(cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -36,8 +36,8 @@ func printCheck(out printer, cfg *configs.Config) error {
 	return nil
 }
 
-// validate is the validation that the start and --check share. It reads the files that the settings
-// name and changes nothing.
+// validate checks the settings, both for a real start and for --check. It reads the files that the
+// settings refer to, and changes nothing.
 func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 	if cfg.SecretFile != "" {
 		if _, err := secretIn(cfg.SecretFile); err != nil {
@@ -48,7 +48,8 @@ func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 		if nc.Ensemble, err = formation.Joined(cfg.Join, cmp.Or(cfg.Box, 1), ""); err != nil {
 			return node.Checked{}, fmt.Errorf("join: %w", err)
 		}
-		// Without --node, the start finds its place in the list once the network is up.
+		// Without --node, the node's position in the list is determined at startup, once the
+		// network is up.
 		nc.Ensemble.Box, nc.Ensemble.Listen = uint64(cfg.Box), ""
 		if cfg.Box != 0 {
 			nc.Ensemble.Listen = cfg.Join[cfg.Box-1]
@@ -64,8 +65,8 @@ func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 	return checked, configs.DistinctPorts(checked.Listeners)
 }
 
-// machineFiles reads the key stores that the settings of a flashed machine name. cairn-image cannot
-// do that: the files are on the machine.
+// machineFiles validates the key stores that the settings of a machine with the cairn image refer
+// to. cairn-image cannot check them, because the files exist only on the machine.
 func machineFiles(cfg *configs.Config) error {
 	if !cfg.HasRole(configs.RoleKafka) || cfg.KafkaListen == "" {
 		return nil

@@ -54,7 +54,7 @@ func clientConfigCommand() *cobra.Command {
 	return c
 }
 
-// clientNames are those of Kafka, and then those of ZooKeeper.
+// clientNames returns the valid values of --for: Kafka clients first, then ZooKeeper clients.
 func clientNames() []string {
 	return append(slices.Sorted(maps.Keys(clientForms)), slices.Sorted(maps.Keys(zookeeperForms))...)
 }
@@ -80,10 +80,11 @@ func settingsFor(client, user, listener string, all node.Listeners) (string, err
 	return clientForms[client](k), nil
 }
 
-// safety orders listeners: the last one protects best.
+// safety lists the security protocols from least to most secure.
 var safety = []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 
-// chooseListener finds a listener by its name, or the one that protects best.
+// chooseListener returns the listener with the given name, or the most secure listener if name is
+// empty.
 func chooseListener(list []node.KafkaListener, name string) (node.KafkaListener, error) {
 	if len(list) == 0 {
 		return node.KafkaListener{}, errors.New("this node does not serve Kafka")
@@ -103,22 +104,22 @@ func chooseListener(list []node.KafkaListener, name string) (node.KafkaListener,
 	return node.KafkaListener{}, usage("--listener %s: no such listener; the node has %s", name, strings.Join(names, ", "))
 }
 
-// kafkaSettings are what each client is told in its own words.
+// kafkaSettings are the connection settings of a Kafka client, independent of its library.
 type kafkaSettings struct {
 	node.KafkaListener
 	user string
 }
 
-// caFile is where the settings look for the certificate by which a client knows the nodes.
+// caFile is the name of the CA certificate file in the generated settings.
 const caFile = "ca.pem"
 
-// passwordVariable is where programs find the password.
+// passwordVariable is the environment variable from which generated code reads the password.
 const passwordVariable = "KAFKA_PASSWORD"
 
 func (k kafkaSettings) login() bool { return len(k.Mechanisms) > 0 }
 func (k kafkaSettings) tls() bool   { return strings.HasSuffix(k.Protocol, "SSL") }
 
-// mechanism is how the client logs in: all clients know the first one of these.
+// mechanism returns the SASL mechanism to use. It prefers SCRAM-SHA-256, which all clients support.
 func (k kafkaSettings) mechanism() string {
 	for _, m := range []string{access.ScramSHA256, access.ScramSHA512} {
 		if slices.Contains(k.Mechanisms, m) {
@@ -128,10 +129,11 @@ func (k kafkaSettings) mechanism() string {
 	return access.Plain
 }
 
-// key is the file with the user's own key and certificate.
+// key returns the name of the file with the user's key and certificate.
 func (k kafkaSettings) key() string { return keyFile(k.user) }
 
-// remarks say what the settings rest on, as comments.
+// remarks returns comment lines that describe the listener and the files that the settings need.
+// comment is the language's comment marker.
 func (k kafkaSettings) remarks(comment string) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, comment+" "+format+"\n", args...) }
@@ -148,12 +150,13 @@ func (k kafkaSettings) remarks(comment string) string {
 	return b.String()
 }
 
-// clientForms are the settings in the words of each client. Where they come from:
+// clientForms maps each Kafka client library to the function that renders its settings. Sources:
 //   - java: CommonClientConfigs, SslConfigs and SaslConfigs of Apache Kafka;
-//   - librdkafka: its CONFIGURATION.md; `kcat -F` reads them;
-//   - kafkajs: docs/Configuration.md; kafka-python: KafkaClient.DEFAULT_CONFIG.
+//   - librdkafka: its CONFIGURATION.md; `kcat -F` reads this format;
+//   - kafkajs: docs/Configuration.md;
+//   - kafka-python: KafkaClient.DEFAULT_CONFIG.
 //
-// test/conformance/kafka/client-config has the real clients read them.
+// test/conformance/kafka/client-config tests the output with the real clients.
 var clientForms = map[string]func(kafkaSettings) string{
 	"java": javaSettings, "librdkafka": librdkafkaSettings, "franz-go": franzSettings, "kafkajs": kafkajsSettings, "kafka-python": pythonSettings,
 }
@@ -178,7 +181,7 @@ func javaSettings(k kafkaSettings) string {
 	return k.remarks("#") + strings.Join(lines, "\n") + "\n"
 }
 
-// property writes a value as java.util.Properties reads it: in Latin-1, with escapes.
+// property escapes a value for java.util.Properties, which reads Latin-1.
 func property(value string) string {
 	var b strings.Builder
 	for _, r := range value {
@@ -202,7 +205,7 @@ func librdkafkaSettings(k kafkaSettings) string {
 	if k.login() {
 		lines = append(lines, "sasl.mechanism="+k.mechanism(), "sasl.username="+k.user, "sasl.password=PASSWORD")
 	}
-	if k.tls() { // before 2.0 it does not check names unless it is told to
+	if k.tls() { // before version 2.0, librdkafka does not verify host names by default
 		lines = append(lines, "ssl.ca.location="+caFile, "ssl.endpoint.identification.algorithm=https")
 	}
 	if k.Certificate {
@@ -211,12 +214,12 @@ func librdkafkaSettings(k kafkaSettings) string {
 	return k.remarks("#") + strings.Join(lines, "\n") + "\n"
 }
 
-// literal writes a text as JavaScript and Python read it, and Go too.
+// literal quotes a string as a literal that is valid in JavaScript, Python and Go.
 func literal(text string) string {
 	var b strings.Builder
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(text) // a text can be written
+	_ = e.Encode(text) // encoding a string cannot fail
 	return strings.TrimSpace(b.String())
 }
 
@@ -275,7 +278,7 @@ func pythonSettings(k kafkaSettings) string {
 	return b.String()
 }
 
-// franzSettings are a file of a Go program, formatted as gofmt does it.
+// franzSettings returns a Go source file, formatted as gofmt would format it.
 func franzSettings(k kafkaSettings) string {
 	var imports, body, options strings.Builder
 	option := func(format string, args ...any) { fmt.Fprintf(&options, "\t\t"+format+",\n", args...) }
@@ -310,5 +313,6 @@ func franzSettings(k kafkaSettings) string {
 		body.String() + "\treturn []kgo.Opt{\n" + options.String() + "\t}, nil\n}\n"
 }
 
-// jaasText is a text between quotes in a JAAS file, which Java reads as StreamTokenizer does.
+// jaasText escapes a string for use between quotes in a JAAS file, which Java parses with
+// StreamTokenizer.
 func jaasText(s string) string { return strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) }

@@ -30,14 +30,14 @@ func clusterCommand() *cobra.Command {
 	return c
 }
 
-// clusterGet asks a server for the ensemble.
+// clusterGet fetches the state of the ensemble from a node.
 func clusterGet(c *cobra.Command) (ensemble.Cluster, error) {
 	var got ensemble.Cluster
 	err := clusterCall(c, http.MethodGet, "", nil, &got)
 	return got, err
 }
 
-// clusterPost asks a server for a change.
+// clusterPost sends a change request to a node.
 func clusterPost(c *cobra.Command, path string, body any) error {
 	b, err := json.Marshal(body)
 	if err != nil {
@@ -50,7 +50,7 @@ func clusterCall(c *cobra.Command, method, path string, body []byte, into any) e
 	return consoleCall(c, method, "/cluster"+path, body, into)
 }
 
-// clusterRun makes the body of a command that begins with what the ensemble is.
+// clusterRun returns a command body that fetches the state of the ensemble and passes it to f.
 func clusterRun(f func(c *cobra.Command, got ensemble.Cluster, args []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		got, err := clusterGet(c)
@@ -66,12 +66,12 @@ func clusterStatus() *cobra.Command {
 		Use: "status", Short: "Show the health of the cluster and of each node; exit code 1 if the cluster is unhealthy", Args: cobra.NoArgs,
 		RunE: clusterRun(func(c *cobra.Command, got ensemble.Cluster, _ []string) error {
 			state := clusterState{Cluster: got}
-			if got.Leader != 0 { // else nobody could say, and a person waits
+			if got.Leader != 0 { // without a leader, these requests would only time out
 				var moves controller.RebalanceStatus
 				if err := consoleCallWithin(3*time.Second, c, http.MethodGet, "/rebalance", nil, &moves); err == nil {
 					state.Rebalance = &moves
 				}
-				_ = consoleCallWithin(5*time.Second, c, http.MethodGet, "/cluster/nodes", nil, &state.Nodes) // an older build has none
+				_ = consoleCallWithin(5*time.Second, c, http.MethodGet, "/cluster/nodes", nil, &state.Nodes) // older versions lack this endpoint
 			}
 			if err := printCluster(newPrinter(c), state); err != nil {
 				return err
@@ -84,8 +84,8 @@ func clusterStatus() *cobra.Command {
 	}
 }
 
-// clusterState is the ensemble, and what the cluster does by itself about partitions, where that is
-// known.
+// clusterState is the state of the ensemble, plus the nodes' conditions and the rebalancing status
+// if they are available.
 type clusterState struct {
 	ensemble.Cluster
 	Nodes     []node.Condition            `json:"nodes,omitempty"`
@@ -108,7 +108,7 @@ func printCluster(out printer, got clusterState) error {
 	if got.Leader != 0 {
 		line := fmt.Sprintf("server %d leads; %d of %s alive; zxid 0x%x, term %d, rules %d", got.Leader, alive, count(voters, "voter"), got.Zxid, got.Term, got.Rules)
 		if len(got.Ensemble) > node.ClusterDigits {
-			line += "; cluster " + got.Ensemble[:node.ClusterDigits] // as it is announced on the LAN
+			line += "; cluster " + got.Ensemble[:node.ClusterDigits] // the prefix that is announced on the LAN
 		}
 		out.line(line)
 	}
@@ -129,8 +129,8 @@ func printCluster(out printer, got clusterState) error {
 	return printActs(out, got)
 }
 
-// reachedAt is where a node is reached that listens at an address; peer is where the other nodes
-// find it.
+// reachedAt returns the address at which a listener can be reached. If listens has a wildcard host,
+// it substitutes the host of peer, the node's address for other nodes.
 func reachedAt(listens, peer string) string {
 	host, port, err := net.SplitHostPort(listens)
 	if ip := net.ParseIP(host); err != nil || host != "" && (ip == nil || !ip.IsUnspecified()) {
@@ -142,7 +142,7 @@ func reachedAt(listens, peer string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// printNodes says how the nodes are that have answered.
+// printNodes prints a table of the nodes that responded.
 func printNodes(out printer, nodes []node.Condition) error {
 	if len(nodes) == 0 {
 		return nil
@@ -159,7 +159,7 @@ func printNodes(out printer, nodes []node.Condition) error {
 	return out.table([]string{"SERVER", "CLOCK", "DISK USED", "PARTITIONS", "LEADS", "KAFKA AT"}, rows)
 }
 
-// printActs says what the cluster does by itself, and has done.
+// printActs prints the automatic actions that the cluster is taking or has taken.
 func printActs(out printer, got clusterState) error {
 	acts := slices.Clone(got.Acts)
 	if r := got.Rebalance; r != nil {
@@ -201,7 +201,7 @@ func clusterMembers() *cobra.Command {
 
 func printMembers(out printer, got ensemble.Cluster) error {
 	if len(got.Members) == 0 {
-		return nil // the machine waits for others, and says so
+		return nil // the cluster is not bootstrapped yet; its Trouble field explains that
 	}
 	var rows [][]any
 	for _, m := range got.Members {
@@ -227,7 +227,8 @@ func clusterAdd() *cobra.Command {
 	}
 }
 
-// lineOf is a server's line with another role. A node that is alone has none.
+// lineOf returns a server's configuration line with the given role. A standalone node has no such
+// line.
 func lineOf(c ensemble.Cluster, server, role string) (string, error) {
 	if len(c.Members) == 1 && c.Members[0].Line == "" {
 		return "", ensemble.ErrAlone
@@ -235,7 +236,7 @@ func lineOf(c ensemble.Cluster, server, role string) (string, error) {
 	return c.Line(server, role)
 }
 
-// clusterRole changes the role of servers, in one change of the configuration.
+// clusterRole returns a command that changes the role of servers in a single reconfiguration.
 func clusterRole(name, role, short string) *cobra.Command {
 	return &cobra.Command{
 		Use: name + " SERVER…", Short: short, Args: cobra.MinimumNArgs(1), Example: "  cairn cluster " + name + " 4 5",
@@ -295,7 +296,7 @@ func clusterTransfer() *cobra.Command {
 	}
 }
 
-// recoverWarning is what has to be known before a recovery.
+// recoverWarning explains the risks and the procedure of a recovery.
 const recoverWarning = `Make one node the only voter of its ensemble, using the data on its own disk. This is a last resort
 for when a majority of the voters is permanently lost. Acknowledged writes that this disk does not
 have are silently lost. If the other voters are still running, or return with their data, the
@@ -326,8 +327,8 @@ func clusterRecover() *cobra.Command {
 	return c
 }
 
-// recoverNode makes a stopped node the only voter of its ensemble, and says what that came to. next
-// is what to do then, with %v for the other servers.
+// recoverNode makes a stopped node the only voter of its ensemble and prints the result. next is a
+// format string for the next steps, with %v for the list of other servers.
 func recoverNode(out printer, data, next string) error {
 	got, err := node.Recover(stoppedNode(data))
 	if err != nil {

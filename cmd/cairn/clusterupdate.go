@@ -44,27 +44,29 @@ func clusterUpdate() *cobra.Command {
 	}
 }
 
-// updatePause is between two looks at a cluster that is updated.
-var updatePause = 3 * time.Second // a test does not wait
+// updatePause is the interval at which the cluster is polled during an update.
+var updatePause = 3 * time.Second // tests shorten it
 
-// electionMax is how long a cluster may be without a leader before the command gives up.
+// electionMax is how long the cluster may be without a leader before the command fails.
 const electionMax = time.Minute
 
 var errNoLeader = errors.New("the cluster currently has no leader")
 
-// updating is one run of the command. Package rollout has the rules.
+// updater is the state of one run of `cairn cluster update`. Package rollout decides which node is
+// updated next.
 type updating struct {
 	out     printer
 	version string
-	files   map[string]string // by board
+	files   map[string]string // update file by board type
 
-	asked    *consoleAt           // the node that the user named
-	consoles map[int32]*consoleAt // all that were found, by number
+	asked    *consoleAt           // the node that the user specified
+	consoles map[int32]*consoleAt // all nodes found so far, by node number
 	boards   map[int32]string
-	given    map[int32]bool // who has taken the update from this command
+	given    map[int32]bool // nodes to which this run has sent the update
 }
 
-// read finds out which file is for which machines.
+// read determines the board type of each update file, and checks that all files have the same
+// version.
 func (u *updating) read(files []string) error {
 	for _, name := range files {
 		f, err := os.Open(name)
@@ -72,7 +74,7 @@ func (u *updating) read(files []string) error {
 			return err
 		}
 		m, err := bundle.Describe(f)
-		_ = f.Close() // it was only read
+		_ = f.Close() // read-only
 		switch {
 		case err != nil:
 			return fmt.Errorf("%s: %w", name, err)
@@ -110,7 +112,7 @@ func (u *updating) run(ctx context.Context) error {
 				return err
 			}
 			step = r.Next(nodes)
-		case r.Updating && r.Since < rollout.BackMax: // the node that restarts may be the only one
+		case r.Updating && r.Since < rollout.BackMax: // the restarting node may be the only node
 			step = rollout.Step{Action: rollout.Wait, Why: "no node is responding"}
 		case errors.Is(err, errNoLeader) && time.Since(led) < electionMax:
 			step = rollout.Step{Action: rollout.Wait, Why: err.Error()}
@@ -145,13 +147,13 @@ func (u *updating) give(ctx context.Context, number int32) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // it is only read
+	defer func() { _ = f.Close() }() // read-only
 	u.given[number] = true
 	_, err = u.consoles[number].send(ctx, http.MethodPost, status.Update, status.UpdateType, f)
 	return err
 }
 
-// look asks each machine of the cluster how it does.
+// look fetches the status of each machine in the cluster.
 func (u *updating) look(ctx context.Context, got ensemble.Cluster, conditions []node.Condition) ([]rollout.Node, error) {
 	u.boards = map[int32]string{}
 	var nodes []rollout.Node
@@ -186,10 +188,11 @@ func (u *updating) look(ctx context.Context, got ensemble.Cluster, conditions []
 	return nodes, nil
 }
 
-// behindMax is how many entries of the log a node may lack that counts as there.
+// behindMax is how many raft log entries a node may lag behind and still count as online.
 const behindMax = 1000
 
-// cluster asks the nodes who belongs to it, the one that the user named first, until one answers.
+// cluster fetches the cluster's membership and the nodes' conditions. It tries the node that the
+// user specified first, and then the other known nodes until one responds.
 func (u *updating) cluster(ctx context.Context) (got ensemble.Cluster, conditions []node.Condition, err error) {
 	for _, at := range append([]*consoleAt{u.asked}, slices.Collect(maps.Values(u.consoles))...) {
 		if err = at.show(ctx, "/cluster", &got); err == nil && got.Leader == 0 {
@@ -206,7 +209,7 @@ func (u *updating) cluster(ctx context.Context) (got ensemble.Cluster, condition
 	return got, nil, err
 }
 
-// elsewhere is the HTTP port of another node, for the same user.
+// elsewhere returns a client for another node's HTTP address, with the same credentials.
 func (at *consoleAt) elsewhere(address string) *consoleAt {
 	other := *at
 	scheme, _, _ := strings.Cut(at.base, "://")
@@ -214,7 +217,7 @@ func (at *consoleAt) elsewhere(address string) *consoleAt {
 	return &other
 }
 
-// show asks for a page.
+// show fetches path and decodes the JSON response.
 func (at *consoleAt) show(ctx context.Context, path string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()

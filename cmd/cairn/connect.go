@@ -18,46 +18,47 @@ import (
 	"cairn/platform/discovery"
 )
 
-// dialTime is how long a command waits for a server before it says that there is none.
+// dialTime is the timeout for connecting to a server.
 const dialTime = 5 * time.Second
 
-// site is where the commands find servers: names that end in .local too.
+// site is the dialer of the client commands. It also resolves mDNS names that end in .local.
 var site discovery.Network
 
-// web speaks with a node's HTTP port.
+// web is the HTTP client for connections without TLS.
 var web = func() *http.Client {
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.DialContext = site.DialContext
 	return &http.Client{Transport: t}
 }()
 
-// addBootstrap gives a command the flag that names the Kafka server.
+// addBootstrap adds the --bootstrap flag and the login flags to a command and its subcommands.
 func addBootstrap(c *cobra.Command) {
 	c.PersistentFlags().Var(newServers("CAIRN_BOOTSTRAP", "9092", false), "bootstrap", "comma-separated Kafka bootstrap servers, each host:port (or CAIRN_BOOTSTRAP)")
 	addLogin(c)
 }
 
-// addHTTP gives a command, and those below it, the flag that names a box's console.
+// addHTTP adds the --http flag and the login flags to a command and its subcommands.
 func addHTTP(c *cobra.Command) {
 	v := newServers("CAIRN_HTTP", "9600", false)
 	c.PersistentFlags().Var(v, "http", "host:port of a node's HTTP listener (or CAIRN_HTTP)")
 	addLogin(c)
 }
 
-// servers is the value of a flag that names servers, as people have their addresses: see
-// configs.Addresses. Its text is host:port with commas between, and behind them the chroot where
-// the flag keeps one.
+// servers is the value of a flag that lists servers, in any form that configs.Addresses accepts.
+// Its normalized text is a comma-separated list of host:port, followed by the chroot if the flag
+// allows one.
 type servers struct {
 	text   string
-	port   string // the usual one
+	port   string // default port
 	chroot bool
 }
 
-// newServers takes the default from a variable, else loopback with the usual port.
+// newServers returns a flag value whose default comes from an environment variable, or else is
+// loopback with the default port.
 func newServers(variable, port string, chroot bool) *servers {
 	s := &servers{text: "127.0.0.1:" + port, port: port, chroot: chroot}
 	if text := os.Getenv(variable); text != "" && s.Set(text) != nil {
-		s.text = text // the command says what is wrong, where it needs it
+		s.text = text // invalid; reported only if the command uses the flag
 	}
 	return s
 }
@@ -81,7 +82,7 @@ func (s *servers) Set(text string) error {
 // String implements pflag.Value.
 func (s *servers) String() string { return s.text }
 
-// Type implements pflag.Value: commands read it as the text that it is.
+// Type implements pflag.Value. It returns "string" so that commands can use GetString.
 func (s *servers) Type() string { return "string" }
 
 func envOr(name, value string) string {
@@ -91,7 +92,7 @@ func envOr(name, value string) string {
 	return value
 }
 
-// kafka connects to the Kafka server that the flags name.
+// kafka connects to the Kafka cluster that the flags select.
 func kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
 	addresses, _ := c.Flags().GetString("bootstrap")
 	login, err := kafkaLogin(c)
@@ -111,7 +112,7 @@ func kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.ClientID("cairn-cli"),
 		kgo.SoftwareNameAndVersion("cairn", "1"),
 		kgo.Dialer(dial),
-		kgo.AlwaysRetryEOF(), // a node that restarts is no wrong configuration
+		kgo.AlwaysRetryEOF(), // EOF may mean a restarting node, not a misconfigured client
 		kgo.RetryTimeout(2 * dialTime),
 	}, opts...)
 	client, err := kgo.NewClient(opts...)
@@ -130,8 +131,9 @@ func kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
 	return client, nil
 }
 
-// ping asks a server for anything. The client's own Ping outlasts its context where a server takes
-// the connection and then ends it without an answer, as a node does that waits for the others.
+// ping checks that a broker responds. The client's own Ping ignores its context if the broker
+// accepts connections and then closes them without a response, as a node does while it waits for a
+// quorum.
 func ping(ctx context.Context, client *kgo.Client) error {
 	done := make(chan error, 1)
 	go func() { done <- client.Ping(ctx) }()
@@ -143,14 +145,14 @@ func ping(ctx context.Context, client *kgo.Client) error {
 	}
 }
 
-// dial connects to a server, or says after dialTime that it does not answer.
+// dial connects to a server with a timeout of dialTime.
 func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
 	return site.DialContext(ctx, network, address)
 }
 
-// admin connects for administration.
+// admin returns an admin client for the Kafka cluster that the flags select.
 func admin(c *cobra.Command) (*kadm.Client, error) {
 	client, err := kafka(c)
 	if err != nil {
@@ -159,7 +161,7 @@ func admin(c *cobra.Command) (*kadm.Client, error) {
 	return kadm.NewClient(client), nil
 }
 
-// unreachable is the error for a server that does not answer: it says what to do.
+// unreachable returns the error for a server that does not respond, with advice on what to do.
 func unreachable(what, address, flag string, err error) error {
 	var dial *net.OpError
 	reason := err

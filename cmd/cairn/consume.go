@@ -69,18 +69,18 @@ func consumeCommand() *cobra.Command {
 }
 
 const (
-	// fetchWait is how long a node waits for records, at most, before it answers a consumer that
-	// stops when idle: such a consumer learns from the answers that there is nothing.
+	// fetchWait is the maximum fetch wait with --idle. The consumer needs timely empty responses to
+	// know that there are no more records.
 	fetchWait = 500 * time.Millisecond
-	// pollTime is how long a poll lasts at most. Then the consumer looks whether it is idle, or
-	// cannot read.
+	// pollTime is the maximum duration of a poll. Between polls, the consumer checks whether it is
+	// idle or stalled.
 	pollTime = time.Second
-	// silenceMax is how long a node may leave a fetch unanswered before its partitions count as
-	// unreadable. The client lets it wait for 5 s.
+	// silenceMax is how long a node may leave fetches unanswered before its partitions count as
+	// unreadable. It is well above the client's default fetch wait of 5 s.
 	silenceMax = 15 * time.Second
 )
 
-// consuming prints what a client polls.
+// consumer polls records and prints them.
 type consuming struct {
 	client *kgo.Client
 	met    retries
@@ -95,8 +95,8 @@ type consuming struct {
 	count  int
 }
 
-// begin says which topics do not exist. It lets a consumer without a group begin with all
-// partitions of the others.
+// begin warns about topics that do not exist. For a consumer without a group, it also marks all
+// partitions of the existing topics as assigned.
 func (r *consuming) begin(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
@@ -159,7 +159,7 @@ func (r *consuming) all(ctx context.Context) error {
 			return err
 		}
 		if err := w.Flush(); err != nil {
-			return err // nobody reads any more
+			return err // the reader of the output is gone
 		}
 		if r.commit {
 			if err := r.commitPrinted(ctx); err != nil {
@@ -170,21 +170,21 @@ func (r *consuming) all(ctx context.Context) error {
 	return nil
 }
 
-// rejoins reports whether an error is one after which the client joins its group again by itself.
-// What held it up is said by held.
+// rejoins reports whether the client rejoins its group automatically after err. If rejoining takes
+// long, reportStall prints the reason.
 func rejoins(err error) bool {
 	var kafka *kerr.Error
 	switch {
 	case !errors.As(err, new(*kgo.ErrGroupSession)):
 		return false
 	case !errors.As(err, &kafka):
-		return true // a connection
+		return true // a connection error
 	}
 	return kafka.Retriable || slices.Contains([]*kerr.Error{kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress}, kafka)
 }
 
-// held says why partitions cannot be read. One that is to stop when idle gives up in the end: it
-// must not seem to have read everything.
+// reportStall periodically prints why partitions are unreadable. With --idle it eventually returns
+// an error, because a successful exit would suggest that all records were read.
 func (r *consuming) held(ctx context.Context, waits *stall, now time.Duration, held bool) error {
 	limit := time.Duration(0)
 	if r.idle > 0 {
@@ -202,16 +202,16 @@ func (r *consuming) held(ctx context.Context, waits *stall, now time.Duration, h
 	return nil
 }
 
-// commitPrinted commits what was printed, also when the interrupt came meanwhile: nobody wants to
-// read it twice.
+// commitPrinted commits the offsets of the printed records. It does so even after an interrupt, so
+// that the group does not read them twice.
 func (r *consuming) commitPrinted(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*dialTime)
 	defer cancel()
 	return r.client.CommitUncommittedOffsets(ctx)
 }
 
-// room is how many records the next poll may bring, so that nothing is committed that was not
-// printed.
+// pollLimit returns how many records the next poll may return. The limit ensures that no record is
+// committed without being printed.
 func (r *consuming) room() int {
 	if r.most == 0 {
 		return 10000

@@ -18,7 +18,7 @@ import (
 	"cairn/platform/vfs"
 )
 
-// startPatience is how long a command waits for the service that it has started.
+// startTimeout is how long a command waits for the service to become ready after starting it.
 const startPatience = 60 * time.Second
 
 func dataCommand() *cobra.Command {
@@ -63,7 +63,7 @@ func dataTake() *cobra.Command {
 	}
 }
 
-// installation is the service of this machine, and who runs it.
+// installation is the cairn service on this machine, with the user and group that it runs as.
 type installation struct {
 	service.Unit
 	uid, gid int
@@ -167,7 +167,7 @@ func (s *installation) take(dir string) error {
 	if err != nil {
 		return fmt.Errorf("the service failed to start with the imported data; the original is still in %s, and the service's previous data is in %s: %w", from, aside, err)
 	}
-	taken := from + ".taken-" + stamp // nobody starts a second node with them by mistake
+	taken := from + ".taken-" + stamp // renamed, so that no second node is started with it by mistake
 	if err := os.Rename(from, taken); err != nil {
 		return fmt.Errorf("the data was imported, but %s could not be renamed; do not start a node with it again: %w", from, err)
 	}

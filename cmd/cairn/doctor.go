@@ -58,10 +58,10 @@ func doctorCommand() *cobra.Command {
 	return c
 }
 
-// answerBytesMax bounds what a node may say.
+// answerBytesMax is the maximum size of an HTTP response body that is read into memory.
 const answerBytesMax = 4 << 20
 
-// examine asks a node for its findings.
+// examine fetches a node's findings.
 func examine(ctx context.Context, at *consoleAt) []doctor.Finding {
 	ctx, cancel := context.WithTimeout(ctx, 2*dialTime)
 	defer cancel()
@@ -79,7 +79,8 @@ func examine(ctx context.Context, at *consoleAt) []doctor.Finding {
 	return said.Findings
 }
 
-// examineOlder is for a node that does not know the question yet, as in the middle of an update.
+// examineOlder diagnoses a node whose version has no /doctor endpoint, as can happen during a
+// rolling upgrade.
 func examineOlder(ctx context.Context, at *consoleAt) []doctor.Finding {
 	var ready struct {
 		OK    bool   `json:"ok"`
@@ -92,24 +93,24 @@ func examineOlder(ctx context.Context, at *consoleAt) []doctor.Finding {
 	if !ready.OK {
 		c.Trouble = ready.Error
 	} else if err := at.get(ctx, "/cluster", &c); err != nil {
-		c = ensemble.Cluster{Leader: 1} // one that is alone has no cluster to show
+		c = ensemble.Cluster{Leader: 1} // a standalone node of that version has no /cluster
 	}
 	return append(doctor.Members(c), doctor.Finding{Grade: doctor.Note, Text: "the node at " + at.at + " runs an older version of cairn that cannot report more: upgrade it"})
 }
 
-// errNoSection: the server has no such path.
+// errUnknownPath means that the server responded with 404.
 var errNoSection = errors.New("the server does not support this request")
 
-// errNotLetIn: the node is there, and wants to know who asks.
+// errAccessDenied means that the node rejected the caller's login or permissions.
 var errNotLetIn = errors.New("access denied")
 
-// get asks for JSON. A status of 503 is an answer too.
+// get fetches path and decodes the JSON response, even if the status is 503.
 func (at *consoleAt) get(ctx context.Context, path string, into any) error {
 	answer, err := at.do(ctx, http.MethodGet, path, nil, nil)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = answer.Body.Close() }() // it was only read
+	defer func() { _ = answer.Body.Close() }() // read-only
 	if answer.StatusCode == http.StatusNotFound {
 		return errNoSection
 	}
@@ -123,7 +124,7 @@ func (at *consoleAt) get(ctx context.Context, path string, into any) error {
 	return json.Unmarshal(said, into)
 }
 
-// reachKafka tells whether Kafka answers where the flag says, from this machine.
+// reachKafka checks whether Kafka is reachable from this machine at the --bootstrap address.
 func reachKafka(c *cobra.Command) doctor.Finding {
 	client, err := kafka(c)
 	if err != nil {

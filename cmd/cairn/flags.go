@@ -9,7 +9,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// flagError says what a flag wants; the library would hand on the words of Go's parsers.
+// flagError returns a usage error that says what an invalid flag expects. By default, pflag would
+// show the errors of Go's strconv and time parsers.
 func flagError(c *cobra.Command, err error) error {
 	var bad *pflag.InvalidValueError
 	if errors.As(err, &bad) {
@@ -20,7 +21,8 @@ func flagError(c *cobra.Command, err error) error {
 	return usage("%w; `%s --help` lists the flags", err, c.CommandPath())
 }
 
-// wanted is what a flag of that type takes; empty where the library says it well.
+// wanted describes the valid values of a flag type. It returns "" if pflag's own message is clear
+// enough.
 func wanted(kind string, err error) string {
 	switch {
 	case strings.HasPrefix(kind, "int") && errors.Is(err, strconv.ErrRange):

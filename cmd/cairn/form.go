@@ -20,7 +20,7 @@ import (
 	"cairn/platform/vfs"
 )
 
-// secretIn reads a secret as people save it.
+// secretIn reads a join secret from a file, in any encoding that text editors commonly save.
 func secretIn(file string) (*identity.Secret, error) {
 	b, err := plaintext.ReadFile(file)
 	if err != nil {
@@ -34,10 +34,12 @@ func secretIn(file string) (*identity.Secret, error) {
 	return &s, nil
 }
 
-// secretLine is where the cairn.toml of a flashed machine has the secret.
+// secretLine matches the line with the join secret in the cairn.toml of a machine that runs the
+// cairn image.
 var secretLine = regexp.MustCompile(`(?mi)^\s*"?secret"?\s*=(.*)$`)
 
-// parseSecret reads the first line that is no comment, or what a cairn.toml says.
+// parseSecret parses the secret setting of a cairn.toml, or else the first line that is neither
+// blank nor a comment.
 func parseSecret(text string) (identity.Secret, error) {
 	if is := secretLine.FindStringSubmatch(text); is != nil {
 		text, _, _ = strings.Cut(is[1], "#")
@@ -50,11 +52,11 @@ func parseSecret(text string) (identity.Secret, error) {
 	return identity.Secret{}, errors.New("no join secret found: `cairn cluster secret` prints a cluster's secret, and `cairn cluster secret new` generates one")
 }
 
-// waitingPause is the time between two looks at what a machine waits for, for the service manager.
+// waitingPause is the interval at which the bootstrap status is reported to the service manager.
 const waitingPause = 5 * time.Second
 
-// form waits until the machine belongs to a cluster. One that does, or that somebody uses alone,
-// waits for nothing.
+// bootstrap blocks until the machine has formed or joined a cluster. It returns at once if the
+// machine already belongs to a cluster or is in use as a standalone node.
 func (l *life) form(ctx context.Context, nodeConfig node.Config) error {
 	wall := clock.System()
 	ctx, end := context.WithCancelCause(ctx)
@@ -62,7 +64,7 @@ func (l *life) form(ctx context.Context, nodeConfig node.Config) error {
 	go func() {
 		select {
 		case <-l.restarts:
-			end(errUpgrade) // nobody has to wait for a machine that belongs to no cluster
+			end(errUpgrade) // without a cluster, there is no restart lock to wait for
 		case <-ctx.Done():
 		}
 	}()
@@ -74,7 +76,7 @@ func (l *life) form(ctx context.Context, nodeConfig node.Config) error {
 		Secret: *nodeConfig.Secret, Expect: l.cfg.Expect, Own: l.ownAddress, Listen: l.cfg.LinkListen,
 		Waits: func(name string, waits func() string) {
 			if _, text, err := net.SplitHostPort(l.cfg.LinkListen); err == nil && !onLoopback(l.cfg.LinkListen) {
-				port, _ := strconv.Atoi(text) // checked with the settings
+				port, _ := strconv.Atoi(text) // validated with the settings
 				l.presence.set(l.site, l.log, name, node.Waiting(name, port, *nodeConfig.Secret))
 			}
 			go l.tellWaits(ctx, waits)
@@ -90,7 +92,8 @@ func (l *life) form(ctx context.Context, nodeConfig node.Config) error {
 	})
 }
 
-// ownAddress is where other machines reach this one; "" while it has no address.
+// ownAddress returns the address at which other machines reach this one, or "" if the machine has
+// no address yet.
 func (l *life) ownAddress() string {
 	own, err := ownAddress("")
 	host, _, _ := net.SplitHostPort(own)
@@ -101,8 +104,8 @@ func (l *life) ownAddress() string {
 	return net.JoinHostPort(host, port)
 }
 
-// tellWaits says what the machine waits for to the service manager, which gives up a start of which
-// it hears nothing.
+// reportWaiting periodically tells the service manager what the bootstrap is waiting for. Without
+// these reports, the service manager could time out the start.
 func (l *life) tellWaits(ctx context.Context, waits func() string) {
 	ticker := time.NewTicker(waitingPause)
 	defer ticker.Stop()

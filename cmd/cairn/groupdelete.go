@@ -49,7 +49,8 @@ func groupDelete() *cobra.Command {
 	return c
 }
 
-// deleteIdleGroups prints the groups that it has deleted, or would delete.
+// deleteIdleGroups deletes the groups that have been idle for the given time, and prints them. With
+// dryRun, it only prints them.
 func deleteIdleGroups(c *cobra.Command, adm *kadm.Client, idle time.Duration, dryRun bool) error {
 	listed, err := adm.ListGroups(c.Context(), groups.IdleFilter(idle))
 	if err != nil {
@@ -74,7 +75,7 @@ func deleteIdleGroups(c *cobra.Command, adm *kadm.Client, idle time.Duration, dr
 	return err
 }
 
-// idleSummary says what became of the groups that were found idle.
+// idleSummary returns the summary line: how many idle groups were found and deleted.
 func idleSummary(found, deleted int, dryRun bool) string {
 	switch {
 	case found == 0:
@@ -87,10 +88,12 @@ func idleSummary(found, deleted int, dryRun bool) string {
 	return fmt.Sprintf("Deleted %s.", count(deleted, "idle group"))
 }
 
-// groupsPerDeletion keeps a request, and the tombstones that it makes, small.
+// groupsPerDeletion limits the size of a DeleteGroups request and of the batch of tombstones that
+// it causes.
 const groupsPerDeletion = 100
 
-// deleteGroups returns the groups that it has deleted, and the errors that are not to be ignored.
+// deleteGroups deletes groups and returns the names of those that were deleted. The error omits
+// failures for which ignore returns true.
 func deleteGroups(ctx context.Context, adm *kadm.Client, names []string, ignore func(error) bool) (deleted []string, _ error) {
 	var failed []error
 	for chunk := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(names))), groupsPerDeletion) {

@@ -12,12 +12,12 @@ import (
 	"cairn/engine/node"
 )
 
-// greet says where the box is to be reached and how to try it.
+// printBanner prints the node's listen addresses and example commands for trying it.
 func greet(out io.Writer, cfg *configs.Config, n *node.Node) {
 	at := n.Addresses()
 	var b strings.Builder
 	fmt.Fprintf(&b, "cairn %s is ready.\n", version)
-	keys := slices.Sorted(maps.Keys(at)) // "kafka" is the first of "kafka NAME"
+	keys := slices.Sorted(maps.Keys(at)) // "kafka" sorts before "kafka NAME"
 	for _, door := range []struct{ key, name, remark string }{
 		{"kafka", "Kafka", ""}, {node.KafkaLogin, "Kafka", ", with a login"}, {"zookeeper", "ZooKeeper", ""}, {"http", "HTTP", ""},
 	} {
@@ -58,8 +58,8 @@ func greet(out io.Writer, cfg *configs.Config, n *node.Node) {
 	_, _ = io.WriteString(out, b.String())
 }
 
-// clientFlag is the flag with which a command on this machine reaches a listener, or nothing where
-// it finds it by itself.
+// clientFlag returns the flag that a command on this machine needs to reach a listener, or "" if
+// the listener has the default address.
 func clientFlag(name string, listener net.Addr, usual string) string {
 	host, port, err := net.SplitHostPort(listener.String())
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {

@@ -24,10 +24,10 @@ import (
 	"cairn/platform/identity"
 )
 
-// linkPort is where the nodes of a cluster talk to each other.
+// linkPort is the default port for traffic between nodes.
 const linkPort = "9601"
 
-// anewTime is how long a node may take to start anew, and to be one of a cluster.
+// restartTimeout is how long a node may take to restart as a member of a cluster.
 const anewTime = time.Minute
 
 func clusterInvite() *cobra.Command {
@@ -62,7 +62,8 @@ func clusterInvite() *cobra.Command {
 	return c
 }
 
-// invite asks the node, which starts anew where it was alone.
+// invite requests an invitation from the node. A standalone node restarts first, so the request is
+// retried until the node is back.
 func invite(c *cobra.Command, address string) (node.Invitation, error) {
 	anew := false
 	for until := time.Now().Add(anewTime); ; time.Sleep(100 * time.Millisecond) {
@@ -83,7 +84,8 @@ func invitation(c *cobra.Command, path string, body any, into *node.Invitation) 
 	return clusterCall(c, http.MethodPost, path, b, into)
 }
 
-// ownAddress is where other machines reach this one.
+// ownAddress returns the address at which other machines reach this one: the given address, or else
+// the machine's first LAN address.
 func ownAddress(told string) (string, error) {
 	if told != "" {
 		list, _, err := configs.Addresses(told, linkPort)
@@ -213,8 +215,8 @@ func joinCommand() *cobra.Command {
 	return c
 }
 
-// findCluster looks on the LAN for a node of the cluster with a secret. Where none answers, the user
-// is told how to name one.
+// findCluster searches the LAN for a node of the cluster that has the given secret. If none
+// responds, the error quotes named as an example of how to specify a node.
 func findCluster(ctx context.Context, secret, named string) (string, error) {
 	s, err := identity.ParseSecret(secret)
 	if err != nil {
@@ -235,7 +237,8 @@ func findCluster(ctx context.Context, secret, named string) (string, error) {
 	return address, err
 }
 
-// askSecret reads the secret, and says what is wrong with it before anybody is asked.
+// askSecret reads the join secret from a file or standard input, and validates it before any node
+// is contacted.
 func askSecret(c *cobra.Command, file string) (string, error) {
 	if file != "" {
 		s, err := secretIn(file)
@@ -246,7 +249,7 @@ func askSecret(c *cobra.Command, file string) (string, error) {
 	}
 	in := c.InOrStdin()
 	if f, ok := in.(*os.File); ok {
-		if info, err := f.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 { // a person is there
+		if info, err := f.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 { // standard input is a terminal
 			_, _ = fmt.Fprint(c.ErrOrStderr(), "Secret: ")
 			text, err := bufio.NewReader(in).ReadString('\n')
 			if err != nil && !errors.Is(err, io.EOF) {
@@ -263,10 +266,10 @@ func askSecret(c *cobra.Command, file string) (string, error) {
 	return s.Text(), err
 }
 
-// secretMax bounds what is read for a secret.
+// secretMax is the maximum number of bytes read from standard input for a secret or password.
 const secretMax = 4096
 
-// awaitMembership waits until the node has started anew as one of several.
+// awaitMembership waits until the node has restarted as a member of a cluster that has a leader.
 func awaitMembership(c *cobra.Command) error {
 	ctx, cancel := context.WithTimeout(c.Context(), anewTime)
 	defer cancel()

@@ -19,8 +19,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// joinConfig makes the node one of those that join names. It waits for the network where the node's
-// number follows from its address.
+// joinConfig configures the node as a member of the static cluster that join lists. If the node's
+// number must be derived from its address, it waits for the network.
 func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site *discovery.Network, log *slog.Logger) error {
 	p := placing{addresses: cfg.Join, listen: cfg.LinkListen, told: cfg.Box, lookup: site.Lookup, own: discovery.OwnAddresses}
 	if p.told == 0 {
@@ -41,7 +41,7 @@ func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site 
 		}
 	}
 	listen := cfg.LinkListen
-	if !cfg.Given("link-listen") { // where the others look for it
+	if !cfg.Given("link-listen") { // listen where the other nodes will connect
 		listen = p.linkListen(ctx, cfg.Join[box-1], cfg.Lan, log)
 	}
 	var err error
@@ -56,8 +56,9 @@ func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site 
 	return nil
 }
 
-// linkListen is where the node listens for the others: at its own address of join. Debian's
-// /etc/hosts gives a machine's own name a loopback address, where no other machine reaches it.
+// linkListen returns the listen address for other nodes, which is normally the node's own entry in
+// join. The exception is a host name that resolves only to loopback, as in Debian's /etc/hosts.
+// Then the node listens on all interfaces if lan is set, and logs a warning otherwise.
 func (p *placing) linkListen(ctx context.Context, own string, lan bool, log *slog.Logger) string {
 	host, port, err := net.SplitHostPort(own)
 	if err != nil || isLoopback(host) {
@@ -67,7 +68,7 @@ func (p *placing) linkListen(ctx context.Context, own string, lan bool, log *slo
 	defer cancel()
 	found, err := p.lookup(ctx, host)
 	if err != nil || slices.ContainsFunc(found, func(a netip.Addr) bool { return !a.IsLoopback() }) {
-		return own // what is not known yet is waited for
+		return own // if the name does not resolve yet, the listener waits for it
 	}
 	if lan {
 		return ":" + port
@@ -87,19 +88,20 @@ func isLoopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// placing finds which of the addresses of join is this node's.
+// joinMatcher determines which entry of join is this node.
 type placing struct {
 	addresses []string
-	listen    string // link-listen: its port is this node's
-	told      int    // --node
-	stored    int    // the number that its data give the node; 0: none yet
+	listen    string // link-listen, whose port identifies this node
+	told      int    // value of --node; 0 if not set
+	stored    int    // node number in the data directory; 0 if there is none yet
 	lookup    func(ctx context.Context, host string) ([]netip.Addr, error)
 	own       func() []netip.Addr
 }
 
-// place is the node's number, or what is missing to know it. A node that has run before has the
-// number of its data, whatever its address is and whether names are known yet; one that has another
-// node's address is told so.
+// place returns the node's number. If the number cannot be determined yet, missing describes what
+// the node is waiting for. A node that has run before keeps the number in its data directory, even
+// if its address changed or names do not resolve yet. It is an error if its address matches another
+// node's entry.
 func (p *placing) place(ctx context.Context) (box int, missing string, err error) {
 	if p.stored > len(p.addresses) {
 		return 0, "", fmt.Errorf("the data directory belongs to node %d, but join lists only %s: list all nodes, in the same order on every node",
@@ -126,8 +128,8 @@ func (p *placing) place(ctx context.Context) (box int, missing string, err error
 		strings.Join(p.addresses, ", "), portOf(p.listen), p.own(), len(p.addresses)), nil
 }
 
-// candidates are the places whose port is that of link-listen and whose host is this machine's, and
-// the names that nobody knows.
+// candidates returns the positions in join whose host is this machine and whose port is that of
+// link-listen. It also returns the entries with that port whose names do not resolve.
 func (p *placing) candidates(ctx context.Context) (places []int, unknown []string, err error) {
 	listenPort := portOf(p.listen)
 	if listenPort == "" {
@@ -147,7 +149,8 @@ func (p *placing) candidates(ctx context.Context) (places []int, unknown []strin
 			missing[i] = err != nil
 			_, literal := netip.ParseAddr(host)
 			found[i] = slices.ContainsFunc(addresses, func(a netip.Addr) bool {
-				return slices.Contains(own, a) || literal != nil && a.IsLoopback() // as Debian's /etc/hosts has a machine's own name
+				// Debian's /etc/hosts maps the machine's own name to loopback
+				return slices.Contains(own, a) || literal != nil && a.IsLoopback()
 			})
 		})
 	}

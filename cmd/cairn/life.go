@@ -30,34 +30,36 @@ import (
 	"cairn/platform/vfs"
 )
 
-// life is what the lives of a node in one process share: a node may have to start anew.
+// process holds the state that survives when the node restarts within the same process.
 type life struct {
 	cfg      *configs.Config
 	site     *discovery.Network
 	keeper   *heap.Keeper
 	log      *slog.Logger
 	out      io.Writer
-	restarts <-chan os.Signal // somebody has installed a new version
+	restarts <-chan os.Signal // rolling restart requests, as after a package upgrade
 	presence presence
 }
 
-// machineSections are those of a machine whose only program this is; see appliance.go.
+// machineSections are the additional HTTP endpoints of a machine that runs the cairn image; see
+// appliance.go.
 var machineSections []console.Section
 
-// Reasons to end a life.
+// Reasons for stopping the node.
 var (
-	// errPortFree: a port that was left out can be had now.
+	// errPortFree means that the port of a skipped listener has become free.
 	errPortFree = errors.New("a client port that was in use has become free")
 	errUpgrade  = errors.New("a rolling restart was requested, and it is this node's turn")
 )
 
-// livesOn reports whether the process goes on with another life after one that has ended so.
+// shouldRestart reports whether the process restarts the node after it stopped with err.
 func livesOn(err error) bool {
 	return errors.Is(err, node.ErrRejoin) || errors.Is(err, node.ErrPlaced) || errors.Is(err, errPortFree)
 }
 
-// live runs a node from its start to its stop. It returns nil at a signal and at a restart that was
-// asked for, for which whoever started the process starts it again.
+// runNode runs a node from start to stop. It returns nil after a stop signal. It also returns nil
+// after a requested rolling restart: the process then exits, and the service manager starts it
+// again.
 func (l *life) live(ctx context.Context, nodeConfig node.Config) error {
 	busy := l.leaveOutBusy(&nodeConfig)
 	wall := clock.System()
@@ -104,11 +106,12 @@ func (l *life) live(ctx context.Context, nodeConfig node.Config) error {
 		tasks.Go(func() { n.EndTurn(background) })
 	})
 	l.log.Info("stopping", "reason", cmp.Or(err, context.Cause(ctx)))
-	state := "STOPPING=1" // the manager ends a process that has said so, and goes on
+	// only if the process exits: the service manager kills a process that keeps running after this
+	state := "STOPPING=1"
 	if livesOn(err) {
 		state = "STATUS=restarting"
 	}
-	_ = service.Notify(state) // the manager sees the end of the process anyway
+	_ = service.Notify(state) // the service manager notices the process exit in any case
 	end()
 	tasks.Wait()
 	if errors.Is(err, errUpgrade) {
@@ -117,7 +120,7 @@ func (l *life) live(ctx context.Context, nodeConfig node.Config) error {
 	return errors.Join(err, n.Close())
 }
 
-// serves is what the service manager shows of a node that serves.
+// serviceStatus returns the status text that the service manager shows for a ready node.
 func serves(n *node.Node, busy []busyPort) string {
 	at := n.Addresses()
 	text := "serving"
@@ -132,11 +135,12 @@ func serves(n *node.Node, busy []busyPort) string {
 	return text
 }
 
-// busyPort is an address for clients that another program has.
+// busyPort is a client listen address that another program is using.
 type busyPort struct{ setting, address string }
 
-// serve calls ready when the node is. It returns nil at a signal, and otherwise why the life is
-// over, also when that is before the node was ready: the service manager starts it anew.
+// serve waits until the node must stop, and calls ready once the node is ready. It returns nil
+// after a stop signal. Otherwise it returns the reason for stopping, even if the node never became
+// ready, so that the node is restarted.
 func (l *life) serve(ctx context.Context, n *node.Node, busy []busyPort, ready func()) error {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -149,7 +153,7 @@ func (l *life) serve(ctx context.Context, n *node.Node, busy []busyPort, ready f
 		case <-ctx.Done():
 			return nil
 		case <-soon:
-			soon = nil // said once
+			soon = nil // call ready only once
 			ready()
 			l.announce(n, true)
 		case <-l.restarts:
@@ -176,8 +180,9 @@ func (l *life) serve(ctx context.Context, n *node.Node, busy []busyPort, ready f
 	}
 }
 
-// announce updates what the node announces on the LAN. Until it is ready, that is only its port for
-// other nodes: they may need it for a quorum, since all addresses can change in a power cut.
+// announce updates what the node announces on the LAN. Until the node is ready, it announces only
+// its port for other nodes. They may need that to form a quorum, because all addresses can change
+// during a power failure.
 func (l *life) announce(n *node.Node, ready bool) {
 	name, services := n.Presence()
 	if !ready {
@@ -188,11 +193,11 @@ func (l *life) announce(n *node.Node, ready bool) {
 
 func (l *life) waitsForTurn(why string) {
 	l.log.Info("restart postponed", "reason", why)
-	_ = service.Notify("STATUS=serving; restart postponed: " + why) // for people
+	_ = service.Notify("STATUS=serving; restart postponed: " + why) // informational only
 }
 
-// leaveOutBusy leaves out what clients could not reach, because another program has the port. It
-// returns those.
+// skipBusyPorts implements skip-busy-ports. It removes from c the client listeners whose ports are
+// in use, and returns them.
 func (l *life) leaveOutBusy(c *node.Config) (busy []busyPort) {
 	if !l.cfg.SkipBusyPorts {
 		return nil
@@ -220,7 +225,7 @@ func (l *life) leaveOutBusy(c *node.Config) (busy []busyPort) {
 	return busy
 }
 
-// inUse reports whether a program listens on an address.
+// inUse reports whether another program is listening on address.
 func inUse(address string) bool {
 	l, err := net.Listen("tcp", address)
 	if err == nil {

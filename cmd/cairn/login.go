@@ -18,7 +18,7 @@ import (
 	"cairn/platform/terminal"
 )
 
-// addLogin gives a command, and those below it, the flags by which it logs in.
+// addLogin adds the authentication and TLS flags to a command and its subcommands.
 func addLogin(c *cobra.Command) {
 	f := c.PersistentFlags()
 	if f.Lookup("user") != nil {
@@ -30,10 +30,11 @@ func addLogin(c *cobra.Command) {
 	f.String("ca", os.Getenv("CAIRN_CA"), "file with the cluster's CA certificate; enables TLS and verifies the server (or CAIRN_CA)")
 }
 
-// login is who a command logs in as.
+// login is the user name and password with which a command authenticates.
 type login struct{ user, password string }
 
-// loginOf is who the flags name; nobody where they name no user. The password is asked for once.
+// loginOf returns the credentials that the flags specify, or the zero value without --user. It
+// prompts for the password at most once per command.
 func loginOf(c *cobra.Command) (login, error) {
 	user, _ := c.Flags().GetString("user")
 	if user == "" {
@@ -50,7 +51,7 @@ func loginOf(c *cobra.Command) (login, error) {
 		}
 	} else {
 		in := c.InOrStdin()
-		if !terminal.Is(in) { // it may be records
+		if !terminal.Is(in) { // standard input may carry records
 			return login{}, usage("--user %s: cannot prompt for the password because standard input is not a terminal; use --password-file", user)
 		}
 		answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), "Password for "+user+": ")
@@ -65,8 +66,8 @@ func loginOf(c *cobra.Command) (login, error) {
 
 type loginKey struct{}
 
-// loginFile is the file with the password of --user. A command that gives somebody else a password
-// has a flag of the same name for that one.
+// loginFile returns the file with the password of --user. It looks only at persistent flags,
+// because commands that set another user's password have a local flag of the same name.
 func loginFile(c *cobra.Command) string {
 	for ; c != nil; c = c.Parent() {
 		if f := c.PersistentFlags().Lookup("password-file"); f != nil {
@@ -76,7 +77,7 @@ func loginFile(c *cobra.Command) string {
 	return ""
 }
 
-// kafkaLogin are the options of a Kafka client that logs in as the flags say; none without a user.
+// kafkaLogin returns the SASL options for a Kafka client, or none without --user.
 func kafkaLogin(c *cobra.Command) ([]kgo.Opt, error) {
 	l, err := loginOf(c)
 	if err != nil || l.user == "" {
@@ -86,8 +87,8 @@ func kafkaLogin(c *cobra.Command) ([]kgo.Opt, error) {
 	return []kgo.Opt{kgo.SASL(auth.AsSha256Mechanism(), auth.AsSha512Mechanism())}, nil
 }
 
-// loginRefused is the error for a server that is there and does not let the client in; nil: err is
-// about something else.
+// loginRefused returns a helpful error if err shows that the broker is reachable but rejected the
+// client's login or closed the connection. Otherwise it returns nil.
 func loginRefused(c *cobra.Command, addresses string, err error) error {
 	user, _ := c.Flags().GetString("user")
 	ca, _ := c.Flags().GetString("ca")
@@ -102,12 +103,12 @@ func loginRefused(c *cobra.Command, addresses string, err error) error {
 		return fmt.Errorf("Kafka at %s closed the connection; use --user if it requires authentication, and omit --ca if it does not use TLS", addresses)
 	case user == "":
 		return fmt.Errorf("Kafka at %s closed the connection; use --user if it requires authentication, and --ca if it uses TLS", addresses)
-	default: // as a node does that restarts
+	default: // a restarting node also closes connections
 		return &exitError{exitUnready, fmt.Errorf("Kafka at %s closed the connection; if it uses TLS, use --ca with the cluster's CA certificate", addresses)}
 	}
 }
 
-// tlsOf is how a command speaks TLS; nil: it does not.
+// tlsOf returns the TLS configuration that the flags specify, or nil for no TLS.
 func tlsOf(c *cobra.Command) (*tls.Config, error) {
 	file, _ := c.Flags().GetString("ca")
 	own, _ := c.Flags().GetString("cert")
@@ -136,7 +137,7 @@ func tlsOf(c *cobra.Command) (*tls.Config, error) {
 	return cfg, nil
 }
 
-// dialer connects to servers, with TLS where the flags ask for it.
+// dialer returns a dial function, which uses TLS if the flags enable it.
 func dialer(c *cobra.Command) (func(ctx context.Context, network, address string) (net.Conn, error), error) {
 	secure, err := tlsOf(c)
 	if err != nil || secure == nil {
@@ -150,7 +151,7 @@ func dialer(c *cobra.Command) (func(ctx context.Context, network, address string
 		ctx, cancel := context.WithTimeout(ctx, dialTime)
 		defer cancel()
 		cfg := secure.Clone()
-		cfg.ServerName, _, _ = net.SplitHostPort(address) // it was dialled
+		cfg.ServerName, _, _ = net.SplitHostPort(address) // valid, since the dial succeeded
 		t := tls.Client(raw, cfg)
 		if err := t.HandshakeContext(ctx); err != nil {
 			return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", address, err), raw.Close())

@@ -69,7 +69,7 @@ func machineLog() *cobra.Command {
 	}
 }
 
-// printPage prints what a node shows at a path.
+// printPage fetches path from the node and prints the response body.
 func printPage(c *cobra.Command, path string) error {
 	at, err := consoleOf(c)
 	if err != nil {
@@ -110,7 +110,7 @@ func machineSettings() *cobra.Command {
 	}
 }
 
-// describeMachineClock says what a machine's clock shows, and what has set it.
+// describeMachineClock describes a machine's time and its time source.
 func describeMachineClock(s status.Status) string {
 	source := map[string]string{
 		"": "not synchronised; `cairn machine set-time` sets it", "ntp": "from NTP", "cluster": "from other nodes", "admin": "set by an admin",
@@ -145,7 +145,7 @@ func machineSetTime() *cobra.Command {
 	}
 }
 
-// machineTell is a command that only says something to the machine.
+// machineAction returns a command that posts an empty request to path and then prints done.
 func machineTell(name, short, path, done string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs,

@@ -1,8 +1,8 @@
-// Command cairn is the project's one binary. `cairn start` runs a node; the other subcommands are
-// tools for people.
+// Command cairn is the project's only binary. `cairn start` runs a node; the other subcommands are
+// client and administration tools.
 //
-// Each subcommand has a file of its own, and this file joins them. The command holds no logic that
-// a package of the engine could hold.
+// Each subcommand has its own file, and this file assembles them. Logic that can live in a package
+// of the engine does not belong here.
 package main
 
 import (
@@ -21,12 +21,12 @@ var version = "unknown"
 // Exit codes that scripts can rely on.
 const (
 	exitOK      = 0
-	exitFailed  = 1 // the thing that was asked for did not work
-	exitUsage   = 2 // the command was not understood
-	exitUnready = 3 // no server answered
+	exitFailed  = 1 // the operation failed
+	exitUsage   = 2 // invalid command line
+	exitUnready = 3 // no server is reachable or ready
 )
 
-// exitError is an error with an exit code of its own.
+// exitError is an error with a specific exit code.
 type exitError struct {
 	code int
 	err  error
@@ -35,7 +35,7 @@ type exitError struct {
 func (e *exitError) Error() string { return e.err.Error() }
 func (e *exitError) Unwrap() error { return e.err }
 
-// usage marks an error of the command line.
+// usage returns an error for an invalid command line.
 func usage(format string, args ...any) error {
 	return &exitError{exitUsage, fmt.Errorf(format, args...)}
 }
@@ -45,7 +45,7 @@ func main() {
 	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
-// rootCommand is the program with all of its commands.
+// rootCommand returns the root command with all its subcommands.
 func rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "cairn",
@@ -63,12 +63,12 @@ func rootCommand() *cobra.Command {
 	return root
 }
 
-// run is the program: it returns the exit code.
+// run executes the command line and returns the exit code.
 func run(args []string, in io.Reader, out, errs io.Writer) int {
 	return runWithin(context.Background(), args, in, out, errs)
 }
 
-// runWithin is run, for a program that stops when ctx ends.
+// runWithin is like run, but stops the command when ctx is canceled.
 func runWithin(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
 	root := rootCommand()
 	root.SetArgs(args)
@@ -90,8 +90,8 @@ func runWithin(ctx context.Context, args []string, in io.Reader, out, errs io.Wr
 	return exitFailed
 }
 
-// group makes a command that only holds subcommands. An unknown subcommand is an error; it does not
-// print the help page.
+// group configures c as a command that only holds subcommands. An unknown subcommand is then a
+// usage error instead of a request for help.
 func group(c *cobra.Command) {
 	c.Args = cobra.ArbitraryArgs
 	c.RunE = func(c *cobra.Command, args []string) error {

@@ -21,16 +21,19 @@ import (
 	"cairn/platform/unixsocket"
 )
 
-// nearby is the unix socket of this machine's node, where nobody is asked for a login.
+// localSocket is the path of the unix socket of this machine's node. Clients on the socket need no
+// login.
 type nearby string
 
-// nearbyTime is how long the node may take to say whether a command needs its socket.
+// localTimeout is the timeout for probing the local node's socket and ports.
 const nearbyTime = 2 * time.Second
 
-// findNearby gives the socket where a command needs it: nobody has said whom to ask or as which
-// user, and the node's ports ask for a login, or nobody is at the usual one, or CAIRN_DATA names
-// the node: another one may be at the usual port. It is empty in every other case, and where this
-// process may not open the socket.
+// findLocalSocket returns the local node's socket if the command should use it, and "" otherwise.
+// The socket is used only if the user specified neither an address nor credentials, this process
+// can open it, and one of the following holds:
+//   - the node's ports require a login;
+//   - nothing listens at the default address;
+//   - CAIRN_DATA selects the node, in which case a different node may be at the default address.
 func findNearby(c *cobra.Command, flag, variable string) nearby {
 	user, _ := c.Flags().GetString("user")
 	own, _ := c.Flags().GetString("cert")
@@ -44,7 +47,8 @@ func findNearby(c *cobra.Command, flag, variable string) nearby {
 	return n
 }
 
-// thisNode is the socket of this machine's node, where this process may open it.
+// localNode returns the socket of this machine's node and the node's description of itself. The
+// socket is "" if this process cannot open it.
 func thisNode(ctx context.Context) (n nearby, is node.Nearby) {
 	data, err := dataDir("", string(host.This))
 	if err != nil {
@@ -58,18 +62,19 @@ func thisNode(ctx context.Context) (n nearby, is node.Nearby) {
 	return "", is
 }
 
-// listens tells whether a program listens at an address of this machine.
+// listens reports whether a program accepts connections at a local address.
 func listens(address string) bool {
 	c, err := net.DialTimeout("tcp", address, nearbyTime)
 	if err != nil {
 		return false
 	}
-	_ = c.Close() // nothing was said on it
+	_ = c.Close() // nothing was sent
 	return true
 }
 
-// trusted tells whether a password may be told there. Anybody may make a ./cairn-data where somebody
-// else runs a command: its socket must be this user's, or root's.
+// trusted reports whether it is safe to send a password to the socket. Any user can create a
+// ./cairn-data in a directory where another user runs commands, so a socket in that default
+// location must be owned by the current user or by root.
 func (n nearby) trusted() bool {
 	info, err := os.Stat(string(n))
 	if err != nil {
@@ -89,7 +94,7 @@ func (n nearby) dial(ctx context.Context) (net.Conn, error) {
 	return unixsocket.Dial(ctx, string(n))
 }
 
-// web is a client that speaks HTTP there, whatever host its URLs name.
+// web returns an HTTP client that always connects to the socket, regardless of the URL's host.
 func (n nearby) web() *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
@@ -101,14 +106,14 @@ func (n nearby) console() *consoleAt {
 	return &consoleAt{client: n.web(), base: "http://node", at: string(n)}
 }
 
-// ask tells what the node says of itself to whoever opens its socket.
+// ask fetches the node's description of itself through the socket.
 func (n nearby) ask(ctx context.Context, is *node.Nearby) error {
 	ctx, cancel := context.WithTimeout(ctx, nearbyTime)
 	defer cancel()
 	return n.console().get(ctx, node.Local, is)
 }
 
-// speak opens a connection for another protocol than HTTP.
+// speak opens a connection to the socket and upgrades it from HTTP to another protocol.
 func (n nearby) speak(ctx context.Context, protocol, path string) (net.Conn, error) {
 	c, err := n.dial(ctx)
 	if err != nil {
@@ -117,8 +122,8 @@ func (n nearby) speak(ctx context.Context, protocol, path string) (net.Conn, err
 	return console.Speak(c, protocol, path, dialTime)
 }
 
-// kafka is a dialer for the addresses that clients of the socket are told: node-N is node N, and the
-// first one is the node itself.
+// kafka dials the broker addresses that are advertised to clients of the socket. The host node-N
+// means node N, and node-0 means the local node.
 func (n nearby) kafka(ctx context.Context, _, address string) (net.Conn, error) {
 	name, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -131,5 +136,5 @@ func (n nearby) kafka(ctx context.Context, _, address string) (net.Conn, error) 
 	return n.speak(ctx, "kafka", node.LocalKafka+strconv.FormatUint(number, 10))
 }
 
-// nearbyKafka is what a Kafka client of the socket begins with.
+// localKafkaSeed is the bootstrap address for a Kafka client that uses the socket.
 const nearbyKafka = "node-0:1"

@@ -15,23 +15,23 @@ import (
 )
 
 const (
-	// presencePause is the time between two looks at what the node has to announce.
+	// announceInterval is how often the node's mDNS announcement is brought up to date.
 	presencePause = 5 * time.Second
-	// browseTime is how long the LAN is asked once for machines: Browse asks three times in it.
+	// browseTime is the duration of one search of the LAN. Browse sends three queries in that time.
 	browseTime = 4 * time.Second
-	// triedMax is how many addresses of one machine are tried.
+	// triedMax is the maximum number of addresses tried per machine.
 	triedMax = 4
 )
 
-// presence is what this process announces on the LAN. The zero value announces nothing.
+// announcement is what this process announces on the LAN by mDNS. The zero value announces nothing.
 type presence struct {
 	name      string
 	services  []discovery.Service
 	announcer *discovery.Announcer
 }
 
-// set replaces what is announced. A node that nobody else reaches announces nothing, and opens no
-// port for that.
+// set replaces the announced services. With no services, as on a node that listens only on
+// loopback, it does not open the mDNS port.
 func (p *presence) set(site *discovery.Network, log *slog.Logger, name string, services []discovery.Service) {
 	if name == p.name && reflect.DeepEqual(services, p.services) {
 		return
@@ -50,14 +50,14 @@ func (p *presence) set(site *discovery.Network, log *slog.Logger, name string, s
 
 func (p *presence) end() {
 	if p.announcer != nil {
-		_ = p.announcer.Close() // it does not fail
+		_ = p.announcer.Close() // Close never fails
 	}
 	*p = presence{}
 }
 
-// findMachines asks the LAN once for machines that have a secret, and gives their addresses,
-// host:port; waits says that the machine belongs to no cluster yet. Avahi's announcement says
-// neither.
+// findMachines searches the LAN once for machines with the join secret s, and calls found with each
+// host:port. waits is true if the machine does not belong to a cluster yet. An announcement made by
+// Avahi carries neither the secret's mark nor the membership, and is always reported.
 func findMachines(ctx context.Context, site *discovery.Network, s identity.Secret, found func(address string, waits bool)) error {
 	ctx, cancel := context.WithTimeout(ctx, browseTime)
 	defer cancel()
@@ -72,15 +72,16 @@ func findMachines(ctx context.Context, site *discovery.Network, s identity.Secre
 	})
 }
 
-// findNodes asks the LAN once where the nodes of clusters are.
+// findNodes searches the LAN once for nodes of any cluster, and calls found with each address.
 func findNodes(ctx context.Context, site *discovery.Network, found func(cluster string, node uint64, address string)) {
 	ctx, cancel := context.WithTimeout(ctx, browseTime)
 	defer cancel()
-	_ = site.Browse(ctx, node.ServiceNode, func(m discovery.Service) { // without multicast the known addresses must do
+	// without multicast, only the known addresses are used
+	_ = site.Browse(ctx, node.ServiceNode, func(m discovery.Service) {
 		text := m.Text[node.TextNode]
 		id, err := strconv.ParseUint(text, 10, 32)
 		if err != nil && text != "" || m.Text[node.TextJoin] != "" && text == "" {
-			return // it belongs to no cluster yet
+			return // the machine does not belong to a cluster yet
 		}
 		for _, a := range reachable(m.Addresses) {
 			found(m.Text[node.TextCluster], id, net.JoinHostPort(a.String(), strconv.Itoa(m.Port)))
@@ -88,24 +89,26 @@ func findNodes(ctx context.Context, site *discovery.Network, found func(cluster 
 	})
 }
 
-// lookUp gives all addresses that stand behind names, host:port: one name may stand for all
-// machines, as that of a headless service does on Kubernetes.
+// lookUp resolves each host:port in names and calls found with every resulting address. One name
+// may resolve to all machines, as the name of a headless Kubernetes service does.
 func lookUp(ctx context.Context, site *discovery.Network, names []string, found func(address string)) {
 	ctx, cancel := context.WithTimeout(ctx, browseTime)
 	defer cancel()
 	for _, name := range names {
 		host, port, err := net.SplitHostPort(name)
 		if err != nil {
-			continue // the settings are checked
+			continue // cannot happen: the settings were validated
 		}
-		addresses, _ := site.Lookup(ctx, host) // one that nobody knows yet is looked for again
+		// a name that does not resolve yet is retried in the next search
+		addresses, _ := site.Lookup(ctx, host)
 		for _, a := range addresses {
 			found(net.JoinHostPort(a.String(), port))
 		}
 	}
 }
 
-// reachable leaves out addresses that mean something on one link alone, unless there are no others.
+// reachable returns at most triedMax of the addresses. It omits IPv6 link-local addresses unless
+// there are no others.
 func reachable(addresses []netip.Addr) []netip.Addr {
 	var good []netip.Addr
 	for _, a := range addresses {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// printer writes for a person or, with --json, for a machine.
+// printer writes human-readable output, or JSON with --json.
 type printer struct {
 	w    io.Writer
 	json bool
@@ -22,14 +22,14 @@ func newPrinter(c *cobra.Command) printer {
 	return printer{w: c.OutOrStdout(), json: asJSON}
 }
 
-// line writes one line for a person; machines do not see it.
+// line writes a line of human-readable output. It writes nothing with --json.
 func (p printer) line(text string) {
 	if !p.json {
 		_, _ = fmt.Fprintln(p.w, text)
 	}
 }
 
-// object writes one JSON value on a line. Bytes and texts of a map are shown as exact has them.
+// object writes v as one line of JSON. A map is first converted by losslessJSON.
 func (p printer) object(v any) error {
 	if m, ok := v.(map[string]any); ok {
 		v = exact(m)
@@ -42,10 +42,9 @@ func (p printer) object(v any) error {
 	return err
 }
 
-// exact makes the bytes and texts of an object printable so that different ones print differently.
-// Bytes are shown as text, and null as null. JSON cannot hold what is not UTF-8 (every wrong byte
-// would read U+FFFD): such a value keeps that text under its name, and is whole, in base64, under
-// the name with _base64 behind it.
+// losslessJSON converts the byte slices and strings of a map so that JSON encoding loses nothing.
+// Byte slices become strings, and a nil slice becomes null. JSON replaces invalid UTF-8 with
+// U+FFFD, so such a value is also stored in base64, under its name with the suffix _base64.
 func exact(in map[string]any) map[string]any {
 	out := make(map[string]any, len(in))
 	for name, v := range in {
@@ -71,14 +70,14 @@ func exact(in map[string]any) map[string]any {
 		}
 		out[name] = text
 		if !utf8.ValidString(text) {
-			out[name+"_base64"] = []byte(text) // encoding/json writes bytes in base64
+			out[name+"_base64"] = []byte(text) // encoding/json encodes []byte as base64
 		}
 	}
 	return out
 }
 
-// table writes rows in columns for a person, or each row as an object with the headings, in lower
-// case, as names.
+// table writes rows as aligned columns. With --json, it writes each row as an object whose keys are
+// the headings in lower case.
 func (p printer) table(headings []string, rows [][]any) error {
 	if p.json {
 		for _, row := range rows {

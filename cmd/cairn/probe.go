@@ -50,11 +50,11 @@ func probeCommand() *cobra.Command {
 	return c
 }
 
-// probed is what is said of a directory's disk.
+// probeReport is the result of benchmarking the disk that holds a directory.
 type probed struct {
 	Dir        string `json:"directory"`
 	FileSystem string `json:"file_system"`
-	Disk       string `json:"disk"` // as probe.Name has it
+	Disk       string `json:"disk"` // see probe.Name
 	probe.Result
 	Kept bool `json:"kept"`
 	on   []string
@@ -85,13 +85,14 @@ func measureDisk(ctx context.Context, dir string) (probed, error) {
 	return p, likeItsDir(filepath.Join(dir, probe.Kept))
 }
 
-// holdsNode tells whether a node has its data in a directory.
+// holdsNode reports whether dir is a node's data directory.
 func holdsNode(dir string) bool {
 	node, err := datadir.Read(vfs.OS(), dir)
 	return err == nil && node.Number != 0
 }
 
-// likeItsDir gives a file to the owner of its directory: root may have written it for the node's user.
+// chownToDirOwner gives a file the owner of its directory, because root may have written the file
+// on behalf of the node's user.
 func likeItsDir(name string) error {
 	info, err := os.Stat(filepath.Dir(name))
 	if err != nil {
@@ -130,7 +131,7 @@ func (p probed) String() string {
 	return b.String()
 }
 
-// digits rounds a time to three digits.
+// digits rounds a duration to three significant digits.
 func digits(d time.Duration) time.Duration {
 	unit := time.Duration(1)
 	for d/unit >= 1000 {

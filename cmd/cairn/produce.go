@@ -73,7 +73,7 @@ func compressionOf(name string) (kgo.CompressionCodec, error) {
 	return codec, nil
 }
 
-// producing writes records and counts the acknowledged ones. The first failure ends it.
+// producer writes records and counts acknowledgements. It stops at the first failure.
 type producing struct {
 	client    *kgo.Client
 	met       *retries
@@ -81,18 +81,18 @@ type producing struct {
 	topic     string
 	separator []byte
 	partition int32
-	// timeout is how long no record may be acknowledged while some wait. streams: not before the
-	// end of the input, because what feeds a log into a topic must outlast a cluster that is away
-	// for an hour.
+	// timeout is how long pending records may go without any acknowledgement. If streams is set,
+	// the timeout applies only after the end of the input, so that a log shipper survives a long
+	// cluster outage.
 	timeout time.Duration
 	streams bool
 
-	mu    sync.Mutex // protects what follows; nothing is called while it is held
+	mu    sync.Mutex // protects the fields below; nothing is called while it is held
 	sent  int
 	acked int
-	ended bool // no more input comes
+	ended bool // the input has ended
 	err   error
-	// refused is the record that err is about.
+	// refused is the record that failed with err.
 	refused *kgo.Record
 }
 
@@ -101,7 +101,7 @@ func (p *producing) all(ctx context.Context, in io.Reader, values []string) (int
 	defer cancel(nil)
 	go p.watch(ctx, cancel)
 	read := make(chan error, 1)
-	go func() { // a read of standard input cannot be ended
+	go func() { // in a goroutine, because a read of standard input cannot be canceled
 		var err error
 		if len(values) > 0 {
 			for _, v := range values {
@@ -131,7 +131,8 @@ func (p *producing) all(ctx context.Context, in io.Reader, values []string) (int
 	return p.acked, nil
 }
 
-// watch says on what records wait, and ends the command when they have waited for too long.
+// watch periodically prints why records are not acknowledged, and cancels the command when the
+// timeout expires.
 func (p *producing) watch(ctx context.Context, end context.CancelCauseFunc) {
 	start, acked := time.Now(), 0
 	ticker := time.NewTicker(time.Second)
@@ -160,7 +161,7 @@ func (p *producing) watch(ctx context.Context, end context.CancelCauseFunc) {
 	}
 }
 
-// limit is how long records may wait now, 0 for ever. p.mu is held.
+// limit returns the timeout that currently applies, or 0 for none. The caller holds p.mu.
 func (p *producing) limit() time.Duration {
 	if p.streams && !p.ended {
 		return 0

@@ -26,7 +26,8 @@ func quotaCommand() *cobra.Command {
 	return c
 }
 
-// quotaOf are the flags that name whose a quota is, beside the user.
+// quotaEntityFlags are the flags that select a quota's client id and IP address. The user is a
+// positional argument.
 type quotaOf struct{ client, ip *string }
 
 func addQuotaOf(c *cobra.Command) quotaOf {
@@ -36,7 +37,8 @@ func addQuotaOf(c *cobra.Command) quotaOf {
 	}
 }
 
-// entity takes the user from the front of the arguments, where there is one, and leaves the rest.
+// entity returns the quota entity and the remaining arguments. The first argument is the user,
+// unless it is the name of a quota.
 func (o quotaOf) entity(args []string) (kadm.ClientQuotaEntity, []string, error) {
 	user := ""
 	if len(args) > 0 {
@@ -139,7 +141,7 @@ func alterQuotas(c *cobra.Command, entity kadm.ClientQuotaEntity, ops []kadm.Alt
 	return nil
 }
 
-// describe names whose a quota is.
+// describe returns a description of a quota entity, such as "user anna, client-id web".
 func describe(entity kadm.ClientQuotaEntity) string {
 	var parts []string
 	for _, part := range entity {
@@ -148,7 +150,8 @@ func describe(entity kadm.ClientQuotaEntity) string {
 	return strings.Join(parts, ", ")
 }
 
-// nameIn is a part of an entity, as people write it.
+// nameIn returns the name of one component of an entity: "*" for the default entity, and "-" if the
+// component is absent.
 func nameIn(entity kadm.ClientQuotaEntity, kind string) string {
 	for _, part := range entity {
 		if part.Type == kind && part.Name == nil {

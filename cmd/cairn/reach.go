@@ -9,20 +9,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// reach knows whether a consumer can read all its partitions: whether each of their leaders answers
-// its fetches. While one does not, that no record comes means nothing. It is a hook of the client.
+// fetchTracker is a client hook that tracks whether the leader of every assigned partition responds
+// to fetches. Only then does the absence of records mean that the consumer is idle.
 type reach struct {
-	mu       sync.Mutex // protects what follows; nothing is called while it is held
-	assigned bool       // also where it was given no partition, because others have them all
+	mu       sync.Mutex // protects the fields below; nothing is called while it is held
+	assigned bool       // an assignment was received, even an empty one
 	mine     map[string][]int32
-	at       time.Time          // when mine last changed
-	answered map[int32]*answers // since then, by node
+	at       time.Time          // when the assignment last changed
+	answered map[int32]*answers // fetch responses since that change, by node
 }
 
-// answers are when a node has answered the first fetch and the last.
+// responseTimes are the times of a node's first and latest fetch response.
 type answers struct{ first, last time.Time }
 
-// assign adds partitions; kgo.OnPartitionsAssigned calls it with none too.
+// assign adds partitions to the assignment. kgo.OnPartitionsAssigned also calls it with an empty
+// set.
 func (r *reach) assign(_ context.Context, _ *kgo.Client, added map[string][]int32) {
 	r.change(func() {
 		r.assigned = true
@@ -32,7 +33,7 @@ func (r *reach) assign(_ context.Context, _ *kgo.Client, added map[string][]int3
 	})
 }
 
-// revoke takes partitions away; the next assignment follows.
+// revoke removes partitions from the assignment. A call of assign follows.
 func (r *reach) revoke(_ context.Context, _ *kgo.Client, lost map[string][]int32) {
 	r.change(func() {
 		r.assigned = false
@@ -74,8 +75,8 @@ func (r *reach) OnBrokerRead(node kgo.BrokerMetadata, key int16, _ int, _, _ tim
 	}
 }
 
-// since is from when on all partitions could be read. all is false where a partition's leader has
-// not answered within the last window, or nobody has assigned partitions yet.
+// since returns the time since which all assigned partitions have been readable. all is false if
+// there is no assignment yet, or if a partition's leader has not responded within window.
 func (r *reach) since(leader func(topic string, partition int32) int32, now time.Time, window time.Duration) (at time.Time, all bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,7 +96,8 @@ func (r *reach) since(leader func(topic string, partition int32) int32, now time
 	return at, true
 }
 
-// leaderOf is how a client finds a partition's leader: in what it knows, without asking. -1: none.
+// leaderOf returns a function that looks up a partition's leader in the client's cached metadata.
+// The function returns -1 if there is no leader.
 func leaderOf(client *kgo.Client) func(string, int32) int32 {
 	return func(topic string, partition int32) int32 {
 		leader, _, err := client.PartitionLeader(topic, partition)

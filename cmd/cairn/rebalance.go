@@ -107,7 +107,7 @@ func partitionName(topic string, partition int32) string {
 	return fmt.Sprintf("%s-%d", topic, partition)
 }
 
-// numbers are boxes, or a dash for none.
+// numbers formats node numbers as a comma-separated list, or as a dash if there are none.
 func numbers(list []int32) string {
 	if len(list) == 0 {
 		return "-"

@@ -17,7 +17,7 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// advice says what to do about an error that does not say it itself; empty: nothing is known.
+// advice returns a remedy for an error whose own text has none, or "" if no remedy is known.
 func advice(err error) string {
 	is := func(kinds ...error) bool {
 		return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
@@ -26,7 +26,8 @@ func advice(err error) string {
 	switch {
 	case errors.As(err, &foreign):
 		return "The server's certificate is not signed by the CA in --ca. Run `cairn cluster ca` on a node's machine to get the cluster's CA certificate."
-	case strings.Contains(err.Error(), "remote error: tls: bad certificate"): // crypto/tls has no type for it
+	// crypto/tls has no exported type for this error
+	case strings.Contains(err.Error(), "remote error: tls: bad certificate"):
 		return "The server rejected the certificate in --cert. `cairn user certificate NAME` issues a new one."
 	case clusterFails(err):
 		return "The cluster cannot handle the request right now. Run `cairn doctor` to find out why."
@@ -38,14 +39,15 @@ func advice(err error) string {
 		return "ACLs are disabled. Set authorizer.class.name = \"org.apache.kafka.metadata.authorizer.StandardAuthorizer\" in the [kafka] table on every node first."
 	case is(zk.ErrNoAuth):
 		return "Use --user to log in as an authorized user. Access depends on the znode's ACL, and under /cairn on the user's role."
-	case strings.HasSuffix(err.Error(), fmt.Sprint("unknown error: ", int(jute.SessionClosedRequireSASLAuth))): // the library's words
+	// the client library's text for this error code
+	case strings.HasSuffix(err.Error(), fmt.Sprint("unknown error: ", int(jute.SessionClosedRequireSASLAuth))):
 		return "This ZooKeeper listener requires a login: use --user with a user created by `cairn user create NAME --zookeeper`."
 	}
 	return ""
 }
 
-// explainRefusal says why a broker refused a record. The client gives the error's code alone, and
-// not the text that came with it.
+// explainRefusal adds the likely reason why a broker rejected record r. The client exposes only the
+// error code, not the broker's message.
 func explainRefusal(ctx context.Context, client *kgo.Client, r *kgo.Record, err error) error {
 	if r == nil || len(r.Key) > 0 || !errors.Is(err, kerr.InvalidRecord) {
 		return err

@@ -15,7 +15,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// stoppedNode is what a command needs that works on the data of a node that does not run.
+// stoppedNode returns the configuration and dependencies for commands that work on the data
+// directory of a stopped node.
 func stoppedNode(data string) (node.Config, node.Deps) {
 	wall := clock.System()
 	return node.Config{Version: version, Data: data, Limits: limits.Derive(0)},
@@ -34,8 +35,8 @@ node, and choose what to do with its data:
            with --discard on it, and start it. Kafka partitions stay without a leader if this node
            may lack records that its peers had; cairn doctor explains how to recover them.`
 
-// keptNext is what to do once a node's data were kept. The others have data of their own, and give
-// them up for nobody.
+// keptNext describes the next steps after --keep. The other nodes have their own data and never
+// discard it automatically.
 const keptNext = "Start this node. Servers %v keep running separately: stop each in turn, run `cairn cluster rejoin --discard` on it, and start it."
 
 func clusterRejoin() *cobra.Command {

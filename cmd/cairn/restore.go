@@ -59,7 +59,7 @@ func restoreCommand() *cobra.Command {
 	return c
 }
 
-// restoring is one call of the command.
+// restorer is the state of one run of `cairn restore`.
 type restoring struct {
 	c                  *cobra.Command
 	file               string
@@ -86,7 +86,8 @@ func (r *restoring) run() error {
 	return r.print()
 }
 
-// read makes a backup of whatever is to be restored. bytesMax is a bound on memory, 0 is none.
+// read loads the source, a file or a ZooKeeper data directory, as a backup. bytesMax limits its
+// size in memory; 0 means no limit.
 func (r *restoring) read(bytesMax int64) (b *znode.Backup, err error) {
 	if r.from != "" {
 		dir, logs, err := absolute(r.from, r.logs)
@@ -129,7 +130,7 @@ func (r *restoring) open() (vfs.File, io.Reader, error) {
 	return f, in, nil
 }
 
-// offline restores into a directory.
+// offline restores into the data directory of a stopped node.
 func (r *restoring) offline() error {
 	cfg := configs.Defaults()
 	for name, value := range map[string]string{"data": r.data, "memory": r.memory} {
@@ -162,7 +163,7 @@ func (r *restoring) offline() error {
 	return err
 }
 
-// sendFile sends a file as it is to a running box, which looks whether it is whole.
+// sendFile uploads the file unchanged to a running node, which validates it.
 func (r *restoring) sendFile() error {
 	f, in, err := r.open()
 	if err != nil {
@@ -172,7 +173,7 @@ func (r *restoring) sendFile() error {
 	return r.send(in)
 }
 
-// sendTree reads a ZooKeeper's directory and sends what it makes of it.
+// sendTree converts a ZooKeeper data directory to a backup and uploads it.
 func (r *restoring) sendTree() error {
 	b, err := r.read(0)
 	if err != nil {
@@ -180,9 +181,10 @@ func (r *restoring) sendTree() error {
 	}
 	read := r.report
 	out, in := io.Pipe()
-	go func() { in.CloseWithError(carry.Write(in, b)) }() // it ends with the request, which closes the other end
+	// exits when the request closes the other end of the pipe
+	go func() { in.CloseWithError(carry.Write(in, b)) }()
 	err = r.send(out)
-	_ = out.Close() // what was not sent is not needed
+	_ = out.Close() // discard whatever was not sent
 	read.Nodes = r.report.Nodes
 	r.report = read
 	return err

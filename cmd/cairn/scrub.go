@@ -66,11 +66,12 @@ const (
 	scrubPollInterval = 200 * time.Millisecond
 	// scrubProgressInterval is how often a line of progress is printed.
 	scrubProgressInterval = 2 * time.Second
-	// scrubPatience is how long a node may fail to respond, or go on with a repair after its pass.
+	// scrubGracePeriod is how long the command keeps waiting for a node that does not respond, or
+	// that is still repairing after its pass.
 	scrubPatience = 30 * time.Second
 )
 
-// scrubNow starts a pass and follows it to its end.
+// scrubNow starts a scrub and reports its progress until it ends.
 func scrubNow(c *cobra.Command, request doctor.ScrubRequest) error {
 	body, err := json.Marshal(request)
 	if err != nil {
@@ -107,9 +108,9 @@ func scrubNow(c *cobra.Command, request doctor.ScrubRequest) error {
 	}
 }
 
-// followScrub brings nodes up to date with a poll. Repairs from before the start are left out.
-// running says that a node is at work on the request, and unsettled that one did not respond or is
-// still repairing.
+// followScrub updates nodes with the result of a poll, omitting repairs that predate the scrub.
+// running is true if a node is still working on the request. unsettled is true if a node did not
+// respond or is still repairing.
 func followScrub(started, polled, nodes []doctor.ScrubStatus) (running, unsettled bool) {
 	for i, before := range started {
 		j := slices.IndexFunc(polled, func(s doctor.ScrubStatus) bool { return s.Node == before.Node })
@@ -136,7 +137,7 @@ func followScrub(started, polled, nodes []doctor.ScrubStatus) (running, unsettle
 	return running, unsettled
 }
 
-// ofTopic leaves out the reports about anything but a topic, if one is named.
+// ofTopic removes all damage reports except those about topic. An empty topic keeps all reports.
 func ofTopic(nodes []doctor.ScrubStatus, topic string) []doctor.ScrubStatus {
 	for i := range nodes {
 		nodes[i].Damage = slices.DeleteFunc(nodes[i].Damage, func(r doctor.DamageReport) bool { return topic != "" && r.Topic() != topic })
@@ -163,8 +164,8 @@ func verifiedOf(s doctor.ScrubStatus) string {
 
 func mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
 
-// printScrub prints a row for each node and a line for each finding. ended says that a requested
-// pass is over.
+// printScrub prints a row for each node and a line for each finding. ended is true if a requested
+// scrub has finished.
 func printScrub(out printer, nodes []doctor.ScrubStatus, ended bool) error {
 	var rows [][]any
 	var lines []string

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// servedLag describes a group whose partitions the server assigns (KIP-848), as kadm's Lag does
-// others.
+// consumerGroupLag returns the lag of a group that uses the consumer protocol (KIP-848). kadm's Lag
+// supports only classic groups.
 func servedLag(ctx context.Context, adm *kadm.Client, name string) (kadm.DescribedGroupLag, error) {
 	g := kadm.DescribedGroupLag{Group: name, Lag: kadm.GroupLag{}}
 	described, err := adm.DescribeConsumerGroups(ctx, name)

@@ -82,7 +82,8 @@ func startCommand() *cobra.Command {
 	return c
 }
 
-// configuration gathers file, variables and flags, the later ones winning.
+// configuration merges the configuration file, the environment variables and the flags, in
+// increasing order of precedence.
 func configuration(c *cobra.Command) (*configs.Config, error) {
 	cfg := configs.Defaults()
 	if name, _ := c.Flags().GetString("config"); name != "" {
@@ -107,10 +108,10 @@ func configuration(c *cobra.Command) (*configs.Config, error) {
 	return &cfg, cfg.Finish()
 }
 
-// timerSlack is half of the shortest sleep that anything here asks for, which is a millisecond.
+// timerSlack is half of the shortest sleep in cairn, which is one millisecond.
 const timerSlack = 500 * time.Microsecond
 
-// start runs a box until a signal, or until it can serve no more.
+// start runs a node until it receives a signal or fails.
 func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error {
 	level, err := cfg.Level()
 	if err != nil {
@@ -121,7 +122,8 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 	if err != nil {
 		return err
 	}
-	// A damaged identity is for node.Open to repair or report: it decides what is valid.
+	// Skip validation if the node's identity file is damaged. node.Open repairs or reports it, and
+	// the identity determines which settings are valid.
 	if _, err := datadir.Read(vfs.OS(), nodeConfig.Data); err == nil {
 		if _, err := validate(cfg, nodeConfig); err != nil {
 			return err
@@ -168,25 +170,26 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 	}
 }
 
-// tellWaiting says what a start waits for, "" when it waits no more, to whoever reads the log and
-// to the service manager.
+// logWaiting tells the log and the service manager what the start is waiting for. An empty string
+// means that the wait is over.
 func tellWaiting(log *slog.Logger, what string) {
 	if what == "" {
 		log.Info("the network is available, continuing startup")
-		_ = service.Notify("STATUS=starting") // for people; the start does not need it
+		_ = service.Notify("STATUS=starting") // informational only
 		return
 	}
 	log.Warn("waiting for the network", "for", what)
 	tellStart("waiting for " + what)
 }
 
-// tellStart tells the service manager that the start takes longer: until the next word, and again
-// as long.
+// extendStartTimeout reports the status to the service manager and extends its start timeout by two
+// minutes, which covers the time until the next report.
 func tellStart(status string) {
-	_ = service.Notify("STATUS=" + status + "\nEXTEND_TIMEOUT_USEC=120000000") // for people; the start does not need it
+	_ = service.Notify("STATUS=" + status + "\nEXTEND_TIMEOUT_USEC=120000000") // informational only
 }
 
-// unlessStopped is the error of a start, or nil where it is that somebody stopped it.
+// unlessStopped returns err, or nil if err only means that the start was interrupted by a stop
+// request.
 func unlessStopped(ctx context.Context, log *slog.Logger, err error) error {
 	if ctx.Err() == nil || !errors.Is(err, context.Cause(ctx)) {
 		return err
@@ -195,7 +198,7 @@ func unlessStopped(ctx context.Context, log *slog.Logger, err error) error {
 	return nil
 }
 
-// nodeConfig turns the settings into what a box is made of.
+// nodeConfig converts the settings into a node.Config.
 func nodeConfig(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	facts, err := host.Read()
 	if err != nil {
@@ -206,7 +209,7 @@ func nodeConfig(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 		return node.Config{}, err
 	}
 	if memory == 0 {
-		memory = facts.MemoryBytes / 4 // the rest is the page cache's, and other programs'
+		memory = facts.MemoryBytes / 4 // leave the rest to the page cache and other programs
 	}
 	bounds := limits.Derive(memory)
 	if err := bounds.Check(); err != nil {
@@ -256,8 +259,8 @@ func kafkaConfig(cfg *configs.Config) (*broker.Asked, error) {
 	}, err
 }
 
-// zooConfig sets the ZooKeeper wing up from ZooKeeper's own file. Kafka serves too only where its
-// address was given.
+// zooConfig configures the node from a zoo.cfg. Kafka is served only if kafka-listen is set
+// explicitly.
 func zooConfig(nc node.Config, cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	file, err := zoocfg.Load(zoocfg.Source{
 		File: cfg.ZooCfg, JVMFlags: []string{os.Getenv("SERVER_JVMFLAGS"), os.Getenv("JVMFLAGS")}, ReadFile: plaintext.ReadFile,

@@ -61,10 +61,10 @@ func topicCreate() *cobra.Command {
 	return c
 }
 
-// topicID writes an id as Kafka's tools do.
+// topicID formats a topic id as Kafka's tools do.
 func topicID(id kadm.TopicID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// explained joins a protocol error with the server's own words.
+// explained appends the broker's error message to a protocol error.
 func explained(err error, message string) error {
 	if message == "" || strings.Contains(err.Error(), message) {
 		return err
@@ -291,7 +291,8 @@ func topicTrim() *cobra.Command {
 	return c
 }
 
-// effectOf says what a setting does in cairn, from the registry that the server uses as well.
+// effectOf returns the EFFECT column: whether the setting has an effect in cairn. It uses the same
+// registry of settings as the broker.
 func effectOf(s kadm.Config) string {
 	if d, ok := settings.TopicDefinition(s.Key); ok && d.Effect == settings.NoEffect {
 		return "none yet"

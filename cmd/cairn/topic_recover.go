@@ -53,8 +53,8 @@ func topicRecover() *cobra.Command {
 	return c
 }
 
-// recoverPartitions returns a row for each partition that has got a leader, and an error that names
-// the others.
+// recoverPartitions elects leaders for leaderless partitions. It returns a table row for each
+// partition that got a leader, and an error that lists the others.
 func recoverPartitions(ctx context.Context, adm *kadm.Client, names []string, empty bool) (rows [][]any, err error) {
 	cluster, err := adm.Metadata(ctx, names...)
 	if err != nil {
@@ -100,8 +100,8 @@ func recoverPartitions(ctx context.Context, adm *kadm.Client, names []string, em
 	return rows, errors.Join(append(failed, err)...)
 }
 
-// replacements chooses new replicas for a partition that has no online one. It keeps the
-// replication factor as far as there are nodes.
+// replacements chooses new replicas for a partition that has no online replica. It keeps the
+// replication factor if there are enough nodes.
 func replacements(p kadm.PartitionDetail, online []int32, allowed bool) ([]int32, error) {
 	others := slices.DeleteFunc(slices.Clone(online), func(id int32) bool { return slices.Contains(p.Replicas, id) })
 	switch {
@@ -114,8 +114,9 @@ func replacements(p kadm.PartitionDetail, online []int32, allowed bool) ([]int32
 	return slices.Concat(others[first:], others[:first])[:min(len(p.Replicas), len(others))], nil
 }
 
-// electUnclean repeats unclean elections until the metadata shows a leader for each partition: a
-// new replica takes a moment to come online. It returns the partitions that have one.
+// electUnclean retries unclean elections until the metadata shows a leader for each partition,
+// because a new replica takes a moment to come online. It returns the partitions that have a
+// leader.
 func electUnclean(ctx context.Context, adm *kadm.Client, wanted kadm.TopicsSet) (elected []kadm.PartitionDetail, err error) {
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
@@ -151,7 +152,7 @@ func electUnclean(ctx context.Context, adm *kadm.Client, wanted kadm.TopicsSet) 
 	return elected, nil
 }
 
-// partitionNames names the first partition of a set that is not empty, and counts the others.
+// partitionNames names the first partition of a non-empty set and counts the others.
 func partitionNames(set kadm.TopicsSet) string {
 	count := 0
 	set.Each(func(string, int32) { count++ })

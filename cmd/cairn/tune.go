@@ -22,7 +22,7 @@ func tuneCommand() *cobra.Command {
 	return c
 }
 
-// tuned is the machine that a command is about.
+// tuneTarget is the machine to tune: its root directory and the node's data directory.
 type tuned struct{ root, data string }
 
 func addMachine(c *cobra.Command) *tuned {
@@ -49,7 +49,7 @@ func (t *tuned) look() (tune.Facts, error) {
 	return f, nil
 }
 
-// remedy says how settings are changed that are not as planned.
+// remedy tells the user how to change settings that differ from the plan.
 func remedy(m host.Machine) string {
 	if m.Container != "" {
 		return "in a container, `cairn tune plan` explains how to change them"
@@ -57,7 +57,7 @@ func remedy(m host.Machine) string {
 	return "`cairn tune apply` changes them"
 }
 
-// addJournal is where the settings are noted that were changed.
+// addJournal adds the flag for the file that records the original values of changed settings.
 func addJournal(c *cobra.Command) *string {
 	return c.Flags().String("journal", "/var/lib/cairn-tune/journal.json", "file that records the original values of the settings")
 }
@@ -176,7 +176,8 @@ func tuneApply() *cobra.Command {
 	return c
 }
 
-// printResults says what became of the settings, or that there was nothing to do.
+// printResults prints the outcome for each setting. If there are no results, it prints the text in
+// nothing.
 func printResults(out printer, results []tune.Result, err error, nothing string) error {
 	failed := 0
 	for _, r := range results {

@@ -12,7 +12,8 @@ import (
 	"cairn/configs"
 )
 
-// Files of the service that a package installs. `cairn data move` writes the second one, which wins.
+// Configuration files of the packaged service. `cairn data move` writes the second file, which
+// takes precedence.
 const (
 	serviceSettings = "etc/cairn/cairn.toml"
 	serviceMoved    = "etc/systemd/system/cairn.service.d/data.conf"
@@ -20,9 +21,9 @@ const (
 
 const dataHelp = " (default: the installed service's data directory, or else ./cairn-data)"
 
-// dataDir finds the data directory of this machine's node, for commands that ask no running node. The
-// first of these that says it counts: the flag, CAIRN_DATA, the file that CAIRN_CONFIG names, and the
-// service, whose files are below root.
+// dataDir returns the data directory of this machine's node, without contacting the node. In order
+// of precedence, it uses the flag's value, CAIRN_DATA, the file in CAIRN_CONFIG, and the service's
+// files under root.
 func dataDir(said, root string) (string, error) {
 	dir := cmp.Or(said, os.Getenv("CAIRN_DATA"))
 	if dir == "" && os.Getenv("CAIRN_CONFIG") == "" {
@@ -43,9 +44,9 @@ func dataDir(said, root string) (string, error) {
 	return whole, nil
 }
 
-// movedTo is the directory that a file of settings for the service manager names, or nothing.
+// movedTo returns the data directory that a systemd drop-in file sets, or "" if it sets none.
 func movedTo(file string) string {
-	text, _ := os.ReadFile(file) // most machines have none
+	text, _ := os.ReadFile(file) // the file is usually absent
 	for line := range strings.Lines(string(text)) {
 		if dir, ok := strings.CutPrefix(strings.TrimSpace(line), `Environment="CAIRN_DATA=`); ok {
 			return strings.TrimSuffix(dir, `"`)

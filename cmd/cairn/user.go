@@ -80,7 +80,7 @@ func userWithPassword(verb, short string) *cobra.Command {
 	return c
 }
 
-// userBySecret has a node make a user for somebody who knows the cluster's secret.
+// userBySecret creates a user with a request that is authenticated by the join secret.
 func userBySecret(ctx context.Context, file, at, saved string, q node.UserChange) error {
 	s, address, err := bySecret(ctx, file, at)
 	if err != nil {
@@ -96,8 +96,8 @@ func userBySecret(ctx context.Context, file, at, saved string, q node.UserChange
 	return nil
 }
 
-// bySecret finds a node of the cluster that has the secret in a file: the one at an address, or one
-// that answers on the LAN.
+// bySecret reads the join secret from file, and returns it with the address of a node: at if it is
+// given, or else a node discovered on the LAN.
 func bySecret(ctx context.Context, file, at string) (s identity.Secret, address string, err error) {
 	read, err := secretIn(file)
 	if err != nil {
@@ -115,7 +115,7 @@ func bySecret(ctx context.Context, file, at string) (s identity.Secret, address 
 	return *read, list[0], nil
 }
 
-// askPassword reads a password, and says what is wrong with it before anybody is asked.
+// askPassword reads a new password and validates it before any node is contacted.
 func askPassword(c *cobra.Command, file string) (string, error) {
 	in := c.InOrStdin()
 	var password string
@@ -143,7 +143,7 @@ func askPassword(c *cobra.Command, file string) (string, error) {
 	return password, access.CheckPassword(password)
 }
 
-// passwordIn is the first line of a file.
+// passwordIn returns the first line of a file.
 func passwordIn(file string) (string, error) {
 	b, err := plaintext.ReadFile(file)
 	if err != nil {
@@ -189,7 +189,7 @@ func userRole() *cobra.Command {
 	}
 }
 
-// keyFile is where a user's key and certificate are, unless somebody says otherwise.
+// keyFile returns the default name of the file with a user's key and certificate.
 func keyFile(user string) string { return strings.ReplaceAll(user, "/", "_") + ".pem" }
 
 func userCertificate() *cobra.Command {

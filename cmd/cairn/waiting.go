@@ -15,22 +15,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A command that waits for the cluster says so after speakAfter, and again every speakEvery. It
-// gives up after giveUpAfter.
+// A command that is stalled prints the reason after reportAfter, and again every reportEvery. By
+// default it fails after giveUpAfter.
 const (
 	speakAfter  = 5 * time.Second
 	speakEvery  = 30 * time.Second
 	giveUpAfter = time.Minute
 )
 
-// stall decides when a command that waits speaks, and when it gives up. It counts from the last
-// progress.
+// stall decides when a stalled command reports the stall and when it gives up. It measures time
+// from the last progress.
 type stall struct {
-	since time.Duration // of the last progress
-	said  time.Duration // when it spoke since then; 0: it has not
+	since time.Duration // time of the last progress
+	said  time.Duration // time of the last report since then; 0 if there was none
 }
 
-// step is told the time, whether something waits, and how long that may take; a limit of 0 is none.
+// step updates the state with the current time and with whether the command is waiting. It returns
+// whether to report the stall now, and whether limit has expired. A limit of 0 never expires.
 func (s *stall) step(now time.Duration, waits bool, limit time.Duration) (speak, over bool) {
 	if !waits {
 		*s = stall{since: now}
@@ -46,8 +47,8 @@ func (s *stall) step(now time.Duration, waits bool, limit time.Duration) (speak,
 	return true, false
 }
 
-// retries is a logger of the Kafka client. It remembers the last error after which the client tried
-// again: nothing else tells it.
+// retryLogger is a logger for the Kafka client that remembers the last error that the client
+// retried. The client exposes such errors in no other way.
 type retries struct {
 	mu   sync.Mutex // protects last
 	last error
@@ -73,19 +74,19 @@ func (r *retries) err() error {
 	return r.last
 }
 
-// clusterFails reports whether an error says no more than that some of the cluster is not there.
+// clusterFails reports whether err means only that part of the cluster is unavailable.
 func clusterFails(err error) bool {
 	return slices.ContainsFunc([]error{
 		kerr.NotController, kerr.RequestTimedOut, kerr.CoordinatorNotAvailable, kerr.LeaderNotAvailable, kerr.NotLeaderForPartition,
 	}, func(kind error) bool { return errors.Is(err, kind) })
 }
 
-// obstacles says why partitions cannot be written or read now: what the cluster knows of them, or
-// else what the client met last.
+// stallReason explains why the topics' partitions cannot be written or read right now. It uses the
+// cluster's metadata, and falls back to the client's last error.
 func obstacles(ctx context.Context, client *kgo.Client, met *retries, topics ...string) string {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
-	adm := kadm.NewClient(client) // it shares the client, which its owner closes
+	adm := kadm.NewClient(client) // not closed here, because it shares the caller's client
 	meta, err := adm.Metadata(ctx, topics...)
 	if err != nil {
 		return "the cluster is not responding: " + err.Error()
@@ -119,7 +120,7 @@ func obstacles(ctx context.Context, client *kgo.Client, met *retries, topics ...
 	return strings.Join(found, ", ")
 }
 
-// minInSync is a topic's min.insync.replicas; 0 where it is not known.
+// minInSync returns a topic's min.insync.replicas, or 0 if it is unknown.
 func minInSync(ctx context.Context, adm *kadm.Client, topic string) int {
 	configs, err := adm.DescribeTopicConfigs(ctx, topic)
 	if err != nil || len(configs) == 0 {

@@ -20,7 +20,7 @@ func zkCommand() *cobra.Command {
 	return c
 }
 
-// zkRun makes the body of a command that needs a connection.
+// zkRun returns a command body that connects to ZooKeeper and calls f.
 func zkRun(f func(c *cobra.Command, conn *znodes, args []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		conn, err := zooKeeper(c)
@@ -205,7 +205,7 @@ func zkWatch() *cobra.Command {
 	}
 }
 
-// watchZnode prints what happens to a znode and its list of children. One-shot watches are armed
+// watchZnode prints events on a znode and on its list of children. It sets the one-shot watches
 // again after each event.
 func watchZnode(out printer, conn *znodes, path string) error {
 	for {

@@ -7,10 +7,10 @@ import (
 	"cairn/engine/node"
 )
 
-// zookeeperSettings are what each client of ZooKeeper is told in its own words.
+// zookeeperSettings are the connection settings of a ZooKeeper client, independent of its library.
 type zookeeperSettings struct {
 	node.ZooKeeperListener
-	user string // empty: the client does not log in
+	user string // empty if the client does not authenticate
 }
 
 func (z zookeeperSettings) remarks(comment string) string {
@@ -26,8 +26,8 @@ func (z zookeeperSettings) remarks(comment string) string {
 	return text
 }
 
-// zookeeperForms are the settings in the words of each client. Where they come from: the arguments of
-// KazooClient (2.11), and DigestLoginModule and ZKClientConfig of Apache ZooKeeper.
+// zookeeperForms maps each ZooKeeper client to the function that renders its settings. Sources: the
+// arguments of KazooClient (2.11), and DigestLoginModule and ZKClientConfig of Apache ZooKeeper.
 var zookeeperForms = map[string]func(zookeeperSettings) string{"kazoo": kazooSettings, "zkcli": zkcliSettings}
 
 func kazooSettings(z zookeeperSettings) string {
@@ -47,11 +47,12 @@ func kazooSettings(z zookeeperSettings) string {
 	return b.String()
 }
 
-// zkcliSettings are a JAAS file. What else zkCli.sh is told stands in its comments.
+// zkcliSettings returns a JAAS file. A comment in the file has the zkCli.sh command line with the
+// remaining settings.
 func zkcliSettings(z zookeeperSettings) string {
 	var flags []string
 	if z.user != "" {
-		// Without the second one ZooKeeper 3.9.5 has no client for DIGEST-MD5.
+		// ZooKeeper 3.9.5 disables the DIGEST-MD5 client unless FIPS mode is off.
 		flags = append(flags, "-Djava.security.auth.login.config=jaas.conf", "-Dzookeeper.fips-mode=false")
 	}
 	if z.TLS {

@@ -17,14 +17,14 @@ import (
 	"cairn/engine/node"
 )
 
-// znodes is a connection to a ZooKeeper server whose paths begin below a chroot, as a connect
-// string host:port/chroot asks for. Paths go in and come out as the user has them.
+// znodes is a ZooKeeper connection that supports a chroot, as in the connect string
+// host:port/chroot. Its methods take and return paths relative to the chroot.
 type znodes struct {
 	*zk.Conn
-	chroot string // empty, or with a slash at its begin and none at its end
+	chroot string // empty, or a path with a leading slash and no trailing slash
 }
 
-// zooKeeper connects and waits for a session, so that a server that is not there is said at once.
+// zooKeeper connects and waits for a session, so that an unreachable server is reported promptly.
 func zooKeeper(c *cobra.Command) (*znodes, error) {
 	text, _ := c.Flags().GetString("servers")
 	addresses, chroot, err := configs.Addresses(text, "2181")
@@ -89,7 +89,8 @@ func zooKeeper(c *cobra.Command) (*znodes, error) {
 	}
 }
 
-// telling notes why a connection ended. The library tells nobody, and tries again.
+// errorRecorder records the read error that ended a connection. The client library reconnects
+// without reporting it.
 type telling struct {
 	net.Conn
 	last *atomic.Pointer[error]
@@ -107,12 +108,12 @@ type silent struct{}
 
 func (silent) Printf(string, ...any) {}
 
-// rotation implements zk.HostProvider: one server after the other, by name. The library's own looks
-// for all names before it connects, and gives up when one of them is not found.
+// rotation implements zk.HostProvider. It tries the servers in turn, without resolving their names.
+// The library's default provider resolves all names up front and fails if any one does not resolve.
 type rotation struct {
-	mu            sync.Mutex // protects what follows
+	mu            sync.Mutex // protects the fields below
 	servers       []string
-	current, last int // last: where the row began
+	current, last int // last is where the current round of attempts began
 }
 
 // Init implements zk.HostProvider.
@@ -149,34 +150,35 @@ func (r *rotation) Connected() {
 	r.last = r.current
 }
 
-// full is a path as the server has it.
+// full converts a path relative to the chroot into the server's path.
 func (z *znodes) full(path string) string {
 	if z.chroot == "" || !strings.HasPrefix(path, "/") {
-		return path // one without a slash is refused as it is
+		return path // a path without a leading slash is passed on, to be rejected
 	}
 	return z.chroot + strings.TrimSuffix(path, "/")
 }
 
-// shown is a path as the user has it.
+// shown converts the server's path into a path relative to the chroot.
 func (z *znodes) shown(path string) string { return orRoot(strings.TrimPrefix(path, z.chroot)) }
 
-// Get hides zk.Conn's, and so do the others.
+// Get returns a znode's data. Like the methods below, it overrides zk.Conn's method to apply the
+// chroot.
 func (z *znodes) Get(path string) ([]byte, *zk.Stat, error) { return z.Conn.Get(z.full(path)) }
 
-// Children are the names of a znode's children.
+// Children returns the names of a znode's children.
 func (z *znodes) Children(path string) ([]string, *zk.Stat, error) {
 	return z.Conn.Children(z.full(path))
 }
 
-// ChildrenW also watches them.
+// ChildrenW is like Children, and also sets a watch.
 func (z *znodes) ChildrenW(path string) ([]string, *zk.Stat, <-chan zk.Event, error) {
 	return z.Conn.ChildrenW(z.full(path))
 }
 
-// Exists looks for a znode.
+// Exists reports whether a znode exists.
 func (z *znodes) Exists(path string) (bool, *zk.Stat, error) { return z.Conn.Exists(z.full(path)) }
 
-// ExistsW also watches it.
+// ExistsW is like Exists, and also sets a watch.
 func (z *znodes) ExistsW(path string) (bool, *zk.Stat, <-chan zk.Event, error) {
 	return z.Conn.ExistsW(z.full(path))
 }
@@ -197,7 +199,7 @@ func (z *znodes) Create(path string, data []byte, flags int32, acl []zk.ACL) (st
 	return z.shown(made), err
 }
 
-// CreateParents creates what is missing above a znode, the chroot too.
+// CreateParents creates the missing ancestors of a znode, including the chroot.
 func (z *znodes) CreateParents(path string) error {
 	full := z.full(path)
 	for i, r := range full {

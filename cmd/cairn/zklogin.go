@@ -10,22 +10,23 @@ import (
 	"cairn/engine/access"
 )
 
-// saslConn logs in to ZooKeeper by DIGEST-MD5 on behalf of the client library, which knows no SASL:
-// when the session is there, and before the library sees that.
+// saslConn performs SASL DIGEST-MD5 authentication for the ZooKeeper client library, which does not
+// support SASL. It holds back the connect response, authenticates, and then passes the response on
+// to the library.
 type saslConn struct {
 	net.Conn
 	login login
-	must  bool // the login matters more than to be served
+	must  bool // fail if the server does not support SASL
 	begun bool
-	held  []byte // of the answer to the library's first request
-	// refused is told why the server does not let the client in: the library would only try again.
+	held  []byte // unread part of the connect response
+	// refused receives the reason why authentication failed. The library would only reconnect.
 	refused chan<- error
 }
 
-// Numbers of ZooKeeper's protocol (ZooDefs.OpCode, ConnectResponse).
+// Constants of the ZooKeeper protocol (ZooDefs.OpCode, ConnectResponse).
 const (
 	saslOp          = 102
-	sessionBegins   = 4 // where the timeout stands, behind the protocol's version
+	sessionBegins   = 4 // offset of the session timeout, after the protocol version
 	saslFrameMax    = 64 << 10
 	saslReplyHeader = 16 // xid, zxid, error
 )
@@ -38,11 +39,12 @@ func (c *saslConn) Read(b []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if len(answer) >= sessionBegins+4 && binary.BigEndian.Uint32(answer[sessionBegins:]) != 0 { // else there is no session
+		// a timeout of 0 means that there is no session
+		if len(answer) >= sessionBegins+4 && binary.BigEndian.Uint32(answer[sessionBegins:]) != 0 {
 			if err := c.logIn(); err != nil {
 				select {
 				case c.refused <- err:
-				default: // nobody waits for it any more
+				default: // the receiver is no longer waiting
 				}
 				return 0, err
 			}
@@ -79,7 +81,7 @@ func (c *saslConn) logIn() error {
 	return err
 }
 
-// say sends a message of the login, and gives the answer.
+// exchange sends one SASL token and returns the server's token.
 func (c *saslConn) say(token []byte) ([]byte, error) {
 	request := binary.BigEndian.AppendUint32(nil, uint32(12+len(token)))
 	request = binary.BigEndian.AppendUint32(request, 0) // xid

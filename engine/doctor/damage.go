@@ -8,10 +8,10 @@ import (
 	"cairn/engine/internal/damage"
 )
 
-// damagedMax is how many findings one node's corruption may make.
+// damagedMax is the maximum number of corruption findings per node.
 const damagedMax = 10
 
-// corruption names each file that is not repaired, and counts the repairs.
+// corruption reports each unrepaired file, and summarizes the repaired files.
 func (d *diagnosis) corruption(nodes []ScrubStatus) {
 	for _, n := range nodes {
 		var repaired []string
@@ -37,7 +37,7 @@ func (d *diagnosis) corruption(nodes []ScrubStatus) {
 	}
 }
 
-// DescribeDamage says what is wrong with a file, what came of it, and what an admin can do.
+// DescribeDamage describes a corrupt file, the state of its repair, and what an admin can do.
 func DescribeDamage(r damage.Report) string {
 	accept := ""
 	if r.Topic() != "" {
@@ -62,7 +62,7 @@ func DescribeDamage(r damage.Report) string {
 	return fmt.Sprintf("corruption in %s: %s", where, r.Detail)
 }
 
-// shellWord keeps a topic whose name begins with a dash from being read as a flag.
+// shellWord prevents a topic name that begins with a dash from being parsed as a flag.
 func shellWord(topic string) string {
 	if strings.HasPrefix(topic, "-") {
 		return "-- " + topic
@@ -70,9 +70,10 @@ func shellWord(topic string) string {
 	return topic
 }
 
-// The JSON of /scrub, for the command line, which cannot import the engine's internal packages.
+// Aliases for the JSON types of /scrub. The command line needs them because it cannot import the
+// engine's internal packages.
 type (
-	// DamageReport is one corrupt file.
+	// DamageReport describes one corrupt file.
 	DamageReport = damage.Report
 	// ScrubRequest is the body of POST /scrub/start.
 	ScrubRequest = damage.ScrubRequest

@@ -1,7 +1,7 @@
-// Package doctor diagnoses a node and its cluster: from facts that the node gathers, it makes a
-// list of findings that a person should know. It is what `cairn doctor` shows.
+// Package doctor diagnoses a node and its cluster. It turns the facts that the node gathers into
+// the list of findings that `cairn doctor` prints.
 //
-// It is pure: no I/O, no clock, no goroutine.
+// The package is pure: it does no I/O, reads no clock and starts no goroutine.
 package doctor
 
 import (
@@ -24,70 +24,73 @@ import (
 	"cairn/engine/strain"
 )
 
-// Report is the answer to GET /doctor: all findings, the worst first.
+// Report is the response to GET /doctor. It lists all findings, the most severe first.
 type Report struct {
 	Findings []Finding `json:"findings"`
 }
 
-// Finding is one thing that a person should know about a cluster and the node that was asked.
+// Finding is one result of the diagnosis, about the cluster or about the node that was queried.
 type Finding struct {
 	Grade Grade  `json:"grade"`
 	Text  string `json:"text"`
 }
 
-// Grade says how urgent a finding is.
+// Grade is the severity of a finding.
 type Grade string
 
-// The grades, the worst first.
+// The grades, the most severe first.
 const (
-	Bad  Grade = "bad"  // somebody must do something, or will lose something
-	Note Grade = "note" // good to know
+	Bad  Grade = "bad"  // needs action, or data or availability is at risk
+	Note Grade = "note" // a warning or information
 	Fine Grade = "ok"
 )
 
-// Facts is the input of a diagnosis. A fact that is not known stays at its zero value.
+// Facts is the input of a diagnosis. An unknown fact has its zero value.
 type Facts struct {
-	Failed   error // why the node cannot go on
-	Unready  error // why it serves no clients; nil: it does
+	Failed   error // the fatal error that stopped the node, if any
+	Unready  error // why the node is not serving clients; nil if it is
 	Cluster  ensemble.Cluster
 	Ensemble ensemble.Status
 	Catalog  *catalog.Snapshot // nil without a broker
 	Unkept   []settings.Unkept
-	// Late are partitions with a transaction that nobody ends, and Long transactions that have been open
-	// for LongTransaction.
+	// Late lists the partitions with a hanging transaction. Long lists the transactions that have
+	// been open for at least LongTransaction.
 	Late, Long txn.Some
-	// Scrubs say what corruption each node has found.
+	// Scrubs report the corruption that each node has found.
 	Scrubs  []ScrubStatus
 	Doors   map[string]net.Addr
 	Machine strain.Machine
-	// Certificate is when the first of the operator's certificates ends that clients are shown; zero:
-	// there is none. The cluster's own do not end.
+	// Certificate is the earliest expiry time of the server certificates that the operator
+	// provided, or zero if there are none. Certificates issued by the cluster's own CA do not
+	// expire.
 	Certificate time.Time
-	Space       ensemble.Space // on the device of the ensemble's log
+	Space       ensemble.Space // disk space on the device that holds the raft log
 	Clock       time.Time
-	Credible    bool // the clock shows a time at which this binary may run
-	// GoodClock: the operator vouches for the clock, or the kernel says that it is synchronised.
+	Credible    bool // the clock shows a plausible time for this binary's build date
+	// GoodClock is true if the operator declared the clock trusted, or the kernel reports it as
+	// synchronised.
 	GoodClock bool
-	// NeedsClock are the ways to log in that are closed without a GoodClock.
+	// NeedsClock lists the authentication methods that are disabled unless GoodClock is true.
 	NeedsClock []string
-	// Limits are those of this node, and ClientState is the budget of every broker that responded.
+	// Limits are this node's limits. ClientState is the client state memory usage of every broker
+	// that responded.
 	Limits      []Limit
 	ClientState []budget.Usage
 }
 
-// LongTransaction is how long a transaction may be open before a person is told.
+// LongTransaction is how long a transaction may be open before it is reported.
 const LongTransaction = time.Minute
 
-// membersBehindMax is how many entries of its log a node may lack that keeps up.
+// membersBehindMax is how many raft log entries a node may lag behind before it is reported.
 const membersBehindMax = 1000
 
-// Diagnose gives all findings, the worst first.
+// Diagnose returns all findings, the most severe first.
 func Diagnose(f *Facts) []Finding {
 	d := &diagnosis{}
 	d.process(f)
 	d.members(f.Cluster)
 	d.corruption(f.Scrubs)
-	if f.Catalog != nil && f.Cluster.Leader != 0 { // else it shows what was, and not what is
+	if f.Catalog != nil && f.Cluster.Leader != 0 { // without a leader, the catalog may be stale
 		d.partitions(f.Catalog)
 		d.brokers(f.Catalog)
 		d.unreachable(f.Cluster, f.Catalog)
@@ -114,17 +117,17 @@ func Diagnose(f *Facts) []Finding {
 	return d.found
 }
 
-// Members are the findings about the nodes of a cluster alone.
+// Members returns only the findings about the cluster's membership.
 func Members(c ensemble.Cluster) []Finding {
 	d := &diagnosis{}
 	d.members(c)
 	return d.found
 }
 
-// diagnosis gathers findings. Its methods are called in the order of urgency.
+// diagnosis collects findings. Its methods are called in order of urgency.
 type diagnosis struct {
 	found   []Finding
-	corrupt []string // partitions with a replica that waits for its repair
+	corrupt []string // partitions with a replica that is waiting for repair
 }
 
 func (d *diagnosis) say(g Grade, format string, args ...any) {
@@ -148,7 +151,8 @@ func (d *diagnosis) process(f *Facts) {
 	}
 }
 
-// members says who is missing, and how many more may go.
+// members reports the nodes that are offline or lagging, and how many more failures the quorum
+// tolerates.
 func (d *diagnosis) members(c ensemble.Cluster) {
 	if c.Trouble != "" && c.Leader == 0 {
 		d.say(Bad, "the cluster cannot accept writes: %s", c.Trouble)
@@ -192,7 +196,7 @@ func (d *diagnosis) members(c ensemble.Cluster) {
 	}
 }
 
-// partitions says which of Kafka's partitions are not served, or not whole.
+// partitions reports the Kafka partitions that are offline or under-replicated.
 func (d *diagnosis) partitions(s *catalog.Snapshot) {
 	var offline, corrupt, lost, refused, lacking []string
 	var repair recovery
@@ -211,7 +215,8 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 				}
 			}
 			if s.LeaderOf(p) == catalog.NoLeader && slices.Contains(d.corrupt, name) {
-				corrupt = append(corrupt, name) // its disk is there, and an unclean election would discard it
+				// the data still exists, and an unclean election would discard it
+				corrupt = append(corrupt, name)
 				continue
 			}
 			if s.LeaderOf(p) == catalog.NoLeader {
@@ -253,14 +258,15 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 	}
 }
 
-// lostBy reports whether the disks with the complete partition are lost: all nodes that may lead it
-// are there, and none of them has the disk that it was on.
+// lostBy reports whether all complete copies of the partition are lost: every node that is eligible
+// to lead it is online, but none of them still has the disk that held its replica.
 func lostBy(s *catalog.Snapshot, p *catalog.Partition) bool {
 	eligible := slices.Concat(p.ISR, p.ELR)
 	return len(eligible) > 0 && !slices.ContainsFunc(eligible, func(r int32) bool { return s.Broker(r) == nil || s.ReplicaOnline(p, r) })
 }
 
-// brokers says what other nodes have told of themselves.
+// brokers reports the failed log directories and offline replicas that brokers have registered, and
+// whether rebalancing is paused.
 func (d *diagnosis) brokers(s *catalog.Snapshot) {
 	for b := range s.Brokers() {
 		for _, dir := range b.LogDirs {
@@ -277,7 +283,8 @@ func (d *diagnosis) brokers(s *catalog.Snapshot) {
 	}
 }
 
-// unreachable names nodes that are on machines of their own, and send Kafka clients to loopback.
+// unreachable reports nodes of a multi-machine cluster that advertise only loopback addresses to
+// Kafka clients.
 func (d *diagnosis) unreachable(c ensemble.Cluster, s *catalog.Snapshot) {
 	var nodes []string
 	for _, m := range c.Members {
@@ -299,7 +306,7 @@ func loopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// topics says what was asked for and costs durability.
+// topics reports topic settings that weaken durability.
 func (d *diagnosis) topics(s *catalog.Snapshot) {
 	var unflushed, unclean []string
 	for t := range s.Topics() {
@@ -318,7 +325,7 @@ func (d *diagnosis) topics(s *catalog.Snapshot) {
 	}
 }
 
-// settings names what was asked for and does nothing.
+// settings reports settings that are configured but ignored.
 func (d *diagnosis) settings(f *Facts) {
 	var harmless []string
 	for _, u := range f.Unkept {
@@ -337,7 +344,7 @@ func (d *diagnosis) settings(f *Facts) {
 	if f.Catalog == nil {
 		return
 	}
-	topics := map[string][]string{} // by setting
+	topics := map[string][]string{} // topic names by setting
 	for t := range f.Catalog.Topics() {
 		for _, name := range settings.TopicUnkept(t.Overrides) {
 			topics[name] = append(topics[name], t.Name)
@@ -390,7 +397,7 @@ func (d *diagnosis) time(f *Facts) {
 	}
 }
 
-// certificateSoon is how long before its end somebody should renew a certificate.
+// certificateSoon is how long before a certificate expires the warning begins.
 const certificateSoon = 30 * 24 * time.Hour
 
 func (d *diagnosis) certificate(f *Facts) {
@@ -409,11 +416,11 @@ func (d *diagnosis) certificate(f *Facts) {
 	}
 }
 
-// KafkaLogin is the name among Facts.Doors of the one whose clients prove who they are, and begins
-// those of others of the kind.
+// KafkaLogin is the key, in Facts.Doors, of the Kafka listener that requires authentication. The
+// keys of further such listeners have it as their prefix.
 const KafkaLogin = "kafka-login"
 
-// open says what strangers on the network can reach.
+// exposure reports which listeners unauthenticated clients on the network can reach.
 func (d *diagnosis) open(doors map[string]net.Addr) {
 	var open []string
 	login := false
@@ -438,5 +445,5 @@ func (d *diagnosis) open(doors map[string]net.Addr) {
 	}
 }
 
-// few is the beginning of a list, and how much more there is.
+// abbreviate returns the first few names and the number of remaining ones.
 func few(names []string) string { return txn.SomeOf(names).String() }

@@ -6,19 +6,19 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-// recovery names the one command that gives every leaderless partition a leader.
+// recovery determines the single command that gives every leaderless partition a leader.
 type recovery struct {
-	empty bool // a partition has no online replica
+	empty bool // at least one partition has no online replica
 }
 
-// add notes a leaderless partition.
+// add records a leaderless partition.
 func (r *recovery) add(s *catalog.Snapshot, p *catalog.Partition) {
 	if !slices.ContainsFunc(p.Replicas, func(id int32) bool { return s.ReplicaOnline(p, id) }) {
 		r.empty = true
 	}
 }
 
-// advice is the command with its consequences.
+// advice returns the command and its consequences.
 func (r *recovery) advice() string {
 	if !r.empty {
 		return "`cairn topic recover --i-know-that-data-may-be-lost` elects leaders from the remaining replicas, which may lack the latest records"

@@ -7,9 +7,9 @@ import (
 	"cairn/engine/strain"
 )
 
-// Limit is a maximum of the node or the cluster that clients can reach, and how much of it is used.
+// Limit is a limit of the node or the cluster that clients can reach, with its current usage.
 type Limit struct {
-	Name      string // one of the constants below; the label in metrics
+	Name      string // one of the constants below; also the label value in metrics
 	Used, Max int64
 }
 
@@ -28,7 +28,8 @@ const (
 
 const moreMemory = "give cairn more memory with --memory"
 
-// limitTexts say what a limit counts and what to do about it. Znodes have a finding of their own.
+// limitTexts describe what each limit counts and what to do when it is reached. The limit on znodes
+// is reported separately.
 var limitTexts = map[string]struct{ what, advice string }{
 	LimitPartitions:           {"partitions", "delete topics, or " + moreMemory},
 	LimitKafkaConnections:     {"Kafka connections on this node", "look for clients that leak connections, or " + moreMemory},
@@ -40,7 +41,7 @@ var limitTexts = map[string]struct{ what, advice string }{
 	LimitZooKeeperWatches:     {"ZooKeeper watches on this node", "look for clients that leak watches, or " + moreMemory},
 }
 
-// limits warns of every limit that is used to 80 % or more.
+// limits reports every limit whose usage is 80 % or more.
 func (d *diagnosis) limits(f *Facts) {
 	for _, l := range f.Limits {
 		text, ok := limitTexts[l.Name]
@@ -57,8 +58,8 @@ func (d *diagnosis) limits(f *Facts) {
 	}
 }
 
-// clientState diagnoses one account of one node. Producers and transactional ids are evicted without
-// an operator, so a nearly full account is a problem only if new clients are refused.
+// clientState diagnoses one kind of client state on one node. Idle producers and transactional ids
+// are evicted automatically, so high usage is a problem only if new clients are rejected.
 func (d *diagnosis) clientState(u budget.Usage) {
 	if u.EvictingEarly {
 		d.say(Bad, "node %d replicates more producer state than fits in its memory, so retries may cause duplicates after it becomes a leader: "+
