@@ -34,7 +34,7 @@ func (l *AddressList) UnmarshalTOML(value any) error {
 
 // plaintextSchemes are the URL schemes that an address may begin with. Users copy such addresses
 // from browsers, clients and other settings.
-var inTheClear = []string{"http", "plaintext", "kafka", "zookeeper", "zk", "tcp"}
+var plaintextSchemes = []string{"http", "plaintext", "kafka", "zookeeper", "zk", "tcp"}
 
 // Addresses parses a list of addresses leniently. Addresses may be separated by commas, spaces or
 // both, and the list may end in a comma. Each address may have a scheme and a path. If port is not
@@ -62,7 +62,7 @@ func Addresses(text, port string) (addresses []string, chroot string, err error)
 func cleanAddress(text, port string) (address, path string, err error) {
 	address = text
 	if scheme, rest, ok := strings.Cut(text, "://"); ok {
-		if !slices.Contains(inTheClear, strings.ToLower(scheme)) {
+		if !slices.Contains(plaintextSchemes, strings.ToLower(scheme)) {
 			return "", "", fmt.Errorf("%q has the unsupported scheme %s://; want host:port", text, scheme)
 		}
 		address = rest

@@ -223,7 +223,7 @@ func (c *Config) Finish() error {
 	if err := c.checkJoin(); err != nil {
 		return err
 	}
-	c.findUnkept()
+	c.findIgnored()
 	for _, role := range strings.Split(c.Roles, ",") {
 		if role != RoleKafka && role != RoleZooKeeper {
 			return fmt.Errorf("roles: %w", unknown("role", role, []string{RoleKafka, RoleZooKeeper}))

@@ -14,7 +14,7 @@ import (
 )
 
 // applianceSettings are the tables and keys that exist only on a machine that runs the cairn image.
-type machineOwn struct {
+type applianceSettings struct {
 	Secret  string           `toml:"secret"`
 	Admin   settings.Admin   `toml:"admin"`
 	Network settings.Network `toml:"network"`
@@ -22,7 +22,7 @@ type machineOwn struct {
 
 // unsupportedOnAppliance maps the settings that the cairn image does not allow to advice for the
 // user.
-var notOnMachine = map[string]string{
+var unsupportedOnAppliance = map[string]string{
 	"data":        "the cairn image always stores its data on the machine's own disk: remove this setting",
 	"secret-file": "the cairn image has no such file: set the join secret directly, as secret = \"…\"",
 	"zoo-cfg":     "the cairn image has no such file: put the equivalent settings in cairn.toml",
@@ -45,7 +45,7 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 	if err != nil {
 		return s, err
 	}
-	var own machineOwn
+	var own applianceSettings
 	meta, err := toml.Decode(text, &own)
 	if wrong, ok := errors.AsType[toml.ParseError](err); ok && (strings.EqualFold(wrong.LastKey, "secret") || strings.EqualFold(wrong.LastKey, "admin.password")) {
 		// the parser's own error would leak part of the value
@@ -54,7 +54,7 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 	if err != nil {
 		return s, err
 	}
-	known := keysOf(reflect.TypeFor[machineOwn](), "")
+	known := keysOf(reflect.TypeFor[applianceSettings](), "")
 	for _, key := range meta.Undecoded() {
 		if len(key) > 1 && slices.ContainsFunc(known, func(k string) bool { return strings.HasPrefix(k, strings.ToLower(key[0])+".") }) {
 			if err := misplaced(key[0], key[1]); err != nil {
@@ -76,7 +76,7 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 		return s, err
 	}
 	for key := range node {
-		if why := notOnMachine[strings.ToLower(key)]; why != "" {
+		if why := unsupportedOnAppliance[strings.ToLower(key)]; why != "" {
 			return s, fmt.Errorf("%s: %s", key, why)
 		}
 		if slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(strings.SplitN(k, ".", 2)[0], key) }) {

@@ -22,19 +22,19 @@ func aclCommand() *cobra.Command {
 	}
 	addBootstrap(c)
 	group(c)
-	c.AddCommand(aclGive("allow", "Allow a user to perform operations on resources"), aclGive("deny", "Deny a user operations on resources, even if another ACL allows them"), aclRemove(), aclList())
+	c.AddCommand(aclAdd("allow", "Allow a user to perform operations on resources"), aclAdd("deny", "Deny a user operations on resources, even if another ACL allows them"), aclRemove(), aclList())
 	return c
 }
 
 // aclResourceFlags are the flags that select the resources and the client host of an ACL.
-type aclOn struct {
+type aclResourceFlags struct {
 	topics, groups, transactions *[]string
 	cluster                      *bool
 	host                         *string
 }
 
-func addACLOn(c *cobra.Command) aclOn {
-	return aclOn{
+func addACLResourceFlags(c *cobra.Command) aclResourceFlags {
+	return aclResourceFlags{
 		topics:       c.Flags().StringArray("topic", nil, "topic name (repeatable); readings* matches every topic with the prefix readings, and * matches all topics"),
 		groups:       c.Flags().StringArray("group", nil, "consumer group name (repeatable); a trailing * matches a prefix"),
 		transactions: c.Flags().StringArray("transactional-id", nil, "transactional id of a producer (repeatable); a trailing * matches a prefix"),
@@ -43,13 +43,13 @@ func addACLOn(c *cobra.Command) aclOn {
 	}
 }
 
-func (o aclOn) named() bool {
+func (o aclResourceFlags) named() bool {
 	return len(*o.topics)+len(*o.groups)+len(*o.transactions) > 0 || *o.cluster
 }
 
 // each calls f with an ACL builder for each resource that the flags name. It is a usage error if
 // they name none.
-func (o aclOn) each(f func(*kadm.ACLBuilder) error) error {
+func (o aclResourceFlags) each(f func(*kadm.ACLBuilder) error) error {
 	if !o.named() {
 		return usage("no resource specified: use --topic, --group, --transactional-id or --cluster")
 	}
@@ -94,14 +94,14 @@ func operationsOf(words []string) ([]kadm.ACLOperation, error) {
 	return operations, nil
 }
 
-func aclGive(verb, short string) *cobra.Command {
+func aclAdd(verb, short string) *cobra.Command {
 	c := &cobra.Command{
 		Use: verb + " USER OPERATION…", Short: short, Args: cobra.MinimumNArgs(2),
 		Long: "Valid operations are read, write, create, delete, alter, describe, describe-configs,\n" +
 			"alter-configs, cluster-action, idempotent-write and all. The user * matches all users.",
 		Example: "  cairn acl " + verb + " sensor-7 write --topic readings\n  cairn acl " + verb + " dashboard read --topic 'readings*' --group dashboard",
 	}
-	on := addACLOn(c)
+	on := addACLResourceFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		operations, err := operationsOf(args[1:])
 		if err != nil {
@@ -129,7 +129,7 @@ func aclGive(verb, short string) *cobra.Command {
 			}
 			for _, r := range results {
 				if r.Err != nil {
-					return fmt.Errorf("%s %s on %s: %w", verb, wordOf(r.Operation), r.Name, explained(r.Err, r.ErrMessage))
+					return fmt.Errorf("%s %s on %s: %w", verb, cliName(r.Operation), r.Name, explained(r.Err, r.ErrMessage))
 				}
 				made++
 			}
@@ -150,7 +150,7 @@ func aclRemove() *cobra.Command {
 			"for any operation match. Without a resource flag, ACLs on any resource match.",
 		Example: "  cairn acl remove sensor-7 write --topic readings\n  cairn acl remove sensor-7",
 	}
-	on := addACLOn(c)
+	on := addACLResourceFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		operations, err := operationsOf(args[1:])
 		if err != nil {
@@ -222,7 +222,7 @@ func aclList() *cobra.Command {
 				if d.Pattern == kadm.ACLPatternPrefixed {
 					name += acl.Wildcard
 				}
-				rows = append(rows, []any{strings.TrimPrefix(d.Principal, acl.UserPrefix), d.Host, wordOf(d.Permission), wordOf(d.Operation), wordOf(d.Type), name})
+				rows = append(rows, []any{strings.TrimPrefix(d.Principal, acl.UserPrefix), d.Host, cliName(d.Permission), cliName(d.Operation), cliName(d.Type), name})
 			}
 		}
 		slices.SortFunc(rows, func(a, b []any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
@@ -233,6 +233,6 @@ func aclList() *cobra.Command {
 
 // cliName returns the name of a Kafka enum value as the command line spells it: in lower case, with
 // hyphens.
-func wordOf(word fmt.Stringer) string {
+func cliName(word fmt.Stringer) string {
 	return strings.ToLower(strings.ReplaceAll(word.String(), "_", "-"))
 }

@@ -15,7 +15,7 @@ import (
 
 // runAsInit runs cairn as the machine's init process if it has PID 1, and returns otherwise. Only
 // the binary for the cairn image includes this code, which keeps the regular binary smaller.
-func asMachine() {
+func runAsInit() {
 	if os.Getpid() != 1 {
 		return
 	}

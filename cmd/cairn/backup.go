@@ -31,7 +31,7 @@ func backupCommand() *cobra.Command {
 			"3.9.",
 		Example: "  cairn backup --to /backup/tree.cairn\n  cairn backup --to-zookeeper /var/lib/zookeeper",
 	}
-	addCarryFlags(c)
+	addBackupFlags(c)
 	to := c.Flags().String("to", "", "file to write; an existing file is replaced once the backup is complete")
 	zookeeper := c.Flags().String("to-zookeeper", "", "write to this ZooKeeper dataDir, which must not contain snapshots or logs")
 	users := c.Flags().Bool("users", false, "with --to: include the users, so that their passwords work after a restore")
@@ -54,7 +54,7 @@ func backupCommand() *cobra.Command {
 }
 
 // addBackupFlags adds the flags that select a node's HTTP API and authenticate to it.
-func addCarryFlags(c *cobra.Command) {
+func addBackupFlags(c *cobra.Command) {
 	addHTTP(c)
 	c.Flags().String("auth", envOr("CAIRN_AUTH", ""), "digest credentials as user:password, needed if the root znode has a restrictive ACL (or CAIRN_AUTH)")
 }
@@ -74,30 +74,30 @@ func commandRequest(c *cobra.Command, method, command string, query url.Values, 
 		header.Set("Content-Type", "application/octet-stream")
 		header.Set("Expect", "100-continue") // reject an unauthorized restore before the upload
 	}
-	answer, err := at.do(c.Context(), method, "/commands/"+command+"?"+query.Encode(), header, body)
+	resp, err := at.do(c.Context(), method, "/commands/"+command+"?"+query.Encode(), header, body)
 	if err != nil {
 		return nil, unreachable("cairn", at.at, "--http", err)
 	}
-	if answer.StatusCode == http.StatusOK && answer.Header.Get("Content-Type") == "application/octet-stream" {
-		return answer, nil
+	if resp.StatusCode == http.StatusOK && resp.Header.Get("Content-Type") == "application/octet-stream" {
+		return resp, nil
 	}
-	defer answer.Body.Close() //nolint:errcheck // read to its end or given up
-	said, err := io.ReadAll(io.LimitReader(answer.Body, 64<<10))
+	defer resp.Body.Close() //nolint:errcheck // read to its end or given up
+	respBody, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	if err != nil {
 		return nil, fmt.Errorf("read the response from %s: %w", at.at, err)
 	}
-	if err := refusedBy(answer, said); err != nil {
+	if err := authError(resp, respBody); err != nil {
 		return nil, err
 	}
 	var reply struct{ Error *string }
-	switch err := json.Unmarshal(said, &reply); {
+	switch err := json.Unmarshal(respBody, &reply); {
 	case err == nil && reply.Error != nil:
-		return nil, refused(answer.StatusCode, *reply.Error)
-	case answer.StatusCode != http.StatusOK || err != nil:
-		return nil, fmt.Errorf("%s responded with %s: check that this is the HTTP port of a cairn node that serves ZooKeeper", at.at, answer.Status)
+		return nil, refused(resp.StatusCode, *reply.Error)
+	case resp.StatusCode != http.StatusOK || err != nil:
+		return nil, fmt.Errorf("%s responded with %s: check that this is the HTTP port of a cairn node that serves ZooKeeper", at.at, resp.Status)
 	}
-	answer.Body = io.NopCloser(strings.NewReader(string(said)))
-	return answer, nil
+	resp.Body = io.NopCloser(strings.NewReader(string(respBody)))
+	return resp, nil
 }
 
 // refused turns the node's error response into an error that suggests a remedy.
@@ -114,18 +114,18 @@ func refused(status int, reason string) error {
 // backup downloads a snapshot in the given format. name returns the file name for the snapshot's
 // zxid.
 func backup(c *cobra.Command, format string, name func(zxid int64) string) error {
-	answer, err := commandRequest(c, http.MethodGet, "snapshot", url.Values{"format": {format}}, nil)
+	resp, err := commandRequest(c, http.MethodGet, "snapshot", url.Values{"format": {format}}, nil)
 	if err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
-	defer answer.Body.Close() //nolint:errcheck // read to its end or given up
-	told := func(header string, base int) (n int64) {
+	defer resp.Body.Close() //nolint:errcheck // read to its end or given up
+	headerInt := func(header string, base int) (n int64) {
 		if err == nil {
-			n, err = strconv.ParseInt(strings.TrimPrefix(answer.Header.Get(header), "0x"), base, 64)
+			n, err = strconv.ParseInt(strings.TrimPrefix(resp.Header.Get(header), "0x"), base, 64)
 		}
 		return n
 	}
-	zxid, nodes, left := told("last_zxid", 16), told("cairn_nodes", 10), told("cairn_ephemerals_left_out", 10)
+	zxid, nodes, left := headerInt("last_zxid", 16), headerInt("cairn_nodes", 10), headerInt("cairn_ephemerals_left_out", 10)
 	if err != nil {
 		return fmt.Errorf("backup: the node's response has a missing or invalid header: %w", err)
 	}
@@ -136,7 +136,7 @@ func backup(c *cobra.Command, format string, name func(zxid int64) string) error
 	}
 	size := int64(0)
 	err = vfs.ReplaceFile(vfs.OS(), whole, func(w io.Writer) (err error) {
-		size, err = io.Copy(w, answer.Body)
+		size, err = io.Copy(w, resp.Body)
 		return err
 	})
 	if err != nil {
@@ -158,11 +158,11 @@ func backupToZooKeeper(c *cobra.Command, dir string) error {
 	if err := vfs.OS().MkdirAll(at); err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
-	there, err := vfs.OS().List(at)
+	entries, err := vfs.OS().List(at)
 	if err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
-	for _, f := range there {
+	for _, f := range entries {
 		if strings.HasPrefix(f.Name, "snapshot.") || strings.HasPrefix(f.Name, "log.") {
 			return fmt.Errorf("backup: %s already contains ZooKeeper data (%s): choose another directory", at, f.Name)
 		}

@@ -32,16 +32,16 @@ func clientConfigCommand() *cobra.Command {
 		if !slices.Contains(clientNames(), *client) {
 			return usage("--for %q: want one of %s", *client, strings.Join(clientNames(), ", "))
 		}
-		at, err := consoleNear(c)
+		at, err := localConsoleOf(c)
 		if err != nil {
 			return err
 		}
-		said, err := at.call(c.Context(), http.MethodGet, "/listeners", nil)
+		respBody, err := at.call(c.Context(), http.MethodGet, "/listeners", nil)
 		if err != nil {
 			return err
 		}
 		var all node.Listeners
-		if err := json.Unmarshal(said, &all); err != nil {
+		if err := json.Unmarshal(respBody, &all); err != nil {
 			return err
 		}
 		user, _ := c.Flags().GetString("user")

@@ -35,7 +35,7 @@ func clusterUpdate() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			u := updating{out: newPrinter(c), files: map[string]string{}, asked: at, consoles: map[int32]*consoleAt{}, given: map[int32]bool{}}
+			u := updater{out: newPrinter(c), files: map[string]string{}, asked: at, consoles: map[int32]*consoleClient{}, given: map[int32]bool{}}
 			if err := u.read(args); err != nil {
 				return err
 			}
@@ -54,20 +54,20 @@ var errNoLeader = errors.New("the cluster currently has no leader")
 
 // updater is the state of one run of `cairn cluster update`. Package rollout decides which node is
 // updated next.
-type updating struct {
+type updater struct {
 	out     printer
 	version string
 	files   map[string]string // update file by board type
 
-	asked    *consoleAt           // the node that the user specified
-	consoles map[int32]*consoleAt // all nodes found so far, by node number
+	asked    *consoleClient           // the node that the user specified
+	consoles map[int32]*consoleClient // all nodes found so far, by node number
 	boards   map[int32]string
 	given    map[int32]bool // nodes to which this run has sent the update
 }
 
 // read determines the board type of each update file, and checks that all files have the same
 // version.
-func (u *updating) read(files []string) error {
+func (u *updater) read(files []string) error {
 	for _, name := range files {
 		f, err := os.Open(name)
 		if err != nil {
@@ -88,7 +88,7 @@ func (u *updating) read(files []string) error {
 	return nil
 }
 
-func (u *updating) run(ctx context.Context) error {
+func (u *updater) run(ctx context.Context) error {
 	r, said := rollout.Rollout{Version: u.version}, ""
 	say := func(what string) {
 		if what != said {
@@ -142,7 +142,7 @@ func (u *updating) run(ctx context.Context) error {
 	}
 }
 
-func (u *updating) give(ctx context.Context, number int32) error {
+func (u *updater) give(ctx context.Context, number int32) error {
 	f, err := os.Open(u.files[u.boards[number]])
 	if err != nil {
 		return err
@@ -154,7 +154,7 @@ func (u *updating) give(ctx context.Context, number int32) error {
 }
 
 // look fetches the status of each machine in the cluster.
-func (u *updating) look(ctx context.Context, got ensemble.Cluster, conditions []node.Condition) ([]rollout.Node, error) {
+func (u *updater) look(ctx context.Context, got ensemble.Cluster, conditions []node.Condition) ([]rollout.Node, error) {
 	u.boards = map[int32]string{}
 	var nodes []rollout.Node
 	for _, m := range got.Members {
@@ -168,7 +168,7 @@ func (u *updating) look(ctx context.Context, got ensemble.Cluster, conditions []
 		if at := u.consoles[n.Number]; m.Alive && m.Behind <= behindMax && at != nil {
 			var s status.Status
 			err := at.show(ctx, status.Machine, &s)
-			if no := (*saidNo)(nil); errors.As(err, &no) {
+			if no := (*statusError)(nil); errors.As(err, &no) {
 				if no.status == http.StatusNotFound {
 					return nil, fmt.Errorf("node %d does not run the cairn image: upgrade its package on its own machine first", n.Number)
 				}
@@ -193,8 +193,8 @@ const behindMax = 1000
 
 // cluster fetches the cluster's membership and the nodes' conditions. It tries the node that the
 // user specified first, and then the other known nodes until one responds.
-func (u *updating) cluster(ctx context.Context) (got ensemble.Cluster, conditions []node.Condition, err error) {
-	for _, at := range append([]*consoleAt{u.asked}, slices.Collect(maps.Values(u.consoles))...) {
+func (u *updater) cluster(ctx context.Context) (got ensemble.Cluster, conditions []node.Condition, err error) {
+	for _, at := range append([]*consoleClient{u.asked}, slices.Collect(maps.Values(u.consoles))...) {
 		if err = at.show(ctx, "/cluster", &got); err == nil && got.Leader == 0 {
 			err = errNoLeader
 		}
@@ -210,7 +210,7 @@ func (u *updating) cluster(ctx context.Context) (got ensemble.Cluster, condition
 }
 
 // elsewhere returns a client for another node's HTTP address, with the same credentials.
-func (at *consoleAt) elsewhere(address string) *consoleAt {
+func (at *consoleClient) elsewhere(address string) *consoleClient {
 	other := *at
 	scheme, _, _ := strings.Cut(at.base, "://")
 	other.base, other.at = scheme+"://"+address, address
@@ -218,7 +218,7 @@ func (at *consoleAt) elsewhere(address string) *consoleAt {
 }
 
 // show fetches path and decodes the JSON response.
-func (at *consoleAt) show(ctx context.Context, path string, into any) error {
+func (at *consoleClient) show(ctx context.Context, path string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	said, err := at.call(ctx, http.MethodGet, path, nil)

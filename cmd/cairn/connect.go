@@ -103,8 +103,8 @@ func kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n := findNearby(c, "bootstrap", "CAIRN_BOOTSTRAP"); n != "" {
-		addresses, dial = nearbyKafka, n.kafka
+	if n := findLocalSocket(c, "bootstrap", "CAIRN_BOOTSTRAP"); n != "" {
+		addresses, dial = localKafkaSeed, n.kafka
 	}
 	opts = append(opts, login...)
 	opts = append([]kgo.Opt{

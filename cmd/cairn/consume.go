@@ -32,8 +32,8 @@ func consumeCommand() *cobra.Command {
 	keys := c.Flags().Bool("keys", false, "print the key and a tab before each value")
 	committed := c.Flags().Bool("committed", false, "use read_committed isolation: skip aborted transactions and wait for open ones")
 	c.RunE = func(c *cobra.Command, topics []string) error {
-		r := consuming{errs: c.ErrOrStderr(), topics: topics, most: *most, idle: *idle, keys: *keys, commit: *group != ""}
-		opts := []kgo.Opt{kgo.ConsumeTopics(topics...), kgo.WithLogger(&r.met), kgo.WithHooks(&r.reach)}
+		r := consumer{errs: c.ErrOrStderr(), topics: topics, most: *most, idle: *idle, keys: *keys, commit: *group != ""}
+		opts := []kgo.Opt{kgo.ConsumeTopics(topics...), kgo.WithLogger(&r.retryLog), kgo.WithHooks(&r.fetchTracker)}
 		switch *from {
 		case "start":
 			opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -46,8 +46,8 @@ func consumeCommand() *cobra.Command {
 			opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 		}
 		if *group != "" {
-			opts = append(opts, kgo.ConsumerGroup(*group), kgo.DisableAutoCommit(), kgo.OnPartitionsAssigned(r.reach.assign),
-				kgo.OnPartitionsRevoked(r.reach.revoke), kgo.OnPartitionsLost(r.reach.revoke))
+			opts = append(opts, kgo.ConsumerGroup(*group), kgo.DisableAutoCommit(), kgo.OnPartitionsAssigned(r.fetchTracker.assign),
+				kgo.OnPartitionsRevoked(r.fetchTracker.revoke), kgo.OnPartitionsLost(r.fetchTracker.revoke))
 		}
 		if *idle > 0 {
 			opts = append(opts, kgo.FetchMaxWait(max(min(fetchWait, *idle/2), time.Millisecond)))
@@ -81,23 +81,23 @@ const (
 )
 
 // consumer polls records and prints them.
-type consuming struct {
-	client *kgo.Client
-	met    retries
-	reach  reach
-	out    printer
-	errs   io.Writer
-	topics []string
-	most   int
-	idle   time.Duration
-	keys   bool
-	commit bool
-	count  int
+type consumer struct {
+	client       *kgo.Client
+	retryLog     retryLogger
+	fetchTracker fetchTracker
+	out          printer
+	errs         io.Writer
+	topics       []string
+	most         int
+	idle         time.Duration
+	keys         bool
+	commit       bool
+	count        int
 }
 
 // begin warns about topics that do not exist. For a consumer without a group, it also marks all
 // partitions of the existing topics as assigned.
-func (r *consuming) begin(ctx context.Context) error {
+func (r *consumer) begin(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
 	meta, err := kadm.NewClient(r.client).Metadata(ctx, r.topics...)
@@ -112,12 +112,12 @@ func (r *consuming) begin(ctx context.Context) error {
 		all[t.Topic] = t.Partitions.Numbers()
 	}
 	if !r.commit {
-		r.reach.assign(ctx, r.client, all)
+		r.fetchTracker.assign(ctx, r.client, all)
 	}
 	return nil
 }
 
-func (r *consuming) all(ctx context.Context) error {
+func (r *consumer) all(ctx context.Context) error {
 	w := bufio.NewWriterSize(r.out.w, 64<<10)
 	defer func() { _ = w.Flush() }()
 	r.out.w = w
@@ -129,7 +129,7 @@ func (r *consuming) all(ctx context.Context) error {
 	}
 	for r.most == 0 || r.count < r.most {
 		poll, cancel := context.WithTimeout(ctx, pollTime)
-		fetches := r.client.PollRecords(poll, r.room())
+		fetches := r.client.PollRecords(poll, r.pollLimit())
 		cancel()
 		if fetches.IsClientClosed() || ctx.Err() != nil {
 			break
@@ -145,11 +145,11 @@ func (r *consuming) all(ctx context.Context) error {
 		}
 		if fetches.NumRecords() == 0 {
 			now := time.Now()
-			read, all := r.reach.since(leader, now, window)
+			read, all := r.fetchTracker.since(leader, now, window)
 			if r.idle > 0 && all && now.Sub(later(last, read)) >= r.idle {
 				break
 			}
-			if err := r.held(ctx, &waits, time.Since(start), !all); err != nil {
+			if err := r.reportStall(ctx, &waits, time.Since(start), !all); err != nil {
 				return err
 			}
 			continue
@@ -185,16 +185,16 @@ func rejoins(err error) bool {
 
 // reportStall periodically prints why partitions are unreadable. With --idle it eventually returns
 // an error, because a successful exit would suggest that all records were read.
-func (r *consuming) held(ctx context.Context, waits *stall, now time.Duration, held bool) error {
+func (r *consumer) reportStall(ctx context.Context, waits *stall, now time.Duration, stalled bool) error {
 	limit := time.Duration(0)
 	if r.idle > 0 {
 		limit = max(giveUpAfter, r.idle)
 	}
-	speak, over := waits.step(now, held, limit)
-	if !speak && !over {
+	report, over := waits.step(now, stalled, limit)
+	if !report && !over {
 		return nil
 	}
-	why := obstacles(ctx, r.client, &r.met, r.topics...)
+	why := stallReason(ctx, r.client, &r.retryLog, r.topics...)
 	if over {
 		return fmt.Errorf("consume %s: some partitions were unreadable for %v: %s; run `cairn doctor` for details", strings.Join(r.topics, " "), limit, why)
 	}
@@ -204,7 +204,7 @@ func (r *consuming) held(ctx context.Context, waits *stall, now time.Duration, h
 
 // commitPrinted commits the offsets of the printed records. It does so even after an interrupt, so
 // that the group does not read them twice.
-func (r *consuming) commitPrinted(ctx context.Context) error {
+func (r *consumer) commitPrinted(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*dialTime)
 	defer cancel()
 	return r.client.CommitUncommittedOffsets(ctx)
@@ -212,14 +212,14 @@ func (r *consuming) commitPrinted(ctx context.Context) error {
 
 // pollLimit returns how many records the next poll may return. The limit ensures that no record is
 // committed without being printed.
-func (r *consuming) room() int {
+func (r *consumer) pollLimit() int {
 	if r.most == 0 {
 		return 10000
 	}
 	return min(r.most-r.count, 10000)
 }
 
-func (r *consuming) print(fetches kgo.Fetches) error {
+func (r *consumer) print(fetches kgo.Fetches) error {
 	for i := fetches.RecordIter(); !i.Done(); r.count++ {
 		record := i.Next()
 		var err error

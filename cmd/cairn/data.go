@@ -19,7 +19,7 @@ import (
 )
 
 // startTimeout is how long a command waits for the service to become ready after starting it.
-const startPatience = 60 * time.Second
+const startTimeout = 60 * time.Second
 
 func dataCommand() *cobra.Command {
 	c := &cobra.Command{Use: "data", Short: "Manage the data directory of the installed service"}
@@ -109,11 +109,11 @@ func (s *installation) move(dir string) error {
 		err = s.SetData(to)
 	}
 	if err == nil {
-		serves, err = s.Start(startPatience)
+		serves, err = s.Start(startTimeout)
 	}
 	if err != nil {
 		back := errors.Join(s.Stop(), s.SetData(from), relocate.Empty(to))
-		_, started := s.Start(startPatience)
+		_, started := s.Start(startTimeout)
 		return errors.Join(fmt.Errorf("the move failed, and the data remains in %s: %w", from, err), back, started)
 	}
 	if serves {
@@ -162,7 +162,7 @@ func (s *installation) take(dir string) error {
 		err = relocate.Copy(from, to, s.uid, s.gid)
 	}
 	if err == nil {
-		serves, err = s.Start(startPatience)
+		serves, err = s.Start(startTimeout)
 	}
 	if err != nil {
 		return fmt.Errorf("the service failed to start with the imported data; the original is still in %s, and the service's previous data is in %s: %w", from, aside, err)

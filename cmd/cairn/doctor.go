@@ -62,26 +62,26 @@ func doctorCommand() *cobra.Command {
 const answerBytesMax = 4 << 20
 
 // examine fetches a node's findings.
-func examine(ctx context.Context, at *consoleAt) []doctor.Finding {
+func examine(ctx context.Context, at *consoleClient) []doctor.Finding {
 	ctx, cancel := context.WithTimeout(ctx, 2*dialTime)
 	defer cancel()
-	var said doctor.Report
-	err := at.get(ctx, "/doctor", &said)
+	var got doctor.Report
+	err := at.get(ctx, "/doctor", &got)
 	switch {
-	case errors.Is(err, errNoSection):
+	case errors.Is(err, errUnknownPath):
 		return examineOlder(ctx, at)
-	case errors.Is(err, errNotLetIn):
+	case errors.Is(err, errAccessDenied):
 		return []doctor.Finding{{Grade: doctor.Bad, Text: fmt.Sprintf("%s: %v", at.at, err)}}
 	case err != nil:
 		return []doctor.Finding{{Grade: doctor.Bad, Text: fmt.Sprintf(
 			"cannot reach a node at %s: %v; start one with `cairn start`, or set another address with --http", at.at, err)}}
 	}
-	return said.Findings
+	return got.Findings
 }
 
 // examineOlder diagnoses a node whose version has no /doctor endpoint, as can happen during a
 // rolling upgrade.
-func examineOlder(ctx context.Context, at *consoleAt) []doctor.Finding {
+func examineOlder(ctx context.Context, at *consoleClient) []doctor.Finding {
 	var ready struct {
 		OK    bool   `json:"ok"`
 		Error string `json:"error"`
@@ -99,29 +99,29 @@ func examineOlder(ctx context.Context, at *consoleAt) []doctor.Finding {
 }
 
 // errUnknownPath means that the server responded with 404.
-var errNoSection = errors.New("the server does not support this request")
+var errUnknownPath = errors.New("the server does not support this request")
 
 // errAccessDenied means that the node rejected the caller's login or permissions.
-var errNotLetIn = errors.New("access denied")
+var errAccessDenied = errors.New("access denied")
 
 // get fetches path and decodes the JSON response, even if the status is 503.
-func (at *consoleAt) get(ctx context.Context, path string, into any) error {
-	answer, err := at.do(ctx, http.MethodGet, path, nil, nil)
+func (at *consoleClient) get(ctx context.Context, path string, into any) error {
+	resp, err := at.do(ctx, http.MethodGet, path, nil, nil)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = answer.Body.Close() }() // read-only
-	if answer.StatusCode == http.StatusNotFound {
-		return errNoSection
+	defer func() { _ = resp.Body.Close() }() // read-only
+	if resp.StatusCode == http.StatusNotFound {
+		return errUnknownPath
 	}
-	said, err := io.ReadAll(io.LimitReader(answer.Body, answerBytesMax))
+	got, err := io.ReadAll(io.LimitReader(resp.Body, answerBytesMax))
 	if err != nil {
 		return err
 	}
-	if err := refusedBy(answer, said); err != nil {
-		return fmt.Errorf("%w: %w", errNotLetIn, err)
+	if err := authError(resp, got); err != nil {
+		return fmt.Errorf("%w: %w", errAccessDenied, err)
 	}
-	return json.Unmarshal(said, into)
+	return json.Unmarshal(got, into)
 }
 
 // reachKafka checks whether Kafka is reachable from this machine at the --bootstrap address.

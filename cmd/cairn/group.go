@@ -62,7 +62,7 @@ func groupDescribe() *cobra.Command {
 			}
 			for _, g := range lags.Sorted() {
 				if g.State == "Dead" || errors.Is(g.Error(), kerr.GroupIDNotFound) {
-					if served, err := servedLag(c.Context(), adm, g.Group); err == nil {
+					if served, err := consumerGroupLag(c.Context(), adm, g.Group); err == nil {
 						g = served
 					}
 				}

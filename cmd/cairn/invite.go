@@ -28,7 +28,7 @@ import (
 const linkPort = "9601"
 
 // restartTimeout is how long a node may take to restart as a member of a cluster.
-const anewTime = time.Minute
+const restartTimeout = time.Minute
 
 func clusterInvite() *cobra.Command {
 	c := &cobra.Command{
@@ -65,12 +65,12 @@ func clusterInvite() *cobra.Command {
 // invite requests an invitation from the node. A standalone node restarts first, so the request is
 // retried until the node is back.
 func invite(c *cobra.Command, address string) (node.Invitation, error) {
-	anew := false
-	for until := time.Now().Add(anewTime); ; time.Sleep(100 * time.Millisecond) {
+	restarting := false
+	for until := time.Now().Add(restartTimeout); ; time.Sleep(100 * time.Millisecond) {
 		var got node.Invitation
 		err := invitation(c, "/invite", node.Inviting{Address: address}, &got)
-		anew = anew || got.Again
-		if !got.Again && (err == nil || !anew || time.Now().After(until)) {
+		restarting = restarting || got.Again
+		if !got.Again && (err == nil || !restarting || time.Now().After(until)) {
 			return got, err
 		}
 	}
@@ -86,11 +86,11 @@ func invitation(c *cobra.Command, path string, body any, into *node.Invitation) 
 
 // ownAddress returns the address at which other machines reach this one: the given address, or else
 // the machine's first LAN address.
-func ownAddress(told string) (string, error) {
-	if told != "" {
-		list, _, err := configs.Addresses(told, linkPort)
+func ownAddress(given string) (string, error) {
+	if given != "" {
+		list, _, err := configs.Addresses(given, linkPort)
 		if err != nil || len(list) != 1 {
-			return "", usage("--address %s: want host:port", told)
+			return "", usage("--address %s: want host:port", given)
 		}
 		return list[0], nil
 	}
@@ -271,7 +271,7 @@ const secretMax = 4096
 
 // awaitMembership waits until the node has restarted as a member of a cluster that has a leader.
 func awaitMembership(c *cobra.Command) error {
-	ctx, cancel := context.WithTimeout(c.Context(), anewTime)
+	ctx, cancel := context.WithTimeout(c.Context(), restartTimeout)
 	defer cancel()
 	for {
 		got, err := clusterGet(c)

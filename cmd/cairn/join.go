@@ -22,18 +22,18 @@ import (
 // joinConfig configures the node as a member of the static cluster that join lists. If the node's
 // number must be derived from its address, it waits for the network.
 func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site *discovery.Network, log *slog.Logger) error {
-	p := placing{addresses: cfg.Join, listen: cfg.LinkListen, told: cfg.Box, lookup: site.Lookup, own: discovery.OwnAddresses}
-	if p.told == 0 {
+	p := joinMatcher{addresses: cfg.Join, listen: cfg.LinkListen, given: cfg.Box, lookup: site.Lookup, own: discovery.OwnAddresses}
+	if p.given == 0 {
 		id, err := datadir.Read(vfs.OS(), nc.Data)
 		if err != nil {
 			return err
 		}
 		p.stored = int(id.Number)
 	}
-	box := p.told
-	if box == 0 {
+	number := p.given
+	if number == 0 {
 		err := site.Await(ctx, "join", func(look context.Context) (missing string, err error) {
-			box, missing, err = p.place(look)
+			number, missing, err = p.place(look)
 			return missing, err
 		})
 		if err != nil {
@@ -42,13 +42,13 @@ func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site 
 	}
 	listen := cfg.LinkListen
 	if !cfg.Given("link-listen") { // listen where the other nodes will connect
-		listen = p.linkListen(ctx, cfg.Join[box-1], cfg.Lan, log)
+		listen = p.linkListen(ctx, cfg.Join[number-1], cfg.Lan, log)
 	}
 	var err error
-	if nc.Ensemble, err = formation.Joined(cfg.Join, box, listen); err != nil {
+	if nc.Ensemble, err = formation.Joined(cfg.Join, number, listen); err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
-	host, _, _ := net.SplitHostPort(cfg.Join[box-1])
+	host, _, _ := net.SplitHostPort(cfg.Join[number-1])
 	if nc.Kafka != nil && onLoopback(nc.Kafka.Listen) && nc.Kafka.Settings["listeners"] == "" && !isLoopback(host) {
 		log.Warn("Kafka listens only on loopback, so clients on other machines cannot reach this node's partitions: start it with --lan or --kafka-listen",
 			"kafka-listen", nc.Kafka.Listen)
@@ -59,7 +59,7 @@ func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site 
 // linkListen returns the listen address for other nodes, which is normally the node's own entry in
 // join. The exception is a host name that resolves only to loopback, as in Debian's /etc/hosts.
 // Then the node listens on all interfaces if lan is set, and logs a warning otherwise.
-func (p *placing) linkListen(ctx context.Context, own string, lan bool, log *slog.Logger) string {
+func (p *joinMatcher) linkListen(ctx context.Context, own string, lan bool, log *slog.Logger) string {
 	host, port, err := net.SplitHostPort(own)
 	if err != nil || isLoopback(host) {
 		return own
@@ -89,10 +89,10 @@ func isLoopback(host string) bool {
 }
 
 // joinMatcher determines which entry of join is this node.
-type placing struct {
+type joinMatcher struct {
 	addresses []string
 	listen    string // link-listen, whose port identifies this node
-	told      int    // value of --node; 0 if not set
+	given     int    // value of --node; 0 if not set
 	stored    int    // node number in the data directory; 0 if there is none yet
 	lookup    func(ctx context.Context, host string) ([]netip.Addr, error)
 	own       func() []netip.Addr
@@ -102,7 +102,7 @@ type placing struct {
 // the node is waiting for. A node that has run before keeps the number in its data directory, even
 // if its address changed or names do not resolve yet. It is an error if its address matches another
 // node's entry.
-func (p *placing) place(ctx context.Context) (box int, missing string, err error) {
+func (p *joinMatcher) place(ctx context.Context) (number int, missing string, err error) {
 	if p.stored > len(p.addresses) {
 		return 0, "", fmt.Errorf("the data directory belongs to node %d, but join lists only %s: list all nodes, in the same order on every node",
 			p.stored, count(len(p.addresses), "node"))
@@ -130,7 +130,7 @@ func (p *placing) place(ctx context.Context) (box int, missing string, err error
 
 // candidates returns the positions in join whose host is this machine and whose port is that of
 // link-listen. It also returns the entries with that port whose names do not resolve.
-func (p *placing) candidates(ctx context.Context) (places []int, unknown []string, err error) {
+func (p *joinMatcher) candidates(ctx context.Context) (places []int, unknown []string, err error) {
 	listenPort := portOf(p.listen)
 	if listenPort == "" {
 		return nil, nil, errors.New("link-listen has no port")

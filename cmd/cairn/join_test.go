@@ -34,7 +34,7 @@ func TestANodeFindsItsOwnPlace(t *testing.T) {
 		{name: "data of another node", listen: ":9601", addresses: "a:9601 here:9601", stored: 1, err: "the data directory belongs to node 1, but this machine's address is entry 2 of join"},
 		{name: "data of more nodes", listen: ":9601", addresses: "a:9601 here:9601", stored: 3, err: "join lists only 2 nodes"},
 	} {
-		p := placing{addresses: strings.Fields(test.addresses), listen: test.listen, stored: test.stored,
+		p := joinMatcher{addresses: strings.Fields(test.addresses), listen: test.listen, stored: test.stored,
 			own: func() []netip.Addr {
 				return []netip.Addr{netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr("127.0.0.1")}
 			},
@@ -56,7 +56,7 @@ func TestANodeFindsItsOwnPlace(t *testing.T) {
 // A machine whose own name stands for loopback listens where the others reach it, if it is told to
 // open the network's interfaces.
 func TestWhereANodeListensForTheOthers(t *testing.T) {
-	p := placing{lookup: func(_ context.Context, host string) ([]netip.Addr, error) {
+	p := joinMatcher{lookup: func(_ context.Context, host string) ([]netip.Addr, error) {
 		a, ok := map[string]string{"debian": "127.0.1.1", "lan": "192.0.2.1"}[host]
 		if !ok {
 			return nil, errors.New("not known yet")

@@ -23,9 +23,9 @@ func machineCommand() *cobra.Command {
 	addHTTP(c)
 	group(c)
 	c.AddCommand(machineStatus(), machineLog(), machineSettings(), machineSetTime(),
-		machineTell("confirm", "Confirm changed settings, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
-		machineTell("restart", "Restart the machine as soon as the cluster can tolerate it", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
-		machineTell("off", "Power off the machine as soon as the cluster can tolerate it", status.Off, "the machine will power off as soon as the cluster can tolerate it"),
+		machineAction("confirm", "Confirm changed settings, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
+		machineAction("restart", "Restart the machine as soon as the cluster can tolerate it", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
+		machineAction("off", "Power off the machine as soon as the cluster can tolerate it", status.Off, "the machine will power off as soon as the cluster can tolerate it"),
 		machineReset())
 	return c
 }
@@ -146,7 +146,7 @@ func machineSetTime() *cobra.Command {
 }
 
 // machineAction returns a command that posts an empty request to path and then prints done.
-func machineTell(name, short, path, done string) *cobra.Command {
+func machineAction(name, short, path, done string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -41,7 +41,7 @@ func usage(format string, args ...any) error {
 }
 
 func main() {
-	asMachine()
+	runAsInit()
 	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 

@@ -2,4 +2,4 @@
 
 package main
 
-func asMachine() {} // see appliance.go
+func runAsInit() {} // see appliance.go

@@ -32,7 +32,7 @@ func (p printer) line(text string) {
 // object writes v as one line of JSON. A map is first converted by losslessJSON.
 func (p printer) object(v any) error {
 	if m, ok := v.(map[string]any); ok {
-		v = exact(m)
+		v = losslessJSON(m)
 	}
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -45,7 +45,7 @@ func (p printer) object(v any) error {
 // losslessJSON converts the byte slices and strings of a map so that JSON encoding loses nothing.
 // Byte slices become strings, and a nil slice becomes null. JSON replaces invalid UTF-8 with
 // U+FFFD, so such a value is also stored in base64, under its name with the suffix _base64.
-func exact(in map[string]any) map[string]any {
+func losslessJSON(in map[string]any) map[string]any {
 	out := make(map[string]any, len(in))
 	for name, v := range in {
 		text, isText := v.(string)
@@ -59,7 +59,7 @@ func exact(in map[string]any) map[string]any {
 		case []map[string]any:
 			list := make([]map[string]any, len(v))
 			for i, one := range v {
-				list[i] = exact(one)
+				list[i] = losslessJSON(one)
 			}
 			out[name] = list
 			continue

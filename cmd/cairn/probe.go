@@ -51,7 +51,7 @@ func probeCommand() *cobra.Command {
 }
 
 // probeReport is the result of benchmarking the disk that holds a directory.
-type probed struct {
+type probeReport struct {
 	Dir        string `json:"directory"`
 	FileSystem string `json:"file_system"`
 	Disk       string `json:"disk"` // see probe.Name
@@ -60,9 +60,9 @@ type probed struct {
 	on   []string
 }
 
-func measureDisk(ctx context.Context, dir string) (probed, error) {
+func measureDisk(ctx context.Context, dir string) (probeReport, error) {
 	place := host.This.Place(dir)
-	p := probed{Dir: dir, FileSystem: place.FileSystem}
+	p := probeReport{Dir: dir, FileSystem: place.FileSystem}
 	var disks []host.Disk
 	for _, name := range place.Disks {
 		if d, ok := host.This.Disk(name); ok {
@@ -82,7 +82,7 @@ func measureDisk(ctx context.Context, dir string) (probed, error) {
 		return p, fmt.Errorf("the disk was measured, but the result could not be saved: %w", err)
 	}
 	p.Kept = true
-	return p, likeItsDir(filepath.Join(dir, probe.Kept))
+	return p, chownToDirOwner(filepath.Join(dir, probe.Kept))
 }
 
 // holdsNode reports whether dir is a node's data directory.
@@ -93,7 +93,7 @@ func holdsNode(dir string) bool {
 
 // chownToDirOwner gives a file the owner of its directory, because root may have written the file
 // on behalf of the node's user.
-func likeItsDir(name string) error {
+func chownToDirOwner(name string) error {
 	info, err := os.Stat(filepath.Dir(name))
 	if err != nil {
 		return err
@@ -105,7 +105,7 @@ func likeItsDir(name string) error {
 	return os.Chown(name, int(owner.Uid), int(owner.Gid))
 }
 
-func (p probed) String() string {
+func (p probeReport) String() string {
 	on := strings.Join(p.on, " and ")
 	if on == "" {
 		on = "an unidentified disk"

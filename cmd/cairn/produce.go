@@ -32,9 +32,9 @@ func produceCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		met := &retries{}
+		retryLog := &retryLogger{}
 		opts := []kgo.Opt{
-			kgo.ProducerBatchCompression(compression), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(1 << 20), kgo.WithLogger(met),
+			kgo.ProducerBatchCompression(compression), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(1 << 20), kgo.WithLogger(retryLog),
 		}
 		if *partition >= 0 {
 			opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -44,8 +44,8 @@ func produceCommand() *cobra.Command {
 			return err
 		}
 		defer client.Close()
-		p := &producing{
-			client: client, met: met, errs: c.ErrOrStderr(), topic: args[0], separator: []byte(*separator), partition: max(*partition, 0),
+		p := &producer{
+			client: client, retryLog: retryLog, errs: c.ErrOrStderr(), topic: args[0], separator: []byte(*separator), partition: max(*partition, 0),
 			timeout: *timeout, streams: !c.Flags().Changed("timeout"),
 		}
 		n, err := p.all(c.Context(), c.InOrStdin(), args[1:])
@@ -74,9 +74,9 @@ func compressionOf(name string) (kgo.CompressionCodec, error) {
 }
 
 // producer writes records and counts acknowledgements. It stops at the first failure.
-type producing struct {
+type producer struct {
 	client    *kgo.Client
-	met       *retries
+	retryLog  *retryLogger
 	errs      io.Writer
 	topic     string
 	separator []byte
@@ -96,7 +96,7 @@ type producing struct {
 	refused *kgo.Record
 }
 
-func (p *producing) all(ctx context.Context, in io.Reader, values []string) (int, error) {
+func (p *producer) all(ctx context.Context, in io.Reader, values []string) (int, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go p.watch(ctx, cancel)
@@ -133,7 +133,7 @@ func (p *producing) all(ctx context.Context, in io.Reader, values []string) (int
 
 // watch periodically prints why records are not acknowledged, and cancels the command when the
 // timeout expires.
-func (p *producing) watch(ctx context.Context, end context.CancelCauseFunc) {
+func (p *producer) watch(ctx context.Context, end context.CancelCauseFunc) {
 	start, acked := time.Now(), 0
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -147,11 +147,11 @@ func (p *producing) watch(ctx context.Context, end context.CancelCauseFunc) {
 		waiting, progress, limit := p.sent-p.acked, p.acked > acked, p.limit()
 		acked = p.acked
 		p.mu.Unlock()
-		speak, over := s.step(time.Since(start), waiting > 0 && !progress, limit)
-		if !speak && !over {
+		report, over := s.step(time.Since(start), waiting > 0 && !progress, limit)
+		if !report && !over {
 			continue
 		}
-		why := obstacles(ctx, p.client, p.met, p.topic)
+		why := stallReason(ctx, p.client, p.retryLog, p.topic)
 		if over {
 			end(fmt.Errorf("%s not acknowledged within %v, and may or may not have been written: %s; run `cairn doctor` for details",
 				count(waiting, "record"), p.timeout, why))
@@ -162,14 +162,14 @@ func (p *producing) watch(ctx context.Context, end context.CancelCauseFunc) {
 }
 
 // limit returns the timeout that currently applies, or 0 for none. The caller holds p.mu.
-func (p *producing) limit() time.Duration {
+func (p *producer) limit() time.Duration {
 	if p.streams && !p.ended {
 		return 0
 	}
 	return p.timeout
 }
 
-func (p *producing) lines(ctx context.Context, in io.Reader) error {
+func (p *producer) lines(ctx context.Context, in io.Reader) error {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(make([]byte, 64<<10), lineBytesMax)
 	for lines.Scan() && p.failure() == nil {
@@ -178,7 +178,7 @@ func (p *producing) lines(ctx context.Context, in io.Reader) error {
 	return lines.Err()
 }
 
-func (p *producing) send(ctx context.Context, value []byte) {
+func (p *producer) send(ctx context.Context, value []byte) {
 	r := &kgo.Record{Topic: p.topic, Value: value, Partition: p.partition}
 	if len(p.separator) > 0 {
 		if key, rest, ok := bytes.Cut(value, p.separator); ok {
@@ -199,13 +199,13 @@ func (p *producing) send(ctx context.Context, value []byte) {
 	})
 }
 
-func (p *producing) failure() error {
+func (p *producer) failure() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.err
 }
 
-func (p *producing) refusal() *kgo.Record {
+func (p *producer) refusal() *kgo.Record {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.refused

@@ -28,10 +28,10 @@ func quotaCommand() *cobra.Command {
 
 // quotaEntityFlags are the flags that select a quota's client id and IP address. The user is a
 // positional argument.
-type quotaOf struct{ client, ip *string }
+type quotaEntityFlags struct{ client, ip *string }
 
-func addQuotaOf(c *cobra.Command) quotaOf {
-	return quotaOf{
+func addQuotaEntityFlags(c *cobra.Command) quotaEntityFlags {
+	return quotaEntityFlags{
 		client: c.Flags().String("client-id", "", "client.id of the clients to limit"),
 		ip:     c.Flags().String("ip", "", "IP address of the clients to limit, for connection_creation_rate"),
 	}
@@ -39,7 +39,7 @@ func addQuotaOf(c *cobra.Command) quotaOf {
 
 // entity returns the quota entity and the remaining arguments. The first argument is the user,
 // unless it is the name of a quota.
-func (o quotaOf) entity(args []string) (kadm.ClientQuotaEntity, []string, error) {
+func (o quotaEntityFlags) entity(args []string) (kadm.ClientQuotaEntity, []string, error) {
 	user := ""
 	if len(args) > 0 {
 		name, _, _ := strings.Cut(args[0], "=")
@@ -69,7 +69,7 @@ func quotaSet() *cobra.Command {
 		Example: "  cairn quota set sensor-7 producer_byte_rate=100000 consumer_byte_rate=200000\n" +
 			"  cairn quota set --client-id '*' request_percentage=25\n  cairn quota set --ip '*' connection_creation_rate=10",
 	}
-	of := addQuotaOf(c)
+	of := addQuotaEntityFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		entity, args, err := of.entity(args)
 		if err != nil {
@@ -98,7 +98,7 @@ func quotaRemove() *cobra.Command {
 			"its quotas.",
 		Example: "  cairn quota remove sensor-7 producer_byte_rate",
 	}
-	of := addQuotaOf(c)
+	of := addQuotaEntityFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		entity, names, err := of.entity(args)
 		if err != nil {

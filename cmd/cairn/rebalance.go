@@ -20,14 +20,14 @@ func clusterRebalance() *cobra.Command {
 	return c
 }
 
-func rebalanceControl(name, short, said string) *cobra.Command {
+func rebalanceControl(name, short, done string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := consoleCall(c, http.MethodPost, "/rebalance/"+name, []byte("{}"), nil); err != nil {
 				return err
 			}
-			newPrinter(c).line(said)
+			newPrinter(c).line(done)
 			return nil
 		},
 	}

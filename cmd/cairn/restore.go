@@ -38,7 +38,7 @@ func restoreCommand() *cobra.Command {
 		Example: "  cairn restore /backup/tree.cairn\n  cairn restore --data /var/lib/cairn /backup/tree.cairn\n" +
 			"  cairn restore --from-zookeeper /var/lib/zookeeper --data /var/lib/cairn",
 	}
-	addCarryFlags(c)
+	addBackupFlags(c)
 	data := c.Flags().String("data", "", "data directory of a stopped node to restore into")
 	from := c.Flags().String("from-zookeeper", "", "dataDir of a stopped ZooKeeper server")
 	logs := c.Flags().String("zookeeper-logs", "", "dataLogDir of that ZooKeeper server, if it has one")
@@ -47,7 +47,7 @@ func restoreCommand() *cobra.Command {
 		if (len(args) == 1) == (*from != "") || *logs != "" && *from == "" {
 			return usage("specify either a backup file or a ZooKeeper data directory with --from-zookeeper (and optionally --zookeeper-logs)")
 		}
-		r := &restoring{c: c, data: *data, from: *from, logs: *logs, memory: *memory}
+		r := &restorer{c: c, data: *data, from: *from, logs: *logs, memory: *memory}
 		if len(args) == 1 {
 			r.file = args[0]
 		}
@@ -60,7 +60,7 @@ func restoreCommand() *cobra.Command {
 }
 
 // restorer is the state of one run of `cairn restore`.
-type restoring struct {
+type restorer struct {
 	c                  *cobra.Command
 	file               string
 	from, logs         string
@@ -70,7 +70,7 @@ type restoring struct {
 	replacesWhatIsLive bool
 }
 
-func (r *restoring) run() error {
+func (r *restorer) run() error {
 	var err error
 	switch {
 	case r.data != "":
@@ -88,7 +88,7 @@ func (r *restoring) run() error {
 
 // read loads the source, a file or a ZooKeeper data directory, as a backup. bytesMax limits its
 // size in memory; 0 means no limit.
-func (r *restoring) read(bytesMax int64) (b *znode.Backup, err error) {
+func (r *restorer) read(bytesMax int64) (b *znode.Backup, err error) {
 	if r.from != "" {
 		dir, logs, err := absolute(r.from, r.logs)
 		if err != nil {
@@ -118,7 +118,7 @@ func absolute(dir, logs string) (string, string, error) {
 	return dir, logs, err
 }
 
-func (r *restoring) open() (vfs.File, io.Reader, error) {
+func (r *restorer) open() (vfs.File, io.Reader, error) {
 	f, err := vfs.OS().Open(r.file, vfs.ReadOnly)
 	if err != nil {
 		return nil, nil, err
@@ -131,7 +131,7 @@ func (r *restoring) open() (vfs.File, io.Reader, error) {
 }
 
 // offline restores into the data directory of a stopped node.
-func (r *restoring) offline() error {
+func (r *restorer) offline() error {
 	cfg := configs.Defaults()
 	for name, value := range map[string]string{"data": r.data, "memory": r.memory} {
 		if value != "" {
@@ -144,27 +144,27 @@ func (r *restoring) offline() error {
 		return &exitError{exitUsage, err}
 	}
 	log := slog.New(slog.NewTextHandler(r.c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
-	box, err := nodeConfig(&cfg, log)
+	nc, err := nodeConfig(&cfg, log)
 	if err != nil {
 		return err
 	}
-	b, err := r.read(box.Limits.ZooKeeper.TreeBytesMax)
+	b, err := r.read(nc.Limits.ZooKeeper.TreeBytesMax)
 	if errors.Is(err, znode.ErrTooLarge) || errors.Is(err, zkdata.ErrTooLarge) {
 		return fmt.Errorf("%w; a node with %d MiB of memory can hold up to %d MiB of znodes: raise --memory, both here and for cairn start",
-			err, box.Limits.Memory>>20, box.Limits.ZooKeeper.TreeBytesMax>>20)
+			err, nc.Limits.Memory>>20, nc.Limits.ZooKeeper.TreeBytesMax>>20)
 	}
 	if err != nil {
 		return err
 	}
 	wall := clock.System()
-	r.zxid, err = node.RestoreOffline(box, node.Deps{
+	r.zxid, err = node.RestoreOffline(nc, node.Deps{
 		Runtime: mailbox.NewThreads(wall), Clock: wall, FS: vfs.OS(), Observer: observe.New(log), Random: rand.Reader,
 	}, b)
 	return err
 }
 
 // sendFile uploads the file unchanged to a running node, which validates it.
-func (r *restoring) sendFile() error {
+func (r *restorer) sendFile() error {
 	f, in, err := r.open()
 	if err != nil {
 		return err
@@ -174,7 +174,7 @@ func (r *restoring) sendFile() error {
 }
 
 // sendTree converts a ZooKeeper data directory to a backup and uploads it.
-func (r *restoring) sendTree() error {
+func (r *restorer) sendTree() error {
 	b, err := r.read(0)
 	if err != nil {
 		return err
@@ -190,19 +190,19 @@ func (r *restoring) sendTree() error {
 	return err
 }
 
-func (r *restoring) send(body io.Reader) error {
-	answer, err := commandRequest(r.c, http.MethodPost, "restore", nil, body)
+func (r *restorer) send(body io.Reader) error {
+	resp, err := commandRequest(r.c, http.MethodPost, "restore", nil, body)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close() //nolint:errcheck // read to its end or given up
+	defer resp.Body.Close() //nolint:errcheck // read to its end or given up
 	var reply struct {
 		LastZxid   int64 `json:"last_zxid"`
 		Nodes      int   `json:"nodes"`
 		Ephemerals int64 `json:"ephemerals_left_out"`
 		Reserved   int   `json:"reserved_left_out"`
 	}
-	if err := json.NewDecoder(answer.Body).Decode(&reply); err != nil {
+	if err := json.NewDecoder(resp.Body).Decode(&reply); err != nil {
 		return fmt.Errorf("read the response: %w", err)
 	}
 	r.zxid, r.replacesWhatIsLive = reply.LastZxid, true
@@ -210,7 +210,7 @@ func (r *restoring) send(body io.Reader) error {
 	return nil
 }
 
-func (r *restoring) print() error {
+func (r *restorer) print() error {
 	out := newPrinter(r.c)
 	if out.json {
 		return out.object(map[string]any{

@@ -48,7 +48,7 @@ func scrubCall(c *cobra.Command, method, path string, body []byte) (nodes []doct
 		Nodes []doctor.ScrubStatus `json:"nodes"`
 	}
 	err = consoleCall(c, method, path, body, &got)
-	if no := (*saidNo)(nil); errors.As(err, &no) && no.status == http.StatusNotFound {
+	if no := (*statusError)(nil); errors.As(err, &no) && no.status == http.StatusNotFound {
 		err = errors.New("the node runs an older version of cairn that does not support scrubbing: upgrade it")
 	}
 	return got.Nodes, err
@@ -68,7 +68,7 @@ const (
 	scrubProgressInterval = 2 * time.Second
 	// scrubGracePeriod is how long the command keeps waiting for a node that does not respond, or
 	// that is still repairing after its pass.
-	scrubPatience = 30 * time.Second
+	scrubGracePeriod = 30 * time.Second
 )
 
 // scrubNow starts a scrub and reports its progress until it ends.
@@ -91,14 +91,14 @@ func scrubNow(c *cobra.Command, request doctor.ScrubRequest) error {
 			return c.Context().Err()
 		}
 		now, err := scrubCall(c, http.MethodGet, "/scrub", nil)
-		if err != nil && time.Since(active) > scrubPatience {
+		if err != nil && time.Since(active) > scrubGracePeriod {
 			return err
 		}
 		running, unsettled := followScrub(started, now, nodes)
 		if running {
 			active = time.Now()
 		}
-		if !running && (!unsettled || time.Since(active) > scrubPatience) {
+		if !running && (!unsettled || time.Since(active) > scrubGracePeriod) {
 			return printScrub(newPrinter(c), ofTopic(nodes, request.Topic), true)
 		}
 		if time.Since(printed) >= scrubProgressInterval {

@@ -134,7 +134,7 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 		nodeConfig.Unkept = append(nodeConfig.Unkept, settings.Unkept{Name: u.Name, Why: u.Why})
 	}
 	ctx = service.StopContext(ctx)
-	site := &discovery.Network{Waiting: func(what string) { tellWaiting(log, what) }}
+	site := &discovery.Network{Waiting: func(what string) { logWaiting(log, what) }}
 	if cfg.SecretFile != "" {
 		if nodeConfig.Secret, err = secretIn(cfg.SecretFile); err != nil {
 			return err
@@ -152,18 +152,18 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 	if err := host.TimerSlack(timerSlack); err != nil {
 		log.Debug("failed to set the timer slack; small requests will cost more", "error", err)
 	}
-	l := &life{cfg: cfg, site: site, keeper: keeper, log: log, out: out, restarts: service.RestartRequests()}
-	defer l.presence.end()
+	l := &process{cfg: cfg, site: site, keeper: keeper, log: log, out: out, restarts: service.RestartRequests()}
+	defer l.announcement.end()
 	for {
 		if nodeConfig.Secret != nil {
-			if err := l.form(ctx, nodeConfig); errors.Is(err, errUpgrade) {
+			if err := l.bootstrap(ctx, nodeConfig); errors.Is(err, errUpgrade) {
 				return nil
 			} else if err != nil {
 				return unlessStopped(ctx, log, err)
 			}
 		}
-		err := l.live(ctx, nodeConfig)
-		if !livesOn(err) || ctx.Err() != nil {
+		err := l.runNode(ctx, nodeConfig)
+		if !shouldRestart(err) || ctx.Err() != nil {
 			return err
 		}
 		log.Warn("restarting the node", "reason", err)
@@ -172,19 +172,19 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 
 // logWaiting tells the log and the service manager what the start is waiting for. An empty string
 // means that the wait is over.
-func tellWaiting(log *slog.Logger, what string) {
+func logWaiting(log *slog.Logger, what string) {
 	if what == "" {
 		log.Info("the network is available, continuing startup")
 		_ = service.Notify("STATUS=starting") // informational only
 		return
 	}
 	log.Warn("waiting for the network", "for", what)
-	tellStart("waiting for " + what)
+	extendStartTimeout("waiting for " + what)
 }
 
 // extendStartTimeout reports the status to the service manager and extends its start timeout by two
 // minutes, which covers the time until the next report.
-func tellStart(status string) {
+func extendStartTimeout(status string) {
 	_ = service.Notify("STATUS=" + status + "\nEXTEND_TIMEOUT_USEC=120000000") // informational only
 }
 

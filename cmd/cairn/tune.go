@@ -23,10 +23,10 @@ func tuneCommand() *cobra.Command {
 }
 
 // tuneTarget is the machine to tune: its root directory and the node's data directory.
-type tuned struct{ root, data string }
+type tuneTarget struct{ root, data string }
 
-func addMachine(c *cobra.Command) *tuned {
-	t := &tuned{}
+func addMachine(c *cobra.Command) *tuneTarget {
+	t := &tuneTarget{}
 	c.Flags().StringVar(&t.data, "data", "", "the node's data directory, whose disk is tuned"+dataHelp)
 	addRoot(c, &t.root)
 	return t
@@ -37,7 +37,7 @@ func addRoot(c *cobra.Command, root *string) {
 		"directory that contains the machine's /proc and /sys, such as the host's root mounted in a container")
 }
 
-func (t *tuned) look() (tune.Facts, error) {
+func (t *tuneTarget) look() (tune.Facts, error) {
 	data, err := dataDir(t.data, t.root)
 	if err != nil {
 		return tune.Facts{}, err

@@ -24,8 +24,8 @@ const dataHelp = " (default: the installed service's data directory, or else ./c
 // dataDir returns the data directory of this machine's node, without contacting the node. In order
 // of precedence, it uses the flag's value, CAIRN_DATA, the file in CAIRN_CONFIG, and the service's
 // files under root.
-func dataDir(said, root string) (string, error) {
-	dir := cmp.Or(said, os.Getenv("CAIRN_DATA"))
+func dataDir(flagValue, root string) (string, error) {
+	dir := cmp.Or(flagValue, os.Getenv("CAIRN_DATA"))
 	if dir == "" && os.Getenv("CAIRN_CONFIG") == "" {
 		dir = movedTo(filepath.Join(root, serviceMoved))
 	}

@@ -35,7 +35,7 @@ func zooKeeper(c *cobra.Command) (*znodes, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n := findNearby(c, "servers", "CAIRN_SERVERS"); n != "" {
+	if n := findLocalSocket(c, "servers", "CAIRN_SERVERS"); n != "" {
 		dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return n.speak(ctx, "zookeeper", node.LocalZooKeeper)
 		}
@@ -51,7 +51,7 @@ func zooKeeper(c *cobra.Command) (*znodes, error) {
 			last.Store(&err)
 			return nil, err
 		}
-		if to = (telling{to, last}); who.user == "" {
+		if to = (errorRecorder{to, last}); who.user == "" {
 			return to, nil
 		}
 		return &saslConn{Conn: to, login: who, must: c.Flags().Changed("user"), refused: refused}, nil
@@ -91,12 +91,12 @@ func zooKeeper(c *cobra.Command) (*znodes, error) {
 
 // errorRecorder records the read error that ended a connection. The client library reconnects
 // without reporting it.
-type telling struct {
+type errorRecorder struct {
 	net.Conn
 	last *atomic.Pointer[error]
 }
 
-func (t telling) Read(b []byte) (int, error) {
+func (t errorRecorder) Read(b []byte) (int, error) {
 	n, err := t.Conn.Read(b)
 	if err != nil {
 		t.last.Store(&err)

@@ -15,10 +15,10 @@ import (
 // to the library.
 type saslConn struct {
 	net.Conn
-	login login
-	must  bool // fail if the server does not support SASL
-	begun bool
-	held  []byte // unread part of the connect response
+	login    login
+	must     bool // fail if the server does not support SASL
+	begun    bool
+	buffered []byte // unread part of the connect response
 	// refused receives the reason why authentication failed. The library would only reconnect.
 	refused chan<- error
 }
@@ -49,18 +49,18 @@ func (c *saslConn) Read(b []byte) (int, error) {
 				return 0, err
 			}
 		}
-		c.held = append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...)
+		c.buffered = append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...)
 	}
-	if len(c.held) == 0 {
+	if len(c.buffered) == 0 {
 		return c.Conn.Read(b)
 	}
-	n := copy(b, c.held)
-	c.held = c.held[n:]
+	n := copy(b, c.buffered)
+	c.buffered = c.buffered[n:]
 	return n, nil
 }
 
 func (c *saslConn) logIn() error {
-	challenge, err := c.say(nil)
+	challenge, err := c.exchange(nil)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (c *saslConn) logIn() error {
 	if err != nil {
 		return err
 	}
-	last, err := c.say(answer)
+	last, err := c.exchange(answer)
 	if err == nil && !check.Check(last) {
 		err = errors.New("the server failed to prove that it knows the password")
 	}
@@ -82,7 +82,7 @@ func (c *saslConn) logIn() error {
 }
 
 // exchange sends one SASL token and returns the server's token.
-func (c *saslConn) say(token []byte) ([]byte, error) {
+func (c *saslConn) exchange(token []byte) ([]byte, error) {
 	request := binary.BigEndian.AppendUint32(nil, uint32(12+len(token)))
 	request = binary.BigEndian.AppendUint32(request, 0) // xid
 	request = binary.BigEndian.AppendUint32(request, saslOp)

@@ -25,14 +25,14 @@ func (d *diagnosis) corruption(nodes []ScrubStatus) {
 				d.corrupt = append(d.corrupt, r.Partition)
 			}
 			if open++; open <= damagedMax {
-				d.say(Bad, "node %d: %s", n.Node, DescribeDamage(r))
+				d.addf(Bad, "node %d: %s", n.Node, DescribeDamage(r))
 			}
 		}
 		if open > damagedMax {
-			d.say(Bad, "node %d has more corruption: `cairn scrub --status` lists it", n.Node)
+			d.addf(Bad, "node %d has more corruption: `cairn scrub --status` lists it", n.Node)
 		}
 		if len(repaired) > 0 {
-			d.say(Note, "node %d has repaired corruption in %s; nothing was lost, but replace its disk if this recurs", n.Node, few(slices.Compact(slices.Sorted(slices.Values(repaired)))))
+			d.addf(Note, "node %d has repaired corruption in %s; nothing was lost, but replace its disk if this recurs", n.Node, abbreviate(slices.Compact(slices.Sorted(slices.Values(repaired)))))
 		}
 	}
 }

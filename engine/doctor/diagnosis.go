@@ -97,11 +97,11 @@ func Diagnose(f *Facts) []Finding {
 		d.topics(f.Catalog)
 	}
 	if f.Late.Count > 0 {
-		d.say(Bad, "hanging transactions block read_committed consumers in %s: %s; abort them with kafka-transactions.sh",
+		d.addf(Bad, "hanging transactions block read_committed consumers in %s: %s; abort them with kafka-transactions.sh",
 			plural.Count(f.Late.Count, "partition"), f.Late)
 	}
 	if f.Long.Count > 0 {
-		d.say(Note, "read_committed consumers are blocked by %s open for over a minute: %s", plural.Count(f.Long.Count, "transaction"), f.Long)
+		d.addf(Note, "read_committed consumers are blocked by %s open for over a minute: %s", plural.Count(f.Long.Count, "transaction"), f.Long)
 	}
 	d.settings(f)
 	d.space(f)
@@ -109,7 +109,7 @@ func Diagnose(f *Facts) []Finding {
 	d.machine(&f.Machine)
 	d.time(f)
 	d.certificate(f)
-	d.open(f.Doors)
+	d.exposure(f.Doors)
 	rank := []Grade{Bad, Note, Fine}
 	slices.SortStableFunc(d.found, func(a, b Finding) int {
 		return cmp.Compare(slices.Index(rank, a.Grade), slices.Index(rank, b.Grade))
@@ -130,24 +130,24 @@ type diagnosis struct {
 	corrupt []string // partitions with a replica that is waiting for repair
 }
 
-func (d *diagnosis) say(g Grade, format string, args ...any) {
+func (d *diagnosis) addf(g Grade, format string, args ...any) {
 	d.found = append(d.found, Finding{g, fmt.Sprintf(format, args...)})
 }
 
 func (d *diagnosis) process(f *Facts) {
 	switch {
 	case f.Failed != nil:
-		d.say(Bad, "this node has failed and must be restarted: %v", f.Failed)
+		d.addf(Bad, "this node has failed and must be restarted: %v", f.Failed)
 	case f.Unready != nil:
-		d.say(Bad, "this node is not serving clients: %v", f.Unready)
+		d.addf(Bad, "this node is not serving clients: %v", f.Unready)
 	default:
-		d.say(Fine, "this node is serving clients")
+		d.addf(Fine, "this node is serving clients")
 	}
 	if f.Ensemble.Differs {
-		d.say(Bad, "this node's znodes differ from those of the other nodes and are being resynchronised: check its memory and its disk")
+		d.addf(Bad, "this node's znodes differ from those of the other nodes and are being resynchronised: check its memory and its disk")
 	}
 	if err := f.Ensemble.Snapshot.Err; err != nil {
-		d.say(Bad, "the last snapshot of the znodes failed and will be retried: %v", err)
+		d.addf(Bad, "the last snapshot of the znodes failed and will be retried: %v", err)
 	}
 }
 
@@ -155,7 +155,7 @@ func (d *diagnosis) process(f *Facts) {
 // tolerates.
 func (d *diagnosis) members(c ensemble.Cluster) {
 	if c.Trouble != "" && c.Leader == 0 {
-		d.say(Bad, "the cluster cannot accept writes: %s", c.Trouble)
+		d.addf(Bad, "the cluster cannot accept writes: %s", c.Trouble)
 	}
 	voters, alive := 0, 0
 	var builds []string
@@ -168,31 +168,31 @@ func (d *diagnosis) members(c ensemble.Cluster) {
 		}
 		switch {
 		case m.State == "waiting":
-			d.say(Note, "node %d at %s has not joined the ensemble: start it, or remove it with `cairn cluster remove %d`", m.Server, m.Peer, m.Server)
+			d.addf(Note, "node %d at %s has not joined the ensemble: start it, or remove it with `cairn cluster remove %d`", m.Server, m.Peer, m.Server)
 		case m.State == "leaving":
 		case !m.Alive:
-			d.say(Bad, "node %d at %s is unreachable: start it, or check its network connection to the other nodes", m.Server, m.Peer)
+			d.addf(Bad, "node %d at %s is unreachable: start it, or check its network connection to the other nodes", m.Server, m.Peer)
 		case m.State == "joining":
-			d.say(Note, "node %d is joining and does not vote yet", m.Server)
+			d.addf(Note, "node %d is joining and does not vote yet", m.Server)
 		case m.Behind > membersBehindMax:
-			d.say(Note, "node %d is %d raft log entries behind: it is catching up, or is too slow", m.Server, m.Behind)
+			d.addf(Note, "node %d is %d raft log entries behind: it is catching up, or is too slow", m.Server, m.Behind)
 		}
 		if m.Build != "" && !slices.Contains(builds, m.Build) {
 			builds = append(builds, m.Build)
 		}
 	}
 	if len(builds) > 1 {
-		d.say(Note, "the nodes run different builds of cairn: %s", strings.Join(builds, ", "))
+		d.addf(Note, "the nodes run different builds of cairn: %s", strings.Join(builds, ", "))
 	}
 	spare := alive - quorum.Majority(voters)
 	switch {
 	case len(c.Members) < 2 || c.Leader == 0:
 	case voters == 1:
-		d.say(Note, "only one of %d nodes is a voter: writes stop if node %d fails; a cluster of three nodes tolerates the failure of any one", len(c.Members), c.Leader)
+		d.addf(Note, "only one of %d nodes is a voter: writes stop if node %d fails; a cluster of three nodes tolerates the failure of any one", len(c.Members), c.Leader)
 	case spare == 0:
-		d.say(Note, "%d of %d voters are online, the minimum for a quorum: writes stop if one more fails", alive, voters)
+		d.addf(Note, "%d of %d voters are online, the minimum for a quorum: writes stop if one more fails", alive, voters)
 	default:
-		d.say(Fine, "%d of %d voters are online: the cluster tolerates %s", alive, voters, plural.Count(spare, "more failure"))
+		d.addf(Fine, "%d of %d voters are online: the cluster tolerates %s", alive, voters, plural.Count(spare, "more failure"))
 	}
 }
 
@@ -247,14 +247,14 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 		{lacking, Note, "fewer in-sync replicas than the replication factor; the other replicas catch up once their nodes are online"},
 	} {
 		if len(x.names) > 0 {
-			d.say(x.grade, "%s %s %s: %s", plural.Count(len(x.names), "partition"), plural.Choose(len(x.names), "has", "have"), x.text, few(x.names))
+			d.addf(x.grade, "%s %s %s: %s", plural.Count(len(x.names), "partition"), plural.Choose(len(x.names), "has", "have"), x.text, abbreviate(x.names))
 		}
 	}
 	if len(offline) > 0 && len(lost) == 0 {
-		d.say(Note, "start the nodes that host the leaderless partitions. If those nodes are permanently lost, %s", repair.advice())
+		d.addf(Note, "start the nodes that host the leaderless partitions. If those nodes are permanently lost, %s", repair.advice())
 	}
 	if len(offline)+len(corrupt)+len(lost)+len(refused)+len(lacking) == 0 {
-		d.say(Fine, "every partition has a leader and all its replicas in sync (%s)", plural.Count(count, "partition"))
+		d.addf(Fine, "every partition has a leader and all its replicas in sync (%s)", plural.Count(count, "partition"))
 	}
 }
 
@@ -271,15 +271,15 @@ func (d *diagnosis) brokers(s *catalog.Snapshot) {
 	for b := range s.Brokers() {
 		for _, dir := range b.LogDirs {
 			if dir.Failed {
-				d.say(Bad, "node %d cannot use its log directory %s: check that disk and the node's log", b.ID, dir.Path)
+				d.addf(Bad, "node %d cannot use its log directory %s: check that disk and the node's log", b.ID, dir.Path)
 			}
 		}
 		if n := len(b.Offline); n > 0 {
-			d.say(Bad, "node %d cannot serve its replicas of %s: see the node's log for the reason", b.ID, plural.Count(n, "topic"))
+			d.addf(Bad, "node %d cannot serve its replicas of %s: see the node's log for the reason", b.ID, plural.Count(n, "topic"))
 		}
 	}
 	if s.Rebalance.Paused {
-		d.say(Note, "automatic rebalancing of replicas and voters is paused: resume it with `cairn cluster rebalance resume`")
+		d.addf(Note, "automatic rebalancing of replicas and voters is paused: resume it with `cairn cluster rebalance resume`")
 	}
 }
 
@@ -297,7 +297,7 @@ func (d *diagnosis) unreachable(c ensemble.Cluster, s *catalog.Snapshot) {
 		}
 	}
 	if len(nodes) > 0 {
-		d.say(Bad, "Kafka clients on other machines cannot reach the partitions led by these nodes, which advertise only loopback: %s; start the nodes with --lan or --kafka-listen", strings.Join(nodes, ", "))
+		d.addf(Bad, "Kafka clients on other machines cannot reach the partitions led by these nodes, which advertise only loopback: %s; start the nodes with --lan or --kafka-listen", strings.Join(nodes, ", "))
 	}
 }
 
@@ -318,10 +318,10 @@ func (d *diagnosis) topics(s *catalog.Snapshot) {
 		}
 	}
 	if len(unflushed) > 0 {
-		d.say(Note, "a power failure can lose acknowledged records in %s with cairn.durability=replicated: %s", plural.Count(len(unflushed), "topic"), few(unflushed))
+		d.addf(Note, "a power failure can lose acknowledged records in %s with cairn.durability=replicated: %s", plural.Count(len(unflushed), "topic"), abbreviate(unflushed))
 	}
 	if len(unclean) > 0 {
-		d.say(Note, "a leader election can lose acknowledged records in %s with unclean.leader.election.enable=true: %s", plural.Count(len(unclean), "topic"), few(unclean))
+		d.addf(Note, "a leader election can lose acknowledged records in %s with unclean.leader.election.enable=true: %s", plural.Count(len(unclean), "topic"), abbreviate(unclean))
 	}
 }
 
@@ -331,15 +331,15 @@ func (d *diagnosis) settings(f *Facts) {
 	for _, u := range f.Unkept {
 		switch {
 		case u.Grave:
-			d.say(Bad, "the setting %s is not applied: %s", u.Name, u.Why)
+			d.addf(Bad, "the setting %s is not applied: %s", u.Name, u.Why)
 		case u.Why != "":
-			d.say(Note, "the setting %s has no effect: %s", u.Name, u.Why)
+			d.addf(Note, "the setting %s has no effect: %s", u.Name, u.Why)
 		default:
 			harmless = append(harmless, u.Name)
 		}
 	}
 	if len(harmless) > 0 {
-		d.say(Note, "these Kafka settings have no effect in cairn: %s", strings.Join(harmless, ", "))
+		d.addf(Note, "these Kafka settings have no effect in cairn: %s", strings.Join(harmless, ", "))
 	}
 	if f.Catalog == nil {
 		return
@@ -351,25 +351,25 @@ func (d *diagnosis) settings(f *Facts) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
-		d.say(Note, "the setting %s has no effect, but is set on these topics: %s", name, few(topics[name]))
+		d.addf(Note, "the setting %s has no effect, but is set on these topics: %s", name, abbreviate(topics[name]))
 	}
 }
 
 func (d *diagnosis) space(f *Facts) {
 	switch s := f.Space; {
 	case s.Waits:
-		d.say(Bad, "the disk is full, and this node cannot write: free some space, and the node resumes automatically")
+		d.addf(Bad, "the disk is full, and this node cannot write: free some space, and the node resumes automatically")
 	case s.Out():
-		d.say(Bad, "the disk is full, and ZooKeeper clients cannot add data: delete topics, znodes or other files")
+		d.addf(Bad, "the disk is full, and ZooKeeper clients cannot add data: delete topics, znodes or other files")
 	case s.Short():
-		d.say(Bad, "the disk is nearly full, and ZooKeeper writes are limited to 4 KiB each: delete topics, znodes or other files")
+		d.addf(Bad, "the disk is nearly full, and ZooKeeper writes are limited to 4 KiB each: delete topics, znodes or other files")
 	}
 	if most := f.Ensemble.TreeBytesMax; most > 0 {
 		switch used := f.Ensemble.TreeBytes * 100 / most; {
 		case used >= strain.FullPercentFailing:
-			d.say(Bad, "znodes use %d %% of their memory limit: delete some, or give cairn more memory with --memory", used)
+			d.addf(Bad, "znodes use %d %% of their memory limit: delete some, or give cairn more memory with --memory", used)
 		case used >= strain.FullPercentLow:
-			d.say(Note, "znodes use %d %% of their memory limit", used)
+			d.addf(Note, "znodes use %d %% of their memory limit", used)
 		}
 	}
 }
@@ -379,9 +379,9 @@ func (d *diagnosis) machine(m *strain.Machine) {
 	for _, need := range strain.Needs {
 		switch f := found[need]; f.Level {
 		case strain.Failing:
-			d.say(Bad, "%s", f.Text)
+			d.addf(Bad, "%s", f.Text)
 		case strain.Low:
-			d.say(Note, "%s", f.Text)
+			d.addf(Note, "%s", f.Text)
 		}
 	}
 }
@@ -389,11 +389,11 @@ func (d *diagnosis) machine(m *strain.Machine) {
 func (d *diagnosis) time(f *Facts) {
 	switch {
 	case f.GoodClock:
-		d.say(Fine, "the clock is synchronised or trusted")
+		d.addf(Fine, "the clock is synchronised or trusted")
 	case !f.Credible:
-		d.say(Bad, "the clock shows %s: time-based retention is suspended until the clock is correct; run an NTP client", f.Clock.UTC().Format(time.DateOnly))
+		d.addf(Bad, "the clock shows %s: time-based retention is suspended until the clock is correct; run an NTP client", f.Clock.UTC().Format(time.DateOnly))
 	default:
-		d.say(Note, "the kernel does not report the clock as synchronised; run an NTP client, or start with --clock trusted")
+		d.addf(Note, "the kernel does not report the clock as synchronised; run an NTP client, or start with --clock trusted")
 	}
 }
 
@@ -402,17 +402,17 @@ const certificateSoon = 30 * 24 * time.Hour
 
 func (d *diagnosis) certificate(f *Facts) {
 	if len(f.NeedsClock) > 0 && !f.GoodClock {
-		d.say(Bad, "logins with %s are refused while the clock is not synchronised: run an NTP client, or start with --clock trusted", strings.Join(f.NeedsClock, " or "))
+		d.addf(Bad, "logins with %s are refused while the clock is not synchronised: run an NTP client, or start with --clock trusted", strings.Join(f.NeedsClock, " or "))
 	}
 	switch left := f.Certificate.Sub(f.Clock); {
 	case f.Certificate.IsZero() || !f.Credible || left > certificateSoon:
 	case left <= 0:
-		d.say(Bad, "the server's TLS certificate expired on %s: replace the certificate in its file", f.Certificate.UTC().Format(time.DateOnly))
+		d.addf(Bad, "the server's TLS certificate expired on %s: replace the certificate in its file", f.Certificate.UTC().Format(time.DateOnly))
 	default:
-		d.say(Note, "the server's TLS certificate expires on %s: replace the certificate in its file before then", f.Certificate.UTC().Format(time.DateOnly))
+		d.addf(Note, "the server's TLS certificate expires on %s: replace the certificate in its file before then", f.Certificate.UTC().Format(time.DateOnly))
 	}
 	if !f.GoodClock && !f.Certificate.IsZero() {
-		d.say(Note, "the validity dates of client certificates are not checked while the clock is not synchronised")
+		d.addf(Note, "the validity dates of client certificates are not checked while the clock is not synchronised")
 	}
 }
 
@@ -421,10 +421,10 @@ func (d *diagnosis) certificate(f *Facts) {
 const KafkaLogin = "kafka-login"
 
 // exposure reports which listeners unauthenticated clients on the network can reach.
-func (d *diagnosis) open(doors map[string]net.Addr) {
+func (d *diagnosis) exposure(listeners map[string]net.Addr) {
 	var open []string
 	login := false
-	for name, a := range doors {
+	for name, a := range listeners {
 		t, ok := a.(*net.TCPAddr)
 		switch {
 		case !ok || t.IP.IsLoopback():
@@ -437,13 +437,13 @@ func (d *diagnosis) open(doors map[string]net.Addr) {
 	slices.Sort(open)
 	switch {
 	case len(open) > 0:
-		d.say(Note, "these listeners are open to the network without authentication, so any client can read and write: %s", strings.Join(open, ", "))
+		d.addf(Note, "these listeners are open to the network without authentication, so any client can read and write: %s", strings.Join(open, ", "))
 	case login:
-		d.say(Fine, "all listeners that are open to the network require authentication")
+		d.addf(Fine, "all listeners that are open to the network require authentication")
 	default:
-		d.say(Fine, "this node accepts clients only from this machine")
+		d.addf(Fine, "this node accepts clients only from this machine")
 	}
 }
 
 // abbreviate returns the first few names and the number of remaining ones.
-func few(names []string) string { return txn.SomeOf(names).String() }
+func abbreviate(names []string) string { return txn.SomeOf(names).String() }

@@ -48,9 +48,9 @@ func (d *diagnosis) limits(f *Facts) {
 		switch {
 		case !ok || l.Max <= 0:
 		case l.Used >= l.Max:
-			d.say(Bad, "the limit of %d %s is reached, and new ones are refused: %s", l.Max, text.what, text.advice)
+			d.addf(Bad, "the limit of %d %s is reached, and new ones are refused: %s", l.Max, text.what, text.advice)
 		case l.Used*100/l.Max >= strain.FullPercentLow:
-			d.say(Note, "there are %d %s, %d %% of the limit of %d: %s", l.Used, text.what, l.Used*100/l.Max, l.Max, text.advice)
+			d.addf(Note, "there are %d %s, %d %% of the limit of %d: %s", l.Used, text.what, l.Used*100/l.Max, l.Max, text.advice)
 		}
 	}
 	for _, u := range f.ClientState {
@@ -62,7 +62,7 @@ func (d *diagnosis) limits(f *Facts) {
 // are evicted automatically, so high usage is a problem only if new clients are rejected.
 func (d *diagnosis) clientState(u budget.Usage) {
 	if u.EvictingEarly {
-		d.say(Bad, "node %d replicates more producer state than fits in its memory, so retries may cause duplicates after it becomes a leader: "+
+		d.addf(Bad, "node %d replicates more producer state than fits in its memory, so retries may cause duplicates after it becomes a leader: "+
 			"give it as much --memory as the other nodes", u.Node)
 	}
 	if u.Limit <= 0 || u.Used*100/u.Limit < strain.FullPercentLow {
@@ -72,9 +72,9 @@ func (d *diagnosis) clientState(u budget.Usage) {
 	if u.Kind == budget.Groups {
 		const advice = "delete idle groups with `cairn group delete --idle 24h`, or " + moreMemory
 		if u.Refusing || u.Used >= u.Limit {
-			d.say(Bad, "consumer groups %s, and new groups are refused: %s", use, advice)
+			d.addf(Bad, "consumer groups %s, and new groups are refused: %s", use, advice)
 		} else {
-			d.say(Note, "consumer groups %s, and new groups are refused at 100 %%: %s", use, advice)
+			d.addf(Note, "consumer groups %s, and new groups are refused at 100 %%: %s", use, advice)
 		}
 		return
 	}
@@ -83,9 +83,9 @@ func (d *diagnosis) clientState(u budget.Usage) {
 		what = "transactional ids"
 	}
 	if u.Refusing {
-		d.say(Bad, "%s %s, and new ones had to wait in the last ten minutes: make applications reuse their %s, lower cairn.retry.window.ms, or %s",
+		d.addf(Bad, "%s %s, and new ones had to wait in the last ten minutes: make applications reuse their %s, lower cairn.retry.window.ms, or %s",
 			what, use, what, moreMemory)
 	} else {
-		d.say(Note, "%s %s; idle ones are evicted as needed (%d so far)", what, use, u.Evicted)
+		d.addf(Note, "%s %s; idle ones are evicted as needed (%d so far)", what, use, u.Evicted)
 	}
 }

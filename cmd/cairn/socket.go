@@ -23,10 +23,10 @@ import (
 
 // localSocket is the path of the unix socket of this machine's node. Clients on the socket need no
 // login.
-type nearby string
+type localSocket string
 
 // localTimeout is the timeout for probing the local node's socket and ports.
-const nearbyTime = 2 * time.Second
+const localTimeout = 2 * time.Second
 
 // findLocalSocket returns the local node's socket if the command should use it, and "" otherwise.
 // The socket is used only if the user specified neither an address nor credentials, this process
@@ -34,13 +34,13 @@ const nearbyTime = 2 * time.Second
 //   - the node's ports require a login;
 //   - nothing listens at the default address;
 //   - CAIRN_DATA selects the node, in which case a different node may be at the default address.
-func findNearby(c *cobra.Command, flag, variable string) nearby {
+func findLocalSocket(c *cobra.Command, flag, variable string) localSocket {
 	user, _ := c.Flags().GetString("user")
 	own, _ := c.Flags().GetString("cert")
 	if user != "" || own != "" || c.Flags().Changed(flag) || os.Getenv(variable) != "" {
 		return ""
 	}
-	n, is := thisNode(c.Context())
+	n, is := localNode(c.Context())
 	if usual, _ := c.Flags().GetString(flag); n == "" || !is.Login && os.Getenv("CAIRN_DATA") == "" && listens(usual) {
 		return ""
 	}
@@ -49,13 +49,13 @@ func findNearby(c *cobra.Command, flag, variable string) nearby {
 
 // localNode returns the socket of this machine's node and the node's description of itself. The
 // socket is "" if this process cannot open it.
-func thisNode(ctx context.Context) (n nearby, is node.Nearby) {
+func localNode(ctx context.Context) (n localSocket, is node.Nearby) {
 	data, err := dataDir("", string(host.This))
 	if err != nil {
 		return "", is
 	}
 	for _, path := range unixsocket.Paths(data) {
-		if n := nearby(path); n.trusted() && n.ask(ctx, &is) == nil {
+		if n := localSocket(path); n.trusted() && n.ask(ctx, &is) == nil {
 			return n, is
 		}
 	}
@@ -64,7 +64,7 @@ func thisNode(ctx context.Context) (n nearby, is node.Nearby) {
 
 // listens reports whether a program accepts connections at a local address.
 func listens(address string) bool {
-	c, err := net.DialTimeout("tcp", address, nearbyTime)
+	c, err := net.DialTimeout("tcp", address, localTimeout)
 	if err != nil {
 		return false
 	}
@@ -75,7 +75,7 @@ func listens(address string) bool {
 // trusted reports whether it is safe to send a password to the socket. Any user can create a
 // ./cairn-data in a directory where another user runs commands, so a socket in that default
 // location must be owned by the current user or by root.
-func (n nearby) trusted() bool {
+func (n localSocket) trusted() bool {
 	info, err := os.Stat(string(n))
 	if err != nil {
 		return false
@@ -88,33 +88,33 @@ func (n nearby) trusted() bool {
 	return ok && (int(owner.Uid) == os.Geteuid() || owner.Uid == 0)
 }
 
-func (n nearby) dial(ctx context.Context) (net.Conn, error) {
+func (n localSocket) dial(ctx context.Context) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
 	return unixsocket.Dial(ctx, string(n))
 }
 
 // web returns an HTTP client that always connects to the socket, regardless of the URL's host.
-func (n nearby) web() *http.Client {
+func (n localSocket) web() *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return n.dial(ctx) },
 	}}
 }
 
-func (n nearby) console() *consoleAt {
-	return &consoleAt{client: n.web(), base: "http://node", at: string(n)}
+func (n localSocket) console() *consoleClient {
+	return &consoleClient{client: n.web(), base: "http://node", at: string(n)}
 }
 
 // ask fetches the node's description of itself through the socket.
-func (n nearby) ask(ctx context.Context, is *node.Nearby) error {
-	ctx, cancel := context.WithTimeout(ctx, nearbyTime)
+func (n localSocket) ask(ctx context.Context, is *node.Nearby) error {
+	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
 	return n.console().get(ctx, node.Local, is)
 }
 
 // speak opens a connection to the socket and upgrades it from HTTP to another protocol.
-func (n nearby) speak(ctx context.Context, protocol, path string) (net.Conn, error) {
+func (n localSocket) speak(ctx context.Context, protocol, path string) (net.Conn, error) {
 	c, err := n.dial(ctx)
 	if err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func (n nearby) speak(ctx context.Context, protocol, path string) (net.Conn, err
 
 // kafka dials the broker addresses that are advertised to clients of the socket. The host node-N
 // means node N, and node-0 means the local node.
-func (n nearby) kafka(ctx context.Context, _, address string) (net.Conn, error) {
+func (n localSocket) kafka(ctx context.Context, _, address string) (net.Conn, error) {
 	name, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
@@ -137,4 +137,4 @@ func (n nearby) kafka(ctx context.Context, _, address string) (net.Conn, error) 
 }
 
 // localKafkaSeed is the bootstrap address for a Kafka client that uses the socket.
-const nearbyKafka = "node-0:1"
+const localKafkaSeed = "node-0:1"

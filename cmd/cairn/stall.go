@@ -18,21 +18,21 @@ import (
 // A command that is stalled prints the reason after reportAfter, and again every reportEvery. By
 // default it fails after giveUpAfter.
 const (
-	speakAfter  = 5 * time.Second
-	speakEvery  = 30 * time.Second
+	reportAfter = 5 * time.Second
+	reportEvery = 30 * time.Second
 	giveUpAfter = time.Minute
 )
 
 // stall decides when a stalled command reports the stall and when it gives up. It measures time
 // from the last progress.
 type stall struct {
-	since time.Duration // time of the last progress
-	said  time.Duration // time of the last report since then; 0 if there was none
+	since    time.Duration // time of the last progress
+	reported time.Duration // time of the last report since then; 0 if there was none
 }
 
 // step updates the state with the current time and with whether the command is waiting. It returns
 // whether to report the stall now, and whether limit has expired. A limit of 0 never expires.
-func (s *stall) step(now time.Duration, waits bool, limit time.Duration) (speak, over bool) {
+func (s *stall) step(now time.Duration, waits bool, limit time.Duration) (report, over bool) {
 	if !waits {
 		*s = stall{since: now}
 		return false, false
@@ -40,25 +40,25 @@ func (s *stall) step(now time.Duration, waits bool, limit time.Duration) (speak,
 	if limit > 0 && now-s.since >= limit {
 		return false, true
 	}
-	if now-s.since < speakAfter || s.said > 0 && now-s.said < speakEvery {
+	if now-s.since < reportAfter || s.reported > 0 && now-s.reported < reportEvery {
 		return false, false
 	}
-	s.said = now
+	s.reported = now
 	return true, false
 }
 
 // retryLogger is a logger for the Kafka client that remembers the last error that the client
 // retried. The client exposes such errors in no other way.
-type retries struct {
+type retryLogger struct {
 	mu   sync.Mutex // protects last
 	last error
 }
 
 // Level implements kgo.Logger.
-func (r *retries) Level() kgo.LogLevel { return kgo.LogLevelInfo }
+func (r *retryLogger) Level() kgo.LogLevel { return kgo.LogLevelInfo }
 
 // Log implements kgo.Logger.
-func (r *retries) Log(_ kgo.LogLevel, _ string, pairs ...any) {
+func (r *retryLogger) Log(_ kgo.LogLevel, _ string, pairs ...any) {
 	for i := 0; i+1 < len(pairs); i += 2 {
 		if err, ok := pairs[i+1].(error); ok && pairs[i] == "err" && !errors.Is(err, context.Canceled) {
 			r.mu.Lock()
@@ -68,7 +68,7 @@ func (r *retries) Log(_ kgo.LogLevel, _ string, pairs ...any) {
 	}
 }
 
-func (r *retries) err() error {
+func (r *retryLogger) err() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.last
@@ -83,7 +83,7 @@ func clusterFails(err error) bool {
 
 // stallReason explains why the topics' partitions cannot be written or read right now. It uses the
 // cluster's metadata, and falls back to the client's last error.
-func obstacles(ctx context.Context, client *kgo.Client, met *retries, topics ...string) string {
+func stallReason(ctx context.Context, client *kgo.Client, retryLog *retryLogger, topics ...string) string {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
 	adm := kadm.NewClient(client) // not closed here, because it shares the caller's client
@@ -107,7 +107,7 @@ func obstacles(ctx context.Context, client *kgo.Client, met *retries, topics ...
 			}
 		}
 	}
-	if err := met.err(); len(found) == 0 && err != nil {
+	if err := retryLog.err(); len(found) == 0 && err != nil {
 		return err.Error()
 	}
 	const shown = 3

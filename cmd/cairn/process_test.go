@@ -15,7 +15,7 @@ import (
 )
 
 // alive runs one life of a node with these settings, and returns how it ends.
-func alive(t *testing.T, settings map[string]string) (l *life, out, logs *said, restarts chan os.Signal, ended chan error) {
+func alive(t *testing.T, settings map[string]string) (l *process, out, logs *said, restarts chan os.Signal, ended chan error) {
 	t.Helper()
 	cfg := configs.Defaults()
 	for name, value := range settings {
@@ -27,12 +27,12 @@ func alive(t *testing.T, settings map[string]string) (l *life, out, logs *said, 
 		t.Fatal(err)
 	}
 	out, logs, restarts, ended = &said{}, &said{}, make(chan os.Signal, 1), make(chan error, 1)
-	l = &life{cfg: &cfg, site: &discovery.Network{}, log: slog.New(slog.NewTextHandler(logs, nil)), out: out, restarts: restarts}
+	l = &process{cfg: &cfg, site: &discovery.Network{}, log: slog.New(slog.NewTextHandler(logs, nil)), out: out, restarts: restarts}
 	nodeConfig, err := nodeConfig(&cfg, l.log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	go func() { ended <- l.live(t.Context(), nodeConfig) }()
+	go func() { ended <- l.runNode(t.Context(), nodeConfig) }()
 	for deadline := time.Now().Add(30 * time.Second); !strings.Contains(out.String(), "is ready"); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("not ready:\n%s", logs)

@@ -31,14 +31,14 @@ import (
 )
 
 // process holds the state that survives when the node restarts within the same process.
-type life struct {
-	cfg      *configs.Config
-	site     *discovery.Network
-	keeper   *heap.Keeper
-	log      *slog.Logger
-	out      io.Writer
-	restarts <-chan os.Signal // rolling restart requests, as after a package upgrade
-	presence presence
+type process struct {
+	cfg          *configs.Config
+	site         *discovery.Network
+	keeper       *heap.Keeper
+	log          *slog.Logger
+	out          io.Writer
+	restarts     <-chan os.Signal // rolling restart requests, as after a package upgrade
+	announcement announcement
 }
 
 // machineSections are the additional HTTP endpoints of a machine that runs the cairn image; see
@@ -53,15 +53,15 @@ var (
 )
 
 // shouldRestart reports whether the process restarts the node after it stopped with err.
-func livesOn(err error) bool {
+func shouldRestart(err error) bool {
 	return errors.Is(err, node.ErrRejoin) || errors.Is(err, node.ErrPlaced) || errors.Is(err, errPortFree)
 }
 
 // runNode runs a node from start to stop. It returns nil after a stop signal. It also returns nil
 // after a requested rolling restart: the process then exits, and the service manager starts it
 // again.
-func (l *life) live(ctx context.Context, nodeConfig node.Config) error {
-	busy := l.leaveOutBusy(&nodeConfig)
+func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
+	busy := l.skipBusyPorts(&nodeConfig)
 	wall := clock.System()
 	threads := mailbox.NewThreads(wall)
 	n, err := node.Open(nodeConfig, node.Deps{
@@ -97,8 +97,8 @@ func (l *life) live(ctx context.Context, nodeConfig node.Config) error {
 		})
 	})
 	err = l.serve(ctx, n, busy, func() {
-		greet(l.out, l.cfg, n)
-		if err := service.Notify("READY=1\nSTATUS=" + serves(n, busy)); err != nil {
+		printBanner(l.out, l.cfg, n)
+		if err := service.Notify("READY=1\nSTATUS=" + serviceStatus(n, busy)); err != nil {
 			l.log.Warn("failed to notify the service manager", "error", err)
 		}
 		l.keeper.Built()
@@ -108,7 +108,7 @@ func (l *life) live(ctx context.Context, nodeConfig node.Config) error {
 	l.log.Info("stopping", "reason", cmp.Or(err, context.Cause(ctx)))
 	// only if the process exits: the service manager kills a process that keeps running after this
 	state := "STOPPING=1"
-	if livesOn(err) {
+	if shouldRestart(err) {
 		state = "STATUS=restarting"
 	}
 	_ = service.Notify(state) // the service manager notices the process exit in any case
@@ -121,12 +121,12 @@ func (l *life) live(ctx context.Context, nodeConfig node.Config) error {
 }
 
 // serviceStatus returns the status text that the service manager shows for a ready node.
-func serves(n *node.Node, busy []busyPort) string {
+func serviceStatus(n *node.Node, busy []busyPort) string {
 	at := n.Addresses()
 	text := "serving"
-	for _, door := range []string{"kafka", node.KafkaLogin, "zookeeper", "http"} {
-		if a, ok := at[door]; ok {
-			text += fmt.Sprintf(" %s on %s", door, a)
+	for _, name := range []string{"kafka", node.KafkaLogin, "zookeeper", "http"} {
+		if a, ok := at[name]; ok {
+			text += fmt.Sprintf(" %s on %s", name, a)
 		}
 	}
 	for _, b := range busy {
@@ -141,7 +141,7 @@ type busyPort struct{ setting, address string }
 // serve waits until the node must stop, and calls ready once the node is ready. It returns nil
 // after a stop signal. Otherwise it returns the reason for stopping, even if the node never became
 // ready, so that the node is restarted.
-func (l *life) serve(ctx context.Context, n *node.Node, busy []busyPort, ready func()) error {
+func (l *process) serve(ctx context.Context, n *node.Node, busy []busyPort, ready func()) error {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	looked := time.Now()
@@ -172,7 +172,7 @@ func (l *life) serve(ctx context.Context, n *node.Node, busy []busyPort, ready f
 			if slices.ContainsFunc(busy, func(b busyPort) bool { return !inUse(b.address) }) {
 				return errPortFree
 			}
-			if soon != nil || time.Since(looked) >= presencePause {
+			if soon != nil || time.Since(looked) >= announceInterval {
 				looked = time.Now()
 				l.announce(n, soon == nil)
 			}
@@ -183,22 +183,22 @@ func (l *life) serve(ctx context.Context, n *node.Node, busy []busyPort, ready f
 // announce updates what the node announces on the LAN. Until the node is ready, it announces only
 // its port for other nodes. They may need that to form a quorum, because all addresses can change
 // during a power failure.
-func (l *life) announce(n *node.Node, ready bool) {
+func (l *process) announce(n *node.Node, ready bool) {
 	name, services := n.Presence()
 	if !ready {
 		services = slices.DeleteFunc(services, func(s discovery.Service) bool { return s.Kind != node.ServiceNode })
 	}
-	l.presence.set(l.site, l.log, name, services)
+	l.announcement.set(l.site, l.log, name, services)
 }
 
-func (l *life) waitsForTurn(why string) {
+func (l *process) waitsForTurn(why string) {
 	l.log.Info("restart postponed", "reason", why)
 	_ = service.Notify("STATUS=serving; restart postponed: " + why) // informational only
 }
 
 // skipBusyPorts implements skip-busy-ports. It removes from c the client listeners whose ports are
 // in use, and returns them.
-func (l *life) leaveOutBusy(c *node.Config) (busy []busyPort) {
+func (l *process) skipBusyPorts(c *node.Config) (busy []busyPort) {
 	if !l.cfg.SkipBusyPorts {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 
 // A consumer is idle only while the leaders of all its partitions answer.
 func TestReach(t *testing.T) {
-	var r reach
+	var r fetchTracker
 	ctx := context.Background()
 	leader := func(_ string, partition int32) int32 { return partition % 2 }
 	heard := func(node int32, key int16, err error) {

@@ -9,7 +9,7 @@ import (
 
 // consumerGroupLag returns the lag of a group that uses the consumer protocol (KIP-848). kadm's Lag
 // supports only classic groups.
-func servedLag(ctx context.Context, adm *kadm.Client, name string) (kadm.DescribedGroupLag, error) {
+func consumerGroupLag(ctx context.Context, adm *kadm.Client, name string) (kadm.DescribedGroupLag, error) {
 	g := kadm.DescribedGroupLag{Group: name, Lag: kadm.GroupLag{}}
 	described, err := adm.DescribeConsumerGroups(ctx, name)
 	if err != nil {

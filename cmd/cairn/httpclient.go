@@ -16,7 +16,7 @@ import (
 )
 
 // consoleClient is a client for a node's HTTP API, over TCP or over the node's unix socket.
-type consoleAt struct {
+type consoleClient struct {
 	client *http.Client
 	base   string // URL prefix: scheme and host
 	at     string // address to show in messages
@@ -24,12 +24,12 @@ type consoleAt struct {
 }
 
 // consoleOf returns a client for the node that the flags select.
-func consoleOf(c *cobra.Command) (*consoleAt, error) {
-	if n := findNearby(c, "http", "CAIRN_HTTP"); n != "" {
+func consoleOf(c *cobra.Command) (*consoleClient, error) {
+	if n := findLocalSocket(c, "http", "CAIRN_HTTP"); n != "" {
 		return n.console(), nil
 	}
 	address, _ := c.Flags().GetString("http")
-	at := &consoleAt{client: web, base: "http://" + address, at: address}
+	at := &consoleClient{client: web, base: "http://" + address, at: address}
 	secure, err := tlsOf(c)
 	if err != nil {
 		return nil, err
@@ -48,9 +48,9 @@ func consoleOf(c *cobra.Command) (*consoleAt, error) {
 
 // localConsoleOf is like consoleOf, for commands whose --user names the subject of the command and
 // not a login. On the node's own machine it uses the unix socket, which needs no login.
-func consoleNear(c *cobra.Command) (*consoleAt, error) {
+func localConsoleOf(c *cobra.Command) (*consoleClient, error) {
 	if !c.Flags().Changed("http") && os.Getenv("CAIRN_HTTP") == "" {
-		if n, _ := thisNode(c.Context()); n != "" {
+		if n, _ := localNode(c.Context()); n != "" {
 			return n.console(), nil
 		}
 	}
@@ -58,7 +58,7 @@ func consoleNear(c *cobra.Command) (*consoleAt, error) {
 }
 
 // do sends a request for path, with the user's credentials if there are any.
-func (at *consoleAt) do(ctx context.Context, method, path string, header http.Header, body io.Reader) (*http.Response, error) {
+func (at *consoleClient) do(ctx context.Context, method, path string, header http.Header, body io.Reader) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, method, at.base+path, body)
 	if err != nil {
 		return nil, usage("--http %s: %w", at.at, err)
@@ -76,11 +76,11 @@ func (at *consoleAt) do(ctx context.Context, method, path string, header http.He
 
 // authError returns the error for a response that rejects the caller's login or permissions, and
 // nil for any other response.
-func refusedBy(answer *http.Response, said []byte) error {
-	switch answer.StatusCode {
+func authError(resp *http.Response, respBody []byte) error {
+	switch resp.StatusCode {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests:
-		if !json.Valid(said) {
-			return errors.New(strings.TrimSpace(string(said)))
+		if !json.Valid(respBody) {
+			return errors.New(strings.TrimSpace(string(respBody)))
 		}
 	}
 	return nil
@@ -99,46 +99,46 @@ func consoleCallWithin(limit time.Duration, c *cobra.Command, method, path strin
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), limit)
 	defer cancel()
-	said, err := at.call(ctx, method, path, body)
+	respBody, err := at.call(ctx, method, path, body)
 	if err != nil || into == nil {
 		return err
 	}
-	return json.Unmarshal(said, into)
+	return json.Unmarshal(respBody, into)
 }
 
 // call sends a JSON request and returns the response body, or the error that the node reported.
-func (at *consoleAt) call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+func (at *consoleClient) call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 	return at.send(ctx, method, path, "application/json", bytes.NewReader(body))
 }
 
 // send is like call, but streams a request body of any content type.
-func (at *consoleAt) send(ctx context.Context, method, path, kind string, body io.Reader) ([]byte, error) {
-	answer, err := at.do(ctx, method, path, http.Header{"Content-Type": {kind}}, body)
+func (at *consoleClient) send(ctx context.Context, method, path, kind string, body io.Reader) ([]byte, error) {
+	resp, err := at.do(ctx, method, path, http.Header{"Content-Type": {kind}}, body)
 	if err != nil {
 		return nil, unreachable("cairn's HTTP API", at.at, "--http", err)
 	}
-	defer func() { _ = answer.Body.Close() }() // read-only
-	said, err := io.ReadAll(io.LimitReader(answer.Body, answerBytesMax))
-	if err != nil || answer.StatusCode == http.StatusOK {
-		return said, err
+	defer func() { _ = resp.Body.Close() }() // read-only
+	respBody, err := io.ReadAll(io.LimitReader(resp.Body, answerBytesMax))
+	if err != nil || resp.StatusCode == http.StatusOK {
+		return respBody, err
 	}
 	var failed struct {
 		Error string `json:"error"`
 	}
-	if json.Unmarshal(said, &failed) != nil || failed.Error == "" {
-		failed.Error = strings.TrimSpace(string(said))
+	if json.Unmarshal(respBody, &failed) != nil || failed.Error == "" {
+		failed.Error = strings.TrimSpace(string(respBody))
 	}
 	// name the login, because the command may concern another user
-	if answer.StatusCode == http.StatusUnauthorized && at.login.user != "" {
+	if resp.StatusCode == http.StatusUnauthorized && at.login.user != "" {
 		failed.Error = "login as " + at.login.user + ": " + failed.Error
 	}
-	return nil, &saidNo{answer.StatusCode, failed.Error}
+	return nil, &statusError{resp.StatusCode, failed.Error}
 }
 
 // statusError is an HTTP error response from a node.
-type saidNo struct {
-	status int
-	said   string
+type statusError struct {
+	status  int
+	message string
 }
 
-func (r *saidNo) Error() string { return r.said }
+func (r *statusError) Error() string { return r.message }

@@ -57,7 +57,7 @@ const waitingPause = 5 * time.Second
 
 // bootstrap blocks until the machine has formed or joined a cluster. It returns at once if the
 // machine already belongs to a cluster or is in use as a standalone node.
-func (l *life) form(ctx context.Context, nodeConfig node.Config) error {
+func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 	wall := clock.System()
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
@@ -77,9 +77,9 @@ func (l *life) form(ctx context.Context, nodeConfig node.Config) error {
 		Waits: func(name string, waits func() string) {
 			if _, text, err := net.SplitHostPort(l.cfg.LinkListen); err == nil && !onLoopback(l.cfg.LinkListen) {
 				port, _ := strconv.Atoi(text) // validated with the settings
-				l.presence.set(l.site, l.log, name, node.Waiting(name, port, *nodeConfig.Secret))
+				l.announcement.set(l.site, l.log, name, node.Waiting(name, port, *nodeConfig.Secret))
 			}
-			go l.tellWaits(ctx, waits)
+			go l.reportWaiting(ctx, waits)
 		},
 		Find: func(found func(string)) {
 			go lookUp(ctx, l.site, l.cfg.Join, found)
@@ -94,7 +94,7 @@ func (l *life) form(ctx context.Context, nodeConfig node.Config) error {
 
 // ownAddress returns the address at which other machines reach this one, or "" if the machine has
 // no address yet.
-func (l *life) ownAddress() string {
+func (l *process) ownAddress() string {
 	own, err := ownAddress("")
 	host, _, _ := net.SplitHostPort(own)
 	_, port, wrong := net.SplitHostPort(l.cfg.LinkListen)
@@ -106,11 +106,11 @@ func (l *life) ownAddress() string {
 
 // reportWaiting periodically tells the service manager what the bootstrap is waiting for. Without
 // these reports, the service manager could time out the start.
-func (l *life) tellWaits(ctx context.Context, waits func() string) {
+func (l *process) reportWaiting(ctx context.Context, waits func() string) {
 	ticker := time.NewTicker(waitingPause)
 	defer ticker.Stop()
 	for {
-		tellStart("waiting for " + waits())
+		extendStartTimeout("waiting for " + waits())
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():

@@ -4,7 +4,7 @@ package configs
 type Unkept struct{ Name, Why string }
 
 // findIgnored records the settings that have no effect because of other settings.
-func (c *Config) findUnkept() {
+func (c *Config) findIgnored() {
 	const (
 		fileSays  = "the zoo.cfg file determines the protocols and listen addresses"
 		noKafka   = "Kafka is not served"

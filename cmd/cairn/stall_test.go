@@ -48,7 +48,7 @@ func TestProduceLimit(t *testing.T) {
 		streams, ended bool
 		want           time.Duration
 	}{{true, false, 0}, {true, true, time.Minute}, {false, false, time.Minute}, {false, true, time.Minute}} {
-		if got := (&producing{timeout: time.Minute, streams: c.streams, ended: c.ended}).limit(); got != c.want {
+		if got := (&producer{timeout: time.Minute, streams: c.streams, ended: c.ended}).limit(); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

@@ -13,17 +13,17 @@ import (
 )
 
 // printBanner prints the node's listen addresses and example commands for trying it.
-func greet(out io.Writer, cfg *configs.Config, n *node.Node) {
+func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 	at := n.Addresses()
 	var b strings.Builder
 	fmt.Fprintf(&b, "cairn %s is ready.\n", version)
 	keys := slices.Sorted(maps.Keys(at)) // "kafka" sorts before "kafka NAME"
-	for _, door := range []struct{ key, name, remark string }{
+	for _, listener := range []struct{ key, name, remark string }{
 		{"kafka", "Kafka", ""}, {node.KafkaLogin, "Kafka", ", with a login"}, {"zookeeper", "ZooKeeper", ""}, {"http", "HTTP", ""},
 	} {
 		for _, key := range keys {
-			if first, _, _ := strings.Cut(key, " "); first == door.key {
-				fmt.Fprintf(&b, "  %-10s %s%s\n", door.name, at[key], door.remark)
+			if first, _, _ := strings.Cut(key, " "); first == listener.key {
+				fmt.Fprintf(&b, "  %-10s %s%s\n", listener.name, at[key], listener.remark)
 			}
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 const (
 	// announceInterval is how often the node's mDNS announcement is brought up to date.
-	presencePause = 5 * time.Second
+	announceInterval = 5 * time.Second
 	// browseTime is the duration of one search of the LAN. Browse sends three queries in that time.
 	browseTime = 4 * time.Second
 	// triedMax is the maximum number of addresses tried per machine.
@@ -24,7 +24,7 @@ const (
 )
 
 // announcement is what this process announces on the LAN by mDNS. The zero value announces nothing.
-type presence struct {
+type announcement struct {
 	name      string
 	services  []discovery.Service
 	announcer *discovery.Announcer
@@ -32,7 +32,7 @@ type presence struct {
 
 // set replaces the announced services. With no services, as on a node that listens only on
 // loopback, it does not open the mDNS port.
-func (p *presence) set(site *discovery.Network, log *slog.Logger, name string, services []discovery.Service) {
+func (p *announcement) set(site *discovery.Network, log *slog.Logger, name string, services []discovery.Service) {
 	if name == p.name && reflect.DeepEqual(services, p.services) {
 		return
 	}
@@ -48,11 +48,11 @@ func (p *presence) set(site *discovery.Network, log *slog.Logger, name string, s
 	p.announcer.Set(services)
 }
 
-func (p *presence) end() {
+func (p *announcement) end() {
 	if p.announcer != nil {
 		_ = p.announcer.Close() // Close never fails
 	}
-	*p = presence{}
+	*p = announcement{}
 }
 
 // findMachines searches the LAN once for machines with the join secret s, and calls found with each
