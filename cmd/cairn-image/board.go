@@ -8,21 +8,24 @@ import (
 	"cairn/cmd/cairn-image/fat"
 )
 
-// board is a kind of machine that images are built for.
+// board is a type of machine for which images can be built.
 type board struct {
-	name    string // as --board has it
+	name    string // value of --board
 	arch    string // Debian's name of the architecture
 	machine elf.Machine
 	cmdline string
-	boot    bootFiles // nil: it has no disk image, and starts by -kernel alone
+	boot    bootFiles // nil if the board has no disk image and boots only with qemu's -kernel
 }
 
-// bootFiles gives what goes onto the boot partition, with the version in slot A.
+// bootFiles returns the files of the boot partition, with the system installed in slot A.
 type bootFiles func(b board, packages string, s *system, version, cmdline string) ([]fat.File, error)
 
-// Each command line has the kernel show notices on the screen and the serial port. cairn's own
-// messages are among them. gpt has it take the second partition table if the first one is damaged.
-// rootfstype lets the initramfs take more than half of a small memory (init/do_mounts.c, init_rootfs).
+// boards lists the supported boards. About their kernel command lines:
+//   - console and loglevel show kernel notices, which include cairn's messages, on the screen and
+//     the serial port.
+//   - gpt makes the kernel use the backup partition table if the primary one is damaged.
+//   - rootfstype=ramfs lets the initramfs use more than half of the memory on a small machine
+//     (init/do_mounts.c, init_rootfs).
 var boards = []board{
 	{"amd64", "amd64", elf.EM_X86_64, "console=tty0 console=ttyS0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs", efi("x64")},
 	{"arm64", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyAMA0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs", efi("aa64")},

@@ -18,7 +18,7 @@ import (
 	"cairn/platform/appliance/bundle"
 )
 
-// buildOptions are the flags of build.
+// buildOptions are the flags of the build command.
 type buildOptions struct {
 	board, cairn, packages, version, cmdline string
 	out, kernelOut, initrdOut                string
@@ -28,7 +28,8 @@ type buildOptions struct {
 	xz                                       bool
 }
 
-// versionWord is what os-release(5) allows in VERSION_ID, and capitals.
+// versionWord matches the characters that os-release(5) allows in VERSION_ID, plus upper-case
+// letters.
 var versionWord = regexp.MustCompile(`^[0-9A-Za-z._+-]+$`)
 
 func buildCommand() *cobra.Command {
@@ -122,11 +123,11 @@ func (o *buildOptions) run(out io.Writer) error {
 	return o.writeImage(image)
 }
 
-// writeImage writes the image, and the packed one if it is wanted.
+// writeImage writes the image, and a compressed copy if --xz is set.
 func (o *buildOptions) writeImage(image disk.Layout) error {
 	write := func(name string, write func(*os.File) error) error {
 		return writeFile(name, func(f *os.File) error {
-			if o.config != "" { // which holds a secret
+			if o.config != "" { // the configuration contains the join secret
 				if err := f.Chmod(0o600); err != nil {
 					return err
 				}
@@ -137,16 +138,17 @@ func (o *buildOptions) writeImage(image disk.Layout) error {
 	if err := write(o.out, func(f *os.File) error { return disk.Write(f, image) }); err != nil || !o.xz {
 		return err
 	}
-	return write(o.out+".xz", func(packed *os.File) error {
+	return write(o.out+".xz", func(compressed *os.File) error {
 		f, err := os.Open(o.out)
 		if err != nil {
 			return err
 		}
-		return errors.Join(disk.Pack(packed, f), f.Close())
+		return errors.Join(disk.Pack(compressed, f), f.Close())
 	})
 }
 
-// identity gives the files by which a running image knows itself and whose updates it takes.
+// identity returns the initramfs files that tell a running image its version and which update keys
+// to trust.
 func (o *buildOptions) identity() ([]initramfs.File, error) {
 	release, err := bundle.ReleaseText(bundle.Manifest{Version: o.version, Board: o.board, Index: o.index})
 	if err != nil {
@@ -173,8 +175,8 @@ func (o *buildOptions) identity() ([]initramfs.File, error) {
 	return append(files, initramfs.File{Path: "/" + bundle.TrustedFile, Body: keys}), nil
 }
 
-// fileTime reads SOURCE_DATE_EPOCH (reproducible-builds.org). Without it, files are from 1980, the
-// first year that FAT knows, and not from now: two builds shall give the same bytes.
+// fileTime parses SOURCE_DATE_EPOCH (reproducible-builds.org). The default is 1980, the earliest
+// year in FAT. Using the current time would make builds irreproducible.
 func fileTime(epoch string) (time.Time, error) {
 	if epoch == "" {
 		return time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC), nil
@@ -186,7 +188,7 @@ func fileTime(epoch string) (time.Time, error) {
 	return time.Unix(seconds, 0).UTC(), nil
 }
 
-// writeBytes writes a file, or nothing if it has no name.
+// writeBytes writes body to the named file. It does nothing if name is empty.
 func writeBytes(name string, body []byte) error {
 	if name == "" {
 		return nil
@@ -197,7 +199,7 @@ func writeBytes(name string, body []byte) error {
 	})
 }
 
-// writeFile gives a file its name only when it is whole.
+// writeFile writes a temporary file and renames it to name once it is complete.
 func writeFile(name string, write func(*os.File) error) error {
 	f, err := os.Create(name + ".tmp")
 	if err != nil {

@@ -71,8 +71,8 @@ func signUpdate(out io.Writer, path, update string, names []string) error {
 	return nil
 }
 
-// ofVersion gives the files in slot A, where an image has its version, by the names that they have in
-// any slot.
+// ofVersion returns the files of slot A, which holds an image's system, under slot-independent
+// names.
 func ofVersion(l disk.Layout) (files []bundle.Source) {
 	for _, f := range l.Boot {
 		name, raspberry := strings.CutPrefix(f.Name, slot.Tryboot{}.Place(slot.A))

@@ -66,7 +66,7 @@ password = %q
 
 var userName = regexp.MustCompile(`^[0-9A-Za-z][0-9A-Za-z._-]{0,63}$`)
 
-// newSettings draws a new secret and a password, and gives the text of a cairn.toml with them.
+// newSettings returns a cairn.toml with a newly generated join secret and admin password.
 func newSettings(machines int, admin string) ([]byte, error) {
 	if machines < 1 || machines > configs.JoinMax {
 		return nil, fmt.Errorf("--machines %d: want 1 to %d", machines, configs.JoinMax)
@@ -81,7 +81,7 @@ func newSettings(machines int, admin string) ([]byte, error) {
 	return fmt.Appendf(nil, newSettingsFormat, machines, secret.Text(), admin, newPassword()), nil
 }
 
-// newPassword draws a password of 80 bits that people can type: letters and the digits 2 to 7.
+// newPassword generates an 80-bit password that is easy to type: letters and the digits 2 to 7.
 func newPassword() string {
 	const groups, letters = 4, 4
 	text := strings.ToLower(rand.Text())
@@ -92,7 +92,7 @@ func newPassword() string {
 	return strings.Join(words, "-")
 }
 
-// writeNew writes a file that others on this computer cannot read, and none that is there already.
+// writeNew creates a file that only its owner can read. It fails if the file already exists.
 func writeNew(name string, write func(*os.File) error) error {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {

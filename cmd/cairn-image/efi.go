@@ -10,11 +10,11 @@ import (
 	"cairn/platform/appliance/slot"
 )
 
-// unifiedName is the version of an EFI machine, in slot A.
+// unifiedName is the path of the unified kernel image in slot A on an EFI machine.
 const unifiedName = "EFI/Linux/cairn-a.efi"
 
-// efi gives the files for machines whose EFI programs have names that end in suffix: the version is
-// one program.
+// efi returns the bootFiles function for an EFI machine. suffix is the architecture suffix of EFI
+// file names, such as x64. The whole system is a single unified kernel image.
 func efi(suffix string) bootFiles {
 	return func(b board, packages string, s *system, version, cmdline string) ([]fat.File, error) {
 		stub, loader, err := bootPrograms(b, packages, suffix)
@@ -33,7 +33,7 @@ func efi(suffix string) bootFiles {
 	}
 }
 
-// bootPrograms gives systemd's stub and boot loader for the board.
+// bootPrograms returns systemd's EFI stub and boot loader for the board.
 func bootPrograms(b board, packages, suffix string) (stub, loader []byte, err error) {
 	stubName, loaderName := "linux"+suffix+".efi.stub", "systemd-boot"+suffix+".efi"
 	files, err := readPackage(packages, b, "systemd-boot-efi_", func(file string) bool {
@@ -55,8 +55,8 @@ func bootPrograms(b board, packages, suffix string) (stub, loader []byte, err er
 	return stub, loader, nil
 }
 
-// unified gives the system as one EFI file. systemd-boot shows it, and sorts it among others, by
-// what .osrel says (os-release(5)).
+// unified returns the system as a unified kernel image. systemd-boot labels and sorts its boot
+// entries by the .osrel section (os-release(5)).
 func (s *system) unified(stub []byte, version, cmdline string) ([]byte, error) {
 	number := strings.TrimPrefix(version, "v")
 	release := fmt.Sprintf("ID=cairn\nNAME=cairn\nPRETTY_NAME=\"cairn %s\"\nVERSION_ID=%s\n", number, number)

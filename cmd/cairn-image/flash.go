@@ -18,19 +18,19 @@ import (
 
 var errNothingWritten = errors.New("nothing was written")
 
-// flashing is one run of `cairn-image flash`.
-type flashing struct {
+// flasher is the state of one run of `cairn-image flash`.
+type flasher struct {
 	host   flash.Host
 	in     io.Reader
 	out    io.Writer
-	config string // a file
+	config string // path of the configuration file
 	yes    bool
-	erase  string // names a disk that a yes is not enough for
-	keep   bool   // the data that are on the disk
+	erase  string // confirms a disk for which --yes is not enough
+	keep   bool   // keep the data partition
 }
 
 func flashCommand(host flash.Host) *cobra.Command {
-	f := flashing{host: host}
+	f := flasher{host: host}
 	cmd := &cobra.Command{
 		Use:   "flash IMAGE [DEVICE | FILE.img]",
 		Short: "Write an image to an SD card, USB stick or disk, and verify it",
@@ -61,33 +61,34 @@ func flashCommand(host flash.Host) *cobra.Command {
 	return cmd
 }
 
-// say tells the user something. A terminal that is gone is no reason to leave a disk half written.
-func (f *flashing) say(format string, args ...any) { _, _ = fmt.Fprintf(f.out, format, args...) }
+// printf prints a message to the user. It ignores errors, because a closed terminal must not leave
+// the disk half written.
+func (f *flasher) printf(format string, args ...any) { _, _ = fmt.Fprintf(f.out, format, args...) }
 
-// list shows the disks that an image may go to.
-func (f *flashing) list() error {
+// list prints the removable disks to which an image could be written.
+func (f *flasher) list() error {
 	disks, err := f.host.Disks()
 	if err != nil {
 		return err
 	}
 	disks = slices.DeleteFunc(disks, func(d flash.Disk) bool { return !d.Removable || d.System })
 	if len(disks) == 0 {
-		f.say("No SD card or USB stick was found.\n")
+		f.printf("No SD card or USB stick was found.\n")
 		return nil
 	}
-	f.say("SD cards and USB sticks. Run the command again with one of these as DEVICE:\n")
+	f.printf("SD cards and USB sticks. Run the command again with one of these as DEVICE:\n")
 	for _, d := range disks {
 		note := ""
 		if err := d.Refusal(disk.Size); err != nil {
 			note = "\n    " + err.Error()
 		}
-		f.say("  %s%s\n", d, note)
+		f.printf("  %s%s\n", d, note)
 	}
 	return nil
 }
 
-// file makes the disk of a virtual machine.
-func (f *flashing) file(path, name string) error {
+// file creates a disk image file for a virtual machine.
+func (f *flasher) file(path, name string) error {
 	if f.keep {
 		return fmt.Errorf("--keep-data requires a device, but %s would be a new file", name)
 	}
@@ -98,12 +99,12 @@ func (f *flashing) file(path, name string) error {
 	if err := writeNew(name, func(file *os.File) error { return disk.Write(file, layout) }); err != nil {
 		return err
 	}
-	f.say("cairn %s for %s: %s is a raw disk image of %s.\nBefore you start the virtual machine, enlarge the file to the disk size that you need.\n",
+	f.printf("cairn %s for %s: %s is a raw disk image of %s.\nBefore you start the virtual machine, enlarge the file to the disk size that you need.\n",
 		layout.Version, layout.Board, name, flash.Bytes(disk.Size))
 	return nil
 }
 
-func (f *flashing) run(path, device string) error {
+func (f *flasher) run(path, device string) error {
 	image, layout, err := f.prepare(path)
 	if err != nil {
 		return err
@@ -112,11 +113,11 @@ func (f *flashing) run(path, device string) error {
 	if err != nil {
 		return err
 	}
-	f.say("cairn %s for %s, %s\n", layout.Version, layout.Board, flash.Bytes(image.Size()))
+	f.printf("cairn %s for %s, %s\n", layout.Version, layout.Board, flash.Bytes(image.Size()))
 	if err := f.confirm(target); err != nil {
 		return err
 	}
-	// While the question was open, another card may have taken the place.
+	// The card may have been swapped while the prompt was waiting.
 	if now, err := f.target(device, image.Size()); err != nil {
 		return err
 	} else if !reflect.DeepEqual(now, target) {
@@ -133,13 +134,13 @@ func (f *flashing) run(path, device string) error {
 	if err != nil {
 		return err
 	}
-	f.say("Written and verified. Insert it into the machine and power the machine on.\n")
+	f.printf("Written and verified. Insert it into the machine and power the machine on.\n")
 	return nil
 }
 
-// write writes the image. If the data are to stay, the partition table is there at every moment: it
-// alone says where they are.
-func (f *flashing) write(dev flash.Device, size int64, image *disk.Memory, layout disk.Layout) error {
+// write writes the image. With --keep-data, a valid partition table stays on the disk at all times,
+// because it is the only record of where the data is.
+func (f *flasher) write(dev flash.Device, size int64, image *disk.Memory, layout disk.Layout) error {
 	if !f.keep {
 		return flash.Write(dev, size, image, f.progress())
 	}
@@ -153,7 +154,8 @@ func (f *flashing) write(dev flash.Device, size int64, image *disk.Memory, layou
 	return table.Write(inOrder{dev})
 }
 
-// inOrder has each write on the disk before the next begins, as a partition table needs it.
+// inOrder flushes each write before the next begins, as a safe update of the partition table
+// requires.
 type inOrder struct{ flash.Device }
 
 func (d inOrder) WriteAt(p []byte, at int64) (int, error) {
@@ -161,8 +163,8 @@ func (d inOrder) WriteAt(p []byte, at int64) (int, error) {
 	return n, errors.Join(err, d.Sync())
 }
 
-// prepare reads the image, and puts the settings onto its boot partition.
-func (f *flashing) prepare(path string) (*disk.Memory, disk.Layout, error) {
+// prepare reads the image and adds the configuration file to its boot partition.
+func (f *flasher) prepare(path string) (*disk.Memory, disk.Layout, error) {
 	image, layout, _, err := openImage(path)
 	if err != nil || f.config == "" {
 		return image, layout, err
@@ -176,8 +178,8 @@ func (f *flashing) prepare(path string) (*disk.Memory, disk.Layout, error) {
 	return image, layout, disk.Write(image, layout)
 }
 
-// target finds the disk, if it may be written to.
-func (f *flashing) target(device string, size int64) (flash.Disk, error) {
+// target looks up the disk, and returns an error if it must not be written to.
+func (f *flasher) target(device string, size int64) (flash.Disk, error) {
 	disks, err := f.host.Disks()
 	if err != nil {
 		return flash.Disk{}, err
@@ -189,8 +191,9 @@ func (f *flashing) target(device string, size int64) (flash.Disk, error) {
 	return d, d.Refusal(size)
 }
 
-// confirm asks the user. A disk that may be the wrong one has to be named in full.
-func (f *flashing) confirm(d flash.Disk) error {
+// confirm asks the user for confirmation. For a disk that may be the wrong one, the user must type
+// its full description.
+func (f *flasher) confirm(d flash.Disk) error {
 	doubt := d.Doubt()
 	if doubt == "" && f.yes || doubt != "" && f.erase == d.String() {
 		return nil
@@ -200,9 +203,9 @@ func (f *flashing) confirm(d flash.Disk) error {
 		loss = "Its system will be replaced; cairn's data will be kept."
 	}
 	if doubt == "" {
-		f.say("%s\n%s Write to it? [y/N] ", d, loss)
+		f.printf("%s\n%s Write to it? [y/N] ", d, loss)
 	} else {
-		f.say("Is this the right disk? %s: %s.\n%s To continue, type its path, size and model exactly as shown: ", d, doubt, loss)
+		f.printf("Is this the right disk? %s: %s.\n%s To continue, type its path, size and model exactly as shown: ", d, doubt, loss)
 	}
 	answer, err := bufio.NewReader(f.in).ReadString('\n')
 	if err != nil && err != io.EOF {
@@ -215,8 +218,9 @@ func (f *flashing) confirm(d flash.Disk) error {
 	return errNothingWritten
 }
 
-// progress shows each step in a line of its own. On a terminal, it counts there.
-func (f *flashing) progress() flash.Progress {
+// progress returns a callback that prints one line per step. On a terminal, it updates the
+// percentage in place.
+func (f *flasher) progress() flash.Progress {
 	file, _ := f.out.(*os.File)
 	terminal := false
 	if file != nil {
@@ -231,11 +235,11 @@ func (f *flashing) progress() flash.Progress {
 		}
 		last = now
 		if terminal {
-			f.say("\r")
+			f.printf("\r")
 		}
-		f.say("%s", now)
+		f.printf("%s", now)
 		if done == total {
-			f.say("\n")
+			f.printf("\n")
 		}
 	}
 }

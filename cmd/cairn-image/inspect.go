@@ -33,7 +33,7 @@ func inspectCommand() *cobra.Command {
 	}
 }
 
-// openImage reads an image, packed or not, and what it holds.
+// openImage reads a plain or compressed image and parses its layout.
 func openImage(path string) (*disk.Memory, disk.Layout, gpt.Table, error) {
 	image, err := disk.Open(path)
 	if err != nil {
@@ -46,7 +46,7 @@ func openImage(path string) (*disk.Memory, disk.Layout, gpt.Table, error) {
 	return image, layout, table, nil
 }
 
-// describe is the report on an image, with tabs between its columns.
+// describe returns a report on an image, with tab-separated columns.
 func describe(size int64, layout disk.Layout, table gpt.Table) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "version\t%s\nboard\t%s\nrollback index\t%d\nmade\t%s\nsize\t%d\n", layout.Version, layout.Board, layout.Index,

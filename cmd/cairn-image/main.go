@@ -1,7 +1,8 @@
-// Command cairn-image makes and writes disk images whose only program is cairn.
+// Command cairn-image builds and flashes bootable disk images that run only cairn.
 //
-// It is a module of its own, since it also runs where cairn does not: on Windows and macOS, beside
-// the card reader. Each subcommand has a file of its own, and this file joins them.
+// It is a separate module because it also runs on Windows and macOS, where the card reader often is
+// and where cairn itself does not run. Each subcommand has its own file, and this file assembles
+// them.
 package main
 
 import (
@@ -23,7 +24,7 @@ func main() {
 	}
 }
 
-// rootCommand is the program with all of its commands.
+// rootCommand returns the root command with all its subcommands.
 func rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "cairn-image",
@@ -36,11 +37,11 @@ func rootCommand() *cobra.Command {
 	return root
 }
 
-// require marks flags that a command does not work without.
+// require marks flags as required.
 func require(c *cobra.Command, names ...string) {
 	for _, name := range names {
 		if err := c.MarkFlagRequired(name); err != nil {
-			panic(err) // a flag that is not there
+			panic(err) // no such flag
 		}
 	}
 }

@@ -16,22 +16,27 @@ import (
 	"cairn/platform/appliance/slot"
 )
 
-// raspberryConfig is config.txt and, before the first update, tryboot.txt. Its letter says which
-// version starts: package platform/appliance/slot changes it in place, and wants at most 512 bytes.
+// raspberryConfig is the content of config.txt and, until the first update, of tryboot.txt. The
+// letter in os_prefix selects the slot to boot. Package platform/appliance/slot changes that letter
+// in place, which requires the file to be at most 512 bytes.
 //
-// What is relied on is in Raspberry Pi's documentation, and Debian's package has firmware that does it:
+// It relies on the following behaviour, which Raspberry Pi documents and Debian's firmware package
+// implements:
 //
-//   - A Pi 3 looks for a card's files in the first partition of the MBR, which has to be FAT. It gets
-//     along with a GPT beside that if the MBR's entry for the GPT is the second (package gpt, Hybrid).
-//   - os_prefix stands before the names of kernel, initramfs, cmdline.txt and device tree, if kernel and
-//     device tree are there. Otherwise the firmware ignores it.
-//   - The kernel is kernel8.img. It is not packed, as in Debian's own images: the firmware takes packed
-//     ones only up to a size that nobody tells.
-//   - upstream_kernel takes the device trees by Linux's names. But os_prefix is judged before that, by
-//     Raspberry Pi's own names. So some are there under both.
-//   - The firmware tells the kernel of the screen by itself, and reads no overlay unless a file asks for
-//     one.
-//   - gpu_mem leaves the memory to cairn that a desktop would need. 16 would take another start.elf.
+//   - A Pi 3 boots from the first MBR partition, which must be FAT. It tolerates a GPT on the same
+//     card if the protective GPT entry is the second entry of the MBR (package gpt, Hybrid).
+//   - os_prefix is prepended to the names of the kernel, the initramfs, cmdline.txt and the device
+//     tree. The firmware ignores the prefix unless it finds both the kernel and the device tree
+//     there.
+//   - The kernel is kernel8.img. It is uncompressed, as in Debian's own images, because the
+//     firmware has an undocumented size limit for compressed kernels.
+//   - upstream_kernel makes the firmware load device trees by their Linux names. However, it
+//     validates os_prefix first, using Raspberry Pi's own names. Some device trees are therefore
+//     stored under both names.
+//   - The firmware passes the screen's framebuffer to the kernel automatically, and loads no
+//     overlay unless a file requests one.
+//   - gpu_mem=32 leaves more memory to cairn than the desktop default. 16 would require a different
+//     start.elf.
 const raspberryConfig = `# The letter in the next line says which version starts. cairn changes it.
 os_prefix=cairn-a/
 arm_64bit=1
@@ -41,11 +46,11 @@ enable_uart=1
 gpu_mem=32
 `
 
-// raspberryFirmware are the files that a Raspberry Pi starts from. A Pi 3 takes the first three. A Pi 4
-// has the first in a chip, and takes the last two.
+// raspberryFirmware lists the firmware files that a Raspberry Pi boots from. A Pi 3 uses the first
+// three. A Pi 4 has the equivalent of the first in its EEPROM, and uses the last two.
 var raspberryFirmware = []string{"bootcode.bin", "start.elf", "fixup.dat", "start4.elf", "fixup4.dat"}
 
-// raspberryTrees are the names that Raspberry Pi gives to device trees, by Linux's.
+// raspberryTrees maps Linux's names of device trees to Raspberry Pi's names.
 var raspberryTrees = map[string]string{
 	"bcm2837-rpi-3-b.dtb":      "bcm2710-rpi-3-b.dtb",
 	"bcm2837-rpi-3-b-plus.dtb": "bcm2710-rpi-3-b-plus.dtb", // also for the 3 A+
@@ -54,13 +59,15 @@ var raspberryTrees = map[string]string{
 	"bcm2711-rpi-cm4-io.dtb":   "bcm2711-rpi-cm4.dtb",
 }
 
-// isRaspberryTree picks the device trees of 64-bit Raspberry Pis from the kernel's package.
+// isRaspberryTree reports whether a file of the kernel package is a device tree for a 64-bit
+// Raspberry Pi.
 func isRaspberryTree(file string) bool {
 	return strings.HasPrefix(file, "usr/lib/linux-image-") &&
 		(strings.HasPrefix(path.Base(file), "bcm2711-rpi-") || strings.HasPrefix(path.Base(file), "bcm2837-rpi-"))
 }
 
-// raspberryPi gives the files for a Raspberry Pi 3 or 4, whose firmware knows no EFI.
+// raspberryPi returns the boot files for a Raspberry Pi 3 or 4, whose firmware does not support
+// EFI.
 func raspberryPi(b board, packages string, s *system, _, cmdline string) ([]fat.File, error) {
 	if len(s.trees) == 0 {
 		return nil, errors.New("the kernel package has no device trees for a Raspberry Pi")
@@ -92,7 +99,7 @@ func raspberryPi(b board, packages string, s *system, _, cmdline string) ([]fat.
 	files = append(files,
 		fat.File{Name: "config.txt", Data: []byte(raspberryConfig)},
 		fat.File{Name: "tryboot.txt", Data: []byte(raspberryConfig)},
-		fat.File{Name: "firmware-licence.txt", Data: firmware[licence]}, // which has to go with it
+		fat.File{Name: "firmware-licence.txt", Data: firmware[licence]}, // must be distributed with the firmware
 	)
 	for _, name := range raspberryFirmware {
 		body := firmware["usr/lib/raspi-firmware/"+name]
@@ -104,7 +111,8 @@ func raspberryPi(b board, packages string, s *system, _, cmdline string) ([]fat.
 	return files, nil
 }
 
-// withMessage keeps a page of memory from the kernel, for messages to the firmware (package raspberry).
+// withMessage adds a reserved page of memory to a device tree. Package raspberry uses the page for
+// messages to the firmware.
 func withMessage(tree []byte) ([]byte, error) {
 	t, err := dt.ReadFDT(bytes.NewReader(tree))
 	if err != nil {

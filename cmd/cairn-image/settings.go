@@ -11,12 +11,11 @@ import (
 	"cairn/platform/plaintext"
 )
 
-// settingsName is the file on the boot partition that a machine takes its settings from when it
-// starts.
+// settingsName is the file on the boot partition from which a machine reads its settings at boot.
 const settingsName = "cairn.toml"
 
-// readSettings reads a file of settings, and checks it as the machine will, which has no screen to
-// complain on.
+// readSettings reads a configuration file and validates it as the machine will. Errors must be
+// caught here, because the machine usually has no screen to show them.
 func readSettings(name string) ([]byte, error) {
 	text, err := plaintext.ReadFile(name)
 	if err != nil {
@@ -28,7 +27,7 @@ func readSettings(name string) ([]byte, error) {
 	return text, nil
 }
 
-// addSettings puts settings onto the boot partition, in place of others.
+// addSettings adds the configuration file to the boot partition, replacing any existing one.
 func addSettings(l *disk.Layout, text []byte) {
 	l.Boot = slices.DeleteFunc(l.Boot, func(old fat.File) bool { return strings.EqualFold(old.Name, settingsName) })
 	l.Boot = append(l.Boot, fat.File{Name: settingsName, Data: text})

@@ -15,16 +15,17 @@ import (
 	"cairn/cmd/cairn-image/kmodule"
 )
 
-// system is what a machine starts.
+// system is what a machine boots: the kernel and the initramfs.
 type system struct {
-	release string // of the kernel
+	release string // kernel release
 	kernel  []byte
 	initrd  []byte
 	modules int
-	trees   map[string][]byte // what tells the kernel of the Raspberry Pis what is on them, by file name
+	trees   map[string][]byte // Raspberry Pi device trees, by file name
 }
 
-// assemble joins the kernel in packages with cairn as its only program, and with more files.
+// assemble builds the system from the kernel package in the directory packages, the cairn binary as
+// /init, and the additional files in more.
 func assemble(b board, packages string, cairn []byte, more []initramfs.File) (*system, error) {
 	if err := checkProgram(b, cairn); err != nil {
 		return nil, err
@@ -68,7 +69,8 @@ func assemble(b board, packages string, cairn []byte, more []initramfs.File) (*s
 	return s, nil
 }
 
-// checkProgram reports a program that could not run as the only one of the board.
+// checkProgram returns an error unless program is a statically linked Linux executable for the
+// board.
 func checkProgram(b board, program []byte) error {
 	file, err := elf.NewFile(bytes.NewReader(program))
 	if err != nil {
@@ -85,7 +87,8 @@ func checkProgram(b board, program []byte) error {
 	return nil
 }
 
-// readPackage reads files of the one package for the board whose file name begins with start.
+// readPackage reads the wanted files from the board's package whose file name begins with start.
+// Exactly one package must match.
 func readPackage(packages string, b board, start string, want func(string) bool) (map[string][]byte, error) {
 	pattern := filepath.Join(packages, b.arch, start+"*.deb")
 	found, err := filepath.Glob(pattern)
@@ -99,7 +102,7 @@ func readPackage(packages string, b board, start string, want func(string) bool)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // it was only read
+	defer func() { _ = f.Close() }() // read-only
 	files, err := debian.Files(f, want)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", found[0], err)

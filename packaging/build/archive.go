@@ -15,7 +15,7 @@ import (
 	"strings"
 )
 
-// entry is a file or, with a name that ends in a slash, a directory of an archive.
+// entry is a file in an archive, or a directory if its name ends in a slash.
 type entry struct {
 	name  string
 	mode  int64
@@ -23,7 +23,7 @@ type entry struct {
 	body  []byte
 }
 
-// writeTar writes entries with the time of the commit.
+// writeTar writes entries as a tar archive, with the commit time as their timestamp.
 func (r *release) writeTar(out io.Writer, entries []entry) error {
 	w := tar.NewWriter(out)
 	for _, e := range entries {
@@ -41,8 +41,8 @@ func (r *release) writeTar(out io.Writer, entries []entry) error {
 	return w.Close()
 }
 
-// writeArchive writes the archive for systems without such packages: the files of the .rpm below
-// root/, and install.sh, which copies them.
+// writeArchive writes the tarball for systems without .deb or .rpm support. It contains the files
+// of the .rpm under root/, and install.sh, which copies them.
 func (r *release) writeArchive(a arch) error {
 	top := fmt.Sprintf("cairn-%s-%s/", r.version, a.deb)
 	script, err := os.ReadFile(filepath.Join(r.root, "packaging/install.sh"))
@@ -69,7 +69,7 @@ func (r *release) writeArchive(a arch) error {
 	if err != nil {
 		return err
 	}
-	z, _ := gzip.NewWriterLevel(out, gzip.BestCompression) // the level is a right one
+	z, _ := gzip.NewWriterLevel(out, gzip.BestCompression) // the level is valid
 	if err := r.writeTar(z, entries); err != nil {
 		return err
 	}
@@ -79,10 +79,11 @@ func (r *release) writeArchive(a arch) error {
 	return out.Close()
 }
 
-// imageUser owns the data in the image; it is nobody's number on Debian and on RPM systems.
+// imageUser is the uid that owns the data in the container image. Debian and RPM systems do not use
+// this uid.
 const imageUser = 10001
 
-// blob is a part of an OCI image that another part refers to.
+// blob is an OCI descriptor: a reference to a part of an image.
 type blob struct {
 	MediaType   string            `json:"mediaType"`
 	Digest      string            `json:"digest"`
@@ -93,8 +94,8 @@ type blob struct {
 
 const oci = "application/vnd.oci.image."
 
-// writeImage writes an OCI image layout with nothing in it but cairn, for all architectures that
-// clusters of containers have (image-spec v1.1, image-layout.md).
+// writeImage writes an OCI image layout that contains only cairn, for the architectures on which
+// container clusters commonly run (image-spec v1.1, image-layout.md).
 func (r *release) writeImage() error {
 	dir := filepath.Join(r.out, "image")
 	put := func(kind string, b []byte) (blob, error) {
@@ -161,7 +162,7 @@ func (r *release) writeImage() error {
 	if err != nil {
 		return err
 	}
-	// containerd names an image that it imports by the second.
+	// containerd takes the name of an imported image from the second annotation.
 	index.Annotations = map[string]string{"org.opencontainers.image.ref.name": "latest", "io.containerd.image.name": "docker.io/library/cairn:latest"}
 	top, err := json.Marshal(map[string]any{"schemaVersion": 2, "mediaType": oci + "index.v1+json", "manifests": []blob{index}})
 	if err != nil {

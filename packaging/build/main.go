@@ -1,9 +1,9 @@
-// Command build makes everything that cairn is delivered as, in one directory: packages for Debian
-// and for RPM systems, archives with an installer, an OCI image layout, a list of parts (SBOM) for
-// each binary, and signed checksums. The same commit gives the same bytes.
+// Command build builds all release artifacts into one directory: .deb and .rpm packages, tarballs
+// with an installer, an OCI image layout, an SBOM for each binary, and signed checksums. The build
+// is reproducible.
 //
-// Signing keys come from outside the repository: CAIRN_MINISIGN_KEY names a minisign key file,
-// CAIRN_MINISIGN_PASSWORD has its password.
+// Signing keys are kept outside the repository: CAIRN_MINISIGN_KEY is the path of a minisign key
+// file, and CAIRN_MINISIGN_PASSWORD is its password.
 package main
 
 import (
@@ -20,16 +20,17 @@ import (
 	"time"
 )
 
-// arch is an architecture that is delivered.
+// arch is a supported architecture.
 type arch struct {
-	name   string // Go's
+	name   string // GOARCH
 	goarm  string
 	deb    string
 	rpm    string
-	docker bool // is in the image
+	docker bool // included in the container image
 }
 
-// arches are all of them. armhf is built for ARMv6: Raspberry Pi OS calls ARMv6 boards armhf too.
+// arches lists all supported architectures. armhf is built for ARMv6, because Raspberry Pi OS also
+// uses that name for ARMv6 boards.
 var arches = []arch{
 	{name: "amd64", deb: "amd64", rpm: "x86_64", docker: true},
 	{name: "arm64", deb: "arm64", rpm: "aarch64", docker: true},
@@ -123,7 +124,7 @@ func describe(out, only string) (*release, error) {
 	return r, err
 }
 
-// build compiles the binary, small: the Makefile says why so.
+// build compiles the binary with flags that reduce its size. The Makefile explains them.
 func (r *release) build(name string, a arch) error {
 	c := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-tags", "nethttpomithttp2",
 		"-gcflags=github.com/twmb/franz-go/pkg/kmsg=-l", "-gcflags=github.com/twmb/franz-go/pkg/kgo=-l",
@@ -140,18 +141,18 @@ func (r *release) binary(a arch) string { return filepath.Join(r.work, "cairn-"+
 
 func (r *release) buildBinary(a arch) error {
 	if a.name == runtime.GOARCH && a.goarm == "" {
-		return nil // buildShared has made it
+		return nil // buildShared already built it
 	}
 	return r.build(r.binary(a), a)
 }
 
-// host is this machine's own architecture, as it is delivered.
+// host returns the entry of arches for this machine.
 func host() arch {
 	i := slices.IndexFunc(arches, func(a arch) bool { return a.name == runtime.GOARCH })
 	return arches[max(i, 0)]
 }
 
-// run asks the binary for this machine for something.
+// ask runs the binary that was built for this machine and returns its output.
 func (r *release) ask(args ...string) (string, error) {
 	c := exec.Command(r.binary(host()), args...)
 	out, err := c.Output()

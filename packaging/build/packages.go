@@ -26,15 +26,15 @@ failure.`
 
 var links = regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`)
 
-// file is one file of the packages, and where it comes from: files/ or the work directory.
+// file is a file in the packages. Its source is in files/ or in the work directory.
 type file struct {
 	from, to string
 	mode     os.FileMode
 	kind     string
 }
 
-// contents are the files of a package. Debian 12 and the RPM systems have their units at different
-// places.
+// contents returns the files of a package. Debian 12 and RPM systems keep systemd units in
+// different directories.
 func (r *release) contents(a arch, deb bool) []file {
 	static := func(name string) string { return filepath.Join(r.root, "packaging/files", name) }
 	made := func(name string) string { return filepath.Join(r.work, name) }
@@ -133,7 +133,7 @@ func (r *release) info(a arch, format string) (*nfpm.Info, error) {
 	return info, nil
 }
 
-// writeScript completes a maintainer script with the functions that others share.
+// writeScript writes a maintainer script, with its includes and the data format substituted.
 func (r *release) writeScript(name string) error {
 	text, err := r.included(name)
 	if err != nil {
@@ -144,7 +144,7 @@ func (r *release) writeScript(name string) error {
 
 var include = regexp.MustCompile(`(?m)^#include (.*)\n`)
 
-// included is a script with the files that it includes.
+// included returns a script with its #include lines expanded.
 func (r *release) included(name string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(r.root, "packaging/scripts", name))
 	return include.ReplaceAllStringFunc(string(b), func(line string) string {

@@ -17,8 +17,8 @@ import (
 	"github.com/cpuguy83/go-md2man/v2/md2man"
 )
 
-// buildShared makes what all architectures have in common: completions for shells and the manual
-// pages come from the program itself.
+// buildShared builds the files that all architectures share: shell completions, which the binary
+// generates, the manual pages, the licences and the changelog.
 func (r *release) buildShared() error {
 	if err := r.build(r.binary(host()), host()); err != nil {
 		return err
@@ -60,8 +60,8 @@ func (r *release) buildShared() error {
 
 var licence = regexp.MustCompile(`(?i)^(licen[cs]e|copying)`)
 
-// writeLicences gathers the licences of the modules that the binary is made of: they want to be
-// delivered with it.
+// writeLicences collects the licences of the modules linked into the binary. They must be
+// distributed with it.
 func (r *release) writeLicences() error {
 	info, err := buildinfo.ReadFile(r.binary(host()))
 	if err != nil {
@@ -97,8 +97,7 @@ func (r *release) writeLicences() error {
 	return r.write("licences.gz", zipped([]byte(all.String())))
 }
 
-// writeManual makes a manual page of a page of the reference. Links within the reference have no
-// meaning there.
+// writeManual converts a page of docs/reference into a manual page.
 func (r *release) writeManual(page, source string) error {
 	text, err := os.ReadFile(filepath.Join(r.root, "docs/reference", source))
 	if err != nil {
@@ -113,14 +112,14 @@ func (r *release) writeManual(page, source string) error {
 	return r.write(page+".gz", zipped(md2man.Render([]byte(title+forTerminals(body)))))
 }
 
-// forTerminals rewrites a page of the reference: tables become lists of terms, for they are wider
-// than a terminal, and links have no meaning there.
+// forTerminals adapts a reference page for a terminal. It turns tables, which would be too wide,
+// into definition lists, and removes links.
 func forTerminals(body string) string {
 	var out strings.Builder
-	var head []string // of the table under way
+	var head []string // header of the current table
 	for line := range strings.Lines(body) {
 		if strings.HasPrefix(line, "- [") {
-			continue // the page's own contents
+			continue // the page's table of contents
 		}
 		line = links.ReplaceAllString(line, "$1")
 		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), " | ")
@@ -149,11 +148,11 @@ func (r *release) write(name string, b []byte) error {
 	return os.WriteFile(filepath.Join(r.work, name), b, 0o644)
 }
 
-// zipped is b as gzip packs it, without a name and a time.
+// zipped compresses b with gzip, without a file name or timestamp.
 func zipped(b []byte) []byte {
 	var out bytes.Buffer
-	w, _ := gzip.NewWriterLevel(&out, gzip.BestCompression) // the level is a right one
-	_, _ = w.Write(b)                                       // memory takes it
+	w, _ := gzip.NewWriterLevel(&out, gzip.BestCompression) // the level is valid
+	_, _ = w.Write(b)                                       // writing to a bytes.Buffer cannot fail
 	_ = w.Close()
 	return out.Bytes()
 }

@@ -1,7 +1,7 @@
-// Package debian reads files out of Debian packages. A package goes by once, as a stream, so that a
-// kernel's 400 MB never lie on disk.
+// Package debian extracts files from Debian packages. It reads a package once, as a stream, so that
+// the 400 MB of an unpacked kernel package are never written to disk.
 //
-// It has no goroutine. It must not install or run anything of a package.
+// It starts no goroutine, and must not install or run anything from a package.
 package debian
 
 import (
@@ -16,11 +16,13 @@ import (
 	"github.com/ulikunitz/xz"
 )
 
-// fileBytesMax is the size of the largest file that Files gives: several times a kernel.
+// fileBytesMax is the maximum size of a file that Files returns. It is several times the size of a
+// kernel.
 const fileBytesMax = 256 << 20
 
-// Files gives the contents of the files that want asks for, by their path, as
-// boot/vmlinuz-6.1.0-59-amd64. It reads the package to its end, so damage anywhere is an error.
+// Files returns the contents of the files for which want returns true, keyed by a relative path
+// such as boot/vmlinuz-6.1.0-59-amd64. It reads the whole package, so corruption anywhere is an
+// error.
 func Files(pkg io.Reader, want func(path string) bool) (map[string][]byte, error) {
 	compressed, err := member(bufio.NewReaderSize(pkg, 1<<20), "data.tar")
 	if err != nil {
@@ -56,14 +58,14 @@ func Files(pkg io.Reader, want func(path string) bool) (map[string][]byte, error
 	if _, err := io.Copy(io.Discard, data); err != nil { // the checksum comes last
 		return nil, fmt.Errorf("read the package's files: %w", err)
 	}
-	if compressed.N > 0 { // the xz reader takes a stream that ends after its header for an empty one
+	if compressed.N > 0 { // the xz reader treats a stream truncated after its header as empty
 		return nil, fmt.Errorf("the package is truncated: it ends %d bytes early", compressed.N)
 	}
 	return files, nil
 }
 
-// A package is an ar archive (deb(5), ar(5)): a line of magic, and then members. Each has a header
-// of 60 bytes of text, and starts at an even position:
+// A package is an ar archive (deb(5), ar(5)): a magic line followed by members. Each member starts
+// at an even position, with a 60-byte text header:
 //
 //	0 name 16 | 16 time 12 | 28 owner 6 | 34 group 6 | 40 mode 8 | 48 size 10 | 58 "`\n"
 const (
@@ -71,7 +73,7 @@ const (
 	headerBytes = 60
 )
 
-// member gives the contents of the member that is called name, with .xz after it.
+// member returns a reader for the archive member called name + ".xz".
 func member(r io.Reader, name string) (*io.LimitedReader, error) {
 	first := make([]byte, len(magic))
 	if _, err := io.ReadFull(r, first); err != nil || string(first) != magic {

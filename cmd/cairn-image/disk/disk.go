@@ -1,4 +1,4 @@
-// Package disk lays out the disk of a machine whose only program is cairn, and reads it back.
+// Package disk writes and parses the disk layout of the cairn image.
 //
 //	first byte  size     partition
 //	0           4 MiB    (partition table)
@@ -7,9 +7,10 @@
 //	264 MiB     64 MiB   3 cairn-data  ext4    grows on first boot to the end of the disk
 //	328 MiB     1 MiB    (backup of the partition table)
 //
-// Partitions begin at multiples of 4 MiB, the erase block of common cards. The same Layout gives the
-// same bytes, and Write of what Read gave is the same image again: so a file can be added to an
-// image. The package starts no goroutine. It must not write to real disks: package flash does.
+// Partitions begin at multiples of 4 MiB, the erase block size of common SD cards. The same Layout
+// always produces the same bytes, and writing the result of Read reproduces the image. That is how
+// a file is added to an existing image. The package starts no goroutine. It must not write to real
+// disks, which is the job of package flash.
 package disk
 
 import (
@@ -35,38 +36,39 @@ const (
 	dataAt   = metaAt + alignment
 
 	SystemAt  = bootAt            // the first byte after the partition table
-	SystemEnd = metaAt + MetaSize // from here on there are the data
+	SystemEnd = metaAt + MetaSize // the end of the system partitions; only data follows
 
-	MetaSize = slot.MetaSize              // bytes of the partition cairn-meta
-	Size     = dataAt + ext4.Size + 1*mib // bytes of an image
+	MetaSize = slot.MetaSize              // size of the cairn-meta partition in bytes
+	Size     = dataAt + ext4.Size + 1*mib // size of an image in bytes
 
-	// about is the file that says what an image is. People find it on the boot partition, too.
+	// about is the file that describes an image. It is on the boot partition, where users can read
+	// it too.
 	about       = "cairn-image.txt"
 	aboutFormat = "cairn %s for %s\nrollback index %d\n"
 )
 
-var typeMeta = gpt.MustGUID("6361726E-6D65-4174-8101-C0FFEE00CA12") // cairn's own kind
+var typeMeta = gpt.MustGUID("6361726E-6D65-4174-8101-C0FFEE00CA12") // cairn's own partition type
 
-// ErrNotCairn says that a disk or image is not one of cairn's.
+// ErrNotCairn means that a disk or file does not contain a cairn image.
 var ErrNotCairn = errors.New("not a cairn image")
 
-// ErrIncomplete says that an image ends too early.
+// ErrIncomplete means that an image is truncated.
 var ErrIncomplete = errors.New("incomplete image")
 
-// Layout is what the caller decides about an image.
+// Layout describes the contents of an image.
 type Layout struct {
-	Version string // of cairn, such as v0.9.0
+	Version string // cairn's version, such as v0.9.0
 	Board   string // amd64, arm64 or pi
 	Index   uint64 // rollback index: platform/appliance/slot
 	Time    time.Time
 	Boot    []fat.File
 	Meta    []byte // at most MetaSize
 
-	// Hybrid lists the boot partition in the MBR too, for Raspberry Pi firmware.
+	// Hybrid also lists the boot partition in the MBR, as the Raspberry Pi firmware requires.
 	Hybrid bool
 }
 
-// Write writes an image of Size bytes. What w holds before has to be zeros, as in a new file.
+// Write writes an image of Size bytes. w must initially contain only zeros, like a new file.
 func Write(w io.WriterAt, l Layout) error {
 	if len(l.Meta) > MetaSize {
 		return fmt.Errorf("%d bytes do not fit into the partition %s of %d bytes", len(l.Meta), gpt.MetaName, MetaSize)
@@ -90,7 +92,8 @@ func Write(w io.WriterAt, l Layout) error {
 	return table(l.Hybrid).Write(w)
 }
 
-// table is the partition table of each image. PID 1 may give the disk and its partitions other IDs.
+// table returns the partition table that every image has. PID 1 may later assign new IDs to the
+// disk and its partitions.
 func table(hybrid bool) gpt.Table {
 	part := func(kind gpt.GUID, id, name string, at, size int64) gpt.Partition {
 		return gpt.Partition{
@@ -108,8 +111,9 @@ func table(hybrid bool) gpt.Table {
 	}
 }
 
-// Renewed gives the partition table for a disk whose data stay while the image's system is written to
-// it. That is the disk's own table. It is an error if the disk has the partitions elsewhere, or none.
+// Renewed returns the partition table to use when the system on a disk is replaced and its data is
+// kept. This is the disk's existing table. It is an error if the disk has no table, or if its
+// partitions are not where the image has them.
 func Renewed(d io.ReaderAt, size int64, image Layout) (gpt.Table, error) {
 	t, err := gpt.Read(d, size/gpt.SectorSize)
 	if err != nil {
@@ -124,7 +128,7 @@ func Renewed(d io.ReaderAt, size int64, image Layout) (gpt.Table, error) {
 	return t, nil
 }
 
-// Read reads an image, or a disk that was made from one, of size bytes.
+// Read parses an image, or a disk that was flashed with an image. size is its size in bytes.
 func Read(r io.ReaderAt, size int64) (Layout, gpt.Table, error) {
 	t, err := gpt.Read(r, size/gpt.SectorSize)
 	if err != nil {

@@ -8,17 +8,18 @@ import (
 
 const chunkSize = 1 * mib
 
-// Memory is an image in memory. An image is mostly zeros, and Memory holds only the chunks that are
-// not. So a secret that is added on the way to a card touches no other disk.
+// Memory is a sparse in-memory image. An image is mostly zeros, and Memory stores only the other
+// chunks. Keeping the image in memory means that a secret added during flashing is never written to
+// another disk.
 type Memory struct {
 	size   int64
-	chunks map[int64][]byte // by number; what is not there is zero
+	chunks map[int64][]byte // by chunk number; a missing chunk is all zeros
 }
 
-// NewMemory gives an image of size bytes, all zero.
+// NewMemory returns an image of size bytes, all zero.
 func NewMemory(size int64) *Memory { return &Memory{size: size, chunks: map[int64][]byte{}} }
 
-// Size is the image's length in bytes.
+// Size returns the image's length in bytes.
 func (m *Memory) Size() int64 { return m.size }
 
 // ReadAt implements io.ReaderAt.

@@ -10,18 +10,18 @@ import (
 	"github.com/ulikunitz/xz"
 )
 
-// sizeMax is the largest image that Open takes: a small file can unpack to anything.
+// sizeMax is the largest image that Open accepts. A small file can decompress to any size.
 const sizeMax = 4 << 30
 
-// Open reads a whole image into memory: plain, .xz or .zst, told apart by their first bytes. Since
-// all of it is read, a damaged download is found before any card is touched.
+// Open reads a whole image into memory. It detects xz and zstd compression by the magic bytes.
+// Because it reads everything, a corrupt download is detected before any disk is written.
 func Open(path string) (*Memory, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // it is only read
-	r, err := unpacked(bufio.NewReaderSize(f, chunkSize))
+	defer func() { _ = f.Close() }() // read-only
+	r, err := decompressed(bufio.NewReaderSize(f, chunkSize))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -42,8 +42,8 @@ func Open(path string) (*Memory, error) {
 	}
 }
 
-// fill fills buf. Unlike io.ReadFull it keeps the reader's own error: io.EOF is the regular end, and
-// a packed stream that breaks off says io.ErrUnexpectedEOF.
+// fill reads until buf is full. Unlike io.ReadFull, it returns the reader's own error, so that a
+// normal end (io.EOF) can be told from a truncated compressed stream (io.ErrUnexpectedEOF).
 func fill(r io.Reader, buf []byte) (n int, err error) {
 	for n < len(buf) && err == nil {
 		var more int
@@ -53,7 +53,7 @@ func fill(r io.Reader, buf []byte) (n int, err error) {
 	return n, err
 }
 
-func unpacked(r *bufio.Reader) (io.Reader, error) {
+func decompressed(r *bufio.Reader) (io.Reader, error) {
 	magic, err := r.Peek(6)
 	switch {
 	case err != nil:

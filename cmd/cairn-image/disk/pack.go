@@ -6,16 +6,16 @@ import (
 	"github.com/ulikunitz/xz"
 )
 
-// Pack writes an image as .xz, which Raspberry Pi Imager and Etcher read. The library makes the same
-// bytes everywhere, which versions of the program xz do not promise. What an image holds is packed
-// already, so a larger dictionary takes twice the time and saves nothing.
+// Pack compresses an image with xz, which Raspberry Pi Imager and Etcher can read. The Go library's
+// output is reproducible, which different versions of the xz program do not guarantee. The image's
+// files are already compressed, so a larger dictionary would take twice as long and save nothing.
 func Pack(w io.Writer, image io.Reader) error {
-	packed, err := xz.WriterConfig{DictCap: chunkSize}.NewWriter(w)
+	compressed, err := xz.WriterConfig{DictCap: chunkSize}.NewWriter(w)
 	if err != nil {
 		return err
 	}
-	if _, err := io.CopyBuffer(packed, struct{ io.Reader }{image}, make([]byte, chunkSize)); err != nil {
+	if _, err := io.CopyBuffer(compressed, struct{ io.Reader }{image}, make([]byte, chunkSize)); err != nil {
 		return err
 	}
-	return packed.Close()
+	return compressed.Close()
 }

@@ -7,12 +7,12 @@ import (
 	"unicode/utf16"
 )
 
-// longUnits are the offsets of a long name's characters in its entries: 13 in each.
+// longUnits are the offsets of the 13 UTF-16 code units in a long name entry.
 var longUnits = [13]int{1, 3, 5, 7, 9, 14, 16, 18, 20, 22, 24, 28, 30}
 
-// shortName gives the name of 8+3 characters that stands beside a long one, for systems that know
-// no others. whole says that it is the name itself, so that no long one is needed. taken are the
-// short names of the same directory.
+// shortName returns the 8.3 name that accompanies a long name. whole is true if the short name
+// equals the name, so that no long name is needed. taken holds the short names that are already
+// used in the directory.
 func shortName(name string, taken map[[11]byte]bool) (short [11]byte, whole bool) {
 	upper := strings.ToUpper(name)
 	base, ext := strings.TrimLeft(upper, "."), ""
@@ -32,7 +32,7 @@ func shortName(name string, taken map[[11]byte]bool) (short [11]byte, whole bool
 	return short, name == upper
 }
 
-// plain drops dots and spaces, and puts _ for what a short name may not have.
+// plain removes dots and spaces, and replaces characters that are invalid in a short name with _.
 func plain(s string) string {
 	return strings.Map(func(c rune) rune {
 		switch {
@@ -52,7 +52,7 @@ func pad(base, ext string) (short [11]byte) {
 	return short
 }
 
-// sum ties the entries of a long name to the short one after them.
+// sum returns the checksum that links long name entries to the short entry that follows them.
 func sum(short [11]byte) (sum byte) {
 	for _, c := range short {
 		sum = sum<<7 + sum>>1 + c
@@ -60,7 +60,8 @@ func sum(short [11]byte) (sum byte) {
 	return sum
 }
 
-// longEntries are the entries of a long name: they stand before the short one, the last part first.
+// longEntries returns the directory entries of a long name. They precede the short entry, in
+// reverse order.
 func longEntries(name string, short [11]byte) []byte {
 	units := utf16.Encode([]rune(name))
 	if len(units)%len(longUnits) != 0 {
@@ -89,7 +90,7 @@ func longEntries(name string, short [11]byte) []byte {
 // longName collects the parts of a long name while a directory is read.
 type longName struct {
 	units []uint16
-	next  byte // the number of the part that has to follow
+	next  byte // sequence number of the next expected part
 	sum   byte
 }
 
@@ -113,14 +114,15 @@ func (l *longName) add(e []byte) {
 	l.units = append(part, l.units...)
 }
 
-// take gives the name of the short entry e, and is ready for the next.
+// take returns the name of the short entry e, using the collected long name if it matches, and
+// resets l.
 func (l *longName) take(e []byte) string {
 	long := *l
 	*l = longName{}
 	if len(long.units) > 0 && long.next == 0 && long.sum == sum([11]byte(e[:11])) {
 		return string(utf16.Decode(long.units))
 	}
-	// Windows and Linux write a name that is all lower case as a short one with these marks.
+	// Windows and Linux store an all-lower-case name as a short name with these flags.
 	base, ext := strings.TrimRight(string(e[:8]), " "), strings.TrimRight(string(e[8:11]), " ")
 	if e[12]&0x08 != 0 {
 		base = strings.ToLower(base)

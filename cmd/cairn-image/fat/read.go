@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-const sizeMax = 4 << 30 // bytes of a volume that Read takes: all files come into memory
+const sizeMax = 4 << 30 // largest volume that Read accepts, because it loads all files into memory
 
-// reader walks through a volume. Each cluster may be read once: so a damaged volume has no circles,
-// and its files need no more memory than its size.
+// reader traverses a volume. It reads each cluster at most once, so a corrupt volume cannot cause a
+// loop or use more memory than its size.
 type reader struct {
 	r     io.ReaderAt
 	g     geometry
@@ -51,12 +51,12 @@ func Read(r io.ReaderAt) (Volume, []File, error) {
 		return v, nil, fmt.Errorf("root directory: %w", err)
 	}
 	if len(root) >= entrySize && root[11] == attrVolume {
-		v.Time = moment(le.Uint16(root[24:]), le.Uint16(root[22:]))
+		v.Time = parseTime(le.Uint16(root[24:]), le.Uint16(root[22:]))
 	}
 	return v, rd.files, rd.directory(root, "")
 }
 
-// directory reads the files below a directory, whose entries are in b.
+// directory recursively reads the files of the directory whose entries are in b.
 func (rd *reader) directory(b []byte, path string) error {
 	le := binary.LittleEndian
 	var long longName
@@ -91,7 +91,8 @@ func (rd *reader) directory(b []byte, path string) error {
 	return nil
 }
 
-// chain reads size bytes from the clusters that begin with first. A negative size stands for all.
+// chain reads size bytes from the cluster chain that begins at first. A negative size reads the
+// whole chain.
 func (rd *reader) chain(first uint32, size int64) ([]byte, error) {
 	var data []byte
 	for at := first; size < 0 || int64(len(data)) < size; {
@@ -118,8 +119,8 @@ func (rd *reader) chain(first uint32, size int64) ([]byte, error) {
 	return data, nil
 }
 
-// moment reads a time from FAT's two words.
-func moment(date, clock uint16) time.Time {
+// parseTime decodes FAT's date and time fields.
+func parseTime(date, clock uint16) time.Time {
 	d, c := int(date), int(clock)
 	return time.Date(1980+d>>9, time.Month(d>>5&15), d&31, c>>11, c>>5&63, c&31*2, 0, time.UTC)
 }

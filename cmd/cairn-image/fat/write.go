@@ -12,22 +12,21 @@ import (
 
 const (
 	endOfChain  = 0x0FFFFFFF
-	firstEntry  = 0x0FFFFFF8 // the medium, as in the boot sector
+	firstEntry  = 0x0FFFFFF8 // the media type, as in the boot sector
 	secondEntry = 0x0FFFFFFF // unmounted cleanly, no errors
 )
 
-// node is a file or directory on its way to the volume.
+// node is a file or directory to be written to the volume.
 type node struct {
 	name     string
 	dir      bool
-	data     []byte // a directory's entries come last, when all places are known
+	data     []byte // nil for a directory, whose entries are built once all clusters are assigned
 	children []*node
 	first    uint32 // its first cluster; 0 for an empty file
 	clusters int64
 }
 
-// Write writes a volume with these files, in the order of their names. What lies before in the free
-// clusters stays.
+// Write writes a volume with the given files, sorted by name. It does not overwrite free clusters.
 func (v Volume) Write(w io.WriterAt, files []File) error {
 	g, err := v.geometry()
 	if err != nil {
@@ -61,7 +60,7 @@ func (v Volume) Write(w io.WriterAt, files []File) error {
 	return nil
 }
 
-// tree sorts the files into their directories.
+// tree arranges the files into a directory tree.
 func tree(files []File) (*node, error) {
 	root := &node{dir: true}
 	for _, f := range files {
@@ -88,7 +87,7 @@ func tree(files []File) (*node, error) {
 	return root, nil
 }
 
-// place gives each node its clusters, one after the other, from next on.
+// place assigns consecutive clusters to n and its descendants, starting at next.
 func (v Volume) place(n *node, g geometry, next *uint32) error {
 	size := int64(len(n.data))
 	if n.dir {
@@ -111,7 +110,7 @@ func (v Volume) place(n *node, g geometry, next *uint32) error {
 	return nil
 }
 
-// write writes a node and all below it, and enters their clusters into the table.
+// write writes n and its descendants, and records their cluster chains in table.
 func (v Volume) write(w io.WriterAt, g geometry, n *node, parent uint32, table []byte) error {
 	for i := range n.clusters {
 		follower := uint32(endOfChain)
@@ -138,8 +137,8 @@ func (v Volume) write(w io.WriterAt, g geometry, n *node, parent uint32, table [
 	return nil
 }
 
-// entries are a directory's entries. The root has the volume's name, the others have themselves and
-// their parent; the root is cluster 0 there.
+// entries returns a directory's entries. The root begins with the volume label. Other directories
+// begin with "." and "..", where cluster 0 refers to the root.
 func (v Volume) entries(n *node, parent uint32) []byte {
 	var b []byte
 	if n.name == "" {
@@ -171,18 +170,18 @@ func (v Volume) entry(short [11]byte, attr byte, first uint32, size int) []byte 
 	date, clock := stamp(v.Time)
 	copy(e, short[:])
 	e[11] = attr
-	le.PutUint16(e[14:], clock) // made
+	le.PutUint16(e[14:], clock) // creation time
 	le.PutUint16(e[16:], date)
-	le.PutUint16(e[18:], date) // read
+	le.PutUint16(e[18:], date) // access date
 	le.PutUint16(e[20:], uint16(first>>16))
-	le.PutUint16(e[22:], clock) // written
+	le.PutUint16(e[22:], clock) // modification time
 	le.PutUint16(e[24:], date)
 	le.PutUint16(e[26:], uint16(first))
 	le.PutUint32(e[28:], uint32(size))
 	return e
 }
 
-// stamp is a time in FAT's two words.
+// stamp encodes t as FAT's date and time fields.
 func stamp(t time.Time) (date, clock uint16) {
 	t = t.UTC()
 	if t.Year() < 1980 {
@@ -193,13 +192,13 @@ func stamp(t time.Time) (date, clock uint16) {
 
 func (v Volume) bootSector(g geometry) []byte {
 	b, le := make([]byte, sectorSize), binary.LittleEndian
-	copy(b, "\xEB\x58\x90MSWIN4.1") // the name that all systems accept
+	copy(b, "\xEB\x58\x90MSWIN4.1") // the OEM name that all systems accept
 	le.PutUint16(b[11:], sectorSize)
 	b[13] = byte(g.perCluster)
 	le.PutUint16(b[14:], reserved)
 	b[16] = tables
 	b[21] = 0xF8              // a fixed disk
-	le.PutUint16(b[24:], 63)  // sectors a track, which nobody uses
+	le.PutUint16(b[24:], 63)  // sectors per track, unused
 	le.PutUint16(b[26:], 255) // heads
 	le.PutUint32(b[28:], uint32(v.Start))
 	le.PutUint32(b[32:], uint32(g.sectors))
@@ -208,7 +207,7 @@ func (v Volume) bootSector(g geometry) []byte {
 	le.PutUint16(b[48:], infoSector)
 	le.PutUint16(b[50:], backupAt)
 	b[64] = 0x80
-	b[66] = 0x29 // the next three fields are there
+	b[66] = 0x29 // signature: the next three fields are present
 	le.PutUint32(b[67:], v.Serial)
 	copy(b[71:], fmt.Sprintf("%-11s", v.Label))
 	copy(b[82:], "FAT32   ")
@@ -216,7 +215,8 @@ func (v Volume) bootSector(g geometry) []byte {
 	return b
 }
 
-// infoBytes is the sector with the number of free clusters; next is the first of them.
+// infoBytes returns the FSInfo sector, which has the number of free clusters. next is the first
+// free cluster.
 func infoBytes(g geometry, next uint32) []byte {
 	b, le := make([]byte, sectorSize), binary.LittleEndian
 	le.PutUint32(b, 0x41615252)

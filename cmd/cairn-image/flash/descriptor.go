@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// What Windows answers about disks, as bytes. It is no windows file, so that its tests run
-// everywhere. Offsets: winioctl.h.
+// This file parses the structures that Windows returns about disks. It has no build constraint, so
+// that its tests run on every system. The offsets are from winioctl.h.
 
 // storageDescriptor reads a STORAGE_DEVICE_DESCRIPTOR.
 func storageDescriptor(b []byte) (model string, removable bool) {
@@ -17,7 +17,7 @@ func storageDescriptor(b []byte) (model string, removable bool) {
 	}
 	le := binary.LittleEndian
 	var words []string
-	for _, at := range []int{12, 16} { // where the vendor's and the product's name begin, or 0
+	for _, at := range []int{12, 16} { // offsets of the vendor and product names, or 0
 		if name := int(le.Uint32(b[at:])); name > 0 && name < len(b) {
 			text, _, _ := bytes.Cut(b[name:], []byte{0})
 			words = append(words, strings.TrimSpace(string(text)))
@@ -35,7 +35,8 @@ func diskGeometry(b []byte) (size, sectorSize int64) {
 	return int64(binary.LittleEndian.Uint64(b[24:])), int64(binary.LittleEndian.Uint32(b[20:]))
 }
 
-// diskExtents reads a VOLUME_DISK_EXTENTS: the numbers of the disks that a volume lies on.
+// diskExtents parses a VOLUME_DISK_EXTENTS and returns the numbers of the disks that hold the
+// volume.
 func diskExtents(b []byte) []uint32 {
 	const extentSize = 24
 	var disks []uint32

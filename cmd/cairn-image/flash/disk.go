@@ -1,11 +1,14 @@
-// Package flash writes an image to a card, stick or disk, and keeps people from the wrong one.
+// Package flash writes an image to an SD card, USB stick or disk, and guards against overwriting
+// the wrong disk.
 //
-//  1. Host.Disks lists the computer's disks with the facts that matter. Linux, Windows and macOS have
-//     one file each: host_linux.go, host_windows.go, host_darwin.go.
-//  2. Disk.Refusal and Disk.Doubt judge the facts. They are pure, and the same on all systems.
-//  3. Host.Open takes the disk for this program alone, and Write writes, reads back and compares.
+//  1. Host.Disks lists the computer's disks and their relevant properties. Linux, Windows and macOS
+//     each have one file: host_linux.go, host_windows.go, host_darwin.go.
+//  2. Disk.Refusal and Disk.Doubt decide whether a disk is safe to write. They are pure, and the
+//     same on all systems.
+//  3. Host.Open opens the disk exclusively, and Write writes the image, reads it back and compares.
 //
-// The package starts no goroutine. It must not ask or decide on behalf of the user: the command does.
+// The package starts no goroutine. It must not prompt the user or decide on the user's behalf; the
+// command does that.
 package flash
 
 import (
@@ -14,28 +17,28 @@ import (
 	"strings"
 )
 
-// usualMax is the largest card or stick that a plain yes is enough for. Larger ones are more often
-// somebody's backup.
+// usualMax is the size of the largest card or stick for which a simple yes is enough. A larger disk
+// is more likely to be a backup drive.
 const usualMax = 300e9
 
-// Disk is what is known about a whole disk.
+// Disk describes a whole disk.
 type Disk struct {
 	Path       string // as the user types it: /dev/sdb, /dev/disk4, \\.\PhysicalDrive2
 	Model      string
 	Size       int64 // bytes
-	SectorSize int64 // bytes of a logical sector
-	Removable  bool  // a card, or connected by USB
+	SectorSize int64 // logical sector size in bytes
+	Removable  bool  // an SD card, or attached by USB
 	ReadOnly   bool
 	System     bool     // the running system needs it
-	Mounted    []string // where its file systems are mounted, or what else uses it
-	Unmount    string   // the command that unmounts all of them; empty: there is none
+	Mounted    []string // mount points of its file systems, and devices built on it
+	Unmount    string   // the command that unmounts them all, or empty if there is none
 }
 
-// Host is the computer that the disk is plugged into.
+// Host is the computer to which the disk is attached.
 type Host interface {
 	// Disks lists all disks that hold a medium.
 	Disks() ([]Disk, error)
-	// Open opens a disk that nothing else uses, and keeps others from it until it is closed.
+	// Open opens a disk for exclusive access. It fails if the disk is in use.
 	Open(Disk) (Device, error)
 }
 
@@ -44,16 +47,18 @@ type Device interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	// Sync returns when all is on the disk, and makes later reads come from there.
+	// Sync flushes all writes to the disk, and ensures that later reads come from the disk and not
+	// from a cache.
 	Sync() error
 }
 
-// String names the disk as the user has to recognize it.
+// String returns the description by which the user identifies the disk: its path, size and model.
 func (d Disk) String() string {
 	return strings.Join(strings.Fields(fmt.Sprintf("%s %s %s", d.Path, Bytes(d.Size), d.Model)), " ")
 }
 
-// Refusal says why the disk must not be written to, whatever the user says. It is nil if it may be.
+// Refusal returns the reason why the disk must not be written to, even with the user's
+// confirmation. It returns nil if writing is allowed.
 func (d Disk) Refusal(imageSize int64) error {
 	switch {
 	case d.System:
@@ -77,8 +82,8 @@ func (d Disk) how() string {
 	return ", with: " + d.Unmount
 }
 
-// Doubt says why the disk may be the wrong one. The user then has to name it in full. It is empty
-// for a usual card or stick.
+// Doubt returns the reason why the disk may be the wrong one, in which case the user must type its
+// full description. It returns "" for a typical SD card or USB stick.
 func (d Disk) Doubt() string {
 	switch {
 	case !d.Removable:
@@ -89,7 +94,7 @@ func (d Disk) Doubt() string {
 	return ""
 }
 
-// Find gives the disk with this path.
+// Find returns the disk with the given path.
 func Find(disks []Disk, path string) (Disk, error) {
 	for _, d := range disks {
 		if strings.EqualFold(d.Path, path) {
@@ -99,7 +104,7 @@ func Find(disks []Disk, path string) (Disk, error) {
 	return Disk{}, fmt.Errorf("%s is not a disk, or has no medium in it; specify a whole disk, not a partition", path)
 }
 
-// Bytes writes a size as it is printed on cards: 31.9 GB.
+// Bytes formats a size in decimal units, as printed on SD cards: 31.9 GB.
 func Bytes(n int64) string {
 	size, unit := float64(n), "B"
 	for _, next := range []string{"kB", "MB", "GB", "TB"} {

@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// macDisk makes a Disk of what macOS's diskutil says: info is from "diskutil info -plist diskN" and
-// list from "diskutil list -plist". It is no darwin file, so that its tests run everywhere.
+// macDisk builds a Disk from the output of macOS's diskutil: info is from "diskutil info -plist
+// diskN" and list from "diskutil list -plist". This file has no build constraint, so that its tests
+// run on every system.
 func macDisk(info, list map[string]any) Disk {
 	name := text(info["DeviceIdentifier"])
 	d := Disk{
@@ -20,7 +21,8 @@ func macDisk(info, list map[string]any) Disk {
 	}
 	for _, disk := range dicts(list["AllDisksAndPartitions"]) {
 		mine := disk["DeviceIdentifier"] == name
-		// An APFS container is a disk of its own that lies on partitions of others.
+		// An APFS container is listed as a separate disk, but is stored on partitions of other
+		// disks.
 		for _, store := range dicts(disk["APFSPhysicalStores"]) {
 			mine = mine || strings.HasPrefix(text(store["DeviceIdentifier"]), name+"s")
 		}
@@ -29,7 +31,7 @@ func macDisk(info, list map[string]any) Disk {
 		}
 	}
 	for _, where := range d.Mounted {
-		// The system's own volume is a snapshot whose mount point older versions do not list.
+		// The system volume is a snapshot, whose mount point older versions of macOS do not list.
 		d.System = d.System || where == "/" || strings.HasPrefix(where, "/System/")
 	}
 	if len(d.Mounted) > 0 {
@@ -38,7 +40,7 @@ func macDisk(info, list map[string]any) Disk {
 	return d
 }
 
-// mountPoints are all mount points in an entry, and in those below it.
+// mountPoints returns all mount points of an entry and of its nested entries.
 func mountPoints(entry map[string]any) []string {
 	var found []string
 	for _, key := range []string{"MountPoint", "SnapshotMountPoint"} {
@@ -68,7 +70,7 @@ func dicts(v any) []map[string]any {
 	return all
 }
 
-// parsePlist reads an XML property list whose top is a dictionary.
+// parsePlist parses an XML property list whose root is a dictionary.
 func parsePlist(r io.Reader) (map[string]any, error) {
 	d := xml.NewDecoder(r)
 	for {

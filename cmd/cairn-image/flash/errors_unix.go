@@ -4,9 +4,9 @@ package flash
 
 import "syscall"
 
-// systemErrors has the codes of this system for the errors of the package.
+// systemErrors maps the package's errors to this system's error codes.
 var systemErrors = map[error][]syscall.Errno{
-	// A disk that is gone has no bytes left: Linux says "no space".
+	// A disk that was unplugged has size 0, so Linux reports ENOSPC.
 	ErrGone:     {syscall.EIO, syscall.ENXIO, syscall.ENODEV, syscall.ENOSPC},
 	ErrReadOnly: {syscall.EROFS},
 	ErrDenied:   {syscall.EACCES, syscall.EPERM},

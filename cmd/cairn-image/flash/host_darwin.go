@@ -12,7 +12,7 @@ import (
 
 type macHost struct{}
 
-// ThisHost is the computer that the program runs on.
+// ThisHost returns the Host for the computer that the program runs on.
 func ThisHost() Host { return macHost{} }
 
 func (macHost) Disks() ([]Disk, error) {
@@ -20,7 +20,7 @@ func (macHost) Disks() ([]Disk, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := diskutil("list", "-plist") // with the containers on them
+	all, err := diskutil("list", "-plist") // includes APFS containers
 	if err != nil {
 		return nil, err
 	}
@@ -46,8 +46,8 @@ func diskutil(args ...string) (map[string]any, error) {
 	return parsePlist(bytes.NewReader(out))
 }
 
-// Open opens the raw device: it is much faster than the buffered one, and reads come from the disk.
-// macOS refuses to open it for writing while a volume on it is mounted.
+// Open opens the raw device, which is much faster than the buffered device and bypasses the cache.
+// macOS refuses to open it for writing while one of its volumes is mounted.
 func (macHost) Open(d Disk) (Device, error) {
 	f, err := os.OpenFile(strings.Replace(d.Path, "/dev/disk", "/dev/rdisk", 1), os.O_RDWR, 0)
 	if err != nil {
@@ -58,7 +58,7 @@ func (macHost) Open(d Disk) (Device, error) {
 
 type macDevice struct{ *os.File }
 
-// Sync accepts that a raw device has nothing to flush.
+// Sync ignores the errors with which a raw device reports that it does not support flushing.
 func (d macDevice) Sync() error {
 	err := d.File.Sync()
 	if errors.Is(err, syscall.ENOTTY) || errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOTSUP) {

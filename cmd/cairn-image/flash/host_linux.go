@@ -12,16 +12,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// linuxHost reads /sys and /proc below root. Tests give it a tree of their own.
+// linuxHost reads /sys and /proc under root. Tests pass their own directory tree.
 type linuxHost struct{ root string }
 
-// ThisHost is the computer that the program runs on.
+// ThisHost returns the Host for the computer that the program runs on.
 func ThisHost() Host { return linuxHost{root: "/"} }
 
-// noDisks are block devices that are no disks, or parts of a soldered one that hold its firmware.
+// noDisks matches block devices that are not disks, and the firmware areas of an eMMC.
 var noDisks = regexp.MustCompile(`^(loop|ram|zram|dm-|md|sr|fd|nbd|mtd)|^mmcblk\d+(boot|rpmb|gp)`)
 
-// systemMounts are the places whose disk the running system needs.
+// systemMounts are the mount points that the running system depends on.
 var systemMounts = []string{"/", "/boot", "/boot/efi", "/efi", "/usr", "/var", "/home", "swap"}
 
 func (h linuxHost) Disks() ([]Disk, error) {
@@ -50,7 +50,8 @@ func (h linuxHost) Disks() ([]Disk, error) {
 		for _, user := range h.users(dir) {
 			d.Mounted = append(d.Mounted, mounts[user]...)
 			if strings.HasPrefix(user, "dm-") || strings.HasPrefix(user, "md") {
-				d.Mounted = append(d.Mounted, user) // also an encrypted or joined disk that is not mounted
+				// an encrypted or RAID device counts as a user even if it is not mounted
+				d.Mounted = append(d.Mounted, user)
 			}
 		}
 		slices.Sort(d.Mounted)
@@ -64,7 +65,7 @@ func (h linuxHost) Disks() ([]Disk, error) {
 	return disks, nil
 }
 
-// users are the names of a device, its partitions, and all devices that are made of them, such as
+// users returns the names of a device, its partitions, and all devices built on them, such as
 // logical volumes.
 func (h linuxHost) users(dir string) []string {
 	names := []string{filepath.Base(dir)}
@@ -79,8 +80,8 @@ func (h linuxHost) users(dir string) []string {
 	return names
 }
 
-// mounts are the places where each block device is mounted, by its name. It takes the name from the
-// device's number, and from the source too: btrfs has numbers of its own.
+// mounts returns the mount points of each block device, by device name. It derives the name from
+// both the device number and the mount source, because btrfs reports its own device numbers.
 func (h linuxHost) mounts() (map[string][]string, error) {
 	info, err := os.ReadFile(h.path("proc/self/mountinfo"))
 	if err != nil {
@@ -111,7 +112,7 @@ func (h linuxHost) mounts() (map[string][]string, error) {
 	return mounts, nil
 }
 
-// device is the kernel's name for a path below /dev: dm-0 for /dev/mapper/root.
+// device returns the kernel's name for a path under /dev, such as dm-0 for /dev/mapper/root.
 func (h linuxHost) device(path string) string {
 	if !strings.HasPrefix(path, "/dev/") {
 		return ""
@@ -127,11 +128,12 @@ func (h linuxHost) path(parts ...string) string {
 }
 
 func read(dir, name string) string {
-	b, _ := os.ReadFile(filepath.Join(dir, name)) // which files there are depends on the kind of disk
+	b, _ := os.ReadFile(filepath.Join(dir, name)) // which files exist depends on the type of disk
 	return strings.TrimSpace(string(b))
 }
 
-// Open refuses a disk that the kernel uses for anything: for block devices, O_EXCL says so (open(2)).
+// Open fails if the kernel is using the disk. That is the meaning of O_EXCL for block devices
+// (open(2)).
 func (h linuxHost) Open(d Disk) (Device, error) {
 	f, err := os.OpenFile(h.path(d.Path), os.O_RDWR|unix.O_EXCL, 0)
 	if err != nil {
@@ -142,7 +144,7 @@ func (h linuxHost) Open(d Disk) (Device, error) {
 
 type linuxDevice struct{ *os.File }
 
-// Sync also drops the pages that Linux keeps, so that the comparison reads the disk itself.
+// Sync also drops the disk's pages from the page cache, so that verification reads the disk itself.
 func (d linuxDevice) Sync() error {
 	if err := d.File.Sync(); err != nil {
 		return err

@@ -21,12 +21,12 @@ const (
 	dismountVolume        = 0x90020
 	disksMax              = 64
 	drivePath             = `\\.\PhysicalDrive`
-	storagePropertyLength = 12 // of a query for the device itself, which is all zeros
+	storagePropertyLength = 12 // length of a query for the device's properties, which is all zeros
 )
 
 type windowsHost struct{}
 
-// ThisHost is the computer that the program runs on.
+// ThisHost returns the Host for the computer that the program runs on.
 func ThisHost() Host { return windowsHost{} }
 
 func (windowsHost) Disks() ([]Disk, error) {
@@ -60,7 +60,8 @@ func (windowsHost) Disks() ([]Disk, error) {
 			}
 			for _, where := range v.paths {
 				d.System = d.System || strings.HasPrefix(strings.ToLower(system), strings.ToLower(where))
-				// Windows gives a letter to each card by itself. Open finds out whether anybody uses it.
+				// Windows assigns a drive letter to every card automatically. Open detects whether
+				// the card is really in use.
 				if !d.Removable {
 					d.Mounted = append(d.Mounted, where)
 				}
@@ -73,9 +74,9 @@ func (windowsHost) Disks() ([]Disk, error) {
 	return disks, nil
 }
 
-// volume is a file system that Windows knows.
+// volume is a Windows volume.
 type volume struct {
-	name  string   // \\?\Volume{…}, without the backslash at the end
+	name  string   // \\?\Volume{…}, without the trailing backslash
 	paths []string // C:\
 	disks []uint32
 }
@@ -114,7 +115,7 @@ func volumes() ([]volume, error) {
 	}
 }
 
-// Open takes the disk's volumes away from Windows. Windows refuses while a file on them is open.
+// Open locks and dismounts the disk's volumes. Windows refuses while a file on them is open.
 func (windowsHost) Open(d Disk) (Device, error) {
 	all, err := volumes()
 	if err != nil {
@@ -138,7 +139,7 @@ func (windowsHost) Open(d Disk) (Device, error) {
 		if _, err = control(h, lockVolume, nil); err == nil {
 			_, err = control(h, dismountVolume, nil)
 		}
-		if err != nil { // Windows says "access denied" where a file is open
+		if err != nil { // Windows reports "access denied" if a file is open
 			dev.Close()
 			return nil, fmt.Errorf("%w (lock %s: %w)", ErrBusy, strings.Join(append(v.paths, v.name), " "), err)
 		}
@@ -150,8 +151,8 @@ func (windowsHost) Open(d Disk) (Device, error) {
 	return dev, nil
 }
 
-// windowsDevice is a disk and the locks on its volumes, which last until they are closed. Windows
-// does not buffer what is read from or written to a whole disk.
+// windowsDevice is an open disk and the locks on its volumes, which are held until Close. Windows
+// does not cache reads or writes of a whole disk.
 type windowsDevice struct {
 	*os.File
 	locks []windows.Handle
@@ -176,7 +177,7 @@ func open(path string, access uint32) (windows.Handle, error) {
 	return windows.CreateFile(name, access, windows.FILE_SHARE_READ|windows.FILE_SHARE_WRITE, nil, windows.OPEN_EXISTING, 0, 0)
 }
 
-// control sends a control code and gives the answer.
+// control sends a control code to a device and returns the output.
 func control(h windows.Handle, code uint32, in []byte) ([]byte, error) {
 	out := make([]byte, 4096)
 	var length uint32
@@ -188,7 +189,7 @@ func control(h windows.Handle, code uint32, in []byte) ([]byte, error) {
 	return out[:length], err
 }
 
-// systemErrors has the codes of this system for the errors of the package.
+// systemErrors maps the package's errors to this system's error codes.
 var systemErrors = map[error][]syscall.Errno{
 	ErrGone: {windows.ERROR_NOT_READY, windows.ERROR_GEN_FAILURE, windows.ERROR_SEM_TIMEOUT, windows.ERROR_NO_SUCH_DEVICE,
 		windows.ERROR_NO_MEDIA_IN_DRIVE, windows.ERROR_IO_DEVICE, windows.ERROR_DEVICE_NOT_CONNECTED, windows.ERROR_FILE_NOT_FOUND},

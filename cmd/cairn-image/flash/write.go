@@ -10,10 +10,10 @@ import (
 const (
 	chunkSize  = 4 << 20
 	sectorSize = 512
-	tableSize  = 33 * sectorSize // a partition table's copy at the end of a disk
+	tableSize  = 33 * sectorSize // size of the backup partition table at the end of a disk
 )
 
-// What goes wrong with cards, in the user's words. Each platform's file maps its own errors to them.
+// Common failures, worded for the user. Each platform's file maps its error codes to these errors.
 var (
 	ErrGone     = errors.New("the disk is not responding: it was unplugged, or it is broken")
 	ErrReadOnly = errors.New("the disk is write-protected: slide the lock switch on the card or its adapter")
@@ -22,22 +22,22 @@ var (
 	ErrDiffers  = errors.New("verification failed: the disk is worn out or counterfeit; use another one")
 )
 
-// Image is what Write writes. Its size is a multiple of a sector.
+// Image is the data that Write writes. Its size is a multiple of the sector size.
 type Image interface {
 	io.ReaderAt
 	Size() int64
 }
 
-// Progress is told how far a step is: "writing" or "checking".
+// Progress receives the progress of a step, which is "writing" or "checking".
 type Progress func(step string, done, total int64)
 
-// Write writes the image to a disk of size bytes, reads it back and compares:
+// Write writes the image to a disk of size bytes and verifies it:
 //
-//  1. zeros over the old partition table and its copy, so that nothing mounts the old partitions,
-//     and a disk that was unplugged too early looks empty
-//  2. all but the first chunk
-//  3. the first chunk, with the new partition table
-//  4. the comparison
+//  1. Zero the old partition table and its backup, so that nothing mounts the old partitions, and a
+//     disk that is unplugged too early appears empty.
+//  2. Write everything except the first chunk.
+//  3. Write the first chunk, which contains the new partition table.
+//  4. Read everything back and compare.
 func Write(dev Device, size int64, image Image, progress Progress) error {
 	total := image.Size()
 	if total > size || total%sectorSize != 0 {
@@ -61,8 +61,8 @@ func Write(dev Device, size int64, image Image, progress Progress) error {
 	return w.check(0, total)
 }
 
-// Renew writes only the bytes of the image from one place up to another, reads them back and compares.
-// The rest of the disk stays as it is.
+// Renew writes and verifies only the byte range [from, to) of the image. The rest of the disk is
+// unchanged.
 func Renew(dev Device, image Image, from, to int64, progress Progress) error {
 	w := writer{dev, image, to - from, progress}
 	if err := w.write(from, to); err != nil {
@@ -75,7 +75,7 @@ func Renew(dev Device, image Image, from, to int64, progress Progress) error {
 type writer struct {
 	dev      Device
 	image    Image
-	total    int64 // bytes, for progress
+	total    int64 // total bytes, for progress reports
 	progress Progress
 }
 
@@ -89,7 +89,7 @@ func (w writer) write(from, to int64) error {
 	return nil
 }
 
-// put writes what fits into memory at once.
+// put copies one byte range, which must fit in memory, from the image to the disk.
 func (w writer) put(from, to int64) error {
 	part := make([]byte, to-from)
 	if _, err := w.image.ReadAt(part, from); err != nil {
@@ -101,7 +101,7 @@ func (w writer) put(from, to int64) error {
 	return nil
 }
 
-// check has all that was written reach the disk, and compares it.
+// check flushes the disk, then reads the range back and compares it with the image.
 func (w writer) check(from, to int64) error {
 	if err := w.dev.Sync(); err != nil {
 		return explain("flush the disk", err)
@@ -125,7 +125,7 @@ func (w writer) check(from, to int64) error {
 	return nil
 }
 
-// explain puts the user's words before the system's.
+// explain wraps a system error in the matching user-facing error, if there is one.
 func explain(what string, err error) error {
 	for known, codes := range systemErrors {
 		for _, code := range codes {

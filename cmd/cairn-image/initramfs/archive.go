@@ -1,7 +1,7 @@
-// Package initramfs writes the archive from which Linux fills its first file system. An appliance
-// has no other one for its programs.
+// Package initramfs writes the archive that Linux unpacks as its initial root file system. The
+// cairn image has no other file system for programs.
 //
-// The same files give the same bytes. The package has no goroutine and reads no disk.
+// The output is reproducible. The package starts no goroutine and does not read from disk.
 package initramfs
 
 import (
@@ -17,20 +17,20 @@ import (
 	"cairn/platform/appliance/kmodule"
 )
 
-// windowBytes is how far back the archive's compression looks. Linux takes up to 8 MiB (8 MB in
-// lib/decompress_unzstd.c), and keeps as much beside what it unpacks: a machine with 128 MB has no
-// room for that. The archive grows by one part in a hundred.
+// windowBytes is the zstd window size. Linux accepts up to 8 MiB (lib/decompress_unzstd.c), but
+// allocates the whole window in addition to the unpacked files, which is too much for a machine
+// with 128 MB. The smaller window makes the archive about 1 % larger.
 const windowBytes = 1 << 20
 
-// File is a file of the archive.
+// File is a file in the archive.
 type File struct {
-	Path       string // from the root on, as /init; its folders come by themselves
+	Path       string // absolute, such as /init; parent directories are added automatically
 	Executable bool
 	Body       []byte // borrowed until Write returns
 }
 
-// Modules gives the files of an index's kernel modules and the index itself. Each module is
-// compressed, since it stays in memory even if the machine never needs it.
+// Modules returns the files for the kernel modules in index, and for the index itself. Each module
+// is compressed, because it stays in memory even if the machine never loads it.
 func Modules(index *kmodule.Index, body func(name string) []byte) ([]File, error) {
 	encoder, err := newEncoder(nil)
 	if err != nil {
@@ -47,8 +47,9 @@ func newEncoder(w io.Writer) (*zstd.Encoder, error) {
 	return zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedBestCompression), zstd.WithWindowSize(windowBytes), zstd.WithEncoderConcurrency(1))
 }
 
-// Write writes the archive: format newc (Documentation/driver-api/early-userspace/buffer-format.rst
-// of Linux), compressed as one frame of zstd. The order of files does not matter.
+// Write writes the archive in the newc cpio format (Linux's
+// Documentation/driver-api/early-userspace/buffer-format.rst), compressed as a single zstd frame.
+// The output does not depend on the order of files.
 func Write(w io.Writer, files []File) error {
 	records, err := listing(files)
 	if err != nil {
@@ -71,7 +72,8 @@ func Write(w io.Writer, files []File) error {
 	return compressed.Close()
 }
 
-// listing is the files and their folders, each folder before what is in it.
+// listing returns the records for the files and their parent directories, each directory before its
+// contents.
 func listing(files []File) ([]cpio.Record, error) {
 	byName := map[string]cpio.Record{}
 	for _, f := range files {

@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// info is what a module says of itself. Linux's include/linux/module.h has the fields.
+// info is a kernel module's metadata. Linux's include/linux/module.h defines the fields.
 type info struct {
 	name    string
-	depends []string // modules that have symbols which this one uses
-	before  []string // aliases of modules that should load before it, if they can
-	after   []string // and of some that should load after it
+	depends []string // modules whose symbols this module uses
+	before  []string // aliases of optional modules to load before this module
+	after   []string // aliases of optional modules to load after this module
 	aliases []string
 }
 
-// readInfo reads the section .modinfo of a module. It has texts as depends=mbcache,jbd2, each with
-// a zero byte after it. File names and dependencies may have a minus where the name of the loaded
+// readInfo parses a module's .modinfo section, a list of NUL-terminated strings such as
+// depends=mbcache,jbd2. File names and dependencies may have a hyphen where the name of the loaded
 // module has an underscore.
 func readInfo(module []byte) (info, error) {
 	var m info
@@ -56,8 +56,8 @@ func readInfo(module []byte) (info, error) {
 	return m, nil
 }
 
-// addSoft adds the modules of a softdep, as "pre: crc32c post: mpls_gso". Words before either count
-// for nothing, as for modprobe.
+// addSoft adds the modules of a softdep such as "pre: crc32c post: mpls_gso". Like modprobe, it
+// ignores words before the first "pre:" or "post:".
 func (m *info) addSoft(softdep string) {
 	var to *[]string
 	for word := range strings.FieldsSeq(softdep) {

@@ -1,7 +1,7 @@
-// Package kmodule chooses the kernel modules of an image: those of a list, and all that they need.
-// It writes the index from which PID 1 loads them.
+// Package kmodule selects the kernel modules for an image: a fixed list, plus all their
+// dependencies. It builds the index from which PID 1 loads them.
 //
-// The package is pure: it is given the files of a kernel package, and has no goroutine.
+// The package is pure: it is given the files of a kernel package, and starts no goroutine.
 package kmodule
 
 import (
@@ -14,20 +14,20 @@ import (
 	"cairn/platform/appliance/kmodule"
 )
 
-// Tree is the modules of one kernel.
+// Tree holds the modules of one kernel.
 type Tree struct {
 	release string
 	modules map[string]info
-	files   map[string][]byte // by the module's name
-	builtin map[string]bool   // names of those that are part of the kernel itself
-	aliases *kmodule.Index    // of all modules, to look up what a softdep names
+	files   map[string][]byte // by module name
+	builtin map[string]bool   // modules built into the kernel
+	aliases *kmodule.Index    // index of all modules, for resolving softdeps
 }
 
-// unused are folders with large modules that nothing of the list needs. Leaving them out halves the
-// memory that a build takes.
+// unused are directories of large modules that no listed module needs. Skipping them halves the
+// memory usage of a build.
 var unused = []string{"sound/", "drivers/gpu/", "drivers/infiniband/", "drivers/media/", "drivers/net/wireless/", "drivers/staging/"}
 
-// InTree reports whether NewTree wants a file of a kernel package.
+// InTree reports whether NewTree needs the given file of a kernel package.
 func InTree(file string) bool {
 	inside, ok := strings.CutPrefix(file, "lib/modules/")
 	if !ok {
@@ -41,8 +41,8 @@ func InTree(file string) bool {
 	return ok && strings.HasSuffix(folder, ".ko") && !slices.ContainsFunc(unused, func(u string) bool { return strings.HasPrefix(folder, u) })
 }
 
-// NewTree reads the modules among files, which have the paths of a kernel package. It keeps their
-// contents.
+// NewTree parses the modules in files, which are keyed by their paths in the kernel package. It
+// retains their contents.
 func NewTree(release string, files map[string][]byte) (*Tree, error) {
 	t := &Tree{release: release, modules: map[string]info{}, files: map[string][]byte{}, builtin: map[string]bool{}}
 	top := "lib/modules/" + release + "/"
@@ -66,7 +66,7 @@ func NewTree(release string, files map[string][]byte) (*Tree, error) {
 	return t, nil
 }
 
-// index is one of the named modules, without what they need.
+// index returns an index of the named modules, without their dependencies.
 func (t *Tree) index(names []string) *kmodule.Index {
 	x := &kmodule.Index{Release: t.release}
 	for _, name := range slices.Sorted(slices.Values(names)) {
@@ -75,11 +75,11 @@ func (t *Tree) index(names []string) *kmodule.Index {
 	return x
 }
 
-// File gives the contents of a module.
+// File returns the contents of a module.
 func (t *Tree) File(name string) []byte { return t.files[name] }
 
-// Choose gives the index of the modules that an image for arch has. A module that the list names
-// and the kernel does not have is an error. So a new kernel cannot lose a driver unnoticed.
+// Choose returns the index of the modules for an image for arch. It is an error if the kernel lacks
+// a listed module, so that a new kernel cannot drop a driver unnoticed.
 func (t *Tree) Choose(arch string) (*kmodule.Index, error) {
 	chosen := map[string][]kmodule.Needed{}
 	var missing []string
@@ -104,7 +104,7 @@ func (t *Tree) Choose(arch string) (*kmodule.Index, error) {
 	return x, nil
 }
 
-// add puts a module and all that it needs among the chosen ones, each with what loads before it.
+// add adds a module and its dependencies to chosen, each with the modules that must load before it.
 func (t *Tree) add(chosen map[string][]kmodule.Needed, name string) error {
 	if _, ok := chosen[name]; ok {
 		return nil
@@ -125,7 +125,8 @@ func (t *Tree) add(chosen map[string][]kmodule.Needed, name string) error {
 	return nil
 }
 
-// before gives what loads before a module, in order. What only a softdep leads to is optional.
+// before returns the modules to load before the named module, in order. Modules that are reached
+// only through a softdep are optional.
 func (t *Tree) before(name string) ([]kmodule.Needed, error) {
 	must := map[string]bool{}
 	if err := t.walk(name, must, false, func(string) {}); err != nil {
@@ -140,8 +141,8 @@ func (t *Tree) before(name string) ([]kmodule.Needed, error) {
 	return needed, err
 }
 
-// walk calls visit for the module and all that it needs, each once and after its own needs. As
-// modprobe does, it takes softdeps first.
+// walk calls visit once for the module and for each of its dependencies, dependencies first. Like
+// modprobe, it visits softdeps before hard dependencies.
 func (t *Tree) walk(name string, seen map[string]bool, soft bool, visit func(string)) error {
 	if seen[name] {
 		return nil
@@ -154,7 +155,7 @@ func (t *Tree) walk(name string, seen map[string]bool, soft bool, visit func(str
 	needs := m.depends
 	if soft {
 		needs = nil
-		for _, alias := range slices.Concat(m.before, asked[name]) {
+		for _, alias := range slices.Concat(m.before, onDemand[name]) {
 			needs = append(needs, t.aliases.Match(alias)...)
 		}
 		needs = append(needs, m.depends...)

@@ -1,5 +1,5 @@
-// Package specimen makes small Debian packages, kernel modules and EFI programs for tests. Nothing
-// that is shipped imports it. It panics where it cannot go on.
+// Package specimen builds small Debian packages, kernel modules and EFI executables for tests. No
+// shipped code imports it. It panics on any error.
 package specimen
 
 import (
@@ -16,7 +16,8 @@ import (
 	"github.com/ulikunitz/xz"
 )
 
-// Package makes a Debian package as dpkg-deb does, with a control member of odd length before the data.
+// Package builds a Debian package as dpkg-deb does. An odd-length control member precedes the data,
+// to exercise padding.
 func Package(files map[string]string) []byte {
 	var data bytes.Buffer
 	compressed, err := xz.NewWriter(&data)
@@ -41,7 +42,7 @@ func Package(files map[string]string) []byte {
 	return b.Bytes()
 }
 
-// Module makes a kernel module with nothing but a section .modinfo.
+// Module builds a kernel module that has only a .modinfo section.
 func Module(fields ...string) []byte {
 	modinfo := strings.Join(fields, "\x00") + "\x00"
 	names := "\x00.modinfo\x00.shstrtab\x00"
@@ -64,11 +65,12 @@ func Module(fields ...string) []byte {
 	return b.Bytes()
 }
 
-// Stub makes an EFI program like systemd's stub, as Debian's for x86-64: two sections, and symbols at the end.
+// Stub builds an EFI executable that resembles Debian's systemd stub for x86-64: two sections,
+// followed by a symbol table.
 func Stub(change func(*pe.FileHeader, *pe.OptionalHeader64)) []byte {
 	dos := make([]byte, 64)
 	copy(dos, "MZ")
-	dos[0x3c] = 64 // where the next header is
+	dos[0x3c] = 64 // offset of the PE header
 	coff := pe.FileHeader{Machine: pe.IMAGE_FILE_MACHINE_AMD64, NumberOfSections: 2, PointerToSymbolTable: 0xa00, NumberOfSymbols: 1, SizeOfOptionalHeader: 240}
 	optional := pe.OptionalHeader64{
 		Magic: 0x20b, SizeOfInitializedData: 0x400, SectionAlignment: 0x200, FileAlignment: 0x200,

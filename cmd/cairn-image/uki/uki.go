@@ -1,9 +1,9 @@
-// Package uki writes a unified kernel image: one EFI program that holds a kernel, its command line
-// and its initramfs. systemd's stub is the program, and the rest are sections that it finds by name
-// (systemd-stub(7)).
+// Package uki builds a unified kernel image: a single EFI executable that contains a kernel, its
+// command line and its initramfs. The executable is systemd's stub, and the other parts are
+// sections that the stub finds by name (systemd-stub(7)).
 //
-// objcopy can do this too, but only for the machine it was built for, and at addresses that the
-// caller has to guess. The package works on bytes alone, and the same input gives the same output.
+// objcopy can do this too, but only for the architecture that it was built for, and the caller has
+// to guess the addresses. This package works only on byte slices, and its output is reproducible.
 package uki
 
 import (
@@ -16,31 +16,31 @@ import (
 	"slices"
 )
 
-// Section is a part of the image. The stub knows .osrel, .cmdline, .linux and .initrd.
+// Section is a section of the image. The stub recognizes .osrel, .cmdline, .linux and .initrd.
 type Section struct {
 	Name string // at most 8 bytes
 	Body []byte // borrowed until Build returns
 }
 
-// Places in a PE file, from Microsoft's "PE Format". Those of the optional header are the same for
-// 32 and 64 bits, except where the list of data directories begins.
+// Offsets and sizes in a PE file, from Microsoft's "PE Format". Offsets in the optional header are
+// the same for 32 and 64 bits, except for the start of the data directories.
 const (
-	signatureAt      = 0x3c // in the file: where the PE signature is
+	signatureAt      = 0x3c // in the file: the pointer to the PE signature
 	coffHeaderBytes  = 20
-	symbolsAt        = 8 // in the COFF header: place and number of symbols
-	initializedAt    = 8 // from here on in the optional header
+	symbolsAt        = 8 // in the COFF header: position and size of the symbol table
+	initializedAt    = 8 // this and the following offsets are in the optional header
 	sizeOfImageAt    = 56
 	checksumAt       = 64
 	directoriesAt32  = 96
 	directoriesAt64  = 112
-	certificates     = 4 // the number of the data directory with signatures
+	certificates     = 4 // index of the data directory for signatures
 	directoryBytes   = 8
 	sectionBytes     = 40
 	pageBytes        = 4096
 	readOnlyContents = pe.IMAGE_SCN_CNT_INITIALIZED_DATA | pe.IMAGE_SCN_MEM_READ
 )
 
-// layout is what Build needs to know of the stub.
+// layout is the information about the stub that Build needs.
 type layout struct {
 	coffAt, optionalAt, tableEnd int
 	sections                     int
@@ -50,8 +50,8 @@ type layout struct {
 	initialized                  uint64
 }
 
-// Build gives the stub with the sections after its own. Each has an address of its own, computed
-// from what comes before it, however large that is.
+// Build returns a copy of the stub with the given sections appended. Each section's address is
+// computed from the end of the previous section, so sections of any size never overlap.
 func Build(stub []byte, sections []Section) ([]byte, error) {
 	l, err := readLayout(stub)
 	if err != nil {
@@ -60,7 +60,8 @@ func Build(stub []byte, sections []Section) ([]byte, error) {
 	if end := l.tableEnd + len(sections)*sectionBytes; uint64(end) > l.headersEnd {
 		return nil, fmt.Errorf("the EFI stub's headers have no space for %d more sections: they would end at %d, but the contents begin at %d", len(sections), end, l.headersEnd)
 	}
-	out := pad(slices.Clone(stub[:l.fileEnd]), l.alignment) // without the symbols after it, which nothing needs
+	// drop the trailing symbol table, which is not needed
+	out := pad(slices.Clone(stub[:l.fileEnd]), l.alignment)
 	table := l.tableEnd
 	address := l.memoryEnd
 	for _, s := range sections {
@@ -75,7 +76,7 @@ func Build(stub []byte, sections []Section) ([]byte, error) {
 		header := out[table : table+sectionBytes]
 		clear(header)
 		copy(header, s.Name)
-		put(header, 8, uint64(len(s.Body))) // the stub takes this for the length of the contents
+		put(header, 8, uint64(len(s.Body))) // the stub reads this field as the length of the contents
 		put(header, 12, address)
 		put(header, 16, size)
 		put(header, 20, uint64(len(out)))
@@ -100,7 +101,7 @@ func readLayout(stub []byte) (*layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !bytes.HasPrefix(stub, []byte("MZ")) { // an object file, which the package reads too
+	if !bytes.HasPrefix(stub, []byte("MZ")) { // debug/pe also accepts object files
 		return nil, errors.New("not a PE executable")
 	}
 	l := &layout{sections: len(file.Sections), headersEnd: uint64(len(stub))}
@@ -122,7 +123,8 @@ func readLayout(stub []byte) (*layout, error) {
 	if !powerOf2(l.sectionAlignment) || !powerOf2(l.alignment) {
 		return nil, fmt.Errorf("sections are aligned to %d bytes in memory and %d in the file, want powers of 2", l.sectionAlignment, l.alignment)
 	}
-	// Debian's x86-64 stub is aligned to 512 bytes. Firmware that protects memory wants whole pages.
+	// Debian's x86-64 stub is aligned to 512 bytes, but firmware with memory protection requires
+	// whole pages.
 	l.sectionAlignment = max(l.sectionAlignment, pageBytes)
 	if at := l.optionalAt + directories + certificates*directoryBytes; at+directoryBytes <= l.tableEnd && binary.LittleEndian.Uint64(stub[at:]) != 0 {
 		return nil, fmt.Errorf("the stub is signed, and adding sections would invalidate the signature: sign the finished image instead")
@@ -140,8 +142,8 @@ func readLayout(stub []byte) (*layout, error) {
 	return l, nil
 }
 
-// checksum is the one of PE files: the sum of all 16-bit words, with each carry added again, and the
-// length of the file. Its own field counts as zero.
+// checksum computes the PE checksum: the sum of all 16-bit words with end-around carry, plus the
+// length of the file. The checksum field itself must be zero.
 func checksum(file []byte) uint32 {
 	var sum uint32
 	for i := 0; i+1 < len(file); i += 2 {
@@ -157,12 +159,12 @@ func checksum(file []byte) uint32 {
 
 func put(b []byte, at int, value uint64) { binary.LittleEndian.PutUint32(b[at:], uint32(value)) }
 
-// pad adds zeros up to the next multiple of a power of 2.
+// pad appends zeros up to the next multiple of alignment, which is a power of 2.
 func pad(b []byte, alignment uint64) []byte {
 	return append(b, make([]byte, up(uint64(len(b)), alignment)-uint64(len(b)))...)
 }
 
-// up is the next multiple of a power of 2.
+// up rounds n up to a multiple of alignment, which is a power of 2.
 func up(n, alignment uint64) uint64 { return (n + alignment - 1) &^ (alignment - 1) }
 
 func powerOf2(n uint64) bool { return n > 0 && n&(n-1) == 0 }

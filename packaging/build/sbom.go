@@ -14,7 +14,7 @@ import (
 	"aead.dev/minisign"
 )
 
-// component is a part of a binary, as CycloneDX describes it.
+// component is a CycloneDX component: a module linked into a binary.
 type component struct {
 	Type    string `json:"type"`
 	Name    string `json:"name"`
@@ -22,7 +22,7 @@ type component struct {
 	URL     string `json:"purl,omitempty"`
 }
 
-// writeParts writes the binary's modules as a CycloneDX list (SBOM).
+// writeParts writes the binary's modules as a CycloneDX SBOM.
 func (r *release) writeParts(a arch) error {
 	info, err := buildinfo.ReadFile(r.binary(a))
 	if err != nil {
@@ -49,7 +49,7 @@ func (r *release) writeParts(a arch) error {
 	return os.WriteFile(filepath.Join(r.out, fmt.Sprintf("cairn_%s_%s.cdx.json", r.version, a.deb)), append(b, '\n'), 0o644)
 }
 
-// writeSums writes SHA256SUMS of all files, and signs it where there is a key.
+// writeSums writes SHA256SUMS for all files, and signs it if a key is configured.
 func (r *release) writeSums() error {
 	var names []string
 	err := filepath.WalkDir(r.out, func(path string, d os.DirEntry, err error) error {
