@@ -81,7 +81,7 @@ func commandRequest(c *cobra.Command, method, command string, query url.Values, 
 	if resp.StatusCode == http.StatusOK && resp.Header.Get("Content-Type") == "application/octet-stream" {
 		return resp, nil
 	}
-	defer resp.Body.Close() //nolint:errcheck // read to its end or given up
+	defer resp.Body.Close() //nolint:errcheck // read-only
 	respBody, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	if err != nil {
 		return nil, fmt.Errorf("read the response from %s: %w", at.at, err)
@@ -118,7 +118,7 @@ func backup(c *cobra.Command, format string, name func(zxid int64) string) error
 	if err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
-	defer resp.Body.Close() //nolint:errcheck // read to its end or given up
+	defer resp.Body.Close() //nolint:errcheck // read-only
 	headerInt := func(header string, base int) (n int64) {
 		if err == nil {
 			n, err = strconv.ParseInt(strings.TrimPrefix(resp.Header.Get(header), "0x"), base, 64)

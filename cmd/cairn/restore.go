@@ -195,7 +195,7 @@ func (r *restorer) send(body io.Reader) error {
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close() //nolint:errcheck // read to its end or given up
+	defer resp.Body.Close() //nolint:errcheck // read-only
 	var reply struct {
 		LastZxid   int64 `json:"last_zxid"`
 		Nodes      int   `json:"nodes"`
