@@ -188,8 +188,9 @@ func (o *outages) count(total map[string]int) {
 	}
 }
 
-// Followers that copy on, whatever tombstones and markers they have missed, are found out. The same
-// seed passes without the bug, because a replica is copied again.
+// The simulation detects followers that keep fetching although they have missed tombstones and
+// markers. Without the bug the same seed passes, because a replica is copied again. A seed does not
+// replay exactly under the race detector, so a later one may have to show that.
 func TestMissedPurgesAreFound(t *testing.T) {
 	bug := func(a *node.Adjust) {
 		a.Broker.Shards = func(c *replica.ShardsConfig) { *c = c.WithBug(t, replica.IgnorePurges) }
@@ -200,11 +201,10 @@ func TestMissedPurgesAreFound(t *testing.T) {
 			t.Logf("seed %d: %s", seed, w.failure)
 			cfg.bug = nil
 			w = simulate(t, cfg)
-			if w.report(t); w.kafka.outages.recopied == 0 {
-				t.Errorf("seed %d: no replica was copied again", seed)
+			if w.report(t); w.kafka.outages.recopied > 0 {
+				return
 			}
-			return
 		}
 	}
-	t.Errorf("the bug is not noticed in %d seeds", bugSeeds)
+	t.Errorf("none of %d seeds both detects the bug and has a replica copied again without it", bugSeeds)
 }

@@ -382,6 +382,9 @@ func (w *world) run() {
 	w.settle()
 	w.faults.own.judge()
 	w.faults.logs.judge()
+	if w.kafka != nil && !w.kafka.whole() {
+		w.settle() // the controller may have begun to rebalance during the scrubs
+	}
 	w.over = true
 	w.end()
 }
