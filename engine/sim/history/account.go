@@ -38,11 +38,11 @@ func place(item any) int {
 
 // String formats the operation on one line: times, client, connection, node, request and result.
 func (o *Op) String() string {
-	end := "no answer"
+	end := "no response"
 	if o.Known() {
 		end = millis(o.Returned)
 	}
-	return fmt.Sprintf("%s–%s client %d session 0x%x conn %d box %d: %s %s", millis(o.Invoked), end, o.Client, uint64(o.Session), o.Conn,
+	return fmt.Sprintf("%s–%s client %d session 0x%x conn %d node %d: %s %s", millis(o.Invoked), end, o.Client, uint64(o.Session), o.Conn,
 		o.Box, o.asked(), o.answered())
 }
 
@@ -107,7 +107,7 @@ func (o *Op) answered() string {
 
 // String formats the event on one line.
 func (e *Event) String() string {
-	text := fmt.Sprintf("%s client %d session 0x%x conn %d box %d: %v", millis(e.At), e.Client, uint64(e.Session), e.Conn, e.Box, e.Kind)
+	text := fmt.Sprintf("%s client %d session 0x%x conn %d node %d: %v", millis(e.At), e.Client, uint64(e.Session), e.Conn, e.Box, e.Kind)
 	if e.Kind == Fired {
 		text += fmt.Sprintf(" of type %d for %s, zxid %d", e.Type, e.Path, e.Zxid)
 	}

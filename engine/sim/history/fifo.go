@@ -70,17 +70,17 @@ func inOrder(ops []*Op) []Violation {
 		if !o.Known() {
 			for _, later := range ops[i+1:] {
 				if later.Known() {
-					return []Violation{violation("fifo", []any{o, later}, "an answer came though a request before it on the connection has none:")}
+					return []Violation{violation("fifo", []any{o, later}, "a request got a response although an earlier request on its connection did not:")}
 				}
 			}
 			return nil
 		}
 		if last != nil && o.returned < last.returned {
-			return []Violation{violation("fifo", []any{last, o}, "two answers of a connection came in another order than their requests:")}
+			return []Violation{violation("fifo", []any{last, o}, "two responses on a connection arrived out of request order:")}
 		}
 		takes := o.Kind.writes() && o.numbered()
 		if z := o.Result.Zxid; z > 0 && wrote != nil && (z < zxid || takes && z == wrote.Result.Zxid) {
-			return []Violation{violation("fifo", []any{wrote, last, o}, "the zxids of a connection's answers do not rise:")}
+			return []Violation{violation("fifo", []any{wrote, last, o}, "the zxids of a connection's responses do not increase:")}
 		}
 		last, zxid = o, max(zxid, o.Result.Zxid)
 		if takes {

@@ -26,15 +26,15 @@ func Final(h *History, tree map[string]Node) []Violation {
 		n, there := tree[path]
 		switch {
 		case last.there && !there && !x.mayHaveBeenDeleted(path):
-			violations = append(violations, violation("final", []any{last.by}, "%s is not there; the last acknowledged write, with zxid %d, is:", path, last.zxid))
+			violations = append(violations, violation("final", []any{last.by}, "%s is missing; its last acknowledged write has zxid %d:", path, last.zxid))
 		case !last.there && there && n.Czxid <= last.zxid:
-			violations = append(violations, violation("final", []any{last.by}, "%s, created with zxid %d, is there after its delete with zxid %d:", path, n.Czxid, last.zxid))
+			violations = append(violations, violation("final", []any{last.by}, "%s, created at zxid %d, still exists after its delete at zxid %d:", path, n.Czxid, last.zxid))
 		case last.there && there && n.Mzxid < last.zxid:
-			violations = append(violations, violation("final", []any{last.by}, "%s is as of zxid %d; the last acknowledged write, with zxid %d, is:", path, n.Mzxid, last.zxid))
+			violations = append(violations, violation("final", []any{last.by}, "%s was last modified at zxid %d, but its last acknowledged write has zxid %d:", path, n.Mzxid, last.zxid))
 		case last.there && there && n.Mzxid == last.zxid && last.by.Kind != Multi && n.Value != last.value:
-			violations = append(violations, violation("final", []any{last.by}, "%s is %q, the write with zxid %d was another:", path, n.Value, last.zxid))
+			violations = append(violations, violation("final", []any{last.by}, "%s has the value %q, but the write at zxid %d wrote a different value:", path, n.Value, last.zxid))
 		case there && n.Mzxid > last.zxid && !x.mayHaveWritten(path, n.Value):
-			violations = append(violations, violation("final", []any{last.by}, "%s is %q as of zxid %d, which nobody wrote; the last acknowledged write is:", path, n.Value, n.Mzxid))
+			violations = append(violations, violation("final", []any{last.by}, "%s has the value %q from zxid %d, which no client wrote; its last acknowledged write is:", path, n.Value, n.Mzxid))
 		}
 	}
 	return violations

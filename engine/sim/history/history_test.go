@@ -92,7 +92,7 @@ func TestAnUnknownWriteMayHappenLateOrNever(t *testing.T) {
 	s.do(on(2, SyncRead, "/a", ""), got("lost", 2, 3, 3)) // now it came to pass
 	s.wants(t, "")
 	s.do(on(2, SyncRead, "/a", ""), got("1", 1, 2, 3)) // and it cannot be undone
-	s.wants(t, "linearizability reads", "lost", "must come next")
+	s.wants(t, "linearizability reads", "lost", "no candidate for the next operation fits")
 }
 
 // Writes without an answer that nobody saw are many and alike: their subsets are not all tried.
@@ -190,7 +190,7 @@ func TestZxidsFollowTime(t *testing.T) {
 	s.create(1, 5)
 	s.do(on(2, Create, "/b", ""), Result{Zxid: 4})
 	s.do(on(3, Create, "/c", ""), Result{Zxid: 5})
-	s.wants(t, "zxids", "older zxid", "two writes with zxid 5")
+	s.wants(t, "zxids", "lower zxid", "two writes with zxid 5")
 	s = newScript()
 	s.ask("a", on(1, Create, "/a", ""))
 	s.do(on(2, Create, "/b", ""), Result{Zxid: 2})
@@ -209,13 +209,13 @@ func TestASessionNeverGoesBack(t *testing.T) {
 	other := read
 	other.Conn, other.Box = 2, 3 // over a reconnect
 	s.do(other, got("0", 0, 1, 1))
-	s.wants(t, "reads", "had seen zxid 2 was answered as of zxid 1", "box 3")
+	s.wants(t, "reads", "had seen zxid 2 got a response with zxid 1", "node 3")
 
 	s = newScript() // the header tells of a newer tree than the value
 	s.create(2, 1)
 	s.set(2, "1", 1, 2)
 	s.do(read, got("0", 0, 1, 2))
-	s.wants(t, "reads", "and not as of zxid 2")
+	s.wants(t, "reads", "although it was modified at zxid 2")
 }
 
 func TestASessionReadsItsOwnWrites(t *testing.T) {
@@ -245,11 +245,11 @@ func TestWhatIsReadWasWritten(t *testing.T) {
 	s.do(on(1, Read, "/a", ""), got("lost", 1, 2, 2))
 	s.wants(t, "")
 	s.do(on(1, Read, "/a", ""), got("phantom", 2, 3, 3))
-	s.wants(t, "reads", "nobody wrote")
+	s.wants(t, "reads", "no client wrote")
 	s = newScript()
 	s.create(1, 1)
 	s.do(on(1, Read, "/a", ""), got("1", 0, 1, 1))
-	s.wants(t, "reads", "another value")
+	s.wants(t, "reads", "this transaction did not write")
 }
 
 func TestAnswersComeInOrder(t *testing.T) {
@@ -269,14 +269,14 @@ func TestAnswersComeInOrder(t *testing.T) {
 	ops(s)
 	s.answer("0", Result{Zxid: 1})
 	s.answer("2", Result{Zxid: 2})
-	s.wants(t, "fifo", "before it on the connection has none")
+	s.wants(t, "fifo", "an earlier request on its connection did not")
 	s.answer("1", Result{Zxid: 3})
-	s.wants(t, "fifo", "another order")
+	s.wants(t, "fifo", "out of request order")
 	s = newScript()
 	ops(s)
 	s.answer("0", Result{Zxid: 2})
 	s.answer("1", Result{Zxid: 1})
-	s.wants(t, "fifo reads", "do not rise")
+	s.wants(t, "fifo reads", "do not increase")
 }
 
 func TestSequentialNames(t *testing.T) {
@@ -295,10 +295,10 @@ func TestSequentialNames(t *testing.T) {
 	s = newScript()
 	add(1, "/q/n0000000005", 1)
 	add(2, "/q/n0000000003", 2)
-	s.wants(t, "sequence", "came later was given a lower number", "do not rise with the zxids")
+	s.wants(t, "sequence", "later create was given a lower sequence number", "do not increase with the zxids")
 	s = newScript()
 	add(1, "/q/nine", 1)
-	s.wants(t, "sequence", "no sequential name")
+	s.wants(t, "sequence", "not a sequential name")
 }
 
 // acquired is a client's finding that it holds the lock.
@@ -318,14 +318,14 @@ func TestLocksExclude(t *testing.T) {
 	s.acquired(1, 1, 3)
 	s.acquired(2, 2, 3)
 	s.do(release(1), Result{Zxid: 4})
-	s.wants(t, "lock", "held by two")
+	s.wants(t, "lock", "two clients held the lock")
 
 	s = newScript() // the first never let go, and its session lives
 	s.acquired(1, 1, 3)
 	s.acquired(2, 2, 4)
 	s.wants(t, "") // its session may have ended
 	s.do(on(1, Exists, "/x", ""), Result{Zxid: 6, Code: OK, Mzxid: 1})
-	s.wants(t, "lock", "lived on")
+	s.wants(t, "lock", "still alive")
 
 	s = newScript() // the first try to let go has no answer and came to pass, the second found nothing, or has none either
 	s.acquired(1, 1, 3)
@@ -360,20 +360,20 @@ func TestAWatchComesBeforeWhatItTellsOf(t *testing.T) {
 	s.do(on(1, Read, "/a", ""), got("1", 1, 2, 2))
 	s.wants(t, "")
 	s.Observe(fired(1, NodeDataChanged, "/a", 2))
-	s.wants(t, "watch", "without a watch")
+	s.wants(t, "watch", "without a matching watch")
 
 	s = newScript()
 	s.create(2, 1)
 	s.watched(1, 1)
 	s.set(2, "1", 1, 2)
 	s.do(on(1, Exists, "/elsewhere", ""), Result{Zxid: 2, Code: NoNode}) // any answer as of the change is one too many
-	s.wants(t, "watch", "was not told of zxid 2")
+	s.wants(t, "watch", "did not fire for zxid 2")
 
 	s = newScript() // an event of what the watch was set behind
 	s.create(2, 1)
 	s.watched(1, 1)
 	s.Observe(fired(1, NodeCreated, "/a", 1))
-	s.wants(t, "watch", "set behind")
+	s.wants(t, "watch", "precedes its watch")
 }
 
 func TestAWatchIsToldOfAfterAReconnect(t *testing.T) {
@@ -394,7 +394,7 @@ func TestAWatchIsToldOfAfterAReconnect(t *testing.T) {
 	s = begin()
 	s.Observe(Event{Client: 1, Session: 1, Conn: 2, Kind: Rearmed})
 	s.do(again, got("1", 1, 2, 2))
-	s.wants(t, "watch", "was not told")
+	s.wants(t, "watch", "did not fire")
 	s = begin()
 	s.Observe(Event{Client: 1, Session: 1, Conn: 2, Kind: Rearmed})
 	s.Observe(fired(1, NodeDataChanged, "/a", -1))
@@ -420,7 +420,7 @@ func TestAWatchForWhatIsNotThere(t *testing.T) {
 	}
 	s := begin()
 	end(s, 2)
-	s.wants(t, "watch", "was not told of zxid 2")
+	s.wants(t, "watch", "did not fire for zxid 2")
 	s = begin()
 	s.do(on(2, Delete, "/a", ""), Result{Zxid: 3})
 	end(s, 3)
@@ -454,10 +454,10 @@ func TestSessionsLiveForTheirTimeout(t *testing.T) {
 		return s
 	}
 	run(time.Second).wants(t, "")
-	run(900*time.Millisecond).wants(t, "session", "was over")
+	run(900*time.Millisecond).wants(t, "session", "expired only")
 	s := run(time.Second)
 	s.create(1, 1)
-	s.wants(t, "session", "was over was answered")
+	s.wants(t, "session", "succeeded on a session that had ended")
 }
 
 func TestFinal(t *testing.T) {
@@ -477,11 +477,11 @@ func TestFinal(t *testing.T) {
 	}{
 		"as acknowledged":        {func(map[string]Node) {}, ""},
 		"and the unknown write":  {func(m map[string]Node) { m["/a"] = Node{Value: "lost", Version: 2, Czxid: 1, Mzxid: 6} }, ""},
-		"a lost create":          {func(m map[string]Node) { delete(m, "/q/n0000000000") }, "/q/n0000000000 is not there"},
-		"a lost set":             {func(m map[string]Node) { m["/a"] = Node{Value: "0", Czxid: 1, Mzxid: 1} }, "is as of zxid 1"},
-		"another value":          {func(m map[string]Node) { m["/a"] = Node{Value: "2", Version: 1, Czxid: 1, Mzxid: 2} }, "was another"},
-		"a value out of nowhere": {func(m map[string]Node) { m["/a"] = Node{Value: "2", Version: 2, Czxid: 1, Mzxid: 6} }, "nobody wrote"},
-		"back from the dead":     {func(m map[string]Node) { m["/gone"] = Node{Czxid: 4, Mzxid: 4} }, "is there after its delete"},
+		"a lost create":          {func(m map[string]Node) { delete(m, "/q/n0000000000") }, "/q/n0000000000 is missing"},
+		"a lost set":             {func(m map[string]Node) { m["/a"] = Node{Value: "0", Czxid: 1, Mzxid: 1} }, "was last modified at zxid 1"},
+		"another value":          {func(m map[string]Node) { m["/a"] = Node{Value: "2", Version: 1, Czxid: 1, Mzxid: 2} }, "wrote a different value"},
+		"a value out of nowhere": {func(m map[string]Node) { m["/a"] = Node{Value: "2", Version: 2, Czxid: 1, Mzxid: 6} }, "no client wrote"},
+		"back from the dead":     {func(m map[string]Node) { m["/gone"] = Node{Czxid: 4, Mzxid: 4} }, "still exists after its delete"},
 	} {
 		tree := good()
 		c.change(tree)

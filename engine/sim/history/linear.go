@@ -63,7 +63,7 @@ func checkLinearizable(x *index, patience time.Duration) []Violation {
 			violations = append(violations, g.explain(info))
 		case porcupine.Unknown:
 			violations = append(violations, violation("linearizability", nil,
-				"%s with %d operations is not decided after %v", strings.Join(g.paths, ", "), len(g.operations), patience))
+				"the check of %s (%d operations) timed out after %v", strings.Join(g.paths, ", "), len(g.operations), patience))
 		}
 	}
 	return violations
@@ -328,7 +328,7 @@ func (g *group) explain(info porcupine.LinearizationInfo) Violation {
 			items = append(items, g.operations[id].Input.(call).op)
 		}
 	}
-	return violation("linearizability", items, "after %d of %d operations the state is %s, and none of those that must come next fits:",
+	return violation("linearizability", items, "after %d of %d operations the state is %s, and no candidate for the next operation fits:",
 		len(best), len(g.operations), g.describe(end.nodes))
 }
 
@@ -371,7 +371,7 @@ func checkZxids(h *History) []Violation {
 			}
 		}
 		if newest != nil && o.Result.Zxid < newest.Result.Zxid {
-			violations = append(violations, violation("zxids", []any{newest, o}, "a write was asked for after another was answered, and has an older zxid:"))
+			violations = append(violations, violation("zxids", []any{newest, o}, "a write that started after another had completed has a lower zxid:"))
 		}
 	}
 	return violations

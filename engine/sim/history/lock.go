@@ -63,12 +63,12 @@ func (x *index) exclusive(a, b *hold) []Violation {
 		items = append(items, o)
 	}
 	if a.acquire.Result.Czxid >= b.acquire.Result.Czxid {
-		return []Violation{violation("lock", items, "the lock went to a node that is not newer than the last holder's:")}
+		return []Violation{violation("lock", items, "the lock passed to a znode that is not newer than the previous holder's:")}
 	}
 	held := b.acquire.Result.Zxid
 	if z := a.released(); z != 0 {
 		if z > held {
-			return []Violation{violation("lock", items, "held by two: the first let go with zxid %d, the second held it as of zxid %d:", z, held)}
+			return []Violation{violation("lock", items, "two clients held the lock: the first released it at zxid %d, and the second held it at zxid %d:", z, held)}
 		}
 		return nil
 	}
@@ -79,7 +79,7 @@ func (x *index) exclusive(a, b *hold) []Violation {
 	// zxid proves that it had not.
 	for _, item := range x.seen[a.acquire.Session] {
 		if o, ok := item.(*Op); ok && o.done() && o.Result.Zxid > held {
-			return []Violation{violation("lock", append(items, o), "held by two: the first had not let go, and its session lived on after zxid %d:", held)}
+			return []Violation{violation("lock", append(items, o), "two clients held the lock: the first had not released it, and its session was still alive after zxid %d:", held)}
 		}
 	}
 	return nil

@@ -15,7 +15,7 @@ func checkReads(x *index) []Violation {
 			}
 			r := &o.Result
 			if r.Zxid > 0 && r.Zxid < seen && (r.Code == OK || o.numbered()) && !o.stamped() {
-				violations = append(violations, violation("reads", []any{from, o}, "a session that had seen zxid %d was answered as of zxid %d:", seen, r.Zxid))
+				violations = append(violations, violation("reads", []any{from, o}, "a session that had seen zxid %d got a response with zxid %d:", seen, r.Zxid))
 			}
 			if r.Zxid > seen {
 				seen, from = r.Zxid, o
@@ -44,10 +44,10 @@ func (x *index) stale(o, from *Op, seen int64) []Violation {
 	switch {
 	case !ok || r.Code != OK && r.Code != NoNode:
 	case r.Code == OK && r.Mzxid > 0 && r.Mzxid < known.zxid:
-		return []Violation{violation("reads", []any{known.by, from, o}, "a session that had seen zxid %d read %s as of zxid %d, and not as of zxid %d:",
+		return []Violation{violation("reads", []any{known.by, from, o}, "a session that had seen zxid %d read %s as of zxid %d, although it was modified at zxid %d:",
 			seen, o.Path, r.Mzxid, known.zxid)}
 	case r.Code == NoNode && known.there && !x.mayBeGone(o, known):
-		return []Violation{violation("reads", []any{known.by, from, o}, "a session that had seen zxid %d did not find %s, which was there as of zxid %d:",
+		return []Violation{violation("reads", []any{known.by, from, o}, "a session that had seen zxid %d did not find %s, which existed at zxid %d:",
 			seen, o.Path, known.zxid)}
 	}
 	return nil
@@ -89,7 +89,7 @@ func (x *index) written(o *Op) []Violation {
 				return nil
 			}
 			if c.exact || !c.there {
-				return []Violation{violation("reads", []any{c.by, o}, "a read shows %s as of zxid %d with another value or version than that transaction gave it:",
+				return []Violation{violation("reads", []any{c.by, o}, "a read of %s as of zxid %d returned a value or version that this transaction did not write:",
 					o.Path, r.Mzxid)}
 			}
 		}
@@ -104,5 +104,5 @@ func (x *index) written(o *Op) []Violation {
 			}
 		}
 	}
-	return []Violation{violation("reads", []any{o}, "a read shows a value that nobody wrote:")}
+	return []Violation{violation("reads", []any{o}, "a read returned a value that no client wrote:")}
 }

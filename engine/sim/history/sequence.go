@@ -26,7 +26,7 @@ func checkSequences(h *History) []Violation {
 		names[name] = o
 		number, err := strconv.ParseInt(name[min(len(o.Path), len(name)):], 10, 64)
 		if err != nil || name[:min(len(o.Path), len(name))] != o.Path {
-			violations = append(violations, violation("sequence", []any{o}, "%q is no sequential name of %q:", name, o.Path))
+			violations = append(violations, violation("sequence", []any{o}, "%q is not a sequential name with the prefix %q:", name, o.Path))
 			continue
 		}
 		byParent[parent(name)] = append(byParent[parent(name)], named{o, number})
@@ -36,14 +36,14 @@ func checkSequences(h *History) []Violation {
 		slices.SortStableFunc(byZxid, func(a, b named) int { return int(a.op.Result.Zxid - b.op.Result.Zxid) })
 		for i := 1; i < len(byZxid); i++ {
 			if a, b := byZxid[i-1], byZxid[i]; a.op.Result.Zxid > 0 && b.number <= a.number {
-				violations = append(violations, violation("sequence", []any{a.op, b.op}, "the numbers do not rise with the zxids:"))
+				violations = append(violations, violation("sequence", []any{a.op, b.op}, "the sequence numbers do not increase with the zxids:"))
 			}
 		}
 		slices.SortStableFunc(list, func(a, b named) int { return int(a.number - b.number) })
 		// a higher number must not be returned before a lower one was requested
 		for i := 1; i < len(list); i++ {
 			if list[i].op.before(list[i-1].op) {
-				violations = append(violations, violation("sequence", []any{list[i].op, list[i-1].op}, "a create that came later was given a lower number:"))
+				violations = append(violations, violation("sequence", []any{list[i].op, list[i-1].op}, "a later create was given a lower sequence number:"))
 			}
 		}
 	}

@@ -15,7 +15,7 @@ func checkSessions(x *index, slack time.Duration) []Violation {
 			switch i := item.(type) {
 			case *Op:
 				if over != nil && i.done() && i.Kind != Other {
-					violations = append(violations, violation("session", []any{over, i}, "a session that was over was answered:"))
+					violations = append(violations, violation("session", []any{over, i}, "a request succeeded on a session that had ended:"))
 				}
 				if heard == nil || i.Invoked > heard.Invoked {
 					heard = i
@@ -28,7 +28,7 @@ func checkSessions(x *index, slack time.Duration) []Violation {
 					over = i
 				}
 				if i.Kind == Expired && heard != nil && timeout > 0 && i.At < heard.Invoked+timeout-slack {
-					violations = append(violations, violation("session", []any{heard, i}, "a session of %v was over %v after its client was heard:",
+					violations = append(violations, violation("session", []any{heard, i}, "a session with a timeout of %v expired only %v after its last request:",
 						timeout, i.At-heard.Invoked))
 				}
 			}

@@ -48,7 +48,7 @@ func (w *watching) answer(o *Op) []Violation {
 	var violations []Violation
 	for _, a := range w.live {
 		if c, ok := w.due(a, r.Zxid); ok {
-			violations = append(violations, violation("watch", []any{a.op, c.by, o}, "a watch on %s set as of zxid %d was not told of zxid %d before an answer as of zxid %d:",
+			violations = append(violations, violation("watch", []any{a.op, c.by, o}, "a watch on %s, set at zxid %d, did not fire for zxid %d before a response with zxid %d:",
 				a.path, a.zxid, c.zxid, r.Zxid))
 			w.drop(a.path, a.child)
 		}
@@ -112,11 +112,11 @@ func (w *watching) fired(e *Event) []Violation {
 		return hit
 	})
 	if len(told) == 0 {
-		return []Violation{violation("watch", []any{e}, "an event without a watch:")}
+		return []Violation{violation("watch", []any{e}, "an event arrived without a matching watch:")}
 	}
 	for _, a := range told {
 		if e.Zxid > 0 && e.Zxid <= a.zxid {
-			return []Violation{violation("watch", []any{a.op, e}, "an event tells of zxid %d, which the watch was set behind:", e.Zxid)}
+			return []Violation{violation("watch", []any{a.op, e}, "an event reports zxid %d, which precedes its watch:", e.Zxid)}
 		}
 	}
 	return nil
