@@ -5,11 +5,12 @@ import (
 	"time"
 )
 
-// Endpoint is one listener of a broker as it is told to clients.
+// Endpoint is the advertised address of one of a broker's listeners.
 type Endpoint struct {
 	Listener string // the listener's name, upper case
 	Security string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
-	// Host is what clients are told. Empty means "the address that the client came in on".
+	// Host is the advertised host. If it is empty, each client is given the address that it
+	// connected to.
 	Host string
 	Port int32
 }
@@ -17,9 +18,9 @@ type Endpoint struct {
 // LogDir is one log directory of a broker.
 type LogDir struct {
 	ID     UUID   // directory.id of its meta.properties
-	Path   string // as the broker was told it
+	Path   string // as configured on the broker
 	Failed bool   // offline: its replicas cannot lead
-	Full   bool   // no record can be appended for want of space: its replicas lead where no other is in sync
+	Full   bool   // out of space: its replicas lead only if no other replica is in sync
 }
 
 // Broker is a registered broker. It is immutable.
@@ -28,25 +29,25 @@ type Broker struct {
 	// Epoch is the broker epoch: the zxid that created the registration. A restarted broker has a
 	// new one.
 	Epoch int64
-	// Incarnation is drawn at every start of the box.
+	// Incarnation is a random id that is generated every time the node starts.
 	Incarnation UUID
 	Endpoints   []Endpoint
 	Rack        string // empty means none
-	// Features are the supported feature ranges, name to {min, max}.
+	// Features maps each feature name to the supported {min, max} levels.
 	Features map[string][2]int16
 	LogDirs  []LogDir
-	// UsedTenths is how much of the space for logs is used, in tenths, 0 to 10.
+	// UsedTenths is the used fraction of the space for logs, in tenths from 0 to 10.
 	UsedTenths int
-	// Offline are partitions, by topic, whose replica the broker cannot serve though it has its log
-	// directory: a damaged or missing log, more partitions than it may hold. At most OfflineMax are
-	// named.
+	// Offline lists, by topic, the partitions that the broker cannot serve although their log
+	// directory is online. Causes are a corrupt or missing log, or the broker's partition limit. At
+	// most OfflineMax are listed.
 	Offline   map[UUID][]int32
-	Memory    uint64    // bytes that the box may use
-	Started   time.Time // wall time of the registration, for people
-	CleanStop bool      // the incarnation before this one stopped cleanly
+	Memory    uint64    // the node's memory budget in bytes
+	Started   time.Time // wall-clock time of the registration; informational only
+	CleanStop bool      // the previous incarnation shut down cleanly
 }
 
-// OfflineMax bounds the partitions that a registration names as offline: it is one znode.
+// OfflineMax limits the offline partitions that a registration lists, so that it fits in one znode.
 const OfflineMax = 2000
 
 // Endpoint finds a listener by name.
@@ -63,7 +64,7 @@ func (b *Broker) HasDirectory(id UUID) bool {
 	return slices.ContainsFunc(b.LogDirs, func(d LogDir) bool { return d.ID == id && !d.Failed })
 }
 
-// Registration is the znode that registers the broker.
+// Registration returns the znode that registers the broker.
 func (b *Broker) Registration() Registration {
 	return Registration{Path: BrokerPath(b.ID), Data: EncodeBroker(b)}
 }

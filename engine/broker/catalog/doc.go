@@ -1,14 +1,14 @@
-// Package catalog is what a broker knows of its cluster: topics, partitions, brokers and settings.
-// It reads them from the znodes under /cairn/kafka, which have the names and the JSON that Kafka
-// uses in ZooKeeper.
+// Package catalog is a broker's metadata cache: the cluster's topics, partitions, brokers and
+// settings. It reads them from the znodes under /cairn/kafka, which have the names and the JSON
+// formats that Kafka used in ZooKeeper.
 //
-// It is a pure projection. Project takes the previous Snapshot and one applied batch of changes,
-// and returns the next Snapshot; it copies only what changed. Snapshots are immutable, so that a
-// request handler never sees half a batch.
+// The cache is a pure projection of the replicated tree. Project takes the previous Snapshot and
+// one applied batch of changes, and returns the next Snapshot, copying only what changed. Snapshots
+// are immutable, so a request handler never sees part of a batch.
 //
-// The package also encodes the znodes' JSON for the controller, so that one place reads and writes
-// the format. It declares the Tree that feeds it; package node adapts the ensemble to that.
+// The package also encodes the znodes for the controller, so that the format is defined in one
+// place. It declares the Tree interface, which the node implements on top of the ensemble.
 //
-// The package owns no goroutine: a Catalog is fed on the goroutine that applies entries. It must
-// not write to the tree, read a clock, or decide anything; the controller decides.
+// The package has no goroutine: a Catalog is updated on the goroutine that applies raft entries. It
+// must not write to the tree, read a clock, or make decisions, which are the controller's job.
 package catalog

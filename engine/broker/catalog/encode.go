@@ -12,21 +12,21 @@ import (
 	"time"
 )
 
-// The bounds of what is believed. A znode is at most a few MiB, so these are about sense, not about
-// memory.
+// Sanity limits for decoded znodes. They are not needed to bound memory, because a znode is at most
+// a few MiB.
 const (
 	partitionsPerTopicMax = 100_000
 	replicasMax           = 1_000
 )
 
-// TopicAssignment is a topic's znode: which brokers hold which partitions (kafka.zk.TopicZNode,
-// version 3).
+// TopicAssignment is the content of a topic's znode: the replicas of each partition
+// (kafka.zk.TopicZNode, version 3).
 type TopicAssignment struct {
 	ID               UUID
 	Partitions       [][]int32 // replicas by partition number
 	Adding, Removing map[int32][]int32
-	// AutoReplication says that nobody asked for a replication factor, and Placed that somebody has
-	// named brokers. They are fields of ours.
+	// AutoReplication is set if no replication factor was specified, and Placed if replicas were
+	// assigned manually. Both fields are specific to cairn.
 	AutoReplication, Placed bool
 }
 
@@ -40,7 +40,7 @@ type topicJSON struct {
 	Placed     bool               `json:"placed,omitempty"`
 }
 
-// EncodeTopic writes a topic's znode.
+// EncodeTopic encodes a topic's znode.
 func EncodeTopic(a TopicAssignment) []byte {
 	j := topicJSON{
 		Version: 3, TopicID: a.ID.String(), Auto: a.AutoReplication, Placed: a.Placed,
@@ -52,8 +52,8 @@ func EncodeTopic(a TopicAssignment) []byte {
 	return mustJSON(j)
 }
 
-// DecodeTopic reads a topic's znode. Unknown fields are left alone; gaps in the partition numbers,
-// negative brokers and reserved topic ids are refused.
+// DecodeTopic decodes a topic's znode. It ignores unknown fields, and rejects gaps in the partition
+// numbers, negative broker ids and reserved topic ids.
 func DecodeTopic(data []byte) (TopicAssignment, error) {
 	var j topicJSON
 	if err := json.Unmarshal(data, &j); err != nil {
@@ -68,16 +68,16 @@ func DecodeTopic(data []byte) (TopicAssignment, error) {
 		return TopicAssignment{}, fmt.Errorf("topic_id %s is reserved", a.ID)
 	}
 	if len(j.Partitions) == 0 || len(j.Partitions) > partitionsPerTopicMax {
-		return TopicAssignment{}, fmt.Errorf("topic has %d partitions", len(j.Partitions))
+		return TopicAssignment{}, fmt.Errorf("invalid number of partitions: %d", len(j.Partitions))
 	}
 	a.Partitions = make([][]int32, len(j.Partitions))
 	for name, replicas := range j.Partitions {
 		i, ok := parseIndex(name, int32(len(a.Partitions)-1))
 		if !ok {
-			return TopicAssignment{}, fmt.Errorf("partition %q among %d", name, len(a.Partitions))
+			return TopicAssignment{}, fmt.Errorf("invalid partition number %q in a topic with partition count %d", name, len(a.Partitions))
 		}
 		if err := checkBrokers(replicas); err != nil || len(replicas) == 0 {
-			return TopicAssignment{}, fmt.Errorf("replicas %v of partition %d make no sense", replicas, i)
+			return TopicAssignment{}, fmt.Errorf("invalid replica list %v for partition %d", replicas, i)
 		}
 		a.Partitions[i] = replicas
 	}
@@ -90,7 +90,7 @@ func DecodeTopic(data []byte) (TopicAssignment, error) {
 	return a, nil
 }
 
-// AssignmentOf gives a topic's znode back from the topic.
+// AssignmentOf reconstructs the content of a topic's znode.
 func AssignmentOf(t *Topic) TopicAssignment {
 	a := TopicAssignment{ID: t.ID, AutoReplication: t.AutoReplication, Placed: t.Placed, Partitions: make([][]int32, len(t.Partitions))}
 	for i, p := range t.Partitions {
@@ -105,7 +105,7 @@ func AssignmentOf(t *Topic) TopicAssignment {
 	return a
 }
 
-// Assign gives one partition of the assignment the replicas of p.
+// Assign sets the replicas of one partition, including any reassignment, to those of p.
 func (a *TopicAssignment) Assign(index int32, p *Partition) {
 	a.Partitions[index] = p.Replicas
 	for _, kind := range []struct {
@@ -120,8 +120,8 @@ func (a *TopicAssignment) Assign(index int32, p *Partition) {
 	}
 }
 
-// PartitionState is a partition's state znode (kafka.zk.TopicPartitionStateZNode, version 1, and
-// fields of ours).
+// PartitionState is the content of a partition's state znode (kafka.zk.TopicPartitionStateZNode,
+// version 1, plus cairn's own fields).
 type PartitionState struct {
 	Leader            int32
 	LeaderEpoch       int32
@@ -143,7 +143,7 @@ type stateJSON struct {
 	Directories       map[string]string `json:"directories,omitempty"`
 }
 
-// EncodeState writes a partition's state.
+// EncodeState encodes a partition's state znode.
 func EncodeState(s PartitionState) []byte {
 	j := stateJSON{
 		ControllerEpoch: s.ControllerEpoch, Leader: &s.Leader, Version: 1, LeaderEpoch: &s.LeaderEpoch,
@@ -158,14 +158,14 @@ func EncodeState(s PartitionState) []byte {
 	return mustJSON(j)
 }
 
-// decodeState reads a partition's state.
+// decodeState decodes a partition's state znode.
 func decodeState(data []byte) (PartitionState, error) {
 	var j stateJSON
 	if err := json.Unmarshal(data, &j); err != nil {
 		return PartitionState{}, fmt.Errorf("partition state: %w", err)
 	}
 	if j.Leader == nil || *j.Leader < NoLeader || j.LeaderEpoch == nil || *j.LeaderEpoch < 0 {
-		return PartitionState{}, errors.New("partition state without a leader and a leader epoch")
+		return PartitionState{}, errors.New("partition state: missing or invalid leader or leader epoch")
 	}
 	if err := errors.Join(checkBrokers(j.ISR), checkBrokers(j.ELR)); err != nil {
 		return PartitionState{}, fmt.Errorf("partition state: %w", err)
@@ -178,7 +178,7 @@ func decodeState(data []byte) (PartitionState, error) {
 		broker, ok := parseIndex(name, 1<<31-1)
 		id, err := ParseUUID(text)
 		if !ok || err != nil {
-			return PartitionState{}, fmt.Errorf("partition state: directory %q of broker %q", text, name)
+			return PartitionState{}, fmt.Errorf("partition state: invalid directory entry: id %q, broker %q", text, name)
 		}
 		s.Directories[broker] = id
 	}
@@ -210,8 +210,8 @@ type logDirJSON struct {
 	Full   bool   `json:"full,omitempty"`
 }
 
-// EncodeBroker writes a broker's registration (kafka.zk.BrokerIdZNode, version 5, and fields of
-// ours).
+// EncodeBroker encodes a broker's registration (kafka.zk.BrokerIdZNode, version 5, plus cairn's own
+// fields).
 func EncodeBroker(b *Broker) []byte {
 	j := brokerJSON{
 		Version: 5, Port: -1, JMXPort: -1, Timestamp: strconv.FormatInt(b.Started.UnixMilli(), 10),
@@ -243,7 +243,8 @@ func EncodeBroker(b *Broker) []byte {
 	return mustJSON(j)
 }
 
-// DecodeBroker reads a registration; ID and Epoch are the znode's and stay zero.
+// DecodeBroker decodes a registration. ID and Epoch stay zero, because they come from the znode's
+// name and czxid.
 func DecodeBroker(data []byte) (*Broker, error) {
 	var j brokerJSON
 	if err := json.Unmarshal(data, &j); err != nil {
@@ -292,7 +293,7 @@ func DecodeBroker(data []byte) (*Broker, error) {
 	return b, nil
 }
 
-// parseEndpoint reads LISTENER://host:port; the host may be empty.
+// parseEndpoint parses LISTENER://host:port. The host may be empty.
 func parseEndpoint(s string) (Endpoint, error) {
 	listener, address, ok := strings.Cut(s, "://")
 	host, portText, err := net.SplitHostPort(address)
@@ -306,7 +307,8 @@ func parseEndpoint(s string) (Endpoint, error) {
 	return Endpoint{Listener: listener, Host: host, Port: int32(port)}, nil
 }
 
-// featuresOf keeps the ranges that make sense; features are nothing to refuse a broker for.
+// featuresOf returns the valid feature ranges. It skips invalid ranges rather than rejecting the
+// broker.
 func featuresOf(j map[string]any) map[string][2]int16 {
 	features := map[string][2]int16{}
 	for name, v := range j {
@@ -325,7 +327,7 @@ type configJSON struct {
 	Config  map[string]string `json:"config"`
 }
 
-// EncodeConfig writes a znode of settings.
+// EncodeConfig encodes a znode of settings.
 func EncodeConfig(m map[string]string) []byte {
 	if m == nil {
 		m = map[string]string{}
@@ -333,7 +335,7 @@ func EncodeConfig(m map[string]string) []byte {
 	return mustJSON(configJSON{Version: 1, Config: m})
 }
 
-// DecodeConfig reads a znode of settings. The result is never nil.
+// DecodeConfig decodes a znode of settings. On success the map is never nil.
 func DecodeConfig(data []byte) (map[string]string, error) {
 	var j configJSON
 	if err := json.Unmarshal(data, &j); err != nil {
@@ -345,7 +347,7 @@ func DecodeConfig(data []byte) (map[string]string, error) {
 	return j.Config, nil
 }
 
-// ProducerIDBlock is the block of producer ids that was handed out last.
+// ProducerIDBlock is the most recently allocated block of producer ids.
 type ProducerIDBlock struct {
 	Broker     int32
 	Start, End int64 // inclusive
@@ -362,8 +364,7 @@ type producerIDsJSON struct {
 	End     string `json:"block_end"`
 }
 
-// EncodeProducerIDBlock writes latest_producer_id_block; the numbers are strings there, as in
-// Kafka's.
+// EncodeProducerIDBlock encodes latest_producer_id_block. As in Kafka, the bounds are JSON strings.
 func EncodeProducerIDBlock(b ProducerIDBlock) []byte {
 	return mustJSON(producerIDsJSON{
 		Version: 1, Broker: b.Broker, Start: strconv.FormatInt(b.Start, 10), End: strconv.FormatInt(b.End, 10),
@@ -378,7 +379,7 @@ func decodeProducerIDBlock(data []byte) (ProducerIDBlock, error) {
 	start, err1 := strconv.ParseInt(j.Start, 10, 64)
 	end, err2 := strconv.ParseInt(j.End, 10, 64)
 	if err := errors.Join(err1, err2); err != nil || start < 0 || end < start {
-		return ProducerIDBlock{}, fmt.Errorf("producer ids from %q to %q", j.Start, j.End)
+		return ProducerIDBlock{}, fmt.Errorf("invalid producer id block from %q to %q", j.Start, j.End)
 	}
 	return ProducerIDBlock{Broker: j.Broker, Start: start, End: end}, nil
 }
@@ -389,7 +390,8 @@ type controllerJSON struct {
 	Timestamp string `json:"timestamp"`
 }
 
-// EncodeController writes the znode that names the controller; at is wall time, for people.
+// EncodeController encodes the znode that names the controller. at is the wall-clock time, which is
+// informational only.
 func EncodeController(broker int32, at time.Time) []byte {
 	return mustJSON(controllerJSON{Version: 2, BrokerID: &broker, Timestamp: strconv.FormatInt(at.UnixMilli(), 10)})
 }
@@ -400,23 +402,23 @@ func decodeController(data []byte) (int32, error) {
 		return 0, fmt.Errorf("controller: %w", err)
 	}
 	if j.BrokerID == nil || *j.BrokerID < -1 {
-		return 0, errors.New("controller without a broker id")
+		return 0, errors.New("controller: missing or invalid broker id")
 	}
 	return *j.BrokerID, nil
 }
 
-// EncodeControllerEpoch writes controller_epoch: a bare number.
+// EncodeControllerEpoch encodes controller_epoch as a bare decimal number.
 func EncodeControllerEpoch(epoch int32) []byte { return []byte(itoa(epoch)) }
 
 func decodeControllerEpoch(data []byte) (int32, error) {
 	epoch, ok := parseIndex(string(data), 1<<31-1)
 	if !ok {
-		return 0, fmt.Errorf("controller epoch %.20q", data)
+		return 0, fmt.Errorf("invalid controller epoch %.20q", data)
 	}
 	return epoch, nil
 }
 
-// EncodeClusterID writes cluster/id.
+// EncodeClusterID encodes cluster/id.
 func EncodeClusterID(id string) []byte {
 	return mustJSON(map[string]string{"version": "1", "id": id})
 }
@@ -429,22 +431,22 @@ func decodeClusterID(data []byte) (string, error) {
 		return "", fmt.Errorf("cluster id: %w", err)
 	}
 	if j.ID == "" || len(j.ID) > 256 {
-		return "", fmt.Errorf("cluster id of %d characters", len(j.ID))
+		return "", fmt.Errorf("cluster id has length %d, expected 1 to 256", len(j.ID))
 	}
 	return j.ID, nil
 }
 
-// EncodeDeletion writes the mark of a topic that is being deleted. Kafka's is empty; ours names the
-// id.
+// EncodeDeletion encodes the znode that marks a topic for deletion. Kafka's marker is empty;
+// cairn's contains the topic id.
 func EncodeDeletion(id UUID) []byte {
 	return mustJSON(map[string]any{"version": 1, "topic_id": id.String()})
 }
 
-// Rebalance says whether the cluster may move replicas and leaders by itself. The zero value is
-// that of a tree without such a znode: it may.
+// Rebalance says whether automatic rebalancing of replicas and leaders is paused. The zero value,
+// for a tree without the znode, means that it is enabled.
 type Rebalance struct {
 	Paused bool
-	Exists bool // there is a znode
+	Exists bool // the znode exists
 }
 
 type rebalanceJSON struct {
@@ -452,10 +454,10 @@ type rebalanceJSON struct {
 	Paused  bool `json:"paused"`
 }
 
-// EncodeRebalance writes admin/rebalance, which is ours.
+// EncodeRebalance encodes admin/rebalance, which is specific to cairn.
 func EncodeRebalance(paused bool) []byte { return mustJSON(rebalanceJSON{Version: 1, Paused: paused}) }
 
-// DecodeRebalance reads it.
+// DecodeRebalance decodes admin/rebalance.
 func DecodeRebalance(data []byte) (Rebalance, error) {
 	var j rebalanceJSON
 	if err := json.Unmarshal(data, &j); err != nil {
@@ -464,7 +466,7 @@ func DecodeRebalance(data []byte) (Rebalance, error) {
 	return Rebalance{Paused: j.Paused, Exists: true}, nil
 }
 
-// mustJSON encodes values of this package, which always can be.
+// mustJSON marshals one of this package's types, which cannot fail.
 func mustJSON(v any) []byte {
 	data, err := json.Marshal(v)
 	if err != nil {
@@ -475,11 +477,11 @@ func mustJSON(v any) []byte {
 
 func checkBrokers(ids []int32) error {
 	if len(ids) > replicasMax {
-		return fmt.Errorf("%d brokers in one list", len(ids))
+		return fmt.Errorf("broker list is too long: %d entries", len(ids))
 	}
 	for i, id := range ids {
 		if id < 0 || slices.Contains(ids[:i], id) {
-			return fmt.Errorf("brokers %v make no sense", ids)
+			return fmt.Errorf("broker list %v has a negative or duplicate id", ids)
 		}
 	}
 	return nil
@@ -498,7 +500,7 @@ func byIndex(m map[string][]int32, partitions int) (map[int32][]int32, error) {
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		i, ok := parseIndex(name, int32(partitions-1))
 		if err := checkBrokers(m[name]); !ok || err != nil {
-			return nil, fmt.Errorf("partition %q: %v", name, m[name])
+			return nil, fmt.Errorf("invalid entry for partition %q: %v", name, m[name])
 		}
 		out = put(out, i, m[name])
 	}

@@ -1,19 +1,21 @@
 package catalog
 
-// Transactions is the feature of transactions, by Kafka's name. At level 2, which is the one that
-// there is beside none, a producer's epoch rises with each transaction (KIP-890).
+// Transactions is Kafka's name for the transactions feature. cairn uses level 0 (disabled) and
+// level 2, at which every transaction bumps the producer epoch (KIP-890).
 const Transactions = "transaction.version"
 
-// ServedGroups is the feature of groups whose partitions the server assigns (KIP-848), at level 1.
+// ServedGroups is Kafka's name for the feature that enables the consumer group protocol (KIP-848)
+// at level 1.
 const ServedGroups = "group.version"
 
-// Features are the levels that this build knows, by name: the least and the greatest.
+// Features returns the minimum and maximum level of each feature that this release supports.
 func Features() map[string][2]int16 {
 	return map[string][2]int16{Transactions: {0, 2}, ServedGroups: {0, 1}}
 }
 
-// Level is the level of a feature that every registered broker knows. So a new one counts once the
-// last broker runs a build that has it, and no more when an older build comes back.
+// Level returns the highest level of a feature that every registered broker supports. A new level
+// therefore takes effect when the last broker has been upgraded, and is withdrawn if a broker with
+// an older release registers.
 func (s *Snapshot) Level(feature string) int16 {
 	level, known := int16(0), false
 	for b := range s.Brokers() {

@@ -2,10 +2,10 @@ package catalog
 
 import "unicode/utf16"
 
-// PartitionFor is the partition of an internal topic that an id belongs to, for group ids and
-// transactional ids alike: abs(String.hashCode(id)) mod the number of partitions, as in Kafka, so
-// that tools find what they look for. The hash is Java's, over UTF-16 units; the absolute value of
-// the smallest int is 0 (Utils.abs). -1 where there is no such topic.
+// PartitionFor returns the partition of an internal topic that stores a group id or transactional
+// id, or -1 if t is nil. It uses Kafka's formula, so that tools look in the right partition:
+// abs(id.hashCode()) mod the partition count. Java's hash is computed over UTF-16 code units, and
+// the absolute value of the smallest int is 0 (Utils.abs).
 func (t *Topic) PartitionFor(id string) int32 {
 	if t == nil || len(t.Partitions) == 0 {
 		return -1

@@ -5,45 +5,45 @@ import (
 	"slices"
 )
 
-// Health is what a box's metrics say of the cluster, with the meanings of Kafka's (ReplicaManager
-// and KafkaController MBeans).
+// Health holds the cluster metrics that a node reports. They have the same meaning as Kafka's
+// ReplicaManager and KafkaController MBeans.
 type Health struct {
-	// Replicas are this box's, Leaders those that it may lead, and Offline those that it cannot
-	// serve.
+	// Replicas counts this node's replicas, Leaders those that it leads, and OfflineReplicas those
+	// that it cannot serve.
 	Replicas, Leaders, OfflineReplicas int
-	// Of what this box leads: fewer in sync than replicas, fewer than min.insync.replicas, just as
-	// many.
+	// Partitions led by this node whose ISR is smaller than the replica set, smaller than
+	// min.insync.replicas, and equal to min.insync.replicas.
 	UnderReplicated, UnderMinInSync, AtMinInSync int
-	// Of the whole cluster: partitions without a leader that may act, and those led by another than
-	// their preferred leader.
+	// Partitions in the whole cluster that have no valid leader, and that are not led by their
+	// preferred replica.
 	OfflinePartitions, NotPreferred int
-	// Reassigning are partitions whose replicas are being moved.
+	// Reassigning counts the partitions with a reassignment in progress.
 	Reassigning                 int
 	Brokers, Topics, Partitions int
 }
 
-// Health looks at all partitions, for box.
-func (s *Snapshot) Health(box int32) Health {
+// Health computes the metrics for the given broker. It visits every partition.
+func (s *Snapshot) Health(broker int32) Health {
 	h := Health{Brokers: s.BrokerCount(), Topics: s.TopicCount(), Partitions: s.PartitionCount()}
 	for t := range s.Topics() {
 		if t.Deleting {
 			continue
 		}
 		for _, p := range t.Partitions {
-			s.healthOf(&h, t, p, box)
+			s.healthOf(&h, t, p, broker)
 		}
 	}
 	return h
 }
 
-func (s *Snapshot) healthOf(h *Health, t *Topic, p *Partition, box int32) {
+func (s *Snapshot) healthOf(h *Health, t *Topic, p *Partition, broker int32) {
 	leader := s.LeaderOf(p)
 	if p.Reassigning() {
 		h.Reassigning++
 	}
-	if p.Holds(box) {
+	if p.Holds(broker) {
 		h.Replicas++
-		if p.HasState && !s.ReplicaOnline(p, box) {
+		if p.HasState && !s.ReplicaOnline(p, broker) {
 			h.OfflineReplicas++
 		}
 	}
@@ -54,11 +54,12 @@ func (s *Snapshot) healthOf(h *Health, t *Topic, p *Partition, box int32) {
 	case len(p.Replicas) > 0 && leader != p.Replicas[0]:
 		h.NotPreferred++
 	}
-	if leader != box {
+	if leader != broker {
 		return
 	}
 	h.Leaders++
-	if len(p.ISR) < len(p.Replicas)-len(p.Adding) { // those that are being added do not count yet, as in Kafka
+	// as in Kafka, replicas that are being added do not count yet
+	if len(p.ISR) < len(p.Replicas)-len(p.Adding) {
 
 		h.UnderReplicated++
 	}
@@ -70,7 +71,8 @@ func (s *Snapshot) healthOf(h *Health, t *Topic, p *Partition, box int32) {
 	}
 }
 
-// Needed says for which partition the cluster needs a broker now, or "".
+// Needed returns the name of a partition that would fall below min.insync.replicas if the broker
+// stopped now, or "" if there is none.
 func (s *Snapshot) Needed(broker int32) string {
 	for t := range s.Topics() {
 		for _, p := range t.Partitions {
@@ -82,17 +84,19 @@ func (s *Snapshot) Needed(broker int32) string {
 	return ""
 }
 
-// Moves are the changes between two snapshots that metrics count.
+// Moves counts the ISR and leader changes between two snapshots, for the metrics.
 type Moves struct {
-	// InSyncShrinks and InSyncExpands are of partitions that box led before and leads still.
+	// InSyncShrinks and InSyncExpands count ISR changes of the partitions that this node leads in
+	// both snapshots.
 	InSyncShrinks, InSyncExpands int
-	// Elections are leaders that were elected, UncleanElections those that were in sync with
-	// nobody.
+	// Elections counts leader elections. UncleanElections counts those whose new leader was in
+	// neither the ISR nor the ELR.
 	Elections, UncleanElections int
 }
 
-// MovesOf counts them, for box. It looks at what has changed alone.
-func MovesOf(before, after *Snapshot, box int32) (m Moves) {
+// MovesOf counts the changes between two snapshots for the given broker. It visits only the topics
+// that changed.
+func MovesOf(before, after *Snapshot, broker int32) (m Moves) {
 	Diff(before, after, func(was, is *Topic) {
 		if was == nil || is == nil || was.ID != is.ID {
 			return
@@ -108,7 +112,7 @@ func MovesOf(before, after *Snapshot, box int32) (m Moves) {
 					m.UncleanElections++
 				}
 			}
-			if old.Leader != box || p.Leader != box {
+			if old.Leader != broker || p.Leader != broker {
 				continue
 			}
 			if slices.ContainsFunc(old.ISR, func(r int32) bool { return !slices.Contains(p.ISR, r) }) {

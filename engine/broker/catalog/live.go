@@ -4,31 +4,31 @@ import (
 	"sync/atomic"
 )
 
-// Catalog publishes the newest Snapshot of a tree. Current may be called from anywhere; everything
-// else happens on the goroutine that applies entries.
+// Catalog publishes the latest Snapshot of the replicated tree. Current may be called from any
+// goroutine. Everything else runs on the goroutine that applies raft entries.
 type Catalog struct {
 	current   atomic.Pointer[Snapshot]
 	listeners []func(before, after *Snapshot)
 	problem   func(Problem)
 }
 
-// New makes a catalog that shows an empty cluster until it follows a tree. problem is told of every
-// znode that made no sense; nil means that nobody wants to know.
+// New returns a catalog that shows an empty cluster until it follows a tree. problem, which may be
+// nil, is called for every malformed znode.
 func New(base Base, problem func(Problem)) *Catalog {
 	c := &Catalog{problem: problem}
 	c.current.Store(Empty(base))
 	return c
 }
 
-// OnChange has f called after every published snapshot, in order, on the goroutine that applies
-// entries: f must not block, it posts. It must be called before Follow.
+// OnChange registers f to be called after each new snapshot is published, in order. f runs on the
+// goroutine that applies raft entries and must not block. OnChange must be called before Follow.
 func (c *Catalog) OnChange(f func(before, after *Snapshot)) { c.listeners = append(c.listeners, f) }
 
 // Follow subscribes to the tree.
 func (c *Catalog) Follow(tree Tree) { tree.Subscribe(Root, c.Apply) }
 
-// Apply projects one batch and publishes the result. Follow calls it; tests may. Never from two
-// goroutines.
+// Apply projects one batch and publishes the result. The subscription of Follow calls it, and tests
+// may call it directly. It must not be called concurrently.
 func (c *Catalog) Apply(b Batch) {
 	before := c.current.Load()
 	after := Project(before, b)
@@ -43,5 +43,5 @@ func (c *Catalog) Apply(b Batch) {
 	}
 }
 
-// Current is the newest snapshot. Never nil.
+// Current returns the latest snapshot, which is never nil.
 func (c *Catalog) Current() *Snapshot { return c.current.Load() }

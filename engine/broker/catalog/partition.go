@@ -2,10 +2,11 @@ package catalog
 
 import "slices"
 
-// NoLeader as a Partition's Leader means that nobody may lead it.
+// NoLeader is the Leader of a partition that has none.
 const NoLeader int32 = -1
 
-// Partition is one partition as the tree has it. It is immutable, the slices included.
+// Partition is a partition's metadata from the replicated tree. It is immutable, including its
+// slices.
 type Partition struct {
 	// Topic is the topic's id, and Index the partition's number.
 	Topic UUID
@@ -15,39 +16,39 @@ type Partition struct {
 	Replicas []int32
 	// Adding and Removing are the replicas that a reassignment adds and removes (KIP-455).
 	Adding, Removing []int32
-	// Directories are the directory ids of Replicas, in their order: which log directory of the
-	// broker holds the replica (KIP-858). Zero means that none was chosen yet, or that a box has
-	// chosen one and nobody knows which; such a replica joins no ISR.
+	// Directories holds the id of the log directory of each replica, in the order of Replicas
+	// (KIP-858). A zero id means that no directory has been chosen yet, or that the node has chosen
+	// one and not reported it. Such a replica cannot join the ISR.
 	Directories []UUID
 
 	// HasState reports whether the controller has written the state below.
 	HasState bool
-	// Leader is a broker id or NoLeader. A box leads only if LeaderBrokerEpoch is its own: see
-	// Snapshot.LeaderOf.
+	// Leader is a broker id or NoLeader. That broker leads only if LeaderBrokerEpoch is its current
+	// broker epoch: see Snapshot.LeaderOf.
 	Leader int32
-	// LeaderEpoch counts the partition's leaders (KIP-101). It never goes back and is above every
-	// epoch in the log of the leader at the moment of its election.
+	// LeaderEpoch is the partition's leader epoch (KIP-101). It never decreases, and exceeds every
+	// epoch that was in the leader's log when it was elected.
 	LeaderEpoch int32
-	// LeaderBrokerEpoch is the epoch of the leader's registration that was elected. A box that
-	// starts has a new broker epoch and therefore leads nothing until the controller has elected it
-	// again.
+	// LeaderBrokerEpoch is the leader's broker epoch at the time of its election. A restarted node
+	// has a new broker epoch, and therefore leads nothing until the controller elects it again.
 	LeaderBrokerEpoch int64
-	// ISR are the in-sync replicas, never empty unless ELR is not.
+	// ISR lists the in-sync replicas. It can be empty only if ELR is not.
 	ISR []int32
-	// ELR are the eligible leaders outside the ISR (KIP-966).
+	// ELR lists the eligible leader replicas outside the ISR (KIP-966).
 	ELR []int32
-	// PartitionEpoch counts the changes of this state: the version of its znode.
+	// PartitionEpoch is the version of the state znode, which increases with every change.
 	PartitionEpoch int32
-	// StateZxid is the zxid at which it was written.
+	// StateZxid is the zxid at which the state was last written.
 	StateZxid int64
 	// ControllerEpoch is the epoch of the controller that wrote the state.
 	ControllerEpoch int32
 
-	// Node and StateNode report which znodes exist; the controller deletes by them.
+	// Node and StateNode report whether the partition's znode and its state znode exist. The
+	// controller needs that to delete them.
 	Node, StateNode bool
 }
 
-// Directory is the directory id of the replica on a broker; zero if it has none.
+// Directory returns the log directory id of a broker's replica, or zero if there is none.
 func (p *Partition) Directory(broker int32) UUID {
 	if i := slices.Index(p.Replicas, broker); i >= 0 && i < len(p.Directories) {
 		return p.Directories[i]
@@ -55,32 +56,33 @@ func (p *Partition) Directory(broker int32) UUID {
 	return ZeroUUID
 }
 
-// Holds reports whether a broker is to have a replica; of no partition none is.
+// Holds reports whether the broker is one of the partition's replicas. It returns false if p is
+// nil.
 func (p *Partition) Holds(broker int32) bool { return p != nil && slices.Contains(p.Replicas, broker) }
 
-// CountsOn reports whether what a broker has of the partition is counted on: it is in sync, or
-// eligible to lead.
+// CountsOn reports whether the broker is in the ISR or the ELR, so that the cluster relies on its
+// copy of the partition.
 func (p *Partition) CountsOn(broker int32) bool {
 	return p != nil && (slices.Contains(p.ISR, broker) || slices.Contains(p.ELR, broker))
 }
 
-// Reassigning reports whether a reassignment is under way.
+// Reassigning reports whether a reassignment is in progress.
 func (p *Partition) Reassigning() bool { return len(p.Adding)+len(p.Removing) > 0 }
 
-// Target are the replicas as they are to be: without those that a reassignment removes. It is
-// Replicas where none is under way.
+// Target returns the replicas that remain when the reassignment completes. Without a reassignment
+// it returns Replicas.
 func (p *Partition) Target() []int32 { return less(p.Replicas, p.Removing) }
 
-// Original are the replicas from before a reassignment, which its cancellation restores.
+// Original returns the replicas from before the reassignment, which a cancellation restores.
 func (p *Partition) Original() []int32 { return less(p.Replicas, p.Adding) }
 
-// Factor is the number of replicas by which min.insync.replicas is judged. While a reassignment is
-// under way there may be more of them than anybody has asked for, and it is the smaller one of what
-// was and what is to be: a move between two boxes must not need more in-sync replicas than either
-// end of it.
+// Factor returns the replication factor against which min.insync.replicas is evaluated. A
+// reassignment temporarily adds replicas, so Factor is the smaller of the original and the target
+// count. A move therefore never requires more in-sync replicas than the assignment before or after
+// it.
 func (p *Partition) Factor() int { return min(len(p.Target()), len(p.Original())) }
 
-// less is a list without what is in another.
+// less returns list minus the elements of without.
 func less(list, without []int32) []int32 {
 	if len(without) == 0 {
 		return list
@@ -88,13 +90,13 @@ func less(list, without []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(without, id) })
 }
 
-// With is the partition with other replicas: they keep their log directories, and who is no replica
-// any more is in sync no more. Directories of new ones are zero.
+// With returns a copy of the partition with a new replica set. Remaining replicas keep their log
+// directories, and new replicas have none. Removed replicas leave the ISR and the ELR.
 func (p *Partition) With(replicas, adding, removing []int32) *Partition {
 	next := *p
 	next.Replicas, next.Adding, next.Removing = replicas, adding, removing
-	stranger := func(id int32) bool { return !slices.Contains(replicas, id) }
-	next.ISR, next.ELR = slices.DeleteFunc(slices.Clone(p.ISR), stranger), slices.DeleteFunc(slices.Clone(p.ELR), stranger)
+	removed := func(id int32) bool { return !slices.Contains(replicas, id) }
+	next.ISR, next.ELR = slices.DeleteFunc(slices.Clone(p.ISR), removed), slices.DeleteFunc(slices.Clone(p.ELR), removed)
 	next.Directories = nil
 	if p.HasState {
 		next.Directories = directoriesOf(replicas, p.State().Directories)
@@ -102,7 +104,7 @@ func (p *Partition) With(replicas, adding, removing []int32) *Partition {
 	return &next
 }
 
-// State gives the state for encoding, the directories by broker.
+// State returns the partition's state in the form that EncodeState takes.
 func (p *Partition) State() PartitionState {
 	s := PartitionState{
 		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, LeaderBrokerEpoch: p.LeaderBrokerEpoch,
@@ -116,9 +118,9 @@ func (p *Partition) State() PartitionState {
 	return s
 }
 
-// Needs reports whether fewer replicas would be in sync without a broker's than the least that
-// producers with acks=all ask for. What no order of restarts can avoid does not count: a partition
-// with no more replicas than that pauses.
+// Needs reports whether stopping the broker would shrink the ISR below least, the number of
+// replicas that acks=all requires. It ignores unavoidable cases: a partition with no more than
+// least replicas pauses in any rolling restart.
 func (p *Partition) Needs(broker int32, least int) bool {
 	return slices.Contains(p.ISR, broker) && len(p.ISR)-1 < min(least, len(p.Replicas)-1)
 }

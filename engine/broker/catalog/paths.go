@@ -9,8 +9,8 @@ import (
 	"cairn/engine/access/quota"
 )
 
-// Root is where the broker's facts live. Below it the names are those that Kafka used in ZooKeeper
-// (kafka.zk.ZkData).
+// Root is the parent of all Kafka metadata in the replicated tree. The names below it are those
+// that Kafka used in ZooKeeper (kafka.zk.ZkData).
 const Root = "/cairn/kafka"
 
 // The znodes below Root.
@@ -30,11 +30,11 @@ const (
 	QuotasPath          = Root + "/quotas"
 )
 
-// defaultBroker is the znode name of the settings of all brokers
+// defaultBroker is the znode name for the cluster-wide broker settings
 // (ZooKeeperInternals.DEFAULT_STRING).
 const defaultBroker = "<default>"
 
-// SkeletonPaths are the parents that must exist before anything else is written, parents first.
+// SkeletonPaths returns the znodes that must exist before anything else is written, parents first.
 func SkeletonPaths() []string {
 	return []string{
 		"/cairn", Root, Root + "/cluster", Root + "/brokers", brokerIDsPath, topicsPath,
@@ -42,57 +42,58 @@ func SkeletonPaths() []string {
 	}
 }
 
-// BrokerPath is the registration of a broker.
+// BrokerPath returns the path of a broker's registration.
 func BrokerPath(id int32) string { return brokerIDsPath + "/" + itoa(id) }
 
-// TopicPath is the znode of a topic's assignment.
+// TopicPath returns the path of a topic's replica assignment.
 func TopicPath(topic string) string { return topicsPath + "/" + topic }
 
-// PartitionsPath is the parent of a topic's partitions.
+// PartitionsPath returns the path of the parent of a topic's partition znodes.
 func PartitionsPath(topic string) string { return TopicPath(topic) + "/partitions" }
 
-// PartitionPath is the parent of a partition's state.
+// PartitionPath returns the path of the parent of a partition's state znode.
 func PartitionPath(topic string, partition int32) string {
 	return PartitionsPath(topic) + "/" + itoa(partition)
 }
 
-// StatePath is the state of a partition: leader, epoch, ISR.
+// StatePath returns the path of a partition's state: leader, leader epoch and ISR.
 func StatePath(topic string, partition int32) string {
 	return PartitionPath(topic, partition) + "/state"
 }
 
-// TopicConfigPath holds a topic's overrides.
+// TopicConfigPath returns the path of a topic's overrides.
 func TopicConfigPath(topic string) string { return topicConfigsPath + "/" + topic }
 
-// BrokerConfigPath holds the dynamic settings of one broker.
+// BrokerConfigPath returns the path of one broker's dynamic settings.
 func BrokerConfigPath(id int32) string { return brokerConfigsPath + "/" + itoa(id) }
 
-// DefaultBrokerConfigPath holds the dynamic settings of all brokers.
+// DefaultBrokerConfigPath returns the path of the cluster-wide dynamic settings.
 func DefaultBrokerConfigPath() string { return brokerConfigsPath + "/" + defaultBroker }
 
-// GroupConfigPath holds the settings of a group, whose name may have any characters.
+// GroupConfigPath returns the path of a group's settings. The name is escaped, because it may
+// contain any character.
 func GroupConfigPath(group string) string {
 	name := url.PathEscape(group)
-	if strings.Trim(name, ".") == "" { // these mean other znodes
+	if strings.Trim(name, ".") == "" { // "." and ".." are not valid znode names
 		name = strings.ReplaceAll(name, ".", "%2E")
 	}
 	return groupConfigsPath + "/" + name
 }
 
-// ACLPath keeps an ACL. Kafka kept all of a resource in one znode, which grew with each client;
-// here every one has its own, without data: its name says it all.
+// ACLPath returns the path of an ACL. Kafka stored all ACLs of a resource in one znode, which grew
+// with every client. cairn gives each ACL its own empty znode, and encodes the ACL in the name.
 func ACLPath(b acl.Binding) string { return ACLsPath + "/" + b.Key() }
 
-// QuotaPath holds the quotas of an entity.
+// QuotaPath returns the path of an entity's quotas.
 func QuotaPath(e quota.Entity) string { return QuotasPath + "/" + e.Key() }
 
-// DeleteTopicPath marks a topic for deletion.
+// DeleteTopicPath returns the path of the znode that marks a topic for deletion.
 func DeleteTopicPath(topic string) string { return deleteTopicsPath + "/" + topic }
 
 func itoa(n int32) string { return strconv.FormatInt(int64(n), 10) }
 
-// parseIndex reads a broker or partition number as it is written in a path: no sign, no leading
-// zeros, at most greatest.
+// parseIndex parses a broker id or partition number from a path. It must have no sign or leading
+// zeros, and must not exceed greatest.
 func parseIndex(s string, greatest int32) (int32, bool) {
 	if s == "" || len(s) > 10 || (s[0] == '0' && len(s) > 1) || strings.Trim(s, "0123456789") != "" {
 		return 0, false

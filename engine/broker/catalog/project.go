@@ -14,13 +14,13 @@ import (
 	"cairn/engine/ordered"
 )
 
-// problemsMax bounds what a snapshot remembers of nonsense.
+// problemsMax is the maximum number of malformed znodes that a snapshot reports.
 const problemsMax = 16
 
-// Project applies one batch to a snapshot and returns the next one; prev stays as it was. It is a
-// pure function: the same changes give the same snapshot however they are split into batches, but
-// for Zxid and Problems, which are the last batch's. A znode that makes no sense is ignored (what
-// was known before stays) and reported in Problems.
+// Project applies one batch to prev and returns the next snapshot, without modifying prev. The
+// result does not depend on how the changes are split into batches, except for Zxid and Problems,
+// which come from the last batch. A malformed znode is reported in Problems and otherwise ignored,
+// so its previous value remains in effect.
 func Project(prev *Snapshot, b Batch) *Snapshot {
 	next := *prev
 	next.Zxid = b.Zxid
@@ -43,23 +43,23 @@ func Project(prev *Snapshot, b Batch) *Snapshot {
 	return &next
 }
 
-// forget makes the snapshot that of an empty tree.
+// forget resets the snapshot to that of an empty tree.
 func (s *Snapshot) forget() {
 	*s = Snapshot{Zxid: s.Zxid, base: s.base, ControllerID: -1, ControllerEpochVersion: -1}
 	s.Settings = settings.NewBroker(s.base.Static, nil, nil)
 }
 
-// projection is a snapshot in the making. fresh holds the topics that this batch has copied
-// already: a topic is copied once a batch, however many of its partitions change.
+// projection is a snapshot under construction. fresh holds the topics that this batch has already
+// copied, so that each topic is copied only once, however many of its partitions change.
 type projection struct {
 	*Snapshot
 	fresh           map[*Topic]bool
 	settingsChanged bool
 }
 
-var errStray = errors.New("belongs to nothing that is known")
+var errStray = errors.New("znode belongs to an unknown topic or partition")
 
-// apply takes one change. Paths that the catalog does not know are none of its business.
+// apply applies one change. It ignores paths that the catalog does not know.
 func (p *projection) apply(c Change) error {
 	rest, ok := strings.CutPrefix(c.Path, Root+"/")
 	if !ok {
@@ -171,7 +171,7 @@ func (p *projection) rebalance(c Change) error {
 func (p *projection) broker(c Change, name string) error {
 	id, ok := parseIndex(name, 1<<31-1)
 	if !ok {
-		return fmt.Errorf("%q is no broker id", name)
+		return fmt.Errorf("%q is not a valid broker id", name)
 	}
 	if c.Kind == Deleted {
 		p.brokers = p.brokers.Without(brokerKey(id))
@@ -186,7 +186,7 @@ func (p *projection) broker(c Change, name string) error {
 	return nil
 }
 
-// topicNode takes a change of brokers/topics/<name> or below it.
+// topicNode applies a change to brokers/topics/<name> or to a znode below it.
 func (p *projection) topicNode(c Change, name string, below []string) error {
 	if len(below) == 0 {
 		return p.topic(c, name)
@@ -219,7 +219,7 @@ func (p *projection) topicNode(c Change, name string, below []string) error {
 	return nil
 }
 
-// partitionState takes a change of a partition's state into part.
+// partitionState applies a change of a partition's state znode to part.
 func partitionState(part *Partition, c Change) error {
 	if c.Kind == Deleted {
 		*part = Partition{Topic: part.Topic, Index: part.Index, Replicas: part.Replicas, Adding: part.Adding, Removing: part.Removing, Leader: NoLeader, Node: part.Node}
@@ -280,7 +280,7 @@ func (p *projection) topic(c Change, name string) error {
 	return nil
 }
 
-// assign gives t the partitions of an assignment and keeps the states that they had.
+// assign sets t's partitions from an assignment, and preserves their existing states.
 func (p *projection) assign(t *Topic, a TopicAssignment, version int32) {
 	parts := make([]*Partition, len(a.Partitions))
 	for i, replicas := range a.Partitions {
@@ -300,7 +300,7 @@ func (p *projection) assign(t *Topic, a TopicAssignment, version int32) {
 	_, t.Deleting = p.deletions.Get(t.Name)
 }
 
-// writable gives the topic of that name as a copy that this batch may change. It must exist.
+// writable returns a copy of the named topic that this batch may modify. The topic must exist.
 func (p *projection) writable(name string) *Topic {
 	t := p.Topic(name)
 	if p.fresh[t] {
@@ -313,13 +313,14 @@ func (p *projection) writable(name string) *Topic {
 	return &c
 }
 
-// settle computes what the topic's settings come to.
+// settle computes a topic's effective settings.
 func (p *projection) settle(t *Topic) {
 	t.Overrides = p.TopicOverrides(t.Name)
 	t.Settings = p.Settings.Topic(t.Overrides)
 }
 
-// resettle does so for every topic after the broker's own settings changed.
+// resettle recomputes the settings of the broker and of every topic, after the broker's dynamic
+// settings have changed.
 func (p *projection) resettle() {
 	all, _ := p.DefaultBrokerOverrides()
 	own, _ := p.BrokerOverrides(p.base.BrokerID)
@@ -356,7 +357,7 @@ func (p *projection) groupConfig(c Change, name string) error {
 	return err
 }
 
-// config keeps one znode of settings and returns what it says.
+// config applies a change of a settings znode to the map in, and returns the new settings.
 func (p *projection) config(in *ordered.Map[map[string]string], c Change, name string) (map[string]string, error) {
 	if c.Kind == Deleted {
 		*in = in.Without(name)
@@ -386,7 +387,7 @@ func (p *projection) acl(c Change, name string) error {
 func (p *projection) quota(c Change, name string) error {
 	e, ok := quota.ParseKey(name)
 	if !ok {
-		return errors.New("it names nobody")
+		return errors.New("znode name is not a valid quota entity")
 	}
 	if c.Kind == Deleted {
 		p.Quotas = p.Quotas.With(e, nil)

@@ -6,17 +6,17 @@ import (
 	"cairn/engine/access/quota"
 )
 
-// EncodeQuotas writes an entity's quotas by Kafka's names.
+// EncodeQuotas encodes an entity's quotas, keyed by Kafka's names.
 func EncodeQuotas(rates quota.Rates) []byte {
 	named := map[string]float64{}
 	for kind, rate := range rates {
 		named[quota.Names[kind]] = rate
 	}
-	b, _ := json.Marshal(named) // numbers that were checked
+	b, _ := json.Marshal(named) // cannot fail: the rates have been validated
 	return b
 }
 
-// DecodeQuotas reads them. Those of a later build are left out.
+// DecodeQuotas decodes an entity's quotas. It skips kinds that only a later release knows.
 func DecodeQuotas(data []byte) (quota.Rates, error) {
 	var named map[string]float64
 	if err := json.Unmarshal(data, &named); err != nil {

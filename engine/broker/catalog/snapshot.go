@@ -11,48 +11,50 @@ import (
 	"cairn/engine/ordered"
 )
 
-// Base is what a projection knows without the tree.
+// Base holds the inputs of a projection that do not come from the tree.
 type Base struct {
-	// BrokerID is this box; whose dynamic settings its topics fall back to.
+	// BrokerID is this node's broker id. Topic settings fall back to this broker's dynamic
+	// settings.
 	BrokerID int32
-	// Static are the settings that the box was started with.
+	// Static holds the settings that the node was started with.
 	Static *settings.Static
 
 	oldLeaders bool // see WithOldLeaders
 }
 
-// WithOldLeaders is a bug on purpose: a broker that starts again is still elected by what its last
-// start was. A simulation that does not notice is worth nothing. It wants a test to be given, so
-// that nothing else can ask for it.
+// WithOldLeaders injects a deliberate bug, to check that the simulation detects it: a restarted
+// broker keeps the leaderships of its previous incarnation. It takes a test as its argument so that
+// production code cannot call it.
 func (b Base) WithOldLeaders(t interface{ Helper() }) Base {
 	t.Helper()
 	b.oldLeaders = true
 	return b
 }
 
-// Snapshot is the cluster at one applied zxid. It is immutable and shared by everybody.
+// Snapshot is the cluster metadata at one applied zxid. It is immutable and safe for concurrent
+// use.
 type Snapshot struct {
 	// Zxid is the last applied zxid that this snapshot shows.
 	Zxid int64
 	// ClusterID is Kafka's cluster id; empty until the controller has written one.
 	ClusterID string
-	// ControllerID is the broker of the controller, or -1.
+	// ControllerID is the controller's broker id, or -1.
 	ControllerID int32
-	// ControllerEpoch counts the controllers. ControllerEpochVersion is its znode's version, which
-	// every write of a controller checks; -1 while there is no such znode.
+	// ControllerEpoch increases with each new controller. ControllerEpochVersion is the version of
+	// its znode, or -1 if that does not exist. Every write by a controller checks this version.
 	ControllerEpoch        int32
 	ControllerEpochVersion int32
-	// ProducerIDs is the block of producer ids that was handed out last; nil while there was none.
+	// ProducerIDs is the most recently allocated block of producer ids, or nil if there is none.
 	ProducerIDs *ProducerIDBlock
-	// Rebalance says whether the cluster may move replicas by itself.
+	// Rebalance says whether automatic rebalancing is paused.
 	Rebalance Rebalance
-	// ACLs are what clients may do, where they are judged.
+	// ACLs holds the cluster's ACLs. They are enforced only if an authorizer is configured.
 	ACLs acl.Set
-	// Quotas are how much clients may use.
+	// Quotas holds the client quotas.
 	Quotas quota.Set
-	// Settings are this broker's, with its dynamic settings applied.
+	// Settings holds this broker's settings, including the dynamic ones.
 	Settings *settings.Broker
-	// Problems are the znodes of the last batch that made no sense and were ignored.
+	// Problems lists the malformed znodes of the last batch, which were ignored.
 	Problems []Problem
 
 	base          Base
@@ -67,13 +69,13 @@ type Snapshot struct {
 	partitions    int
 }
 
-// Problem is a znode that could not be understood.
+// Problem is a znode that could not be decoded.
 type Problem struct {
 	Path string
 	Err  error
 }
 
-// Empty is the snapshot of an empty tree.
+// Empty returns the snapshot of an empty tree.
 func Empty(base Base) *Snapshot {
 	if base.Static == nil {
 		base.Static = settings.NewStatic(nil, nil)
@@ -83,16 +85,16 @@ func Empty(base Base) *Snapshot {
 	return s
 }
 
-// Base is what the projection was given.
+// Base returns the Base that the snapshot was built with.
 func (s *Snapshot) Base() Base { return s.base }
 
-// Topic finds a topic by name, one that is marked for deletion too. nil means that there is none.
+// Topic returns the named topic, even if it is marked for deletion, or nil if there is none.
 func (s *Snapshot) Topic(name string) *Topic {
 	t, _ := s.topics.Get(name)
 	return t
 }
 
-// TopicByID finds a topic by id. nil means that there is none.
+// TopicByID returns the topic with the given id, or nil if there is none.
 func (s *Snapshot) TopicByID(id UUID) *Topic {
 	name, ok := s.names.Get(string(id[:]))
 	if !ok {
@@ -101,9 +103,9 @@ func (s *Snapshot) TopicByID(id UUID) *Topic {
 	return s.Topic(name)
 }
 
-// Colliding finds another topic whose name differs from name in nothing but '.' and '_': metrics
-// could not tell the two apart (org.apache.kafka.common.internals.Topic). It costs a look-up,
-// because every name that a client makes up is looked up.
+// Colliding returns another topic whose name differs from name only in '.' and '_', which metric
+// names cannot distinguish (org.apache.kafka.common.internals.Topic). It uses an index rather than
+// a scan, because it runs for every unknown name that a client requests.
 func (s *Snapshot) Colliding(name string) (other string, collides bool) {
 	unified := unifiedKey(name, "")
 	for key, found := range s.unified.All(unified) {
@@ -117,13 +119,13 @@ func (s *Snapshot) Colliding(name string) (other string, collides bool) {
 	return "", false
 }
 
-// unifiedKey orders topics that collide next to each other.
+// unifiedKey returns a key that sorts colliding topic names next to each other.
 func unifiedKey(prefix, name string) string { return strings.ReplaceAll(prefix, ".", "_") + "/" + name }
 
 // Topics yields all topics in the order of their names.
 func (s *Snapshot) Topics() iter.Seq[*Topic] { return s.TopicsFrom("") }
 
-// TopicsFrom yields the topics whose names are not below from, in order.
+// TopicsFrom yields the topics whose names sort at or after from, in order.
 func (s *Snapshot) TopicsFrom(from string) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
 		for _, t := range s.topics.All(from) {
@@ -134,7 +136,7 @@ func (s *Snapshot) TopicsFrom(from string) iter.Seq[*Topic] {
 	}
 }
 
-// TopicCount and PartitionCount say how much there is.
+// TopicCount returns the number of topics.
 func (s *Snapshot) TopicCount() int { return s.topics.Len() }
 
 // PartitionCount is the number of partitions of all topics.
@@ -146,7 +148,7 @@ func (s *Snapshot) Broker(id int32) *Broker {
 	return b
 }
 
-// Brokers yields the registered brokers by rising id.
+// Brokers yields the registered brokers in ascending order of id.
 func (s *Snapshot) Brokers() iter.Seq[*Broker] {
 	return func(yield func(*Broker) bool) {
 		for _, b := range s.brokers.All("") {
@@ -160,8 +162,8 @@ func (s *Snapshot) Brokers() iter.Seq[*Broker] {
 // BrokerCount is the number of registered brokers.
 func (s *Snapshot) BrokerCount() int { return s.brokers.Len() }
 
-// LeaderOf is the broker that may act as the partition's leader: it is registered, and the
-// registration is the one that was elected. Otherwise NoLeader.
+// LeaderOf returns the partition's leader if that broker is still registered with the broker epoch
+// in which it was elected. Otherwise it returns NoLeader.
 func (s *Snapshot) LeaderOf(p *Partition) int32 {
 	if p == nil || !p.HasState || p.Leader < 0 {
 		return NoLeader
@@ -172,13 +174,13 @@ func (s *Snapshot) LeaderOf(p *Partition) int32 {
 	return p.Leader
 }
 
-// Elected reports whether the partition's leader was elected under that registration of its broker.
+// Elected reports whether the partition's leader was elected with the given broker epoch.
 func (s *Snapshot) Elected(p *Partition, brokerEpoch int64) bool {
 	return brokerEpoch == p.LeaderBrokerEpoch || s.base.oldLeaders
 }
 
-// ReplicaOnline reports whether a broker can serve its replica: it is registered, has the replica's
-// log directory, and does not say that the replica is offline.
+// ReplicaOnline reports whether a broker can serve its replica: the broker is registered, the
+// replica's log directory is online, and the broker does not list the replica as offline.
 func (s *Snapshot) ReplicaOnline(p *Partition, broker int32) bool {
 	b := s.Broker(broker)
 	if b == nil {
@@ -188,23 +190,25 @@ func (s *Snapshot) ReplicaOnline(p *Partition, broker int32) bool {
 	return (dir.Reserved() || b.HasDirectory(dir)) && !slices.Contains(b.Offline[p.Topic], p.Index)
 }
 
-// ReplicaFull reports whether a broker can append nothing to its replica, because the replica's log
-// directory is full.
+// ReplicaFull reports whether the log directory of a broker's replica is full.
 func (s *Snapshot) ReplicaFull(p *Partition, broker int32) bool {
 	b, dir := s.Broker(broker), p.Directory(broker)
 	return b != nil && slices.ContainsFunc(b.LogDirs, func(d LogDir) bool { return d.Full && d.ID == dir })
 }
 
-// Forgetful reports whether a broker's replica may lack what was acknowledged: the topic is
-// acknowledged from memory (cairn.durability=replicated), the broker has registered since the
-// partition's state was written, and did not stop cleanly before. It was in sync, or eligible, in a
-// life that it may have forgotten a part of (KIP-966, unclean shutdown).
+// Forgetful reports whether a broker's replica may have lost acknowledged records in an unclean
+// shutdown (KIP-966). Its membership of the ISR or ELR then proves nothing. That is the case if all
+// of these hold:
+//
+//   - The topic acknowledges writes before they are flushed (cairn.durability=replicated).
+//   - The broker has registered again since the partition's state was written.
+//   - Its previous incarnation did not shut down cleanly.
 func (s *Snapshot) Forgetful(t *Topic, p *Partition, broker int32) bool {
 	b := s.Broker(broker)
 	return b != nil && !b.CleanStop && p.StateZxid < b.Epoch && !t.Settings.Flushed
 }
 
-// Offline are the replicas that cannot be served now, in the order of Replicas; nil when there are
+// Offline returns the partition's offline replicas in the order of Replicas, or nil if there are
 // none.
 func (s *Snapshot) Offline(p *Partition) []int32 {
 	var offline []int32
@@ -216,7 +220,7 @@ func (s *Snapshot) Offline(p *Partition) []int32 {
 	return offline
 }
 
-// TopicOverrides are a topic's settings as they were set; nil when there are none.
+// TopicOverrides returns the settings that are set on a topic, or nil if there are none.
 func (s *Snapshot) TopicOverrides(topic string) map[string]string {
 	m, _ := s.topicConfigs.Get(topic)
 	return m
@@ -228,19 +232,17 @@ func (s *Snapshot) HasTopicConfig(topic string) bool {
 	return ok
 }
 
-// BrokerOverrides are the dynamic settings of one broker; the second result says whether their
-// znode exists.
+// BrokerOverrides returns one broker's dynamic settings, and whether their znode exists.
 func (s *Snapshot) BrokerOverrides(id int32) (map[string]string, bool) {
 	return s.brokerConfigs.Get(itoa(id))
 }
 
-// DefaultBrokerOverrides are the dynamic settings of all brokers.
+// DefaultBrokerOverrides returns the cluster-wide dynamic settings, and whether their znode exists.
 func (s *Snapshot) DefaultBrokerOverrides() (map[string]string, bool) {
 	return s.brokerConfigs.Get(defaultBroker)
 }
 
-// GroupOverrides are the settings that a group was given; the second result says whether their
-// znode exists.
+// GroupOverrides returns the settings that are set on a group, and whether their znode exists.
 func (s *Snapshot) GroupOverrides(group string) (map[string]string, bool) {
 	return s.groupConfigs.Get(group)
 }
@@ -250,8 +252,8 @@ func (s *Snapshot) ConfiguredGroups() iter.Seq2[string, map[string]string] {
 	return s.groupConfigs.All("")
 }
 
-// BrokerSettings computes the settings of any broker. Static settings are known of this box only;
-// of another one the defaults stand in.
+// BrokerSettings returns the settings of any broker. Only this node's static settings are known, so
+// the defaults are used for other brokers.
 func (s *Snapshot) BrokerSettings(id int32) *settings.Broker {
 	if id == s.base.BrokerID {
 		return s.Settings
@@ -261,7 +263,7 @@ func (s *Snapshot) BrokerSettings(id int32) *settings.Broker {
 	return settings.NewBroker(s.base.Static.DefaultsOnly(), all, own)
 }
 
-// ConfiguredTopics and ConfiguredBrokers yield the names under config, for listing.
+// ConfiguredTopics yields the topics that have a settings znode, with their overrides.
 func (s *Snapshot) ConfiguredTopics() iter.Seq2[string, map[string]string] {
 	return s.topicConfigs.All("")
 }
@@ -282,9 +284,10 @@ func (s *Snapshot) Deletions() iter.Seq[string] {
 	}
 }
 
-// Diff calls f for every topic that differs between two snapshots, in the order of names: before is
-// nil for a new topic, after for one that is gone. A topic that was deleted and created again under
-// its name comes as one call with two ids. It costs what changed, not what there is.
+// Diff calls f for every topic that differs between two snapshots, in order of name. before is nil
+// for a new topic, and after is nil for a deleted topic. A topic that was deleted and recreated
+// gives one call, with two different ids. The cost is proportional to the changes, not to the
+// number of topics.
 func Diff(before, after *Snapshot, f func(before, after *Topic)) {
 	ordered.Diff(before.topics, after.topics, func(_ string, a, b **Topic) {
 		switch {
@@ -301,7 +304,7 @@ func Diff(before, after *Snapshot, f func(before, after *Topic)) {
 // SameBrokers reports whether no registration changed between two snapshots.
 func SameBrokers(a, b *Snapshot) bool { return a.brokers.Same(b.brokers) }
 
-// brokerKey orders brokers by number.
+// brokerKey returns a map key that sorts by broker id.
 func brokerKey(id int32) string {
 	u := uint32(id)
 	return string([]byte{byte(u >> 24), byte(u >> 16), byte(u >> 8), byte(u)})

@@ -8,29 +8,30 @@ const (
 	TransactionStateTopic = "__transaction_state"
 )
 
-// IsInternal reports whether clients are told that the topic is internal.
+// IsInternal reports whether topic is the name of one of Kafka's internal topics.
 func IsInternal(topic string) bool {
 	return topic == GroupOffsetsTopic || topic == TransactionStateTopic
 }
 
-// Topic is one topic as the tree has it. It is immutable, what it holds included.
+// Topic is a topic's metadata from the replicated tree. It is immutable, including everything that
+// it refers to.
 type Topic struct {
 	Name string
 	ID   UUID
-	// Partitions by partition number.
+	// Partitions is indexed by partition number.
 	Partitions []*Partition
-	// AutoReplication says that the replication factor follows the number of boxes.
+	// AutoReplication is set if the replication factor follows the number of nodes.
 	AutoReplication bool
-	// Placed says that somebody has named the brokers of some partition: the topic is left where it
-	// is.
+	// Placed is set if the replicas of any partition were assigned manually. Automatic rebalancing
+	// leaves such a topic alone.
 	Placed bool
-	// Deleting says that the topic is marked for deletion: brokers drop it, clients are told that
-	// it does not exist.
+	// Deleting is set if the topic is marked for deletion. Brokers then delete its replicas, and
+	// clients are told that it does not exist.
 	Deleting bool
-	// Overrides are the topic's own settings, as they were set. nil means none.
+	// Overrides holds the settings that are set on the topic, or nil if there are none.
 	Overrides map[string]string
-	// Settings is what the overrides, the broker's dynamic settings and the defaults come to on
-	// this broker.
+	// Settings holds the topic's effective settings on this broker, from its overrides, the
+	// broker's settings and the defaults.
 	Settings *settings.Topic
 	// Version is the version of the topic's znode.
 	Version int32
@@ -41,7 +42,7 @@ type Topic struct {
 // Internal reports whether the topic is one of Kafka's own.
 func (t *Topic) Internal() bool { return IsInternal(t.Name) }
 
-// Partition gives a partition, or nil when the topic has none of that number.
+// Partition returns partition number p, or nil if the topic has no such partition.
 func (t *Topic) Partition(p int32) *Partition {
 	if p < 0 || int(p) >= len(t.Partitions) {
 		return nil
@@ -49,8 +50,8 @@ func (t *Topic) Partition(p int32) *Partition {
 	return t.Partitions[p]
 }
 
-// ReplicationFactor is the number of replicas of the first partition, which is what Kafka's tools
-// show; while they are reassigned, what it is to be.
+// ReplicationFactor returns the number of replicas of the first partition, which is what Kafka's
+// tools show. During a reassignment it returns the target number.
 func (t *Topic) ReplicationFactor() int {
 	if len(t.Partitions) == 0 {
 		return 0

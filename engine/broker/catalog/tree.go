@@ -2,61 +2,62 @@ package catalog
 
 import "errors"
 
-// Errors that a Tree gives. The adapter maps the ensemble's own errors to these; callers use
-// errors.Is.
+// Errors returned by a Tree. The adapter maps the ensemble's errors to these, and callers test them
+// with errors.Is.
 var (
-	// ErrNoNode, ErrNodeExists, ErrBadVersion and ErrNotEmpty are the outcome of one operation of a
-	// Multi, which was then not applied at all.
+	// ErrNoNode, ErrNodeExists, ErrBadVersion and ErrNotEmpty are the result of a failed operation
+	// in a Multi. None of that Multi's operations is applied.
 	ErrNoNode     = errors.New("no such znode")
 	ErrNodeExists = errors.New("znode exists")
-	ErrBadVersion = errors.New("znode has another version")
+	ErrBadVersion = errors.New("znode version mismatch")
 	ErrNotEmpty   = errors.New("znode has children")
 	// ErrRolledBack marks the operations of a failed Multi that would have succeeded.
-	ErrRolledBack = errors.New("rolled back with its multi")
+	ErrRolledBack = errors.New("rolled back because another operation of the multi failed")
 	// ErrNotLeader, ErrNoQuorum, ErrBusy, ErrFull and ErrClosed mean that nothing was applied.
-	// ErrBusy passes by itself, ErrFull does not.
+	// ErrBusy is transient, and ErrFull is not.
 	ErrNotLeader = errors.New("this node is not the leader")
 	ErrNoQuorum  = errors.New("no quorum")
-	ErrBusy      = errors.New("too much is under way")
-	ErrFull      = errors.New("the tree takes no more")
+	ErrBusy      = errors.New("too many requests in flight")
+	ErrFull      = errors.New("the replicated tree is full")
 	ErrClosed    = errors.New("closed")
-	// ErrUncertain means that the write may or may not have been applied; a read index settles it.
+	// ErrUncertain means that the write may or may not have been applied. After a ReadIndex, the
+	// tree shows which.
 	ErrUncertain = errors.New("outcome unknown")
 )
 
-// Tree is what the broker needs of the replicated znode tree. No method blocks; completions and
-// subscriptions are called on the goroutine that applies entries, so they must only post or
-// publish.
+// Tree is the broker's interface to the replicated znode tree. No method blocks. Callbacks run on
+// the goroutine that applies raft entries, so they must only post a message or publish a value.
 type Tree interface {
-	// Read gives a znode as this box has applied it. data is borrowed and must not be modified.
+	// Read returns a znode from this node's copy of the tree. data is borrowed and must not be
+	// modified.
 	Read(path string) (data []byte, version int32, ok bool)
-	// Multi applies all operations in one transaction or none. done is called exactly once, after
-	// the batch that holds the changes was delivered to every subscriber. results has one entry per
-	// operation when the transaction was applied or refused by the tree; err is nil only when it
-	// was applied. It takes ownership of ops.
+	// Multi applies ops atomically, and takes ownership of them. done is called exactly once, after
+	// the resulting changes have been delivered to every subscriber. err is nil only if the
+	// operations were applied. If they were applied, or rejected by the tree, results has one entry
+	// per operation.
 	Multi(ops []Op, done func(results []OpResult, err error))
-	// ReadIndex calls done(nil) once this box has applied everything that was committed before the
+	// ReadIndex calls done(nil) once this node has applied everything that was committed before the
 	// call.
 	ReadIndex(done func(err error))
-	// Subscribe first delivers the present state below prefix as one batch with Reset set, then
-	// every applied batch's changes below prefix, in order, each batch one call.
+	// Subscribe first delivers the current state below prefix, as one batch with Reset set. It then
+	// delivers the changes below prefix in order, with one call per applied batch.
 	Subscribe(prefix string, f func(Batch))
-	// Leadership calls f with the present state and at every change.
+	// Leadership calls f with the current leadership state, and again whenever it changes.
 	Leadership(f func(Leadership))
-	// Register holds the znode for as long as this box's session lives; a new incarnation replaces
-	// the old in one transaction, with a new czxid. The data of one that this box holds is changed
-	// by a Multi, and the czxid stays. done is called once with the first outcome.
+	// Register creates a znode that exists as long as this node's session. A new incarnation
+	// atomically replaces the old znode, and gets a new czxid. To change the data but keep the
+	// czxid, use Multi. done is called once, with the result of the first attempt.
 	Register(r Registration, done func(err error))
 }
 
-// Leadership says whether this box leads the ensemble.
+// Leadership says whether this node leads the ensemble.
 type Leadership struct {
 	Leader bool
-	// Term is the raft term of the statement. It never goes back.
+	// Term is the raft term to which Leader refers. It never decreases.
 	Term uint64
 }
 
-// Registration is a znode that lives with its box.
+// Registration is an ephemeral znode that is tied to its node's session.
 type Registration struct {
 	Path string
 	Data []byte
@@ -73,7 +74,7 @@ const (
 	OpCheck                // compare the version only
 )
 
-// String is the word that scripts and errors use.
+// String returns the operation's name, as used in errors and test scripts.
 func (k OpKind) String() string {
 	switch k {
 	case OpCreate:
@@ -99,7 +100,7 @@ type Op struct {
 	Version int32  // OpSet, OpDelete, OpCheck; AnyVersion matches all
 }
 
-// Size is the number of bytes that the operation adds to an entry, rounded up generously.
+// Size returns a generous upper estimate of the bytes that the operation adds to a raft entry.
 func (o Op) Size() int { return len(o.Path) + len(o.Data) + 64 }
 
 // OpResult is the outcome of one operation.
@@ -125,15 +126,15 @@ type Change struct {
 	Data    []byte
 	Version int32 // data version after the change
 	Czxid   int64 // zxid that created the znode
-	Mzxid   int64 // zxid that changed it last; 0 stands for the batch's
+	Mzxid   int64 // zxid of the last change; 0 means the batch's Zxid
 }
 
-// Batch is what one applied batch changed, in the order in which it was applied.
+// Batch holds the changes of one applied batch of raft entries, in order.
 type Batch struct {
 	// Zxid is the last applied zxid.
 	Zxid int64
-	// Reset says that the changes are the whole present state, all Created, parents before
-	// children; what was known before is forgotten.
+	// Reset means that Changes is the complete current state, and replaces all earlier state. All
+	// changes are then Created, with parents before children.
 	Reset   bool
 	Changes []Change
 }

@@ -6,18 +6,18 @@ import (
 	"io"
 )
 
-// UUID is a topic id or a directory id. Its text is Kafka's: 22 characters of URL-safe base64
+// UUID is a topic id or a directory id. Its text form is Kafka's: 22 characters of URL-safe base64
 // without padding (org.apache.kafka.common.Uuid).
 type UUID [16]byte
 
-// Reserved ids: zero means none, one was the metadata topic's, and directory ids below 100 have
-// meanings (DirectoryId.java: lost, unassigned, migrating).
+// Reserved ids. Zero means no id, and one is the id of Kafka's metadata topic. All directory ids
+// below 100 are reserved too (DirectoryId.java: lost, unassigned, migrating).
 var (
 	ZeroUUID = UUID{}
 	oneUUID  = UUID{15: 1}
 )
 
-// String is Kafka's text of the id.
+// String returns the id in Kafka's text form.
 func (u UUID) String() string { return base64.RawURLEncoding.EncodeToString(u[:]) }
 
 // MarshalText implements encoding.TextMarshaler.
@@ -29,10 +29,10 @@ func (u *UUID) UnmarshalText(b []byte) (err error) {
 	return err
 }
 
-// IsZero reports whether the id is the reserved "none".
+// IsZero reports whether u is ZeroUUID, which means no id.
 func (u UUID) IsZero() bool { return u == ZeroUUID }
 
-// Reserved reports whether Kafka gives the id a meaning of its own: the first hundred
+// Reserved reports whether u is one of the first hundred ids, which Kafka reserves
 // (DirectoryId.RESERVED).
 func (u UUID) Reserved() bool {
 	for _, b := range u[:15] {
@@ -43,15 +43,15 @@ func (u UUID) Reserved() bool {
 	return u[15] < 100
 }
 
-// ParseUUID reads Kafka's text of an id.
+// ParseUUID parses an id in Kafka's text form.
 func ParseUUID(s string) (UUID, error) {
 	var u UUID
 	if len(s) > 24 {
-		return u, fmt.Errorf("id %.24q… is longer than the 22 characters of an id", s)
+		return u, fmt.Errorf("id %.24q… is too long: expected 22 characters", s)
 	}
 	b, err := base64.RawURLEncoding.DecodeString(trimPadding(s))
 	if err != nil || len(b) != len(u) {
-		return u, fmt.Errorf("%q is not an id of 16 bytes in base64url", s)
+		return u, fmt.Errorf("invalid id %q: expected 16 bytes in base64url", s)
 	}
 	copy(u[:], b)
 	return u, nil
@@ -64,13 +64,13 @@ func trimPadding(s string) string {
 	return s
 }
 
-// NewUUID draws a random id (RFC 4122 version 4) as Kafka does: never a reserved one, and never one
-// whose text begins with '-', which command-line tools would take for a flag.
+// NewUUID generates a random id (RFC 4122 version 4). Like Kafka, it avoids reserved ids, and ids
+// whose text starts with '-', which command-line tools would parse as a flag.
 func NewUUID(random io.Reader) (UUID, error) {
 	for range 64 {
 		var u UUID
 		if _, err := io.ReadFull(random, u[:]); err != nil {
-			return ZeroUUID, fmt.Errorf("draw an id: %w", err)
+			return ZeroUUID, fmt.Errorf("generate an id: %w", err)
 		}
 		u[6] = u[6]&0x0f | 0x40
 		u[8] = u[8]&0x3f | 0x80
@@ -79,5 +79,5 @@ func NewUUID(random io.Reader) (UUID, error) {
 		}
 		return u, nil
 	}
-	return ZeroUUID, fmt.Errorf("draw an id: the source of randomness repeats itself")
+	return ZeroUUID, fmt.Errorf("generate an id: the random source returns only unusable ids")
 }

@@ -21,7 +21,7 @@ func named(name *string) acl.Filter {
 }
 
 // leading is a room whose controller works.
-func leading(t *testing.T) *room {
+func leading(t *testing.T) *freeSpace {
 	r := newRoom(1, Config{})
 	r.tree.Register(catalog.Registration{Path: catalog.BrokerPath(0), Data: catalog.EncodeBroker(&catalog.Broker{Incarnation: incarnation})}, func(err error) {
 		if err != nil {
@@ -33,19 +33,19 @@ func leading(t *testing.T) *room {
 	return r
 }
 
-func (r *room) grant(acls ...acl.Binding) (results []ACLResult) {
+func (r *freeSpace) grant(acls ...acl.Binding) (results []ACLResult) {
 	r.c.CreateACLs(acls, func(got []ACLResult) { results = slices.Clone(got) })
 	r.settle()
 	return results
 }
 
-func (r *room) revoke(filters ...acl.Filter) (results []DeletedACLs) {
+func (r *freeSpace) revoke(filters ...acl.Filter) (results []DeletedACLs) {
 	r.c.DeleteACLs(filters, func(got []DeletedACLs) { results = slices.Clone(got) })
 	r.settle()
 	return results
 }
 
-func (r *room) acls() int { return r.catalog.Current().ACLs.Len() }
+func (r *freeSpace) acls() int { return r.catalog.Current().ACLs.Len() }
 
 func TestACLsComeAndGo(t *testing.T) {
 	r := leading(t)

@@ -5,30 +5,31 @@ import (
 	"time"
 )
 
-// Act is something that the controller has done of its own accord.
+// Act is a kind of automatic action that the controller has taken, such as a replica move, with a
+// count.
 type Act struct {
-	At    time.Time `json:"at"` // the last time
+	At    time.Time `json:"at"` // when it last happened
 	Count int       `json:"count"`
-	What  string    `json:"what"` // was done so many times, and why
+	What  string    `json:"what"` // the action and its reason, worded to follow Count
 }
 
 const (
-	// actsMax is how many acts a controller remembers.
+	// actsMax is the number of acts that the controller remembers.
 	actsMax = 10
-	// actsJoined is how soon after one another the same things are one act.
+	// actsJoined is the interval within which identical actions are merged into one Act.
 	actsJoined = 10 * time.Minute
 )
 
-// acts are the last ones, and those that the multi under way is about to do.
+// acts holds the most recent acts, and those planned in the current multi.
 type acts struct {
-	last    []Act // replaced, and never changed: answers hold it
+	last    []Act // copied on write, because responses share it
 	planned []Act
 }
 
-// plan notes what the multi in the making does to one partition.
+// plan records an action on one partition in the multi that is being built.
 func (a *acts) plan(what string) { a.planned = counted(a.planned, Act{Count: 1, What: what}) }
 
-// counted is a list with one more act, which is added to one of the same kind.
+// counted returns list with act appended. A recent act with the same description is merged into it.
 func counted(list []Act, act Act) []Act {
 	i := slices.IndexFunc(list, func(o Act) bool { return o.What == act.What && act.At.Sub(o.At) < actsJoined })
 	if i >= 0 {
@@ -38,14 +39,15 @@ func counted(list []Act, act Act) []Act {
 	return append(slices.Clip(list), act)
 }
 
-// acted logs and counts what the last multi has done, if it was applied.
+// acted logs and counts the actions of the last multi if it was applied, and discards them
+// otherwise.
 func (o *owner) acted(applied bool) {
 	a := &o.facts.acts
 	for _, act := range a.planned {
 		if !applied {
 			break
 		}
-		o.log.Info("done by itself", "count", act.Count, "what", act.What)
+		o.log.Info("controller rebalanced automatically", "count", act.Count, "what", act.What)
 		o.moved.Add(act.Count)
 		act.At = o.wall
 		a.last = counted(a.last, act)

@@ -18,7 +18,7 @@ import (
 func TestChaos(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := newRoom(rapid.Uint64().Draw(t, "seed"), Config{})
-		c := &chaos{t: t, room: r, epochs: map[string]int32{}, given: map[int64]bool{}}
+		c := &chaos{t: t, freeSpace: r, epochs: map[string]int32{}, given: map[int64]bool{}}
 		r.catalog.OnChange(c.watch)
 		r.tree.fail = c.fail
 		r.tree.lead(true)
@@ -55,7 +55,7 @@ func TestChaos(t *testing.T) {
 
 type chaos struct {
 	t               *rapid.T
-	room            *room
+	freeSpace       *freeSpace
 	asked, answered int
 	epochs          map[string]int32
 	given           map[int64]bool
@@ -94,7 +94,7 @@ func (c *chaos) watch(_, after *catalog.Snapshot) {
 			if after.LeaderOf(p) != 0 {
 				continue
 			}
-			for _, log := range c.room.epochs[0] {
+			for _, log := range c.freeSpace.epochs[0] {
 				if log.Topic == topic.ID && int(log.Partition) == i && log.Epoch >= p.LeaderEpoch && c.restarts > 0 {
 					c.t.Fatalf("%s is led with epoch %d, its log has %d", key, p.LeaderEpoch, log.Epoch)
 				}
@@ -110,7 +110,7 @@ func (c *chaos) reply(err error) bool {
 }
 
 func (c *chaos) step() {
-	r := c.room
+	r := c.freeSpace
 	name := rapid.SampledFrom([]string{"a", "b", "c.d", "c_d"}).Draw(c.t, "name")
 	switch rapid.IntRange(0, 9).Draw(c.t, "what") {
 	case 0, 1, 2:

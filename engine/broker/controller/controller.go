@@ -13,55 +13,57 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Brokers asks brokers. engine/node answers for this box's own; others are reached over the link.
+// Brokers sends the controller's requests to brokers. It calls the local broker directly, and
+// reaches the others over the link.
 type Brokers interface {
-	// HighestEpochs asks a registered broker for the highest leader epoch in each log that it
-	// holds, and for the log directory of those of which the catalog names none. It may leave out
-	// other empty logs. done is called once, from any goroutine, and only posts.
+	// HighestEpochs asks a registered broker for the highest leader epoch in each of its logs, and
+	// for the log directory of each replica that has none in the catalog. The broker may omit other
+	// empty logs. done is called once, from any goroutine, and only posts a message.
 	HighestEpochs(broker int32, done func([]PartitionEpoch, error))
 	// DropTopic asks a broker to confirm that it no longer holds a topic that is marked for
-	// deletion. done is called once, from any goroutine, and only posts; until then the topic's
-	// znodes stay, at most for ten seconds.
+	// deletion. done is called once, from any goroutine, and only posts a message. The topic's
+	// znodes remain until then, but for at most ten seconds.
 	DropTopic(broker int32, topic catalog.UUID, done func(error))
 }
 
-// Config are the controller's settings.
+// Config holds the controller's settings.
 type Config struct {
-	// BrokerID is this box's broker.
+	// BrokerID is this node's broker id.
 	BrokerID int32
-	// Incarnation is what this start of the box registered with. Until the catalog shows that
-	// registration nothing is elected: the one that it shows before is the last start's. The zero
-	// id means that this box has no broker.
+	// Incarnation is the id with which this node registered at its current start. The controller
+	// holds no elections until the catalog shows that registration, because any earlier one is from
+	// the previous start. The zero id means that this node has no broker.
 	Incarnation catalog.UUID
-	// ClusterID is written where the cluster has none yet; empty means that one is drawn.
+	// ClusterID is written if the cluster has no id yet. If it is empty, a random id is generated.
 	ClusterID string
-	// PartitionsMax bounds the partitions of the cluster; 0 means no bound.
+	// PartitionsMax is the maximum number of partitions in the cluster; 0 means no limit.
 	PartitionsMax int
-	// PendingMax is how many requests may wait here; more are refused. Default 1000.
+	// PendingMax is the maximum number of waiting requests; further requests are rejected. The
+	// default is 1000.
 	PendingMax int
 }
 
-// requestTimeout is for requests that give none, and for those of other rooms.
+// requestTimeout applies to requests that specify no timeout, including internal requests.
 const requestTimeout = 30 * time.Second
 
-// Deps is what the controller needs of the rest of the box.
+// Deps holds the controller's dependencies.
 type Deps struct {
 	Runtime  mailbox.Runtime
 	Tree     catalog.Tree
-	Catalog  *catalog.Catalog // must not follow the tree yet: New asks for its changes
+	Catalog  *catalog.Catalog // must not follow the tree yet, because New registers for its changes
 	Brokers  Brokers
 	Random   io.Reader // for topic ids
 	Observer *observe.Observer
-	// Removed, if any, tells whether a broker that is away was removed from the cluster for good.
-	// It must not block.
+	// Removed reports whether an offline broker has been permanently removed from the cluster. It
+	// must not block, and may be nil.
 	Removed func(broker int32) bool
-	// Ensure, if any, stands for EnsureTopic where AutoCreate needs it: it asks the controller's
-	// box, where that is another.
+	// Ensure, if set, replaces EnsureTopic in AutoCreate. It forwards the request to the active
+	// controller, which may be on another node.
 	Ensure func(name string, done func(error))
 }
 
-// Controller takes requests. Its methods may be called from any goroutine and never block; done is
-// called once, on the owner's goroutine, and must not block.
+// Controller accepts requests to change the cluster's metadata. Its methods may be called from any
+// goroutine and never block. done is called once, on the owner's goroutine, and must not block.
 type Controller struct {
 	box      *mailbox.Mailbox[message]
 	catalog  *catalog.Catalog
@@ -72,7 +74,8 @@ type Controller struct {
 	ensure   func(name string, done func(error))
 }
 
-// New makes the controller and starts it. The tree may begin to deliver after it returned.
+// New creates and starts the controller. The catalog may start following the tree once New has
+// returned.
 func New(cfg Config, deps Deps) *Controller {
 	if cfg.PendingMax <= 0 {
 		cfg.PendingMax = 1000
@@ -87,7 +90,7 @@ func New(cfg Config, deps Deps) *Controller {
 	var poked atomic.Bool
 	o.seen = func() { poked.Store(false) }
 	deps.Catalog.OnChange(func(_, _ *catalog.Snapshot) {
-		if !poked.Swap(true) { // one message, however many batches are applied before it is taken
+		if !poked.Swap(true) { // coalesce changes into one message until the owner has taken it
 			c.box.Post(message{kind: catalogChanged})
 		}
 	})
@@ -95,23 +98,23 @@ func New(cfg Config, deps Deps) *Controller {
 	return c
 }
 
-// Close stops the controller. Requests that wait are answered with an error.
+// Close stops the controller and fails the waiting requests.
 func (c *Controller) Close() {
 	c.box.Post(message{kind: closing})
 	c.box.Close()
 }
 
-// CreateTopics creates topics, or says what would come of it.
+// CreateTopics creates topics, or only validates them if req.ValidateOnly is set.
 func (c *Controller) CreateTopics(req CreateTopics, done func([]CreatedTopic)) {
 	c.submit(newCreation(req, done), req.Timeout)
 }
 
-// DeleteTopics deletes topics; it is answered when they are gone.
+// DeleteTopics deletes topics, and calls done when they are gone.
 func (c *Controller) DeleteTopics(req DeleteTopics, done func([]DeletedTopic)) {
 	c.submit(&deletion{req: req, done: done}, req.Timeout)
 }
 
-// CreatePartitions lets topics grow.
+// CreatePartitions adds partitions to topics.
 func (c *Controller) CreatePartitions(req CreatePartitions, done func([]TopicResult)) {
 	c.submit(newGrowth(req, done), req.Timeout)
 }
@@ -121,30 +124,32 @@ func (c *Controller) AlterConfigs(req AlterConfigs, done func([]ResourceResult))
 	c.submit(&alteration{req: req, done: done}, requestTimeout)
 }
 
-// ElectLeaders holds elections. The error is that of the whole request.
+// ElectLeaders runs leader elections. The second argument of done is the top-level error.
 func (c *Controller) ElectLeaders(req ElectLeaders, done func([]PartitionResult, *Error)) {
 	c.submit(&electing{req: req, done: done}, req.Timeout)
 }
 
-// AlterReassignments changes replicas.
+// AlterReassignments starts or cancels partition reassignments.
 func (c *Controller) AlterReassignments(req AlterReassignments, done func([]PartitionResult)) {
 	c.submit(&reassigning{req: req, done: done}, req.Timeout)
 }
 
-// AllocateProducerIDs gives a block of producer ids that nobody else gets.
+// AllocateProducerIDs allocates a block of cluster-wide unique producer ids.
 func (c *Controller) AllocateProducerIDs(done func(first int64, count int32, err error)) {
 	c.submit(&allocation{broker: c.broker, done: done}, requestTimeout)
 }
 
-// EnsureTopic makes sure that a topic is there and led, with the defaults for its name:
-// __consumer_offsets and __transaction_state have settings of their own.
+// EnsureTopic creates a topic with the default settings if it does not exist, and waits until all
+// its partitions have had a leader elected. __consumer_offsets and __transaction_state have their
+// own defaults.
 func (c *Controller) EnsureTopic(name string, done func(error)) {
 	c.submit(&ensuring{name: name, done: done}, requestTimeout)
 }
 
-// AutoCreate starts the creation of a topic that a client asked for and does not wait for it. It
-// returns why the name cannot be a topic's; nil when the topic is there or on its way, or when too
-// many are on their way: the client asks again.
+// AutoCreate starts the creation of a topic that a client requested, and does not wait for it. It
+// returns an error only if the name is invalid or collides with another topic. It does nothing if
+// the topic exists or is being created, or if too many creations are in progress; the client then
+// retries.
 func (c *Controller) AutoCreate(topic string) error {
 	err := CheckName(c.catalog.Current(), topic)
 	if errors.Is(err, kerr.TopicAlreadyExists) {
@@ -157,9 +162,9 @@ func (c *Controller) AutoCreate(topic string) error {
 	return nil
 }
 
-var errBusy = &Error{Kind: kerr.RequestTimedOut, Message: "the controller has its maximum of requests waiting"}
+var errBusy = &Error{Kind: kerr.RequestTimedOut, Message: "too many requests are waiting for the controller; retry later"}
 
-// submit hands a plan over, or fails it at once when too many wait.
+// submit queues a plan for the owner, or fails it immediately if too many are waiting.
 func (c *Controller) submit(p plan, timeout time.Duration) {
 	if timeout <= 0 {
 		timeout = requestTimeout

@@ -20,8 +20,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the scripts' outputs instead of comparing them")
 
-// room is a controller with everything that it needs, in memory, on one seeded scheduler.
-type room struct {
+// freeSpace is a controller with everything that it needs, in memory, on one seeded scheduler.
+type freeSpace struct {
 	tree      *memoryTree
 	clock     *clock.Virtual
 	scheduler *mailbox.Scheduler
@@ -39,8 +39,8 @@ type room struct {
 
 var incarnation = catalog.UUID{0xaa, 1}
 
-func newRoom(seed uint64, cfg Config) *room {
-	r := &room{tree: newMemoryTree(), clock: clock.NewVirtual(time.UnixMilli(1_700_000_000_000)), epochs: map[int32][]PartitionEpoch{}, seed: seed}
+func newRoom(seed uint64, cfg Config) *freeSpace {
+	r := &freeSpace{tree: newMemoryTree(), clock: clock.NewVirtual(time.UnixMilli(1_700_000_000_000)), epochs: map[int32][]PartitionEpoch{}, seed: seed}
 	r.scheduler = mailbox.NewScheduler(seed, r.clock)
 	r.catalog = catalog.New(catalog.Base{BrokerID: 0}, func(p catalog.Problem) { fmt.Fprintf(&r.out, "PROBLEM %s: %v\n", p.Path, p.Err) })
 	if cfg.Incarnation.IsZero() {
@@ -56,14 +56,14 @@ func newRoom(seed uint64, cfg Config) *room {
 	return r
 }
 
-func (r *room) HighestEpochs(broker int32, done func([]PartitionEpoch, error)) {
+func (r *freeSpace) HighestEpochs(broker int32, done func([]PartitionEpoch, error)) {
 	r.asked = append(r.asked, fmt.Sprintf("epochs of broker %d", broker))
 	if !r.mute {
 		done(r.epochs[broker], nil)
 	}
 }
 
-func (r *room) DropTopic(broker int32, topic catalog.UUID, done func(error)) {
+func (r *freeSpace) DropTopic(broker int32, topic catalog.UUID, done func(error)) {
 	t := r.catalog.Current().TopicByID(topic)
 	r.asked = append(r.asked, fmt.Sprintf("broker %d to drop %s", broker, t.Name))
 	if r.holdDrop {
@@ -75,7 +75,7 @@ func (r *room) DropTopic(broker int32, topic catalog.UUID, done func(error)) {
 
 // settle runs until nothing happens any more. The clock moves by some milliseconds at most: a work
 // that the scheduler runs within three keeps it from jumping to the next deadline.
-func (r *room) settle() {
+func (r *freeSpace) settle() {
 	for range 10_000 {
 		ticked := false
 		r.scheduler.Spawn("tick", func() { ticked = true }, nil)
@@ -133,7 +133,7 @@ func runScript(t *testing.T, file string) {
 	}
 }
 
-func (r *room) printf(format string, args ...any) { fmt.Fprintf(&r.out, format+"\n", args...) }
+func (r *freeSpace) printf(format string, args ...any) { fmt.Fprintf(&r.out, format+"\n", args...) }
 
 func show(err *Error) string {
 	if err == nil {
@@ -143,7 +143,7 @@ func show(err *Error) string {
 }
 
 // run takes one command of a script.
-func (r *room) run(f []string) {
+func (r *freeSpace) run(f []string) {
 	word := func(i int) string {
 		if i < len(f) {
 			return f[i]

@@ -2,17 +2,18 @@ package controller
 
 import "sync"
 
-// autoCreateMax bounds the topics that are being created because clients asked for them.
+// autoCreateMax is the maximum number of automatic topic creations in progress.
 const autoCreateMax = 256
 
-// creating are the topics that AutoCreate has begun: a client that waits for one asks every 100 ms.
+// creating is the set of topics that AutoCreate is creating. It suppresses duplicates, because a
+// waiting client retries every 100 ms.
 type creating struct {
 	mu    sync.Mutex // protects names; nothing is called while it is held
 	names map[string]bool
 }
 
-// begin reports whether the caller should create the topic: nobody does yet, and not too many are
-// under way.
+// begin adds name to the set, and reports whether the caller should create the topic. It returns
+// false if the topic is already being created or the set is full.
 func (c *creating) begin(name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

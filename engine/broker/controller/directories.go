@@ -2,14 +2,17 @@ package controller
 
 import "cairn/engine/broker/catalog"
 
-// Every replica has its log directory in the catalog (KIP-858) before it is in sync: one that
-// nobody knows the place of could be lost with its disk unnoticed, and be begun anew, empty, on
-// another one while it counts as in sync. The controller chooses the directory where it names the
-// replica. A box that was away then chooses for itself, and says so when it is asked what its logs
-// hold, where Kafka's asks by AssignReplicasToDirs; what it has not said by then the controller
-// chooses after all.
+// A replica may join the ISR only after the catalog records its log directory (KIP-858). Otherwise
+// the loss of its disk could go unnoticed, and it could be recreated empty on another disk while it
+// still counts as in sync.
+//
+// The controller chooses the directory when it assigns the replica. A node that was offline at that
+// time chooses the directory itself, and includes it in its log report (Kafka uses
+// AssignReplicasToDirs for this). If the report has no directory for the replica, the controller
+// chooses one after all.
 
-// chooseDirectory spreads a broker's replicas over its log directories that work.
+// chooseDirectory picks an online log directory for a replica, spreading a broker's replicas over
+// its directories.
 func chooseDirectory(b *catalog.Broker, topic catalog.UUID, partition int32) catalog.UUID {
 	var online []catalog.UUID
 	for _, d := range b.LogDirs {
@@ -23,9 +26,10 @@ func chooseDirectory(b *catalog.Broker, topic catalog.UUID, partition int32) cat
 	return online[(int(topic[0])+int(partition))%len(online)]
 }
 
-// whereabouts is the log directory that a broker has a replica in, of which the catalog does not
-// say: by its own word, or because it has no other; zero where nobody knows.
-func whereabouts(f *facts, b *catalog.Broker, topic catalog.UUID, partition int32) catalog.UUID {
+// knownDirectory returns the log directory of a replica that has none in the catalog: the directory
+// that the broker reported, or else its only directory. It returns zero if the directory is
+// unknown.
+func knownDirectory(f *facts, b *catalog.Broker, topic catalog.UUID, partition int32) catalog.UUID {
 	switch {
 	case b == nil:
 		return catalog.ZeroUUID
@@ -37,18 +41,20 @@ func whereabouts(f *facts, b *catalog.Broker, topic catalog.UUID, partition int3
 	return catalog.ZeroUUID
 }
 
-// placed is a partition whose replicas have log directories, as far as their brokers are there; p
-// itself where nothing changes. A replica of unknown whereabouts is given one once its broker has
-// said what its logs hold, unless it is in sync or eligible: then what is in it counts, wherever it
-// is. anew says that one was, so that whatever it has elsewhere counts no more.
-func placed(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *catalog.Partition) (to *catalog.Partition, anew bool) {
+// placed returns p with log directories filled in for the replicas on registered brokers, or p
+// itself if nothing changes.
+//
+// If a replica's directory is still unknown after its broker has reported its logs, placed chooses
+// one and sets recreated, because any data that the replica has elsewhere no longer counts. It
+// never does that for a replica in the ISR or ELR, whose data is needed wherever it is.
+func placed(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *catalog.Partition) (to *catalog.Partition, recreated bool) {
 	to = p
 	for i, r := range p.Replicas {
 		b := s.Broker(r)
 		if b == nil || !p.Directory(r).Reserved() {
 			continue
 		}
-		directory := whereabouts(f, b, t.ID, index)
+		directory := knownDirectory(f, b, t.ID, index)
 		chosen := directory.IsZero() && f.epochs.known(b) && !p.CountsOn(r)
 		if chosen {
 			directory = chooseDirectory(b, t.ID, index)
@@ -60,7 +66,7 @@ func placed(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cat
 			to = p.With(p.Replicas, p.Adding, p.Removing)
 		}
 		to.Directories[i] = directory
-		anew = anew || chosen
+		recreated = recreated || chosen
 	}
-	return to, anew
+	return to, recreated
 }

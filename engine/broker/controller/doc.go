@@ -1,31 +1,32 @@
-// Package controller makes the cluster's decisions: it changes topics, partitions, settings,
-// leaders and producer ids. It runs on every node, but works only on the node that leads the
-// ensemble. That node is the cluster's controller.
+// Package controller implements Kafka's controller: it changes topics, partitions, settings and
+// leaders, and allocates producer ids. It runs on every node, but is active only on the node that
+// leads the ensemble.
 //
-// It has two halves:
+// It has two parts:
 //
-//   - The plan is pure (planning.go and the plan_ files). From a catalog snapshot and a request it
-//     makes the tree operations and the answer. From the snapshot alone it makes the elections that
-//     are due (election.go).
-//   - The owner (owner.go) is a mailbox and a Step. It waits until it leads and has a read index,
-//     and takes the next controller epoch. Then it sends planned operations to the tree.
+//   - Planning is pure (planning.go and the plan_ files). From a catalog snapshot and a request, it
+//     computes the operations on the replicated tree and the response. From the snapshot alone, it
+//     computes the necessary elections (election.go).
+//   - The owner (owner.go) is an event loop: a mailbox and a Step. Once its node leads the ensemble,
+//     it waits for a read index and writes the next controller epoch. From then on it submits the
+//     planned operations to the tree as multis (atomic ZooKeeper transactions).
 //
-// The owner has at most one multi under way. It applies planned operations to a copy of the
-// snapshot at once. So hundreds of requests can build on each other and go out in one multi. Each
-// multi checks the version of the controller epoch, so that a replaced controller cannot write.
+// At most one multi is in flight. Planned operations are applied immediately to a copy of the
+// snapshot, so hundreds of requests can build on each other and share one multi. Each multi checks
+// the version of the controller epoch's znode, which fences a replaced controller.
 //
-// Some plans need no request:
+// Some changes need no request:
 //
-//   - leaders and in-sync replicas, as nodes come and go (election.go);
-//   - replicas that move as the cluster grows or loses nodes (plan_heal.go);
-//   - leadership that returns to the preferred replicas (plan_balance.go).
+//   - leader elections and ISR changes, as nodes go offline and return (election.go);
+//   - replica moves, as the cluster gains or loses nodes (plan_heal.go);
+//   - the return of leadership to the preferred replicas (plan_balance.go).
 //
 // The controller chooses the log directory of each replica, or learns it from the replica's node
-// (directories.go). A replica cannot be in sync before the catalog names its log directory.
+// (directories.go). A replica cannot join the ISR until the catalog records its log directory.
 //
-// A node that restarts leads nothing at first. The controller asks it for the highest leader epoch
-// in each of its logs, and then writes a higher one for its new registration. A request is answered
-// when this node's catalog shows its result.
+// A restarted node initially leads nothing. The controller asks it for the highest leader epoch in
+// each of its logs, and elects it only with a higher epoch. A request completes when this node's
+// catalog reflects its result.
 //
-// The package must not touch logs or sockets, and must never block.
+// The package must not access logs or sockets, and must never block.
 package controller

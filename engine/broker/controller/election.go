@@ -6,19 +6,20 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-// electionKind says who may lead.
+// electionKind says which replicas may be elected.
 type electionKind uint8
 
 const (
-	cleanElection     electionKind = iota // in-sync and eligible replicas; unclean ones if the topic allows
-	preferredElection                     // the first replica, if it is in sync
-	uncleanElection                       // any replica that lives
+	// a replica in the ISR or ELR, or any live replica if the topic allows unclean election
+	cleanElection     electionKind = iota
+	preferredElection              // the first replica, if it is in sync
+	uncleanElection                // any live replica
 )
 
-// reconcile plans the states of a topic's partitions that must change because of what lives:
-// partitions without a state get one, partitions without a leader that may act get a new election,
-// replicas that are gone leave the ISR. It returns false when the multi is full and partitions are
-// left.
+// reconcile plans the state changes that a topic's partitions need, given the live brokers. New
+// partitions get their first state, partitions without a valid leader get an election, offline
+// replicas leave the ISR, and finished reassignments are completed. It returns false if the multi
+// fills up before all partitions are done.
 func reconcile(w *work, f *facts, name string) bool {
 	t := w.now.Topic(name)
 	if t == nil || t.Deleting {
@@ -46,8 +47,8 @@ func reconcile(w *work, f *facts, name string) bool {
 	return true
 }
 
-// initialStates plans the states of partitions that have none. It returns false when the multi is
-// full first.
+// initialStates plans the first state of each partition that has none. It returns false if the
+// multi fills up before all are done.
 func initialStates(w *work, f *facts, name string) bool {
 	t := w.now.Topic(name)
 	var ops []catalog.Op
@@ -66,7 +67,7 @@ func initialStates(w *work, f *facts, name string) bool {
 		}
 		state, ok := firstState(w.now, f, t, int32(i))
 		if !ok {
-			continue // nobody who could lead it lives, or the epochs are not known yet: later
+			continue // no replica is online or has reported its epochs yet: retry later
 		}
 		if !t.PartitionsNode && len(ops) == 0 {
 			add(create(catalog.PartitionsPath(name), nil))
@@ -82,9 +83,10 @@ func initialStates(w *work, f *facts, name string) bool {
 	return done
 }
 
-// firstState is the state of a new partition: led by its first living replica, in sync with all
-// living ones but those that are about to stop or have no log directory that works, in the log
-// directories that were chosen for it. ok is false while no replica lives.
+// firstState returns the state of a new partition. It chooses a log directory for each online
+// replica. The ISR has all online replicas, except those that are shutting down or have no working
+// log directory. The leader is the first of them whose broker has reported its logs. ok is false if
+// there is no such replica yet.
 func firstState(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32) (state catalog.PartitionState, ok bool) {
 	p := t.Partitions[index]
 	state = catalog.PartitionState{
@@ -93,7 +95,7 @@ func firstState(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32) (s
 	for _, r := range p.Replicas {
 		b := s.Broker(r)
 		if b == nil {
-			continue // it is given a directory when it comes: see placed
+			continue // gets a directory when it registers: see placed
 		}
 		dir := chooseDirectory(b, t.ID, index)
 		if !dir.IsZero() {
@@ -111,26 +113,31 @@ func firstState(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32) (s
 	return state, state.Leader != catalog.NoLeader
 }
 
-// elect is the state that a partition of a topic should have, where p is that partition as it is,
-// or with the replicas that it is about to have. changed is false when p has it already.
+// elect computes the state that a partition should have. p is the current partition, or the
+// partition with its future replicas. changed is false if p already has that state.
 //
-// The rules are KIP-966's: a replica whose broker or log directory is gone leaves the ISR; while
-// the ISR is smaller than min.insync.replicas, those that left it stay eligible (ELR); so does one
-// that is about to stop, or whose log directory is full (see staying). One that may
-// have forgotten what it acknowledged leaves both, unless that is all of them. A leader comes from
-// the ISR, else from the ELR, else, where the topic allows unclean election, from any replica that
-// lives. A leader of an earlier registration does not count: it is elected again, with a new epoch.
-// Replicas without a log directory are given theirs; where one begins anew by that, the epoch is
-// new too, so that nothing that was vouched for elsewhere counts for it.
+// The rules follow KIP-966:
+//
+//   - A replica leaves the ISR if its broker or log directory is offline, or if it is shutting down
+//     or its directory is full (see staying).
+//   - While the ISR is smaller than min.insync.replicas, the replicas that leave it join the ELR.
+//   - A replica that may have lost acknowledged records leaves both sets, unless no other replica
+//     would remain.
+//   - The leader comes from the ISR, else from the ELR, else from any live replica if the topic
+//     allows unclean election.
+//   - A leader that has registered again since its election is re-elected, with a new leader epoch.
+//   - Replicas without a log directory get one. If that recreates a replica, the leader epoch is
+//     bumped, so that durable offsets reported by its old copy no longer count.
 func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *catalog.Partition, kind electionKind) (next catalog.PartitionState, changed bool) {
 	was := p
-	p, anew := placed(s, f, t, index, p)
+	p, recreated := placed(s, f, t, index, p)
 	next = p.State()
 	next.ISR = without(p.ISR, func(r int32) bool { return !s.ReplicaOnline(p, r) })
 	forgets := func(r int32) bool { return s.Forgetful(t, p, r) }
 	know := without(next.ISR, forgets)
 	if (slices.ContainsFunc(p.ISR, forgets) || slices.ContainsFunc(p.ELR, forgets)) && len(know)+len(without(eligibleLeaders(t, p, know), forgets)) == 0 {
-		know, forgets = next.ISR, func(int32) bool { return false } // nobody knows more
+		// no replica is known to have more data, so keep these
+		know, forgets = next.ISR, func(int32) bool { return false }
 	}
 	next.ISR = know
 	next.ISR = staying(s, f, t, p, next.ISR)
@@ -144,7 +151,7 @@ func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 	if next.Leader != catalog.NoLeader {
 		brokerEpoch = s.Broker(next.Leader).Epoch
 	}
-	if floor := f.epochs.floor(next.Leader, t.ID, index); next.Leader != p.Leader || !s.Elected(p, brokerEpoch) || floor > p.LeaderEpoch || anew {
+	if floor := f.epochs.floor(next.Leader, t.ID, index); next.Leader != p.Leader || !s.Elected(p, brokerEpoch) || floor > p.LeaderEpoch || recreated {
 		next.LeaderEpoch = max(p.LeaderEpoch, floor) + 1
 		next.LeaderBrokerEpoch = brokerEpoch
 		changed = true
@@ -154,15 +161,15 @@ func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 	return next, changed
 }
 
-// without is a list less what is named.
+// without returns a copy of list without the elements for which gone is true.
 func without(list []int32, gone func(int32) bool) []int32 {
 	return slices.DeleteFunc(slices.Clone(list), gone)
 }
 
-// choose finds the leader, and moves it into next's ISR if it was outside. waiting says that a
-// replica in sync is registered and has not yet said what its logs hold: nothing is written before
-// it has, because whatever would be written now would be written again for every partition of that
-// box.
+// choose selects the leader, and moves it into next's ISR if necessary. waiting is set if an
+// in-sync replica is registered but has not reported its logs yet. The caller then writes nothing,
+// because it would have to rewrite the state of all of that node's partitions once the report
+// arrives.
 func choose(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partition, next *catalog.PartitionState, kind electionKind) (leader int32, waiting bool) {
 	alive := func(r int32) bool {
 		b := s.Broker(r)
@@ -178,7 +185,7 @@ func choose(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partitio
 	if p.Leader != catalog.NoLeader && inSync(p.Leader) {
 		return p.Leader, false
 	}
-	// The order is that of the replicas, so that the preferred leader comes first.
+	// Search in replica order, so that the preferred leader comes first.
 	if i := slices.IndexFunc(p.Replicas, inSync); i >= 0 {
 		return p.Replicas[i], false
 	}

@@ -4,26 +4,26 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-// PartitionEpoch is what a broker says of one replica's log: its highest leader epoch, -1 for an
-// empty log.
+// PartitionEpoch is a broker's report on one replica's log. Epoch is the log's highest leader
+// epoch, or -1 if it is empty.
 type PartitionEpoch struct {
 	Topic     catalog.UUID
 	Partition int32
 	Epoch     int32
-	// Directory is where the log lies, if the catalog does not say; else zero.
+	// Directory is the log's directory if the catalog records none, and otherwise zero.
 	Directory catalog.UUID `json:",omitzero"`
-	Bytes     int64        `json:",omitempty"` // of the log; older builds do not say it
+	Bytes     int64        `json:",omitempty"` // size of the log; older releases do not report it
 }
 
-// epochs remembers what brokers said about their logs after they registered. Of the report only
-// what is above the catalog's own epochs is kept, which is nothing unless the tree was restored
-// from an older state, and where logs lie of which the catalog does not say it.
+// epochs holds the log reports that brokers send after they register, by broker id. It keeps only
+// what the catalog lacks: unrecorded log directories, and leader epochs above the catalog's. The
+// latter occur only if the tree was restored from an older state.
 type epochs map[int32]*brokerEpochs
 
 type brokerEpochs struct {
 	brokerEpoch int64
-	known       bool // the report has come
-	asked       bool // the report is under way
+	known       bool // the report has arrived
+	asked       bool // the report has been requested
 	above       map[replicaKey]int32
 	directories map[replicaKey]catalog.UUID
 }
@@ -33,14 +33,14 @@ type replicaKey struct {
 	partition int32
 }
 
-// known reports whether the broker's present registration has reported its logs.
+// known reports whether the broker has reported its logs since its current registration.
 func (e epochs) known(b *catalog.Broker) bool {
 	r := e[b.ID]
 	return r != nil && r.known && r.brokerEpoch == b.Epoch
 }
 
-// floor is the highest epoch in the broker's log of a partition as far as it is above the
-// catalog's; -1 otherwise.
+// floor returns the highest leader epoch in a broker's log of a partition if that exceeds the
+// catalog's epoch, and otherwise -1.
 func (e epochs) floor(broker int32, topic catalog.UUID, partition int32) int32 {
 	if r := e[broker]; r != nil {
 		if epoch, ok := r.above[replicaKey{topic, partition}]; ok {
@@ -50,7 +50,7 @@ func (e epochs) floor(broker int32, topic catalog.UUID, partition int32) int32 {
 	return -1
 }
 
-// directory is where the broker has said that its replica of a partition lies; zero if it has not.
+// directory returns the log directory that a broker reported for its replica, or zero.
 func (e epochs) directory(broker int32, topic catalog.UUID, partition int32) catalog.UUID {
 	if r := e[broker]; r != nil {
 		return r.directories[replicaKey{topic, partition}]
@@ -58,19 +58,19 @@ func (e epochs) directory(broker int32, topic catalog.UUID, partition int32) cat
 	return catalog.ZeroUUID
 }
 
-// asking notes that a registration is being asked.
+// asking records that a broker's report has been requested.
 func (e epochs) asking(b *catalog.Broker) {
 	e[b.ID] = &brokerEpochs{brokerEpoch: b.Epoch, asked: true}
 }
 
-// needs reports whether a registration must still be asked.
+// needs reports whether the broker's report must still be requested for its current registration.
 func (e epochs) needs(b *catalog.Broker) bool {
 	r := e[b.ID]
 	return r == nil || r.brokerEpoch != b.Epoch || (!r.known && !r.asked)
 }
 
-// report takes a broker's answer. It reports whether the answer is for the registration that was
-// asked last.
+// report stores a broker's log report. It returns false, and ignores the report, if it is for an
+// outdated broker epoch.
 func (e epochs) report(broker int32, brokerEpoch int64, logs []PartitionEpoch, s *catalog.Snapshot) bool {
 	r := e[broker]
 	if r == nil || r.brokerEpoch != brokerEpoch {
@@ -101,7 +101,7 @@ func (e epochs) report(broker int32, brokerEpoch int64, logs []PartitionEpoch, s
 	return true
 }
 
-// failed notes that a broker could not be asked, so that it is asked again.
+// failed records that a request for a report has failed, so that it is retried.
 func (e epochs) failed(broker int32, brokerEpoch int64) {
 	if r := e[broker]; r != nil && r.brokerEpoch == brokerEpoch {
 		r.asked = false

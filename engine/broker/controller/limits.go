@@ -1,6 +1,6 @@
 package controller
 
-// The most ACLs, and entities with quotas, that a cluster may have.
+// The maximum number of ACLs, and of entities with quotas, in a cluster.
 const (
 	ACLsMax   = aclsMax
 	QuotasMax = quotasMax

@@ -24,7 +24,7 @@ func TestModel(t *testing.T) {
 		for range rapid.IntRange(1, 150).Draw(t, "steps") {
 			m.step()
 			if rapid.IntRange(0, 2).Draw(t, "settle") > 0 {
-				m.room.settle()
+				m.freeSpace.settle()
 			}
 		}
 		m.end()
@@ -33,14 +33,14 @@ func TestModel(t *testing.T) {
 
 // model is the brokers and their logs, of which a record is a number.
 type model struct {
-	t        *rapid.T
-	room     *room
-	brokers  int32
-	parts    map[string]*modelPart
-	leaving  leaving // who was told to stop
-	records  int
-	asked    int
-	answered int
+	t         *rapid.T
+	freeSpace *freeSpace
+	brokers   int32
+	parts     map[string]*modelPart
+	leaving   leaving // who was told to stop
+	records   int
+	asked     int
+	answered  int
 }
 
 type modelPart struct {
@@ -57,18 +57,18 @@ type modelPart struct {
 
 func newModel(t *rapid.T) *model {
 	m := &model{t: t, brokers: int32(rapid.IntRange(2, 5).Draw(t, "brokers")), parts: map[string]*modelPart{}, leaving: leaving{}}
-	m.room = newRoom(rapid.Uint64().Draw(t, "seed"), Config{})
-	m.room.catalog.OnChange(m.watch)
+	m.freeSpace = newRoom(rapid.Uint64().Draw(t, "seed"), Config{})
+	m.freeSpace.catalog.OnChange(m.watch)
 	if rapid.Bool().Draw(t, "failures") {
-		m.room.tree.fail = m.fail
+		m.freeSpace.tree.fail = m.fail
 	}
-	m.room.tree.lead(true)
+	m.freeSpace.tree.lead(true)
 	for id := range m.brokers {
 		if id == 0 || rapid.Bool().Draw(t, "there") {
 			m.register(id)
 		}
 	}
-	m.room.settle()
+	m.freeSpace.settle()
 	return m
 }
 
@@ -88,7 +88,7 @@ func (m *model) fail([]catalog.Op) (error, bool) {
 // register brings a broker, or brings it anew. What it has said before says nothing about it. Every
 // second one has two log directories.
 func (m *model) register(id int32) {
-	m.room.register([]string{fmt.Sprint(id), []string{"", "two"}[id%2]})
+	m.freeSpace.register([]string{fmt.Sprint(id), []string{"", "two"}[id%2]})
 	for _, part := range m.parts {
 		delete(part.vouched, id)
 	}
@@ -97,7 +97,7 @@ func (m *model) register(id int32) {
 // any is a partition that is there.
 func (m *model) any() (t *catalog.Topic, index int32, p *catalog.Partition, part *modelPart) {
 	var all []TopicPartition
-	s := m.room.catalog.Current()
+	s := m.freeSpace.catalog.Current()
 	for t := range s.Topics() {
 		for i, p := range t.Partitions {
 			if p.HasState && !t.Deleting {
@@ -118,7 +118,7 @@ func partKey(t *catalog.Topic, index int32) string {
 }
 
 func (m *model) step() {
-	r, s := m.room, m.room.catalog.Current()
+	r, s := m.freeSpace, m.freeSpace.catalog.Current()
 	switch rapid.IntRange(0, 17).Draw(m.t, "what") {
 	case 0:
 		m.create()
@@ -173,7 +173,7 @@ func (m *model) create() {
 		topic.Configs = []ConfigValue{{Name: "min.insync.replicas", Value: &value}}
 	}
 	m.asked++
-	m.room.c.CreateTopics(CreateTopics{Topics: []NewTopic{topic}}, func([]CreatedTopic) { m.answered++ })
+	m.freeSpace.c.CreateTopics(CreateTopics{Topics: []NewTopic{topic}}, func([]CreatedTopic) { m.answered++ })
 }
 
 // reassign wishes for other replicas of one or two partitions, or for those from before.
@@ -187,7 +187,7 @@ func (m *model) reassign() {
 		one := Reassignment{TopicPartition: TopicPartition{t.Name, index}}
 		if rapid.IntRange(0, 3).Draw(m.t, "cancel") > 0 {
 			var all []int32
-			for b := range m.room.catalog.Current().Brokers() {
+			for b := range m.freeSpace.catalog.Current().Brokers() {
 				all = append(all, b.ID)
 			}
 			one.Replicas = rapid.Permutation(all).Draw(m.t, "target")[:rapid.IntRange(1, min(len(all), 4)).Draw(m.t, "factor")]
@@ -197,12 +197,12 @@ func (m *model) reassign() {
 		req.Partitions = append(req.Partitions, one)
 	}
 	m.asked++
-	m.room.c.AlterReassignments(req, func([]PartitionResult) { m.answered++ })
+	m.freeSpace.c.AlterReassignments(req, func([]PartitionResult) { m.answered++ })
 }
 
 // replicate lets the leader append, a follower copy, something be acknowledged, and the ISR change.
 func (m *model) replicate(t *catalog.Topic, index int32, p *catalog.Partition, part *modelPart) {
-	s := m.room.catalog.Current()
+	s := m.freeSpace.catalog.Current()
 	leader := s.LeaderOf(p)
 	if leader == catalog.NoLeader {
 		return
@@ -270,7 +270,7 @@ func (m *model) changeInSync(s *catalog.Snapshot, t *catalog.Topic, index int32,
 	}
 	joining := maps.Clone(part.joining)
 	m.asked++
-	m.room.c.AlterInSync(AlterInSync{Broker: leader, BrokerEpoch: s.Broker(leader).Epoch, Partitions: []InSyncChange{change}}, func([]InSyncResult) {
+	m.freeSpace.c.AlterInSync(AlterInSync{Broker: leader, BrokerEpoch: s.Broker(leader).Epoch, Partitions: []InSyncChange{change}}, func([]InSyncResult) {
 		m.answered++
 		for id := range joining {
 			delete(part.joining, id)
@@ -363,7 +363,7 @@ func (m *model) check(s *catalog.Snapshot, t *catalog.Topic, index int32, p *cat
 
 // checkDirectories looks into the znode itself: a projection shows directories of replicas alone.
 func (m *model) checkDirectories(t *catalog.Topic, index int32, p *catalog.Partition, fail func(string, ...any)) {
-	data, _, ok := m.room.tree.Read(catalog.StatePath(t.Name, index))
+	data, _, ok := m.freeSpace.tree.Read(catalog.StatePath(t.Name, index))
 	if !ok {
 		return
 	}
@@ -380,7 +380,7 @@ func (m *model) checkDirectories(t *catalog.Topic, index int32, p *catalog.Parti
 
 // end brings everybody back, those too that were about to stop. Everything has to come to rest.
 func (m *model) end() {
-	r := m.room
+	r := m.freeSpace
 	r.tree.fail = nil
 	for id := range m.brokers {
 		m.register(id)

@@ -21,10 +21,10 @@ var (
 	errTimeout       = &Error{Kind: kerr.RequestTimedOut}
 )
 
-// retryDelay is waited after a failure that may pass.
+// retryDelay is the backoff after a transient failure.
 const retryDelay = 100 * time.Millisecond
 
-// fullDelay is waited when the tree refuses what nobody waits for.
+// fullDelay is the backoff after a full tree has rejected background work, such as elections.
 const fullDelay = 5 * time.Second
 
 type messageKind uint8
@@ -41,43 +41,43 @@ const (
 	closing
 )
 
-// message is what the owner is told.
+// message is any message to the owner.
 type message struct {
 	kind       messageKind
 	request    *pending
 	leadership catalog.Leadership
 	err        error
 	results    []catalog.OpResult
-	reign      int // of indexRead and multiDone: which reign asked
+	generation int // the owner.generation in which the operation was started
 	broker     int32
 	epoch      int64 // broker epoch
 	logs       []PartitionEpoch
 	topic      catalog.UUID
 }
 
-// pending is a request that waits.
+// pending is a request that has not been completed yet.
 type pending struct {
 	plan     plan
 	timeout  time.Duration
 	deadline time.Duration
 	release  func()
-	inFlight bool // ready as soon as the multi under way is applied
-	part     bool // the multi under way has operations of it
+	inFlight bool // completes as soon as the in-flight multi is applied
+	part     bool // the in-flight multi contains operations of this request
 }
 
-// phase is how far this box is with being the controller.
+// phase is this node's progress towards being the active controller.
 type phase uint8
 
 const (
-	unknown  phase = iota // nothing was heard of leadership yet: requests wait
-	follower              // another box leads: requests are refused
-	reading               // leads, and waits for a read index
-	taking                // writes the controller epoch
+	unknown  phase = iota // no leadership information yet: requests wait
+	follower              // another node leads: requests are rejected
+	reading               // leads the ensemble, and waits for a read index
+	taking                // is writing the new controller epoch
 	active
 )
 
-// owner is the controller's state; Step alone touches it. At most one multi is under way, and
-// everything is planned on a snapshot that shows all multis before it.
+// owner is the controller's state, which only Step accesses. At most one multi is in flight, and
+// every plan is based on a snapshot that includes all earlier multis.
 type owner struct {
 	cfg      Config
 	tree     catalog.Tree
@@ -86,35 +86,35 @@ type owner struct {
 	random   io.Reader
 	log      *slog.Logger
 	post     func(message)
-	seen     func() // the message about a changed catalog was taken
+	seen     func() // called when the catalogChanged message has been taken
 	multis   *observe.Counter
 	failures *observe.Counter
 	moved    *observe.Counter
 
-	phase   phase
-	reign   int   // counts the times that this box came to lead; completions of an earlier one are dropped
-	version int32 // of controller_epoch: what every write checks
-	epoch   int32
+	phase      phase
+	generation int   // incremented on every leadership change; completions from an earlier generation are dropped
+	version    int32 // version of the controller_epoch znode, which every write checks
+	epoch      int32
 
 	now      time.Duration
 	wall     time.Time
-	retryAt  time.Duration // nothing is planned before; 0 for at once
+	retryAt  time.Duration // no planning before this time; 0 means no delay
 	requests []*pending
-	single   bool // after a refusal by the tree: one request a multi, or elections alone, to find out whose it was
+	single   bool // after the tree was full: plan one request, or only elections, per multi, to find the cause
 	inFlight bool
-	indexing bool // a read index is under way
-	unsure   bool // a multi may have been applied: a read index settles it before the next
+	indexing bool // a read index is in flight
+	unsure   bool // the last multi's outcome is unknown, so a read index must precede the next
 
 	facts     facts
-	planned   *catalog.Snapshot // what dirty was derived from
+	planned   *catalog.Snapshot // the snapshot that dirty was computed from
 	dirty     map[string]bool   // topics whose partitions may need a new state
-	electAt   time.Duration     // no elections are planned before: the tree did not take them
-	all       bool              // all of them, from sweep on
+	electAt   time.Duration     // no elections are planned before this time, because the tree was full
+	all       bool              // every topic must be checked, starting with the one named by sweep
 	sweep     string
-	balanceAt time.Duration    // preferred leaders are looked at then
-	balancing []TopicPartition // what is to be given back to its preferred leader yet
-	healAt    time.Duration    // the replicas are looked at then; 0 for not before something changes
-	weighAt   time.Duration    // brokers are asked then how much they have
+	balanceAt time.Duration    // time of the next preferred leader check
+	balancing []TopicPartition // partitions still to be returned to their preferred leaders
+	healAt    time.Duration    // time of the next replica check; 0 means only after a change
+	weighAt   time.Duration    // time of the next request for the brokers' data sizes
 	weighing  weighing
 
 	removals map[catalog.UUID]*removal
@@ -137,7 +137,7 @@ func newOwner(cfg Config, deps Deps) *owner {
 	return o
 }
 
-// Step takes what arrived, then plans the next multi if none is under way.
+// Step handles the queued messages, and then plans the next multi unless one is in flight.
 func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	o.now, o.wall = now.Mono, now.Wall
 	o.facts.now = now.Mono
@@ -149,7 +149,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 		o.readIndex()
 	}
 	for o.phase == active && !o.inFlight && !o.unsure && o.now >= o.retryAt && o.plan() {
-		// What was answered without a multi may have left requests behind that can be planned now.
+		// plan completed requests without a multi, and may be able to plan more.
 	}
 	return o.wake()
 }
@@ -173,7 +173,7 @@ func (o *owner) take(m *message) {
 	case topicDropped:
 		if r := o.removals[m.topic]; r != nil {
 			if m.err != nil {
-				o.log.Warn("a broker could not drop a deleted topic", "topic", r.name, "broker", m.broker, "error", m.err)
+				o.log.Warn("broker failed to drop a deleted topic", "topic", r.name, "broker", m.broker, "error", m.err)
 			}
 			delete(r.waiting, m.broker)
 		}
@@ -194,14 +194,14 @@ func (o *owner) request(p *pending) {
 	}
 }
 
-// lead begins or ends a reign.
+// lead handles a change of the ensemble's leadership.
 func (o *owner) lead(l catalog.Leadership) {
-	o.reign++
+	o.generation++
 	o.inFlight, o.unsure, o.indexing, o.retryAt, o.facts.acts.planned = false, false, false, 0, nil
 	for _, p := range o.requests {
 		p.inFlight, p.part = false, false
 	}
-	o.facts.epochs, o.facts.leaving, o.facts.load, o.facts.absent, o.facts.there, o.facts.bytes = epochs{}, leaving{}, load{}, nil, nil, nil
+	o.facts.epochs, o.facts.leaving, o.facts.load, o.facts.absent, o.facts.presence, o.facts.bytes = epochs{}, leaving{}, load{}, nil, nil, nil
 	o.removals = map[catalog.UUID]*removal{}
 	if !l.Leader {
 		if o.phase > follower {
@@ -214,17 +214,17 @@ func (o *owner) lead(l catalog.Leadership) {
 	o.phase = reading
 }
 
-// readIndex asks for one; Step does so whenever one is wanted and none is under way.
+// readIndex requests a read index. Step calls it whenever one is needed and none is in flight.
 func (o *owner) readIndex() {
 	o.indexing, o.retryAt = true, 0
-	reign, post := o.reign, o.post
-	o.tree.ReadIndex(func(err error) { post(message{kind: indexRead, reign: reign, err: err}) })
+	generation, post := o.generation, o.post
+	o.tree.ReadIndex(func(err error) { post(message{kind: indexRead, generation: generation, err: err}) })
 }
 
-// indexRead goes on after a read index: to the taking of the epoch, or to the next multi after an
-// uncertain one.
+// indexRead handles a completed read index. It either takes over as controller, or resumes planning
+// after a multi with an unknown outcome.
 func (o *owner) indexRead(m *message) {
-	if m.reign != o.reign {
+	if m.generation != o.generation {
 		return
 	}
 	o.indexing = false
@@ -238,8 +238,8 @@ func (o *owner) indexRead(m *message) {
 	o.unsure = false
 }
 
-// takeOver writes the controller epoch and this box's name, and what the tree lacks before anything
-// else can be written.
+// takeOver writes the next controller epoch and this node's broker id. It also creates any missing
+// parent znodes, and the cluster id.
 func (o *owner) takeOver() {
 	o.phase = taking
 	var ops []catalog.Op
@@ -260,16 +260,15 @@ func (o *owner) takeOver() {
 	if s.ClusterID == "" {
 		id := o.cfg.ClusterID
 		if id == "" {
-			drawn, err := o.facts.newID()
+			generated, err := o.facts.newID()
 			if err != nil {
-				o.log.Error("the cluster gets no id", "error", err)
+				o.log.Error("cannot generate a cluster id", "error", err)
 			}
-			id = drawn.String()
+			id = generated.String()
 		}
-		// As Kafka does where replicas outside the ISR can be elected
-		// (ConfigurationControlManager.maybeGenerateElrSafetyRecords): min.insync.replicas is a
-		// dynamic setting of the whole cluster, which begins with what the controller's own file
-		// says.
+		// min.insync.replicas is a cluster-wide dynamic setting, as in Kafka with eligible leader
+		// replicas (ConfigurationControlManager.maybeGenerateElrSafetyRecords). Initialize it from
+		// this node's configuration.
 		if _, exists := s.DefaultBrokerOverrides(); !exists {
 			ops = append(ops, create(catalog.DefaultBrokerConfigPath(), catalog.EncodeConfig(map[string]string{"min.insync.replicas": s.Base().Static.MinInSync()})))
 		}
@@ -279,19 +278,20 @@ func (o *owner) takeOver() {
 	o.multi(ops)
 }
 
-// multi sends operations; its completion comes as a message.
+// multi submits operations to the tree. The result arrives as a multiDone message.
 func (o *owner) multi(ops []catalog.Op) {
 	o.inFlight = true
 	o.multis.Inc()
-	reign, post := o.reign, o.post
+	generation, post := o.generation, o.post
 	o.tree.Multi(ops, func(results []catalog.OpResult, err error) {
-		post(message{kind: multiDone, reign: reign, results: slices.Clone(results), err: err})
+		post(message{kind: multiDone, generation: generation, results: slices.Clone(results), err: err})
 	})
 }
 
-// multiDone takes the outcome of the multi under way. When it was applied, the catalog shows it.
+// multiDone handles the result of the in-flight multi. If it was applied, the catalog already
+// reflects it.
 func (o *owner) multiDone(m *message) {
-	if m.reign != o.reign {
+	if m.generation != o.generation {
 		return
 	}
 	o.inFlight = false
@@ -301,14 +301,14 @@ func (o *owner) multiDone(m *message) {
 		return
 	}
 	if o.phase == taking {
-		o.reignBegins()
+		o.becomeActive()
 		return
 	}
 	o.finish(nil)
 }
 
-// reignBegins starts the work of the active controller with everything to be looked at.
-func (o *owner) reignBegins() {
+// becomeActive makes this node the active controller, and schedules a check of all topics.
+func (o *owner) becomeActive() {
 	s := o.catalog.Current()
 	o.phase, o.version = active, s.ControllerEpochVersion
 	o.planned, o.all, o.sweep = s, true, ""
@@ -316,10 +316,10 @@ func (o *owner) reignBegins() {
 	o.healLater(healInterval)
 	o.weighAt = o.now + weighInterval
 	o.balancing, o.balanceAt = nil, o.now+imbalanceInterval(s.Settings)
-	o.log.Info("this node is the controller", "epoch", o.epoch)
+	o.log.Info("this node is now the controller", "epoch", o.epoch)
 }
 
-// multiFailed decides what a failed multi means. Whatever it is, the next plan starts from a newer
+// multiFailed handles a failed multi. In every case, the next plan starts again from the current
 // snapshot.
 func (o *owner) multiFailed(m *message) {
 	o.failures.Inc()
@@ -328,9 +328,9 @@ func (o *owner) multiFailed(m *message) {
 	case o.phase == taking:
 		level := slog.LevelWarn
 		if errors.Is(m.err, catalog.ErrNodeExists) {
-			level = slog.LevelDebug // a broker that registered meanwhile has made the node above it
+			level = slog.LevelDebug // a registering broker has created a parent znode concurrently
 		}
-		o.log.Log(context.Background(), level, "the controller epoch was not taken", "error", m.err, "operation", firstFailed(m.results))
+		o.log.Log(context.Background(), level, "cannot write the new controller epoch; retrying", "error", m.err, "operation", firstFailed(m.results))
 		o.phase = reading
 	case errors.Is(m.err, catalog.ErrFull):
 		o.retryAt = 0
@@ -339,20 +339,20 @@ func (o *owner) multiFailed(m *message) {
 		o.unsure, o.retryAt = true, 0
 	case errors.Is(m.err, catalog.ErrNotLeader), errors.Is(m.err, catalog.ErrNoQuorum), errors.Is(m.err, catalog.ErrBusy),
 		errors.Is(m.err, catalog.ErrClosed):
-		// leadership says what follows, or it passes
+		// either transient, or a leadership change will follow
 	case len(m.results) > 0 && errors.Is(m.results[0].Err, catalog.ErrBadVersion):
-		o.log.Warn("another controller has taken the epoch", "epoch", o.epoch)
+		o.log.Warn("another controller has written a newer controller epoch", "epoch", o.epoch)
 		o.phase = reading
 	default:
-		o.log.Error("a multi was refused: this is a bug in cairn", "error", m.err, "operation", firstFailed(m.results))
+		o.log.Error("the replicated tree rejected the controller's multi: this is a bug in cairn", "error", m.err, "operation", firstFailed(m.results))
 	}
 	o.release()
 }
 
-// refusedAsFull decides whose growth the tree has refused. As long as it can be that of several,
-// they are tried one by one; a request that is refused alone is failed, whether it was about to be
-// answered or had more to write, because it would fail again. Elections that are refused alone
-// wait: they must not keep requests waiting, deletions above all.
+// refusedAsFull handles a multi that was rejected because the tree is full. It first switches to
+// one request per multi, to find the cause. A request that is rejected on its own fails, even if it
+// is partly written, because a retry would be rejected too. Elections that are rejected on their
+// own are postponed, so that they do not block requests, especially deletions.
 func (o *owner) refusedAsFull(cause error) {
 	if !o.single {
 		o.single = true
@@ -360,13 +360,13 @@ func (o *owner) refusedAsFull(cause error) {
 	}
 	alone := slices.IndexFunc(o.requests, func(p *pending) bool { return p.part })
 	if alone < 0 {
-		o.log.Warn("the tree takes no more", "error", cause)
-		o.electAt, o.retryAt = o.now+fullDelay, o.now+retryDelay // nor is anything healed before electAt
+		o.log.Warn("the replicated tree is full; postponing elections and replica moves", "error", cause)
+		o.electAt, o.retryAt = o.now+fullDelay, o.now+retryDelay // replica moves also wait until electAt
 		return
 	}
 	p := o.requests[alone]
 	o.requests = slices.Delete(o.requests, alone, alone+1)
-	p.plan.fail(refuse(kerr.PolicyViolation, "the cluster's tree takes no more: %v", cause))
+	p.plan.fail(refuse(kerr.PolicyViolation, "cannot store the change: %v", cause))
 	p.release()
 }
 
@@ -374,7 +374,7 @@ func firstFailed(results []catalog.OpResult) int {
 	return slices.IndexFunc(results, func(r catalog.OpResult) bool { return r.Err != nil && !errors.Is(r.Err, catalog.ErrRolledBack) })
 }
 
-// release gives the requests of the multi under way back to planning.
+// release returns the requests of a failed multi to planning, and schedules a check of all topics.
 func (o *owner) release() {
 	for _, p := range o.requests {
 		p.inFlight, p.part = false, false
@@ -382,7 +382,8 @@ func (o *owner) release() {
 	o.planned, o.all, o.sweep = nil, true, ""
 }
 
-// finish answers the requests of the multi that was applied, or fails them.
+// finish completes the requests that were waiting for the multi: successfully if err is nil, and
+// otherwise with err.
 func (o *owner) finish(err *Error) {
 	kept := o.requests[:0]
 	for _, p := range o.requests {
@@ -411,7 +412,8 @@ func (o *owner) failAll(err *Error) {
 	o.requests = o.requests[:0]
 }
 
-// expire fails what has waited too long. A request of the multi under way is left to it.
+// expire fails the requests that have timed out, except those that the in-flight multi will
+// complete.
 func (o *owner) expire() {
 	kept := o.requests[:0]
 	for _, p := range o.requests {
@@ -426,7 +428,7 @@ func (o *owner) expire() {
 	o.requests = kept
 }
 
-// wake is when something is due that no message will announce.
+// wake returns the owner's next deadline, or 0 if there is none.
 func (o *owner) wake() time.Duration {
 	var at time.Duration
 	due := func(t time.Duration) {
@@ -449,7 +451,7 @@ func (o *owner) wake() time.Duration {
 		timers = append(timers, o.healAt, o.balanceAt)
 	}
 	for _, t := range timers {
-		if t > o.now { // what is overdue waits for something that a message will announce
+		if t > o.now { // overdue work is blocked on something that a message will signal
 			due(t)
 		}
 	}

@@ -10,9 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// load is how many replicas each broker has, and of how many partitions it is the preferred leader,
-// in a snapshot. It follows from one snapshot to any other at the cost of what differs between
-// them.
+// load counts each broker's replicas and preferred leaderships in a snapshot. Updating it to
+// another snapshot costs time proportional to the difference between the two.
 type load struct {
 	at      *catalog.Snapshot
 	brokers map[int32]brokerLoad
@@ -20,8 +19,7 @@ type load struct {
 
 type brokerLoad struct{ replicas, leaders int }
 
-// follow brings the counts to a snapshot. Replicas count from the moment at which they are wanted,
-// and until they are not.
+// follow updates the counts to snapshot s. During a reassignment, the target replicas are counted.
 func (l *load) follow(s *catalog.Snapshot) {
 	if l.at == s {
 		return
@@ -36,8 +34,9 @@ func (l *load) follow(s *catalog.Snapshot) {
 	l.at = s
 }
 
-// topic counts the partitions of a topic that another state of it does not have: a change of the
-// replicas makes all of them anew, and one of a state keeps them.
+// topic adds by to the counts for each partition of t whose replicas differ in other. Comparing the
+// slices' addresses is enough: an assignment change reallocates all replica slices, and a state
+// change keeps them.
 func (l *load) topic(t, other *catalog.Topic, by int) {
 	if t == nil {
 		return
@@ -49,7 +48,7 @@ func (l *load) topic(t, other *catalog.Topic, by int) {
 	}
 }
 
-// add counts one partition's replicas, or takes them away.
+// add adds by (1 or -1) to the counts for one partition's replicas.
 func (l *load) add(replicas []int32, by int) {
 	for i, id := range replicas {
 		b := l.brokers[id]
@@ -61,25 +60,25 @@ func (l *load) add(replicas []int32, by int) {
 	}
 }
 
-// site is a broker that may be given replicas.
+// site is a candidate broker for replica placement.
 type site struct {
-	id   int32
-	rack string
-	turn int // the place in the order of a topic: what is equal otherwise goes round
-	room int // 1 to 11: how much of the space for logs is left
+	id        int32
+	rack      string
+	rotation  int // position in the topic's round-robin order, which breaks ties
+	freeSpace int // free space for logs, on a scale from 1 to 11
 
 	load                          brokerLoad
-	topicReplicas, topicPreferred int // of the topic that is placed
+	topicReplicas, topicPreferred int // counts for the topic being placed
 }
 
-// sites are the brokers that can take replicas, in the order in which a topic goes round. Those
-// that are about to stop, or whose directories have all failed, are left out as long as factor
-// others are there.
+// sites returns the brokers that can take replicas, with their round-robin positions for the topic.
+// Brokers that are shutting down or have no working log directory are omitted, provided that factor
+// others remain.
 func sites(s *catalog.Snapshot, f *facts, topic catalog.UUID, factor int) []*site {
 	f.load.follow(s)
 	var good, all []*site
 	for b := range s.Brokers() {
-		at := &site{id: b.ID, rack: b.Rack, room: 11 - b.UsedTenths, load: f.load.brokers[b.ID]}
+		at := &site{id: b.ID, rack: b.Rack, freeSpace: 11 - b.UsedTenths, load: f.load.brokers[b.ID]}
 		all = append(all, at)
 		if !f.leaving.has(s, b.ID) && (len(b.LogDirs) == 0 || slices.ContainsFunc(b.LogDirs, func(d catalog.LogDir) bool { return !d.Failed })) {
 			good = append(good, at)
@@ -91,20 +90,25 @@ func sites(s *catalog.Snapshot, f *facts, topic catalog.UUID, factor int) []*sit
 	if n := len(all); n > 0 {
 		start := int(binary.BigEndian.Uint32(topic[:4]) % uint32(n))
 		for i, at := range all {
-			at.turn = (i - start + n) % n
+			at.rotation = (i - start + n) % n
 		}
 	}
 	return all
 }
 
-// place spreads partitions over the brokers. Each is led first by the broker that leads the fewest
-// of the topic, and then of all; its other replicas go to racks that have none of it yet, and there
-// to those with the fewest replicas, of the topic and then of all. Of all, a broker has its share
-// by the space that it has left: one whose disk is half full is given half as many as an empty one.
-// What is equal goes round, from a broker that the topic's id decides, and followers are shifted
-// with every round, so that what a lost broker led is taken over by many. A rack without a name is
-// one as others are, as in Kafka's StripedReplicaPlacer; unlike there, the counts are those of the
-// whole cluster: many small topics would not balance.
+// place assigns replicas to new partitions:
+//
+//   - The preferred leader is the broker that leads the fewest partitions of this topic, and then
+//     the fewest overall.
+//   - Followers go to racks that have no replica of the partition yet. Within those, they go to the
+//     broker with the fewest replicas of this topic, and then the fewest overall.
+//   - The overall counts are weighted by free space, so a broker with a half-full disk gets half as
+//     many replicas as one with an empty disk.
+//   - Ties are broken round-robin, from a broker that the topic id determines. Followers shift with
+//     every round, so that a failed broker's leaderships spread over many others.
+//
+// As in Kafka's StripedReplicaPlacer, brokers without a rack form one rack. Unlike it, place uses
+// cluster-wide counts, because many small topics would not balance otherwise.
 func place(s *catalog.Snapshot, f *facts, topic catalog.UUID, first, partitions, factor int) ([][]int32, *Error) {
 	all := sites(s, f, topic, factor)
 	n := len(all)
@@ -128,15 +132,15 @@ func place(s *catalog.Snapshot, f *facts, topic catalog.UUID, first, partitions,
 	}
 	replicas := make([][]int32, partitions)
 	for i := range replicas {
-		turn := first + i
+		rotation := first + i
 		leader := slices.MinFunc(all, func(a, b *site) int {
 			return cmp.Or(cmp.Compare(a.topicPreferred, b.topicPreferred), compareShares(a, b, a.load.leaders, b.load.leaders),
-				compareShares(a, b, a.load.replicas, b.load.replicas), cmp.Compare(a.after(turn, n), b.after(turn, n)))
+				compareShares(a, b, a.load.replicas, b.load.replicas), cmp.Compare(a.after(rotation, n), b.after(rotation, n)))
 		})
 		chosen := []*site{leader}
 		leader.took(true, true)
 		for len(chosen) < factor {
-			next := nextSite(all, chosen, leader.turn+1+turn/n)
+			next := nextSite(all, chosen, leader.rotation+1+rotation/n)
 			next.took(false, true)
 			chosen = append(chosen, next)
 		}
@@ -147,15 +151,17 @@ func place(s *catalog.Snapshot, f *facts, topic catalog.UUID, first, partitions,
 	return replicas, nil
 }
 
-// compareShares compares what two sites would have with one more, each by its room.
+// compareShares compares the loads that a and b would have after taking one more, relative to their
+// free space.
 func compareShares(a, b *site, hasA, hasB int) int {
-	return cmp.Compare((hasA+1)*b.room, (hasB+1)*a.room)
+	return cmp.Compare((hasA+1)*b.freeSpace, (hasB+1)*a.freeSpace)
 }
 
-// after is how far a site stands from the one whose turn it is.
-func (at *site) after(turn, n int) int { return ((at.turn-turn)%n + n) % n }
+// after returns the site's distance from the position rotation in the round-robin order.
+func (at *site) after(rotation, n int) int { return ((at.rotation-rotation)%n + n) % n }
 
-// took notes a replica of the topic; fresh says that the load does not count it yet.
+// took counts a replica of the topic on this site. fresh means that the cluster-wide load does not
+// include it yet.
 func (at *site) took(preferred, fresh bool) {
 	at.topicReplicas++
 	if fresh {
@@ -169,8 +175,9 @@ func (at *site) took(preferred, fresh bool) {
 	}
 }
 
-// nextSite is the best one beside those that a partition has; nil if it has all.
-func nextSite(all, has []*site, turn int) (best *site) {
+// nextSite returns the best site for a partition's next replica, excluding those in has. It returns
+// nil if none is left.
+func nextSite(all, has []*site, rotation int) (best *site) {
 	inRack := func(rack string) (n int) {
 		for _, at := range has {
 			if at.rack == rack {
@@ -186,7 +193,7 @@ func nextSite(all, has []*site, turn int) (best *site) {
 		}
 		rack := inRack(at.rack)
 		if best == nil || cmp.Or(cmp.Compare(rack, bestRack), cmp.Compare(at.topicReplicas, best.topicReplicas),
-			compareShares(at, best, at.load.replicas, best.load.replicas), cmp.Compare(at.after(turn, len(all)), best.after(turn, len(all)))) < 0 {
+			compareShares(at, best, at.load.replicas, best.load.replicas), cmp.Compare(at.after(rotation, len(all)), best.after(rotation, len(all)))) < 0 {
 			best, bestRack = at, rack
 		}
 	}

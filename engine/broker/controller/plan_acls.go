@@ -9,24 +9,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// aclsMax bounds the ACLs of the cluster: every node keeps them in memory, twice.
+// aclsMax limits the ACLs in the cluster, because every node keeps two copies of them in memory.
 const aclsMax = 10_000
 
-// ACLResult is the answer for one ACL that was to be made.
+// ACLResult is the result of creating one ACL.
 type ACLResult struct{ Err *Error }
 
-// DeletedACLs is the answer for one filter: the ACLs that it named.
+// DeletedACLs is the result for one filter: the ACLs that it matched.
 type DeletedACLs struct {
 	Err  *Error
 	ACLs []acl.Binding
 }
 
-// CreateACLs adds ACLs. Answers come in their order; one that is there already is no error.
+// CreateACLs adds ACLs. The results are in request order. An ACL that already exists is not an
+// error.
 func (c *Controller) CreateACLs(acls []acl.Binding, done func([]ACLResult)) {
 	c.submit(&granting{acls: acls, done: done}, requestTimeout)
 }
 
-// DeleteACLs deletes the ACLs that filters name. Answers come in the order of the filters.
+// DeleteACLs deletes the ACLs that match the filters. The results are in the order of the filters.
 func (c *Controller) DeleteACLs(filters []acl.Filter, done func([]DeletedACLs)) {
 	c.submit(&revoking{filters: filters, done: done}, requestTimeout)
 }
@@ -67,8 +68,8 @@ func (g *granting) answer() { g.done(g.results) }
 
 func (g *granting) fail(err *Error) { g.done(slices.Repeat([]ACLResult{{err}}, len(g.acls))) }
 
-// revoking plans DeleteACLs. What the filters name is found once, before anything is deleted: two
-// filters may name the same ACL, and many ACLs take more than one multi.
+// revoking plans DeleteACLs. The filters are matched once, before anything is deleted, because two
+// filters may match the same ACL and the deletion may take several multis.
 type revoking struct {
 	filters []acl.Filter
 	done    func([]DeletedACLs)
@@ -92,7 +93,7 @@ func (r *revoking) step(w *work, _ *facts) outcome {
 	return ready
 }
 
-// find looks for what the filters name. Together they may name as many ACLs as there can be
+// find matches the filters. In total they may match at most aclsMax ACLs
 // (AclControlManager.deleteAclsForFilter).
 func (r *revoking) find(acls *acl.Set) {
 	r.results = make([]DeletedACLs, len(r.filters))

@@ -7,19 +7,20 @@ import (
 	"cairn/engine/broker/settings"
 )
 
-// Leadership goes back to the preferred replicas by itself, by the rule of Kafka's
+// Leadership returns to the preferred replicas automatically, as with Kafka's
 // auto.leader.rebalance.enable (KafkaController.checkAndTriggerAutoLeaderRebalance; the KRaft
-// controller has dropped the percentage): every so often, for the brokers that do not lead more
-// than a tenth of what they should, and never where the preferred replica is not in sync, or
-// replicas are being reassigned.
+// controller has dropped the percentage). The check runs periodically. It moves leadership back to
+// a broker if others lead more than leader.imbalance.per.broker.percentage of its preferred
+// partitions. It skips partitions whose preferred replica is not in sync, or that are being
+// reassigned.
 
-// imbalanceInterval is leader.imbalance.check.interval.seconds; some decades stand for ever.
+// imbalanceInterval returns leader.imbalance.check.interval.seconds, capped at a few decades.
 func imbalanceInterval(s *settings.Broker) time.Duration {
 	return time.Second * time.Duration(min(max(s.Int("leader.imbalance.check.interval.seconds"), 1), 1<<30))
 }
 
-// misled are the partitions that should go back to their preferred leaders.
-func misled(s *catalog.Snapshot, percentage int64) []TopicPartition {
+// imbalanced returns the partitions whose leadership should return to their preferred replicas.
+func imbalanced(s *catalog.Snapshot, percentage int64) []TopicPartition {
 	preferred, others := map[int32]int{}, map[int32]int{}
 	each := func(f func(t *catalog.Topic, index int32, p *catalog.Partition)) {
 		for t := range s.Topics() {
@@ -32,28 +33,28 @@ func misled(s *catalog.Snapshot, percentage int64) []TopicPartition {
 	}
 	each(func(_ *catalog.Topic, _ int32, p *catalog.Partition) {
 		preferred[p.Replicas[0]]++
-		if strays(s, p) {
+		if ledByOther(s, p) {
 			others[p.Replicas[0]]++
 		}
 	})
 	var list []TopicPartition
 	each(func(t *catalog.Topic, index int32, p *catalog.Partition) {
 		first := p.Replicas[0]
-		if strays(s, p) && int64(others[first])*100 > percentage*int64(preferred[first]) {
+		if ledByOther(s, p) && int64(others[first])*100 > percentage*int64(preferred[first]) {
 			list = append(list, TopicPartition{t.Name, index})
 		}
 	})
 	return list
 }
 
-// strays reports whether another broker than the preferred one leads.
-func strays(s *catalog.Snapshot, p *catalog.Partition) bool {
+// ledByOther reports whether a broker other than the preferred replica leads the partition.
+func ledByOther(s *catalog.Snapshot, p *catalog.Partition) bool {
 	leader := s.LeaderOf(p)
 	return leader != catalog.NoLeader && leader != p.Replicas[0]
 }
 
-// planBalance gives partitions back to their preferred leaders, when that is due and as far as the
-// multi has room. What a failed multi has lost comes again with the next round.
+// planBalance plans preferred leader elections when the check is due, until the multi is full.
+// Elections that are lost with a failed multi are found again by the next check.
 func (o *owner) planBalance(w *work) {
 	if !o.registered(w.now) {
 		return
@@ -63,7 +64,7 @@ func (o *owner) planBalance(w *work) {
 		o.balanceAt = o.now + imbalanceInterval(s)
 		o.balancing = nil
 		if s.Bool("auto.leader.rebalance.enable") && !w.now.Rebalance.Paused {
-			o.balancing = misled(w.now, s.Int("leader.imbalance.per.broker.percentage"))
+			o.balancing = imbalanced(w.now, s.Int("leader.imbalance.per.broker.percentage"))
 		}
 	}
 	for len(o.balancing) > 0 && !w.full() {
@@ -74,13 +75,13 @@ func (o *owner) planBalance(w *work) {
 			continue
 		}
 		p := t.Partition(tp.Partition)
-		if p == nil || !p.HasState || p.Reassigning() || !strays(w.now, p) {
+		if p == nil || !p.HasState || p.Reassigning() || !ledByOther(w.now, p) {
 			continue
 		}
 		next, changed := elect(w.now, &o.facts, t, tp.Partition, p, preferredElection)
 		if changed && next.Leader == p.Replicas[0] {
 			w.do(setState(t, tp.Partition, next))
-			o.facts.acts.plan("partitions are led by their preferred node again")
+			o.facts.acts.plan("partition(s) returned to the preferred leader")
 		}
 	}
 }

@@ -13,22 +13,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Bounds of what one resource may be given.
+// Limits on the number and total size of one resource's settings.
 const (
 	overridesMax     = 500
 	overrideBytesMax = 64 << 10
 )
 
-// multiFull is no answer: the multi is full before a resource is planned.
+// multiFull is a sentinel that never reaches a client: the multi filled up before the resource was
+// planned.
 var multiFull = &Error{}
 
-// alteration plans AlterConfigs and IncrementalAlterConfigs: each resource as one, all of it or
-// nothing.
+// alteration plans AlterConfigs and IncrementalAlterConfigs. The changes to each resource are
+// atomic.
 type alteration struct {
 	req     AlterConfigs
 	done    func([]ResourceResult)
 	results []ResourceResult
-	times   map[resourceKey]int // how often each resource stands in the request
+	times   map[resourceKey]int // how often each resource occurs in the request
 }
 
 type resourceKey struct {
@@ -40,8 +41,8 @@ func (a *alteration) step(w *work, f *facts) outcome {
 	if a.req.ValidateOnly {
 		w = w.trial()
 	}
-	// A step begins from the first resource again: what an earlier step has planned is either
-	// there, and then comes out as no change, or was lost.
+	// Every step restarts from the first resource. A change that an earlier step planned has either
+	// been applied, and is now a no-op, or was lost and is planned again.
 	a.results = a.results[:0]
 	if a.times == nil {
 		a.times = make(map[resourceKey]int, len(a.req.Resources))
@@ -62,8 +63,9 @@ func (a *alteration) step(w *work, f *facts) outcome {
 	return ready
 }
 
-// resource plans one resource; the order of the checks and their texts are Kafka's
-// (ConfigAdminManager, ConfigurationControlManager). multiFull says that it must be stepped again.
+// resource plans the changes to one resource. The order of the checks and their messages match
+// Kafka (ConfigAdminManager, ConfigurationControlManager). It returns multiFull if the request
+// needs another step.
 func (a *alteration) resource(w *work, r ResourceChange) *Error {
 	if a.times[resourceKey{r.Type, r.Name}] > 1 {
 		return refuse(kerr.InvalidRequest, "Each resource must appear at most once.")
@@ -77,11 +79,11 @@ func (a *alteration) resource(w *work, r ResourceChange) *Error {
 	case BrokerResource:
 		return a.broker(w, r)
 	case BrokerLoggerResource:
-		return refuse(kerr.InvalidRequest, "cairn's log level is set with --log-level; it has no loggers of its own names.")
+		return refuse(kerr.InvalidRequest, "cairn has no named loggers; set the log level with --log-level.")
 	case GroupResource:
 		return a.group(w, r)
 	case ClientMetricsResource:
-		return refuse(kerr.InvalidRequest, "cairn keeps no settings of this kind of resource yet: type %d.", r.Type)
+		return refuse(kerr.InvalidRequest, "cairn does not support settings for resource type %d.", r.Type)
 	}
 	return refuse(kerr.InvalidRequest, "Unknown resource type %d", r.Type)
 }
@@ -107,7 +109,7 @@ func checkChanges(changes []ConfigChange) *Error {
 	return nil
 }
 
-// apply gives the settings that a resource will have.
+// apply returns a resource's settings after the changes.
 func (a *alteration) apply(current map[string]string, changes []ConfigChange, topic bool) (map[string]string, *Error) {
 	next := map[string]string{}
 	if a.req.Incremental {
@@ -140,14 +142,14 @@ func (a *alteration) apply(current map[string]string, changes []ConfigChange, to
 	return next, nil
 }
 
-// checkSize bounds what one resource may be given: it is one znode.
+// checkSize limits a resource's settings, which must fit in one znode.
 func checkSize(overrides map[string]string) *Error {
 	size := 0
 	for name, value := range overrides {
 		size += len(name) + len(value)
 	}
 	if len(overrides) > overridesMax || size > overrideBytesMax {
-		return refuse(kerr.PolicyViolation, "%d settings of %d bytes: one resource may have %d of %d bytes", len(overrides), size, overridesMax, overrideBytesMax)
+		return refuse(kerr.PolicyViolation, "The resource's settings are too large: count %d, %d bytes. The maximum is %d settings and %d bytes.", len(overrides), size, overridesMax, overrideBytesMax)
 	}
 	return nil
 }
@@ -196,7 +198,7 @@ func (a *alteration) broker(w *work, r ResourceChange) *Error {
 	own := w.now.Settings
 	if r.Name != "" {
 		id, err := strconv.ParseInt(r.Name, 10, 32)
-		if err != nil || strconv.FormatInt(id, 10) != r.Name { // 01 would be broker 1 once more
+		if err != nil || strconv.FormatInt(id, 10) != r.Name { // reject 01 as an alias for broker 1
 			return refuse(kerr.InvalidRequest, "Node id must be an integer, but it is: %s", r.Name)
 		}
 		if id < 0 {
@@ -225,7 +227,7 @@ func (a *alteration) broker(w *work, r ResourceChange) *Error {
 	}
 	op := put(exists, path, catalog.EncodeConfig(next))
 	after := tried(w, op)
-	if err := unkept(w.now, after); err != nil {
+	if err := checkTopicsDurability(w.now, after); err != nil {
 		return refuse(kerr.InvalidRequest, "%v", err)
 	}
 	if after.Settings != w.now.Settings {
@@ -239,7 +241,8 @@ func (a *alteration) broker(w *work, r ResourceChange) *Error {
 	return nil
 }
 
-// groupNameMax bounds the name of a group that has settings, in bytes: it is the name of a znode.
+// groupNameMax is the maximum length in bytes of the name of a group with settings, because the
+// name becomes a znode name.
 const groupNameMax = 1000
 
 func (a *alteration) group(w *work, r ResourceChange) *Error {
@@ -247,7 +250,7 @@ func (a *alteration) group(w *work, r ResourceChange) *Error {
 		return refuse(kerr.InvalidRequest, "Default group resources are not allowed.")
 	}
 	if len(r.Name) > groupNameMax {
-		return refuse(kerr.InvalidRequest, "The name of a group with settings may have %d bytes, this one has %d", groupNameMax, len(r.Name))
+		return refuse(kerr.InvalidRequest, "A group can have settings only if its name is at most %d bytes long, but this name has %d bytes.", groupNameMax, len(r.Name))
 	}
 	current, exists := w.now.GroupOverrides(r.Name)
 	next, refused := a.apply(current, r.Changes, true)
@@ -260,15 +263,16 @@ func (a *alteration) group(w *work, r ResourceChange) *Error {
 	path := catalog.GroupConfigPath(r.Name)
 	switch {
 	case exists && len(next) == 0:
-		w.do(remove(path)) // groups come and go, and nobody would take it away later
+		w.do(remove(path)) // delete the empty znode now: deleting the group would not remove it
 	case !maps.Equal(current, next):
 		w.do(put(exists, path, catalog.EncodeConfig(next)))
 	}
 	return nil
 }
 
-// unkept finds a topic whose durability a broker's setting would promise and not keep.
-func unkept(before, after *catalog.Snapshot) error {
+// checkTopicsDurability returns an error if the new broker settings would give a topic a flush
+// setting that cairn does not honour.
+func checkTopicsDurability(before, after *catalog.Snapshot) error {
 	if before.Settings == after.Settings {
 		return nil
 	}
@@ -283,17 +287,17 @@ func unkept(before, after *catalog.Snapshot) error {
 	return nil
 }
 
-// tried is the snapshot that an operation will make.
+// tried returns the snapshot that op would produce, without planning op.
 func tried(w *work, op catalog.Op) *catalog.Snapshot {
 	trial := w.trial()
 	trial.do(op)
 	return trial.now
 }
 
-// endEligible takes the eligible leaders from the partitions of a topic, as its settings will be,
-// that have enough in-sync replicas then, before those are written: with fewer to wait for, a
-// leader acknowledges without them (KIP-966; ReplicationControlManager clears them with such a
-// change). It returns false when the multi is full first.
+// endEligible clears the ELR of each partition whose ISR is large enough under the topic's new
+// settings. It must be planned before those settings, because with a lower min.insync.replicas the
+// leader acknowledges writes that the ELR's members lack (KIP-966; ReplicationControlManager also
+// clears the ELR on such a change). It returns false if the multi fills up first.
 func endEligible(w *work, t *catalog.Topic) bool {
 	for i, p := range t.Partitions {
 		if len(p.ELR) == 0 || len(p.ISR) < t.Settings.EffectiveMinISR(p.Factor()) {

@@ -10,14 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// partitionsPerRequestMax is Kafka's bound on one request (ReplicationControlManager,
-// MAX_PARTITIONS_PER_BATCH).
+// partitionsPerRequestMax is Kafka's limit on the partitions created by one request
+// (ReplicationControlManager, MAX_PARTITIONS_PER_BATCH).
 const partitionsPerRequestMax = 10_000
 
 // topicNameMax is the longest topic name (org.apache.kafka.common.internals.Topic).
 const topicNameMax = 249
 
-// metadataTopic is the name of Kafka's metadata log, which nobody may create.
+// metadataTopic is the name of Kafka's metadata log, which clients may not create.
 const metadataTopic = "__cluster_metadata"
 
 // creation plans CreateTopics.
@@ -30,13 +30,15 @@ type creation struct {
 	checked bool
 }
 
-// topicCreation is one topic of the request. The id is drawn once: a topic of this name and id that
-// is found on a later step is the one that this request has made.
+// topicCreation is one topic of the request. Its id is generated once, so a later step can
+// recognize the topic that this request created by its name and id.
 type topicCreation struct {
-	req    NewTopic
-	id     catalog.UUID
-	auto   bool // the replication factor was left to the controller
-	found  bool // an earlier step's topic was there: what is gone then was deleted, and is not made again
+	req  NewTopic
+	id   catalog.UUID
+	auto bool // the replication factor was left to the controller
+	// a step has seen the created topic; if it is gone later, it was deleted and is not created
+	// again
+	found  bool
 	result *CreatedTopic
 }
 
@@ -72,7 +74,8 @@ func (c *creation) step(w *work, f *facts) outcome {
 	return ready
 }
 
-// check refuses what needs no catalog: names that stand there twice, too much at a time.
+// check performs the validation that needs no catalog: duplicate and reserved names, and the total
+// number of partitions.
 func (c *creation) check() {
 	c.checked = true
 	var total int64
@@ -113,8 +116,8 @@ func (c *creation) fail(err *Error) {
 	c.done(results)
 }
 
-// step plans one topic. finished is false when the multi is full or nobody lives who could lead the
-// partitions yet.
+// step plans the creation of one topic. finished is false if the multi is full, or if no broker can
+// lead the partitions yet.
 func (t *topicCreation) step(w *work, f *facts, trial bool) (result *CreatedTopic, finished bool) {
 	existing := w.now.Topic(t.req.Name)
 	switch made := t.made(existing); {
@@ -136,7 +139,7 @@ func (t *topicCreation) step(w *work, f *facts, trial bool) (result *CreatedTopi
 		return refused(err)
 	}
 	if f.partitionsMax > 0 && w.now.PartitionCount()+len(replicas) > f.partitionsMax {
-		return refused(refuse(kerr.PolicyViolation, "This cluster takes at most %d partitions and has %d.", f.partitionsMax, w.now.PartitionCount()))
+		return refused(refuse(kerr.PolicyViolation, "The cluster's limit of %d partitions would be exceeded; it already has %d.", f.partitionsMax, w.now.PartitionCount()))
 	}
 	assignment := catalog.TopicAssignment{ID: t.id, Partitions: replicas, AutoReplication: auto, Placed: len(t.req.Assignments) > 0}
 	if len(overrides) > 0 || w.now.HasTopicConfig(t.req.Name) {
@@ -149,7 +152,7 @@ func (t *topicCreation) step(w *work, f *facts, trial bool) (result *CreatedTopi
 	return t.continueWith(w, f, w.now.Topic(t.req.Name))
 }
 
-// made reports whether a topic that is there is the one that an earlier step has made.
+// made reports whether existing is the topic that an earlier step created.
 func (t *topicCreation) made(existing *catalog.Topic) bool {
 	if existing == nil || t.id.IsZero() || existing.ID != t.id {
 		return false
@@ -158,8 +161,8 @@ func (t *topicCreation) made(existing *catalog.Topic) bool {
 	return true
 }
 
-// continueWith plans the states of a topic that is there, and finds the answer once every partition
-// has one.
+// continueWith plans the initial partition states of an existing topic, and returns the result once
+// every partition has a state.
 func (t *topicCreation) continueWith(w *work, f *facts, topic *catalog.Topic) (*CreatedTopic, bool) {
 	if !initialStates(w, f, topic.Name) {
 		return nil, false
@@ -180,7 +183,7 @@ func (t *topicCreation) created(topic *catalog.Topic) *CreatedTopic {
 	}
 }
 
-// newOverrides are the settings of a new topic, checked.
+// newOverrides validates and returns the settings of a new topic.
 func newOverrides(s *catalog.Snapshot, configs []ConfigValue) (map[string]string, *Error) {
 	var null []string
 	overrides := map[string]string{}
@@ -203,8 +206,9 @@ func newOverrides(s *catalog.Snapshot, configs []ConfigValue) (map[string]string
 	return overrides, nil
 }
 
-// CheckName refuses names that cannot be topics' and names that are taken or would collide: metrics
-// know no difference between '.' and '_' (org.apache.kafka.common.internals.Topic).
+// CheckName returns an error if name is invalid, is taken, or collides with another topic. Names
+// collide if they differ only in '.' and '_', which metric names cannot distinguish
+// (org.apache.kafka.common.internals.Topic).
 func CheckName(s *catalog.Snapshot, name string) error {
 	if err := checkName(s, name); err != nil {
 		return err
@@ -228,7 +232,7 @@ func checkName(s *catalog.Snapshot, name string) *Error {
 	return nil
 }
 
-// invalidName says why a name cannot be a topic's; empty for a good one. The texts are Kafka's.
+// invalidName returns Kafka's message for why a topic name is invalid, or "" if it is valid.
 func invalidName(name string) string {
 	switch {
 	case name == "":
@@ -247,12 +251,12 @@ func invalidName(name string) string {
 	return ""
 }
 
-// assignNew chooses or checks the replicas of a new topic, and draws its id.
+// assignNew generates a new topic's id, and chooses its replicas or validates the requested ones.
 func assignNew(s *catalog.Snapshot, f *facts, t *topicCreation) (replicas [][]int32, auto bool, err *Error) {
 	if t.id.IsZero() {
-		id, drawErr := f.newID()
-		if drawErr != nil {
-			return nil, false, AsError(drawErr)
+		id, idErr := f.newID()
+		if idErr != nil {
+			return nil, false, AsError(idErr)
 		}
 		t.id = id
 	}
@@ -277,7 +281,7 @@ func assignNew(s *catalog.Snapshot, f *facts, t *topicCreation) (replicas [][]in
 	return replicas, auto || t.auto, err
 }
 
-// manual checks an assignment that was asked for.
+// manual validates a manual replica assignment.
 func manual(s *catalog.Snapshot, req NewTopic) ([][]int32, *Error) {
 	if req.ReplicationFactor != -1 {
 		return nil, refuse(kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
@@ -308,8 +312,8 @@ func manual(s *catalog.Snapshot, req NewTopic) ([][]int32, *Error) {
 	return replicas, nil
 }
 
-// checkReplicas refuses replicas that cannot be: none, twice, unknown, or not as many as factor
-// when that is not 0.
+// checkReplicas rejects a replica list that is empty, has a duplicate or unregistered broker, or
+// whose length differs from a nonzero factor.
 func checkReplicas(s *catalog.Snapshot, brokers []int32, factor int) *Error {
 	if len(brokers) == 0 {
 		return refuse(kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
@@ -330,8 +334,8 @@ func checkReplicas(s *catalog.Snapshot, brokers []int32, factor int) *Error {
 	return nil
 }
 
-// internalCreation makes one of Kafka's own topics with the partitions and settings that the broker
-// has for it.
+// internalCreation returns the creation of an internal topic, with the partition count and settings
+// that the broker is configured with.
 func internalCreation(s *catalog.Snapshot, name string) *topicCreation {
 	kind := "offsets.topic"
 	if name == catalog.TransactionStateTopic {
@@ -346,8 +350,8 @@ func internalCreation(s *catalog.Snapshot, name string) *topicCreation {
 	return &topicCreation{req: req, auto: auto}
 }
 
-// ensuring plans a topic that somebody needs: it is ready when the topic is there with all its
-// leaders, whoever made it.
+// ensuring plans EnsureTopic. It is ready when the topic exists and all its partitions have a
+// state, regardless of which request created it.
 type ensuring struct {
 	name     string
 	done     func(error)

@@ -9,13 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// deletion plans DeleteTopics. It marks the topics and is ready when they are gone; removal (below)
-// takes them away.
+// deletion plans DeleteTopics. It marks the topics for deletion, and is ready when a removal has
+// deleted them.
 type deletion struct {
 	req     DeleteTopics
 	done    func([]DeletedTopic)
 	results []DeletedTopic
-	targets []target // what was found; decided once, so that a topic that is created again meanwhile is left alone
+	targets []target // resolved once, so that a topic that is recreated meanwhile is not deleted
 	checked bool
 }
 
@@ -49,7 +49,7 @@ func (d *deletion) step(w *work, f *facts) outcome {
 	return again
 }
 
-// check resolves names and ids; the texts are Kafka's (ControllerApis.deleteTopics).
+// check resolves the names and ids. The error messages match Kafka (ControllerApis.deleteTopics).
 func (d *deletion) check(s *catalog.Snapshot) {
 	d.checked = true
 	answerWith := func(name *string, id catalog.UUID, err *Error) {
@@ -143,11 +143,12 @@ func (d *deletion) fail(err *Error) {
 	d.done(d.results)
 }
 
-// dropTimeout is how long removal waits for brokers to say that they have dropped a topic. One that
-// does not say it finds the topic gone later, and sets what it holds aside.
+// dropTimeout is how long a removal waits for brokers to confirm that they have dropped a topic. A
+// broker that misses it later finds the topic gone from the catalog, and moves its replicas aside.
 const dropTimeout = 10 * time.Second
 
-// removal takes a marked topic away: first the brokers that hold it drop it, then its znodes go.
+// removal tracks the deletion of a marked topic. Its brokers drop their replicas first, and then
+// its znodes are deleted.
 type removal struct {
 	topic   catalog.UUID
 	name    string
@@ -155,7 +156,7 @@ type removal struct {
 	until   time.Duration
 }
 
-// holders are the registered brokers that hold replicas of a topic.
+// holders returns the registered brokers that hold replicas of a topic.
 func holders(s *catalog.Snapshot, t *catalog.Topic) []int32 {
 	var brokers []int32
 	for _, p := range t.Partitions {
@@ -168,12 +169,12 @@ func holders(s *catalog.Snapshot, t *catalog.Topic) []int32 {
 	return brokers
 }
 
-// planRemoval removes a topic's znodes, children first. It returns false when the multi is full and
-// something is left.
+// planRemoval deletes a topic's znodes, children first. It returns false if the multi fills up
+// before all are deleted.
 func planRemoval(w *work, name string) bool {
 	t := w.now.Topic(name)
 	if t == nil {
-		w.do(remove(catalog.DeleteTopicPath(name))) // a mark without a topic
+		w.do(remove(catalog.DeleteTopicPath(name))) // only the deletion marker is left
 		return true
 	}
 	var ops []catalog.Op

@@ -32,8 +32,8 @@ func (e *electing) step(w *work, f *facts) outcome {
 		if w.full() {
 			return again
 		}
-		// An earlier step's election is either there, and then none is needed, or was lost and is
-		// held again.
+		// An election that an earlier step planned has either been applied, and is now not needed,
+		// or was lost and is planned again.
 		if err = e.elect(w, f, tp); !done || err == nil || err.Kind != kerr.ElectionNotNeeded {
 			e.results[tp] = err
 		}
@@ -56,7 +56,7 @@ func (e *electing) wanted(s *catalog.Snapshot) []TopicPartition {
 	return all
 }
 
-// elect plans one election; the texts are Kafka's (ReplicationControlManager.electLeader).
+// elect plans one election. The error messages match Kafka (ReplicationControlManager.electLeader).
 func (e *electing) elect(w *work, f *facts, tp TopicPartition) *Error {
 	t := w.now.Topic(tp.Topic)
 	if t == nil || t.Deleting {
@@ -101,8 +101,8 @@ func (e *electing) answer() {
 
 func (e *electing) fail(err *Error) { e.done(nil, err) }
 
-// allocation plans a block of producer ids. A block that was written and never answered is lost,
-// which costs nothing.
+// allocation plans the allocation of a block of producer ids. If a block is written but its
+// response is lost, its ids stay unused, which is harmless.
 type allocation struct {
 	broker int32
 	done   func(first int64, count int32, err error)

@@ -11,79 +11,84 @@ import (
 	"cairn/engine/broker/settings"
 )
 
-// Replicas follow the cluster:
+// The controller reassigns replicas automatically as the cluster changes:
 //
-//   - Those of a node that stays away are made anew elsewhere, and at once where the node was removed.
-//   - Topics for which nobody has asked for a replication factor (AutoReplication, Kafka's own topics
-//     among them) grow to min(3, brokers) as nodes join.
-//   - When all that is done, and the nodes have been there for a while, replicas move until the load
-//     is even (spread.go).
+//   - The replicas of a node that stays offline are recreated on other nodes. If the node was
+//     removed from the cluster, that happens immediately.
+//   - Topics without an explicit replication factor (AutoReplication, which includes the internal
+//     topics) grow to min(3, brokers) replicas as nodes join.
+//   - When that is done and all nodes have been online for a while, replicas move until the load is
+//     balanced (spread.go).
 //
-// All are reassignments like an operator's, which can be seen and cancelled with Kafka's tools; few
-// at a time, and none while somebody has paused it. A lost replica leaves only for one that has
-// taken its place in the ISR, or with its node for good. That leaders follow is plan_balance.go's.
+// These are ordinary reassignments, which Kafka's tools can list and cancel. Only a few run at a
+// time, and none start while rebalancing is paused. A lost replica is dropped only once its
+// replacement is in the ISR, or its node has been removed. plan_balance.go moves the leaders
+// afterwards.
 
 const (
-	// movesMax is how many partitions of the cluster move at the same time, those of an operator's
-	// reassignments included; with so many under way no more are begun. One that waits for a box
-	// that is away does not count.
+	// movesMax is the number of concurrent reassignments, including manual ones, at which the
+	// controller starts no more. Reassignments that wait for an offline node do not count.
 	movesMax = 10
-	// healInterval is how soon after a change of the catalog it is looked at again.
+	// healInterval is the delay between a catalog change and the next check of the replicas.
 	healInterval = time.Second
-	// goneInterval is how often it is looked at while a node is away: the catalog does not tell
-	// that the node is removed.
+	// goneInterval is the interval between checks while a node is offline. Polling is needed
+	// because the catalog does not show that a node has been removed.
 	goneInterval = 5 * time.Second
-	// settleTime is for how long all brokers must be there before replicas move between them, if
-	// cairn.rebalance.away.ms is not less: nodes are often invited, or restarted, one by one.
+	// settleTime is how long all brokers must be online before replicas are balanced between them,
+	// because nodes often join or restart one after another. It is capped at
+	// cairn.rebalance.away.ms.
 	settleTime = time.Minute
 )
 
-// seat is where replicas are: a broker, and which of its log directories, zero for all of them; or
-// one replica of it alone, which its broker cannot serve though it has the directory.
-type seat struct {
+// location identifies storage that can be unavailable. It is a whole broker, one of its log
+// directories (directory is set), or a single replica that the broker cannot serve although its
+// directory is online (alone is set).
+type location struct {
 	broker    int32
 	directory catalog.UUID
 	alone     replicaKey
 }
 
-// absences are the seats that replicas name and that are not there, each with the moment at which
-// this controller has noticed. A new controller begins to count anew: it must not be hasty.
-type absences map[seat]time.Duration
+// absences maps each unavailable location that has replicas to the time at which this controller
+// first noticed it. A new controller restarts these timers, so it never replaces a replica too
+// early.
+type absences map[location]time.Duration
 
-// seatOf is the seat of a replica that cannot be served; ok is false for one that can.
-func seatOf(s *catalog.Snapshot, p *catalog.Partition, id int32) (lost seat, ok bool) {
+// locationOf returns the unavailable location that makes a replica offline. ok is false if the
+// replica is online.
+func locationOf(s *catalog.Snapshot, p *catalog.Partition, id int32) (lost location, ok bool) {
 	switch {
 	case s.Broker(id) == nil:
-		return seat{broker: id}, true
+		return location{broker: id}, true
 	case s.ReplicaOnline(p, id):
-		return seat{}, false
+		return location{}, false
 	case p.Directory(id).Reserved() || s.Broker(id).HasDirectory(p.Directory(id)):
-		return seat{broker: id, alone: replicaKey{p.Topic, p.Index}}, true
+		return location{broker: id, alone: replicaKey{p.Topic, p.Index}}, true
 	}
-	return seat{broker: id, directory: p.Directory(id)}, true
+	return location{broker: id, directory: p.Directory(id)}, true
 }
 
-// wish is a partition that is not as it should be.
-type wish struct {
+// candidate is a partition that needs a reassignment.
+type candidate struct {
 	topic     *catalog.Topic
 	partition int32
-	want      int     // replicas
-	lost      []int32 // those that are away for too long
-	to        []int32 // the replicas that it is to have, where that is known
-	why       string  // that nothing is done about it; empty: it can be done at once
+	want      int     // the desired number of replicas
+	lost      []int32 // the replicas that have been offline for too long
+	to        []int32 // the target replicas, if already chosen
+	why       string  // why the reassignment cannot start; empty if it can
 }
 
-// reason says to people what becomes of a partition, and why.
-func (one *wish) reason() string {
+// reason describes the reassignment for the operator, as the What of an Act.
+func (one *candidate) reason() string {
 	switch {
 	case one.to != nil && within(one.to, one.topic.Partitions[one.partition].Replicas):
-		return "partitions are to be led by another node, so that all lead as many"
+		return "partition(s) got a new preferred leader, to balance leadership"
 	case one.to != nil:
-		return "replicas move, so that all nodes have as much to do"
+		return "replica(s) began moving to balance the load"
 	case len(one.lost) > 0:
-		return "partitions get replicas elsewhere, instead of those of " + nodes(one.lost)
+		return "partition(s) got new replicas to replace those on " + nodes(one.lost)
 	}
-	return fmt.Sprintf("partitions grow to %d replicas", one.want)
+	return fmt.Sprintf("partition(s) began growing to replication factor %d", one.want)
 }
 
 func nodes(list []int32) string {
@@ -94,30 +99,30 @@ func nodes(list []int32) string {
 	return "nodes " + text
 }
 
-// there is a registration, and since when this controller has seen it.
-type there struct {
+// presence is a broker's current epoch, and the time at which this controller first saw it.
+type presence struct {
 	epoch int64
 	since time.Duration
 }
 
-// awayMax is cairn.rebalance.away.ms; a century stands for ever.
+// awayMax returns cairn.rebalance.away.ms, capped at a century.
 func awayMax(s *catalog.Snapshot) time.Duration {
 	return min(s.Settings.Milliseconds("cairn.rebalance.away.ms"), 100*365*24*time.Hour)
 }
 
-// survey is what there is to do in a snapshot, and what is under way.
+// survey holds the reassignments that a snapshot needs, and those in progress.
 type survey struct {
-	moving []TopicPartition
-	active int    // how many of those that move copy something
-	wishes []wish // the fewest in sync first
-	absent absences
-	there  map[int32]there
-	due    time.Duration // when time alone may give something to do; 0: never
-	whole  bool          // nobody is missed who may be back
+	moving     []TopicPartition
+	active     int         // number of moving partitions that are copying data
+	candidates []candidate // smallest ISR first
+	absent     absences
+	presence   map[int32]presence
+	due        time.Duration // when the next timer expires; 0 means never
+	whole      bool          // no broker has joined recently, and no offline replica may still return
 }
 
-// look surveys all topics. It is called at most once in healInterval.
-func look(s *catalog.Snapshot, f *facts, before absences) survey {
+// takeSurvey checks the replicas of all topics. It is called at most once per healInterval.
+func takeSurvey(s *catalog.Snapshot, f *facts, before absences) survey {
 	v := survey{absent: absences{}, whole: true}
 	limit := awayMax(s)
 	want := settings.AutoReplication(s.BrokerCount())
@@ -136,12 +141,12 @@ func look(s *catalog.Snapshot, f *facts, before absences) survey {
 			if !p.HasState {
 				continue
 			}
-			one := wish{topic: t, partition: int32(i), want: len(target)}
+			one := candidate{topic: t, partition: int32(i), want: len(target)}
 			if t.AutoReplication {
 				one.want = max(want, len(target))
 			}
 			for _, id := range target {
-				if at, ok := seatOf(s, p, id); ok && v.missed(f, before, at, limit) {
+				if at, ok := locationOf(s, p, id); ok && v.missed(f, before, at, limit) {
 					one.lost = append(one.lost, id)
 				}
 			}
@@ -149,27 +154,28 @@ func look(s *catalog.Snapshot, f *facts, before absences) survey {
 				continue
 			}
 			if s.LeaderOf(p) == catalog.NoLeader {
-				one.why = "it has no leader that a new replica could copy"
+				one.why = "it has no leader for a new replica to copy from"
 			}
-			v.wishes = append(v.wishes, one)
+			v.candidates = append(v.candidates, one)
 		}
 	}
-	slices.SortStableFunc(v.wishes, func(a, b wish) int {
+	slices.SortStableFunc(v.candidates, func(a, b candidate) int {
 		return cmp.Compare(len(a.topic.Partitions[a.partition].ISR), len(b.topic.Partitions[b.partition].ISR))
 	})
 	v.settles(s, f, min(limit, settleTime))
 	return v
 }
 
-// settles notes since when the brokers are there, and whether one is new.
+// settles records since when each broker has been online, and clears v.whole if any has been online
+// for less than wait.
 func (v *survey) settles(s *catalog.Snapshot, f *facts, wait time.Duration) {
-	v.there = map[int32]there{}
+	v.presence = map[int32]presence{}
 	for b := range s.Brokers() {
-		at := f.there[b.ID]
+		at := f.presence[b.ID]
 		if at.epoch != b.Epoch {
-			at = there{b.Epoch, f.now}
+			at = presence{b.Epoch, f.now}
 		}
-		v.there[b.ID] = at
+		v.presence[b.ID] = at
 		if f.now-at.since < wait {
 			v.whole = false
 			v.wait(at.since + wait)
@@ -177,14 +183,14 @@ func (v *survey) settles(s *catalog.Snapshot, f *facts, wait time.Duration) {
 	}
 }
 
-// even adds up to n moves that make the load even, if there is nothing else to do.
+// even adds up to n load-balancing moves, provided that no other reassignment can start.
 func (v *survey) even(s *catalog.Snapshot, f *facts, n int) {
-	if !v.whole || slices.ContainsFunc(v.wishes, func(one wish) bool { return one.why == "" }) {
+	if !v.whole || slices.ContainsFunc(v.candidates, func(one candidate) bool { return one.why == "" }) {
 		return
 	}
 	load := newSpread(s, f)
-	move := func(p *piece, to []int32) {
-		v.wishes = append(v.wishes, wish{topic: p.topic, partition: p.index, want: len(to), to: to})
+	move := func(p *spreadPartition, to []int32) {
+		v.candidates = append(v.candidates, candidate{topic: p.topic, partition: p.index, want: len(to), to: to})
 	}
 	for ; n > 0; n-- {
 		p, to := load.next()
@@ -193,7 +199,7 @@ func (v *survey) even(s *catalog.Snapshot, f *facts, n int) {
 		}
 		move(p, to)
 	}
-	if !v.rests() {
+	if !v.idle() {
 		return
 	}
 	for ; n > 1; n -= 2 {
@@ -206,8 +212,11 @@ func (v *survey) even(s *catalog.Snapshot, f *facts, n int) {
 	}
 }
 
-// rests reports whether there is nothing to do, and nothing under way.
-func (v *survey) rests() bool { return v.whole && len(v.wishes)+len(v.moving) == 0 && len(v.there) > 1 }
+// idle reports whether the cluster has several brokers, all settled, and no reassignment is needed
+// or in progress.
+func (v *survey) idle() bool {
+	return v.whole && len(v.candidates)+len(v.moving) == 0 && len(v.presence) > 1
+}
 
 func (v *survey) wait(due time.Duration) {
 	if v.due == 0 || due < v.due {
@@ -215,8 +224,9 @@ func (v *survey) wait(due time.Duration) {
 	}
 }
 
-// missed notes an absence, and reports whether it lasts for too long.
-func (v *survey) missed(f *facts, before absences, at seat, limit time.Duration) bool {
+// missed records that a location is unavailable, and reports whether its replicas should be
+// replaced now.
+func (v *survey) missed(f *facts, before absences, at location, limit time.Duration) bool {
 	since, known := before[at]
 	if !known {
 		since = f.now
@@ -230,19 +240,19 @@ func (v *survey) missed(f *facts, before absences, at seat, limit time.Duration)
 	return false
 }
 
-// gone reports whether a seat was removed from the cluster with its node.
-func (f *facts) gone(at seat) bool {
-	return at == seat{broker: at.broker} && f.removed(at.broker)
+// gone reports whether a location is a whole node that has been removed from the cluster.
+func (f *facts) gone(at location) bool {
+	return at == location{broker: at.broker} && f.removed(at.broker)
 }
 
-// heal plans as many of the wishes as may be under way. It notes at each of the others why not.
-// moves is false while it is paused, and for somebody who only wants to know.
-func (v *survey) heal(w *work, f *facts, moves bool) (begun []*wish) {
+// heal plans reassignments for as many candidates as movesMax allows, and sets why on the others.
+// moves is false while rebalancing is paused.
+func (v *survey) heal(w *work, f *facts, moves bool) (begun []*candidate) {
 	left := movesMax - v.active
 	changes := map[string]*healing{}
 	var order []*healing
-	for i := range v.wishes {
-		one := &v.wishes[i]
+	for i := range v.candidates {
+		one := &v.candidates[i]
 		if one.why != "" {
 			continue
 		}
@@ -256,27 +266,27 @@ func (v *survey) heal(w *work, f *facts, moves bool) (begun []*wish) {
 		if target == nil {
 			target = h.target(one, f)
 		}
-		var anew *catalog.Partition
+		var recreated *catalog.Partition
 		if target == nil {
-			anew = renewed(w.now, one)
+			recreated = renewed(w.now, one)
 		}
 		switch {
-		case target == nil && anew == nil:
-			one.why = "no broker is left that has none of it"
+		case target == nil && recreated == nil:
+			one.why = "no broker is available for another replica"
 			continue
 		case !moves:
 			one.why = "paused"
 			continue
 		case left <= 0:
-			one.why = fmt.Sprintf("%d partitions move, which is as many as may at a time", movesMax)
+			one.why = fmt.Sprintf("the limit of %d concurrent moves is reached", movesMax)
 			continue
 		case w.full():
-			one.why = "its turn comes in a moment"
+			one.why = "it is queued and starts shortly"
 			continue
 		}
-		to, state := anew, &catalog.PartitionState{}
-		if anew != nil {
-			*state, target = settled(w.now, f, one.topic, one.partition, p, anew), p.Target()
+		to, state := recreated, &catalog.PartitionState{}
+		if recreated != nil {
+			*state, target = settled(w.now, f, one.topic, one.partition, p, recreated), p.Target()
 		} else if to, state = moved(w.now, f, one.topic, one.partition, p, target); to == nil {
 			continue
 		}
@@ -294,7 +304,7 @@ func (v *survey) heal(w *work, f *facts, moves bool) (begun []*wish) {
 	return begun
 }
 
-// healing is one topic in the course of heal.
+// healing holds the placement state of one topic during heal.
 type healing struct {
 	reshape reshape
 	sites   []*site
@@ -312,12 +322,15 @@ func newHealing(s *catalog.Snapshot, f *facts, t *catalog.Topic) *healing {
 	return h
 }
 
-// target are the replicas that a wish comes to: each lost one replaced by a broker that has none,
-// in its place, and more behind them; nil where nobody is there for it. One that nobody can replace
-// is given up if a reassignment was about to add it, or if its node was removed and nobody has
-// asked for a number of replicas. Where the topic grows, the broker that leads the least of it
-// comes first, so that what began on one box is led by all of them in the end.
-func (h *healing) target(one *wish, f *facts) []int32 {
+// target chooses a candidate's new replicas, or returns nil if no change is possible. Each lost
+// replica is replaced, at the same position, by a broker that has no replica yet. Additional
+// replicas are appended.
+//
+// A lost replica without a replacement is dropped if a reassignment was still adding it, or if its
+// node was removed and the topic has AutoReplication. When a partition grows, the broker that leads
+// the fewest of the topic's partitions may move to the front, so that a topic created on one node
+// ends up led by all.
+func (h *healing) target(one *candidate, f *facts) []int32 {
 	p := one.topic.Partitions[one.partition]
 	target := slices.Clone(p.Target())
 	var has, free []*site
@@ -342,7 +355,7 @@ func (h *healing) target(one *wish, f *facts) []int32 {
 		i := slices.Index(target, id)
 		if other, ok := take(); ok {
 			target[i], changed = other, true
-		} else if len(target) > 1 && (slices.Contains(p.Adding, id) || one.topic.AutoReplication && f.gone(seat{broker: id})) {
+		} else if len(target) > 1 && (slices.Contains(p.Adding, id) || one.topic.AutoReplication && f.gone(location{broker: id})) {
 			target, changed = slices.Delete(target, i, i+1), true
 		}
 	}
@@ -363,13 +376,15 @@ func (h *healing) target(one *wish, f *facts) []int32 {
 	return target
 }
 
-// renewed is a partition whose lost replicas begin anew on other disks of their own boxes; nil
-// where there are none. One that its box cannot serve on a disk that works is left to that box. It
-// is for a box with a new disk in a cluster that has no other box for it. Nothing that counts is
-// given up: they are neither in sync nor eligible. The leader epoch is to be a new one, for a box
-// that has not registered since: what the lost replica has vouched for in the present one says
-// nothing about the empty one.
-func renewed(s *catalog.Snapshot, one *wish) (to *catalog.Partition) {
+// renewed returns the partition with its lost replicas recreated in other log directories of their
+// own nodes, or nil if there are none to recreate. It serves a node with a replaced disk when no
+// other node can take the replica. An offline replica on a working disk is left for its node to
+// repair.
+//
+// No needed data is given up, because replicas in the ISR or ELR are skipped. The caller must bump
+// the leader epoch: the node may not have registered again, and the durable offset that the lost
+// replica reported in this epoch does not apply to the empty one.
+func renewed(s *catalog.Snapshot, one *candidate) (to *catalog.Partition) {
 	p := one.topic.Partitions[one.partition]
 	for _, id := range one.lost {
 		b := s.Broker(id)
@@ -388,14 +403,15 @@ func renewed(s *catalog.Snapshot, one *wish) (to *catalog.Partition) {
 	return to
 }
 
-// preferOther moves a broker to the front that is to lead less than the one that stands there.
+// preferOther makes the broker with the fewest leaderships the preferred leader in target, if that
+// improves the balance.
 func (h *healing) preferOther(target []int32, has []*site) {
 	first := slices.IndexFunc(has, func(at *site) bool { return at.id == target[0] })
 	if first < 0 {
 		return
 	}
 	best := slices.MinFunc(has, func(a, b *site) int {
-		return cmp.Or(cmp.Compare(a.topicPreferred, b.topicPreferred), cmp.Compare(a.load.leaders, b.load.leaders), cmp.Compare(a.turn, b.turn))
+		return cmp.Or(cmp.Compare(a.topicPreferred, b.topicPreferred), cmp.Compare(a.load.leaders, b.load.leaders), cmp.Compare(a.rotation, b.rotation))
 	})
 	inTopic, inAll := has[first].topicPreferred-best.topicPreferred, has[first].load.leaders-best.load.leaders
 	if inTopic > 1 || inTopic == 1 && inAll > 1 {
@@ -405,7 +421,7 @@ func (h *healing) preferOther(target []int32, has []*site) {
 	}
 }
 
-// took notes what a move changes, for those of the same topic that come after it.
+// took updates the sites' counts for a planned move, so that later moves of the same topic see it.
 func (h *healing) took(p *catalog.Partition, target []int32) {
 	for _, at := range h.sites {
 		switch had, has := slices.Index(p.Target(), at.id), slices.Index(target, at.id); {
@@ -421,20 +437,20 @@ func (h *healing) took(p *catalog.Partition, target []int32) {
 	}
 }
 
-// healLater has the catalog looked at in a moment.
+// healLater schedules a check of the replicas no later than the given delay from now.
 func (o *owner) healLater(in time.Duration) {
 	if at := o.now + in; o.healAt == 0 || at < o.healAt {
 		o.healAt = at
 	}
 }
 
-// planHealing looks at the catalog if that is due.
+// planHealing checks the replicas and plans reassignments, if the check is due.
 func (o *owner) planHealing(w *work) {
 	if o.healAt == 0 || o.now < o.healAt || o.now < o.electAt || o.all || len(o.dirty) > 0 || w.full() || !o.registered(w.now) {
 		return
 	}
-	v := look(w.now, &o.facts, o.facts.absent)
-	o.facts.absent, o.facts.there, o.healAt = v.absent, v.there, 0
+	v := takeSurvey(w.now, &o.facts, o.facts.absent)
+	o.facts.absent, o.facts.presence, o.healAt = v.absent, v.presence, 0
 	v.even(w.now, &o.facts, movesMax-v.active)
 	for _, one := range v.heal(w, &o.facts, !w.now.Rebalance.Paused) {
 		o.facts.acts.plan(one.reason())
@@ -442,7 +458,7 @@ func (o *owner) planHealing(w *work) {
 	if v.due > 0 {
 		o.healAt = v.due
 	}
-	if o.facts.bytes = nil; v.rests() && !w.now.Rebalance.Paused {
+	if o.facts.bytes = nil; v.idle() && !w.now.Rebalance.Paused {
 		o.weigh(w.now)
 	}
 }

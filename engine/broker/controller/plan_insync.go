@@ -8,35 +8,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// AlterInSync asks, in the name of a broker, for other in-sync replicas of partitions that it leads
-// (KIP-497).
+// AlterInSync is a leader's request to change the ISR of its partitions, like Kafka's
+// AlterPartition (KIP-497).
 type AlterInSync struct {
 	Broker int32
-	// BrokerEpoch is that of the registration in which it leads.
+	// BrokerEpoch is the leader's broker epoch.
 	BrokerEpoch int64
 	Partitions  []InSyncChange
 }
 
-// InSyncChange is what is asked for one partition.
+// InSyncChange is the requested ISR of one partition.
 type InSyncChange struct {
 	Topic     catalog.UUID
 	Partition int32
-	// LeaderEpoch is the broker's, and PartitionEpoch that of the state which it has seen.
+	// LeaderEpoch and PartitionEpoch identify the partition state on which the leader bases the
+	// request.
 	LeaderEpoch, PartitionEpoch int32
-	// InSync are the in-sync replicas, the leader among them, each in the registration in which it
-	// has vouched (KIP-903).
+	// InSync is the new ISR, including the leader. Each replica has the broker epoch in which it
+	// reported its durable offset (KIP-903).
 	InSync []InSyncReplica
 }
 
-// InSyncReplica is a broker in one of its registrations.
+// InSyncReplica is a broker id with a broker epoch.
 type InSyncReplica struct {
 	Broker int32
 	Epoch  int64
 }
 
-// InSyncResult is the answer for one partition: nil when the catalog shows what was asked for.
-// Every error means that nothing was written, but for that of a request that has timed out or lost
-// its controller.
+// InSyncResult is the result for one partition. Err is nil once the catalog shows the requested
+// ISR. After a timeout or a controller change, the outcome is unknown. Any other error means that
+// nothing was written.
 type InSyncResult struct {
 	Topic     catalog.UUID
 	Partition int32
@@ -52,7 +53,7 @@ func (c *Controller) AlterInSync(req AlterInSync, done func([]InSyncResult)) {
 type inSyncAlteration struct {
 	req     AlterInSync
 	done    func([]InSyncResult)
-	planned map[int]catalog.PartitionState // by place in the request: what an earlier step has planned
+	planned map[int]catalog.PartitionState // the states that earlier steps planned, by index in the request
 	results []InSyncResult
 }
 
@@ -86,11 +87,11 @@ func (a *inSyncAlteration) alter(w *work, f *facts, at int, change *InSyncChange
 		return &Error{Kind: kerr.UnknownTopicOrPartition}
 	}
 	if planned, ok := a.planned[at]; ok && p.PartitionEpoch == change.PartitionEpoch+1 && slices.Equal(planned.ISR, p.ISR) && slices.Equal(planned.ELR, p.ELR) {
-		return nil // it is there: an earlier step's
+		return nil // an earlier step's change has been applied
 	}
 	switch {
 	case change.PartitionEpoch > p.PartitionEpoch || change.LeaderEpoch > p.LeaderEpoch:
-		return &Error{Kind: kerr.NotController} // it knows more than this controller
+		return &Error{Kind: kerr.NotController} // the broker has newer metadata than this controller
 	case change.LeaderEpoch < p.LeaderEpoch:
 		return &Error{Kind: kerr.FencedLeaderEpoch}
 	case w.now.LeaderOf(p) != a.req.Broker:
@@ -101,30 +102,32 @@ func (a *inSyncAlteration) alter(w *work, f *facts, at int, change *InSyncChange
 	var isr []int32
 	for _, r := range change.InSync {
 		if slices.Contains(isr, r.Broker) || !p.Holds(r.Broker) {
-			return refuse(kerr.InvalidRequest, "Broker %d is no replica of %s-%d, or stands there twice.", r.Broker, t.Name, change.Partition)
+			return refuse(kerr.InvalidRequest, "Broker %d is not a replica of %s-%d, or is listed twice.", r.Broker, t.Name, change.Partition)
 		}
 		isr = append(isr, r.Broker)
 	}
 	if !slices.Contains(isr, a.req.Broker) {
-		return refuse(kerr.InvalidRequest, "The leader of %s-%d is not among its in-sync replicas.", t.Name, change.Partition)
+		return refuse(kerr.InvalidRequest, "The proposed ISR of %s-%d does not include the leader.", t.Name, change.Partition)
 	}
 	for _, r := range change.InSync {
-		// One that stays is judged by what lives; one that joins has vouched in the registration
-		// that is named, and in no other. One that may have forgotten something joins anew.
+		// Only joining replicas are checked here; elections remove offline members. A joining
+		// replica must still have the broker epoch in which it caught up. A member that may have
+		// lost data in an unclean shutdown counts as joining.
 		if joins := !slices.Contains(p.ISR, r.Broker) || w.now.Forgetful(t, p, r.Broker); joins && !eligible(w.now, p, r) {
-			return refuse(kerr.IneligibleReplica, "Broker %d is not registered under epoch %d, or its log directory is gone.", r.Broker, r.Epoch)
+			return refuse(kerr.IneligibleReplica, "Broker %d is not registered with broker epoch %d, or its replica is offline.", r.Broker, r.Epoch)
 		} else if joins && f.leaving.has(w.now, r.Broker) {
-			return refuse(kerr.IneligibleReplica, "Broker %d is about to stop.", r.Broker)
+			return refuse(kerr.IneligibleReplica, "Broker %d is shutting down.", r.Broker)
 		} else if joins && tooFullToJoin(w.now, t, p, r.Broker) {
 			return refuse(kerr.IneligibleReplica, "The log directory of broker %d is full.", r.Broker)
-		} else if joins && p.Directory(r.Broker).Reserved() && whereabouts(f, w.now.Broker(r.Broker), t.ID, change.Partition).IsZero() {
-			return refuse(kerr.IneligibleReplica, "Nobody knows in which log directory broker %d has %s-%d.", r.Broker, t.Name, change.Partition)
+		} else if joins && p.Directory(r.Broker).Reserved() && knownDirectory(f, w.now.Broker(r.Broker), t.ID, change.Partition).IsZero() {
+			return refuse(kerr.IneligibleReplica, "Broker %d has not reported the log directory of %s-%d.", r.Broker, t.Name, change.Partition)
 		}
 	}
 	next := p.State()
 	next.ControllerEpoch = w.now.ControllerEpoch
-	for _, r := range isr { // one that was away when the partition was made has chosen for itself
-		if id := whereabouts(f, w.now.Broker(r), t.ID, change.Partition); next.Directories[r].Reserved() && !id.IsZero() {
+	// a node that was offline when the partition was created has chosen its own directory
+	for _, r := range isr {
+		if id := knownDirectory(f, w.now.Broker(r), t.ID, change.Partition); next.Directories[r].Reserved() && !id.IsZero() {
 			next.Directories[r] = id
 		}
 	}
@@ -142,14 +145,17 @@ func eligible(s *catalog.Snapshot, p *catalog.Partition, r InSyncReplica) bool {
 	return b != nil && b.Epoch == r.Epoch && s.ReplicaOnline(p, r.Broker)
 }
 
-// inOrderOf sorts brokers as they stand among the replicas.
+// inOrderOf returns brokers sorted in the order of replicas.
 func inOrderOf(replicas, brokers []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(replicas), func(r int32) bool { return !slices.Contains(brokers, r) })
 }
 
-// eligibleLeaders are those that leave the ISR, or are eligible already, while fewer are in sync
-// than must be (KIP-966): the high watermark rests then, and they have all that is acknowledged.
-// Where fewer must be than did, and enough are, the leader may have acknowledged without them.
+// eligibleLeaders returns a partition's ELR for the new ISR isr (KIP-966). It is empty if isr meets
+// min.insync.replicas. Otherwise it holds the previous ELR and the replicas that are leaving the
+// ISR: the high watermark cannot advance, so they have every acknowledged record.
+//
+// The previous ELR is dropped if the old ISR meets the minimum, as it can after the minimum was
+// lowered. The leader may then have acknowledged records that those replicas lack.
 func eligibleLeaders(t *catalog.Topic, p *catalog.Partition, isr []int32) (elr []int32) {
 	before, minimum := p.ELR, t.Settings.EffectiveMinISR(p.Factor())
 	if len(isr) >= minimum {

@@ -6,18 +6,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Leave asks, in the name of a broker that is about to stop, for others to lead what it leads
-// (Kafka's controlled shutdown; KIP-631 asks for it with a heartbeat). It leaves the in-sync
-// replicas too where others are in them, so that nobody waits for it, and comes back into none
-// before it has registered anew.
+// Leave is a broker's request for a controlled shutdown (in Kafka, part of the broker heartbeat,
+// KIP-631). Its leaderships move to other replicas. It also leaves every ISR that has other
+// members, so that no write waits for it, and cannot rejoin an ISR until it has registered again.
 type Leave struct {
 	Broker int32
-	// BrokerEpoch is that of the registration that ends.
+	// BrokerEpoch is the epoch of the broker that is shutting down.
 	BrokerEpoch int64
 }
 
-// Leave moves leaders off a broker. led is how many partitions it leads still, because nobody else
-// has their records.
+// Leave moves leaderships off a broker. led is the number of partitions that it still leads because
+// no other replica is in sync.
 func (c *Controller) Leave(req Leave, done func(led int, err error)) {
 	c.submit(&leave{req: req, done: func(led int, err *Error) {
 		if err != nil {
@@ -45,7 +44,7 @@ func (l *leave) step(w *work, f *facts) outcome {
 	f.leaving[l.req.Broker] = l.req.BrokerEpoch
 	for t := range w.now.TopicsFrom("") {
 		if w.full() || !reconcile(w, f, t.Name) {
-			return again // what is planned by now needs nothing the next time
+			return again // the topics planned so far will need no changes in the next step
 		}
 	}
 	for t := range w.now.Topics() {
@@ -62,11 +61,10 @@ func (l *leave) answer() { l.done(l.led, l.err) }
 
 func (l *leave) fail(err *Error) { l.done(0, err) }
 
-// leaving are the brokers that are about to stop, by id, each with the epoch of the registration
-// that ends.
+// leaving maps the id of each broker that is shutting down to its broker epoch.
 type leaving map[int32]int64
 
-// has reports whether a broker is about to stop in its present registration.
+// has reports whether a broker has requested a shutdown in its current broker epoch.
 func (l leaving) has(s *catalog.Snapshot, id int32) bool {
 	epoch, ok := l[id]
 	if !ok {
@@ -76,7 +74,7 @@ func (l leaving) has(s *catalog.Snapshot, id int32) bool {
 	return b != nil && b.Epoch == epoch
 }
 
-// forget drops those whose registration has ended.
+// forget removes the brokers whose registration has ended.
 func (l leaving) forget(s *catalog.Snapshot) {
 	for id := range l {
 		if !l.has(s, id) {

@@ -18,7 +18,7 @@ type growth struct {
 
 type growthItem struct {
 	req     MorePartitions
-	id      catalog.UUID // of the topic once it was grown; the next steps wait for its states
+	id      catalog.UUID // the topic's id, set once the partitions are added; later steps wait for their states
 	err     *Error
 	settled bool
 }
@@ -55,7 +55,7 @@ func (g *growth) step(w *work, f *facts) outcome {
 	return ready
 }
 
-// step plans one topic's growth; false means that it must be stepped again.
+// step plans the new partitions of one topic. It returns false if another step is needed.
 func (i *growthItem) step(w *work, f *facts, trial bool) bool {
 	t := w.now.Topic(i.req.Topic)
 	if t == nil || t.Deleting || (!i.id.IsZero() && t.ID != i.id) {
@@ -83,7 +83,8 @@ func (i *growthItem) step(w *work, f *facts, trial bool) bool {
 	return !slices.ContainsFunc(w.now.Topic(t.Name).Partitions, func(p *catalog.Partition) bool { return !p.HasState })
 }
 
-// more chooses or checks the replicas of partitions that are added; the texts are Kafka's.
+// more chooses the replicas of the new partitions, or validates the requested ones. Most error
+// messages match Kafka's.
 func more(s *catalog.Snapshot, f *facts, t *catalog.Topic, req MorePartitions) ([][]int32, *Error) {
 	have := len(t.Partitions)
 	added := int(req.Count) - have
@@ -95,7 +96,7 @@ func more(s *catalog.Snapshot, f *facts, t *catalog.Topic, req MorePartitions) (
 	case added > partitionsPerRequestMax:
 		return nil, refuse(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")
 	case f.partitionsMax > 0 && s.PartitionCount()+added > f.partitionsMax:
-		return nil, refuse(kerr.PolicyViolation, "This cluster takes at most %d partitions and has %d.", f.partitionsMax, s.PartitionCount())
+		return nil, refuse(kerr.PolicyViolation, "The cluster's limit of %d partitions would be exceeded; it already has %d.", f.partitionsMax, s.PartitionCount())
 	}
 	if req.Assignments == nil {
 		return place(s, f, t.ID, have, added, t.ReplicationFactor())

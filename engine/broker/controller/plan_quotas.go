@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// quotasMax bounds the entities that have quotas: every node keeps them in memory.
+// quotasMax limits the entities with quotas, because every node keeps them in memory.
 const quotasMax = 10_000
 
-// AlterQuotas changes what users, client ids and addresses may use.
+// AlterQuotas is a request to change the quotas of users, client ids and IP addresses.
 type AlterQuotas struct {
 	Entities     []QuotasOf
 	ValidateOnly bool
@@ -26,12 +26,12 @@ type QuotasOf struct {
 	Remove []quota.Kind
 }
 
-// AlterQuotas answers in the order of the entities.
+// AlterQuotas changes client quotas. The results are in the order of the entities.
 func (c *Controller) AlterQuotas(q AlterQuotas, done func([]QuotaResult)) {
 	c.submit(&limiting{q: q, done: done}, requestTimeout)
 }
 
-// QuotaResult is the answer for one entity.
+// QuotaResult is the result for one entity.
 type QuotaResult struct{ Err *Error }
 
 // limiting plans AlterQuotas.
@@ -78,7 +78,7 @@ func (q *QuotasOf) plan(w *work, validateOnly bool) *Error {
 	case is != nil:
 		w.do(set(path, catalog.EncodeQuotas(next)))
 	case w.now.Quotas.Len() >= quotasMax:
-		return refuse(kerr.PolicyViolation, "The cluster has quotas for its maximum of %d entities: delete some, or use defaults.", quotasMax)
+		return refuse(kerr.PolicyViolation, "The cluster has reached its limit of %d entities with quotas: delete some, or use default quotas.", quotasMax)
 	default:
 		w.do(create(path, catalog.EncodeQuotas(next)))
 	}

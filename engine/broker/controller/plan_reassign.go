@@ -8,23 +8,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A reassignment (KIP-455) is three writes. The first adds the new replicas to the others and names
-// both kinds; the leader lets the new ones into the ISR like any follower; and as soon as all that
-// are to stay are in it, reconcile takes the rest away. A replica that is to go is waited for by
-// nobody, and nothing that is in sync leaves before all targets are.
+// A reassignment (KIP-455) takes three writes:
 //
-// Where Kafka's controller compares a second reassignment with the replicas of the first, and
-// forgets what was there before it, the original replicas are kept here through any number of
-// changes: a replica that no reassignment wants any more is both added and removed. So a
-// cancellation always restores what was there before the first.
+//  1. The controller adds the new replicas to the replica set, and records which replicas are being
+//     added and removed.
+//  2. The leader adds the new replicas to the ISR once they have caught up, like any follower.
+//  3. When all target replicas are in the ISR, reconcile removes the others.
+//
+// The reassignment never waits for a replica that it removes, and removes no in-sync replica before
+// all targets are in sync.
+//
+// When a second reassignment replaces the first, Kafka's controller forgets the original replicas.
+// cairn preserves them through any number of changes, by marking a replica that only an earlier
+// reassignment wanted as both adding and removing. A cancellation therefore always restores the
+// replicas from before the first reassignment.
 
 // reassigning plans AlterPartitionReassignments.
 type reassigning struct {
 	req     AlterReassignments
 	done    func([]PartitionResult)
 	results []PartitionResult
-	taken   []bool // by place in the request: what an earlier step has planned
-	twice   []bool // and what stands there for a second time
+	taken   []bool // by index in the request: an earlier step has planned this entry
+	twice   []bool // by index in the request: this entry is a duplicate
 }
 
 func (r *reassigning) step(w *work, f *facts) outcome {
@@ -40,8 +45,8 @@ func (r *reassigning) step(w *work, f *facts) outcome {
 	if w.full() {
 		return again
 	}
-	// What changes is gathered by topic: a topic is one znode, whose writing costs as much as it
-	// has partitions.
+	// Group the changes by topic, because a topic's assignment is one znode, whose write costs time
+	// proportional to its partition count.
 	changes := map[string]*reshape{}
 	var order []*reshape
 	ops, bytes := len(w.ops), w.bytes
@@ -65,7 +70,7 @@ func (r *reassigning) step(w *work, f *facts) outcome {
 		if one.Replicas != nil {
 			g.assignment.Placed = true
 			if len(one.Replicas) != len(g.topic.Partitions[one.Partition].Target()) {
-				g.assignment.AutoReplication = false // somebody has asked for a factor
+				g.assignment.AutoReplication = false // the replication factor is now explicit
 			}
 		}
 		r.taken[i] = true
@@ -83,8 +88,8 @@ func (r *reassigning) step(w *work, f *facts) outcome {
 	return ready
 }
 
-// wanted is what a partition is to be. to is nil where nothing changes; the texts are those of
-// ReplicationControlManager.alterPartitionReassignment.
+// wanted returns the partition and state that entry at of the request produces. to is nil if
+// nothing changes. The error messages match ReplicationControlManager.alterPartitionReassignment.
 func (r *reassigning) wanted(s *catalog.Snapshot, f *facts, at int) (to *catalog.Partition, state *catalog.PartitionState, err *Error) {
 	one := &r.req.Partitions[at]
 	t := s.Topic(one.Topic)
@@ -95,12 +100,12 @@ func (r *reassigning) wanted(s *catalog.Snapshot, f *facts, at int) (to *catalog
 	if p == nil {
 		return nil, nil, refuse(kerr.UnknownTopicOrPartition, "Unable to find partition %s:%d.", one.Topic, one.Partition)
 	}
-	if r.twice[at] { // two wishes for one partition; Kafka's tools refuse them
-		return nil, nil, refuse(kerr.InvalidRequest, "Partition %s:%d stands there twice.", one.Topic, one.Partition)
+	if r.twice[at] { // Kafka's tools also reject duplicate partitions
+		return nil, nil, refuse(kerr.InvalidRequest, "Partition %s:%d is listed more than once.", one.Topic, one.Partition)
 	}
 	if one.Replicas == nil {
 		if r.taken[at] && !p.Reassigning() {
-			return nil, nil, nil // it is there: an earlier step's
+			return nil, nil, nil // an earlier step's cancellation has been applied
 		}
 		return cancelled(s, f, t, one.Partition, p)
 	}
@@ -117,10 +122,10 @@ func (r *reassigning) wanted(s *catalog.Snapshot, f *facts, at int) (to *catalog
 	return to, state, nil
 }
 
-// moved is a partition on its way to other replicas, or there, if nothing has to be waited for; nil
-// where it is that already.
+// moved returns the partition with a reassignment to target started, or already completed if there
+// is nothing to wait for. It returns nil if nothing changes.
 func moved(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *catalog.Partition, target []int32) (*catalog.Partition, *catalog.PartitionState) {
-	if !p.HasState { // it has never been led, and there is nothing to copy
+	if !p.HasState { // the partition has never had a leader, so there is nothing to copy
 		if slices.Equal(p.Replicas, target) {
 			return nil, nil
 		}
@@ -136,10 +141,11 @@ func moved(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 	to := p.With(replicas, adding, removing)
 	for i, id := range replicas {
 		if b := s.Broker(id); b != nil && !p.Holds(id) {
-			to.Directories[i] = chooseDirectory(b, t.ID, index) // an empty replica is made there, and nowhere else
+			// the broker creates the empty replica only in this directory
+			to.Directories[i] = chooseDirectory(b, t.ID, index)
 		}
 	}
-	if !to.Reassigning() { // the same replicas in another order
+	if !to.Reassigning() { // only the order of the replicas changes
 		return to, nil
 	}
 	if there, state, ok := completed(s, f, t, index, to); ok {
@@ -149,11 +155,15 @@ func moved(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 	return to, &state
 }
 
-// completed is a partition after its reassignment, if that can end: everything that is to stay is
-// in sync, and lives (PartitionReassignmentReplicas.maybeCompleteReassignment). Where nobody in
-// sync is about to go, those that come are enough: Kafka waits for a box too that is away and stays
-// a replica, so that a lost one is not replaced while another is away. A leader that goes has a
-// successor; one that stays gets a new epoch too, so that whoever went is not heard any more.
+// completed returns the partition after its reassignment, if that can complete: all target replicas
+// are online and in sync (PartitionReassignmentReplicas.maybeCompleteReassignment).
+//
+// If no member of the ISR or ELR is being removed, only the added replicas must be in sync. Kafka
+// would also wait for an offline replica that stays, and so could not replace a lost replica while
+// another is offline.
+//
+// A removed leader is replaced. A leader that stays gets a new leader epoch, which fences the
+// removed replicas.
 func completed(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *catalog.Partition) (to *catalog.Partition, state catalog.PartitionState, ok bool) {
 	if !p.Reassigning() {
 		return nil, state, false
@@ -170,12 +180,12 @@ func completed(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *
 	return to, state, state.Leader != catalog.NoLeader && within(needed, state.ISR)
 }
 
-// within reports whether a list has all of some.
+// within reports whether every element of some is in all.
 func within(some, all []int32) bool {
 	return !slices.ContainsFunc(some, func(id int32) bool { return !slices.Contains(all, id) })
 }
 
-// cancelled is a partition as it was before its reassignment (PartitionReassignmentRevert).
+// cancelled returns the partition with its reassignment reverted (PartitionReassignmentRevert).
 func cancelled(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *catalog.Partition) (*catalog.Partition, *catalog.PartitionState, *Error) {
 	if !p.Reassigning() {
 		return nil, nil, &Error{Kind: kerr.NoReassignmentInProgress}
@@ -198,8 +208,8 @@ func cancelled(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *
 	return to, &state, nil
 }
 
-// settled elects, in a new leader epoch, for a partition that has lost replicas, or has others in
-// their place, from p to to.
+// settled returns the state for a partition whose replicas change from those of p to those of to.
+// The leader epoch is always bumped.
 func settled(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p, to *catalog.Partition) catalog.PartitionState {
 	state := electFor(s, f, t, index, to)
 	if state.LeaderEpoch == p.LeaderEpoch {
@@ -208,10 +218,10 @@ func settled(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p, to
 	return state
 }
 
-// electFor gives a partition with other replicas its state. A new state must not hide what an
-// election would have seen in the old one: who is gone, who may have forgotten something, and who
-// is not eligible any more because fewer must be in sync. A leader that has not yet told this
-// controller what its log holds goes on.
+// electFor computes the state of a partition whose replicas have changed. It runs a full election,
+// because writing a new state would otherwise hide what an election must act on: offline replicas,
+// possible data loss, and an ELR that a lower minimum has invalidated. A leader that has not yet
+// reported its logs to this controller keeps leading.
 func electFor(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, to *catalog.Partition) catalog.PartitionState {
 	state, changed := elect(s, f, t, index, to, cleanElection)
 	state.ControllerEpoch = s.ControllerEpoch
@@ -225,15 +235,15 @@ func electFor(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, to *
 	return state
 }
 
-// reshape gathers what changes in the partitions of one topic.
+// reshape collects the replica and state changes of one topic's partitions.
 type reshape struct {
 	topic      *catalog.Topic
 	ops        []catalog.Op
 	size       int
-	assignment *catalog.TopicAssignment // nil while no replicas change
+	assignment *catalog.TopicAssignment // nil until some replicas change
 }
 
-// set takes a partition as it is to be, and its state; nil leaves the state as it is.
+// set records a partition's new replicas and state. A nil state leaves the state unchanged.
 func (r *reshape) set(index int32, to *catalog.Partition, state *catalog.PartitionState) {
 	if p := r.topic.Partitions[index]; to != p {
 		if r.assignment == nil {
@@ -249,13 +259,14 @@ func (r *reshape) set(index int32, to *catalog.Partition, state *catalog.Partiti
 	}
 }
 
-// full reports whether no more should be gathered. The replicas do not count: they cost the same
-// for one partition and for all.
+// full reports whether the collected state changes would fill the multi. The assignment is not
+// counted, because its size is the same however many partitions change.
 func (r *reshape) full(w *work) bool {
 	return len(w.ops)+len(r.ops) >= multiOpsMax || w.bytes+r.size >= multiBytesMax
 }
 
-// plan plans it: the replicas first, so that a state always names none but replicas.
+// plan adds the collected changes to the multi. The assignment comes first, so that a state never
+// names a broker that is not a replica.
 func (r *reshape) plan(w *work) {
 	if r.assignment != nil {
 		w.do(set(catalog.TopicPath(r.topic.Name), catalog.EncodeTopic(*r.assignment)))

@@ -8,14 +8,14 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-// RebalanceControl pauses what the cluster does by itself about replicas and leaders, or lets it go
-// on. Moves that are under way go on to their end: what they have copied would be copied again.
-// Kafka's tools cancel them.
+// RebalanceControl is a request to pause or resume the automatic rebalancing of replicas and
+// leaders. Moves in progress run to completion, so that the data they have copied is not wasted.
+// Kafka's tools can cancel them.
 type RebalanceControl struct {
 	Pause bool
 }
 
-// ControlRebalance pauses or resumes.
+// ControlRebalance pauses or resumes automatic rebalancing.
 func (c *Controller) ControlRebalance(req RebalanceControl, done func(error)) {
 	c.submit(&rebalanceControl{req: req, done: done}, requestTimeout)
 }
@@ -40,29 +40,28 @@ func (r *rebalanceControl) answer() { r.done(nil) }
 
 func (r *rebalanceControl) fail(err *Error) { r.done(err) }
 
-// rebalanceShown bounds each list of RebalanceStatus: it goes to other boxes as the answer to one
-// question.
+// rebalanceShown limits each list in RebalanceStatus, which must fit in one response between nodes.
 const rebalanceShown = 40
 
-// RebalanceStatus is what the cluster does by itself, and what it would do.
+// RebalanceStatus describes the automatic rebalancing that is in progress or pending.
 type RebalanceStatus struct {
 	Paused bool `json:"paused"`
-	// Moving is how many partitions move, of MovesMax that may; Moves are the first of them.
+	// Moving is the number of reassignments in progress, and MovesMax is their limit. Moves lists
+	// the first few.
 	Moving   int             `json:"moving"`
 	MovesMax int             `json:"moves_max"`
 	Moves    []PartitionMove `json:"moves"`
-	// Waiting is how many partitions are not as they should be and do not move; Wanted are the
-	// first of them.
+	// Waiting is the number of partitions that need a reassignment that has not started. Wanted
+	// lists the first few.
 	Waiting int               `json:"waiting"`
 	Wanted  []PartitionWanted `json:"wanted"`
-	// Absent are the boxes, and the log directories, that replicas of topics with
-	// replication.factor=auto are missed on.
+	// Absent lists the offline nodes and log directories that hold replicas.
 	Absent []Absence `json:"absent"`
-	// Acts are the last things that this controller has done by itself.
+	// Acts lists this controller's most recent automatic actions.
 	Acts []Act `json:"acts,omitempty"`
 }
 
-// PartitionMove is a reassignment under way, whoever has asked for it.
+// PartitionMove is a reassignment in progress, whether manual or automatic.
 type PartitionMove struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
@@ -72,34 +71,34 @@ type PartitionMove struct {
 	InSync    []int32 `json:"in_sync"`
 }
 
-// PartitionWanted is a partition that should have other replicas.
+// PartitionWanted is a partition that needs a reassignment.
 type PartitionWanted struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
 	Replicas  []int32 `json:"replicas"`
 	InSync    []int32 `json:"in_sync"`
-	Want      int     `json:"want"` // replicas
+	Want      int     `json:"want"` // the desired number of replicas
 	To        []int32 `json:"to,omitempty"`
-	Lost      []int32 `json:"lost"` // brokers whose replica is to be made elsewhere
-	Why       string  `json:"why"`  // that it does not move now
+	Lost      []int32 `json:"lost"` // brokers whose replica must be replaced
+	Why       string  `json:"why"`  // why the reassignment has not started
 }
 
-// Absence is a broker that is not registered, or a log directory that its broker does not have.
+// Absence is a broker that is not registered, or a log directory that is offline.
 type Absence struct {
 	Broker    int32  `json:"broker"`
 	Directory string `json:"directory,omitempty"`
-	// AwaySeconds is for how long this controller misses it, LeftSeconds how long it waits yet
-	// before it replaces it.
+	// AwaySeconds is how long this controller has seen it offline. LeftSeconds is the time until
+	// its replicas are replaced.
 	AwaySeconds int64 `json:"away_seconds"`
 	LeftSeconds int64 `json:"left_seconds"`
 }
 
-// RebalanceStatus says what the cluster does by itself about replicas.
+// RebalanceStatus reports the state of automatic rebalancing.
 func (c *Controller) RebalanceStatus(done func(RebalanceStatus, error)) {
 	c.submit(&rebalanceStatus{done: done}, requestTimeout)
 }
 
-// rebalanceStatus finds RebalanceStatus. It changes nothing.
+// rebalanceStatus is the read-only plan behind RebalanceStatus.
 type rebalanceStatus struct {
 	done   func(RebalanceStatus, error)
 	status RebalanceStatus
@@ -107,7 +106,7 @@ type rebalanceStatus struct {
 
 func (r *rebalanceStatus) step(w *work, f *facts) outcome {
 	s := w.now
-	v := look(s, f, f.absent)
+	v := takeSurvey(s, f, f.absent)
 	r.status = RebalanceStatus{
 		Paused: s.Rebalance.Paused, Moving: len(v.moving), MovesMax: movesMax,
 		Moves: []PartitionMove{}, Wanted: []PartitionWanted{}, Absent: []Absence{},
@@ -118,11 +117,11 @@ func (r *rebalanceStatus) step(w *work, f *facts) outcome {
 	}
 	v.even(s, f, rebalanceShown)
 	v.heal(w.trial(), f, !s.Rebalance.Paused)
-	r.status.Waiting = len(v.wishes)
-	for _, one := range v.wishes[:min(len(v.wishes), rebalanceShown)] {
+	r.status.Waiting = len(v.candidates)
+	for _, one := range v.candidates[:min(len(v.candidates), rebalanceShown)] {
 		p := one.topic.Partitions[one.partition]
 		if one.why == "" {
-			one.why = "it begins in a moment"
+			one.why = "it starts shortly"
 		}
 		r.status.Wanted = append(r.status.Wanted, PartitionWanted{one.topic.Name, one.partition, p.Replicas, p.ISR, one.want, one.to, one.lost, one.why})
 	}

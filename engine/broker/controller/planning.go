@@ -7,9 +7,9 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-// plan makes the next multi: deletions first, which make room, then requests in their order, then
-// elections. It returns true when there is no multi and requests were answered, so that others may
-// be planned at once.
+// plan builds and submits the next multi. Topic removals come first because they free space, then
+// requests in order, then elections and rebalancing. It returns true if it completed requests
+// without a multi and others remain, so that it can be called again immediately.
 func (o *owner) plan() bool {
 	o.retryAt = 0
 	s := o.catalog.Current()
@@ -19,7 +19,7 @@ func (o *owner) plan() bool {
 	checks := len(w.ops)
 	o.planRemovals(w)
 	if o.single {
-		o.planElections(w) // alone, and first: there may be requests for ever
+		o.planElections(w) // on their own and first, so that a stream of requests cannot starve them
 	}
 	answered := false
 	if !o.single || len(w.ops) == checks {
@@ -35,12 +35,12 @@ func (o *owner) plan() bool {
 		return false
 	}
 	if answered {
-		o.finish(nil) // the catalog shows it already, or nothing was to be changed
+		o.finish(nil) // the requests need no changes, or the catalog already shows them
 	}
 	return answered && len(o.requests) > 0
 }
 
-// planRequests steps the requests in their order; it reports whether any can be answered.
+// planRequests runs one step of each request, in order, and reports whether any is ready.
 func (o *owner) planRequests(w *work) (answered bool) {
 	if !o.registered(w.now) {
 		return false
@@ -58,11 +58,11 @@ func (o *owner) planRequests(w *work) (answered bool) {
 			return answered
 		}
 	}
-	o.single = false // all have been tried
+	o.single = false // every request has been tried on its own
 	return answered
 }
 
-// notice derives from the changes of the catalog what must be looked at.
+// notice marks the topics to check, based on the catalog's changes since the last plan.
 func (o *owner) notice(s *catalog.Snapshot) {
 	if o.planned == nil {
 		o.all, o.sweep = true, ""
@@ -84,8 +84,8 @@ func (o *owner) notice(s *catalog.Snapshot) {
 	o.askBrokers(s)
 }
 
-// askBrokers asks every new registration what its logs hold. This box's registration of an earlier
-// start is not asked: it is about to be replaced.
+// askBrokers requests a log report from every newly registered broker. It skips this node's
+// registration from an earlier start, which is about to be replaced.
 func (o *owner) askBrokers(s *catalog.Snapshot) {
 	for b := range s.Brokers() {
 		if !o.facts.epochs.needs(b) || (b.ID == o.cfg.BrokerID && b.Incarnation != o.cfg.Incarnation) {
@@ -101,7 +101,7 @@ func (o *owner) askBrokers(s *catalog.Snapshot) {
 
 func (o *owner) epochsReported(m *message) {
 	if m.err != nil {
-		o.log.Warn("a broker did not say what its logs hold", "broker", m.broker, "error", m.err)
+		o.log.Warn("cannot get a broker's leader epochs; retrying", "broker", m.broker, "error", m.err)
 		o.facts.epochs.failed(m.broker, m.epoch)
 		o.retryAt = o.now + retryDelay
 		return
@@ -111,17 +111,17 @@ func (o *owner) epochsReported(m *message) {
 	}
 }
 
-// registered reports whether the catalog shows this box's broker, if it has one. Before that
-// nothing is planned: a topic would be refused for want of brokers.
+// registered reports whether the catalog shows this node's current registration, or the node has no
+// broker. Nothing is planned before that, because creating a topic could fail for lack of brokers.
 func (o *owner) registered(s *catalog.Snapshot) bool {
 	b := s.Broker(o.cfg.BrokerID)
 	return o.cfg.Incarnation.IsZero() || (b != nil && b.Incarnation == o.cfg.Incarnation)
 }
 
-// planElections looks at the partitions that may need a new state, as far as the multi has room.
+// planElections reconciles the partitions that may need a new state, until the multi is full.
 func (o *owner) planElections(w *work) {
 	if o.now < o.electAt || !o.registered(w.now) {
-		return // its partitions would lose their leaders only to get them back
+		return // this node's partitions would lose their leader, only to get it back once it registers
 	}
 	if o.all {
 		for t := range w.now.TopicsFrom(o.sweep) {
@@ -131,7 +131,7 @@ func (o *owner) planElections(w *work) {
 			}
 			delete(o.dirty, t.Name)
 		}
-		o.all, o.sweep = false, "" // what changed behind the sweep is still dirty
+		o.all, o.sweep = false, "" // topics that changed after the sweep passed them are still in dirty
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.dirty)) {
 		if w.full() || !reconcile(w, &o.facts, name) {
@@ -141,7 +141,7 @@ func (o *owner) planElections(w *work) {
 	}
 }
 
-// planRemovals takes marked topics away once their brokers have dropped them.
+// planRemovals deletes the znodes of marked topics once their brokers have dropped them.
 func (o *owner) planRemovals(w *work) {
 	for name := range w.now.Deletions() {
 		if w.full() {

@@ -2,8 +2,8 @@ package controller
 
 import "sync"
 
-// ProducerIDs hands out single producer ids from blocks that the controller gives. Ids of a block
-// that is not used up are lost when the box stops, as in Kafka (RPCProducerIdManager).
+// ProducerIDs allocates single producer ids from blocks that it gets from the controller. The
+// unused ids of a block are lost when the node stops, as in Kafka (RPCProducerIdManager).
 type ProducerIDs struct {
 	allocate func(done func(first int64, count int32, err error))
 
@@ -14,13 +14,14 @@ type ProducerIDs struct {
 	waiting  []func(id int64, err error)
 }
 
-// NewProducerIDs makes a dispenser over Controller.AllocateProducerIDs.
+// NewProducerIDs returns an allocator that gets its blocks from allocate, such as
+// Controller.AllocateProducerIDs.
 func NewProducerIDs(allocate func(done func(first int64, count int32, err error))) *ProducerIDs {
 	return &ProducerIDs{allocate: allocate}
 }
 
-// Next calls done once with an id that nobody else gets, at once or after a round of agreement. The
-// requests that wait are bounded by the connections that ask.
+// Next calls done once with a cluster-wide unique id, either immediately or after a new block has
+// been allocated. The number of waiting calls is bounded by the number of connections.
 func (p *ProducerIDs) Next(done func(id int64, err error)) {
 	p.mu.Lock()
 	if p.left > 0 {
@@ -40,8 +41,8 @@ func (p *ProducerIDs) Next(done func(id int64, err error)) {
 	}
 }
 
-// arrived serves those who wait from a new block, in order, and asks for another one while some are
-// left.
+// arrived serves the waiting calls from a new block, in order, and requests another block if some
+// are still waiting.
 func (p *ProducerIDs) arrived(first int64, count int32, err error) {
 	p.mu.Lock()
 	waiting := p.waiting

@@ -9,7 +9,7 @@ import (
 )
 
 // started is a room whose controller leads, with brokers, behind some commands.
-func started(brokers int, commands ...[]string) *room {
+func started(brokers int, commands ...[]string) *freeSpace {
 	r := newRoom(1, Config{PartitionsMax: 5000})
 	r.run([]string{"lead"})
 	for i := range brokers {
@@ -105,7 +105,7 @@ func TestATopicDeletedWhileItIsMadeStaysDeleted(t *testing.T) {
 }
 
 // offline has a broker say which partitions it cannot serve.
-func (r *room) offline(broker int32, list map[catalog.UUID][]int32) {
+func (r *freeSpace) offline(broker int32, list map[catalog.UUID][]int32) {
 	b := *r.catalog.Current().Broker(broker)
 	b.Offline = list
 	r.tree.apply([]catalog.Op{set(b.Registration().Path, b.Registration().Data)})

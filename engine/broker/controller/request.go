@@ -11,14 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Error is a refusal in Kafka's terms: one of kerr's errors, and the text that Kafka's controller
-// gives with it. An empty text means that Kafka gives its standard one.
+// Error is a Kafka error code with the message that Kafka's controller would return. An empty
+// Message means the code's default message.
 type Error struct {
 	Kind    *kerr.Error
 	Message string
 }
 
-// Error is the code's name and the text.
+// Error returns the error code's name and the message.
 func (e *Error) Error() string {
 	if e.Message == "" {
 		return e.Kind.Message
@@ -26,19 +26,19 @@ func (e *Error) Error() string {
 	return e.Kind.Message + ": " + e.Message
 }
 
-// Unwrap lets callers ask errors.Is(err, kerr.TopicAlreadyExists).
+// Unwrap returns the error code, so that errors.Is(err, kerr.TopicAlreadyExists) works.
 func (e *Error) Unwrap() error { return e.Kind }
 
-// errorText is an Error as it goes from box to box.
+// errorText is the JSON form in which an Error is sent between nodes.
 type errorText struct {
 	Code    int16
 	Message string `json:",omitempty"`
 }
 
-// MarshalJSON gives the code and the text.
+// MarshalJSON encodes the error code and the message.
 func (e *Error) MarshalJSON() ([]byte, error) { return json.Marshal(errorText{e.Kind.Code, e.Message}) }
 
-// UnmarshalJSON reads what MarshalJSON gives. A code that is not known is UNKNOWN_SERVER_ERROR.
+// UnmarshalJSON decodes the output of MarshalJSON. An unknown code becomes UNKNOWN_SERVER_ERROR.
 func (e *Error) UnmarshalJSON(b []byte) error {
 	var t errorText
 	if err := json.Unmarshal(b, &t); err != nil {
@@ -55,7 +55,7 @@ func refuse(kind *kerr.Error, format string, args ...any) *Error {
 	return &Error{Kind: kind, Message: fmt.Sprintf(format, args...)}
 }
 
-// AsError gives the Kafka error of any error that this package returns; nil for nil.
+// AsError converts err to an *Error. Nil stays nil, and other errors become UNKNOWN_SERVER_ERROR.
 func AsError(err error) *Error {
 	var e *Error
 	switch {
@@ -67,14 +67,14 @@ func AsError(err error) *Error {
 	return refuse(kerr.UnknownServerError, "%v", err)
 }
 
-// NewTopic asks for a topic.
+// NewTopic describes a topic to create.
 type NewTopic struct {
 	Name string
-	// Partitions and ReplicationFactor are numbers, or -1 for the broker's defaults.
+	// Partitions and ReplicationFactor may be -1, which selects the broker's default.
 	Partitions        int32
 	ReplicationFactor int16
-	// Assignments are the replicas by partition, as they were asked for; empty means that the
-	// controller chooses.
+	// Assignments is a manual replica assignment. If it is empty, the controller chooses the
+	// replicas.
 	Assignments []Assignment
 	Configs     []ConfigValue
 }
@@ -85,21 +85,21 @@ type Assignment struct {
 	Brokers   []int32
 }
 
-// ConfigValue is one setting; a nil value is null, which Kafka refuses.
+// ConfigValue is one setting. A nil Value is null, which is rejected, as in Kafka.
 type ConfigValue struct {
 	Name  string
 	Value *string
 }
 
-// CreateTopics asks for topics. Answers come in the order of the topics, a name that stands there
-// twice once.
+// CreateTopics is a request to create topics. The results are in request order, with one result for
+// a duplicate name.
 type CreateTopics struct {
 	Topics       []NewTopic
 	ValidateOnly bool
 	Timeout      time.Duration
 }
 
-// CreatedTopic is the answer for one topic.
+// CreatedTopic is the result for one topic.
 type CreatedTopic struct {
 	Name              string
 	Err               *Error
@@ -116,42 +116,42 @@ type TopicRef struct {
 	ID   catalog.UUID
 }
 
-// DeleteTopics asks for topics to be deleted.
+// DeleteTopics is a request to delete topics.
 type DeleteTopics struct {
 	Topics  []TopicRef
 	Timeout time.Duration
 }
 
-// DeletedTopic is the answer for one topic.
+// DeletedTopic is the result for one topic.
 type DeletedTopic struct {
 	Name *string
 	ID   catalog.UUID
 	Err  *Error
 }
 
-// MorePartitions asks for a topic to grow to Count partitions.
+// MorePartitions requests that a topic grow to Count partitions.
 type MorePartitions struct {
 	Topic string
 	Count int32
-	// Assignments are the replicas of the new partitions, in order; nil means that the controller
-	// chooses.
+	// Assignments lists the replicas of each new partition, in order. If it is nil, the controller
+	// chooses them.
 	Assignments [][]int32
 }
 
-// CreatePartitions asks for topics to grow.
+// CreatePartitions is a request to add partitions to topics.
 type CreatePartitions struct {
 	Topics       []MorePartitions
 	ValidateOnly bool
 	Timeout      time.Duration
 }
 
-// TopicResult is the answer for one topic.
+// TopicResult is the result for one topic.
 type TopicResult struct {
 	Topic string
 	Err   *Error
 }
 
-// ResourceType is the kind of thing that has settings, with Kafka's numbers (ConfigResource.Type).
+// ResourceType is a type of resource that has settings, numbered as in Kafka's ConfigResource.Type.
 type ResourceType int8
 
 // The resource types.
@@ -163,7 +163,7 @@ const (
 	GroupResource         ResourceType = 32
 )
 
-// ConfigOp is what is done to a setting, with Kafka's numbers (AlterConfigOp.OpType).
+// ConfigOp is an operation on a setting, numbered as in Kafka's AlterConfigOp.OpType.
 type ConfigOp int8
 
 // The operations.
@@ -174,37 +174,38 @@ const (
 	SubtractConfig ConfigOp = 3
 )
 
-// ConfigChange is one operation on one setting. A full alteration has SetConfig only.
+// ConfigChange is one operation on one setting. A non-incremental request uses only SetConfig.
 type ConfigChange struct {
 	Name  string
 	Op    ConfigOp
 	Value *string
 }
 
-// ResourceChange changes the settings of one resource: all of it or none.
+// ResourceChange changes the settings of one resource atomically.
 type ResourceChange struct {
 	Type ResourceType
-	// Name is a topic, a broker id, or empty for all brokers.
+	// Name is a topic name, a group id or a broker id. For brokers, an empty name means all
+	// brokers.
 	Name    string
 	Changes []ConfigChange
 }
 
-// AlterConfigs changes settings. Incremental changes the settings that are named; otherwise those
-// that are not named return to their defaults.
+// AlterConfigs is a request to change settings. If Incremental is set, only the listed settings
+// change. Otherwise all other settings revert to their defaults.
 type AlterConfigs struct {
 	Resources    []ResourceChange
 	Incremental  bool
 	ValidateOnly bool
 }
 
-// ResourceResult is the answer for one resource, in the order of the request.
+// ResourceResult is the result for one resource. Results are in request order.
 type ResourceResult struct {
 	Type ResourceType
 	Name string
 	Err  *Error
 }
 
-// ElectionType is who may be elected, with Kafka's numbers.
+// ElectionType is the type of a leader election, numbered as in Kafka.
 type ElectionType int8
 
 // The election types.
@@ -219,8 +220,8 @@ type TopicPartition struct {
 	Partition int32
 }
 
-// ElectLeaders asks for elections. All means every partition, and then those that need none are not
-// answered.
+// ElectLeaders is a request for leader elections. All selects every partition, and the results then
+// omit those that need no election.
 type ElectLeaders struct {
 	Type       ElectionType
 	All        bool
@@ -228,22 +229,23 @@ type ElectLeaders struct {
 	Timeout    time.Duration
 }
 
-// PartitionResult is the answer for one partition.
+// PartitionResult is the result for one partition.
 type PartitionResult struct {
 	TopicPartition
 	Err *Error
 }
 
-// Reassignment asks for other replicas of a partition; nil Replicas cancel a reassignment that is
-// under way.
+// Reassignment requests new replicas for a partition. Nil Replicas cancels the reassignment in
+// progress.
 type Reassignment struct {
 	TopicPartition
 	Replicas []int32
 }
 
-// AlterReassignments asks for reassignments.
+// AlterReassignments is a request to start or cancel reassignments.
 type AlterReassignments struct {
-	// KeepFactor refuses those that change the number of a partition's replicas (KIP-860).
+	// KeepFactor rejects reassignments that would change a partition's replication factor
+	// (KIP-860).
 	KeepFactor bool
 	Partitions []Reassignment
 	Timeout    time.Duration

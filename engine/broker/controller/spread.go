@@ -8,44 +8,47 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-// spread moves replicas from brokers that hold more of them to others that hold fewer, such as a
-// new one, and then the preferred leadership. It finds one move after the other:
+// spread balances replicas, and then preferred leaderships, across the brokers, for example after a
+// broker has joined. It finds one move at a time, in this order of priority:
 //
-//  1. A replica goes to another rack where two of its partition stand in one.
-//  2. A replica goes from the broker with more to the one with fewer, unless that brings two of its
-//     partition into one rack, or the other has less room for it.
-//  3. A partition is to be led by another of its brokers, for the same reason.
+//  1. Move a replica out of a rack that has at least two more replicas of its partition than
+//     another rack.
+//  2. Move a replica from a broker with more replicas to one with fewer, unless that worsens the
+//     partition's rack balance or the target has too little free space.
+//  3. Change a partition's preferred leader, by the same rule applied to leaderships.
 //
-// Where all that is even, weigh.go has brokers exchange large partitions for small ones.
+// Once the counts are balanced, weigh.go balances the data by exchanging large and small
+// partitions.
 //
-// It comes to an end whatever the brokers' disks say meanwhile: each kind of move makes a sum of
-// squares smaller, and no later kind makes that of an earlier kind larger. The sums are those of
-// the replicas of each partition by rack, of all replicas by broker, and of the leaders by broker.
-// So nothing moves back and forth.
+// The process terminates even if disk usage changes meanwhile. Each kind of move reduces a sum of
+// squares, and never increases the sum of an earlier kind. The three sums are over each partition's
+// replicas per rack, all replicas per broker, and leaderships per broker. So no replica moves back
+// and forth.
 type spread struct {
-	at     []*berth
-	pieces []*piece
-	bytes  map[int32]map[replicaKey]int64
-	in     []int // by rack: the replicas of the partition that is looked at
+	at         []*spreadBroker
+	partitions []*spreadPartition
+	bytes      map[int32]map[replicaKey]int64
+	in         []int // replicas per rack of the partition last passed to crowded
 }
 
-// berth is a broker, with the replicas that it is to have.
-type berth struct {
-	id   int32
-	rack int // in the order in which the racks are met
-	room int // as of a site
+// spreadBroker is a broker with its load, including the planned moves.
+type spreadBroker struct {
+	id        int32
+	rack      int // index of the rack, in order of first appearance
+	freeSpace int // see site.freeSpace
 	brokerLoad
 }
 
-// piece is a partition that may move.
-type piece struct {
+// spreadPartition is a partition that may be moved.
+type spreadPartition struct {
 	topic    *catalog.Topic
 	index    int32
 	replicas []int32
-	skew     map[int32]int // of the topic: its replicas by broker
+	skew     map[int32]int // the topic's number of replicas on each broker
 }
 
-// newSpread looks at the partitions that are whole. Where somebody has placed a topic, it stays.
+// newSpread collects the movable partitions: those with a leader, a full ISR and no reassignment.
+// Topics with a manual assignment are never moved.
 func newSpread(s *catalog.Snapshot, f *facts) *spread {
 	v := &spread{bytes: map[int32]map[replicaKey]int64{}}
 	for id, has := range f.bytes {
@@ -57,7 +60,7 @@ func newSpread(s *catalog.Snapshot, f *facts) *spread {
 		if rack < 0 {
 			rack, racks = len(racks), append(racks, at.rack)
 		}
-		v.at = append(v.at, &berth{id: at.id, rack: rack, room: at.room, brokerLoad: at.load})
+		v.at = append(v.at, &spreadBroker{id: at.id, rack: rack, freeSpace: at.freeSpace, brokerLoad: at.load})
 	}
 	v.in = make([]int, len(racks))
 	if f.bytes == nil && !v.uneven(s) {
@@ -73,15 +76,15 @@ func newSpread(s *catalog.Snapshot, f *facts) *spread {
 				skew[id]++
 			}
 			if p.HasState && !p.Reassigning() && s.LeaderOf(p) != catalog.NoLeader && within(p.Replicas, p.ISR) {
-				v.pieces = append(v.pieces, &piece{t, int32(i), p.Replicas, skew})
+				v.partitions = append(v.partitions, &spreadPartition{t, int32(i), p.Replicas, skew})
 			}
 		}
 	}
 	return v
 }
 
-// uneven reports whether there may be something to move. It is asked after every change of the
-// catalog, and must be cheap where all is even.
+// uneven reports whether any move might be needed. It runs after every catalog change, so it must
+// be cheap for a balanced cluster.
 func (v *spread) uneven(s *catalog.Snapshot) bool {
 	for _, a := range v.at {
 		for _, b := range v.at {
@@ -100,38 +103,39 @@ func (v *spread) uneven(s *catalog.Snapshot) bool {
 	return false
 }
 
-// crowded counts a partition's replicas by rack. It reports whether one rack has two more than
-// another.
+// crowded counts a partition's replicas per rack into v.in. It reports whether one rack has at
+// least two more than another.
 func (v *spread) crowded(replicas []int32) bool {
 	if len(v.in) < 2 {
 		return false
 	}
 	clear(v.in)
 	for _, id := range replicas {
-		if at := v.berth(id); at != nil {
+		if at := v.broker(id); at != nil {
 			v.in[at.rack]++
 		}
 	}
 	return slices.Max(v.in)-slices.Min(v.in) > 1
 }
 
-// outweighs reports whether one has so many more than another that a move is worth it: by two, and
-// by a tenth.
+// outweighs reports whether a exceeds b by enough to justify a move: by at least two, and by more
+// than a tenth of a.
 func outweighs(a, b int) bool { return a-b > max(1, a/10) }
 
-// fits reports whether b would still have less than a for its room, with one of a's.
-func (b *berth) fits(a *berth, hasB, hasA int) bool {
-	return outweighs(hasA, hasB) && (2*hasB+1)*a.room < (2*hasA-1)*b.room
+// fits reports whether moving one unit from a to b is worthwhile, and improves their balance
+// relative to their free space.
+func (b *spreadBroker) fits(a *spreadBroker, hasB, hasA int) bool {
+	return outweighs(hasA, hasB) && (2*hasB+1)*a.freeSpace < (2*hasA-1)*b.freeSpace
 }
 
-// next is the best move that there is, as the partition and its replicas afterwards; nil when all
-// is even.
-func (v *spread) next() (*piece, []int32) {
-	for _, kind := range []func(*piece, func(int, []int32)){v.apart, v.level, v.lead} {
-		var found *piece
+// next returns the best move, as a partition and its new replicas, or nil if the cluster is
+// balanced.
+func (v *spread) next() (*spreadPartition, []int32) {
+	for _, kind := range []func(*spreadPartition, func(int, []int32)){v.apart, v.level, v.lead} {
+		var found *spreadPartition
 		var to []int32
 		best := 0
-		for _, p := range v.pieces {
+		for _, p := range v.partitions {
 			kind(p, func(gain int, replicas []int32) {
 				if gain > best {
 					found, to, best = p, replicas, gain
@@ -146,23 +150,24 @@ func (v *spread) next() (*piece, []int32) {
 	return nil, nil
 }
 
-// apart offers to bring a replica into a rack that has fewer of them.
-func (v *spread) apart(p *piece, offer func(int, []int32)) {
+// apart offers moves of a replica to a rack that has fewer replicas of its partition.
+func (v *spread) apart(p *spreadPartition, offer func(int, []int32)) {
 	if !v.crowded(p.replicas) {
 		return
 	}
-	v.moves(p, func(i int, a, b *berth) {
+	v.moves(p, func(i int, a, b *spreadBroker) {
 		if fewer := v.in[a.rack] - v.in[b.rack]; fewer > 1 {
 			offer(fewer<<20-b.replicas, with(p.replicas, i, b.id))
 		}
 	})
 }
 
-// level offers to bring a replica to a broker that has fewer of all: the largest difference first,
-// of the topic that the two share least, and one that the fuller one leads if it leads more.
-func (v *spread) level(p *piece, offer func(int, []int32)) {
+// level offers moves of a replica to a broker with fewer replicas overall. It prefers the largest
+// difference between brokers, then the topic that is most skewed between the two, and then a leader
+// replica if the source broker leads more partitions than the target.
+func (v *spread) level(p *spreadPartition, offer func(int, []int32)) {
 	v.crowded(p.replicas)
-	v.moves(p, func(i int, a, b *berth) {
+	v.moves(p, func(i int, a, b *spreadBroker) {
 		if !b.fits(a, b.replicas, a.replicas) || v.crowds(a, b) {
 			return
 		}
@@ -174,11 +179,11 @@ func (v *spread) level(p *piece, offer func(int, []int32)) {
 	})
 }
 
-// lead offers to let another broker of the partition lead it.
-func (v *spread) lead(p *piece, offer func(int, []int32)) {
-	a := v.berth(p.replicas[0])
+// lead offers to make another of the partition's replicas its preferred leader.
+func (v *spread) lead(p *spreadPartition, offer func(int, []int32)) {
+	a := v.broker(p.replicas[0])
 	for i, id := range p.replicas[1:] {
-		if b := v.berth(id); a != nil && b != nil && b.fits(a, b.leaders, a.leaders) {
+		if b := v.broker(id); a != nil && b != nil && b.fits(a, b.leaders, a.leaders) {
 			to := slices.Clone(p.replicas)
 			to[0], to[i+1] = to[i+1], to[0]
 			offer(a.leaders-b.leaders, to)
@@ -186,10 +191,10 @@ func (v *spread) lead(p *piece, offer func(int, []int32)) {
 	}
 }
 
-// moves yields each replica of a partition with each broker that has none.
-func (v *spread) moves(p *piece, yield func(i int, a, b *berth)) {
+// moves yields every pair of a replica's broker and a broker that has no replica of the partition.
+func (v *spread) moves(p *spreadPartition, yield func(i int, a, b *spreadBroker)) {
 	for i, id := range p.replicas {
-		a := v.berth(id)
+		a := v.broker(id)
 		if a == nil {
 			continue
 		}
@@ -201,24 +206,26 @@ func (v *spread) moves(p *piece, yield func(i int, a, b *berth)) {
 	}
 }
 
-// crowds reports whether a move from a to b would bring more replicas of the partition that was
-// counted last into one rack.
-func (v *spread) crowds(a, b *berth) bool { return a.rack != b.rack && v.in[b.rack] >= v.in[a.rack] }
+// crowds reports whether a move from a to b would worsen the rack balance of the partition last
+// passed to crowded.
+func (v *spread) crowds(a, b *spreadBroker) bool {
+	return a.rack != b.rack && v.in[b.rack] >= v.in[a.rack]
+}
 
-func (v *spread) berth(id int32) *berth {
-	i, ok := slices.BinarySearchFunc(v.at, id, func(at *berth, id int32) int { return cmp.Compare(at.id, id) })
+func (v *spread) broker(id int32) *spreadBroker {
+	i, ok := slices.BinarySearchFunc(v.at, id, func(at *spreadBroker, id int32) int { return cmp.Compare(at.id, id) })
 	if !ok {
 		return nil
 	}
 	return v.at[i]
 }
 
-// take counts a move. The partition does not move again before it has arrived.
-func (v *spread) take(p *piece, to []int32) {
+// take applies a move to the counts, and excludes the partition from further moves.
+func (v *spread) take(p *spreadPartition, to []int32) {
 	count := func(replicas []int32, by int) {
 		for i, id := range replicas {
 			p.skew[id] += by
-			if at := v.berth(id); at != nil {
+			if at := v.broker(id); at != nil {
 				at.replicas += by
 				if i == 0 {
 					at.leaders += by
@@ -228,10 +235,10 @@ func (v *spread) take(p *piece, to []int32) {
 	}
 	count(p.replicas, -1)
 	count(to, 1)
-	v.pieces = slices.DeleteFunc(v.pieces, func(o *piece) bool { return o == p })
+	v.partitions = slices.DeleteFunc(v.partitions, func(o *spreadPartition) bool { return o == p })
 }
 
-// with is a list with another broker in one place.
+// with returns a copy of replicas with element i replaced by id.
 func with(replicas []int32, i int, id int32) []int32 {
 	to := slices.Clone(replicas)
 	to[i] = id

@@ -178,7 +178,7 @@ func BenchmarkNothingToMove(b *testing.B) {
 	}
 	b.Run("look", func(b *testing.B) {
 		for b.Loop() {
-			look(w.now, f, nil)
+			takeSurvey(w.now, f, nil)
 		}
 	})
 	b.Run("spread", func(b *testing.B) {

@@ -10,7 +10,7 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-func (r *room) register(f []string) {
+func (r *freeSpace) register(f []string) {
 	id, _ := strconv.Atoi(f[0])
 	b := &catalog.Broker{ID: int32(id), Incarnation: catalog.UUID{0xaa, byte(id), 1}, Started: time.UnixMilli(0), CleanStop: !slices.Contains(f, "unclean"),
 		LogDirs: []catalog.LogDir{{ID: catalog.UUID{0xdd, byte(id), 9}, Path: "/d", Failed: slices.Contains(f, "failed")}}}
@@ -44,7 +44,7 @@ func directory(name string, broker int) catalog.UUID {
 
 // loseDisk is: disk BROKER DIRECTORY, which fails while the broker runs, is full or has room again:
 // its registration says so and stays the same one.
-func (r *room) loseDisk(broker, name string, how ...string) {
+func (r *freeSpace) loseDisk(broker, name string, how ...string) {
 	id, _ := strconv.Atoi(broker)
 	b := *r.catalog.Current().Broker(int32(id))
 	b.LogDirs = slices.Clone(b.LogDirs)
@@ -60,7 +60,7 @@ func (r *room) loseDisk(broker, name string, how ...string) {
 	r.tree.apply([]catalog.Op{set(b.Registration().Path, b.Registration().Data)})
 }
 
-func (r *room) create(f []string) {
+func (r *freeSpace) create(f []string) {
 	req := CreateTopics{Timeout: 10 * time.Second}
 	topic := NewTopic{Name: f[0], Partitions: -1, ReplicationFactor: -1}
 	for _, arg := range f[1:] {
@@ -104,7 +104,7 @@ func numbers(text string) []int32 {
 	return out
 }
 
-func (r *room) delete(f []string) {
+func (r *freeSpace) delete(f []string) {
 	req := DeleteTopics{Timeout: 30 * time.Second}
 	for _, name := range f {
 		ref := TopicRef{Name: &name}
@@ -128,7 +128,7 @@ func (r *room) delete(f []string) {
 }
 
 // alter is: alter|replace topic|broker NAME|default {k=v | -k | +k=v | ~k=v | validate}
-func (r *room) alter(f []string) {
+func (r *freeSpace) alter(f []string) {
 	change := ResourceChange{Type: map[string]ResourceType{"topic": TopicResource, "broker": BrokerResource, "group": GroupResource}[f[1]], Name: f[2]}
 	if f[2] == "default" {
 		change.Name = ""
@@ -158,7 +158,7 @@ func (r *room) alter(f []string) {
 	})
 }
 
-func (r *room) elect(f []string) {
+func (r *freeSpace) elect(f []string) {
 	req := ElectLeaders{Type: map[string]ElectionType{"preferred": PreferredElection, "unclean": UncleanElection}[f[0]], All: f[1] == "all"}
 	for _, tp := range f[1:] {
 		if topic, p, ok := strings.Cut(tp, ":"); ok {
@@ -176,7 +176,7 @@ func (r *room) elect(f []string) {
 
 // inSync is: insync BROKER TOPIC:P ISR {be=N | pe=N | le=N | stale=BROKER}, the epochs as they are
 // unless given, or as a difference.
-func (r *room) inSync(f []string) {
+func (r *freeSpace) inSync(f []string) {
 	id, _ := strconv.Atoi(f[0])
 	topic, p, _ := strings.Cut(f[1], ":")
 	n, _ := strconv.Atoi(p)
@@ -223,7 +223,7 @@ func (r *room) inSync(f []string) {
 	})
 }
 
-func (r *room) reassign(f []string) {
+func (r *freeSpace) reassign(f []string) {
 	topic, p, _ := strings.Cut(f[0], ":")
 	n, _ := strconv.Atoi(p)
 	one := Reassignment{TopicPartition: TopicPartition{topic, int32(n)}}
@@ -236,7 +236,7 @@ func (r *room) reassign(f []string) {
 }
 
 // rebalance is: rebalance pause|resume|status|acts
-func (r *room) rebalance(what string) {
+func (r *freeSpace) rebalance(what string) {
 	if what == "acts" {
 		r.c.RebalanceStatus(func(s RebalanceStatus, _ error) {
 			for _, a := range s.Acts {
@@ -268,7 +268,7 @@ func (r *room) rebalance(what string) {
 }
 
 // catchUp has every leader let all replicas into the ISR that live.
-func (r *room) catchUp() {
+func (r *freeSpace) catchUp() {
 	s := r.catalog.Current()
 	for t := range s.Topics() {
 		for i, p := range t.Partitions {
@@ -290,7 +290,7 @@ func (r *room) catchUp() {
 }
 
 // load is how many replicas of a topic, or of all, each broker has, and how many it is to lead.
-func (r *room) load(f []string) {
+func (r *freeSpace) load(f []string) {
 	s := r.catalog.Current()
 	var l load
 	l.brokers = map[int32]brokerLoad{}
@@ -307,7 +307,7 @@ func (r *room) load(f []string) {
 }
 
 // racks are how many replicas of a topic's partitions lie in each rack.
-func (r *room) racks(topic string) {
+func (r *freeSpace) racks(topic string) {
 	s := r.catalog.Current()
 	for i, p := range s.Topic(topic).Partitions {
 		list := []string{}
@@ -320,7 +320,7 @@ func (r *room) racks(topic string) {
 
 // directories are those of a topic's replicas, as brokers are made here: dd<broker>… by the
 // broker's number.
-func (r *room) directories(topic string) {
+func (r *freeSpace) directories(topic string) {
 	for i, p := range r.catalog.Current().Topic(topic).Partitions {
 		var list []string
 		for broker, id := range p.State().Directories {
@@ -331,7 +331,7 @@ func (r *room) directories(topic string) {
 	}
 }
 
-func (r *room) leave(f []string) {
+func (r *freeSpace) leave(f []string) {
 	id, _ := strconv.Atoi(f[0])
 	req := Leave{Broker: int32(id)}
 	if b := r.catalog.Current().Broker(req.Broker); b != nil && !slices.Contains(f, "stale") {
@@ -342,7 +342,7 @@ func (r *room) leave(f []string) {
 
 // failNext lets the next multi that creates or sets a path with that text fail: fail
 // full|uncertain|lost|version [applied] [at TEXT]
-func (r *room) failNext(f []string) {
+func (r *freeSpace) failNext(f []string) {
 	err := map[string]error{"full": catalog.ErrFull, "uncertain": catalog.ErrUncertain, "quorum": catalog.ErrNoQuorum, "closed": catalog.ErrClosed}[f[0]]
 	if err == nil {
 		panic("unknown failure " + f[0])
@@ -359,7 +359,7 @@ func (r *room) failNext(f []string) {
 	}
 }
 
-func (r *room) dump(f []string) {
+func (r *freeSpace) dump(f []string) {
 	s := r.catalog.Current()
 	if len(f) == 0 {
 		r.printf("cluster %s, controller %d, epoch %d, %d topics, %d partitions, multis %d", s.ClusterID, s.ControllerID, s.ControllerEpoch, s.TopicCount(), s.PartitionCount(), r.tree.multis)

@@ -7,25 +7,26 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-// Brokers that have as many replicas may have very different amounts of data. Now and then, when
-// nothing else is to be done, the controller asks them how much they have. A broker with much more
-// than another exchanges a large partition for a small one: the numbers of replicas stay even.
+// Brokers with the same number of replicas can hold very different amounts of data. When it has no
+// other reassignments to make, the controller periodically asks the brokers for their partition
+// sizes. A broker with much more data than another exchanges a large partition for a small one,
+// which keeps the replica counts balanced.
 
 const (
-	// weighInterval is how often brokers are asked.
+	// weighInterval is the interval between requests for the partition sizes.
 	weighInterval = 30 * time.Minute
-	// exchangeBytesMin is the difference between two brokers from which on one is worth it, if it
-	// is also a fifth of what the fuller one has.
+	// exchangeBytesMin is the minimum difference in data between two brokers that justifies an
+	// exchange. The difference must also be at least a fifth of the fuller broker's data.
 	exchangeBytesMin = 1 << 30
 )
 
-// weighing gathers the answers.
+// weighing collects the brokers' partition sizes.
 type weighing struct {
 	missing int
 	bytes   map[int32]map[replicaKey]int64
 }
 
-// weigh asks the brokers if that is due.
+// weigh requests the partition sizes from all brokers, if weighInterval has passed.
 func (o *owner) weigh(s *catalog.Snapshot) {
 	if o.now < o.weighAt {
 		o.healLater(o.weighAt - o.now)
@@ -35,17 +36,18 @@ func (o *owner) weigh(s *catalog.Snapshot) {
 	o.healLater(weighInterval)
 	o.weighing = weighing{s.BrokerCount(), map[int32]map[replicaKey]int64{}}
 	for b := range s.Brokers() {
-		id, reign, post := b.ID, o.reign, o.post
+		id, generation, post := b.ID, o.generation, o.post
 		o.brokers.HighestEpochs(id, func(logs []PartitionEpoch, err error) {
-			post(message{kind: weighed, reign: reign, broker: id, logs: logs, err: err})
+			post(message{kind: weighed, generation: generation, broker: id, logs: logs, err: err})
 		})
 	}
 }
 
-// weighed takes an answer. Without that of every broker none is of use: the next round asks again.
+// weighed stores one broker's partition sizes. They are used only if every broker responds;
+// otherwise the next round asks again.
 func (o *owner) weighed(m *message) {
 	w := &o.weighing
-	if m.reign != o.reign || m.err != nil || w.bytes == nil {
+	if m.generation != o.generation || m.err != nil || w.bytes == nil {
 		return
 	}
 	has := map[replicaKey]int64{}
@@ -58,14 +60,14 @@ func (o *owner) weighed(m *message) {
 	}
 }
 
-// exchange is two moves that are made together.
+// exchange is a pair of moves in opposite directions.
 type exchange struct {
-	heavy, light     *piece
+	heavy, light     *spreadPartition
 	heavyTo, lightTo []int32
 }
 
-// exchange is the next that makes the brokers' data more even, nil for none. Of the two differences
-// of a pair, that which is left is at most three quarters of the one before.
+// exchange returns the next exchange that balances the brokers' data, or nil if there is none. It
+// reduces the difference between its two brokers by at least a quarter.
 func (v *spread) exchange() *exchange {
 	total := map[int32]int64{}
 	for _, at := range v.at {
@@ -79,12 +81,12 @@ func (v *spread) exchange() *exchange {
 	for _, a := range v.at {
 		for _, b := range v.at {
 			gap := total[a.id] - total[b.id]
-			if gap < max(exchangeBytesMin, total[a.id]/5) || b.room < a.room {
+			if gap < max(exchangeBytesMin, total[a.id]/5) || b.freeSpace < a.freeSpace {
 				continue
 			}
 			if x := v.between(a, b, gap); x != nil {
 				for _, one := range []struct {
-					p        *piece
+					p        *spreadPartition
 					from, to int32
 				}{{x.heavy, a.id, b.id}, {x.light, b.id, a.id}} {
 					key := replicaKey{one.p.topic.ID, one.p.index}
@@ -100,16 +102,18 @@ func (v *spread) exchange() *exchange {
 	return nil
 }
 
-// between finds the smallest partition that b can give for one of a's, and the one of a's that
-// leaves the smallest difference.
-func (v *spread) between(a, b *berth, gap int64) *exchange {
-	size := func(p *piece, at *berth) int64 { return v.bytes[at.id][replicaKey{p.topic.ID, p.index}] }
-	movable := func(p *piece, from, to *berth) bool {
+// between pairs b's smallest movable partition with the partition of a that leaves the smallest
+// difference between the two brokers.
+func (v *spread) between(a, b *spreadBroker, gap int64) *exchange {
+	size := func(p *spreadPartition, at *spreadBroker) int64 {
+		return v.bytes[at.id][replicaKey{p.topic.ID, p.index}]
+	}
+	movable := func(p *spreadPartition, from, to *spreadBroker) bool {
 		v.crowded(p.replicas)
 		return slices.Contains(p.replicas, from.id) && !slices.Contains(p.replicas, to.id) && !v.crowds(from, to)
 	}
-	var heavy, light *piece
-	for _, p := range v.pieces {
+	var heavy, light *spreadPartition
+	for _, p := range v.partitions {
 		if movable(p, b, a) && (light == nil || size(p, b) < size(light, b)) {
 			light = p
 		}
@@ -118,7 +122,7 @@ func (v *spread) between(a, b *berth, gap int64) *exchange {
 		return nil
 	}
 	left := gap * 3 / 4
-	for _, p := range v.pieces {
+	for _, p := range v.partitions {
 		if d := size(p, a) - size(light, b); movable(p, a, b) && max(gap-2*d, 2*d-gap) <= left {
 			heavy, left = p, max(gap-2*d, 2*d-gap)
 		}

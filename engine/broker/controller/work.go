@@ -6,21 +6,21 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-// Bounds of one multi. The tree takes larger entries; smaller ones keep raft's pipeline and the
-// lock of Apply short.
+// Limits on one multi. The tree accepts larger entries, but small ones keep raft's pipeline moving
+// and the tree's lock brief.
 const (
 	multiOpsMax   = 600
 	multiBytesMax = 384 << 10
 )
 
-// work is one multi in the making: the operations so far, and the snapshot that they will make.
-// Each operation is projected at once by the same code that projects it when it comes back applied,
-// so that what is planned next sees it.
+// work is a multi under construction: its operations so far, and the snapshot that they will
+// produce. Each operation is applied to that snapshot immediately, by the same code that applies it
+// after the commit, so later planning sees its effect.
 type work struct {
 	now       *catalog.Snapshot
 	ops       []catalog.Op
 	bytes     int
-	unbounded bool // for a trial that is thrown away
+	unbounded bool // no size limit, for a trial that is discarded
 }
 
 // full reports whether no more should be planned into this multi.
@@ -28,7 +28,7 @@ func (w *work) full() bool {
 	return !w.unbounded && (len(w.ops) >= multiOpsMax || w.bytes >= multiBytesMax)
 }
 
-// do plans operations, all of which must succeed on the present snapshot.
+// do adds operations to the multi. All of them must be valid on w.now.
 func (w *work) do(ops ...catalog.Op) {
 	b := catalog.Batch{Zxid: w.now.Zxid}
 	for _, op := range ops {
@@ -46,7 +46,8 @@ func (w *work) do(ops ...catalog.Op) {
 	w.now = catalog.Project(w.now, b)
 }
 
-// trial is a copy to plan into without limits and without consequences, for validateOnly.
+// trial returns a scratch work without size limits, whose operations are never submitted. It serves
+// ValidateOnly requests.
 func (w *work) trial() *work { return &work{now: w.now, unbounded: true} }
 
 func create(path string, data []byte) catalog.Op {
@@ -57,8 +58,8 @@ func set(path string, data []byte) catalog.Op {
 	return catalog.Op{Kind: catalog.OpSet, Path: path, Data: data, Version: catalog.AnyVersion}
 }
 
-// setState sets the state of a partition of t as it is now. The version is named: what is planned
-// behind it in the same multi is judged by the one that it makes.
+// setState returns the operation that writes a partition's state. It carries the znode's current
+// version, so that the projected partition epoch is correct for later operations in the same multi.
 func setState(t *catalog.Topic, index int32, state catalog.PartitionState) catalog.Op {
 	return catalog.Op{Kind: catalog.OpSet, Path: catalog.StatePath(t.Name, index), Data: catalog.EncodeState(state), Version: t.Partition(index).PartitionEpoch}
 }
@@ -67,7 +68,7 @@ func remove(path string) catalog.Op {
 	return catalog.Op{Kind: catalog.OpDelete, Path: path, Version: catalog.AnyVersion}
 }
 
-// put sets a znode or creates it.
+// put returns the operation that sets a znode, or creates it if it does not exist.
 func put(exists bool, path string, data []byte) catalog.Op {
 	if exists {
 		return set(path, data)
@@ -75,49 +76,51 @@ func put(exists bool, path string, data []byte) catalog.Op {
 	return create(path, data)
 }
 
-// facts are what a plan needs beside the snapshot.
+// facts holds the controller's state that plans need in addition to the snapshot.
 type facts struct {
 	epochs  epochs
 	leaving leaving
-	// load counts replicas for the placement of others.
+	// load counts each broker's replicas, for placement.
 	load load
-	// now is monotonic, and absent who is missed since when, on that clock.
+	// now is the monotonic time. absent holds the offline locations, and since when they have been
+	// offline.
 	now    time.Duration
 	absent absences
-	// there are the registrations that this controller has seen, and since when; removed tells
-	// whether a broker's node has left the cluster for good.
-	there   map[int32]there
-	removed func(broker int32) bool
-	acts    acts
-	// bytes is how much each broker has of each partition; nil where that was not asked for, or has
-	// been acted upon.
+	// presence holds the registered brokers, and since when this controller has seen them. removed
+	// reports whether a broker's node has been permanently removed from the cluster.
+	presence map[int32]presence
+	removed  func(broker int32) bool
+	acts     acts
+	// bytes holds the size of each replica, by broker. It is nil until the sizes have been
+	// collected, and again after they have been used.
 	bytes map[int32]map[replicaKey]int64
-	// newID draws topic ids.
+	// newID generates topic ids.
 	newID func() (catalog.UUID, error)
-	// partitionsMax bounds the partitions of the cluster.
+	// partitionsMax is the maximum number of partitions in the cluster.
 	partitionsMax int
-	// thisBroker is the box of this controller.
+	// thisBroker is this node's broker id.
 	thisBroker int32
 }
 
-// outcome says where a request stands after a step of its plan.
+// outcome is the result of one step of a plan.
 type outcome uint8
 
 const (
-	// again: the multi is full, or something must happen first; the request is stepped again with
-	// the next snapshot.
+	// again means that the multi is full or the plan is waiting for something. It gets another step
+	// with the next snapshot.
 	again outcome = iota
-	// ready: the answer holds once the operations that were planned so far are applied.
+	// ready means that the request is complete once the operations planned so far are applied.
 	ready
 )
 
-// plan is one request in the controller's hands. step is pure but for the plan's own memory: it may
-// be called again and again, on newer snapshots, also for operations that were lost or whose
-// outcome is unknown. Exactly one of answer and fail is called in the end.
+// plan is the state of one request in the controller. step has no side effects beyond the plan's
+// own state and the operations that it adds. It must be safe to call repeatedly on newer snapshots,
+// even if earlier operations were lost or their outcome is unknown. Finally, exactly one of answer
+// and fail is called.
 type plan interface {
 	step(w *work, f *facts) outcome
-	// answer gives the answers that the last step found.
+	// answer completes the request with the results of the last step.
 	answer()
-	// fail answers everything that was not answered with err.
+	// fail completes the request with err for every item that has no error yet.
 	fail(err *Error)
 }
