@@ -38,7 +38,7 @@ type Cluster struct {
 	Trouble string `json:"trouble,omitempty"`
 }
 
-// ClusterMember is one server.
+// ClusterMember describes one server in a Cluster.
 type ClusterMember struct {
 	Server uint64 `json:"server"`
 	// Role is the configured role: participant or observer.

@@ -32,7 +32,7 @@ var (
 	ErrFull = errors.New("ensemble busy")
 	// ErrTreeFull means that the write would grow the tree beyond its size limit. Nothing was
 	// proposed.
-	ErrTreeFull = errors.New("the replicated tree is full")
+	ErrTreeFull = errors.New("no space left for the replicated tree")
 	// ErrTooLarge means that the encoded write exceeds the size limit. Nothing was proposed.
 	ErrTooLarge = errors.New("write too large")
 	// ErrSessionExpired means that the session does not exist or the password is wrong.

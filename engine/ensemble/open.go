@@ -167,7 +167,7 @@ func (e *Ensemble) raftConfig(id uint64, disk *storage, applied uint64) *raft.Co
 		MaxSizePerMsg:      e.cfg.Limits.RaftMessageBytesMax,
 		// This bounds the work done while the write lock is held.
 		MaxCommittedSizePerReady: 4 << 20,
-		// Proposals are bounded before they reach raft.
+		// No limit here, because admit limits proposals before they reach raft.
 		MaxUncommittedEntriesSize: 0,
 		MaxInflightMsgs:           e.cfg.Limits.RaftInflightMax,
 		MaxInflightBytes:          uint64(e.cfg.Limits.RaftInflightMax) * e.cfg.Limits.RaftMessageBytesMax,

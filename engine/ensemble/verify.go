@@ -44,7 +44,7 @@ func (e *Ensemble) Damage() []damage.Report {
 
 func (e *Ensemble) verifyLog() damage.Result {
 	if e.salvaging {
-		return damage.Result{Reports: e.verifier.history.Reports()} // Open has read all of it
+		return damage.Result{Reports: e.verifier.history.Reports()} // Open has already read the whole log
 	}
 	v := e.log.Verify()
 	return damage.Result{Files: v.Files, Bytes: v.Bytes, Reports: e.startRepair(slices.Concat(v.Segments, v.Snapshots), len(v.Segments) > 0)}

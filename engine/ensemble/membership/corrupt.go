@@ -84,7 +84,7 @@ func (m *Members) LeadsOwnEnsemble(a *Answer) bool {
 	return a.Led && (a.Leads == nil || *a.Leads) && m.trusts(a)
 }
 
-// RejoinCorrupt is Rejoin for a corrupt log.
+// RejoinCorrupt is like Rejoin, and also records that the log is corrupt.
 func (m *Members) RejoinCorrupt(cause error) Action {
 	m.disk.Corrupt = true
 	return m.Rejoin(cause)

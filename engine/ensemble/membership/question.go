@@ -56,7 +56,7 @@ type Answer struct {
 	Given    uint32   `json:"given,omitempty"`
 	Rules    uint32   `json:"rules,omitempty"`
 	Build    string   `json:"build,omitempty"`    // the responder's
-	Promised uint64   `json:"promised,omitempty"` // the highest index that Raft is known to have acknowledged
+	Promised uint64   `json:"promised,omitempty"` // highest index that the requester has acknowledged
 	// Founders and Learners are the raft ids of the log's initial membership.
 	Founders []uint64 `json:"founders,omitempty"`
 	Learners []uint64 `json:"learners,omitempty"`
