@@ -1,0 +1,190 @@
+package metastore
+
+import (
+	"errors"
+	"path"
+	"slices"
+	"strings"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/znode"
+)
+
+// CatalogTree adapts the ensemble to catalog.Tree, the interface through which the broker uses the
+// replicated tree.
+//
+// Leadership callbacks are held back until Start. A controller that learned of its leadership
+// before its catalog had subscribed would plan on an empty catalog.
+type CatalogTree struct {
+	e          *ensemble.Ensemble
+	leadership []func(catalog.Leadership) // callbacks that Start registers
+	// held are the completions of the multis in the batch that is being applied. The ensemble
+	// completes a write before it notifies subscribers. If the controller saw the completion before
+	// the catalog showed the change, it would respond to a client that cannot see the change yet,
+	// and it would plan the change again. Only the ensemble's goroutine uses this field.
+	held []func()
+}
+
+// CatalogTree returns a new adapter for the broker.
+func (s *Store) CatalogTree() *CatalogTree { return &CatalogTree{e: s.ensemble} }
+
+// Start enables the leadership callbacks and the completion of multis. Call it once, after the
+// catalog has subscribed: subscribers are notified in the order in which they subscribed.
+func (t *CatalogTree) Start() {
+	_, _ = t.e.Subscribe(catalog.Root, func(ensemble.Batch) { t.release() }) // fails only if the ensemble has stopped
+	t.e.Leadership(func(l ensemble.Leadership) {
+		if !l.Leader {
+			t.release() // the ensemble may have stopped in the middle of a batch
+		}
+	})
+	for _, f := range t.leadership {
+		t.e.Leadership(func(l ensemble.Leadership) { f(catalog.Leadership{Leader: l.Leader, Term: l.Term}) })
+	}
+}
+
+func (t *CatalogTree) release() {
+	for _, done := range t.held {
+		done()
+	}
+	t.held = nil
+}
+
+// Read implements catalog.Tree.
+func (t *CatalogTree) Read(name string) (data []byte, version int32, ok bool) {
+	err := t.e.View(func(z *znode.Tree, _ *ensemble.Watches) {
+		var stat jute.Stat
+		data, stat, ok = z.Peek(name)
+		version = stat.Version
+	})
+	return data, version, ok && err == nil
+}
+
+// Multi implements catalog.Tree.
+func (t *CatalogTree) Multi(ops []catalog.Op, done func([]catalog.OpResult, error)) {
+	e := znode.Entry{Kind: znode.KindMulti, Flags: znode.FlagInternal, Ops: make([]jute.Op, len(ops))}
+	for i, op := range ops {
+		e.Ops[i] = juteOp(op)
+	}
+	t.e.Propose(ensemble.Write{Entry: e}, func(out ensemble.Applied, err error) {
+		if err != nil {
+			done(nil, treeError(err))
+			return
+		}
+		results := make([]catalog.OpResult, len(out.Results))
+		for i, r := range out.Results {
+			results[i] = catalog.OpResult{Err: codeError(r.Err), Version: r.Stat.Version}
+		}
+		if !slices.ContainsFunc(out.Changes, inCatalog) {
+			done(results, codeError(out.Err))
+			return
+		}
+		t.held = append(t.held, func() { done(results, codeError(out.Err)) })
+	})
+}
+
+// inCatalog reports whether a change is in the subtree that the catalog subscribes to.
+func inCatalog(c znode.Change) bool {
+	return c.Path == catalog.Root || strings.HasPrefix(c.Path, catalog.Root+"/")
+}
+
+func juteOp(op catalog.Op) jute.Op {
+	switch op.Kind {
+	case catalog.OpCreate:
+		return jute.Op{Type: jute.OpCreate2, Path: op.Path, Data: op.Data, ACL: OpenACL}
+	case catalog.OpSet:
+		return jute.Op{Type: jute.OpSetData, Path: op.Path, Data: op.Data, Version: op.Version}
+	case catalog.OpDelete:
+		return jute.Op{Type: jute.OpDelete, Path: op.Path, Version: op.Version}
+	default:
+		return jute.Op{Type: jute.OpCheck, Path: op.Path, Version: op.Version}
+	}
+}
+
+// ReadIndex implements catalog.Tree.
+func (t *CatalogTree) ReadIndex(done func(error)) {
+	t.e.ReadIndex(func(_ uint64, err error) { done(treeError(err)) })
+}
+
+// Subscribe implements catalog.Tree.
+func (t *CatalogTree) Subscribe(prefix string, f func(catalog.Batch)) {
+	_, _ = t.e.Subscribe(prefix, func(b ensemble.Batch) { // fails only if the ensemble has stopped
+		out := catalog.Batch{Zxid: b.Zxid, Reset: b.Initial, Changes: make([]catalog.Change, 0, len(b.Changes))}
+		for _, c := range b.Changes {
+			kind, ok := changeKind(c.Kind)
+			if !ok {
+				continue
+			}
+			out.Changes = append(out.Changes, catalog.Change{Kind: kind, Path: c.Path, Data: c.Data, Version: c.Stat.Version, Czxid: c.Stat.Czxid, Mzxid: c.Stat.Mzxid})
+		}
+		f(out)
+	})
+}
+
+func changeKind(k jute.EventType) (catalog.ChangeKind, bool) {
+	switch k {
+	case jute.EventNodeCreated:
+		return catalog.Created, true
+	case jute.EventNodeDataChanged:
+		return catalog.Changed, true
+	case jute.EventNodeDeleted:
+		return catalog.Deleted, true
+	}
+	return 0, false
+}
+
+// Leadership implements catalog.Tree. It must be called before Start.
+func (t *CatalogTree) Leadership(f func(catalog.Leadership)) { t.leadership = append(t.leadership, f) }
+
+// Register implements catalog.Tree. It creates an ephemeral znode in the node's own session, and
+// creates missing parents as persistent znodes.
+func (t *CatalogTree) Register(r catalog.Registration, done func(error)) {
+	ops := []jute.Op{
+		{Type: znode.OpEnsure, Path: path.Dir(r.Path)},
+		{Type: jute.OpCreate2, Path: r.Path, Data: r.Data, ACL: OpenACL, Flags: int32(jute.Ephemeral)},
+	}
+	t.e.Register(ensemble.Registration{Ops: ops}, func(_ ensemble.Registered, err error) { done(treeError(err)) })
+}
+
+// treeErrors maps the ensemble's errors to the catalog's; the first match wins. ErrUncertain must
+// come first: it is joined with its cause, and the cause alone would mean that nothing was applied.
+var treeErrors = []struct{ from, to error }{
+	{ensemble.ErrUncertain, catalog.ErrUncertain},
+	{ensemble.ErrNotLeader, catalog.ErrNotLeader},
+	{ensemble.ErrNoQuorum, catalog.ErrNoQuorum},
+	{ensemble.ErrFull, catalog.ErrBusy},
+	{ensemble.ErrTreeFull, catalog.ErrFull},
+	{ensemble.ErrTooLarge, catalog.ErrFull},
+	{ensemble.ErrClosed, catalog.ErrClosed},
+	{ensemble.ErrFailed, catalog.ErrClosed},
+}
+
+// treeError adds the matching error of package catalog to an error of the ensemble.
+func treeError(err error) error {
+	for _, e := range treeErrors {
+		if errors.Is(err, e.from) {
+			return errors.Join(e.to, err)
+		}
+	}
+	return err
+}
+
+// codeError converts the result code of an operation to an error of package catalog, if one exists.
+func codeError(c jute.Code) error {
+	switch c {
+	case jute.OK:
+		return nil
+	case jute.NoNode:
+		return catalog.ErrNoNode
+	case jute.NodeExists:
+		return catalog.ErrNodeExists
+	case jute.BadVersion:
+		return catalog.ErrBadVersion
+	case jute.NotEmpty:
+		return catalog.ErrNotEmpty
+	case jute.RuntimeInconsistency:
+		return catalog.ErrRolledBack
+	}
+	return c
+}
