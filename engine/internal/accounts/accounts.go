@@ -1,0 +1,148 @@
+// Package accounts stores the cluster's users, its delegation tokens and its certificate authority
+// (CA) in the replicated tree, and serves the HTTP routes that manage them.
+//
+// The rules for passwords, roles and certificates are in package access; this package must only
+// connect them to storage and HTTP. It runs one goroutine while it waits for the first user, and
+// one while it creates the CA. Close stops both.
+package accounts
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"cairn/engine/access"
+	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/metastore"
+)
+
+// Clients cannot read these znodes. A backup includes the users on request, and never the tokens.
+const (
+	// UsersPath has one child znode per user.
+	UsersPath  = znode.PathSecret + "/users"
+	tokensPath = znode.PathSecret + "/tokens"    // one child znode per delegation token
+	caPath     = znode.PathSecret + "/authority" // the CA's certificate and private key
+)
+
+// Config configures Accounts.
+type Config struct {
+	// UsersMax limits the number of users.
+	UsersMax int
+	// ClusterID becomes part of the CA's name if this node creates the CA.
+	ClusterID string
+	// AdvertisedHost, if not empty, is added to the names in this node's certificate.
+	AdvertisedHost string
+}
+
+// Deps are the dependencies of Accounts.
+type Deps struct {
+	Ensemble *ensemble.Ensemble
+	Log      *slog.Logger
+	// MayStoreSecrets returns an error while some node might show secret znodes to its clients.
+	MayStoreSecrets func() error
+}
+
+// Accounts holds the cluster's users, tokens and CA. Its fields do not change after Open, and its
+// methods may be called from any goroutine.
+type Accounts struct {
+	Users  *access.Users
+	Tokens *metastore.Table
+	CA     *CA
+
+	cancel context.CancelFunc
+}
+
+// Open subscribes to the users, the tokens and the CA, in that order.
+func Open(cfg Config, deps Deps) (*Accounts, error) {
+	store := metastore.New(deps.Ensemble)
+	users := store.Table(UsersPath, deps.MayStoreSecrets)
+	a := &Accounts{Users: access.New(users), Tokens: store.Table(tokensPath, deps.MayStoreSecrets)}
+	a.Users.Max = cfg.UsersMax
+	err := users.Subscribe(a.Users.Changed)
+	if err == nil {
+		err = a.Tokens.Subscribe(nil)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("users: %w", err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	a.CA, a.cancel = &CA{cfg: cfg, deps: deps, store: store, ctx: ctx, loaded: make(chan struct{})}, cancel
+	if _, err := deps.Ensemble.Subscribe(caPath, a.CA.apply); err != nil {
+		cancel()
+		return nil, err
+	}
+	return a, nil
+}
+
+// Close tells the background goroutines to stop. It does not wait for them.
+func (a *Accounts) Close() error {
+	a.cancel()
+	return nil
+}
+
+// UserChange is the request body of the POST routes under /users.
+type UserChange struct {
+	Name     string `json:"name"`
+	Password string `json:"password,omitempty"`
+	Role     string `json:"role,omitempty"`   // the role of a new user, or the role to change to
+	Others   bool   `json:"others,omitempty"` // revoke the user's earlier certificates
+	// ZooKeeper also lets a new user log in to ZooKeeper. That requires storing a value that is
+	// equivalent to the password.
+	ZooKeeper bool `json:"zookeeper,omitempty"`
+}
+
+// CreateUser creates a user with the request's name, password and role.
+func (a *Accounts) CreateUser(ctx context.Context, q UserChange) error {
+	role, err := access.ParseRole(q.Role)
+	if err != nil {
+		return err
+	}
+	return a.Users.Create(ctx, q.Name, q.Password, role, q.ZooKeeper)
+}
+
+func (a *Accounts) setRole(ctx context.Context, q UserChange) error {
+	role, err := access.ParseRole(q.Role)
+	if err != nil {
+		return err
+	}
+	return a.Users.Alter(ctx, q.Name, func(current access.User) (access.User, error) {
+		if !current.Exists() {
+			return current, access.ErrUnknown
+		}
+		return current.WithRole(role), nil
+	})
+}
+
+// Certificate is the response to POST /users/certificate. Both fields are in PEM format.
+type Certificate struct {
+	// Key is the user's private key and certificate.
+	Key string `json:"key"`
+	// Authority is the CA certificate with which clients verify the nodes.
+	Authority string `json:"authority"`
+}
+
+// IssueCertificate issues a client certificate for a user. It creates the CA if there is none.
+func (a *Accounts) IssueCertificate(ctx context.Context, q UserChange) (Certificate, error) {
+	id, err := a.Users.NewCertificates(ctx, q.Name, q.Others)
+	if err != nil {
+		return Certificate{}, err
+	}
+	if err := a.CA.ensure(ctx); err != nil {
+		return Certificate{}, err
+	}
+	ca := a.CA.Authority()
+	key, err := ca.User(q.Name, id)
+	if err != nil {
+		return Certificate{}, fmt.Errorf("certificate: %w", err)
+	}
+	return Certificate{Key: string(key), Authority: string(ca.Certificate())}, nil
+}
+
+// CACertificate returns the CA certificate in PEM format. It creates the CA if there is none.
+func (a *Accounts) CACertificate(ctx context.Context) ([]byte, error) {
+	if err := a.CA.ensure(ctx); err != nil {
+		return nil, err
+	}
+	return a.CA.Authority().Certificate(), nil
+}
