@@ -1,0 +1,167 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/quorum"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/metastore"
+)
+
+// In a cluster with keys, a node is identified by its key, and its address may change:
+//
+//   - Each node publishes its addresses in its own znode under addressesPath. The other nodes try
+//     all of them, and give each client the address that is on the client's network.
+//   - A node that loses its configured address replaces that address in the configuration.
+//   - A node without a leader searches the LAN for the other nodes. So the cluster recovers even if
+//     all addresses change at once.
+const (
+	addressesPath = "/cairn/addresses"
+
+	pollInterval        = 3 * time.Second  // between checks of the machine's addresses
+	discoveryBackoffMax = 30 * time.Second // between searches on the LAN
+	publishTimeout      = 10 * time.Second
+)
+
+// TracksAddresses reports whether the nodes' addresses may change while they run.
+func (m *Manager) TracksAddresses() bool { return m.addresses != nil }
+
+// PeerHost returns the host at which a client can reach another node, or "" if it is not known.
+// localHost is the address at which the client connected to this node.
+//
+// If addresses are not tracked, the host comes from this node's own configuration. A node's line for
+// itself may say 0.0.0.0, but the other nodes' lines for it name a real host.
+func (m *Manager) PeerHost(node int32, localHost string) string {
+	if m.cfg.Ensemble == nil {
+		return ""
+	}
+	if m.addresses != nil {
+		return m.addresses.hostFor(uint64(node), localHost)
+	}
+	addresses := m.cfg.Ensemble.Peers[uint64(node)]
+	if len(addresses) == 0 {
+		return ""
+	}
+	host, _, err := net.SplitHostPort(addresses[0])
+	if ip := net.ParseIP(host); err != nil || ip != nil && ip.IsUnspecified() {
+		return ""
+	}
+	return host
+}
+
+// trackAddresses is the Manager's goroutine. While there is a leader, it publishes changes of this
+// node's addresses. Otherwise it searches the LAN, with a growing backoff.
+func (m *Manager) trackAddresses(ctx context.Context) {
+	ticker := time.NewTicker(pollInterval)
+	defer ticker.Stop()
+	var leaderlessSince, nextSearch time.Duration
+	var published []netip.Prefix
+	var clone cloneTimers
+	for {
+		m.checkClone(ctx, &clone)
+		now := m.deps.Clock.Now().Mono
+		switch {
+		case m.ensemble.Status().Leader != 0:
+			leaderlessSince = 0
+			published = m.publishAddresses(ctx, published)
+		case leaderlessSince == 0:
+			leaderlessSince, nextSearch = now, now+pollInterval
+		case now >= nextSearch && m.deps.Find != nil:
+			nextSearch = now + min(now-leaderlessSince, discoveryBackoffMax)
+			m.deps.Find(m.onDiscovered)
+		}
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// onDiscovered handles a node that was found on the LAN. cluster is a prefix of that node's ensemble
+// ID. An announcement by Avahi only says that a machine runs cairn. Then node is 0, and the key
+// exchange will show which node it is.
+func (m *Manager) onDiscovered(cluster string, node uint64, address string) {
+	if node == 0 || cluster != "" && strings.HasPrefix(m.EnsembleID(), cluster) {
+		m.addresses.addDiscovered(node, address)
+	}
+}
+
+// publishAddresses writes this node's addresses to the tree if they differ from last, or if another
+// node has taken its configured address. It returns the addresses that are now published.
+func (m *Manager) publishAddresses(ctx context.Context, last []netip.Prefix) []netip.Prefix {
+	own := m.deps.Networks()
+	if len(own) == 0 || slices.Equal(own, last) && !m.addresses.server(m.cfg.NodeID).Displaced() {
+		return last
+	}
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+	defer cancel()
+	at := path.Join(addressesPath, strconv.Itoa(int(m.cfg.NodeID)))
+	err := m.store.Sync(ctx)
+	if err == nil {
+		err = m.replaceLostAddress(at, own)
+	}
+	if err == nil {
+		err = m.store.WriteIdempotent(ctx, metastore.Upsert(at, []byte(formatPrefixes(own)))...)
+	}
+	if err != nil {
+		m.log.Debug("cannot publish this node's addresses yet", "error", err)
+		return last
+	}
+	return own
+}
+
+// replaceLostAddress changes this node's line in the configuration if the machine has lost the
+// address in that line. It keeps a host name, and it keeps an address that the machine never had,
+// as is the case behind NAT. at is the znode with the addresses that this node published before.
+func (m *Manager) replaceLostAddress(at string, own []netip.Prefix) error {
+	var c quorum.Config
+	var before []netip.Prefix
+	var err error
+	viewErr := m.store.View(func(t *znode.Tree) {
+		data, _, _ := t.Peek(at)
+		before = parsePrefixes(string(data))
+		c, err = metastore.ServersIn(t)
+	})
+	if err := errors.Join(viewErr, err); err != nil {
+		return err
+	}
+	line, ok := c.Server(int64(m.cfg.NodeID))
+	configured, _ := netip.ParseAddr(line.Host) // invalid for a host name
+	lost := configured.IsValid() && hasAddress(before, configured) && !hasAddress(own, configured)
+	if !ok || !line.Displaced() && !lost {
+		return nil
+	}
+	oldHost := line.Host
+	line.Host = m.addresses.best(uint64(m.cfg.NodeID), own).String()
+	joining := append(displaced(c, line), serverLine(line))
+	err = m.store.Reconfigure(jute.ReconfigRequest{Joining: strings.Join(joining, ","), CurConfigID: -1})
+	if err == nil {
+		m.log.Info("this node's address has changed", "from", oldHost, "to", line.Host)
+	}
+	return err
+}
+
+// displaced returns new configuration lines for the other nodes that are listed at the owner's
+// address. Two nodes cannot share an address, so these lines have a placeholder host.
+func displaced(c quorum.Config, owner quorum.Server) (lines []string) {
+	for _, s := range c.Servers {
+		if s.ID != owner.ID && s.Host == owner.Host && s.PeerPort == owner.PeerPort {
+			s.Host = fmt.Sprintf("node-%d%s", s.ID, quorum.Nowhere)
+			lines = append(lines, serverLine(s))
+		}
+	}
+	return lines
+}
+
+func serverLine(s quorum.Server) string { return fmt.Sprintf("server.%d=%s", s.ID, s.Text()) }

@@ -1,0 +1,182 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/quorum"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/formation"
+	"cairn/engine/internal/metastore"
+	"cairn/engine/lobby"
+	"cairn/platform/identity"
+)
+
+const (
+	// admitAttemptsMax limits the attempts to find an unused node ID.
+	admitAttemptsMax = 100
+	// admitTimeout limits the handling of one request that is authenticated by the join secret.
+	admitTimeout = 10 * time.Second
+)
+
+// joinRequest is what a new node sends, as JSON.
+type joinRequest struct {
+	Key   identity.Public `json:"key"`
+	Port  int             `json:"port"`
+	Build string          `json:"build"`
+}
+
+// joinResponse is the response to a joinRequest.
+type joinResponse struct {
+	Place formation.Place `json:"place"`
+	Error string          `json:"error,omitempty"`
+}
+
+// joinHandler implements link.Joining. It serves clients that have proved only that they know the
+// join secret.
+type joinHandler struct{ m *Manager }
+
+// Secret implements link.Joining. During bootstrap the tree does not have the secret yet, but other
+// initial members may still use it, so the configured secret applies.
+func (h joinHandler) Secret() (identity.Secret, bool) {
+	s, ok := h.m.storedSecret()
+	if !ok && h.m.Bootstrapping() {
+		return *h.m.cfg.Secret, true
+	}
+	return s, ok
+}
+
+// Join implements link.Joining. The request is a bootstrap status exchange, a userRequest or a
+// joinRequest.
+func (h joinHandler) Join(from net.Addr, request []byte) []byte {
+	m := h.m
+	if status := lobby.Asked(request); status != nil {
+		return m.handleBootstrapStatus(from, status)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), admitTimeout)
+	defer cancel()
+	if response := m.handleUserRequest(ctx, from, request); response != nil {
+		return response
+	}
+	p, err := m.admit(ctx, from, request)
+	response := joinResponse{Place: p}
+	if err != nil {
+		response.Error = err.Error()
+		m.log.Warn("cannot admit a node that presented the join secret", "from", from, "error", err)
+	}
+	b, err := json.Marshal(response)
+	if err != nil {
+		return nil
+	}
+	return b
+}
+
+// admit assigns a node ID to a new node. A repeated request with the same key gets the same ID.
+func (m *Manager) admit(ctx context.Context, from net.Addr, request []byte) (formation.Place, error) {
+	var q joinRequest
+	if err := json.Unmarshal(request, &q); err != nil {
+		return formation.Place{}, fmt.Errorf("invalid join request: %w", err)
+	}
+	host, _, err := net.SplitHostPort(from.String())
+	if err != nil {
+		return formation.Place{}, err
+	}
+	if s, ok := m.storedSecret(); !ok || m.cfg.Secret != nil && m.Bootstrapping() && s != *m.cfg.Secret {
+		return formation.Place{}, errors.New("the cluster is still bootstrapping, or its join secret has changed: try again in a moment")
+	}
+	for range admitAttemptsMax {
+		a, err := m.LookUp(q.Key)
+		if err != nil {
+			return formation.Place{}, err
+		}
+		if !a.Known {
+			at := keyPath(strconv.FormatUint(a.NodeID, 10))
+			err = m.store.Write(ctx, jute.Op{Type: jute.OpCreate2, Path: at, Data: []byte(q.Key.String()), ACL: metastore.OpenACL})
+			if errors.Is(err, catalog.ErrNodeExists) || errors.Is(err, ensemble.ErrUncertain) {
+				continue // another node took this ID, or the write may have succeeded
+			}
+			if err != nil {
+				return formation.Place{}, err
+			}
+			m.log.Info("a node is joining the cluster", "server", a.NodeID, "from", from, "build", q.Build)
+		}
+		joining := quorum.Server{ID: int64(a.NodeID), Host: host, PeerPort: q.Port}
+		address := net.JoinHostPort(host, strconv.Itoa(q.Port))
+		servers, err := m.freeAddress(ctx, a.Servers, joining, address)
+		if err != nil {
+			return formation.Place{}, err
+		}
+		return formation.Next(servers, a.NodeID, address, a.Keys)
+	}
+	return formation.Place{}, errors.New("too many nodes are joining at once: try again")
+}
+
+// Assignment is the node ID for a key, together with the membership that it was derived from.
+type Assignment struct {
+	// NodeID is the ID under which the key is stored if Known is true, and otherwise the next ID
+	// that no node has ever had.
+	NodeID uint64
+	Known  bool
+	// Servers is the ensemble's configuration, and Keys has the data of each node's key znode.
+	Servers quorum.Config
+	Keys    map[uint64]string
+}
+
+// LookUp finds the node ID for a public key in this node's copy of the tree. It writes nothing.
+func (m *Manager) LookUp(key identity.Public) (a Assignment, err error) {
+	a.Keys = map[uint64]string{}
+	viewErr := m.store.View(func(t *znode.Tree) {
+		if a.Servers, err = metastore.ServersIn(t); err != nil {
+			return
+		}
+		var roster quorum.Roster
+		data, _, _ := t.Peek(quorum.PathRoster)
+		if roster, err = quorum.ParseRoster(data); err != nil {
+			return
+		}
+		highest := uint64(0)
+		for _, member := range roster.Members {
+			highest = max(highest, member.Server)
+		}
+		t.Walk(keysPath, func(name string, data []byte, _ jute.Stat) bool {
+			if node, parseErr := strconv.ParseUint(path.Base(name), 10, 32); parseErr == nil {
+				highest = max(highest, node)
+				if a.Keys[node] = string(data); string(data) == key.String() {
+					a.NodeID, a.Known = node, true
+				}
+			}
+			return true
+		})
+		if !a.Known {
+			a.NodeID = highest + 1
+		}
+	})
+	return a, errors.Join(viewErr, err)
+}
+
+// freeAddress takes the address of a joining node away from any member that the configuration still
+// lists there. That member must have moved or be gone. freeAddress returns the resulting
+// configuration.
+func (m *Manager) freeAddress(ctx context.Context, c quorum.Config, joining quorum.Server, address string) (quorum.Config, error) {
+	lines := displaced(c, joining)
+	if len(lines) == 0 {
+		return c, nil
+	}
+	err := m.store.Retry(ctx, func() error {
+		return m.store.Reconfigure(jute.ReconfigRequest{Joining: strings.Join(lines, ","), CurConfigID: -1})
+	})
+	if err != nil {
+		return c, fmt.Errorf("take address %s from the node that had it before: %w", address, err)
+	}
+	return m.store.Servers()
+}

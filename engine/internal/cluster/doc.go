@@ -1,0 +1,18 @@
+// Package cluster manages a node's membership of a cluster: bootstrap, invitation, joining,
+// eviction, the nodes' keys and addresses, and the detection of cloned disks.
+//
+// [Machine] covers the time before the ensemble is open: it reads and writes cluster.json, and
+// bootstraps or joins a cluster. [Manager] covers a running node. The pure rules are in package
+// formation, and raft's membership changes are in package ensemble; neither belongs here.
+//
+// A node joins a cluster in three steps:
+//
+//  1. An operator runs `cairn cluster invite` on a member. From then on the cluster has a join
+//     secret, and its nodes use only TLS, each authenticated by its own key.
+//  2. The new node proves that it knows the join secret and sends its public key. The member stores
+//     the key in the tree under an unused node ID, which makes all members accept that key.
+//  3. The new node saves the response in cluster.json and restarts. The ensemble then adds it in the
+//     same way as a node that was started with --join.
+//
+// The Manager runs one goroutine, which tracks addresses and detects clones. Close stops it.
+package cluster

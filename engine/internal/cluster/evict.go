@@ -1,0 +1,89 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/quorum"
+)
+
+// ErrEvictSelf is returned by Evict for the local node. Once its key is revoked, a node could no
+// longer ask the others to remove it.
+var ErrEvictSelf = errors.New("a node cannot evict itself: run this command on another node")
+
+// Evict removes a node that may be compromised. It revokes the node's key and rotates the join
+// secret first, and then removes the node from the ensemble. If the node is the leader, the others
+// elect a new leader between these steps.
+func (m *Manager) Evict(ctx context.Context, node uint64) error {
+	if node == uint64(m.cfg.NodeID) {
+		return ErrEvictSelf
+	}
+	if err := m.checkQuorumWithout(ctx, node); err != nil {
+		return err
+	}
+	id := strconv.FormatUint(node, 10)
+	if _, err := m.RotateSecret(ctx, id); err != nil {
+		return err
+	}
+	return m.store.Retry(ctx, func() error { return m.store.Reconfigure(jute.ReconfigRequest{Leaving: id, CurConfigID: -1}) })
+}
+
+// Reconfigure changes the ensemble's membership, and then revokes the keys of the nodes that left.
+// If the second step fails, repeating the request completes it.
+func (m *Manager) Reconfigure(ctx context.Context, request jute.ReconfigRequest) error {
+	if err := m.store.Reconfigure(request); err != nil {
+		return err
+	}
+	var ops []jute.Op
+	for _, node := range strings.FieldsFunc(request.Leaving, func(r rune) bool { return r == ',' || r == ' ' }) {
+		if _, err := strconv.ParseUint(node, 10, 32); err == nil {
+			ops = append(ops, revokeKeyOps(node)...)
+		}
+	}
+	if len(ops) == 0 || m.deps.Link == nil {
+		return nil
+	}
+	return m.store.WriteIdempotent(ctx, ops...)
+}
+
+// checkQuorumWithout returns an error unless the other online nodes form a quorum. Without one, the
+// cluster could commit nothing after revoking the node's key, not even the node's removal.
+func (m *Manager) checkQuorumWithout(ctx context.Context, node uint64) error {
+	if err := m.store.Sync(ctx); err != nil { // a new leader may not have applied the last removal yet
+		return err
+	}
+	c, err := m.store.Servers()
+	if err != nil {
+		return err
+	}
+	status, err := m.AwaitStatus(ctx)
+	if err == nil && !majorityWithout(c, status, node) {
+		err = fmt.Errorf("without node %d, too few voters would be online for a quorum: start the offline nodes first, or remove the node with `cairn cluster remove %d`", node, node)
+	}
+	return err
+}
+
+// majorityWithout reports whether the online nodes other than the given one are a majority both of
+// the configured voters and of raft's current voters. The two sets differ briefly after a
+// reconfiguration, and a new leader may not have applied the last reconfiguration yet.
+func majorityWithout(c quorum.Config, status ensemble.Cluster, node uint64) bool {
+	configuredOnline, votersOnline, voters := 0, 0, 0
+	for _, m := range status.Members {
+		online := m.Alive && m.Server != node
+		if s, ok := c.Server(int64(m.Server)); ok && !s.Observer && online {
+			configuredOnline++
+		}
+		if m.State == "leader" || m.State == "follower" {
+			voters++
+			if online {
+				votersOnline++
+			}
+		}
+	}
+	return configuredOnline >= quorum.Majority(c.Participants()) && votersOnline >= quorum.Majority(voters)
+}

@@ -1,0 +1,87 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+
+	"cairn/engine/internal/accounts"
+	"cairn/engine/link"
+	"cairn/platform/identity"
+)
+
+// userRequest creates a user or fetches the CA certificate. It is authenticated by the join secret.
+//
+// This is how an operator creates the first user on machines without a screen or a shell. It grants
+// no extra privilege: the join secret already allows adding a node, which has full access.
+type userRequest struct {
+	User *accounts.UserChange `json:"user,omitempty"`
+	// CA requests only the CA certificate. The response to a User request includes it too.
+	CA bool `json:"ca,omitempty"`
+}
+
+// userResponse is the response to a userRequest.
+type userResponse struct {
+	Authority string `json:"authority,omitempty"` // the CA certificate in PEM format
+	Error     string `json:"error,omitempty"`
+}
+
+// CreateUser creates a user in a remote cluster, authenticated by the join secret. It returns the
+// cluster's CA certificate in PEM format.
+func CreateUser(ctx context.Context, dial Dial, address string, s identity.Secret, q accounts.UserChange) (string, error) {
+	return userRequest{User: &q}.send(ctx, dial, address, s)
+}
+
+// FetchCA returns the CA certificate of a remote cluster in PEM format, authenticated by the join
+// secret.
+func FetchCA(ctx context.Context, dial Dial, address string, s identity.Secret) (string, error) {
+	return userRequest{CA: true}.send(ctx, dial, address, s)
+}
+
+func (q userRequest) send(ctx context.Context, dial Dial, address string, s identity.Secret) (string, error) {
+	request, err := json.Marshal(q)
+	if err != nil {
+		return "", err
+	}
+	b, err := link.Join(ctx, dial, address, s, request)
+	if err != nil {
+		return "", err
+	}
+	var response userResponse
+	if err := json.Unmarshal(b, &response); err != nil {
+		return "", fmt.Errorf("invalid response from %s: %w", address, err)
+	}
+	if response.Error != "" {
+		return "", errors.New(response.Error)
+	}
+	return response.Authority, nil
+}
+
+// handleUserRequest serves a userRequest. It returns nil for any other request.
+func (m *Manager) handleUserRequest(ctx context.Context, from net.Addr, request []byte) []byte {
+	var q userRequest
+	if json.Unmarshal(request, &q) != nil || q.User == nil && !q.CA {
+		return nil
+	}
+	var err error
+	if q.User != nil {
+		if err = m.accounts.CreateUser(ctx, *q.User); err == nil {
+			m.log.Info("created a user for a client that presented the join secret", "user", q.User.Name, "from", from)
+		}
+	}
+	var certificate []byte
+	if err == nil {
+		certificate, err = m.accounts.CACertificate(ctx)
+	}
+	response := userResponse{Authority: string(certificate)}
+	if err != nil {
+		response.Error = err.Error()
+	}
+	b, err := json.Marshal(response)
+	if err != nil {
+		return nil
+	}
+	return b
+}

@@ -1,0 +1,178 @@
+package cluster
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"strconv"
+	"strings"
+
+	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/formation"
+	"cairn/engine/internal/metastore"
+	"cairn/engine/link"
+	"cairn/platform/identity"
+)
+
+const (
+	// keysPath has one child znode per node, named by node ID, with the node's public key as text.
+	keysPath = "/cairn/keys"
+	// tlsOnly is the data of keysPath itself once the nodes accept only TLS from each other.
+	tlsOnly = "only"
+	// keyRevoked replaces the key of a node that has left, so that its ID is never reused.
+	keyRevoked = "gone"
+)
+
+// keyring passes the keys in the tree to the link. After the subscription starts, only the
+// ensemble's goroutine uses it.
+type keyring struct {
+	link    Link
+	current link.Keys
+	// initial are the keys that the node received when it joined or bootstrapped its cluster. They
+	// apply until the tree requires TLS, so that the link never accepts plaintext in between.
+	initial link.Keys
+	tlsOnly bool // the tree requires TLS
+}
+
+// apply is the subscription to keysPath.
+func (k *keyring) apply(b ensemble.Batch) {
+	if len(b.Changes) == 0 {
+		k.link.SetKeys(k.current) // the node has no tree yet
+		return
+	}
+	next := link.Keys{Of: maps.Clone(k.current.Of)}
+	if b.Initial || next.Of == nil {
+		next.Of, k.tlsOnly = map[uint64]identity.Public{}, false
+	}
+	for _, c := range b.Changes {
+		deleted := c.Kind == jute.EventNodeDeleted
+		if c.Path == keysPath {
+			k.tlsOnly = !deleted && string(c.Data) == tlsOnly
+			continue
+		}
+		node, err := strconv.ParseUint(path.Base(c.Path), 10, 32)
+		if err != nil {
+			continue // a znode written by a newer version
+		}
+		delete(next.Of, node)
+		var key identity.Public
+		if !deleted && key.UnmarshalText(c.Data) == nil {
+			next.Of[node] = key
+		}
+	}
+	if next.Only = k.tlsOnly || k.initial.Only; !k.tlsOnly {
+		for node, key := range k.initial.Of {
+			if _, ok := next.Of[node]; !ok {
+				next.Of[node] = key
+			}
+		}
+	}
+	k.current = next
+	k.link.SetKeys(next)
+}
+
+// keysOf parses the keys in cluster.json.
+func keysOf(p formation.Place) link.Keys {
+	k := link.Keys{Of: map[uint64]identity.Public{}, Only: len(p.Keys) > 0}
+	for node, text := range p.Keys {
+		var key identity.Public
+		if key.UnmarshalText([]byte(text)) == nil {
+			k.Of[node] = key
+		}
+	}
+	return k
+}
+
+// persistKeys makes the ensemble keep a copy of the nodes' keys next to its log. It loads that copy
+// if corruption has left this node without a tree, because the node must still authenticate the
+// nodes that repair it.
+func (m *Manager) persistKeys() error {
+	var saved *link.Keys
+	if b := m.ensemble.KeptKeys(); b != nil {
+		if err := json.Unmarshal(b, &saved); err != nil {
+			return fmt.Errorf("read the copy of the nodes' keys: %w", err)
+		}
+	}
+	_, err := m.ensemble.Subscribe(keysPath, func(batch ensemble.Batch) { // runs after keyring.apply
+		if saved != nil {
+			m.keys.initial, m.keys.current, saved = *saved, *saved, nil
+			m.keys.apply(batch)
+		}
+		if b, err := json.Marshal(m.keys.current); err == nil {
+			m.ensemble.KeepKeys(b)
+		}
+	})
+	return err
+}
+
+// PublishKey writes this node's public key to the tree, unless it is already there. It does not
+// block, and it retries until the ensemble has a leader.
+func (m *Manager) PublishKey() {
+	at, key := m.ownKey()
+	m.ensemble.ReadIndex(func(_ uint64, err error) {
+		if err != nil {
+			return // the ensemble has stopped
+		}
+		if stored, _ := m.store.Read(at); bytes.Equal(stored, key) {
+			return
+		}
+		m.store.Propose(metastore.Upsert(at, key), func(err error) {
+			switch {
+			case errors.Is(err, ensemble.ErrUncertain), errors.Is(err, ensemble.ErrNotLeader), errors.Is(err, ensemble.ErrNoQuorum):
+				m.PublishKey() // ReadIndex waits for a leader
+			case err != nil && !errors.Is(err, ensemble.ErrClosed):
+				m.log.Warn("cannot publish this node's key to the cluster; the next start will retry", "error", err)
+			}
+		})
+	})
+}
+
+// MayStoreSecrets returns an error if some member has not published a key. Such a member may run
+// the first release, which shows secret znodes to ZooKeeper clients.
+func (m *Manager) MayStoreSecrets() error {
+	if m.cfg.Ensemble == nil {
+		return nil
+	}
+	missing, required, err := m.nodesWithoutKey()
+	if err != nil || required || len(missing) == 0 {
+		return err
+	}
+	return fmt.Errorf("node %s may be running an older version, which would expose secrets to ZooKeeper clients: upgrade it first", strings.Join(missing, ", "))
+}
+
+// nodesWithoutKey lists the other members that have not published a key, and reports whether the
+// cluster already requires TLS.
+func (m *Manager) nodesWithoutKey() (nodes []string, tlsRequired bool, err error) {
+	err = m.store.View(func(t *znode.Tree) {
+		data, _, _ := t.Peek(keysPath)
+		tlsRequired = string(data) == tlsOnly
+		c, _ := metastore.ServersIn(t) // the ensemble wrote this text, so it is valid
+		for _, s := range c.Servers {
+			var key identity.Public
+			id := strconv.FormatInt(s.ID, 10)
+			text, _, _ := t.Peek(keyPath(id))
+			if key.UnmarshalText(text) != nil && s.ID != int64(m.cfg.NodeID) {
+				nodes = append(nodes, id)
+			}
+		}
+	})
+	return nodes, tlsRequired, err
+}
+
+// ownKey returns the path and the data of this node's key znode.
+func (m *Manager) ownKey() (at string, data []byte) {
+	return keyPath(strconv.Itoa(int(m.cfg.NodeID))), []byte(m.cfg.Key.Public().String())
+}
+
+func keyPath(node string) string { return path.Join(keysPath, node) }
+
+func revokeKeyOps(node string) []jute.Op { return metastore.Upsert(keyPath(node), []byte(keyRevoked)) }
+
+func requireTLSOp() jute.Op {
+	return jute.Op{Type: jute.OpSetData, Path: keysPath, Data: []byte(tlsOnly), Version: -1}
+}

@@ -1,0 +1,55 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+
+	"cairn/engine/ensemble"
+)
+
+// TroubleRejected is the Trouble in the status of a node whose key all other nodes reject.
+const TroubleRejected = "the other nodes reject this node's key, because it was removed or evicted. To add it again, " +
+	"stop it, give it an empty data directory, and run `cairn join`"
+
+// Status calls done with the state of all members, like ensemble.Ensemble.Cluster. It reports a
+// standalone node as a cluster with one member.
+func (m *Manager) Status(done func(ensemble.Cluster, error)) {
+	m.ensemble.Cluster(func(c ensemble.Cluster, err error) {
+		if errors.Is(err, ensemble.ErrAlone) {
+			c, err = m.standaloneStatus(), nil
+		}
+		if c.Leader == 0 && m.deps.Link != nil && m.deps.Link.Shunned() {
+			c.Trouble = TroubleRejected
+		}
+		if m.IsClone() {
+			c.Trouble = ErrClone.Error()
+		}
+		done(c, err)
+	})
+}
+
+// AwaitStatus is like Status, but blocks. If the context ends first, it returns the context's cause.
+func (m *Manager) AwaitStatus(ctx context.Context) (ensemble.Cluster, error) {
+	type result struct {
+		cluster ensemble.Cluster
+		err     error
+	}
+	done := make(chan result, 1)
+	m.Status(func(c ensemble.Cluster, err error) { done <- result{c, err} })
+	select {
+	case r := <-done:
+		return r.cluster, r.err
+	case <-ctx.Done():
+		return ensemble.Cluster{}, context.Cause(ctx)
+	}
+}
+
+func (m *Manager) standaloneStatus() ensemble.Cluster {
+	s := m.ensemble.Status()
+	return ensemble.Cluster{
+		Server: s.Box, Leader: s.Leader, Serving: s.Serving, Term: s.Term, Zxid: s.Zxid, Rules: s.Rules,
+		Members: []ensemble.ClusterMember{{
+			Server: s.Box, Role: "participant", State: "leader", Alive: true, RaftID: m.ensemble.RaftID(), Build: m.deps.Machine.Version, Rules: s.Rules,
+		}},
+	}
+}
