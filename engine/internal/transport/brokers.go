@@ -1,0 +1,46 @@
+package transport
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+
+	"cairn/engine/broker/peer"
+	"cairn/engine/link"
+)
+
+// NewBrokers registers a handler for the link's broker protocol, and returns the broker's client
+// for that protocol.
+func NewBrokers(l Link, log *slog.Logger) *peer.Peers {
+	peers := peer.New(brokerLink{l}, log)
+	l.Handle(link.Broker, brokerHandler{peers})
+	return peers
+}
+
+// brokerLink binds the link to the broker protocol.
+type brokerLink struct{ link Link }
+
+// Send implements peer.Link.
+func (l brokerLink) Send(to uint64, message []byte) { l.link.Send(link.Broker, to, message, false) }
+
+// Ask implements peer.Link.
+func (l brokerLink) Ask(to uint64, request []byte) ([]byte, error) {
+	return l.link.Ask(link.Broker, to, request)
+}
+
+// Open implements peer.Link.
+func (l brokerLink) Open(to uint64) (net.Conn, error) { return l.link.Open(link.Broker, to) }
+
+// brokerHandler receives the messages of other brokers.
+type brokerHandler struct{ *peer.Peers }
+
+// Stream implements link.Handler. Brokers do not send streams.
+func (brokerHandler) Stream(uint64, []byte, int64, io.Reader) error { return errors.ErrUnsupported }
+
+// Lost implements link.Handler. It does nothing: a follower resends a durable offset that has had
+// no effect.
+func (brokerHandler) Lost(uint64, bool) {}
+
+// Gone implements link.Handler. It does nothing: a broker's registration ends with its lease.
+func (brokerHandler) Gone(uint64) {}
