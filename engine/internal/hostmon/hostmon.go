@@ -1,0 +1,251 @@
+// Package hostmon monitors the machine that a node runs on: disk space, memory, temperature, power
+// supply and flash wear. It logs changes of resource pressure, exports metrics, and tells the node
+// when to reduce its load.
+//
+// It uses one timer and has no goroutine between samples. The thresholds belong to package strain.
+package hostmon
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"cairn/engine/strain"
+	"cairn/platform/clock"
+	"cairn/platform/host"
+	"cairn/platform/observe"
+	"cairn/platform/vfs"
+)
+
+const (
+	// sampleInterval is the time between periodic samples. Each reads about a dozen small kernel
+	// files.
+	sampleInterval = time.Minute
+	// firstSampleDelay keeps the first sample, which takes a few milliseconds, out of the startup.
+	firstSampleDelay = time.Second
+	// disksInterval is how often the list of disks and their wear is refreshed.
+	disksInterval = time.Hour
+)
+
+// Pressure says which resources are under pressure.
+type Pressure struct{ Memory, Temperature, Endurance bool }
+
+// Deps are the dependencies of a Monitor.
+type Deps struct {
+	// Host is the root of the machine's /proc and /sys. If it is empty, the Monitor reports only
+	// file systems, and takes no periodic samples.
+	Host     host.Root
+	FS       vfs.FS
+	Clock    clock.Clock
+	Observer *observe.Observer
+	// Dirs returns the directories in which the node stores data, with the data directory first.
+	Dirs func() []string
+	// DataFlushTime returns the flush latency of the data directory's device, and LogFlushTime that
+	// of the device of any other directory.
+	DataFlushTime func() time.Duration
+	LogFlushTime  func(device uint64) time.Duration
+	// Throttle is called after each periodic sample. It must not call the Monitor.
+	Throttle func(Pressure)
+}
+
+// Monitor samples the machine. Its methods may be called from any goroutine.
+type Monitor struct {
+	deps Deps
+
+	mu      sync.Mutex // protects the fields below, and is held during a sample
+	timer   *time.Timer
+	closed  bool
+	disks   []host.Disk // the disks that hold the node's directories
+	disksAt time.Duration
+	writes  map[string]*strain.Writes // by disk name
+	levels  map[strain.Need]*strain.Nerve
+}
+
+// New returns a Monitor that takes samples only on request until Start is called.
+func New(deps Deps) *Monitor {
+	m := &Monitor{deps: deps, writes: map[string]*strain.Writes{}, levels: map[strain.Need]*strain.Nerve{}}
+	for _, resource := range strain.Needs {
+		m.levels[resource] = &strain.Nerve{}
+	}
+	return m
+}
+
+// Start begins calling Poll periodically, unless Deps.Host is empty.
+func (m *Monitor) Start() {
+	if m.deps.Host == "" {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.timer = time.AfterFunc(firstSampleDelay, m.Poll)
+}
+
+// Close stops the periodic samples.
+func (m *Monitor) Close() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.closed = true
+	if m.timer != nil {
+		m.timer.Stop()
+	}
+	return nil
+}
+
+// Poll takes a sample, logs changes of the pressure levels, and calls Deps.Throttle. After Start, it
+// also schedules the next call.
+func (m *Monitor) Poll() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.closed {
+		return
+	}
+	sample := m.sample()
+	findings := sample.Judge()
+	for _, resource := range strain.Needs {
+		if f := findings[resource]; m.levels[resource].Feel(f.Level) {
+			m.logChange(resource, f)
+		}
+	}
+	low := func(resource strain.Need) bool { return m.levels[resource].Level >= strain.Low }
+	m.deps.Throttle(Pressure{Memory: low(strain.Memory), Temperature: low(strain.Temperature), Endurance: low(strain.Endurance)})
+	if m.timer != nil {
+		m.timer.Reset(sampleInterval)
+	}
+}
+
+// Sample returns the machine's current state.
+func (m *Monitor) Sample() strain.Machine {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.sample()
+}
+
+// WriteMetrics takes a sample and writes it in the Prometheus text format. It holds the Monitor's
+// lock while it writes, so w should be a buffer.
+func (m *Monitor) WriteMetrics(w io.Writer) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	write := func(value any, name string, labels ...string) {
+		_, _ = fmt.Fprintf(w, "%s %v\n", observe.Series(name, labels...), value)
+	}
+	sample := m.sample()
+	for _, d := range sample.Disks {
+		write(d.Total, "cairn_disk_size_bytes", "path", d.Path)
+		write(d.Free, "cairn_disk_free_bytes", "path", d.Path)
+	}
+	if m.deps.Host == "" {
+		return
+	}
+	findings := sample.Judge()
+	for _, resource := range strain.Needs {
+		write(int(findings[resource].Level), "cairn_machine_strain", "by", string(resource))
+	}
+	write(sample.Total, "cairn_machine_memory_bytes")
+	write(sample.Available, "cairn_machine_memory_available_bytes")
+	for _, h := range sample.Heat {
+		write(h.Celsius, "cairn_machine_temperature_celsius", "sensor", h.Sensor)
+	}
+	written := uint64(0)
+	for _, d := range m.disks {
+		writes := m.writes[d.Name]
+		written += writes.Bytes()
+		write(writes.Bytes(), "cairn_disk_written_bytes_total", "disk", d.Name)
+		if perDay := writes.PerDay(); perDay > 0 {
+			write(int64(perDay), "cairn_disk_written_bytes_per_day", "disk", d.Name)
+		}
+	}
+	for _, f := range sample.Flash {
+		if f.UsedPercent > 0 {
+			write(float64(f.UsedPercent)/100, "cairn_disk_life_used_ratio", "disk", f.Name)
+		}
+		if f.Left > 0 {
+			write(int64(f.Left.Seconds()), "cairn_disk_life_left_seconds", "disk", f.Name)
+		}
+	}
+	if logged := m.loggedBytes(); logged > 0 && len(m.disks) > 0 {
+		write(float64(written)/float64(logged), "cairn_disk_written_bytes_per_logged_byte")
+	}
+}
+
+// sample implements Sample. The caller holds mu.
+func (m *Monitor) sample() strain.Machine {
+	root := m.deps.Host
+	s := strain.Machine{Disks: m.fileSystems()}
+	if root == "" {
+		return s
+	}
+	now := m.deps.Clock.Now().Mono
+	if m.disks == nil || now-m.disksAt >= disksInterval {
+		m.disks, m.disksAt = m.findDisks(), now
+	}
+	memory := root.MemoryNow()
+	s.Total, s.Available, s.Own, s.Limit = memory.Total, memory.Available, memory.Own, memory.Limit
+	s.UnderVoltage = root.Power().UnderVoltage
+	for _, h := range root.Heat() {
+		s.Heat = append(s.Heat, strain.Heat{Sensor: h.Sensor, Celsius: h.Celsius, Slower: h.Slower})
+	}
+	for _, d := range m.disks {
+		counters, _ := root.Counters(d.Name)
+		w := m.writes[d.Name]
+		if w == nil {
+			w = &strain.Writes{}
+			m.writes[d.Name] = w
+		}
+		w.Count(now, counters.WrittenBytes)
+		if d.Kind.Flash() {
+			s.Flash = append(s.Flash, strain.Flash{
+				Name: d.Name, Kind: string(d.Kind), UsedPercent: d.Wear.UsedPercent, Spare: d.Wear.Spare, Left: w.Left(d.Bytes, d.Wear.UsedPercent),
+			})
+		}
+	}
+	return s
+}
+
+// fileSystems returns the usage of each file system that holds data of this node.
+func (m *Monitor) fileSystems() (disks []strain.Disk) {
+	seen := map[uint64]bool{}
+	for i, dir := range m.deps.Dirs() {
+		u, err := m.deps.FS.Usage(dir)
+		if err != nil || seen[u.Device] {
+			continue
+		}
+		seen[u.Device] = true
+		flush := m.deps.DataFlushTime()
+		if i > 0 {
+			flush = m.deps.LogFlushTime(u.Device)
+		}
+		disks = append(disks, strain.Disk{Path: dir, Total: u.Total, Free: u.Free, Flush: flush})
+	}
+	return disks
+}
+
+// findDisks lists the disks that hold the node's directories.
+func (m *Monitor) findDisks() []host.Disk {
+	var names []string
+	for _, dir := range m.deps.Dirs() {
+		names = append(names, m.deps.Host.Place(dir).Disks...)
+	}
+	return slices.DeleteFunc(m.deps.Host.Disks(), func(d host.Disk) bool { return !slices.Contains(names, d.Name) })
+}
+
+// logChange logs the new pressure level of a resource.
+func (m *Monitor) logChange(resource strain.Need, f strain.Finding) {
+	log := m.deps.Observer.Log
+	switch f.Level {
+	case strain.Failing:
+		log.Error(f.Text, "strained", string(resource))
+	case strain.Low:
+		log.Warn(f.Text, "strained", string(resource))
+	default:
+		log.Info("resource pressure has ended", "of", string(resource))
+	}
+}
+
+// loggedBytes returns the bytes that this node has received from producers and from partition
+// leaders since it started.
+func (m *Monitor) loggedBytes() uint64 {
+	metrics := m.deps.Observer.Metrics
+	return metrics.Counter("cairn_partition_append_bytes_total").Get() + metrics.Counter("cairn_replication_received_bytes_total").Get()
+}
