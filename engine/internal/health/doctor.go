@@ -1,0 +1,97 @@
+package health
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"cairn/engine/broker/controller"
+	"cairn/engine/doctor"
+)
+
+// StatusTimeout is how long a report waits for the leader's view of the cluster. After that, the
+// node reports only what it knows locally.
+const StatusTimeout = 5 * time.Second
+
+// Facts collects the input of `cairn doctor` from this node and from the rest of the cluster.
+func (r *Reporter) Facts() *doctor.Facts {
+	d := &r.deps
+	now := d.Clock.Now().Wall
+	f := &doctor.Facts{
+		Failed: d.Failed(), Unready: r.CheckReady(), Ensemble: d.Ensemble.Status(), Doors: d.Addresses(),
+		Clock: now, Credible: d.ClockPlausible(now), GoodClock: d.ClockSynchronised(),
+	}
+	// The sources run concurrently, so that their timeouts for unreachable nodes do not add up.
+	results := make([]chan func(*doctor.Facts), len(d.Facts))
+	for i, source := range d.Facts {
+		results[i] = make(chan func(*doctor.Facts), 1)
+		go func() { results[i] <- source() }()
+	}
+	ctx, cancel := context.WithTimeoutCause(context.Background(), StatusTimeout, fmt.Errorf("the ensemble did not respond within %v", StatusTimeout))
+	defer cancel()
+	var err error
+	if f.Cluster, err = d.Cluster.AwaitStatus(ctx); err != nil {
+		f.Cluster.Trouble = err.Error()
+	}
+	if r.cfg.HTTPLogin || d.Users.Any() {
+		markAuthenticated(f.Doors, "http")
+	}
+	if d.ZooKeeper != nil && d.ZooKeeper.RequiresLogin() {
+		markAuthenticated(f.Doors, "zookeeper")
+	}
+	f.Unkept, f.Limits = slices.Clone(r.cfg.Ignored), r.limits()
+	if b := d.Broker; b != nil {
+		f.Catalog, f.ClientState = b.Catalog(), b.ClientState()
+		f.Unkept = append(f.Unkept, b.Unkept()...)
+		held := b.HeldBack(doctor.LongTransaction)
+		f.Late, f.Long = held.Late, held.Long
+		f.Certificate, f.NeedsClock = b.CertificateEnds(), b.NeedsClock()
+	}
+	if d.ZooKeeper != nil {
+		if expiry := d.ZooKeeper.CertificateExpiry(); f.Certificate.IsZero() || !expiry.IsZero() && expiry.Before(f.Certificate) {
+			f.Certificate = expiry
+		}
+	}
+	f.Machine = d.Host.Sample()
+	for _, result := range results {
+		(<-result)(f)
+	}
+	f.Space, _ = d.Ensemble.Space() // problems with the disk are reported from f.Machine
+	return f
+}
+
+// markAuthenticated renames a listener with the prefix by which doctor recognises that it requires a
+// login.
+func markAuthenticated(listeners map[string]net.Addr, name string) {
+	if at := listeners[name]; at != nil {
+		delete(listeners, name)
+		listeners[doctor.KafkaLogin+" "+name] = at
+	}
+}
+
+// limits returns the usage of each limit that clients can reach, for doctor and for the metrics.
+func (r *Reporter) limits() (all []doctor.Limit) {
+	add := func(name string, used, limit int) {
+		all = append(all, doctor.Limit{Name: name, Used: int64(used), Max: int64(limit)})
+	}
+	d, bounds := &r.deps, &r.cfg.Limits
+	status := d.Ensemble.Status()
+	all = append(all, doctor.Limit{Name: doctor.LimitZnodeBytes, Used: status.TreeBytes, Max: status.TreeBytesMax})
+	add(doctor.LimitUsers, d.Users.Count(), bounds.ClientState.UsersMax)
+	if d.Broker != nil {
+		s := d.Broker.Catalog()
+		add(doctor.LimitPartitions, s.PartitionCount(), bounds.Storage.PartitionsMax)
+		add(doctor.LimitKafkaConnections, d.Broker.Connections(), bounds.Kafka.ConnectionsMax)
+		add(doctor.LimitACLs, s.ACLs.Len(), controller.ACLsMax)
+		add(doctor.LimitQuotas, s.Quotas.Len(), controller.QuotasMax)
+	}
+	if d.ZooKeeper != nil {
+		stats := d.ZooKeeper.Server().Stats()
+		add(doctor.LimitZooKeeperConnections, stats.Connections, d.ZooKeeper.ConnectionsMax())
+		add(doctor.LimitZooKeeperSessions, stats.Sessions, bounds.ZooKeeper.SessionsMax)
+		add(doctor.LimitZooKeeperWatches, stats.Watches(), bounds.ZooKeeper.WatchesMax)
+	}
+	return all
+}

@@ -1,0 +1,120 @@
+// Package health reports a node's state: liveness, readiness, metrics, the findings of
+// `cairn doctor`, and a summary of each node in the cluster.
+//
+// It only reads from other components, and must not change them. The rules that turn facts into
+// findings belong to package doctor. A new feature adds itself to Deps.Metrics and Deps.Facts, and
+// does not edit this package. Goroutines are started only to serve a request.
+package health
+
+import (
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"cairn/engine/access"
+	"cairn/engine/broker"
+	"cairn/engine/broker/settings"
+	"cairn/engine/console"
+	"cairn/engine/doctor"
+	"cairn/engine/ensemble"
+	"cairn/engine/internal/cluster"
+	"cairn/engine/internal/hostmon"
+	"cairn/engine/internal/httpjson"
+	"cairn/engine/internal/zkservice"
+	"cairn/engine/limits"
+	"cairn/platform/clock"
+	"cairn/platform/observe"
+)
+
+// ErrNoQuorum is returned by CheckReady while the ensemble has no quorum.
+var ErrNoQuorum = errors.New("no quorum: a majority of the voters is unreachable, so writes fail; `cairn cluster status` lists them")
+
+var errStarting = errors.New("the node is starting")
+
+// Config configures a Reporter.
+type Config struct {
+	NodeID int32
+	Limits limits.Limits
+	// HTTPLogin means that the HTTP port requires a login even before the first user exists.
+	HTTPLogin bool
+	// PublicMetrics serves /metrics without a login.
+	PublicMetrics bool
+	// Ignored are the ignored settings, apart from those of the broker.
+	Ignored []settings.Unkept
+}
+
+// A FactSource contributes to the input of `cairn doctor`. It runs in its own goroutine and may
+// block. The function that it returns is called afterwards, and adds the results to the facts.
+type FactSource func() (add func(*doctor.Facts))
+
+// Deps are the components that a Reporter reports on.
+type Deps struct {
+	Clock     clock.Clock
+	Observer  *observe.Observer
+	Ensemble  *ensemble.Ensemble
+	Cluster   *cluster.Manager
+	Users     *access.Users
+	Host      *hostmon.Monitor
+	Broker    *broker.Broker     // nil if Kafka is disabled
+	ZooKeeper *zkservice.Service // nil if ZooKeeper is disabled
+
+	// Started reports whether the node has finished starting.
+	Started func() bool
+	// Failed returns the error that has stopped the node from serving for good, or nil.
+	Failed func() error
+	// Addresses returns the addresses of the open listeners, by name. The caller may modify the map.
+	Addresses func() map[string]net.Addr
+	// ClockSynchronised reports whether the wall clock is synchronised or trusted by the operator.
+	ClockSynchronised func() bool
+	// ClockPlausible reports whether this binary could be running at the given time.
+	ClockPlausible func(time.Time) bool
+	// Request sends a request to HandlePeerRequest on another node. It is nil on a standalone node.
+	Request func(node uint64, request []byte) ([]byte, error)
+
+	// Metrics write additional metrics in the Prometheus text format.
+	Metrics []func(io.Writer)
+	// Facts provide additional input for `cairn doctor`.
+	Facts []FactSource
+}
+
+// Reporter reports the state of one node. Its methods may be called from any goroutine.
+type Reporter struct {
+	cfg  Config
+	deps Deps
+}
+
+// New returns a Reporter. It holds no resources and needs no Close.
+func New(cfg Config, deps Deps) *Reporter { return &Reporter{cfg, deps} }
+
+// Sections returns the routes /healthz, /readyz and /doctor.
+func (r *Reporter) Sections() []console.Section {
+	diagnose := func(*http.Request) doctor.Report { return doctor.Report{Findings: doctor.Diagnose(r.Facts())} }
+	return []console.Section{
+		{Path: "/healthz", For: console.Everybody, Title: "liveness: 200 while the node works, 503 if it must be restarted", Handler: httpjson.Probe(r.deps.Failed)},
+		{Path: "/readyz", For: console.Everybody, Title: "readiness: 200 while the node can serve clients, 503 otherwise", Handler: httpjson.Probe(r.CheckReady)},
+		{Path: "/doctor", For: console.Viewers, Title: "problems and notes for the operator, most severe first", Handler: httpjson.Get(diagnose)},
+	}
+}
+
+// CheckReady returns nil if the node can serve clients, and otherwise the reason why it cannot.
+func (r *Reporter) CheckReady() error {
+	d := &r.deps
+	s := d.Ensemble.Status()
+	switch {
+	case d.Failed() != nil:
+		return d.Failed()
+	case d.Cluster.IsClone():
+		return cluster.ErrClone
+	case !d.Started():
+		return errStarting
+	case s.Differs:
+		return errors.New("this node's znodes differ from those of the other nodes, and are being fetched again")
+	case !s.Serving: // the ensemble keeps serving during an ordinary election
+		return ErrNoQuorum
+	case d.Broker != nil && !d.Broker.Registered():
+		return errors.New("this broker's registration has expired, and the broker is registering again")
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package health
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"cairn/engine/console"
+	"cairn/platform/observe"
+)
+
+// MetricsSection returns the route /metrics.
+func (r *Reporter) MetricsSection() console.Section {
+	s := console.Section{Path: "/metrics", For: console.Viewers, Title: "metrics in the Prometheus text format", Handler: http.HandlerFunc(r.serveMetrics)}
+	if r.cfg.PublicMetrics {
+		s.For = console.Everybody
+	}
+	return s
+}
+
+func (r *Reporter) serveMetrics(w http.ResponseWriter, request *http.Request) {
+	d := &r.deps
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	d.Observer.Metrics.Write(w)
+	if d.Broker != nil {
+		d.Broker.WriteMetrics(request.Context(), w)
+	}
+	if d.ZooKeeper != nil {
+		d.ZooKeeper.Server().WriteMetrics(w)
+	}
+	_, _ = io.WriteString(w, r.nodeMetrics()) // fails only if the client has disconnected
+	observe.WriteProcess(w)
+}
+
+// nodeMetrics returns the metrics of the node as a whole. They are buffered, so that a slow client
+// cannot block a component that holds a lock while it writes.
+func (r *Reporter) nodeMetrics() string {
+	d, w := &r.deps, &strings.Builder{}
+	flag := func(name string, set bool) {
+		value := 0
+		if set {
+			value = 1
+		}
+		fmt.Fprintf(w, "%s %d\n", name, value)
+	}
+	flag("cairn_ready", r.CheckReady() == nil)
+	flag("cairn_ensemble_serving", d.Ensemble.Status().Serving)
+	flag("cairn_clock_synchronised", d.ClockSynchronised())
+	for _, u := range r.cfg.Ignored {
+		flag(observe.Series("cairn_setting_without_effect", "setting", u.Name), true)
+	}
+	d.Host.WriteMetrics(w)
+	for _, write := range d.Metrics {
+		write(w)
+	}
+	for _, l := range r.limits() {
+		fmt.Fprintf(w, "%s %d\n%s %d\n", observe.Series("cairn_limit_used", "limit", l.Name), l.Used, observe.Series("cairn_limit_max", "limit", l.Name), l.Max)
+	}
+	return w.String()
+}
