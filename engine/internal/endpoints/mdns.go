@@ -1,0 +1,90 @@
+package endpoints
+
+import (
+	"maps"
+	"net"
+	"strconv"
+
+	"cairn/engine/broker/settings"
+	"cairn/engine/doctor"
+	"cairn/platform/discovery"
+	"cairn/platform/identity"
+)
+
+// The DNS-SD service types that a node announces, and the keys in their TXT records.
+const (
+	ServiceNode      = "_cairn._tcp"
+	ServiceKafka     = "_kafka._tcp"
+	ServiceZooKeeper = "_zookeeper._tcp"
+
+	TextJoin    = "join"    // the fingerprint of the join secret (identity.Secret.Mark)
+	TextNode    = "node"    // the node ID
+	TextLogin   = "login"   // Kafka's security protocol, unless it is PLAINTEXT
+	TextCluster = "cluster" // the first ClusterDigits digits of the ensemble ID
+
+	// ClusterDigits is long enough to distinguish the clusters on one network.
+	ClusterDigits = 8
+)
+
+// BootstrapAnnouncements returns the announcements of a node that has no cluster yet, and listens
+// for other nodes on the given port.
+func BootstrapAnnouncements(name string, port int, s identity.Secret) []discovery.Service {
+	return []discovery.Service{{Kind: ServiceNode, Instance: name, Port: port, Text: map[string]string{TextJoin: s.Mark()}}}
+}
+
+// Announcements returns the node's name and the services that it announces. Listeners that are bound
+// to loopback are left out.
+func (d *Directory) Announcements() (name string, services []discovery.Service) {
+	name = d.cfg.Name
+	if d.cfg.Silent {
+		return name, nil
+	}
+	text := map[string]string{TextNode: strconv.Itoa(int(d.cfg.NodeID))}
+	if id := d.deps.Cluster.EnsembleID(); len(id) > ClusterDigits {
+		text[TextCluster] = id[:ClusterDigits]
+	}
+	add := func(kind string, at net.Addr, text map[string]string) {
+		if a, ok := at.(*net.TCPAddr); ok && !a.IP.IsLoopback() {
+			services = append(services, discovery.Service{Kind: kind, Instance: name, Port: a.Port, Text: text})
+		}
+	}
+	listeners := d.deps.Addresses()
+	kafka, _ := kafkaOnLAN(listeners)
+	kafkaText := maps.Clone(text)
+	if protocol := d.protocolAt(kafka); protocol != settings.Plaintext {
+		kafkaText[TextLogin] = protocol
+	}
+	add(ServiceKafka, kafka, kafkaText)
+	add(ServiceZooKeeper, listeners["zookeeper"], text)
+	if d.deps.Link != nil {
+		nodeText := maps.Clone(text)
+		if s, ok := d.deps.Cluster.LastSecret(); ok {
+			nodeText[TextJoin] = s.Mark()
+		}
+		add(ServiceNode, d.deps.Link.Address(), nodeText)
+	}
+	return name, services
+}
+
+// protocolAt returns the security protocol of the Kafka listener at an address.
+func (d *Directory) protocolAt(at net.Addr) string {
+	if d.deps.Broker != nil {
+		for _, l := range d.deps.Broker.Doors() {
+			if at != nil && l.Address == at {
+				return l.Protocol
+			}
+		}
+	}
+	return settings.Plaintext
+}
+
+// kafkaOnLAN picks a Kafka listener that other machines can reach. It prefers one without
+// authentication, because most clients are configured with nothing but an address.
+func kafkaOnLAN(listeners map[string]net.Addr) (at net.Addr, login bool) {
+	for _, name := range []string{"kafka", doctor.KafkaLogin} {
+		if a, ok := listeners[name].(*net.TCPAddr); ok && !a.IP.IsLoopback() {
+			return a, name == doctor.KafkaLogin
+		}
+	}
+	return nil, false
+}
