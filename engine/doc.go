@@ -125,7 +125,7 @@
 //
 //  1. It opens the unix socket, which root and the group cairn may (platform/unixsocket).
 //  2. The console serves it without a login, and changes the protocol where the program wants Kafka's
-//     or ZooKeeper's (console/upgrade.go, node/socket.go).
+//     or ZooKeeper's (console/upgrade.go, internal/local/socket.go).
 //  3. A Kafka client asks each broker for what it leads. The node passes such a connection on to the
 //     other node over the link. There it counts as an admin's, too.
 //
@@ -237,7 +237,7 @@
 //
 // # Machines found a cluster
 //
-//  1. A machine with a secret and without a cluster waits (node/forming.go, lobby). It looks for others
+//  1. A machine with a secret and without a cluster waits (internal/cluster/bootstrap.go, lobby). It looks for others
 //     on the LAN and at given addresses, and each tells the other how it stands.
 //  2. The rules (formation/founding.go) have them agree on a set of machines, or on a cluster to join.
 //     What a machine promises is on its disk (formation.json) before others hear of it.
@@ -247,7 +247,7 @@
 // # A node moves
 //
 //  1. A node with a key writes its addresses into the tree, and others look for it at all of them
-//     (node/whereabouts.go).
+//     (internal/cluster/addresses.go).
 //  2. One that hears of no leader asks the LAN where the others are. The key proves who answers.
 //  3. When it has lost the address that the configuration names, it puts another one there.
 //

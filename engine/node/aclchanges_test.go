@@ -82,13 +82,13 @@ func TestACLsAreTheClusters(t *testing.T) {
 	t.Parallel()
 	s := threeBrokersWith(t, withACLs)
 	for _, user := range []string{"boss", "anna"} {
-		if err := s.nodes[1].users.Create(t.Context(), user, "correct horse", access.NoRole, false); err != nil {
+		if err := s.nodes[1].accounts.Users.Create(t.Context(), user, "correct horse", access.NoRole, false); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for id, n := range s.nodes {
 		at := n.Addresses()[KafkaLogin]
-		waitSoon(t, "the users to be known", func() bool { return n.users.Any() && len(n.users.All()) == 2 })
+		waitSoon(t, "the users to be known", func() bool { return n.accounts.Users.Any() && len(n.accounts.Users.All()) == 2 })
 		boss, anna := asUser(t, at, "boss"), asUser(t, at, "anna")
 		topic := fmt.Sprint("t", id)
 		if anna.may(t, id, topic) {
@@ -142,7 +142,7 @@ func TestACLsAreInBackups(t *testing.T) {
 		t.Fatalf("%d %s", code, before)
 	}
 	for name, role := range map[string]access.Role{"boss": access.NoRole, "anna": access.Admin} {
-		if err := n.users.Create(t.Context(), name, "correct horse", role, false); err != nil {
+		if err := n.accounts.Users.Create(t.Context(), name, "correct horse", role, false); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -202,7 +202,7 @@ func TestACLsAreInBackups(t *testing.T) {
 	if said := restore(backup, 403); !strings.Contains(said, "make an admin first") || there() != "" {
 		t.Errorf("%s; there are ACLs for %q", said, there())
 	}
-	if err := n.users.Create(t.Context(), "anna", "correct horse", access.Admin, false); err != nil {
+	if err := n.accounts.Users.Create(t.Context(), "anna", "correct horse", access.Admin, false); err != nil {
 		t.Fatal(err)
 	}
 	restore(backup, 200)
@@ -219,7 +219,7 @@ func TestUsersAreInBackupsOnRequest(t *testing.T) {
 	defer func() { closeNode(t, n) }()
 	make := func(name, password string, role access.Role) {
 		t.Helper()
-		if err := n.users.Create(t.Context(), name, password, role, false); err != nil {
+		if err := n.accounts.Users.Create(t.Context(), name, password, role, false); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -232,11 +232,11 @@ func TestUsersAreInBackupsOnRequest(t *testing.T) {
 		t.Fatalf("%d: %d bytes with users, %d without", code, len(backup), len(without))
 	}
 
-	eve, _ := n.users.Find("eve")
+	eve, _ := n.accounts.Users.Find("eve")
 
 	closeNode(t, n)
 	n = open(t, testConfig(t.TempDir()))
-	if code, said := ask(t, n, "POST", "restore", bytes.NewReader(backup)); code != 403 || n.users.Any() {
+	if code, said := ask(t, n, "POST", "restore", bytes.NewReader(backup)); code != 403 || n.accounts.Users.Any() {
 		t.Errorf("anybody may bring users in: %d %s", code, said)
 	}
 	make("anna", "correct horse", access.Admin)
@@ -245,13 +245,13 @@ func TestUsersAreInBackupsOnRequest(t *testing.T) {
 	if code, said := ask(t, n, "POST", "restore", bytes.NewReader(backup)); code != 200 {
 		t.Fatalf("%d %s", code, said)
 	}
-	waitSoon(t, "the users", func() bool { return len(n.users.All()) == 4 })
+	waitSoon(t, "the users", func() bool { return len(n.accounts.Users.All()) == 4 })
 	for name, role := range map[string]access.Role{"anna": access.Admin, "bert/ä": access.Viewer, "eve": access.NoRole, "zoe": access.NoRole} {
-		if u, ok := n.users.Find(name); !ok || u.Role() != role {
+		if u, ok := n.accounts.Users.Find(name); !ok || u.Role() != role {
 			t.Errorf("%s is there: %v, as %q", name, ok, u.Role())
 		}
 	}
-	now, _ := n.users.Find("eve")
+	now, _ := n.accounts.Users.Find("eve")
 	if !reflect.DeepEqual(now, eve) {
 		t.Error("eve has another password than before")
 	}

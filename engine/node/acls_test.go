@@ -38,7 +38,7 @@ func TestACLsOfTheCluster(t *testing.T) {
 		}
 		ctx := inTime(t)
 		for name, role := range map[string]access.Role{"root": access.NoRole, "boss": access.Admin, "anna": access.NoRole} {
-			if err := s.nodes[1].users.Create(ctx, name, "correct horse", role, false); err != nil {
+			if err := s.nodes[1].accounts.Users.Create(ctx, name, "correct horse", role, false); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 	"cairn/engine/internal/scrub"
 )
 
-// Adjust is what a simulation changes of the configurations that a box makes for its rooms; a nil
+// Adjust lets a simulation change the configurations that a node builds for its components. A nil
 // function changes nothing.
 type Adjust struct {
 	Ensemble  func(*ensemble.Config)
@@ -18,29 +18,29 @@ type Adjust struct {
 	Broker    broker.Adjust
 }
 
-// helper is a test. Who has none can neither change a box's rooms nor look into them.
+// helper is satisfied by testing.TB. Requiring it keeps production code from using With and Rooms.
 type helper interface{ Helper() }
 
-// With returns the configuration with the simulation's changes.
+// With returns a copy of the configuration that applies a simulation's adjustments.
 func (c Config) With(t helper, a Adjust) Config {
 	t.Helper()
 	c.adjust = a
 	return c
 }
 
-// Rooms are a box's rooms, for a simulation to look into.
+// Rooms exposes a node's components to a simulation.
 type Rooms struct {
 	Ensemble *ensemble.Ensemble
-	// VerifyOwnFiles scrubs the files that are not below a Kafka log directory.
+	// VerifyOwnFiles scrubs the files that are not in a Kafka log directory.
 	VerifyOwnFiles func(done func(damage.Result))
 	Scrubber       *scrub.Scrubber
-	// Catalog is what the box knows of the broker's facts, and Replicas calls its argument with
-	// each partition that is open; nil without a broker.
+	// Catalog returns the broker's current metadata, and Replicas calls its argument with each open
+	// replica. Both are nil if Kafka is disabled.
 	Catalog  func() *catalog.Snapshot
 	Replicas func(func(*replica.Replica))
 }
 
-// Rooms shows them.
+// Rooms returns the node's components.
 func (n *Node) Rooms(t helper) Rooms {
 	t.Helper()
 	r := Rooms{Ensemble: n.ensemble, VerifyOwnFiles: n.verifyOwnFiles, Scrubber: n.scrub}

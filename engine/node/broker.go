@@ -2,13 +2,12 @@ package node
 
 import (
 	"errors"
-	"io"
 	"net"
-	"time"
+	"strconv"
 
 	"cairn/engine/broker"
-	"cairn/engine/broker/peer"
-	"cairn/engine/link"
+	"cairn/engine/broker/kafkaserver"
+	"cairn/engine/ensemble"
 	"cairn/platform/clock"
 )
 
@@ -16,74 +15,55 @@ func (n *Node) openBroker() error {
 	if n.cfg.Kafka == nil {
 		return nil
 	}
-	n.tree = &tree{e: n.ensemble}
 	cfg := broker.Config{
 		ID: n.id.Number, ClusterID: n.id.Cluster, Data: n.cfg.Data, Asked: *n.cfg.Kafka, Strict: n.id.Strict,
-		Limits: n.cfg.Limits, CPUs: n.cfg.CPUs, PeerHost: n.peerHost, Adjust: n.cfg.adjust.Broker, SlowRequests: n.cfg.SlowRequests,
+		Limits: n.cfg.Limits, CPUs: n.cfg.CPUs, PeerHost: n.cluster.PeerHost, Adjust: n.cfg.adjust.Broker, SlowRequests: n.cfg.SlowRequests,
 	}
-	if e := n.cfg.Ensemble; e != nil && n.where == nil { // else it may move
+	if e := n.cfg.Ensemble; e != nil && !n.cluster.TracksAddresses() { // otherwise the host may change
 		own, _ := e.Servers.Server(int64(e.Box))
 		cfg.Host = own.Host
 	}
+	n.tree = n.store.CatalogTree()
+	ca := n.accounts.CA
 	b, err := broker.Open(cfg, broker.Deps{
 		Runtime: n.deps.Runtime, Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Random: n.deps.Random, Listen: n.deps.Listen,
-		Syncer: n.syncer, Tree: n.tree, Follows: n.tree.begin, Serving: n.ensemble.Serving, Quorum: n.quorum,
-		GoodClock: n.goodClock, KeptClock: n.keptClock, Peers: n.brokers, Users: n.users, Tokens: n.tokens, Certificates: n.certifier.forBroker(), Removed: removedFrom(n.ensemble),
+		Syncer: n.syncer, Tree: n.tree, Follows: n.tree.Start, Serving: n.ensemble.Serving, Quorum: n.describeQuorum,
+		GoodClock: n.clockSafeForRetention, KeptClock: func(clock.Now) bool { return n.clockSynchronised() },
+		Peers: n.brokers, Removed: n.store.Removed, Users: n.accounts.Users, Tokens: n.accounts.Tokens,
+		Certificates: broker.Certificates{Own: ca.NodeCertificate, Authority: ca.Authority, Want: ca.Request},
 	})
-	if refused := (*broker.ListenError)(nil); errors.As(err, &refused) {
-		return &ListenError{"kafka-listen", refused.Address, refused.Err}
+	if listenErr := (*broker.ListenError)(nil); errors.As(err, &listenErr) {
+		return &ListenError{"kafka-listen", listenErr.Address, listenErr.Err}
 	}
 	if err != nil {
 		return err
 	}
 	n.broker = b
-	n.closes("broker", b.Close)
+	n.onClose("broker", b.Close)
 	return nil
 }
 
-// goodClock says whether the wall clock may remove records: the operator vouches for it, the kernel
-// says that it is synchronised, or it is a hardware clock's that agrees with the day of this binary
-// and was not set back since.
-func (n *Node) goodClock(now clock.Now) bool { return n.keptClock(now) || credible(now.Wall) }
-
-// binaryYearsMax is how long a binary runs at most. A hardware clock that has lost its time may
-// show any: by one of 2090 all records would be old.
-const binaryYearsMax = 20
-
-// credible tells whether this binary may run at the time that a clock shows.
-func credible(at time.Time) bool {
-	return at.After(builtAt) && at.Before(builtAt.AddDate(binaryYearsMax, 0, 0))
+// describeQuorum presents the ensemble to Kafka's tools as the cluster's metadata quorum.
+func (n *Node) describeQuorum(done func(kafkaserver.Quorum, error)) {
+	n.cluster.Status(func(c ensemble.Cluster, err error) {
+		if err != nil {
+			done(kafkaserver.Quorum{}, err)
+			return
+		}
+		q := kafkaserver.Quorum{Leader: int32(c.Leader), Epoch: int32(c.Term), End: int64(n.ensemble.Status().Applied)}
+		if c.Leader == 0 {
+			q.Leader = -1
+		}
+		for _, m := range c.Members {
+			member := kafkaserver.QuorumMember{
+				ID: int32(m.Server), Votes: m.State == "leader" || m.State == "follower", Alive: m.Alive, Behind: m.Behind,
+			}
+			if host, port, err := net.SplitHostPort(m.Peer); err == nil {
+				number, _ := strconv.ParseUint(port, 10, 16)
+				member.Host, member.Port = host, uint16(number)
+			}
+			q.Members = append(q.Members, member)
+		}
+		done(q, nil)
+	})
 }
-
-// keptClock says whether the wall clock may judge producers' timestamps: only where something keeps
-// it right. A clock that nobody sets may be behind by any time and yet later than the day of this
-// binary: some boards start with the time at which they were switched off.
-func (n *Node) keptClock(clock.Now) bool { return n.cfg.ClockTrusted || n.synchronised() }
-
-// brokersLink is the link for the brokers' protocol.
-type brokersLink struct{ Link }
-
-// Send implements peer.Link.
-func (l brokersLink) Send(to uint64, message []byte) {
-	l.Link.Send(link.Broker, to, message, false)
-}
-
-// Ask implements peer.Link.
-func (l brokersLink) Ask(to uint64, question []byte) ([]byte, error) {
-	return l.Link.Ask(link.Broker, to, question)
-}
-
-// Open implements peer.Link.
-func (l brokersLink) Open(to uint64) (net.Conn, error) { return l.Link.Open(link.Broker, to) }
-
-// brokersHandler is what other nodes' brokers reach.
-type brokersHandler struct{ *peer.Peers }
-
-// Stream implements link.Handler: brokers send none.
-func (brokersHandler) Stream(uint64, []byte, int64, io.Reader) error { return errors.ErrUnsupported }
-
-// Lost implements link.Handler: vouchers without effect are said again.
-func (brokersHandler) Lost(uint64, bool) {}
-
-// Gone implements link.Handler: the lease ends a broker's registration.
-func (brokersHandler) Gone(uint64) {}

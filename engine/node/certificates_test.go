@@ -54,7 +54,7 @@ func TestCertificatesOfTheCluster(t *testing.T) {
 	}
 	n := open(t, cfg)
 	defer closeNode(t, n)
-	if err := n.users.Create(t.Context(), "anna", "correct horse", access.Admin, false); err != nil {
+	if err := n.accounts.Users.Create(t.Context(), "anna", "correct horse", access.Admin, false); err != nil {
 		t.Fatal(err)
 	}
 	get := func(path string, body any, out any) []byte {
@@ -237,7 +237,7 @@ func TestKeysOfTheOperator(t *testing.T) {
 				return c.ConnectionState().PeerCertificates[0]
 			}
 			was := shown()
-			fresh, err := n.certifier.now.Load().User("other", "1")
+			fresh, err := n.accounts.CA.Authority().User("other", "1")
 			if err == nil {
 				err = os.WriteFile(changing, fresh, 0o600)
 			}

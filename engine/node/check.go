@@ -9,39 +9,41 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/broker/settings"
 	"cairn/engine/datadir"
+	"cairn/engine/internal/zkconfig"
+	"cairn/engine/internal/zkservice"
 	"cairn/platform/observe"
 	"cairn/platform/vfs"
 )
 
-// Checked is what Check has derived from a valid Config.
+// Checked is the result of Check for a valid Config.
 type Checked struct {
-	// Listeners are the addresses without which the node does not start, by the setting's name.
+	// Listeners are the addresses that the node must be able to listen on, by setting name.
 	Listeners map[string]string
-	// Unkept are the settings of [kafka] and of a zoo.cfg that have no effect.
+	// Unkept are the ignored settings of the [kafka] section and of a zoo.cfg.
 	Unkept []settings.Unkept
-	// Warnings are faults with which the node still starts.
+	// Warnings are problems that do not prevent the node from starting.
 	Warnings []string
 }
 
 // Check runs the validation of Open on a configuration and on the files that it names. It writes
-// nothing, takes no lock and opens no port, so it works beside a running node. A data directory
+// nothing, takes no lock and opens no port, so it works while the node runs. A data directory
 // whose identity cannot be read is treated as a new one.
 func Check(cfg Config, fs vfs.FS) (Checked, error) {
-	n := &Node{cfg: cfg, deps: Deps{FS: fs, Observer: observe.Discard()}}
+	n := newNode(cfg, Deps{FS: fs, Observer: observe.Discard()})
 	c := Checked{Listeners: map[string]string{}}
-	if err := errors.Join(n.checkDirectory(), checkIdentity(n)); err != nil {
+	if err := errors.Join(n.checkDataDir(), n.checkIdentity()); err != nil {
 		return c, err
 	}
-	if err := n.heedFile(); err != nil {
+	if err := n.checkZooCfg(); err != nil {
 		return c, err
 	}
-	c.Unkept = n.fileUnkept()
+	c.Unkept = zkconfig.Ignored(cfg.zooCfg(), n.id.Strict)
 	if cfg.ZooKeeper != nil {
-		if err := (secureDesk{n}).check(); err != nil {
+		zk := n.zooKeeperConfig()
+		if err := zkservice.Check(zk); err != nil {
 			return c, err
 		}
-		c.Listeners["zookeeper-listen"] = cfg.ZooKeeper.Listen
-		_, c.Listeners["secureClientPort"] = secureDesk{n}.security()
+		c.Listeners["zookeeper-listen"], c.Listeners["secureClientPort"] = zk.Listen, zk.SecureAddress()
 	}
 	if cfg.Kafka != nil {
 		resolved, err := broker.Check(*cfg.Kafka, n.id.Number, n.id.Strict)
@@ -65,8 +67,8 @@ func Check(cfg Config, fs vfs.FS) (Checked, error) {
 	return c, nil
 }
 
-// checkLogDirs finds log directories that are files, or lie below one. That is an error only if no
-// directory is left, because a node starts without one of several.
+// checkLogDirs finds log directories whose path is blocked by a regular file. That is a warning if
+// another log directory is usable, and an error otherwise.
 func checkLogDirs(cfg Config, fs vfs.FS) (warnings []string, _ error) {
 	dirs, err := settings.LogDirsOf(cfg.Kafka.Settings)
 	if err != nil {
@@ -88,8 +90,8 @@ func checkLogDirs(cfg Config, fs vfs.FS) (warnings []string, _ error) {
 	return warnings, nil
 }
 
-// checkIdentity sets the identity that openData would read or create.
-func checkIdentity(n *Node) error {
+// checkIdentity sets n.id to the identity that openData would read or create.
+func (n *Node) checkIdentity() error {
 	id, err := datadir.Read(n.deps.FS, n.cfg.Data)
 	if errors.Is(err, datadir.ErrNewer) {
 		return err
@@ -104,7 +106,7 @@ func checkIdentity(n *Node) error {
 		return nil
 	}
 	if n.id.Number = int32(e.Box); id.Number != 0 && id.Number != n.id.Number {
-		return fmt.Errorf("the data in %s is server %d's, and this server is told to be %d: give each server its own directory", n.cfg.Data, id.Number, e.Box)
+		return wrongDirError(n.cfg.Data, id.Number, n.id.Number)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 
 // diagnosed reports whether the doctor has a finding of that grade with the text.
 func diagnosed(n *Node, grade doctor.Grade, text string) bool {
-	for _, f := range doctor.Diagnose(n.facts()) {
+	for _, f := range doctor.Diagnose(n.health.Facts()) {
 		if f.Grade == grade && strings.Contains(f.Text, text) {
 			return true
 		}
@@ -78,7 +78,7 @@ func TestTransactionalIDsBeyondTheBudget(t *testing.T) {
 	}
 	waitSoon(t, "a refusal", func() bool { return errors.Is(start(), kerr.CoordinatorNotAvailable) })
 	if u := usageOf(n, budget.TransactionalIDs); u.Evicted != 0 || !diagnosed(n, doctor.Bad, "lower cairn.retry.window.ms") {
-		t.Errorf("%+v: %v", u, doctor.Diagnose(n.facts()))
+		t.Errorf("%+v: %v", u, doctor.Diagnose(n.health.Facts()))
 	}
 	if _, err := kadm.NewClient(jobs).AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "cairn.retry.window.ms", Value: kmsg.StringPtr("1")}}); err != nil {
 		t.Fatal(err)
@@ -130,7 +130,7 @@ func TestClientStateOfTheCluster(t *testing.T) {
 	for _, n := range s.nodes {
 		waitSoon(t, "the accounts of three nodes", func() bool {
 			limited := map[int32]bool{}
-			for _, u := range n.facts().ClientState {
+			for _, u := range n.health.Facts().ClientState {
 				limited[u.Node] = limited[u.Node] || u.Kind == budget.Groups && u.Limit > 0
 			}
 			return limited[1] && limited[2] && limited[3]
@@ -145,13 +145,13 @@ func TestUsersAreLimited(t *testing.T) {
 	n := open(t, cfg)
 	defer closeNode(t, n)
 	ctx := inTime(t)
-	if err := n.users.Create(ctx, "anna", "correct horse", access.Admin, false); err != nil {
+	if err := n.accounts.Users.Create(ctx, "anna", "correct horse", access.Admin, false); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.users.Create(ctx, "bert", "correct horse", access.NoRole, false); !errors.Is(err, access.ErrTooManyUsers) {
+	if err := n.accounts.Users.Create(ctx, "bert", "correct horse", access.NoRole, false); !errors.Is(err, access.ErrTooManyUsers) {
 		t.Errorf("one user too many: %v", err)
 	}
-	if err := n.users.SetPassword(ctx, "anna", "battery staple"); err != nil || !diagnosed(n, doctor.Bad, "the limit of 1 users is reached") {
-		t.Errorf("a change at the limit: %v; %v", err, doctor.Diagnose(n.facts()))
+	if err := n.accounts.Users.SetPassword(ctx, "anna", "battery staple"); err != nil || !diagnosed(n, doctor.Bad, "the limit of 1 users is reached") {
+		t.Errorf("a change at the limit: %v; %v", err, doctor.Diagnose(n.health.Facts()))
 	}
 }

@@ -30,7 +30,7 @@ func TestDelegationTokens(t *testing.T) {
 	})
 	ctx := inTime(t)
 	for name, role := range map[string]access.Role{"anna": access.NoRole, "bert": access.NoRole, "boss": access.Admin} {
-		if err := s.nodes[1].users.Create(ctx, name, "correct horse", role, false); err != nil {
+		if err := s.nodes[1].accounts.Users.Create(ctx, name, "correct horse", role, false); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -79,7 +79,7 @@ func TestDelegationTokens(t *testing.T) {
 	if err != nil || time.Until(short) > 2*time.Second {
 		t.Fatalf("renewed until %v: %v", short, err)
 	}
-	s.eventually("the token ends, and is gone", func() bool { return len(s.nodes[2].tokens.Keys()) == 0 })
+	s.eventually("the token ends, and is gone", func() bool { return len(s.nodes[2].accounts.Tokens.Keys()) == 0 })
 	if _, err := by(3, program.AsSha512Mechanism()).ListBrokers(ctx); err == nil {
 		t.Error("a token that has ended lets a program in")
 	}

@@ -70,7 +70,7 @@ func TestAFailedLogDirectoryHandsOn(t *testing.T) {
 	if s.nodes[box].Failed() != nil || own == nil || own.Epoch != epoch || own.HasDirectory(catalog.UUID(s.nodes[box].broker.Rooms(t).Dirs[0].ID())) {
 		t.Errorf("the node has failed: %v; it is registered as %+v", s.nodes[box].Failed(), own)
 	}
-	if !s.nodes[box].condition().LogDirFailed || other.condition().LogDirFailed {
+	if !s.nodes[box].health.Condition().LogDirFailed || other.health.Condition().LogDirFailed {
 		t.Error("/cluster/nodes does not say which node's log directory has failed")
 	}
 }

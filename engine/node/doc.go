@@ -1,10 +1,10 @@
-// Package node assembles one node from a Config and its Deps. It opens the packages in order, gives
-// each what it needs of the others, and stops them in reverse order.
+// Package node assembles one cairn node from a [Config] and its [Deps]. [Open] starts the components
+// in dependency order and passes each one what it needs. [Node.Close] stops them in reverse order.
 //
-// It is wiring only, and must not decide anything that another package could decide. It adapts the
-// ensemble to the tree that the broker declares (tree.go), and the link to what the ensemble
-// (peers.go) and the broker (broker.go) need.
+// This package only wires. A feature belongs in its own package under engine/internal, where it owns
+// its state and never sees the Node. engine/hubs_test.go enforces this. compat.go keeps the exported
+// names of the features that have moved there.
 //
-// It owns a goroutine that carries the start and ends when the node is ready. While it asks another
-// node a question or sends it a snapshot, it owns a goroutine for each.
+// The package runs two goroutines during startup: one waits until the node is ready, and one
+// completes the bootstrap of a new cluster.
 package node

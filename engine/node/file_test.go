@@ -137,8 +137,8 @@ func TestSettingsOfZooCfgThatCannotBeHonoured(t *testing.T) {
 	n := open(t, cfg)
 	defer closeNode(t, n)
 	metrics := httptest.NewRecorder()
-	n.serveMetrics(metrics, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	findings := fmt.Sprint(doctor.Diagnose(n.facts()))
+	n.health.MetricsSection().Handler.ServeHTTP(metrics, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	findings := fmt.Sprint(doctor.Diagnose(n.health.Facts()))
 	for _, name := range []string{"secureClientPort", "ssl.crl", "preAllocSize", "initLimit"} {
 		if !strings.Contains(findings, name) || !strings.Contains(metrics.Body.String(), `cairn_setting_without_effect{setting="`+name+`"} 1`) {
 			t.Errorf("%s is not named by doctor or in the metrics: %s", name, findings)
@@ -157,7 +157,7 @@ func TestNoPortForClients(t *testing.T) {
 		t.Errorf("clients are served at %s", at)
 	}
 	conf := httptest.NewRecorder()
-	n.zookeeper.Admin().ServeHTTP(conf, httptest.NewRequest(http.MethodGet, "/commands/conf", nil))
+	n.zookeeper.Server().Admin().ServeHTTP(conf, httptest.NewRequest(http.MethodGet, "/commands/conf", nil))
 	if !strings.Contains(conf.Body.String(), `"client_port": -1,`) {
 		t.Errorf("conf is %s", conf.Body)
 	}

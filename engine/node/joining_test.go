@@ -16,11 +16,12 @@ import (
 
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/ensemble/quorum"
+	"cairn/engine/internal/cluster"
+	"cairn/engine/internal/metastore"
 	"cairn/platform/identity"
 )
 
-func (s *servers) gate(id uint64) gate { return gate{s.nodes[id]} }
+func (s *servers) manager(id uint64) *cluster.Manager { return s.nodes[id].cluster }
 
 // again opens a node that has another place, as its process does.
 func (s *servers) again(id uint64) {
@@ -40,11 +41,11 @@ func (s *servers) invited() (secret identity.Secret, address string) {
 	s.open(1)
 	s.ready(1)
 	address = s.reserve()
-	if got, err := s.gate(1).invite(s.t.Context(), address, address); err != nil || !got.Again {
+	if got, err := s.manager(1).Invite(s.t.Context(), Inviting{Address: address, Listen: address}); err != nil || !got.Again {
 		s.t.Fatalf("%+v, %v", got, err)
 	}
 	s.again(1)
-	got, err := s.gate(1).invite(s.t.Context(), "", "")
+	got, err := s.manager(1).Invite(s.t.Context(), Inviting{})
 	if err != nil || got.Address != address {
 		s.t.Fatalf("%+v, %v", got, err)
 	}
@@ -81,7 +82,7 @@ func (s *servers) asks(id uint64, address string, secret identity.Secret) error 
 // asksFrom has a node ask that will listen for the others at own.
 func (s *servers) asksFrom(id uint64, own, address string, secret identity.Secret) error {
 	s.t.Helper()
-	return s.nodes[id].join(s.t.Context(), Joining{Address: address, Port: portOf(s.t, own), Listen: own}, secret)
+	return s.nodes[id].cluster.Join(s.t.Context(), Joining{Address: address, Port: portOf(s.t, own), Listen: own}, secret)
 }
 
 // A machine whose disk was lost joins from its old address, and votes at once instead of what it
@@ -117,8 +118,8 @@ func TestAMachineThatLostItsDisk(t *testing.T) {
 		}
 		return voting == 3
 	})
-	if _, keys, is, known, err := s.gate(1).numbers(key); err != nil || !known || is != number || keys[number] != key.String() {
-		t.Errorf("the lost node's key is %s, %v", keys[number], err)
+	if a, err := s.manager(1).LookUp(key); err != nil || !a.Known || a.NodeID != number || a.Keys[number] != key.String() {
+		t.Errorf("the lost node's key is %s, %v", a.Keys[number], err)
 	}
 }
 
@@ -178,7 +179,7 @@ func TestMachinesJoinAtOnce(t *testing.T) {
 		s.ready(id)
 		own, n := s.reserve(), s.nodes[id]
 		q := Joining{Address: address, Port: portOf(t, own), Listen: own}
-		go func() { done <- n.join(t.Context(), q, secret) }()
+		go func() { done <- n.cluster.Join(t.Context(), q, secret) }()
 	}
 	for id := uint64(2); id <= last; id++ {
 		if err := <-done; err != nil {
@@ -204,13 +205,10 @@ func TestAMachineThatIsUsedDoesNotJoin(t *testing.T) {
 	s.open(2)
 	s.ready(2)
 	n := s.nodes[2]
-	done := make(chan error, 1)
-	write := ensemble.Write{Entry: internal(jute.Op{Type: jute.OpCreate2, Path: "/mine", ACL: openACL})}
-	n.ensemble.Propose(write, func(out ensemble.Applied, err error) { done <- errors.Join(err, codeError(out.Err)) })
-	if err := <-done; err != nil {
+	if err := n.store.Write(t.Context(), jute.Op{Type: jute.OpCreate2, Path: "/mine", ACL: metastore.OpenACL}); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.join(t.Context(), Joining{Address: address, Port: 9601}, secret); !errors.Is(err, errUsed) || strings.Contains(err.Error(), secret.Text()) || n.Failed() != nil {
+	if err := n.cluster.Join(t.Context(), Joining{Address: address, Port: 9601}, secret); !errors.Is(err, cluster.ErrInUse) || strings.Contains(err.Error(), secret.Text()) || n.Failed() != nil {
 		t.Errorf("it joins, and would lose a znode: %v, %v", err, n.Failed())
 	}
 }
@@ -226,19 +224,19 @@ func TestAnEvictedNode(t *testing.T) {
 	}
 	s.again(2)
 	s.eventually("the second node listens", func() bool { return len(s.cluster(1).Members) == 2 && s.cluster(1).Members[1].Alive })
-	next, err := s.gate(1).rotate(t.Context(), "2")
+	next, err := s.manager(1).RotateSecret(t.Context(), "2")
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.eventually("it is heard no more", func() bool { return !s.cluster(1).Members[1].Alive })
-	if err := s.nodes[1].reconfigure(jute.ReconfigRequest{Leaving: "2", CurConfigID: -1}); err != nil {
+	if err := s.nodes[1].store.Reconfigure(jute.ReconfigRequest{Leaving: "2", CurConfigID: -1}); err != nil {
 		t.Fatal(err)
 	}
 	s.eventually("it serves nobody, and knows why", func() bool {
 		got := make(chan ensemble.Cluster, 1)
-		s.nodes[2].clusterNow(func(c ensemble.Cluster, _ error) { got <- c })
+		s.nodes[2].cluster.Status(func(c ensemble.Cluster, _ error) { got <- c })
 		c := <-got
-		return !c.Serving && c.Trouble == shunned
+		return !c.Serving && c.Trouble == cluster.TroubleRejected
 	})
 	if err := s.asks(3, address, secret); !errors.Is(err, identity.ErrSecret) {
 		t.Errorf("with the old secret: %v", err)
@@ -274,12 +272,12 @@ func TestAnEvictedLeader(t *testing.T) {
 	s.eventually("three nodes vote", func() bool {
 		return state(1, 1) == "leader" && state(1, 2) == "follower" && state(1, 3) == "follower"
 	})
-	if err := s.gate(1).evict(t.Context(), 1); !errors.Is(err, errEvictsItself) {
+	if err := s.manager(1).Evict(t.Context(), 1); !errors.Is(err, cluster.ErrEvictSelf) {
 		t.Fatalf("it evicts itself: %v", err)
 	}
 	var err error
 	s.eventually("all are heard at the same moment", func() bool {
-		err = s.gate(2).evict(t.Context(), 1)
+		err = s.manager(2).Evict(t.Context(), 1)
 		return err == nil || !strings.Contains(err.Error(), "too few")
 	})
 	if err != nil {
@@ -292,9 +290,9 @@ func TestAnEvictedLeader(t *testing.T) {
 		})
 	})
 	// Of two nodes one votes, and for a moment both still do: then the other one must stay.
-	ctx, cancel := context.WithTimeout(t.Context(), clusterTime)
+	ctx, cancel := context.WithTimeout(t.Context(), metastore.RequestTimeout)
 	defer cancel()
-	if err := s.gate(2).evict(ctx, 3); err != nil && !strings.Contains(err.Error(), "too few") {
+	if err := s.manager(2).Evict(ctx, 3); err != nil && !strings.Contains(err.Error(), "too few") {
 		t.Error(err)
 	}
 	s.eventually("those who are left serve", func() bool { return s.cluster(2).Serving && s.cluster(2).Leader > 1 })
@@ -305,16 +303,16 @@ func TestAChangeIsRepeated(t *testing.T) {
 	t.Parallel()
 	s := newServers(t, 0)
 	s.invited()
-	outcomes := []error{ensemble.ErrUncertain, errUnderWay, nil, errEvictsItself}
+	outcomes := []error{ensemble.ErrUncertain, metastore.ErrReconfigInProgress, nil, cluster.ErrEvictSelf}
 	change := func() error {
 		err := outcomes[0]
 		outcomes = outcomes[1:]
 		return err
 	}
-	if err := s.nodes[1].repeat(t.Context(), change); err != nil || len(outcomes) != 1 {
+	if err := s.nodes[1].store.Retry(t.Context(), change); err != nil || len(outcomes) != 1 {
 		t.Errorf("%v, and %d outcomes are left", err, len(outcomes))
 	}
-	if err := s.nodes[1].repeat(t.Context(), change); !errors.Is(err, errEvictsItself) {
+	if err := s.nodes[1].store.Retry(t.Context(), change); !errors.Is(err, cluster.ErrEvictSelf) {
 		t.Errorf("a refusal: %v", err)
 	}
 }
@@ -344,47 +342,4 @@ func TestAStoppedNodeJoins(t *testing.T) {
 		members := s.cluster(1).Members
 		return len(members) == 3 && members[1].Alive && members[2].Alive
 	})
-}
-
-// Who is shut out must leave a majority, also where the leader has not applied yet that another has
-// left.
-func TestAMajorityIsLeft(t *testing.T) {
-	c, err := quorum.ParseConfig("server.2=a:1:2:participant\nserver.3=b:1:2:participant\nserver.4=c:1:2:observer\n")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, test := range []struct {
-		alive, voting []uint64
-		number        uint64
-		want          bool
-	}{
-		{[]uint64{1, 2, 3, 4}, []uint64{1, 2, 3}, 3, false}, // 1 has left
-		{[]uint64{2, 3}, []uint64{2, 3}, 4, true},
-		{[]uint64{2}, []uint64{2, 3}, 4, false},
-		{[]uint64{2, 3, 4}, []uint64{2, 3, 4}, 4, true},
-	} {
-		var now ensemble.Cluster
-		for server := uint64(1); server <= 4; server++ {
-			m := ensemble.ClusterMember{Server: server, State: "observer", Alive: slices.Contains(test.alive, server)}
-			if slices.Contains(test.voting, server) {
-				m.State = "follower"
-			}
-			now.Members = append(now.Members, m)
-		}
-		if got := majorityWithout(c, now, test.number); got != test.want {
-			t.Errorf("%+v: %v", test, got)
-		}
-	}
-	if c, err = quorum.ParseConfig("server.2=a:1:2:participant\nserver.3=b:1:2:observer\n"); err != nil {
-		t.Fatal(err)
-	}
-	member := func(server uint64, state string) ensemble.ClusterMember {
-		return ensemble.ClusterMember{Server: server, State: state, Alive: true}
-	}
-	for state, want := range map[string]bool{"follower": false, "observer": true} { // it votes until raft has changed too
-		now := ensemble.Cluster{Members: []ensemble.ClusterMember{member(2, "leader"), member(3, state)}}
-		if got := majorityWithout(c, now, 3); got != want {
-			t.Errorf("a %s of two: %v", state, got)
-		}
-	}
 }

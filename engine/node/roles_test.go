@@ -11,6 +11,7 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/metastore"
 )
 
 // taking are servers that take others in by themselves: the first three found the cluster. Each has
@@ -82,7 +83,7 @@ func TestPartitionsMoveOntoANewNode(t *testing.T) {
 		})
 	})
 	s.stop(4)
-	if err := s.nodes[1].reconfigure(jute.ReconfigRequest{Leaving: "4", CurConfigID: -1}); err != nil {
+	if err := s.nodes[1].store.Reconfigure(jute.ReconfigRequest{Leaving: "4", CurConfigID: -1}); err != nil {
 		t.Fatal(err)
 	}
 	s.eventually("its replicas are elsewhere", func() bool { have := replicas(); return have != nil && have[4] == 0 })
@@ -99,10 +100,10 @@ func TestWhatDecidesWhoVotes(t *testing.T) {
 		return func() bool {
 			return s.each(func(n *Node) (knows bool) {
 				err := n.ensemble.View(func(z *znode.Tree, _ *ensemble.Watches) {
-					second, there := rackIn(z, 2)
-					third, too := rackIn(z, 3)
-					_, fourth := rackIn(z, 4)
-					knows = there && too && !fourth && second == "a" && third == "b" && pausedIn(z) == paused
+					second, there := metastore.RackIn(z, 2)
+					third, too := metastore.RackIn(z, 3)
+					_, fourth := metastore.RackIn(z, 4)
+					knows = there && too && !fourth && second == "a" && third == "b" && metastore.PausedIn(z) == paused
 				})
 				return knows && err == nil
 			})

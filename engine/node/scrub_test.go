@@ -63,7 +63,7 @@ func scrubbed(t *testing.T, n *Node, request scrub.Request) scrub.Status {
 }
 
 func problems(n *Node) (text string) {
-	for _, f := range doctor.Diagnose(n.facts()) {
+	for _, f := range doctor.Diagnose(n.health.Facts()) {
 		if f.Grade == doctor.Bad {
 			text += f.Text + "\n"
 		}

@@ -42,7 +42,7 @@ func TestSettingsThatCannotBeHonoured(t *testing.T) {
 		}
 		<-n.Ready()
 		n.broker.WriteMetrics(t.Context(), &metrics)
-		findings := fmt.Sprint(doctor.Diagnose(n.facts()))
+		findings := fmt.Sprint(doctor.Diagnose(n.health.Facts()))
 		closeNode(t, n)
 		for where, text := range map[string]string{"log": log.String(), "metrics": metrics.String(), "doctor": findings} {
 			if !strings.Contains(text, name) {

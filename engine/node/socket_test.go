@@ -31,7 +31,7 @@ func TestTheSocketReachesAllBrokers(t *testing.T) {
 	t.Parallel()
 	s := threeBrokersWith(t, func(uint64) map[string]string { return map[string]string{"listeners": loginAnywhere} })
 	s.eventually("a user", func() bool {
-		return s.nodes[2].users.Create(t.Context(), "anna", "correct horse", access.NoRole, false) == nil
+		return s.nodes[2].accounts.Users.Create(t.Context(), "anna", "correct horse", access.NoRole, false) == nil
 	})
 	cl, err := kgo.NewClient(kgo.SeedBrokers("node-0:1"), kgo.ConsumeTopics("t"), kgo.Dialer(func(_ context.Context, _, address string) (net.Conn, error) {
 		return s.speak(1, "kafka", LocalKafka+strings.TrimSuffix(strings.TrimPrefix(address, "node-"), ":1"))
@@ -73,7 +73,7 @@ func TestLoginsWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	s := threeServers(t)
 	s.eventually("a user", func() bool {
-		return s.nodes[1].users.Create(t.Context(), "eve", "correct horse", access.Viewer, false) == nil
+		return s.nodes[1].accounts.Users.Create(t.Context(), "eve", "correct horse", access.Viewer, false) == nil
 	})
 	s.stop(2)
 	s.stop(3)

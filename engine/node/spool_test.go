@@ -85,7 +85,7 @@ func TestBackupAndRestoreBesideKafka(t *testing.T) {
 		}
 	}
 	produce("before")
-	if err := n.users.Create(ctx, "anna", "correct horse", access.Admin, false); err != nil {
+	if err := n.accounts.Users.Create(ctx, "anna", "correct horse", access.Admin, false); err != nil {
 		t.Fatal(err)
 	}
 	c := zkClient(t, n)
@@ -134,7 +134,7 @@ func TestBackupAndRestoreBesideKafka(t *testing.T) {
 		if now := state(); now != before || now.Czxid == 0 {
 			t.Errorf("%s: the broker's znode: %+v, was %+v", format, now, before)
 		}
-		if _, ok := n.users.Find("anna"); !ok {
+		if _, ok := n.accounts.Users.Find("anna"); !ok {
 			t.Errorf("%s: the user is gone", format)
 		}
 		produce("behind " + format)

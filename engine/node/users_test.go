@@ -49,7 +49,7 @@ func TestListenerWithLogin(t *testing.T) {
 		cfg := testConfig(t.TempDir())
 		cfg.Kafka.Settings["listeners"], cfg.Kafka.Settings["sasl.enabled.mechanisms"] = listeners, "SCRAM-SHA-512"
 		n := open(t, cfg)
-		if err := n.users.Create(t.Context(), "anna", anna.Pass, access.NoRole, false); err != nil {
+		if err := n.accounts.Users.Create(t.Context(), "anna", anna.Pass, access.NoRole, false); err != nil {
 			t.Fatal(err)
 		}
 		at := n.Addresses()[KafkaLogin]
@@ -131,7 +131,7 @@ func TestUsersAreTheClusters(t *testing.T) {
 	as := func(password string) sasl.Mechanism {
 		return scram.Auth{User: "anna", Pass: password}.AsSha256Mechanism()
 	}
-	if err := here.users.Create(t.Context(), "anna", "correct horse", access.NoRole, false); err != nil {
+	if err := here.accounts.Users.Create(t.Context(), "anna", "correct horse", access.NoRole, false); err != nil {
 		t.Fatal(err)
 	}
 	s.eventually("the user logs in on another node", func() bool {
@@ -147,14 +147,14 @@ func TestUsersAreTheClusters(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The client stays connected: with its old password it could not come back.
-	if err := here.users.SetPassword(t.Context(), "anna", "battery staple"); err != nil {
+	if err := here.accounts.Users.SetPassword(t.Context(), "anna", "battery staple"); err != nil {
 		t.Fatal(err)
 	}
 	s.eventually("the old password counts no more", func() bool {
 		_, err := brokersSeen(t, there.Addresses()[KafkaLogin], as("correct horse"))
 		return errors.Is(err, kerr.SaslAuthenticationFailed)
 	})
-	if err := errors.Join(cl.Ping(t.Context()), here.users.Delete(t.Context(), "anna")); err != nil {
+	if err := errors.Join(cl.Ping(t.Context()), here.accounts.Users.Delete(t.Context(), "anna")); err != nil {
 		t.Fatal(err)
 	}
 	s.eventually("the connection of the deleted user ends", func() bool { return cl.Ping(t.Context()) != nil })
@@ -193,16 +193,16 @@ func TestChangedUsersAreShown(t *testing.T) {
 	n := open(t, testConfig(t.TempDir()))
 	defer closeNode(t, n)
 	for i := range 100 {
-		if err := n.users.Create(t.Context(), "anna", "correct horse", access.NoRole, false); err != nil {
+		if err := n.accounts.Users.Create(t.Context(), "anna", "correct horse", access.NoRole, false); err != nil {
 			t.Fatal(err)
 		}
-		if _, ok := n.users.Find("anna"); !ok {
+		if _, ok := n.accounts.Users.Find("anna"); !ok {
 			t.Fatalf("round %d: the new user is not there", i)
 		}
-		if err := n.users.Delete(t.Context(), "anna"); err != nil {
+		if err := n.accounts.Users.Delete(t.Context(), "anna"); err != nil {
 			t.Fatal(err)
 		}
-		if _, ok := n.users.Find("anna"); ok {
+		if _, ok := n.accounts.Users.Find("anna"); ok {
 			t.Fatalf("round %d: the deleted user is still there", i)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/zkserver"
 	"cairn/engine/ensemble/zkserver/zoocfg"
+	"cairn/engine/internal/zkconfig"
 	"cairn/engine/limits"
 )
 
@@ -167,11 +168,11 @@ func assembled(file, flags string) string {
 	var c Config
 	c.TakeFile(f)
 	e := ensemble.Config{Limits: limits.Derive(1 << 30).ZooKeeper}
-	ensembleFrom(&e, f)
+	zkconfig.ApplyToEnsemble(&e, f)
 	z := zkserver.Config{Limits: limits.Derive(1 << 30).ZooKeeper}
-	zkserverFrom(&z, f, false)
+	zkconfig.ApplyToServer(&z, f, false)
 	carry := []string{z.Admin.Properties["zookeeper.admin.snapshot.enabled"], z.Admin.Properties["zookeeper.admin.restore.enabled"]}
 	words, url := z.Admin.Words, z.Admin.CommandURL
 	z.Admin = zkserver.Config{}.Admin // the rest of it is shown and no more
-	return fmt.Sprintf("%s %s %s %s %s\n%+v\n%+v\n%+v\n%v %s %v\n%+v %s", c.Data, c.HTTP, c.ZooKeeper.Listen, f.MetricsAddress, mustExist(f), c.Ensemble, e, z, words, url, carry, f.Security.TLS, f.SecureClientAddress)
+	return fmt.Sprintf("%s %s %s %s %s\n%+v\n%+v\n%+v\n%v %s %v\n%+v %s", c.Data, c.HTTP, c.ZooKeeper.Listen, f.MetricsAddress, zkconfig.RequiredDir(f), c.Ensemble, e, z, words, url, carry, f.Security.TLS, f.SecureClientAddress)
 }

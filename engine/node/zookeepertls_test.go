@@ -15,6 +15,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"cairn/engine/access"
+	"cairn/engine/internal/zkconfig"
 )
 
 // overTLS is a session of go-zookeeper.
@@ -53,10 +54,10 @@ func TestZooKeeperOverTLSWithTheClustersOwnCertificates(t *testing.T) {
 	n := open(t, c)
 	defer closeNode(t, n)
 	ctx := inTime(t)
-	if err := n.users.Create(ctx, "anna", "correct horse", access.Admin, false); err != nil {
+	if err := n.accounts.Users.Create(ctx, "anna", "correct horse", access.Admin, false); err != nil {
 		t.Fatal(err)
 	}
-	anna, err := n.certifier.forUser(ctx, UserChange{Name: "anna"})
+	anna, err := n.accounts.IssueCertificate(ctx, UserChange{Name: "anna"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +67,7 @@ func TestZooKeeperOverTLSWithTheClustersOwnCertificates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, address := range map[string]string{"the secure port": n.secureDoor.Address().String(), "the port for all": n.clientsDoor.Address().String()} {
+	for name, address := range map[string]string{"the secure port": n.zookeeper.SecureAddr().String(), "the port for all": n.zookeeper.Addr().String()} {
 		if _, ok := overTLS(t, address, &tls.Config{RootCAs: trust}); ok {
 			t.Errorf("%s: a client without a certificate has a session", name)
 		}
@@ -93,8 +94,8 @@ func TestZooKeeperOverTLSWithTheClustersOwnCertificates(t *testing.T) {
 			t.Errorf("%s: a stranger reads it: %v", name, err)
 		}
 	}
-	gone, _ := overTLS(t, n.secureDoor.Address().String(), &tls.Config{RootCAs: trust, Certificates: []tls.Certificate{own}})
-	if err := n.users.Delete(ctx, "anna"); err != nil {
+	gone, _ := overTLS(t, n.zookeeper.SecureAddr().String(), &tls.Config{RootCAs: trust, Certificates: []tls.Certificate{own}})
+	if err := n.accounts.Users.Delete(ctx, "anna"); err != nil {
 		t.Fatal(err)
 	}
 	for ended := time.Now().Add(5 * time.Second); gone.State() == zk.StateHasSession; time.Sleep(time.Millisecond) {
@@ -112,7 +113,7 @@ func TestZooKeeperOverTLSWithoutSettings(t *testing.T) {
 	n := open(t, cfg)
 	defer closeNode(t, n)
 	mustCreate(t, zkClient(t, n), "/a", "x", 0)
-	c, ok := overTLS(t, n.clientsDoor.Address().String(), &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // the node is ours
+	c, ok := overTLS(t, n.zookeeper.Addr().String(), &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // the node is ours
 	if !ok {
 		t.Fatal("no session")
 	}
@@ -128,13 +129,13 @@ func TestZooKeeperTellsStrangersNothing(t *testing.T) {
 	cfg.Kafka, cfg.ZooKeeper.Login = nil, true
 	n := open(t, cfg)
 	defer closeNode(t, n)
-	if !asksLogin(n, "zookeeper") {
+	if !n.zookeeper.RequiresLogin() {
 		t.Error("the port counts as open")
 	}
 	for word, want := range map[string]string{
 		"ruok": "imok", "srvr": "Zookeeper version", "dump": "not in the whitelist", "wchp": "not in the whitelist", "cons": "not in the whitelist", "mntr": "not in the whitelist",
 	} {
-		c, err := net.Dial("tcp", n.clientsDoor.Address().String())
+		c, err := net.Dial("tcp", n.zookeeper.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -181,10 +182,10 @@ func TestZooKeeperKeysThatCannotBeRead(t *testing.T) {
 	n := open(t, c)
 	defer closeNode(t, n)
 	found := false
-	for _, u := range n.fileUnkept() {
+	for _, u := range zkconfig.Ignored(n.cfg.zooCfg(), n.id.Strict) {
 		found = found || u.Name == "secureClientPort"
 	}
-	if n.secureDoor != nil || !found {
-		t.Errorf("secure door %v; named: %v", n.secureDoor, n.fileUnkept())
+	if n.zookeeper.SecureAddr() != nil || !found {
+		t.Errorf("secure door %v; named: %v", n.zookeeper.SecureAddr(), zkconfig.Ignored(n.cfg.zooCfg(), n.id.Strict))
 	}
 }

@@ -65,13 +65,13 @@ func TestMachinesFoundACluster(t *testing.T) {
 	numbers := map[int32]bool{}
 	for _, n := range s.nodes {
 		numbers[n.id.Number] = true
-		s.eventually("every node knows the secret", func() bool { got, ok := gate{n}.Secret(); return ok && got == secret })
+		s.eventually("every node knows the secret", func() bool { got, err := n.cluster.Secret(); return err == nil && got == secret })
 	}
 	if len(numbers) != 3 {
 		t.Fatalf("they have the numbers %v", numbers)
 	}
 	for id := range s.nodes {
-		s.eventually("the founding is over", func() bool { return !s.nodes[id].founding.Load() })
+		s.eventually("the founding is over", func() bool { return !s.nodes[id].cluster.Bootstrapping() })
 		if err := s.nodes[id].Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -84,7 +84,7 @@ func TestMachinesFoundACluster(t *testing.T) {
 	}
 	consumeAll(t, s.kafka(kgo.ConsumeTopics("t")), 20)
 	s.eventually("each node says how all are", func() bool {
-		all := s.nodes[1].conditions(t.Context())
+		all := s.nodes[1].health.Conditions(t.Context())
 		replicas := 0
 		for _, c := range all {
 			replicas += c.Partitions
@@ -115,11 +115,11 @@ func TestFoundersHaveCertificates(t *testing.T) {
 		s.configs[id+1].Kafka.Settings = map[string]string{"listeners": "SASL_SSL://127.0.0.1:0"}
 	}
 	s.form(secret, 3, nil, 1, 2, 3)
-	s.eventually("the nodes have certificates", func() bool { return s.each(func(n *Node) bool { return n.certifier.authority() != nil }) })
+	s.eventually("the nodes have certificates", func() bool { return s.each(func(n *Node) bool { return n.accounts.CA.Authority() != nil }) })
 	s.eventually("ZooKeeper's clients are told all servers, the one that they ask first", func() bool {
 		return s.each(func(n *Node) bool {
-			l := zookeeperListener(t.Context(), n)
-			return l.TLS && len(l.Servers) == 3 && l.Servers[0] == n.clientsAt().String()
+			l := n.endpoints.Listeners(t.Context()).ZooKeeper
+			return l.TLS && len(l.Servers) == 3 && l.Servers[0] == n.zookeeper.Addr().String()
 		})
 	})
 }
@@ -135,7 +135,7 @@ func TestWaitingMachineSaysSo(t *testing.T) {
 	cfg.HTTP = address
 	n := &Node{cfg: cfg, deps: testDeps()}
 	defer closeNode(t, n)
-	n.showWaiting(func() string { return "2 more of 3 machines" })
+	n.serveBootstrapStatus(func() string { return "2 more of 3 machines" })
 	for _, path := range []string{"/users/create", "/cluster/invite", "/metrics", "/listeners"} {
 		resp, err := http.Get("http://" + address + path)
 		if err != nil {

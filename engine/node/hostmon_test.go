@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/doctor"
+	"cairn/engine/internal/hostmon"
 	"cairn/platform/host"
 	"cairn/platform/host/specimen"
 	"cairn/platform/observe"
@@ -44,14 +45,13 @@ func TestAStrainedMachineIsSpared(t *testing.T) {
 	tight := false
 	n.deps.Host, n.deps.Tight = host.Root(tree), func(is bool) { tight = is }
 	n.deps.Observer = &observe.Observer{Log: slog.New(slog.NewTextHandler(&log, nil)), Metrics: n.deps.Observer.Metrics}
-	if err := n.openMachine(); err != nil {
+	n.host = hostmon.New(n.hostDeps()) // not started: the test polls
+	if err := n.openReports(); err != nil {
 		t.Fatal(err)
 	}
-	n.machine.timer.Stop() // the test looks
 	look := func(wantTight, wantCool bool) {
 		t.Helper()
-		n.machine.watch()
-		n.machine.timer.Stop()
+		n.host.Poll()
 		if tight != wantTight || n.broker.Care().Cool.Load() != wantCool || n.broker.Care().Spare.Load() {
 			t.Errorf("memory is tight: %v, want %v; compaction is slow: %v, want %v", tight, wantTight, n.broker.Care().Cool.Load(), wantCool)
 		}
@@ -59,7 +59,7 @@ func TestAStrainedMachineIsSpared(t *testing.T) {
 	said := func(text string) bool { return strings.Contains(log.String(), text) }
 	metrics := func() string {
 		var out strings.Builder
-		n.machine.writeMetrics(&out)
+		n.host.WriteMetrics(&out)
 		return out.String()
 	}
 
@@ -76,7 +76,7 @@ func TestAStrainedMachineIsSpared(t *testing.T) {
 		}
 	}
 	all := ""
-	for _, f := range doctor.Diagnose(n.facts()) {
+	for _, f := range doctor.Diagnose(n.health.Facts()) {
 		all += string(f.Grade) + " " + f.Text + "\n"
 	}
 	for _, text := range []string{"note memory is short: 48 of", "bad cpu-thermal is at 85 °C"} {
@@ -107,7 +107,7 @@ func TestAStrainedMachineIsSpared(t *testing.T) {
 	look(false, false)
 	// Of its disk it says more on a machine whose real one is slow or full.
 	for _, need := range []string{"memory", "temperature"} {
-		if strings.Count(log.String(), `msg="the machine has enough again" of=`+need) != 1 {
+		if strings.Count(log.String(), `msg="resource pressure has ended" of=`+need) != 1 {
 			t.Errorf("the log does not say once that there is enough %s: %s", need, log.String())
 		}
 	}

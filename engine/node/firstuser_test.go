@@ -23,7 +23,7 @@ func TestFirstUserByTheSecret(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := CreateUser(t.Context(), dial, address, other, q); err == nil || s.nodes[1].users.Any() {
+	if _, err := CreateUser(t.Context(), dial, address, other, q); err == nil || s.nodes[1].accounts.Users.Any() {
 		t.Errorf("by another secret: %v", err)
 	}
 	authority, err := CreateUser(t.Context(), dial, address, secret, q)
@@ -36,7 +36,7 @@ func TestFirstUserByTheSecret(t *testing.T) {
 	if _, err := Authority(t.Context(), dial, address, other); err == nil {
 		t.Error("anybody hears it, who could not tell it from another one")
 	}
-	if u, ok := s.nodes[1].users.Find("anna"); !ok || u.Role() != access.Admin {
+	if u, ok := s.nodes[1].accounts.Users.Find("anna"); !ok || u.Role() != access.Admin {
 		t.Errorf("%+v", u)
 	}
 	if _, err := CreateUser(t.Context(), dial, address, secret, q); err == nil || !strings.Contains(err.Error(), "already") {

@@ -9,8 +9,6 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"cairn/engine/formation"
-	"cairn/platform/discovery"
 )
 
 // moveAll changes the port of every server, and the first one's for clients, in one change of the
@@ -93,30 +91,5 @@ func TestReconfigMovesPorts(t *testing.T) {
 	}
 	if !s.listensAt(clients) || s.listensAt(clientsBefore) {
 		t.Error("after a start the first server's clients are served at the old port")
-	}
-}
-
-// After a power cut no interface has the address yet that a server's own file names. It is waited
-// for, and no more once the ensemble's configuration names another one.
-func TestADoorWaitsForAnAddressUntilItMoves(t *testing.T) {
-	t.Parallel()
-	const gone = "192.0.2.1:2181"
-	n := &Node{cfg: Config{Ensemble: &formation.Ensemble{}, ZooKeeper: &ZooKeeper{Listen: gone}}, deps: testDeps()}
-	defer func() { closeNode(t, n) }()
-	looks := 0
-	n.deps.ListenNow = func(network, address string) (net.Listener, error) {
-		if address != gone {
-			return net.Listen(network, address)
-		}
-		if looks++; looks == 3 {
-			n.clientsDoor.MoveTo("127.0.0.1:0")
-		}
-		return nil, fmt.Errorf("listen on %s: %w", address, discovery.ErrNotYet)
-	}
-	if err := n.openDoors(); err != nil || looks != 1 {
-		t.Fatalf("%d looks before the configuration is known: %v", looks, err)
-	}
-	if err := n.openLate(n.clientsDoor); err != nil || n.clientsAt() == nil {
-		t.Fatalf("listens at %v: %v", n.clientsAt(), err)
 	}
 }

@@ -1,0 +1,108 @@
+package node
+
+import (
+	"context"
+
+	"cairn/engine/internal/accounts"
+	"cairn/engine/internal/admin"
+	"cairn/engine/internal/cluster"
+	"cairn/engine/internal/endpoints"
+	"cairn/engine/internal/health"
+	"cairn/engine/internal/local"
+	"cairn/platform/discovery"
+	"cairn/platform/identity"
+)
+
+// This file exports the parts of the internal packages that belong to this package's released API.
+
+type (
+	// Forming configures the bootstrap phase. See [Form].
+	Forming = cluster.Forming
+	// Dial opens a network connection, like net.Dialer.DialContext.
+	Dial = cluster.Dial
+
+	// Inviting is the request body of POST /cluster/invite.
+	Inviting = cluster.Inviting
+	// Invitation is the response to POST /cluster/invite and POST /cluster/secret.
+	Invitation = cluster.Invitation
+	// Joining is the request body of POST /cluster/join.
+	Joining = cluster.Joining
+	// Reconfig is the request body of POST /cluster/reconfig.
+	Reconfig = admin.Reconfig
+	// Condition is one node's entry in the response to GET /cluster/nodes.
+	Condition = health.Condition
+
+	// UserChange is the request body of the POST routes under /users.
+	UserChange = accounts.UserChange
+	// UserShown is one user in the response to POST /users.
+	UserShown = accounts.UserShown
+	// Certificate is the response to POST /users/certificate.
+	Certificate = accounts.Certificate
+
+	// Listeners is the response to GET /listeners.
+	Listeners = endpoints.Listeners
+	// KafkaListener describes one Kafka listener in Listeners.
+	KafkaListener = endpoints.KafkaListener
+	// ZooKeeperListener describes the ZooKeeper listener in Listeners.
+	ZooKeeperListener = endpoints.ZooKeeperListener
+
+	// Nearby is the response to GET /local on the Unix socket.
+	Nearby = local.Nearby
+)
+
+// Routes that exist only on the Unix socket.
+const (
+	Local          = local.Path          // responds with a Nearby
+	LocalKafka     = local.KafkaPath     // followed by a node ID, or by 0 for this node
+	LocalZooKeeper = local.ZooKeeperPath // upgrades the connection to the ZooKeeper protocol
+)
+
+// The DNS-SD service types that a node announces, and the keys in their TXT records.
+const (
+	ServiceNode      = endpoints.ServiceNode
+	ServiceKafka     = endpoints.ServiceKafka
+	ServiceZooKeeper = endpoints.ServiceZooKeeper
+
+	TextJoin    = endpoints.TextJoin    // the fingerprint of the join secret
+	TextNode    = endpoints.TextNode    // the node ID
+	TextLogin   = endpoints.TextLogin   // Kafka's security protocol, unless it is PLAINTEXT
+	TextCluster = endpoints.TextCluster // the first ClusterDigits digits of the ensemble ID
+
+	ClusterDigits = endpoints.ClusterDigits
+)
+
+// CreateUser creates a user in a remote cluster, authenticated by the join secret. It returns the
+// cluster's CA certificate in PEM format.
+func CreateUser(ctx context.Context, dial Dial, address string, s identity.Secret, q UserChange) (string, error) {
+	return cluster.CreateUser(ctx, dial, address, s, q)
+}
+
+// Authority returns the CA certificate of a remote cluster in PEM format, authenticated by the join
+// secret.
+func Authority(ctx context.Context, dial Dial, address string, s identity.Secret) (string, error) {
+	return cluster.FetchCA(ctx, dial, address, s)
+}
+
+// Waiting returns the mDNS announcements of a node that is in its bootstrap phase, and listens for
+// other nodes on the given port.
+func Waiting(name string, port int, s identity.Secret) []discovery.Service {
+	return endpoints.BootstrapAnnouncements(name, port, s)
+}
+
+// Presence returns the node's name on the LAN and its mDNS announcements. Listeners that are bound
+// to loopback are left out, and a node that is configured by a zoo.cfg announces nothing.
+func (n *Node) Presence() (name string, services []discovery.Service) {
+	return n.endpoints.Announcements()
+}
+
+// AwaitTurn acquires the lock of a rolling restart: it blocks until this node may restart. If the
+// context ends first, it returns the context's cause. It calls say whenever the reason for waiting
+// changes.
+func (n *Node) AwaitTurn(ctx context.Context, say func(why string)) error {
+	return n.restartLock().Acquire(ctx, say)
+}
+
+// EndTurn releases the lock of a rolling restart once this node is ready and all its replicas are in
+// sync. It returns early if this node does not hold the lock, if the lock expires, or if the context
+// ends.
+func (n *Node) EndTurn(ctx context.Context) { n.restartLock().Release(ctx) }

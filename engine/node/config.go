@@ -1,0 +1,146 @@
+package node
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/netip"
+	"path"
+	"time"
+
+	"cairn/engine/broker"
+	"cairn/engine/broker/settings"
+	"cairn/engine/console"
+	"cairn/engine/ensemble/zkserver/zoocfg"
+	"cairn/engine/formation"
+	"cairn/engine/limits"
+	"cairn/engine/link"
+	"cairn/platform/clock"
+	"cairn/platform/host"
+	"cairn/platform/identity"
+	"cairn/platform/mailbox"
+	"cairn/platform/observe"
+	"cairn/platform/vfs"
+)
+
+// Config configures a node.
+type Config struct {
+	// Version is the human-readable version of this binary.
+	Version string
+	// Data is the node's data directory.
+	Data string
+	// Kafka configures the broker; nil disables it.
+	Kafka *broker.Asked
+	// ZooKeeper configures the server for ZooKeeper clients; nil disables it. The replicated tree
+	// exists in either case.
+	ZooKeeper *ZooKeeper
+	// Ensemble lists the members of the cluster. If it is nil, they come from cluster.json in the
+	// data directory. Without that file, the node is standalone.
+	Ensemble *formation.Ensemble
+	// HTTP is the address of the HTTP listener; empty disables it.
+	HTTP string
+	// HTTPLogin requires remote HTTP clients to log in even before the first user exists.
+	HTTPLogin bool
+	// HeedSettings enforces strict mode (datadir.Identity.Strict) even on a data directory that
+	// the first release created.
+	HeedSettings bool
+	// PublicMetrics serves /metrics without a login. Otherwise /metrics requires a login once the
+	// cluster has users.
+	PublicMetrics bool
+	// Limits are the node's resource limits.
+	Limits limits.Limits
+	// CPUs is the number of CPUs that the node may use.
+	CPUs int
+	// ClockTrusted means that the operator guarantees that the wall clock is correct.
+	ClockTrusted bool
+	// SlowRequests is the threshold for logging a client request as slow; 0 disables that log.
+	SlowRequests time.Duration
+	// Secret is the join secret of nodes that bootstrap a cluster by themselves, or nil. If the
+	// cluster has rotated its secret since then, the rotated secret applies.
+	Secret *identity.Secret
+	// Unkept are ignored settings that the caller has found. They appear in `cairn doctor` and in
+	// /metrics.
+	Unkept []settings.Unkept
+
+	adjust Adjust // see With
+}
+
+// ZooKeeper configures the server for ZooKeeper clients.
+type ZooKeeper struct {
+	// Listen is the address of the client port.
+	Listen string
+	// Login requires clients to authenticate. It is ignored if File is set.
+	Login bool
+	// File is a parsed zoo.cfg, or nil for cairn's defaults.
+	File *zoocfg.Config
+	// LinearizableReads makes each read wait for a round trip to a quorum. File can also enable it.
+	LinearizableReads bool
+}
+
+// Deps are a node's connections to the outside world. Tests and the simulation replace them.
+type Deps struct {
+	Runtime  mailbox.Runtime
+	Clock    clock.Clock
+	FS       vfs.FS
+	Observer *observe.Observer
+	Random   io.Reader
+	// Listen may block until a network interface has the address.
+	Listen func(network, address string) (net.Listener, error)
+	// ListenNow returns discovery.ErrNotYet instead of blocking. It is used for listeners that a
+	// reconfiguration can move. If it is nil, Listen is used.
+	ListenNow func(network, address string) (net.Listener, error)
+	Dial      func(ctx context.Context, network, address string) (net.Conn, error)
+	// Socket opens the Unix socket, on which local programs need no login; nil disables it.
+	Socket func() (net.Listener, error)
+	// Link creates the link between nodes. If it is nil, link.New is used with Listen and Dial.
+	Link func(link.Config) (Link, error)
+	// Networks returns the machine's reachable addresses, each with its prefix length. If it is
+	// nil, the node does not track address changes.
+	Networks func() []netip.Prefix
+	// Find, if not nil, queries the LAN once for other nodes.
+	Find func(found func(cluster string, node uint64, address string))
+	// Host is the machine that the node monitors for resource pressure; empty disables monitoring.
+	Host host.Root
+	// Tight, if not nil, is called once a minute with whether memory is under pressure.
+	Tight func(is bool)
+	// Synchronised reports whether the wall clock is synchronised. If it is nil, the node asks the
+	// kernel (clock.Synchronised).
+	Synchronised func() bool
+	// Sections are additional HTTP routes, for example those of the appliance.
+	Sections []console.Section
+}
+
+// TakeFile configures the node from a zoo.cfg. The node keeps its data in the subdirectory "cairn"
+// of ZooKeeper's dataDir.
+func (c *Config) TakeFile(f *zoocfg.Config) {
+	c.Data = path.Join(f.DataDir, "cairn")
+	c.HTTP = ""
+	if f.Admin.Enabled {
+		c.HTTP = f.Admin.Address
+	}
+	c.ZooKeeper = &ZooKeeper{Listen: f.ClientAddress, File: f}
+	c.Ensemble = formation.FromFile(f)
+	if c.Ensemble != nil && f.ListenOnAllIPs {
+		_, port, _ := net.SplitHostPort(c.Ensemble.Listen) // FromFile always returns host:port
+		c.Ensemble.Listen = ":" + port
+	}
+}
+
+// MayLack reports whether a listen address is optional, so that the node starts even if it cannot
+// listen there. Two addresses of a zoo.cfg are optional:
+//
+//   - The AdminServer of a node in an ensemble, as in ZooKeeper (QuorumPeer.start).
+//   - The port of the Prometheus provider. Earlier releases did not open that port, so another
+//     program may be using it.
+func (c *Config) MayLack(address string) bool {
+	f := c.zooCfg()
+	return f != nil && address != "" && (address == f.MetricsAddress || address == f.Admin.Address && c.Ensemble != nil)
+}
+
+// zooCfg returns the zoo.cfg that configures the node, or nil.
+func (c *Config) zooCfg() *zoocfg.Config {
+	if c.ZooKeeper == nil {
+		return nil
+	}
+	return c.ZooKeeper.File
+}

@@ -1,0 +1,127 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"cairn/engine/broker"
+	"cairn/engine/datadir"
+	"cairn/engine/internal/cluster"
+	"cairn/engine/internal/damage"
+	"cairn/engine/internal/smallfile"
+	"cairn/engine/internal/zkconfig"
+	"cairn/engine/lobby"
+	"cairn/platform/identity"
+	"cairn/platform/probe"
+	"cairn/platform/syncer"
+	"cairn/platform/vfs"
+)
+
+// Subdirectories of the data directory.
+const (
+	ensembleDir = "ensemble" // the raft log and snapshots
+	spoolDir    = "spool"    // temporary files of backups and restores
+)
+
+// smallFiles are the checksummed files in the data directory. Together with ensembleDir they are the
+// node's own files, as opposed to those in a Kafka log directory.
+var smallFiles = []smallfile.File{
+	datadir.Protected, cluster.KeyFile, cluster.StateFile, lobby.Protected,
+	{Name: probe.Kept, BytesMax: 1 << 20, Validate: probe.ValidateKept, Remedy: "delete the file and run `cairn probe` again"},
+}
+
+// checkDataDir fails if the data directory is missing and zoo.cfg forbids creating it.
+func (n *Node) checkDataDir() error {
+	dir := zkconfig.RequiredDir(n.cfg.zooCfg())
+	if dir == "" {
+		return nil
+	}
+	if _, err := n.deps.FS.Stat(dir); err != nil {
+		return fmt.Errorf("data directory %s: %w; cairn does not create it, because datadir.autocreate is false", dir, err)
+	}
+	return nil
+}
+
+// openData locks the data directory, and loads the node's membership, identity and key from it.
+func (n *Node) openData() error {
+	if err := datadir.Make(n.deps.FS, n.cfg.Data); err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	lock, err := n.deps.FS.Lock(path.Join(n.cfg.Data, "lock"))
+	if err != nil {
+		if errors.Is(err, vfs.ErrLocked) {
+			return fmt.Errorf("data directory %s is in use by another cairn process: stop that process, or give another directory with --data: %w", n.cfg.Data, err)
+		}
+		return fmt.Errorf("lock the data directory: %w", err)
+	}
+	n.onClose("data lock", lock.Close)
+	n.files = smallfile.NewDir(n.deps.FS, n.cfg.Data, n.deps.Observer.Log)
+	n.files.Verify(smallFiles...) // repairs what it can; reading an unrepairable file fails below
+	if err := n.loadMembership(); err != nil {
+		return err
+	}
+	id := int32(1)
+	if n.cfg.Ensemble != nil {
+		id = int32(n.cfg.Ensemble.Box)
+	}
+	n.id, err = datadir.ReadOrMake(n.deps.FS, n.cfg.Data, id)
+	if n.id.Strict = n.id.Strict || n.cfg.HeedSettings; err != nil {
+		return err
+	}
+	if n.cfg.Ensemble != nil {
+		if n.id.Number != id {
+			return wrongDirError(n.cfg.Data, n.id.Number, id)
+		}
+		if n.key, err = identity.ReadOrMake(n.deps.FS, n.cfg.Data, n.deps.Random); err != nil {
+			return err
+		}
+	}
+	n.files.Verify(smallFiles...) // creates the checksummed copies of new files
+	return n.openSyncer()
+}
+
+func wrongDirError(dir string, owner, configured int32) error {
+	return fmt.Errorf("data directory %s belongs to node %d, but this node is configured as node %d: give each node its own directory", dir, owner, configured)
+}
+
+// loadMembership applies cluster.json, unless the settings already name the members.
+func (n *Node) loadMembership() (err error) {
+	if n.cfg.Ensemble != nil || n.cfg.zooCfg() != nil {
+		return nil
+	}
+	if n.membership, err = n.machine().Load(n.isUsed); err != nil {
+		return err
+	}
+	n.cfg.Ensemble = n.membership.Ensemble
+	if n.membership.Place.Copy { // a node on a cloned disk serves no clients
+		n.cfg.Kafka, n.cfg.ZooKeeper = nil, nil
+	}
+	return nil
+}
+
+// machine describes the data directory to package cluster.
+func (n *Node) machine() *cluster.Machine {
+	return &cluster.Machine{
+		Dir: n.cfg.Data, Files: n.files, EnsembleDir: ensembleDir, DataNames: []string{broker.TopicsDir, spoolDir, datadir.File},
+		Version: n.cfg.Version, FS: n.deps.FS, Random: n.deps.Random, Dial: n.deps.Dial, Log: n.deps.Observer.Log,
+	}
+}
+
+func (n *Node) openSyncer() error {
+	n.syncer = syncer.New(n.deps.Runtime, syncer.Config{Name: "data", Observer: n.deps.Observer})
+	n.onClose("syncer", func() error { n.syncer.Close(); return nil })
+	return nil
+}
+
+// verifyOwnFiles reads the node's own files from the device once, and starts repairing those that
+// are corrupt. It does not block. done is called once, on any goroutine, and must not block.
+func (n *Node) verifyOwnFiles(done func(damage.Result)) {
+	n.ensemble.Verify(func() damage.Result { return n.files.Verify(smallFiles...) }, done)
+}
+
+// ownDamage lists the current and the recently repaired corruption in the node's own files.
+func (n *Node) ownDamage() []damage.Report {
+	return slices.Concat(n.files.Reports(), n.ensemble.Damage())
+}

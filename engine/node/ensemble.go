@@ -1,0 +1,115 @@
+package node
+
+import (
+	"fmt"
+	"path"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/quorum"
+	"cairn/engine/ensemble/spool"
+	"cairn/engine/formation"
+	"cairn/engine/internal/accounts"
+	"cairn/engine/internal/cluster"
+	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/zkconfig"
+)
+
+// openSpool prepares backups and restores. Its list of subtrees names the parts of cairn's own state
+// that a backup can include.
+func (n *Node) openSpool() (err error) {
+	hasUsers := func() bool { return n.accounts.Users.Any() }
+	n.spool, err = spool.Open(spool.Config{
+		FS: n.deps.FS, Dir: path.Join(n.cfg.Data, spoolDir), TreeBytesMax: n.cfg.Limits.ZooKeeper.TreeBytesMax,
+		Ensemble: func() *ensemble.Ensemble { return n.ensemble },
+		Rooms: []spool.Room{
+			{Path: catalog.ACLsPath, Guarded: hasUsers}, {Path: catalog.QuotasPath},
+			{Path: accounts.UsersPath, Users: true, Guarded: hasUsers},
+		},
+	})
+	if err == nil {
+		n.onClose("backups and restores", n.spool.Close)
+	}
+	return err
+}
+
+// openEnsemble opens the replicated tree, together with the cluster manager that it calls back.
+func (n *Node) openEnsemble() error {
+	n.cluster = cluster.New(
+		cluster.Config{NodeID: n.id.Number, Ensemble: n.cfg.Ensemble, State: n.membership, ZooCfg: n.cfg.zooCfg() != nil, Key: n.key, Secret: n.cfg.Secret},
+		cluster.Deps{Machine: n.machine(), Clock: n.deps.Clock, Link: n.link, Networks: n.deps.Networks, Find: n.deps.Find, CheckUnused: n.checkUnused})
+	deps := n.ensembleDeps()
+	deps.Rack, deps.Paused = metastore.RackIn, metastore.PausedIn
+	if n.link != nil {
+		deps.Transport, deps.Ask = n.raft, n.raft.RequestAsync
+		deps.Peers, deps.Named = n.applyServers, n.cluster.SetEnsembleID
+	}
+	e, err := ensemble.Open(n.ensembleConfig(), deps)
+	if err != nil {
+		return fmt.Errorf("ensemble: %w", err)
+	}
+	n.ensemble, n.store = e, metastore.New(e)
+	n.onClose("ensemble", e.Close)
+	if n.link != nil {
+		n.onClose("leadership", n.resign)
+		n.raft.SetEnsemble(e)
+	}
+	if err := n.cluster.Attach(e); err != nil {
+		return fmt.Errorf("ensemble: %w", err)
+	}
+	n.onClose("cluster manager", n.cluster.Close)
+	return nil
+}
+
+func (n *Node) ensembleConfig() ensemble.Config {
+	cfg := ensemble.Config{Dir: path.Join(n.cfg.Data, ensembleDir), Box: uint64(n.id.Number), Limits: n.cfg.Limits.ZooKeeper, Build: n.cfg.Version}
+	if e := n.cfg.Ensemble; e != nil {
+		cfg.Voters, cfg.Learners, cfg.Servers, cfg.Admit = e.Voters, e.Learners, e.Servers, e.Admit
+	}
+	if n.cfg.ZooKeeper != nil {
+		cfg.ClientAddress = n.cfg.ZooKeeper.Listen
+	}
+	if f := n.cfg.zooCfg(); f != nil {
+		zkconfig.ApplyToEnsemble(&cfg, f)
+	}
+	if n.cfg.adjust.Ensemble != nil {
+		n.cfg.adjust.Ensemble(&cfg)
+	}
+	return cfg
+}
+
+func (n *Node) ensembleDeps() ensemble.Deps {
+	return ensemble.Deps{Runtime: n.deps.Runtime, FS: n.deps.FS, Syncer: n.syncer, Observer: n.deps.Observer, Random: n.deps.Random}
+}
+
+// applyServers passes the ensemble's configuration to the cluster manager, and moves this node's
+// listeners if a reconfiguration has changed its addresses. It runs on the ensemble's goroutine and
+// does not block.
+func (n *Node) applyServers(c quorum.Config, changed bool) {
+	n.cluster.SetServers(c, changed)
+	e := n.cfg.Ensemble
+	if !changed || e.Static {
+		return
+	}
+	initial, _ := e.Servers.Server(int64(e.Box))
+	current, ok := c.Server(int64(e.Box))
+	if !ok {
+		return // the node was removed; its listeners stay where they are
+	}
+	if n.linkListener != nil {
+		n.linkListener.MoveTo(formation.Moved(e.Listen, initial.PeerAddress(), current.PeerAddress()))
+	}
+	if n.zookeeper != nil {
+		n.zookeeper.MoveTo(formation.Moved(n.cfg.ZooKeeper.Listen, initial.ClientAddress, current.ClientAddress))
+	}
+}
+
+// resign transfers the leadership before the node stops, which spares the other nodes an election.
+func (n *Node) resign() error {
+	resigned := make(chan struct{})
+	n.ensemble.Resign(func() { close(resigned) })
+	<-resigned
+	return nil
+}
+
+func (n *Node) checkUnused() error { return cluster.CheckUnused(n.ensemble, n.spool) }

@@ -1,0 +1,115 @@
+package node
+
+import (
+	"fmt"
+	"io"
+	"net"
+
+	"cairn/engine/ensemble"
+	"cairn/engine/internal/bind"
+	"cairn/engine/internal/transport"
+	"cairn/engine/link"
+	"cairn/platform/door"
+)
+
+// Link is the transport between nodes. The production implementation is link.Link, which documents
+// the methods. The simulation has its own.
+type Link interface {
+	Handle(p link.Protocol, h link.Handler)
+	// Door returns the listener for other nodes, or nil if the implementation needs none.
+	Door() *door.Door
+	Start()
+	SetPeers(peers link.Peers)
+	SetEnsemble(id string)
+	SetKeys(keys link.Keys)
+	HandleJoining(j link.Joining)
+	Shunned() bool
+	Doubled() bool
+	Send(p link.Protocol, to uint64, message []byte, urgent bool)
+	Stream(p link.Protocol, to uint64, head []byte, size int64, r io.Reader) error
+	Ask(p link.Protocol, to uint64, request []byte) ([]byte, error)
+	Open(p link.Protocol, to uint64) (net.Conn, error)
+	Close() error
+}
+
+// openLink creates the link and opens its listener. No messages flow until startLink.
+func (n *Node) openLink() error {
+	e := n.cfg.Ensemble
+	if e == nil {
+		return nil
+	}
+	bounds := n.ensembleConfig().Limits
+	peers := e.Peers
+	if n.membership.Place.Copy {
+		peers = nil // a node on a cloned disk must not use the original's key
+	}
+	l, err := n.newLink(link.Config{
+		Box: e.Box, Cluster: e.Cluster, Listen: e.Listen, Peers: peers, Key: &n.key,
+		MessageBytesMax: ensemble.MessageBytesMax(bounds), StreamBytesMax: 2 * bounds.TreeBytesMax,
+		QueueMax: 4 * bounds.ProposalsMax, QueueBytesMax: 2 * bounds.RaftInflightMax * int(bounds.RaftMessageBytesMax),
+	})
+	if err != nil {
+		return err
+	}
+	n.link = l
+	n.raft = transport.NewRaft(l, func(request []byte) []byte {
+		if !n.started.Load() { // n.health may not be set yet
+			return nil
+		}
+		return n.health.HandlePeerRequest(request)
+	})
+	if n.cfg.Kafka != nil {
+		n.brokers = transport.NewBrokers(l, n.deps.Observer.Log)
+	}
+	n.onClose("link", func() error {
+		err := l.Close()
+		n.raft.Wait()
+		if n.brokers != nil {
+			n.brokers.Wait()
+		}
+		return err
+	})
+	if n.linkListener = l.Door(); n.linkListener == nil {
+		return nil
+	}
+	return n.binder().OpenEarly(n.linkListener)
+}
+
+func (n *Node) newLink(cfg link.Config) (Link, error) {
+	if n.deps.Link != nil {
+		return n.deps.Link(cfg)
+	}
+	listen := func(network, address string) (net.Listener, error) {
+		l, err := n.binder().Listen(network, address)
+		if err != nil {
+			return nil, fmt.Errorf("listen for other nodes on %s, the address of node %d: %w", address, cfg.Box, err)
+		}
+		return l, nil
+	}
+	return link.New(cfg, link.Deps{Listen: listen, Dial: n.deps.Dial, Observer: n.deps.Observer})
+}
+
+// startLink starts exchanging messages with other nodes. It must follow openAccounts, because a
+// client that knows the join secret can create a user from this point on.
+func (n *Node) startLink() error {
+	if n.link == nil {
+		return nil
+	}
+	if err := n.cluster.Serve(n.accounts); err != nil {
+		return err
+	}
+	n.link.Start()
+	n.cluster.PublishKey()
+	if n.linkListener == nil {
+		return nil
+	}
+	return n.binder().OpenLate(n.linkListener)
+}
+
+// binder opens the listeners that a reconfiguration can move: the link and the ZooKeeper ports.
+func (n *Node) binder() bind.Binder {
+	return bind.Binder{
+		Movable:    n.cfg.Ensemble != nil && !n.cfg.Ensemble.Static,
+		ListenWait: n.deps.Listen, ListenNow: n.deps.ListenNow, Log: n.deps.Observer.Log,
+	}
+}

@@ -1,0 +1,141 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+
+	"cairn/engine/datadir"
+	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/admin"
+	"cairn/engine/internal/cluster"
+	"cairn/platform/identity"
+)
+
+// The functions in this file work on the data directory of a node that is not running. Each opens
+// only the components that it needs, and serves no Kafka or ZooKeeper clients.
+
+// offline calls f with an unopened node, and then closes whatever f has opened.
+func offline(cfg Config, deps Deps, f func(*Node) error) error {
+	n := newNode(cfg, deps)
+	return errors.Join(f(n), n.Close())
+}
+
+// Form runs the bootstrap phase: it blocks until the data directory records a cluster membership.
+// It returns immediately if the node is a member already. It also does so if the node holds user
+// data, which joining would delete; such a node stays standalone.
+func Form(ctx context.Context, cfg Config, deps Deps, f Forming) error {
+	return offline(cfg, deps, func(n *Node) error {
+		_, err := deps.FS.Stat(path.Join(cfg.Data, ensembleDir))
+		ranBefore := err == nil
+		if err := n.openData(); err != nil || n.cfg.Ensemble != nil {
+			return err
+		}
+		if ranBefore {
+			if used, err := n.isUsed(); err != nil || used {
+				return err
+			}
+		}
+		notify := f.Waits
+		f.Waits = func(name string, waitingFor func() string) {
+			notify(name, waitingFor)
+			n.serveBootstrapStatus(waitingFor)
+		}
+		return n.machine().Bootstrap(ctx, f, cluster.BootstrapDeps{Runtime: deps.Runtime, Listen: deps.Listen, Observer: deps.Observer})
+	})
+}
+
+// serveBootstrapStatus opens the HTTP port, so that operators can see what the node is waiting for.
+func (n *Node) serveBootstrapStatus(waitingFor func() string) {
+	if n.cfg.HTTP == "" {
+		return
+	}
+	if _, err := n.serveHTTP(n.cfg.HTTP, admin.Bootstrap(waitingFor)); err != nil {
+		n.deps.Observer.Log.Warn("cannot serve the bootstrap status over HTTP", "address", n.cfg.HTTP, "error", err)
+	}
+}
+
+// Enter joins a stopped node to a cluster, effective from the node's next start.
+func Enter(ctx context.Context, cfg Config, deps Deps, q Joining) error {
+	s, err := identity.ParseSecret(q.Secret)
+	if err != nil {
+		return err
+	}
+	return offline(cfg, deps, func(n *Node) error {
+		if err := inOrder(n.openData, n.openSpool); err != nil {
+			return err
+		}
+		if n.cfg.Ensemble != nil {
+			return cluster.ErrMember
+		}
+		if err := n.openEnsemble(); err != nil {
+			return err
+		}
+		return n.cluster.Join(ctx, q, s)
+	})
+}
+
+// Recover makes a stopped node the only voter of its ensemble. See ensemble.Recover.
+func Recover(cfg Config, deps Deps) (out ensemble.Recovery, err error) {
+	err = withEnsembleFiles(cfg, deps, func(c ensemble.Config, d ensemble.Deps) error {
+		out, err = ensemble.Recover(c, d)
+		return err
+	})
+	return out, err
+}
+
+// Discard makes a stopped node rejoin its ensemble at its next start. See ensemble.Discard.
+func Discard(cfg Config, deps Deps) error { return withEnsembleFiles(cfg, deps, ensemble.Discard) }
+
+// withEnsembleFiles locks an existing data directory and calls f without opening the ensemble.
+func withEnsembleFiles(cfg Config, deps Deps, f func(ensemble.Config, ensemble.Deps) error) error {
+	return offline(cfg, deps, func(n *Node) error {
+		if _, err := deps.FS.Stat(path.Join(cfg.Data, datadir.File)); err != nil {
+			return fmt.Errorf("%s is not a node's data directory: %w", cfg.Data, err)
+		}
+		if err := n.openData(); err != nil {
+			return err
+		}
+		return f(n.ensembleConfig(), n.ensembleDeps())
+	})
+}
+
+// RestoreOffline restores a backup into the data directory of a stopped node, which must not hold
+// any client znodes. It returns the tree's zxid after the restore.
+func RestoreOffline(cfg Config, deps Deps, b *znode.Backup) (zxid int64, err error) {
+	cfg.Kafka, cfg.ZooKeeper, cfg.Ensemble, cfg.HTTP = nil, nil, nil, ""
+	err = offline(cfg, deps, func(n *Node) (err error) {
+		if err := inOrder(n.openData, n.openSpool, n.openEnsemble); err != nil {
+			return err
+		}
+		if zxid, err = n.spool.Fill(b); err != nil {
+			return fmt.Errorf("restore into %s: %w", cfg.Data, err)
+		}
+		return nil
+	})
+	return zxid, err
+}
+
+// isUsed reports whether clients stored topics or znodes while this node was standalone. It opens a
+// temporary standalone ensemble to find out. The caller holds the lock on the data directory.
+func (n *Node) isUsed() (used bool, err error) {
+	cfg := n.cfg
+	cfg.Ensemble = nil
+	err = offline(cfg, n.deps, func(standalone *Node) (err error) {
+		if standalone.id, err = datadir.Read(n.deps.FS, cfg.Data); err != nil {
+			return err
+		}
+		err = inOrder(standalone.openSyncer, standalone.openSpool, standalone.openEnsemble, standalone.checkUnused)
+		if used = errors.Is(err, cluster.ErrInUse); used {
+			n.deps.Observer.Log.Warn("this node has topics or znodes, so it stays standalone; run `cairn cluster invite` to let other nodes join it")
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("check whether this node holds data: %w; if its cluster is configured with a list of addresses, it needs no secret-file: run `cairn cluster invite` on the node instead", err)
+		}
+		return nil
+	})
+	return used, err
+}

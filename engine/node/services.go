@@ -1,0 +1,115 @@
+package node
+
+import (
+	"io"
+	"slices"
+	"time"
+
+	"cairn/engine/doctor"
+	"cairn/engine/internal/accounts"
+	"cairn/engine/internal/cluster"
+	"cairn/engine/internal/endpoints"
+	"cairn/engine/internal/health"
+	"cairn/engine/internal/hostmon"
+	"cairn/engine/internal/restart"
+	"cairn/engine/internal/scrub"
+	"cairn/engine/internal/zkconfig"
+)
+
+func (n *Node) openAccounts() (err error) {
+	cfg := accounts.Config{UsersMax: n.cfg.Limits.ClientState.UsersMax, ClusterID: n.id.Cluster}
+	if n.cfg.Kafka != nil {
+		cfg.AdvertisedHost = n.cfg.Kafka.AdvertisedHost
+	}
+	n.accounts, err = accounts.Open(cfg, accounts.Deps{Ensemble: n.ensemble, Log: n.deps.Observer.Log, MayStoreSecrets: n.cluster.MayStoreSecrets})
+	if err == nil {
+		n.onClose("accounts", n.accounts.Close)
+	}
+	return err
+}
+
+func (n *Node) openScrub() error {
+	deps := scrub.Deps{
+		Node: n.id.Number, Data: n.cfg.Data, FS: n.deps.FS, Clock: n.deps.Clock, Observer: n.deps.Observer, Ready: n.ready,
+		VerifyOwn: n.verifyOwnFiles, OwnDamage: n.ownDamage,
+	}
+	if n.broker != nil {
+		n.scrub = n.broker.OpenScrub(deps)
+	} else {
+		n.scrub = scrub.Open(deps)
+	}
+	n.onClose("scrub", n.scrub.Close)
+	return nil
+}
+
+func (n *Node) openHostMonitor() error {
+	n.host = hostmon.New(n.hostDeps())
+	n.host.Start()
+	n.onClose("host monitor", n.host.Close)
+	return nil
+}
+
+func (n *Node) hostDeps() hostmon.Deps {
+	return hostmon.Deps{
+		Host: n.deps.Host, FS: n.deps.FS, Clock: n.deps.Clock, Observer: n.deps.Observer,
+		Dirs: func() []string {
+			if n.broker == nil {
+				return []string{n.cfg.Data}
+			}
+			return append([]string{n.cfg.Data}, n.broker.LogDirs()...)
+		},
+		DataFlushTime: n.syncer.FlushTime,
+		LogFlushTime:  func(device uint64) time.Duration { return n.broker.FlushTime(device) },
+		Throttle: func(p hostmon.Pressure) {
+			if n.deps.Tight != nil {
+				n.deps.Tight(p.Memory)
+			}
+			if n.broker != nil {
+				n.broker.Care().Cool.Store(p.Temperature)
+				n.broker.Care().Spare.Store(p.Endurance)
+			}
+		},
+	}
+}
+
+// openReports creates the two components that describe the others: health and endpoints.
+func (n *Node) openReports() error {
+	scrubFacts := func() func(*doctor.Facts) {
+		nodes := n.scrub.ClusterStatus().Nodes
+		return func(f *doctor.Facts) { f.Scrubs = nodes }
+	}
+	deps := health.Deps{
+		Clock: n.deps.Clock, Observer: n.deps.Observer, Ensemble: n.ensemble, Cluster: n.cluster, Users: n.accounts.Users,
+		Host: n.host, Broker: n.broker, ZooKeeper: n.zookeeper,
+		Started: n.started.Load, Failed: n.Failed, Addresses: n.Addresses, ClockSynchronised: n.clockSynchronised, ClockPlausible: plausible,
+		Metrics: []func(io.Writer){n.scrub.WriteMetrics},
+		Facts:   []health.FactSource{scrubFacts},
+	}
+	unique := n.id.Cluster
+	if n.link != nil {
+		deps.Request, unique = n.raft.Request, n.key.Public().String()
+	}
+	n.health = health.New(health.Config{
+		NodeID: n.id.Number, Limits: n.cfg.Limits, HTTPLogin: n.cfg.HTTPLogin, PublicMetrics: n.cfg.PublicMetrics,
+		Ignored: slices.Concat(n.cfg.Unkept, zkconfig.Ignored(n.cfg.zooCfg(), n.id.Strict)),
+	}, deps)
+
+	// A node that replaces a ZooKeeper server announces nothing, like ZooKeeper.
+	cfg := endpoints.Config{NodeID: n.id.Number, Name: cluster.NodeName(unique), Silent: n.cfg.zooCfg() != nil}
+	if n.cfg.Kafka != nil {
+		cfg.KafkaSettings = n.cfg.Kafka.Settings
+	}
+	n.endpoints = endpoints.New(cfg, endpoints.Deps{
+		Cluster: n.cluster, Broker: n.broker, ZooKeeper: n.zookeeper, Link: n.linkListener,
+		Addresses: n.Addresses, Conditions: n.health.Conditions, Networks: n.deps.Networks,
+	})
+	return nil
+}
+
+func (n *Node) restartLock() *restart.Lock {
+	l := &restart.Lock{NodeID: n.id.Number, Standalone: n.link == nil, Store: n.store, Status: n.cluster.AwaitStatus, CheckReady: n.health.CheckReady}
+	if n.broker != nil {
+		l.Catalog = n.broker.Catalog
+	}
+	return l
+}
