@@ -17,25 +17,25 @@ import (
 type ban struct{ from, to, why string }
 
 var bans = []ban{
-	{"cairn/platform", "cairn/engine", "the ground floor knows nothing of the engine"},
-	{"cairn/platform", "cairn/configs", "settings come to the ground floor as values"},
+	{"cairn/platform", "cairn/engine", "the platform layer knows nothing of the engine"},
+	{"cairn/platform", "cairn/configs", "the platform layer receives settings as values"},
 	{"cairn/engine", "cairn/cmd", "a program uses the engine, not the other way"},
-	{"cairn/engine/ensemble", "cairn/engine/broker", "two wings: the ensemble is whole without Kafka"},
-	{"cairn/engine/broker", "cairn/engine/ensemble", "two wings: the broker declares what it needs of the tree (catalog.Tree)"},
-	{"cairn/engine/broker", "cairn/engine/node", "node assembles; rooms do not know their house"},
+	{"cairn/engine/ensemble", "cairn/engine/broker", "the ensemble works without Kafka"},
+	{"cairn/engine/broker", "cairn/engine/ensemble", "the broker declares what it needs of the tree (catalog.Tree)"},
+	{"cairn/engine/broker", "cairn/engine/node", "node assembles; components do not import it"},
 	{"cairn/engine/doctor", "cairn/engine/node", "it is given facts"},
 	{"cairn/engine/strain", "cairn/platform", "it is given what was measured"},
-	{"cairn/engine/access", "cairn/engine/broker", "both wings ask who a client is"},
-	{"cairn/engine/access", "cairn/engine/ensemble", "both wings ask who a client is; it is given a Tree"},
+	{"cairn/engine/access", "cairn/engine/broker", "the broker and the ensemble both use it to authenticate clients"},
+	{"cairn/engine/access", "cairn/engine/ensemble", "the broker and the ensemble both use it to authenticate clients; it is given a Tree"},
 	{"cairn/engine/access", "cairn/platform", "rules are pure: it is given a Tree"},
 	{"cairn/engine/formation", "cairn/engine/node", "node assembles what it says"},
-	{"cairn/engine/ensemble", "cairn/engine/node", "node assembles; rooms do not know their house"},
+	{"cairn/engine/ensemble", "cairn/engine/node", "node assembles; components do not import it"},
 	{"cairn/engine/console", "cairn/engine/broker", "the console takes sections {path, handler} and imports no owner"},
 	{"cairn/engine/console", "cairn/engine/ensemble", "the console takes sections {path, handler} and imports no owner"},
-	{"cairn/engine/link", "cairn/engine/ensemble", "the link carries bytes; node registers the rooms that know them"},
-	{"cairn/engine/link", "cairn/engine/broker", "the link carries bytes; node registers the rooms that know them"},
+	{"cairn/engine/link", "cairn/engine/ensemble", "the link carries bytes; node registers the handlers that interpret them"},
+	{"cairn/engine/link", "cairn/engine/broker", "the link carries bytes; node registers the handlers that interpret them"},
 	{"cairn/engine/ensemble", "cairn/engine/link", "the ensemble is given a Transport"},
-	{"cairn/engine/broker/batch", "cairn/engine/broker", "vocabulary imports no room above it"},
+	{"cairn/engine/broker/batch", "cairn/engine/broker", "vocabulary imports no layer above it"},
 	{"cairn/engine/broker/batch", "cairn/platform", "vocabulary does no I/O"},
 	{"cairn/engine/broker/partition", "cairn/platform", "rules are pure: no I/O, no clock"},
 	{"cairn/engine/broker/partition", "cairn/engine/broker/seglog", "rules do not know how bytes are stored"},
@@ -43,23 +43,23 @@ var bans = []ban{
 	{"cairn/engine/broker/txn", "cairn/engine/broker/coordinator", "rules do not know who drives them"},
 	{"cairn/engine/broker/catalog", "cairn/platform", "a projection is pure: no I/O, no clock"},
 	{"cairn/engine/broker/seglog", "cairn/engine/broker/partition", "producer state is an opaque blob to the log"},
-	{"cairn/engine/broker/seglog", "cairn/engine/broker/replica", "no room calls the room above"},
+	{"cairn/engine/broker/seglog", "cairn/engine/broker/replica", "no layer calls the layer above"},
 	{"cairn/engine/broker/seglog", "cairn/engine/broker/compact", "the log is compacted from above"},
 	{"cairn/engine/broker/compact", "cairn/engine/broker/partition", "it is told where producers stand"},
-	{"cairn/engine/broker/compact", "cairn/engine/broker/replica", "no room calls the room above"},
+	{"cairn/engine/broker/compact", "cairn/engine/broker/replica", "no layer calls the layer above"},
 	{"cairn/engine/broker/compact", "cairn/platform/clock", "a pass is given its time"},
 	{"cairn/engine/broker/replica", "cairn/engine/broker/kafkaserver", "owners do not know the wire"},
-	{"cairn/engine/broker/replica", "cairn/engine/broker/catalog", "the topics room tells replicas what to do"},
+	{"cairn/engine/broker/replica", "cairn/engine/broker/catalog", "package topics tells replicas what to do"},
 	{"cairn/engine/broker/topics", "cairn/engine/broker/kafkaserver", "owners do not know the wire"},
 	{"cairn/engine/broker/fetcher", "cairn/engine/broker/kafkaserver", "owners do not know the wire"},
 	{"cairn/engine/broker/fetcher", "cairn/engine/broker/remote", "the fetcher is given Leaders"},
-	{"cairn/engine/broker/fetcher", "cairn/engine/broker/catalog", "the topics room tells it whom to follow"},
+	{"cairn/engine/broker/fetcher", "cairn/engine/broker/catalog", "package topics tells it whom to follow"},
 	{"cairn/engine/broker/remote", "cairn/engine/link", "it is given connections"},
 	{"cairn/engine/broker/peer", "cairn/engine/link", "it is given a Link"},
 	{"cairn/engine/broker/coordinator", "cairn/engine/broker/kafkaserver", "owners do not know the wire"},
 	{"cairn/engine/broker/controller", "cairn/engine/broker/kafkaserver", "owners do not know the wire"},
 	{"cairn/engine/broker/kafkaserver", "cairn/platform/vfs", "a server has sockets and no disks; spans come from views"},
-	{"cairn/engine/ensemble/jute", "cairn/engine/ensemble", "vocabulary imports no room above it"},
+	{"cairn/engine/ensemble/jute", "cairn/engine/ensemble", "vocabulary imports no layer above it"},
 	{"cairn/engine/ensemble/jute", "cairn/platform", "vocabulary does no I/O"},
 	{"cairn/engine/ensemble/znode", "cairn/platform", "rules are pure: no I/O, no clock"},
 	{"cairn/engine/ensemble/znode", "cairn/engine/ensemble/raftlog", "rules do not know how bytes are stored"},
@@ -79,16 +79,35 @@ var bans = []ban{
 	{"cairn/engine/internal/logrepair", "cairn/engine/broker/replica", "it repairs closed logs"},
 	{"cairn/engine/internal/scrub", "cairn/engine/ensemble", "it is given a function that verifies the node's own files"},
 	{"cairn/engine/broker/seglog", "cairn/engine/internal/logrepair", "the log is repaired from above"},
+	{"cairn/engine/internal", "cairn/engine/node", "node assembles; a component gets only what it uses, through its Deps"},
+	{"cairn/engine/console", "cairn/engine/internal", "the console takes routes and knows no feature"},
 	{"cairn/cmd/cairn-image", "cairn/engine", "it also runs on Windows and macOS, where the engine does not build"},
 	{"cairn/platform/appliance/kmodule", "cairn/platform", "the image builder imports it on every system"},
 	{"cairn/cmd", "cairn/engine/sim", "the simulation is for tests and is not shipped"},
 	{"cairn", "cairn/cmd/cairn-image/specimen", "it makes small inputs for tests and is not shipped"},
 	{"cairn", "cairn/platform/host/specimen", "these machines are for tests and are not shipped"},
 	{"cairn/engine/node", "cairn/engine/sim", "the simulation is for tests and is not shipped"},
-	{"cairn/engine/ensemble", "cairn/engine/sim", "rooms do not know who simulates them"},
-	{"cairn/engine/broker", "cairn/engine/sim", "rooms do not know who simulates them"},
+	{"cairn/engine/ensemble", "cairn/engine/sim", "production code does not import the simulation"},
+	{"cairn/engine/broker", "cairn/engine/sim", "production code does not import the simulation"},
 	{"cairn/engine/sim/history", "cairn/engine/ensemble", "clients' words are judged without asking the server's code"},
 	{"cairn/engine/sim/history", "cairn/platform", "a history is given its clock, and does no I/O"},
+}
+
+// services are the packages that make up a node together with the broker and the ensemble. They
+// build on those two, so neither may import them. The other packages under engine/internal are
+// libraries that both may use.
+var services = []string{
+	"accounts", "admin", "bind", "cluster", "endpoints", "health", "hostmon", "httpjson", "local", "metastore", "restart",
+	"transport", "zkconfig", "zkservice",
+}
+
+func serviceBans() (list []ban) {
+	for _, name := range services {
+		for _, from := range []string{"cairn/engine/broker", "cairn/engine/ensemble"} {
+			list = append(list, ban{from, "cairn/engine/internal/" + name, "services build on the broker and the ensemble, not the reverse"})
+		}
+	}
+	return list
 }
 
 // pure packages may not touch the outside even through the standard library.
@@ -97,7 +116,7 @@ var pure = []string{
 	"cairn/engine/broker/catalog", "cairn/engine/ensemble/jute", "cairn/engine/ensemble/znode", "cairn/engine/ensemble/keeper", "cairn/engine/ensemble/zkdata",
 	"cairn/engine/ensemble/quorum", "cairn/engine/ensemble/repair",
 	"cairn/engine/access", "cairn/engine/access/acl", "cairn/engine/access/authority", "cairn/engine/ordered", "cairn/engine/limits", "cairn/engine/strain", "cairn/engine/doctor", "cairn/engine/formation", "cairn/engine/invariant", "cairn/engine/rollout", "cairn/engine/sim/history",
-	"cairn/engine/internal/bitflip", "cairn/engine/internal/damage",
+	"cairn/engine/internal/bitflip", "cairn/engine/internal/damage", "cairn/engine/internal/plural",
 }
 
 var impure = []string{"os", "syscall", "math/rand", "math/rand/v2", "log", "log/slog", "os/exec"}
@@ -130,7 +149,6 @@ type pkg struct {
 	imports  []string // of its files that are not tests
 	comments []string // files that hold a package comment
 	files    int
-	methods  map[string]int // of each type
 	fields   map[string]int // of each struct; an embedded one counts as one
 }
 
@@ -162,7 +180,7 @@ func load(t *testing.T) map[string]*pkg {
 		rel, _ := filepath.Rel(root, filepath.Dir(path))
 		p := pkgs["cairn/"+filepath.ToSlash(rel)]
 		if p == nil {
-			p = &pkg{methods: map[string]int{}, fields: map[string]int{}}
+			p = &pkg{fields: map[string]int{}}
 			pkgs["cairn/"+filepath.ToSlash(rel)] = p
 		}
 		p.add(f, name)
@@ -186,21 +204,11 @@ func (p *pkg) add(f *ast.File, name string) {
 		p.imports = append(p.imports, strings.Trim(i.Path.Value, `"`))
 	}
 	for _, d := range f.Decls {
-		switch d := d.(type) {
-		case *ast.FuncDecl:
-			if d.Recv != nil {
-				p.methods[receiver(d.Recv.List[0].Type)]++
-			}
-		case *ast.GenDecl:
+		if d, ok := d.(*ast.GenDecl); ok {
 			for _, spec := range d.Specs {
-				t, ok := spec.(*ast.TypeSpec)
-				if !ok {
-					continue
-				}
-				if s, ok := t.Type.(*ast.StructType); ok {
-					for _, field := range s.Fields.List {
-						p.fields[t.Name.Name] += max(len(field.Names), 1)
-					}
+				name, fields := structFields(spec)
+				for _, field := range fields {
+					p.fields[name] += max(len(field.Names), 1)
 				}
 			}
 		}
@@ -225,9 +233,10 @@ func receiver(e ast.Expr) string {
 func within(path, prefix string) bool { return path == prefix || strings.HasPrefix(path, prefix+"/") }
 
 func TestArrowsRunDown(t *testing.T) {
+	all := slices.Concat(bans, serviceBans())
 	for name, p := range load(t) {
 		for _, imported := range p.imports {
-			for _, b := range bans {
+			for _, b := range all {
 				if !within(name, b.from) || !within(imported, b.to) {
 					continue
 				}
@@ -237,24 +246,19 @@ func TestArrowsRunDown(t *testing.T) {
 	}
 }
 
-// Limits of what one place may gather. Who reaches one gives a part of it a room of its own, with
-// its own state.
+// Size limits for types and packages. At a limit, move part of the code into a type or package with
+// its own state. hubs_test.go checks methodsMax.
 const (
 	methodsMax = 90
 	fieldsMax  = 40
-	roomsMax   = 15 // packages of the engine that a package of the engine imports
+	importsMax = 15 // engine packages imported by one engine package
 )
 
-// assemblers put the others together: they import as many as there are.
+// assemblers wire other packages together, so importsMax does not apply to them.
 var assemblers = []string{"cairn/engine/node", "cairn/engine/broker"}
 
 func TestHubsStaySmall(t *testing.T) {
 	for name, p := range load(t) {
-		for of, n := range p.methods {
-			if n > methodsMax {
-				t.Errorf("%s.%s has %d methods, and at most %d are allowed: give those that share some of its fields a type of their own", name, of, n, methodsMax)
-			}
-		}
 		for of, n := range p.fields {
 			if n > fieldsMax {
 				t.Errorf("%s.%s has %d fields, and at most %d are allowed: group those that are used together", name, of, n, fieldsMax)
@@ -263,19 +267,19 @@ func TestHubsStaySmall(t *testing.T) {
 		if !within(name, "cairn/engine") || slices.Contains(assemblers, name) {
 			continue
 		}
-		rooms := map[string]bool{}
+		engine := map[string]bool{}
 		for _, imported := range p.imports {
 			if within(imported, "cairn/engine") {
-				rooms[imported] = true
+				engine[imported] = true
 			}
 		}
-		if len(rooms) > roomsMax {
-			t.Errorf("%s imports %d packages of the engine, and at most %d are allowed", name, len(rooms), roomsMax)
+		if len(engine) > importsMax {
+			t.Errorf("%s imports %d packages of the engine, and at most %d are allowed", name, len(engine), importsMax)
 		}
 	}
 }
 
-func TestPureRoomsDoNotTouchTheOutside(t *testing.T) {
+func TestPurePackagesDoNoIO(t *testing.T) {
 	for name, p := range load(t) {
 		if !slices.Contains(pure, name) {
 			continue

@@ -58,7 +58,7 @@ var semantics = [...]string{
 }
 
 // untested says why a number has no test.
-var untested = map[int]string{37: "the client port has no TLS and no SASL yet"}
+var untested = map[int]string{37: "it needs the keys and users of a whole node, so engine/node/zookeepertls_test.go tests it"}
 
 var named = regexp.MustCompile(`\bsemantics (\d+)\b`)
 
