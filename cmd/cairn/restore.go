@@ -31,8 +31,8 @@ func restoreCommand() *cobra.Command {
 			"of a stopped ZooKeeper 3.8 or 3.9. The replacement is atomic across all nodes. Ephemeral znodes,\n" +
 			"sessions and /zookeeper/config are not imported.\n\n" +
 			"Without --data, the znodes are sent to a running node, and all ZooKeeper client sessions expire.\n" +
-			"If the backup contains Kafka ACLs, quotas or users, they are restored too and overwrite the\n" +
-			"current ones. The rest of /cairn is unchanged.\n\n" +
+			"If the backup contains Kafka ACLs, they replace the cluster's ACLs. Its quotas and users are\n" +
+			"restored too; users that are not in the backup are kept. The rest of /cairn is unchanged.\n\n" +
 			"With --data, the znodes are written to a stopped node that has no znodes yet. ACLs, quotas and\n" +
 			"users are not restored in this mode.",
 		Example: "  cairn restore /backup/tree.cairn\n  cairn restore --data /var/lib/cairn /backup/tree.cairn\n" +
