@@ -87,7 +87,7 @@ func TestForMachineRefuses(t *testing.T) {
 		"[network]\nhost-name = 'a b'":                               `host-name "a b"`,
 		"[admin]\nname = 'a'":                                        "both a name and a password",
 		"[admin]\nname = 'a'\npassword = 'seven77'":                  "8 to 256",
-		"[admin]\nname = 'a'\npassword = 'пароль-123'":               "western Europe",
+		"[admin]\nname = 'a'\npassword = 'пароль-123'":               "Western European letters",
 		"[admin]\nname = 'a'\npassword = hunter-two":                 "line 3: write admin.password in quotes",
 		"secret = hunter":                                            "line 1: write secret in quotes",
 		"lan = yes":                                                  "line 1",

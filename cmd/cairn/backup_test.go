@@ -60,7 +60,7 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.tell([]step{
-		{line: "restore " + short, code: exitFailed, errs: "cut short"},
+		{line: "restore " + short, code: exitFailed, errs: "truncated frame"},
 		{line: "zk get /app", out: []string{"one"}},
 	})
 	// Into a directory.

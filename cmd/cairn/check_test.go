@@ -34,7 +34,7 @@ func TestChecksRefuseWhatTheStartRefuses(t *testing.T) {
 		{"[Kafka]\n'log.retention.hours' = 'two'", "log.retention.hours", anywhere},
 		{"[kafka]\nheed-settings = true", "move it above the first table", anywhere},
 		{"[kafka]\nlisteners = ['PLAINTEXT://:9092']", "is a list", anywhere},
-		{"[kafka]\n'authorizer.class.name' = 'StandardAuthorizer'", "the one for ACLs is", anywhere},
+		{"[kafka]\n'authorizer.class.name' = 'StandardAuthorizer'", "StandardAuthorizer to enforce ACLs", anywhere},
 		{"[kafka]\n'super.users' = 'User:anna'", "super.users", anywhere},
 		{"[kafka]\n'log.dirs' = 'logs'", "not an absolute path", anywhere},
 		{"[kafka]\nlisteners = 'SASL_SSL://127.0.0.1:0'\n'sasl.enabled.mechanisms' = 'GSSAPI'", "Kerberos", anywhere},

@@ -125,7 +125,7 @@ func TestClusterUpdate(t *testing.T) {
 		{"a kind of machine has no update", []string{"amd64", "pi"}, []string{pc}, -1, "null", "board type pi", exitFailed},
 		{"a node came from a package", []string{"amd64", ""}, []string{pc}, -1, "null", "does not run the cairn image", exitFailed},
 		{"two files for one kind", []string{"amd64"}, []string{pc, pc}, -1, "null", "both for amd64", exitUsage},
-		{"no update at all", []string{"amd64"}, []string{os.Args[0]}, -1, "null", "no update file", exitFailed},
+		{"no update at all", []string{"amd64"}, []string{os.Args[0]}, -1, "null", "not a valid cairn update file", exitFailed},
 	} {
 		f := newFlashed(t, c.boards...)
 		f.bad, f.election = c.bad, 2

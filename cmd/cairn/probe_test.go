@@ -36,7 +36,7 @@ func TestProbe(t *testing.T) {
 		t.Errorf("%v, kept: %v", row, kept)
 	}
 	r = cairn("", "probe", "--data", filepath.Join(dir, "new"))
-	if r.code != exitFailed || !strings.Contains(r.errs, "is not there") {
+	if r.code != exitFailed || !strings.Contains(r.errs, "does not exist") {
 		t.Errorf("code %d: %s%s", r.code, r.out, r.errs)
 	}
 }

@@ -43,7 +43,7 @@ func TestTune(t *testing.T) {
 	if err := os.WriteFile(swappiness, []byte("30\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	do(exitFailed, "failed  vm.swappiness remains 30: somebody has changed it", "revert", "--journal", journal)
+	do(exitFailed, "failed  vm.swappiness remains 30: cairn set it to 1, but it has been changed since", "revert", "--journal", journal)
 	rows := do(exitFailed, "", "revert", "--journal", journal, "--json").rows(t)
 	if len(rows) == 0 || rows[0]["to"] != "30" || rows[0]["error"] == nil {
 		t.Errorf("%v", rows)

@@ -113,12 +113,12 @@ func TestDiagnosis(t *testing.T) {
 		"topic without effect": {func(f *Facts) {
 			f.Catalog = catalogOf(map[string]string{"compression.type": "gzip"}, []int32{1, 2, 3})
 		}, Note, "compression.type has no effect, but is set on these topics: t"},
-		"full disk":                  {func(f *Facts) { f.Machine.Disks[0].Free = 1 << 30 }, Bad, "the disk of /data is 99 % full: 1024 MiB are left"},
+		"full disk":                  {func(f *Facts) { f.Machine.Disks[0].Free = 1 << 30 }, Bad, "the disk of /data is 99 % full (1024 MiB free)"},
 		"no room for the log":        {func(f *Facts) { f.Space.Waits = true }, Bad, "cannot write: free some space"},
 		"ballast used":               {func(f *Facts) { f.Space = ensemble.Space{Needed: 1, Held: 8, Lacks: 5} }, Bad, "cannot add data"},
 		"short of room":              {func(f *Facts) { f.Space = ensemble.Space{Free: 9, Needed: 10, Held: 8} }, Bad, "limited to 4 KiB each"},
 		"tight disk":                 {func(f *Facts) { f.Machine.Disks[0].Free = 15 << 30 }, Note, "85 % full"},
-		"low voltage":                {func(f *Facts) { f.Machine.UnderVoltage = true }, Bad, "too little voltage"},
+		"low voltage":                {func(f *Facts) { f.Machine.UnderVoltage = true }, Bad, "undervoltage"},
 		"slow disk":                  {func(f *Facts) { f.Machine.Disks[0].Flush = 20 * time.Millisecond }, Note, "slow disk"},
 		"full tree":                  {func(f *Facts) { f.Ensemble.TreeBytes = 99 }, Bad, "znodes use 99 %"},
 		"early clock":                {func(f *Facts) { f.GoodClock, f.Credible, f.Clock = false, false, time.Unix(0, 0) }, Bad, "the clock shows 1970-01-01"},
