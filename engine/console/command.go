@@ -2,17 +2,18 @@ package console
 
 import "net/http"
 
-// Command is the handler of a section that changes something, or tells a secret. As long as there
-// are no users, it answers this machine alone. It takes what a program sends, and not a web page.
+// Command is the handler of a section that changes state or reveals a secret. Until the first user
+// exists, it serves only the node's own machine. It accepts only a JSON POST without an Origin
+// header, which a web page cannot send.
 type Command http.HandlerFunc
 
-// commandElsewhere is what other machines are told.
-const commandElsewhere = "the cluster is changed from the node itself: run the command there"
+// commandElsewhere is the response to a remote client while there are no users.
+const commandElsewhere = "the cluster has no users yet, so it accepts this command only from the node itself: run the command there"
 
 // ServeHTTP implements http.Handler.
 func (f Command) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodPost || r.Header.Get("Origin") != "" || r.Header.Get("Content-Type") != "application/json" {
-		http.Error(w, "POST application/json is expected", http.StatusMethodNotAllowed)
+		http.Error(w, "expected a POST request with Content-Type application/json and no Origin header", http.StatusMethodNotAllowed)
 		return
 	}
 	f(w, r)

@@ -1,10 +1,10 @@
-// Package console is the node's HTTP server. The code that assembles the node gives it sections: a
-// path and a handler each. The console serves them, with limits on connections, request headers,
-// bodies and time. Once the cluster has users, it asks who wants a section, and whether they may
-// have it (login.go). HTTP and HTTPS share a port (either.go).
+// Package console is the node's HTTP server. The code that assembles the node gives it sections
+// (routes), each with a path and a handler. The console serves them with limits on connections,
+// header size, body size and time. Once the cluster has users, it authenticates and authorizes each
+// request (login.go). HTTP and HTTPS share one port (sniff.go).
 //
-// It imports no owner and knows no section's meaning. Its goroutines are those of net/http; Close
-// ends them.
+// It imports no component of the node and does not know what a section does. Its only goroutines
+// are those of net/http, and Close stops them.
 package console
 
 import (
@@ -21,40 +21,42 @@ import (
 	"cairn/platform/door"
 )
 
-// Section is one path of the console. If the path ends in a slash, it covers everything below it.
+// Section is one HTTP route. If the path ends in a slash, it matches all paths below it.
 type Section struct {
 	Path    string
 	Handler http.Handler
-	// Title is the section's line on the index page. A section without a title is not listed there.
+	// Title describes the section on the index page. A section without a title is not listed there.
 	Title string
-	// For is who may ask once the cluster has users: admins alone unless it says otherwise.
+	// For says who may use the section once the cluster has users. The default is admins only.
 	For Audience
-	// Here is what other machines are told as long as there are no users, where the section then
-	// answers this machine alone; empty: it answers everybody.
+	// Here, if not empty, restricts the section to the node's own machine until the first user
+	// exists. It is the error message that remote clients receive.
 	Here string
-	// StreamBytesMax is the maximum body size of a section that takes large bodies. Such a request
-	// may take any time, as long as bytes keep moving. 0 means the console's own limits of size and
-	// time.
+	// StreamBytesMax is the maximum body size of a streaming section. A request to such a section
+	// has no overall timeout, as long as data keeps flowing. With 0, the console's default limits
+	// on size and time apply.
 	StreamBytesMax int64
 }
 
 // Config configures a console.
 type Config struct {
-	// Door gives the address, the listen function and the log.
+	// Door provides the listen address, the listen function and the logger.
 	Door     door.Config
 	Sections []Section
-	// Passwords are the cluster's users; nil: nobody is asked for a login.
+	// Passwords authenticates the cluster's users; nil disables authentication.
 	Passwords *access.Passwords
-	// Closed makes other machines log in before there are users, too: until then nobody there can.
+	// Closed requires remote clients to log in even before the first user exists, which locks them
+	// out until then.
 	Closed bool
-	// Refused is called for each password that was not right; nil: nobody counts them.
+	// Refused, if not nil, is called for each failed password login.
 	Refused func()
-	// Trusted says that whoever can connect is an admin, and counts as this machine.
+	// Trusted treats every client as an admin on the node's own machine.
 	Trusted bool
-	// TLS gives the configuration of the next connection that wants TLS. The port speaks HTTP too.
-	// nil: it speaks HTTP alone.
+	// TLS returns the configuration for a new TLS connection, or nil while TLS is not available.
+	// The port always accepts plain HTTP too. If the field is nil, the port accepts only plain
+	// HTTP.
 	TLS func() *tls.Config
-	// Certificate gives the user whose certificate a client has shown; nil: certificates are no login.
+	// Certificate maps a client certificate to a user; nil disables certificate logins.
 	Certificate func(tls.ConnectionState) (*access.Client, error)
 }
 
@@ -65,41 +67,41 @@ type Console struct {
 	served  chan error
 }
 
-// Limits of the server. The console is for people and monitoring on the same network, not for the
-// public.
+// Limits of the server. The console is meant for operators and monitoring on the local network, not
+// for the internet.
 const (
 	headerBytesMax = 16 << 10
 	bodyBytesMax   = 1 << 20
 	connectionsMax = 128
-	// strangersMax is how many connections there may be besides on which nobody has asked yet for
-	// what not everybody may have.
-	strangersMax = 64
-	requestTime  = 30 * time.Second
-	idleTime     = 2 * time.Minute
+	// unauthenticatedMax is a separate limit for connections that have not yet made an authorized
+	// request to a non-public section.
+	unauthenticatedMax = 64
+	requestTime        = 30 * time.Second
+	idleTime           = 2 * time.Minute
 )
 
 // Open listens and serves the sections.
 func Open(cfg Config) (*Console, error) {
 	at := cfg.Door
-	at.What, at.Places = "HTTP connection", &door.Places{Max: connectionsMax, StrangersMax: strangersMax}
-	guests, err := door.NewQueue(at)
+	at.What, at.Places = "HTTP connection", &door.Places{Max: connectionsMax, StrangersMax: unauthenticatedMax}
+	accepted, err := door.NewQueue(at)
 	if err != nil {
 		return nil, err
 	}
-	var listener net.Listener = guests
+	var listener net.Listener = accepted
 	if cfg.TLS != nil {
-		listener = either{guests, cfg.TLS}
+		listener = sniffListener{accepted, cfg.TLS}
 	}
 	mux, guard := http.NewServeMux(), newGuard(&cfg)
 	for _, s := range cfg.Sections {
 		if _, command := s.Handler.(Command); command {
 			s.Here = commandElsewhere
 		}
-		mux.Handle(s.Path, guard.before(&s, s.bounded()))
+		mux.Handle(s.Path, guard.protect(&s, s.bounded()))
 	}
 	mux.Handle("/{$}", index(cfg.Sections))
 	c := &Console{
-		address: guests.Addr(),
+		address: accepted.Addr(),
 		served:  make(chan error, 1),
 		server: &http.Server{
 			Handler:           mux,
@@ -115,15 +117,15 @@ func Open(cfg Config) (*Console, error) {
 	return c, nil
 }
 
-// bounded returns the handler with the section's limits.
+// bounded wraps the section's handler with its limits on size and time.
 func (s *Section) bounded() http.Handler {
 	if s.StreamBytesMax == 0 {
 		return http.MaxBytesHandler(s.Handler, bodyBytesMax)
 	}
 	return http.MaxBytesHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		f := &flow{ResponseWriter: w, control: http.NewResponseController(w), body: r.Body}
-		// The handler may take any time between the body and its answer. A deadline there would end
-		// the request.
+		f := &stream{ResponseWriter: w, control: http.NewResponseController(w), body: r.Body}
+		// Clear the server's deadlines: the handler may need a long time between reading the body
+		// and responding.
 		if err := errors.Join(f.control.SetReadDeadline(time.Time{}), f.control.SetWriteDeadline(time.Time{})); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
@@ -133,15 +135,15 @@ func (s *Section) bounded() http.Handler {
 	}), s.StreamBytesMax)
 }
 
-// flow limits the time of each read and each write, not the time of the whole request.
-type flow struct {
+// stream applies a timeout to each read and each write, instead of to the whole request.
+type stream struct {
 	http.ResponseWriter
 	control *http.ResponseController
 	body    io.ReadCloser
 }
 
 // Read implements io.Reader for the body.
-func (f *flow) Read(p []byte) (int, error) {
+func (f *stream) Read(p []byte) (int, error) {
 	if err := f.control.SetReadDeadline(time.Now().Add(requestTime)); err != nil {
 		return 0, err
 	}
@@ -155,21 +157,21 @@ func (f *flow) Read(p []byte) (int, error) {
 }
 
 // Close implements io.Closer for the body.
-func (f *flow) Close() error { return f.body.Close() }
+func (f *stream) Close() error { return f.body.Close() }
 
 // Write implements http.ResponseWriter.
-func (f *flow) Write(p []byte) (int, error) {
+func (f *stream) Write(p []byte) (int, error) {
 	if err := f.control.SetWriteDeadline(time.Now().Add(requestTime)); err != nil {
 		return 0, err
 	}
 	return f.ResponseWriter.Write(p)
 }
 
-// Addr is where the console listens.
+// Addr returns the address on which the console listens.
 func (c *Console) Addr() net.Addr { return c.address }
 
-// Close stops listening, gives current requests one second to end, and returns when the server has
-// stopped.
+// Close stops listening, gives requests in progress one second to finish, and returns when the
+// server has stopped.
 func (c *Console) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

@@ -14,42 +14,43 @@ import (
 	"cairn/platform/observe"
 )
 
-// Audience says who may ask for a section once the cluster has users.
+// Audience says who may use a section once the cluster has users.
 type Audience uint8
 
 // The audiences. The zero value is the strictest.
 const (
 	Admins Audience = iota
 	Viewers
-	Users // whoever has logged in
+	Users // any authenticated user
 	Everybody
 )
 
-// guard finds out who asks, by HTTP's Basic scheme (RFC 7617), and whether they may.
+// guard authenticates requests, by HTTP Basic authentication (RFC 7617) or by client certificate,
+// and authorizes them.
 type guard struct {
 	*Config
-	began    time.Time
-	said     observe.Seldom
-	crossing *http.CrossOriginProtection
+	began       time.Time
+	logLimit    observe.Seldom
+	crossOrigin *http.CrossOriginProtection
 }
 
 func newGuard(cfg *Config) *guard {
-	return &guard{Config: cfg, began: time.Now(), crossing: http.NewCrossOriginProtection()}
+	return &guard{Config: cfg, began: time.Now(), crossOrigin: http.NewCrossOriginProtection()}
 }
 
-// refusal is an answer to somebody who may not have a section.
+// refusal is the response to a request that is denied.
 type refusal struct {
 	status int
 	reason string
 }
 
-// before returns the handler of a section for those who may have it.
-func (g *guard) before(s *Section, h http.Handler) http.Handler {
+// protect wraps a section's handler so that only authorized requests reach it.
+func (g *guard) protect(s *Section, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if g.Trusted {
-			r.RemoteAddr = "127.0.0.1:0" // it is this machine
+			r.RemoteAddr = "127.0.0.1:0" // handlers treat the client as local
 		}
-		if no := g.judge(s, r); no != nil {
+		if no := g.admit(s, r); no != nil {
 			switch no.status {
 			case http.StatusUnauthorized:
 				w.Header().Set("WWW-Authenticate", `Basic realm="cairn", charset="UTF-8"`)
@@ -63,19 +64,19 @@ func (g *guard) before(s *Section, h http.Handler) http.Handler {
 	})
 }
 
-// judge returns nil where who asks may have the section.
-func (g *guard) judge(s *Section, r *http.Request) *refusal {
+// admit returns nil if the request is authorized and within the connection limit.
+func (g *guard) admit(s *Section, r *http.Request) *refusal {
 	from := addressOf(r)
-	switch no := g.judgeUser(s, r, from); {
+	switch no := g.authorize(s, r, from); {
 	case no != nil:
 		return no
-	case s.For != Everybody && !known(r.Context()):
+	case s.For != Everybody && !promote(r.Context()):
 		return &refusal{http.StatusServiceUnavailable, "too many connections"}
 	}
 	return nil
 }
 
-func (g *guard) judgeUser(s *Section, r *http.Request, from netip.Addr) *refusal {
+func (g *guard) authorize(s *Section, r *http.Request, from netip.Addr) *refusal {
 	switch {
 	case g.Trusted:
 		return nil
@@ -87,38 +88,39 @@ func (g *guard) judgeUser(s *Section, r *http.Request, from netip.Addr) *refusal
 	case s.For == Everybody:
 		return nil
 	}
-	who, no := g.whoAsks(r, from)
+	who, no := g.authenticate(r, from)
 	if no != nil {
 		return no
 	}
 	role := g.Passwords.RoleOf(who)
 	switch {
 	case role != access.Admin && (role != access.Viewer || s.For != Viewers) && s.For != Users:
-		return &refusal{http.StatusForbidden, fmt.Sprintf("user %s may not do this: it takes the role %s", who.Name, s.For)}
-	case g.crossing.Check(r) != nil: // a browser says by itself who its user is
-		return &refusal{http.StatusForbidden, "another site's page asks for this"}
+		return &refusal{http.StatusForbidden, fmt.Sprintf("user %s may not do this: it requires the role %s", who.Name, s.For)}
+	case g.crossOrigin.Check(r) != nil: // browsers attach credentials to cross-site requests automatically
+		return &refusal{http.StatusForbidden, "cross-origin requests are not allowed"}
 	}
 	return nil
 }
 
-// whoAsks takes a password, or else the certificate that the client has shown.
-func (g *guard) whoAsks(r *http.Request, from netip.Addr) (access.Client, *refusal) {
+// authenticate identifies the client by its password or, if it sent none, by its certificate.
+func (g *guard) authenticate(r *http.Request, from netip.Addr) (access.Client, *refusal) {
 	over := secured(r.Context())
 	if over == nil && !from.IsLoopback() {
-		// No 401, to which a client would answer with its password.
+		// Do not respond with 401: the client would then send its password in plaintext.
 		if g.TLS != nil {
-			return access.Client{}, &refusal{http.StatusForbidden, "this needs a login, and a password would cross the network for everybody to read: ask with https://, and give cairn's commands --user and --ca"}
+			return access.Client{}, &refusal{http.StatusForbidden, "this needs a login, and plain HTTP would expose the password on the network: use https://, or pass --user and --ca to cairn's commands"}
 		}
-		return access.Client{}, &refusal{http.StatusForbidden, "this needs a login, which is taken on the node's own machine alone: run the command there"}
+		return access.Client{}, &refusal{http.StatusForbidden, "this needs a login, which this port accepts only from the node's own machine: run the command there"}
 	}
 	name, password, sent := basicAuth(r)
 	if !sent {
 		if over != nil && g.Certificate != nil {
-			if who, err := g.Certificate(over.ConnectionState()); err == nil && who != nil { // others may show certificates that are for something else
+			// a certificate that is meant for something else is ignored
+			if who, err := g.Certificate(over.ConnectionState()); err == nil && who != nil {
 				return *who, nil
 			}
 		}
-		return access.Client{}, &refusal{http.StatusUnauthorized, "this needs a login. cairn's commands take --user; on the node's machine, root and the group cairn need none, unless they name an address"}
+		return access.Client{}, &refusal{http.StatusUnauthorized, "this needs a login: pass --user to cairn's commands. On the node's own machine, root and members of the group cairn need no login unless they specify an address"}
 	}
 	who, err := g.Passwords.Check(from, name, password)
 	if err == nil {
@@ -127,16 +129,16 @@ func (g *guard) whoAsks(r *http.Request, from netip.Addr) (access.Client, *refus
 	if g.Refused != nil {
 		g.Refused()
 	}
-	if times, due := g.said.Due("login", time.Since(g.began)); due {
+	if times, due := g.logLimit.Due("login", time.Since(g.began)); due {
 		g.Door.Log.Warn("HTTP login refused", "remote", r.RemoteAddr, "reason", err, "times", times)
 	}
 	if errors.Is(err, access.ErrGuessed) {
-		return who, &refusal{http.StatusTooManyRequests, "too many wrong passwords have come from this address: wait some seconds"}
+		return who, &refusal{http.StatusTooManyRequests, "too many wrong passwords from this address: try again in a few seconds"}
 	}
 	return who, &refusal{http.StatusUnauthorized, "the user or the password is wrong"}
 }
 
-// String is the role that somebody needs.
+// String returns the role that the audience requires.
 func (a Audience) String() string {
 	if a == Viewers {
 		return string(access.Viewer) + " or " + string(access.Admin)
@@ -144,9 +146,10 @@ func (a Audience) String() string {
 	return string(access.Admin)
 }
 
-// basicAuth takes the name and password out of a request. ZooKeeper's AdminServer has schemes of its
-// own for the same header. Those stay, and are "ip" where there are none: the login is enough to be
-// asked who comes from where.
+// basicAuth removes the Basic credentials from a request and returns them. ZooKeeper's AdminServer
+// uses the same header for its own schemes, so other values stay. If there are none, basicAuth sets
+// the scheme "ip", so that the AdminServer authorizes the client by its address and requires no
+// second login.
 func basicAuth(r *http.Request) (name, password string, ok bool) {
 	var others []string
 	for _, value := range r.Header.Values("Authorization") {
@@ -164,7 +167,7 @@ func basicAuth(r *http.Request) (name, password string, ok bool) {
 	return name, password, ok
 }
 
-// addressOf is where a request comes from; invalid where that is no IP address.
+// addressOf returns the client's IP address, or the invalid address if the client has none.
 func addressOf(r *http.Request) netip.Addr {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
@@ -176,24 +179,25 @@ func addressOf(r *http.Request) netip.Addr {
 
 type connectionKey struct{}
 
-// withConnection has handlers find the connection of a request.
+// withConnection stores the connection in the context of its requests.
 func withConnection(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connectionKey{}, c)
 }
 
-// known gives the connection of a request a place that others cannot take from it.
-func known(ctx context.Context) bool {
+// promote moves a request's connection from the limit for unauthenticated connections to the
+// regular limit. It returns false if the regular limit is reached.
+func promote(ctx context.Context) bool {
 	c := ctx.Value(connectionKey{})
-	if e, ok := c.(*eitherConn); ok {
+	if e, ok := c.(*sniffConn); ok {
 		c = e.Conn
 	}
 	k, ok := c.(interface{ Known() bool })
 	return !ok || k.Known()
 }
 
-// secured is the TLS connection of a request; nil: it came in the clear.
+// secured returns the TLS connection of a request, or nil for plain HTTP.
 func secured(ctx context.Context) *tls.Conn {
-	if c, ok := ctx.Value(connectionKey{}).(*eitherConn); ok {
+	if c, ok := ctx.Value(connectionKey{}).(*sniffConn); ok {
 		return c.secure.Load()
 	}
 	return nil

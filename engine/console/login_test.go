@@ -77,12 +77,12 @@ func TestWhoMayAsk(t *testing.T) {
 				r.SetBasicAuth(c.as, "correct horse")
 			}
 			if c.from == farTLS {
-				over := &eitherConn{}
+				over := &sniffConn{}
 				over.secure.Store(&tls.Conn{})
 				r = r.WithContext(withConnection(r.Context(), over))
 			}
 			w := httptest.NewRecorder()
-			g.before(&s, s.Handler).ServeHTTP(w, r)
+			g.protect(&s, s.Handler).ServeHTTP(w, r)
 			got = append(got, fmt.Sprint(name, " ", w.Code))
 			if asks := w.Header().Get("WWW-Authenticate") != ""; asks != (w.Code == http.StatusUnauthorized) {
 				t.Errorf("%v: %d, asks for a password: %v", c, w.Code, asks)
@@ -110,7 +110,7 @@ func TestPagesOfOtherSites(t *testing.T) {
 		r.SetBasicAuth("root", "correct horse")
 		r.Header.Set("Sec-Fetch-Site", site)
 		w := httptest.NewRecorder()
-		g.before(&Section{}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).ServeHTTP(w, r)
+		g.protect(&Section{}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).ServeHTTP(w, r)
 		if w.Code != want {
 			t.Errorf("%q: %d, want %d", site, w.Code, want)
 		}
@@ -208,7 +208,7 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 		}
 	}
 	get("/metrics")
-	for range connectionsMax + 2*strangersMax {
+	for range connectionsMax + 2*unauthenticatedMax {
 		silent, err := net.Dial("tcp", c.Addr().String())
 		if err != nil {
 			t.Fatal(err)

@@ -14,18 +14,18 @@ import (
 // profilesPath is where `go tool pprof` looks for profiles.
 const profilesPath = "/debug/pprof/"
 
-// profileSeconds is how long a profile over time takes that does not say it, profileSecondsMax how
-// long one may take.
+// The default and the maximum duration of a CPU profile or a trace.
 const profileSeconds, profileSecondsMax = 30, 600
 
-// Profiles are Go's profiles of the process, for this machine and for admins. They tell what the
-// process does and cost it time, so that nobody else gets them. They are those of net/http/pprof,
-// which would add a tenth of a megabyte for what nobody needs here.
+// Profiles returns the section with Go's runtime profiles. Profiles reveal what the process does
+// and cost CPU time, so only admins get them, or only the node's own machine until the first user
+// exists. The routes match those of net/http/pprof, which is not used because it adds about 100 KB
+// to the binary.
 func Profiles() Section {
 	return Section{
-		Path: profilesPath, Title: "Go's profiles of this process, from this machine only",
-		Here:           "profiles are given to this machine only: ask for http://127.0.0.1 there",
-		StreamBytesMax: bodyBytesMax, // a profile takes as long as it is asked to
+		Path: profilesPath, Title: "Go runtime profiles of this process (pprof)",
+		Here:           "the cluster has no users yet, so profiles are served only to the node's own machine: use http://127.0.0.1 there",
+		StreamBytesMax: bodyBytesMax, // a profile runs for as long as the client requests
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			profile(w, r, strings.TrimPrefix(r.URL.Path, profilesPath))
 		}),
@@ -38,7 +38,7 @@ func profile(w http.ResponseWriter, r *http.Request, name string) {
 	switch name {
 	case "":
 		for _, p := range pprof.Profiles() {
-			_, _ = fmt.Fprintf(w, "%s %d\n", p.Name(), p.Count()) // the client has gone if it fails
+			_, _ = fmt.Fprintf(w, "%s %d\n", p.Name(), p.Count()) // fails only if the client has disconnected
 		}
 		_, _ = fmt.Fprintln(w, "profile\ntrace")
 		return
@@ -55,21 +55,21 @@ func profile(w http.ResponseWriter, r *http.Request, name string) {
 		if name == "heap" && r.URL.Query().Get("gc") != "" {
 			runtime.GC()
 		}
-		debug, _ := strconv.Atoi(r.URL.Query().Get("debug")) // 0: for `go tool pprof`
-		_ = p.WriteTo(w, debug)                              // as above
+		debug, _ := strconv.Atoi(r.URL.Query().Get("debug")) // 0 selects the format of `go tool pprof`
+		_ = p.WriteTo(w, debug)                              // fails only if the client has disconnected
 		return
 	}
 	seconds := profileSeconds
 	if text := r.URL.Query().Get("seconds"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 || n > profileSecondsMax {
-			http.Error(w, fmt.Sprintf("seconds is %q, want 1 to %d", text, profileSecondsMax), http.StatusBadRequest)
+			http.Error(w, fmt.Sprintf("invalid value %q for seconds: it must be between 1 and %d", text, profileSecondsMax), http.StatusBadRequest)
 			return
 		}
 		seconds = n
 	}
 	if err := start(); err != nil {
-		http.Error(w, err.Error(), http.StatusConflict) // another one is under way
+		http.Error(w, err.Error(), http.StatusConflict) // another profile or trace is running
 		return
 	}
 	defer stop()

@@ -48,7 +48,7 @@ func TestProfilesForThisMachine(t *testing.T) {
 func TestNoProfilesForOthers(t *testing.T) {
 	for from, want := range map[string]int{"127.0.0.1:5": 200, "[::1]:5": 200, "[::ffff:127.0.0.1]:5": 200, "10.0.0.2:5": 403, "[fe80::1%eth0]:5": 403, "": 403} {
 		s := Profiles()
-		h := newGuard(&Config{}).before(&s, s.Handler)
+		h := newGuard(&Config{}).protect(&s, s.Handler)
 		r := httptest.NewRequest(http.MethodGet, profilesPath, nil)
 		r.RemoteAddr = from
 		w := httptest.NewRecorder()

@@ -8,32 +8,33 @@ import (
 	"cairn/platform/door"
 )
 
-// either is a listener whose clients speak HTTP or HTTPS, as they like: released URLs keep working
-// where a port gets TLS. No HTTP request begins like a TLS handshake.
-type either struct {
+// sniffListener accepts both HTTP and HTTPS on one port, so that existing http:// URLs keep working
+// when TLS is enabled. The first byte tells them apart: no HTTP request begins like a TLS
+// handshake.
+type sniffListener struct {
 	net.Listener
 	tls func() *tls.Config
 }
 
-// Accept implements net.Listener. It does not wait for the first byte, which may never come.
-func (e either) Accept() (net.Conn, error) {
+// Accept implements net.Listener. It does not wait for the first byte, which may never arrive.
+func (e sniffListener) Accept() (net.Conn, error) {
 	c, err := e.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return &eitherConn{Conn: c, tls: e.tls}, nil
+	return &sniffConn{Conn: c, tls: e.tls}, nil
 }
 
-// eitherConn looks at the first byte when the server first reads. The server has set a deadline by
-// then, and writes nothing before.
-type eitherConn struct {
+// sniffConn inspects the first byte during the server's first Read. By then the server has set a
+// deadline, and it has not written anything.
+type sniffConn struct {
 	net.Conn
-	tls    func() *tls.Config // nil once the first byte was seen
+	tls    func() *tls.Config // nil after the first byte has been read
 	secure atomic.Pointer[tls.Conn]
 }
 
 // Read implements io.Reader.
-func (c *eitherConn) Read(b []byte) (int, error) {
+func (c *sniffConn) Read(b []byte) (int, error) {
 	if s := c.secure.Load(); s != nil {
 		return s.Read(b)
 	}
@@ -55,7 +56,7 @@ func (c *eitherConn) Read(b []byte) (int, error) {
 }
 
 // Write implements io.Writer.
-func (c *eitherConn) Write(b []byte) (int, error) {
+func (c *sniffConn) Write(b []byte) (int, error) {
 	if s := c.secure.Load(); s != nil {
 		return s.Write(b)
 	}
@@ -63,7 +64,7 @@ func (c *eitherConn) Write(b []byte) (int, error) {
 }
 
 // Close implements io.Closer.
-func (c *eitherConn) Close() error {
+func (c *sniffConn) Close() error {
 	if s := c.secure.Load(); s != nil {
 		return s.Close()
 	}
