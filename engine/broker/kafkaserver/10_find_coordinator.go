@@ -70,7 +70,7 @@ func (s *Server) findCoordinator(r *request, nodes []node, snap *catalog.Snapsho
 	case kind == transactionCoordinator && !r.may(acl.Describe, acl.TransactionalID, key):
 		out.ErrorCode, out.ErrorMessage = kerr.TransactionalIDAuthorizationFailed.Code, &textTransactionDenied
 		return out
-	case kind == transactionCoordinator && !(transactional{s}).transactionsEnabled(r, snap, key):
+	case kind == transactionCoordinator && !s.transactionsEnabled(r, snap, key):
 		out.ErrorCode, out.ErrorMessage = kerr.CoordinatorNotAvailable.Code, &textNoTransactions
 		return out
 	case kind == transactionCoordinator:
@@ -111,7 +111,7 @@ func createInternal(s *Server, topic string) {
 
 // transactionsEnabled reports whether all nodes support transactions. If not, it logs that a
 // producer is waiting for them.
-func (s transactional) transactionsEnabled(r *request, snap *catalog.Snapshot, id string) bool {
+func (s *Server) transactionsEnabled(r *request, snap *catalog.Snapshot, id string) bool {
 	if snap.Level(catalog.Transactions) > 0 {
 		return true
 	}

@@ -24,10 +24,10 @@ func (s *Server) handle22InitProducerID(r *request) {
 		switch {
 		case !r.may(acl.Write, acl.TransactionalID, *id):
 			resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
-		case !(transactional{s}).transactionsEnabled(r, s.deps.Catalog.Current(), *id):
+		case !s.transactionsEnabled(r, s.deps.Catalog.Current(), *id):
 			resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
 		default:
-			transactional{s}.begin(r, req, resp)
+			s.initTransactional(r, req, resp)
 			return
 		}
 		r.respond(resp)
@@ -53,7 +53,7 @@ func (s *Server) handle22InitProducerID(r *request) {
 	})
 }
 
-func (s transactional) begin(r *request, req *kmsg.InitProducerIDRequest, resp *kmsg.InitProducerIDResponse) {
+func (s *Server) initTransactional(r *request, req *kmsg.InitProducerIDRequest, resp *kmsg.InitProducerIDResponse) {
 	q := &txn.Init{
 		Target: txn.Target{ID: *req.TransactionalID}, Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond,
 		Producer: req.ProducerID, Epoch: req.ProducerEpoch,

@@ -16,7 +16,7 @@ import (
 // If any partition cannot be added, none is, and the others get OPERATION_NOT_ATTEMPTED. Internal
 // topics are rejected, because only coordinators write to them.
 
-func (s transactional) handle24AddPartitionsToTxn(r *request) {
+func (s *Server) handle24AddPartitionsToTxn(r *request) {
 	req := r.body.(*kmsg.AddPartitionsToTxnRequest)
 	if r.tooMany("partitions", total(len(req.Topics), func(i int) int { return 1 + len(req.Topics[i].Partitions) }), s.limits.ProducePartitionsMax) {
 		return

@@ -13,7 +13,7 @@ import (
 // transaction, before TxnOffsetCommit. With transaction protocol version 2 (KIP-890),
 // TxnOffsetCommit adds the partition implicitly.
 
-func (s transactional) handle25AddOffsetsToTxn(r *request) {
+func (s *Server) handle25AddOffsetsToTxn(r *request) {
 	req := r.body.(*kmsg.AddOffsetsToTxnRequest)
 	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
 	offsets, ok := s.offsetsOf(req.Group)
@@ -38,10 +38,10 @@ func (s transactional) handle25AddOffsetsToTxn(r *request) {
 
 // offsetsOf returns the partition of __consumer_offsets that stores a group's offsets. If the topic
 // does not exist yet, offsetsOf starts its creation and returns false.
-func (s transactional) offsetsOf(group string) (txn.Partition, bool) {
+func (s *Server) offsetsOf(group string) (txn.Partition, bool) {
 	topic := visible(s.deps.Catalog.Current().Topic(catalog.GroupOffsetsTopic))
 	if topic == nil {
-		createInternal(s.Server, catalog.GroupOffsetsTopic)
+		createInternal(s, catalog.GroupOffsetsTopic)
 		return txn.Partition{}, false
 	}
 	return txn.Partition{Topic: topic.Name, Partition: topic.PartitionFor(group)}, true

@@ -12,7 +12,7 @@ import (
 // decision is durable, and the markers are written to the partitions afterwards. From version 5 on,
 // every transaction bumps the producer epoch, and the response carries the new epoch.
 
-func (s transactional) handle26EndTxn(r *request) {
+func (s *Server) handle26EndTxn(r *request) {
 	req := r.body.(*kmsg.EndTxnRequest)
 	resp := kmsg.NewPtrEndTxnResponse()
 	if !r.may(acl.Write, acl.TransactionalID, req.TransactionalID) {

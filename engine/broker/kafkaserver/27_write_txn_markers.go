@@ -12,7 +12,7 @@ import (
 // node leads. Administrators use it to abort a hanging transaction (kafka-transactions.sh abort).
 // cairn's coordinators send their markers over the link instead.
 
-func (s transactional) handle27WriteTxnMarkers(r *request) {
+func (s *Server) handle27WriteTxnMarkers(r *request) {
 	req := r.body.(*kmsg.WriteTxnMarkersRequest)
 	if r.tooMany("partitions", total(len(req.Markers), func(i int) int {
 		m := &req.Markers[i]

@@ -15,7 +15,7 @@ import (
 // transaction commits. From version 5 on, it also adds the group's partition of __consumer_offsets
 // to the transaction. With earlier versions, the client calls AddOffsetsToTxn first.
 
-func (s transactional) handle28TxnOffsetCommit(r *request) {
+func (s *Server) handle28TxnOffsetCommit(r *request) {
 	req := r.body.(*kmsg.TxnOffsetCommitRequest)
 	if r.tooMany("offsets", total(len(req.Topics), func(i int) int { return 1 + len(req.Topics[i].Partitions) }), offsetsPerRequestMax) {
 		return
@@ -71,7 +71,7 @@ func (s transactional) handle28TxnOffsetCommit(r *request) {
 
 // committableInTxn is committable for TxnOffsetCommit: it builds the response skeleton and adds the
 // existing partitions to q.
-func (s transactional) committableInTxn(r *request, resp *kmsg.TxnOffsetCommitResponse, q *group.Commit, refused int16) (where [][2]int) {
+func (s *Server) committableInTxn(r *request, resp *kmsg.TxnOffsetCommitResponse, q *group.Commit, refused int16) (where [][2]int) {
 	snap := s.deps.Catalog.Current()
 	for i, t := range r.body.(*kmsg.TxnOffsetCommitRequest).Topics {
 		out := kmsg.NewTxnOffsetCommitResponseTopic()
@@ -109,7 +109,7 @@ func (s transactional) committableInTxn(r *request, resp *kmsg.TxnOffsetCommitRe
 }
 
 // joinOffsets ensures that the group's partition of __consumer_offsets is part of the transaction.
-func (s transactional) joinOffsets(r *request, req *kmsg.TxnOffsetCommitRequest, done func(verified uint64, refused int16)) {
+func (s *Server) joinOffsets(r *request, req *kmsg.TxnOffsetCommitRequest, done func(verified uint64, refused int16)) {
 	offsets, ok := s.offsetsOf(req.Group)
 	if !ok {
 		done(0, kerr.CoordinatorNotAvailable.Code)

@@ -10,7 +10,7 @@ import (
 // DescribeProducers (61), version 0: returns the idempotent and transactional producers known to
 // each partition's leader (KIP-664). A duplicate partition gets INVALID_REQUEST.
 
-func (s transactional) handle61DescribeProducers(r *request) {
+func (s *Server) handle61DescribeProducers(r *request) {
 	req := r.body.(*kmsg.DescribeProducersRequest)
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	resp.Topics = make([]kmsg.DescribeProducersResponseTopic, len(req.Topics))

@@ -11,7 +11,7 @@ import (
 // DescribeTransactions (65), version 0: describes transactions that this node coordinates
 // (KIP-664). Topics that the client may not describe are omitted.
 
-func (s transactional) handle65DescribeTransactions(r *request) {
+func (s *Server) handle65DescribeTransactions(r *request) {
 	req := r.body.(*kmsg.DescribeTransactionsRequest)
 	if r.tooMany("transactional ids", len(req.TransactionalIDs), groupsPerRequestMax) {
 		return

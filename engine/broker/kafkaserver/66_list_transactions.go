@@ -18,7 +18,7 @@ import (
 // regular expression that must match the whole id (version 2). The response reports unknown state
 // filters. Idle ids that were evicted from memory are not listed.
 
-func (s transactional) handle66ListTransactions(r *request) {
+func (s *Server) handle66ListTransactions(r *request) {
 	req := r.body.(*kmsg.ListTransactionsRequest)
 	resp := kmsg.NewPtrListTransactionsResponse()
 	for _, name := range req.StateFilters {

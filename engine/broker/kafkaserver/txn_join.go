@@ -25,7 +25,7 @@ type txnJoin struct {
 // join ensures that partitions are part of a transaction before any records are written to them. It
 // calls the transaction coordinator for those partitions on which the transaction is not open yet.
 // q is the request to send, without its partitions. done is called once, on any goroutine.
-func (s transactional) join(ctx context.Context, q *txn.Add, all []*txnJoin, done func()) {
+func (s *Server) join(ctx context.Context, q *txn.Add, all []*txnJoin, done func()) {
 	now, bumps := s.deps.Clock.Now().Mono, q.Version >= txn.BumpsEpoch
 	g := &gather{left: 1, done: func() { s.joinAtCoordinator(ctx, q, all, done) }}
 	for _, j := range all {
@@ -40,7 +40,7 @@ func (s transactional) join(ctx context.Context, q *txn.Add, all []*txnJoin, don
 	g.one()
 }
 
-func (s transactional) joinAtCoordinator(ctx context.Context, q *txn.Add, all []*txnJoin, done func()) {
+func (s *Server) joinAtCoordinator(ctx context.Context, q *txn.Add, all []*txnJoin, done func()) {
 	asked := map[txn.Partition]*txnJoin{}
 	for _, j := range all {
 		if j.err == nil && j.verified != 0 {
@@ -98,7 +98,7 @@ func (p *produce) joinTransaction() {
 	if len(all) == 0 {
 		return
 	}
-	inTime := p.wait(func(ctx context.Context, done func()) { transactional{p.s}.join(ctx, q, all, done) })
+	inTime := p.wait(func(ctx context.Context, done func()) { p.s.join(ctx, q, all, done) })
 	for i, a := range appends {
 		if !inTime { // join may still be writing to all, so do not read it
 			a.fail(kerr.NotEnoughReplicas.Code, nil)
