@@ -1,0 +1,20 @@
+package zkserver
+
+import (
+	"net"
+	"net/netip"
+)
+
+// ServeConn serves one connection from the given client address in the background, and closes it at
+// the end. It returns ErrClosed after Close; the caller then closes the connection.
+//
+// Deprecated: use [Server.Serve] with a listener of package door, which enforces connection limits.
+func (s *Server) ServeConn(nc net.Conn, remote netip.AddrPort) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return ErrClosed
+	}
+	go func() { s.serve(newConn(s, nc, remote)) }()
+	return nil
+}
