@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
-
 )
 
 // moveAll changes the port of every server, and the first one's for clients, in one change of the

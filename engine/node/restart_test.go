@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
 )
 
 // Three nodes are upgraded in the same minute: they restart one after the other, each when the one
