@@ -362,3 +362,26 @@ func TestFilesThatCommentsNameAreThere(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+var goFunction = regexp.MustCompile(`([A-Za-z0-9_/]+\.go):([A-Za-z]\w*)`)
+
+// The data paths in doc.go refer to code as file:function. Each function must be in that file.
+func TestFunctionsThatTheMapNamesAreThere(t *testing.T) {
+	doc, err := os.ReadFile("doc.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	references := goFunction.FindAllStringSubmatch(string(doc), -1)
+	if len(references) == 0 {
+		t.Fatal("doc.go names no function: the pattern is broken")
+	}
+	for _, r := range references {
+		declaration := regexp.MustCompile(`(?m)^func (\([^)]*\) )?` + r[2] + `\(`)
+		if !slices.ContainsFunc([]string{".", "broker", "ensemble"}, func(dir string) bool {
+			text, err := os.ReadFile(filepath.Join(dir, r[1]))
+			return err == nil && declaration.Match(text)
+		}) {
+			t.Errorf("doc.go names %s, which is not there", r[0])
+		}
+	}
+}

@@ -1,293 +1,415 @@
-// Package engine holds the rooms of one cairn node, and no code of its own. Read this page first:
-// it names the rooms, who owns what, and the way of each request.
+// Package engine contains the packages of one cairn node, and has no code of its own. Read this
+// page first. It maps the packages, says who owns each piece of state, follows each kind of request
+// through the code, and ends with a glossary.
 //
-// # The rooms
+// # Packages
 //
-// A room is a package with one job. There are two wings on one ground floor: ensemble is everything
-// ZooKeeper, broker is everything Kafka, and neither imports the other. engine/node assembles a
-// node from a Config and its Deps, and adapts the ensemble's tree to what the broker needs.
+// A node has two main parts, and neither imports the other:
 //
-//	node                    one node, assembled: start order, stop in reverse; wiring only
-//	datadir                 who a node is: its data directory, and box.toml in it
-//	doctor                  what a person should know, from the facts of a node; pure
-//	strain                  what a machine runs short of: disk, memory, cold air, flash; pure
-//	formation               which nodes are one cluster, and where they are; how machines found one; pure
-//	rollout                 which node takes a new version next; pure
-//	lobby                   where a machine waits that belongs to no cluster yet
-//	access                  who a client is: users, and how they log in; rules, on a tree that it is given
-//	access/authority        certificates: what the cluster signs, and whom a client's is for; pure
-//	access/acl              what a client may do: the rules of Kafka's ACLs; pure
-//	limits                  every maximum, by name
-//	ordered                 a map whose versions share what is the same; what snapshots are made of
-//	invariant               what must be true
-//	sim                     N whole nodes, one seed, faults; sim/history: what clients saw, and its rules; tests only
-//	link                    bytes between nodes, one handler per protocol
-//	console                 HTTP and HTTPS: /metrics, /healthz, /doctor, /commands, /cluster, …; who may ask
+//   - The ensemble implements ZooKeeper: a tree of znodes that is replicated with raft.
+//   - The broker implements Kafka, and keeps its metadata in that replicated tree.
 //
-//	ensemble                owner of the raft loop: propose, apply, read index, sessions, watches, snapshots
-//	ensemble/jute           ZooKeeper's records on the wire
-//	ensemble/znode          the tree: pure, deterministic
-//	ensemble/membership     what nodes do about who belongs: joining, promises, the leader's next change
-//	ensemble/quorum         who belongs: the configuration, the roster of raft ids, the next safe change; pure
-//	ensemble/keeper         what a leader keeps in order: sessions, containers, TTLs; pure
-//	ensemble/repair         how a tree becomes right again: compared with the others, from a backup, from one disk; pure
-//	ensemble/raftlog        entries and snapshots on disk
-//	ensemble/zkdata         ZooKeeper's snapshots and transaction logs, read and written
-//	ensemble/carry          trees in and out: backups as files, ZooKeeper's data made into them and back
-//	ensemble/spool          trees out of a running ensemble and into it, by way of files
-//	ensemble/zkserver       sockets on :2181; zkadmin: four-letter words and their JSON; zoocfg: ZooKeeper's own file
+// Package node assembles both, together with the services under engine/internal. In the lists
+// below, "pure" means that a package does no I/O and reads no clock.
 //
-//	broker                  one broker, assembled: start, registration, log directories, what the controller is asked for
-//	broker/peer             questions that brokers ask each other, by name; vouchers; connections for Kafka's protocol
-//	broker/trim             record deletion that waits for replicas
-//	broker/batch            Kafka's record batches
-//	broker/wire             Kafka's frames, checked before they are decoded
+// The node as a whole:
+//
+//	node                    starts the components in order and stops them in reverse; wiring only
+//	datadir                 the data directory, and the node's identity in box.toml
+//	link                    connections between nodes, with one handler per protocol
+//	console                 the HTTP and HTTPS server: limits, authentication, authorization
+//	lobby                   the bootstrap phase of a node that has no cluster yet
+//	formation               cluster membership and addresses; the bootstrap protocol; pure
+//	rollout                 the order of a rolling upgrade; pure
+//	doctor                  turns facts about a node into findings for the operator; pure
+//	strain                  resource pressure: disk, memory, temperature, flash wear; pure
+//	access                  users, roles and password authentication; pure
+//	access/acl              Kafka's ACL rules; pure
+//	access/authority        the cluster's CA, and the mapping of certificates to users; pure
+//	access/bearer           OAuth bearer tokens (JWT)
+//	access/quota            Kafka's client quotas
+//	limits                  every resource limit, by name; pure
+//	ordered                 an immutable sorted map, from which snapshots are built; pure
+//	invariant               assertions; pure
+//	sim                     deterministic simulation of a cluster, with faults; for tests only
+//	sim/history             checks the histories that simulated clients observed; pure
+//
+// The services. Each owns its state and gets its dependencies from node. A new feature belongs
+// here:
+//
+//	internal/metastore      cairn's own state in the tree; the broker's adapter to the ensemble
+//	internal/cluster        bootstrap, join, eviction, node keys, address changes, cloned disks
+//	internal/accounts       storage and HTTP routes for users, delegation tokens and the CA
+//	internal/health         /healthz, /readyz, /doctor, /metrics and the summary of each node
+//	internal/hostmon        samples the machine, and reduces the load under resource pressure
+//	internal/endpoints      /listeners and the mDNS announcements
+//	internal/admin          /cluster, /rebalance, /scrub and ZooKeeper's /commands
+//	internal/restart        the lock of a rolling restart
+//	internal/local          the Unix socket
+//	internal/zkservice      ZooKeeper's client listeners, their TLS keys, and the server
+//	internal/zkconfig       applies zoo.cfg to the ensemble and the server
+//	internal/transport      connects the ensemble and the broker to the link
+//	internal/bind           opens listeners that a reconfiguration can move
+//	internal/httpjson       helpers for JSON routes
+//
+// The ensemble:
+//
+//	ensemble                the raft loop: writes, linearizable reads, sessions, watches, snapshots
+//	ensemble/jute           ZooKeeper's wire format; pure
+//	ensemble/znode          the tree, as a deterministic state machine; pure
+//	ensemble/quorum         the configuration, the roster of raft IDs, the next safe change; pure
+//	ensemble/membership     carries out membership changes, including joins with an empty disk
+//	ensemble/keeper         the leader's expiry of sessions, containers and TTL znodes; pure
+//	ensemble/repair         repairs a tree from other nodes, a backup or a single disk; pure
+//	ensemble/raftlog        raft entries and snapshots on disk
+//	ensemble/zkdata         reads and writes ZooKeeper's snapshots and transaction logs; pure
+//	ensemble/carry          import and export: backup files, and conversion of ZooKeeper's data
+//	ensemble/spool          backup and restore of a running ensemble
+//	ensemble/zkserver       the server for ZooKeeper clients (port 2181)
+//	  zkserver/zkadmin      four-letter words and AdminServer commands
+//	  zkserver/zoocfg       parses zoo.cfg
+//
+// The broker:
+//
+//	broker                  assembles one broker: startup, registration, log directories
+//	broker/kafkaserver      the server for Kafka clients (port 9092), with one file per API
+//	broker/wire             validates request frames before they are decoded; pure
+//	broker/batch            Kafka's record batch format; pure
 //	broker/seglog           a partition's log on disk
-//	broker/compact          what stays of a compacted log, and the pass over its segments
-//	broker/partition        a partition's rules: producers, epochs, high watermark, who is in sync; pure
-//	broker/replica          owner of the partitions, in shards: leaders and followers
-//	broker/fetcher          owner of what this node follows: whom it asks, what it vouches for
-//	broker/remote           asks other nodes' brokers in Kafka's protocol, for the fetcher
-//	broker/topics           owner of the log directories: opens, leads, retains and deletes what the catalog says
-//	broker/catalog          what the znodes under /cairn/kafka say, as immutable snapshots; pure
-//	broker/controller       owner of the cluster's decisions, on the raft leader's node
-//	broker/settings         every setting that Kafka's tools know
-//	broker/group            consumer groups; pure
-//	broker/txn              transactions, as their coordinator decides; pure. No client reaches them yet
-//	broker/coordinator      owner of the groups, on __consumer_offsets, and of the transactions
-//	broker/kafkaserver      sockets on :9092, one file per API
+//	broker/compact          log compaction
+//	broker/partition        a partition's rules: producers, epochs, high watermark, ISR; pure
+//	broker/replica          runs the leader and follower replicas, in shards
+//	broker/fetcher          replicates from the leaders, and reports durable offsets to them
+//	broker/remote           sends the fetcher's requests in the Kafka protocol
+//	broker/peer             requests between brokers, over the link
+//	broker/trim             makes DeleteRecords wait for the replicas
+//	broker/topics           the log directories: opens, leads, retains and deletes partitions
+//	broker/catalog          the metadata under /cairn/kafka, as immutable snapshots; pure
+//	broker/controller       the cluster controller, which runs on the raft leader's node
+//	broker/settings         every Kafka setting, with its default and its effect
+//	broker/group            the state machine of consumer groups; pure
+//	broker/group/assign     server-side partition assignors; pure
+//	broker/txn              the state machine of transactions; pure
+//	broker/coordinator      the group coordinator and the transaction coordinator
 //
-//	internal/budget         the bytes of state that clients leave behind, against one limit per node
-//	internal/scrub          reads all files now and then, at a limited rate
+// Internal libraries, which the ensemble and the broker may also import:
+//
+//	internal/budget         one memory limit per node for the state that clients leave behind
+//	internal/scrub          periodically verifies all files, at a limited rate
 //	internal/logrepair      repairs a partition's log in place, from the other replicas
-//	internal/smallfile      the node's small files, each with a checksummed copy
-//	internal/quarantine     copies of corrupt files, from before their repair
-//	internal/damage         reports of corrupt files; internal/bitflip: one flipped bit, by its CRC
+//	internal/smallfile      small files with a checksummed copy
+//	internal/quarantine     keeps copies of corrupt files from before their repair
+//	internal/damage         reports of corrupt files; pure
+//	internal/bitflip        locates a single flipped bit from a CRC; pure
+//	internal/plural         plurals in messages; pure
 //
-//	platform/door           lets connections in: one accept loop for all servers, limits, handshakes, changes of the address
-//	platform/appliance      a machine whose only program is cairn, from the kernel's start to the power button
-//	platform/…              vfs identity sockio clock mailbox syncer observe heap host probe tune service relocate
-//	                        discovery plaintext loopback keystore unixsocket terminal: each knows
-//	                        nothing of the engine
+// The packages under platform abstract the operating system and know nothing of the engine. The
+// most used are vfs (files), door (listeners), mailbox (event loops), syncer (fsync), clock and
+// observe (logs and metrics). platform/appliance runs a machine on which cairn is the only program.
 //
-// Imports run down only: cmd → node → servers → owners → rules → durable → vocabulary → platform.
-// architecture_test.go asserts it, each ban with its reason. semantics_test.go lists ZooKeeper's
-// rules by number, and asserts that tests name them.
+// Imports point in one direction only:
 //
-// # The owners
+//	cmd → node → services → servers → owners → pure rules → storage → formats → platform
 //
-// A mutable thing has one owner: a mailbox and a Step. Others send it a message, or read an
-// immutable snapshot that it has published.
+// architecture_test.go enforces this, and gives the reason for each ban. hubs_test.go limits the
+// size of the wiring packages. semantics_test.go lists ZooKeeper's rules by number, and checks that
+// each has a test.
 //
-//	thing                                   owner                    read by others as
-//	the znode tree, watches, sessions       ensemble.Ensemble        View, under its read lock (the engine's one lock)
-//	the raft log and snapshots              ensemble, through syncer -
-//	a partition's state and log             replica shard            replica.View
-//	log directories, open partitions        topics.Topics            Lookup
-//	what the cluster decides                controller.Controller    the znodes
-//	the catalog                             the applying goroutine   catalog.Snapshot
-//	groups and their offsets                coordinator.Coordinator  -
-//	what this node follows                   fetcher.Fetcher          -
-//	flushes of one device                   syncer.Syncer            -
-//	connections between nodes               link.Link                -
-//	what a machine has promised before it belongs to a cluster  lobby.Lobby  -
+// # Owners
 //
-// # A produced batch
+// Most mutable state has one owner: an event loop with a mailbox and a Step function. Other code
+// sends the owner a message, or reads an immutable snapshot that the owner has published.
 //
-//  1. kafkaserver reads the frame into a pooled buffer and checks it before decoding (wire).
-//  2. kafkaserver/00_produce.go checks acks, size and CRC, and hands the batch to its partition's
-//     replica.
-//  3. The shard's Step (replica/append.go) asks partition.Producers, stamps offset and epoch in
-//     place, and writes the batch with its neighbours by one seglog.Append.
-//  4. The shard asks the syncer for one flush of all of it.
-//  5. The flush comes back as a message. partition.State moves the high watermark, the shard
-//     publishes its view, and answers the waiting requests in order.
+//	state                            owner                     others read it through
+//	znodes, watches, sessions        ensemble.Ensemble         View, under a read lock
+//	raft log and snapshots           ensemble.Ensemble         -
+//	a partition's state and log      a shard in replica        replica.View
+//	log directories, open replicas   topics.Topics             Lookup
+//	the controller's decisions       controller.Controller     the znodes
+//	the catalog                      the ensemble's goroutine  catalog.Snapshot
+//	groups and committed offsets     coordinator.Coordinator   -
+//	transactions                     coordinator.Transactions  -
+//	followed partitions              fetcher.Fetcher           -
+//	flushes of one device            syncer.Syncer             -
+//	connections between nodes        link.Link                 -
+//	promises made during bootstrap   lobby.Lobby               -
 //
-// With acks=all, step 5 also waits for the followers: see "A follower copies".
+// The sections below refer to code as file:function, with paths relative to engine, engine/broker
+// or engine/ensemble.
 //
-// # A fetch
+// # Producing a batch
 //
-//  1. kafkaserver/01_fetch.go takes the replica's View, and asks its Log for a Span {file, position,
-//     length} below the high watermark. Older records are verified first (seglog/verify.go).
-//  2. sockio sends the header and the span by sendfile; small spans are copied.
-//  3. With nothing to send, the request leaves a Waiter. The shard wakes it when its view moves.
+//  1. kafkaserver reads the request into a pooled buffer. Package wire validates the frame before
+//     it is decoded.
+//  2. kafkaserver/00_produce.go:handle00Produce checks acks, size and CRC, and passes the batch to
+//     the partition's replica.
+//  3. replica/append.go:write validates the producer's sequence number, and sets the offset and the
+//     leader epoch in place. It writes consecutive batches with one call of seglog/log.go:Append.
+//  4. The shard asks the syncer for one flush that covers all of these batches.
+//  5. The end of the flush arrives as a message (replica/shard.go:onFlushed). partition.State
+//     advances the high watermark. The shard publishes a new view and completes the waiting
+//     requests in order (replica/shard.go:settle).
 //
-// # A Kafka client logs in
+// With acks=all, step 5 also waits for the followers. See "Replication".
 //
-//  1. Its listener asks for it. Until the end of the login kafkaserver takes three requests and reads
-//     no other (kafkaserver/login.go).
-//  2. access looks up the user in the tree, under /cairn/secret, and checks the password's proof
-//     (access/login.go).
-//  3. The connection keeps who the client is. After each change of a user the server ends the
-//     connections of those who are gone.
+// # Fetching
 //
-// # A program of the node's own machine asks
+//  1. kafkaserver/01_fetch.go:readView takes the replica's View, and asks its log for a span (file,
+//     position and length) below the high watermark. Older records are verified first
+//     (seglog/verify.go).
+//  2. platform/sockio sends the header and the span with sendfile. Small spans are copied instead.
+//  3. If there is nothing to send, the request is parked (kafkaserver/01_fetch.go:park). The shard
+//     wakes it when the view changes.
 //
-//  1. It opens the unix socket, which root and the group cairn may (platform/unixsocket).
-//  2. The console serves it without a login, and changes the protocol where the program wants Kafka's
-//     or ZooKeeper's (console/upgrade.go, internal/local/socket.go).
-//  3. A Kafka client asks each broker for what it leads. The node passes such a connection on to the
-//     other node over the link. There it counts as an admin's, too.
+// # Replication
 //
-// # A follower copies
+//  1. The fetcher sends each leader one request for all partitions that this node follows there,
+//     starting at their log end offsets (replica/copy.go:Position). The request lists only what has
+//     changed since the previous one. Out-of-sync replicas use a separate request, so that their
+//     catching up does not delay acks=all.
+//  2. Package remote sends the request as a Fetch in a fetch session, over the link.
+//  3. The leader responds with the records up to its log end offset, or with the point at which the
+//     logs diverge (kafkaserver/01_fetch.go:readFollower). It reads only the partitions that have
+//     changed (kafkaserver/followersession.go).
+//  4. The follower validates and appends the batches (replica/copy.go:copyBatches), or truncates
+//     its log (replica/copy.go:truncate). If the leader has purged tombstones or markers that the
+//     follower never received, the follower rejects the batches (replica/purge.go), and the replica
+//     is copied again from the start (topics/outdated.go).
+//  5. After the flush, the follower publishes its durable offset (replica/copy.go:reportDurable),
+//     and the fetcher sends that offset to the leader. Out-of-sync replicas are flushed separately
+//     from the others (syncer.Behind).
+//  6. The leader advances the high watermark to the lowest durable offset of the in-sync replicas
+//     (replica/copy.go:onDurableOffset).
 //
-//  1. The fetcher asks each leader about all partitions that this node follows there, from the ends
-//     of their logs (replica/copy.go). It says only what has changed since its last question.
-//     Replicas that are not in sync have a question of their own: nobody who waits for acks=all
-//     waits behind them.
-//  2. remote carries the question as a Fetch in a session, on a connection of the link.
-//  3. The leader's kafkaserver answers up to the log's end, or says where the logs part. It looks
-//     only at partitions with news (kafkaserver/followersession.go).
-//  4. The follower's shard checks and appends the batches, or cuts its log. If the leader has
-//     purged tombstones or markers that the follower never received, the shard refuses the batches
-//     (replica/purge.go), and topics has the replica copied again (topics/outdated.go).
-//  5. After the flush, its view says up to where it vouches: that much is on its disk for good. The
-//     fetcher tells the leader. Flushes of replicas that are not in sync run beside the others'
-//     (syncer.Behind).
-//  6. The leader's shard moves the high watermark to what all in-sync replicas vouch for.
+// # Transactions
 //
-// # A partition moves
+//  1. The producer gets its ID and epoch from the transaction coordinator
+//     (kafkaserver/22_init_producer_id.go). The coordinator is on the node that leads the
+//     transactional ID's partition of __transaction_state.
+//  2. For each request, package txn decides on the state change. The coordinator appends the change
+//     to __transaction_state, and responds once the high watermark has passed it
+//     (coordinator/transactions.go).
+//  3. Before the first write of a transaction to a partition, the partition's leader contacts the
+//     coordinator (kafkaserver/txn_join.go:joinTransaction). From Produce version 12 on, this adds
+//     the partition to the transaction (KIP-890). An older client sends AddPartitionsToTxn itself,
+//     and the leader only verifies that it did.
+//  4. The batches are appended as in "Producing a batch". Consumer offsets that are part of the
+//     transaction go to __consumer_offsets (kafkaserver/28_txn_offset_commit.go).
+//  5. On EndTxn, the coordinator logs PrepareCommit or PrepareAbort, and then responds
+//     (kafkaserver/26_end_txn.go). It aborts a transaction by itself after the transaction's
+//     timeout.
+//  6. The coordinator asks the leader of each partition to append a commit or abort marker
+//     (broker/transactions.go:mark), and retries until all have done so. After a failover, the new
+//     coordinator finds the prepare record and sends the markers again.
+//  7. A marker ends the transaction in its partition, so that the last stable offset can advance.
+//     An abort is also added to the transaction index (replica/append.go:noteMarker).
+//  8. A fetch with read_committed stops at the last stable offset, and lists the aborted
+//     transactions for the consumer to skip.
 //
-//  1. An operator wants it (controller/plan_reassign.go), or the controller does
+// # Authenticating a Kafka client
+//
+//  1. On a SASL listener, only ApiVersions, SaslHandshake and SaslAuthenticate are accepted until
+//     the client has authenticated (kafkaserver/login.go:checkAuthenticated).
+//  2. Package access looks up the user under /cairn/secret in the tree, and verifies the password
+//     or its proof (access/login.go).
+//  3. The connection remembers its principal. When a user is deleted, the server closes that user's
+//     connections (kafkaserver/login.go:closeDeletedUsers).
+//
+// # Serving a local program
+//
+//  1. The program opens the Unix socket, which is restricted to root and the group cairn
+//     (platform/unixsocket).
+//  2. The console treats the program as an admin, without a login. On request, it upgrades the
+//     connection to the Kafka or the ZooKeeper protocol (console/upgrade.go:Upgrade).
+//  3. A Kafka client must talk to the leader of each partition. The node forwards a connection for
+//     another broker over the link (internal/local/socket.go:routeKafka), and that broker also
+//     treats it as an admin's.
+//
+// # Changing topics, brokers or settings
+//
+//  1. The controller writes the change under /cairn/kafka, as in "A ZooKeeper write".
+//  2. Every node applies the write, and catalog/project.go:Project builds the next snapshot.
+//  3. Package topics opens, leads or deletes replicas to match that snapshot.
+//
+// # Reassigning a partition
+//
+//  1. An operator requests the move (controller/plan_reassign.go), or the controller plans it
 //     (controller/plan_heal.go, controller/spread.go, controller/weigh.go). The topic's znode then
-//     names the replicas to add and to remove, with a log directory for each.
-//  2. topics opens the new replicas empty. They are copied as above, within the throttles.
-//  3. The leader lets them into the in-sync replicas.
-//  4. Once all that are to stay are in sync, the controller removes the others, and elects another
-//     leader if the old one goes (controller/election.go).
-//  5. topics deletes what its node no longer holds.
+//     lists the replicas to add and to remove, each with its log directory.
+//  2. Package topics creates the new replicas empty. They catch up as in "Replication", subject to
+//     the replication throttles.
+//  3. The leader adds them to the ISR.
+//  4. Once all target replicas are in sync, the controller removes the others. If that removes the
+//     leader, it elects a new one (controller/election.go:elect).
+//  5. Package topics deletes the replicas that are no longer assigned to its node.
 //
-// # Records are deleted
+// # Deleting records
 //
-//  1. The leader's shard raises the log start offset and has a checkpoint written
-//     (replica/starts.go).
-//  2. Followers hear of it with the next answer, and delete as far as they know it acknowledged.
-//  3. The node that was asked waits for every replica that is there, or may lead when it is back,
-//     to have the new start on its disk (broker/trim). It judges that by a catalog which is not
-//     older than the deletion. An unclean election may choose any replica; those are not waited for.
-//  4. Then it answers.
+//  1. The leader raises the log start offset and writes a checkpoint
+//     (replica/starts.go:onDeleteRecords).
+//  2. Followers learn the new offset from the next fetch response. Each deletes records up to that
+//     offset, but not beyond its own high watermark (replica/copy.go:followStart).
+//  3. The node that received the request waits until the new offset is durable on every replica
+//     that is online or could be elected when it returns (broker/trim). It uses a catalog that is
+//     at least as recent as the deletion. It does not wait for replicas that only an unclean
+//     election could choose.
+//  4. That node responds to the client.
 //
-// Two rules keep deleted records deleted. A replica that is not in sync vouches for nothing before
-// the leader's start is on its disk. A node that was away vouches for nothing before its leader has
-// answered it under its new registration (fetcher).
+// Two more rules keep deleted records from reappearing. An out-of-sync replica reports no durable
+// offset until the leader's log start offset is durable on its own disk. A node that was offline
+// reports no durable offset until its leader has responded to it under its new registration.
 //
-// # A node stops
+// # Compacting a log
 //
-//  1. The controller elects other leaders for its partitions, and takes it out of the in-sync
-//     replicas (broker/leave.go).
-//  2. Its listeners close once the requests in hand are answered.
-//  3. It hands on the leadership of the ensemble.
-//  4. The end of its link ends its registration.
+//  1. Shortly after a write, package topics scans the compacted logs of a directory, and picks the
+//     log that most needs compaction (topics/compaction.go:compactScan,
+//     compact/examine.go:Examine).
+//  2. A compact.Pass reads the keys of the dirty section, and writes new segments next to the old
+//     ones. It works in steps, outside the owner's goroutine, at a limited rate.
+//  3. The shard swaps in each new segment (seglog/replace.go:Replace). Only this step is visible to
+//     reads and appends.
+//  4. A checkpoint records the offset up to which the log is compacted.
 //
-// # A log is compacted
+// Each replica compacts its log independently.
 //
-//  1. A moment after a write, topics looks over the compacted logs of a directory and takes the one
-//     that is most due (topics/compaction.go, compact.Examine).
-//  2. A compact.Pass reads the keys of the dirty part and writes new segments beside the old ones,
-//     in steps, off the owner, at a bounded rate.
-//  3. The shard puts each new segment in place (seglog's Log.Replace). Readers and appends could
-//     notice only this step.
-//  4. A checkpoint keeps the offset up to which the log is compacted.
+// # Repairing a corrupt log
 //
-// Every replica compacts by itself.
-//
-// # A corrupt log is repaired
-//
-//  1. A fetch, the scrub, compaction, a coordinator's load or the opening of the log finds damage
-//     (seglog/verify.go, seglog/scrub.go).
-//  2. topics closes the replica and reports it offline, and the controller elects another leader
-//     (topics/repair.go).
-//  3. logrepair asks the other replicas for the damaged batches (broker/intact.go), and rewrites the
-//     segment. Without a good copy it waits for offline replicas, or records the loss.
-//  4. topics opens the replica again, which rebuilds its indexes.
+//  1. Corruption is detected by a fetch, the scrub, compaction, a coordinator that loads its state,
+//     or the opening of the log (seglog/verify.go, seglog/scrub.go).
+//  2. Package topics closes the replica and reports it offline (topics/repair.go). If it was the
+//     leader, the controller elects another one.
+//  3. Package logrepair fetches the affected batches from the other replicas (broker/intact.go),
+//     and rewrites the segment. If no intact copy is available, it waits for offline replicas or
+//     records the loss.
+//  4. Package topics reopens the replica, which rebuilds its indexes.
 //
 // # A ZooKeeper write
 //
-//  1. zkserver decodes it and hands it to the ensemble.
-//  2. A node that does not lead sends it to the leader, in a stream that keeps the order
-//     (ensemble/forward.go). The leader stamps its time, gathers writes (ensemble/gather.go), and
-//     proposes them.
-//  3. raftlog writes the entries. The syncer flushes the raft log before anything else.
-//  4. On commit, znode.Apply validates and changes the tree, under one lock for the whole batch.
-//  5. Watch events go to the sessions' outboxes, and then the reply.
+//  1. zkserver decodes the request and passes it to the ensemble.
+//  2. A follower forwards the write to the leader over an ordered stream
+//     (ensemble/forward.go:forward). The leader sets the timestamp, batches writes
+//     (ensemble/gather.go), and proposes them to raft.
+//  3. raftlog writes the entries. The syncer flushes the raft log ahead of all other files.
+//  4. After the commit, znode/apply.go:Apply validates the write and changes the tree. The write
+//     lock is taken once for the whole batch.
+//  5. Watch events are queued for their sessions, followed by the response.
 //
-// If the leader falls silent, the write is held until the next leader's log tells its outcome
-// (ensemble/held.go).
+// If the leader becomes unreachable, the write is held until the next leader's log shows its
+// outcome (ensemble/held.go:hold).
 //
-// # A tree is restored
+// # Restoring a tree
 //
-//  1. The HTTP port takes the file, reads it whole, and makes a backup of it if it comes from
-//     ZooKeeper (ensemble/spool, ensemble/carry).
-//  2. The ensemble proposes its frames one by one. Every node stages them beside its tree
-//     (znode/staging.go).
-//  3. One entry swaps the staged znodes for the users' znodes, and ends all client sessions.
+//  1. The HTTP port receives the file, and reads it completely. A file from ZooKeeper is converted
+//     to a backup (ensemble/spool, ensemble/carry).
+//  2. The ensemble proposes the backup's frames one by one. Every node stages them next to its tree
+//     (znode/staging.go:stage).
+//  3. A final entry replaces the clients' znodes with the staged ones, and closes all client
+//     sessions (znode/staging.go:swap).
 //
-// # A server joins
+// # Adding a server to the ensemble
 //
-//  1. Its directory is empty. It asks the others how it stands (ensemble/membership), and takes no
-//     part in raft.
-//  2. A reconfig gives it a raft id in the roster (ensemble/quorum), or the leader does if the
-//     server has lost its disk.
-//  3. The leader makes it a learner, which gets the log or a snapshot.
-//  4. Near the end of the log it gets a vote, by a change of raft's membership. Where servers are taken
-//     in by themselves, quorum/roles.go says which of them vote.
+//  1. A node with an empty directory asks the other nodes for its membership status
+//     (ensemble/membership). It does not take part in raft yet.
+//  2. A reconfiguration assigns it a raft ID in the roster (ensemble/quorum). For a member that has
+//     lost its disk, the leader assigns a new raft ID by itself.
+//  3. The leader adds the node as a learner, and sends it the log or a snapshot.
+//  4. When the node has nearly caught up, a raft configuration change makes it a voter. In a
+//     cluster that admits nodes automatically, quorum/roles.go decides which nodes vote.
 //
-// A node whose log belongs to another ensemble stays out. Ensembles have ids, and the link connects
-// only nodes of one.
+// Each ensemble has an ID, and the link connects only nodes with the same ID. So a node whose log
+// belongs to another ensemble cannot join. Package internal/cluster describes how a new node first
+// authenticates with the join secret.
 //
-// # Machines found a cluster
+// # Bootstrapping a cluster
 //
-//  1. A machine with a secret and without a cluster waits (internal/cluster/bootstrap.go, lobby). It looks for others
-//     on the LAN and at given addresses, and each tells the other how it stands.
-//  2. The rules (formation/founding.go) have them agree on a set of machines, or on a cluster to join.
-//     What a machine promises is on its disk (formation.json) before others hear of it.
-//  3. It writes down its place (cluster.json) and starts as a node. The first leader's tree gets the
-//     secret and the keys.
+//  1. A node that has a join secret but no cluster waits (internal/cluster/bootstrap.go:Bootstrap,
+//     package lobby). It searches for other nodes on the LAN and at the configured addresses, and
+//     exchanges its status with them.
+//  2. The nodes agree on a set of initial members, or on an existing cluster to join
+//     (formation/bootstrap.go). A node writes each promise to formation.json before it sends the
+//     promise.
+//  3. The node saves its membership in cluster.json and starts. Once there is a leader, the join
+//     secret and the members' keys are written to the tree
+//     (internal/cluster/bootstrap.go:FinishBootstrap).
 //
-// # A node moves
+// # Changing a node's address
 //
-//  1. A node with a key writes its addresses into the tree, and others look for it at all of them
-//     (internal/cluster/addresses.go).
-//  2. One that hears of no leader asks the LAN where the others are. The key proves who answers.
-//  3. When it has lost the address that the configuration names, it puts another one there.
+//  1. A node with a key publishes its addresses in the tree, and the other nodes try all of them
+//     (internal/cluster/addresses.go:publishAddresses).
+//  2. A node without a leader searches the LAN for the other nodes, and authenticates them by their
+//     keys.
+//  3. A node that has lost its configured address replaces that address in the ensemble's
+//     configuration (internal/cluster/addresses.go:replaceLostAddress).
 //
-// # A change of topics, brokers or settings
+// # Stopping a node
 //
-//  1. The controller writes it under /cairn/kafka, as a ZooKeeper write.
-//  2. Every node applies it, and catalog.Project makes the next Snapshot.
-//  3. topics opens, leads or deletes what the Snapshot says.
+//  1. The controller moves the leadership of the node's partitions to other nodes, and removes the
+//     node from the ISRs (broker/leave.go:leave).
+//  2. The listeners close after the requests in progress have been answered.
+//  3. The node transfers the leadership of the ensemble (node/ensemble.go:resign).
+//  4. Closing the link ends the broker's registration.
 //
-// # Not obvious
+// # Easily missed
 //
-//   - A batch's base offset and leader epoch lie outside its CRC: stamping needs no new CRC.
-//   - Acknowledged means flushed. A high watermark never passes what the syncer has reported
+//   - A batch's base offset and leader epoch are not covered by its CRC, so the leader sets them
+//     without recomputing the CRC.
+//   - Acknowledged means flushed. The high watermark never passes what the syncer has reported as
 //     durable, except in topics with cairn.durability=replicated.
-//   - min.insync.replicas=auto follows the number of a partition's replicas; during a move, the
-//     smaller end of the move (catalog.Partition.Factor). Leader and controller must come to the
-//     same number: eligible leaders are only those that left while it was not reached.
-//   - A node that starts leads nothing until the controller has written a leader epoch above every
-//     epoch in its log.
+//   - min.insync.replicas=auto depends on the partition's replication factor. During a
+//     reassignment, the smaller of the old and the new factor applies (catalog.Partition.Factor).
+//     The leader and the controller must compute the same value, because a replica is an eligible
+//     leader only if it left the ISR while the ISR was below that minimum.
+//   - After a start, a node leads no partition until the controller has written a leader epoch that
+//     is higher than every epoch in the node's log.
 //
 // # Glossary
 //
-//	acknowledged  answered to the client as done; it must survive a power cut
-//	acks          how many replicas a producer wants to have its batch: 0, 1, -1 (all in sync)
-//	czxid         the zxid that created a znode; that of a broker's registration is its broker epoch
-//	ELR           eligible leader replicas (KIP-966)
-//	epoch         a leader's number: of a partition (leader epoch), of the controller, of a producer, of a broker
-//	HW            high watermark: the offset before which every record is acknowledged
-//	index         position in the raft log
-//	ISR           in-sync replicas
-//	dirty         of a compacted log: written since the last compaction
-//	LEO           log end offset: the offset that the next record gets
-//	LSO           last stable offset: below it no transaction is undecided
-//	offset        number of a record in its partition
-//	position      byte in a file
-//	session       a ZooKeeper client's, with a timeout; or a node's, with a lease
-//	span          a range of bytes of a segment file, kept readable
-//	term          raft's epoch
-//	tombstone     a record without value: its key is deleted
-//	view          an owner's published state
-//	vouch         of a follower: to say that its log is on its disk for good, up to an offset
-//	zxid          number of a transaction of the tree, one per applied entry
+//	acknowledged    reported to the client as complete; must survive a power cut
+//	acks            the replicas that a producer waits for: 0, 1 or -1 (all in-sync replicas)
+//	bootstrap       creating a new cluster from nodes that share a join secret
+//	CA              the cluster's certificate authority
+//	catalog         the broker's metadata: topics, partitions, brokers, settings and ACLs
+//	czxid           the zxid that created a znode; for a broker's registration, the broker epoch
+//	dirty           the section of a compacted log that was written since the last compaction
+//	durable offset  the offset up to which a replica has flushed its log
+//	ELR             eligible leader replicas (KIP-966)
+//	ensemble        the nodes that replicate the tree: voters and observers
+//	epoch           a generation number: of a partition leader, the controller, a producer or a broker
+//	HW              high watermark: every record before this offset is acknowledged
+//	index           the position of an entry in the raft log
+//	ISR             in-sync replicas
+//	join secret     the shared secret with which a new node authenticates to a cluster
+//	LEO             log end offset: the offset of the next record
+//	link            the connections between nodes
+//	LSO             last stable offset: no transaction before this offset is undecided
+//	machine         the hardware or virtual machine on which a node runs
+//	marker          a control record that commits or aborts a transaction in one partition
+//	node            one cairn process; it can be both a Kafka broker and a ZooKeeper server
+//	offset          the number of a record in its partition
+//	owner           the event loop that alone changes a piece of state
+//	position        a byte offset in a file
+//	scrub           the periodic verification of all files
+//	session         a ZooKeeper client's session, with a timeout, or a node's session, with a lease
+//	span            a byte range of a segment file, which stays readable until it is released
+//	term            raft's epoch
+//	tombstone       a record with a null value, which deletes its key
+//	view            the immutable state that an owner has published
+//	zxid            the ID of a transaction on the tree; each applied entry has one
+//
+// Some exported names predate this terminology, and are kept for compatibility:
+//
+//	Answer, Ask, Question   response, request
+//	Box                     node, or node ID
+//	Carry                   import and export
+//	Door                    listener
+//	Founding, Forming       bootstrap
+//	Grave                   fatal, of an ignored setting
+//	Heed                    enforce
+//	Place                   a node's membership record; in door.Places, a connection slot
+//	Room                    a component, a subtree, or free space
+//	Seldom                  rate-limited logging
+//	Stranger                an unauthenticated connection
+//	Turn                    the lock of a rolling restart
+//	Unkept                  an ignored setting
+//	Vouch, Voucher          report a durable offset; such a report
 package engine
