@@ -90,7 +90,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if r := cairn("", "restore", "--json", "--data", data, file); r.code != exitOK || r.rows(t)[0]["nodes"] != 4.0 || r.rows(t)[0]["zxid"] == "0x0" {
 		t.Errorf("%+v", r)
 	}
-	if r := cairn("", "restore", "--data", data, file); r.code != exitFailed || !strings.Contains(r.errs, "holds a tree already") {
+	if r := cairn("", "restore", "--data", data, file); r.code != exitFailed || !strings.Contains(r.errs, "the data directory is not empty") {
 		t.Errorf("%+v", r)
 	}
 	if r := cairn("", "backup", "--to", file, "--http", "127.0.0.1:1"); r.code != exitUnready {

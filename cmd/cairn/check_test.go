@@ -85,7 +85,7 @@ func TestCheckReadsTheDataDirectoryAndZooCfg(t *testing.T) {
 		{"", "--config " + ignored, exitUsage, "cannot be honoured"},
 		{released, "--config " + ignored, exitOK, "ssl.client.auth has no effect"},
 		{released, "--heed-settings --config " + ignored, exitUsage, "cannot be honoured"},
-		{released, "--join 127.0.0.1:1,127.0.0.1:2 --node 2", exitUsage, "is server 1's"},
+		{released, "--join 127.0.0.1:1,127.0.0.1:2 --node 2", exitUsage, "belongs to node 1"},
 		{released, "--join 127.0.0.1:1,127.0.0.1:2", exitOK, "The settings are right"},
 		{"format = 999\nid = 1\n", "", exitUsage, "newer version"},
 		{"", "--zoo-cfg " + zoo, exitUsage, "/missing.jks"},
