@@ -137,7 +137,9 @@ func (w *opening) openLog() (*seglog.Log, error) {
 	if w.recreate {
 		return w.recreateLog("the corrupt log")
 	}
-	restoreTopicID(w.dir, w.tp, w.topicID, w.countedOn, w.reports)
+	if _, err := restoreTopicID(w.dir, w.tp, w.topicID, w.countedOn, w.reports); err != nil {
+		return nil, err // with the corrupt id, the log would be set aside as another topic's
+	}
 	log, err := w.dir.Open(w.tp, w.log)
 	_, known := w.dir.HighWatermark(w.tp)
 	switch {

@@ -287,8 +287,11 @@ func (o *owner) start() {
 			continue
 		}
 		for _, f := range found {
-			if t := snapshot.Topic(f.Topic); t != nil && f.TopicID != seglog.ID(t.ID) && restoreTopicID(dir, f.TopicPartition, seglog.ID(t.ID), false, o.reports) {
-				f.TopicID = seglog.ID(t.ID)
+			if t := snapshot.Topic(f.Topic); t != nil && f.TopicID != seglog.ID(t.ID) {
+				// Opening the log retries a write that fails here.
+				if corrupt, _ := restoreTopicID(dir, f.TopicPartition, seglog.ID(t.ID), false, o.reports); corrupt {
+					f.TopicID = seglog.ID(t.ID)
+				}
 			}
 			if o.belongs(snapshot, f, dir) {
 				if t := snapshot.Topic(f.Topic); t.Deleting {

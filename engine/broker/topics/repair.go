@@ -88,13 +88,13 @@ func (r *repairs) onMessage(m *message) {
 }
 
 // restoreTopicID repairs the topic id file in a partition's directory, and reports whether the file
-// was corrupt.
-func restoreTopicID(dir *seglog.Dir, tp seglog.TopicPartition, id seglog.ID, certain bool, to *reports) bool {
+// was corrupt. If so, the directory belongs to this topic even if the file could not be written.
+func restoreTopicID(dir *seglog.Dir, tp seglog.TopicPartition, id seglog.ID, certain bool, to *reports) (corrupt bool, err error) {
 	cause, err := dir.Integrity.RestoreTopicID(tp, id, certain)
 	if cause != nil {
 		to.rewritten(tp, cause)
 	}
-	return cause != nil || err != nil // the directory belongs to this topic even if the write failed
+	return cause != nil || err != nil, err
 }
 
 // logConfig returns the settings with which the partition's log is opened or repaired.

@@ -262,6 +262,30 @@ func TestAMissingDirectoryIsOffline(t *testing.T) {
 	g.close()
 }
 
+// A topic id with a flipped bit cannot be rewritten on a full disk. The log waits for space, and is
+// not mistaken for another topic's.
+func TestAFlippedTopicIDOnAFullDisk(t *testing.T) {
+	fs := vfs.NewMem()
+	g := started(t, fs, 11)
+	g.feed(g.topic("t", id(1), 0)...)
+	g.write(g.leads("t", id(1)), 5)
+	g.close()
+	if err := fs.FlipBit("/data/t-0/partition.metadata", 30, 1); err != nil {
+		t.Fatal(err)
+	}
+	full := vfs.NewPlan(vfs.Fault{Ops: vfs.OpWrite, Name: "partition.metadata", Sticky: true, Err: vfs.ErrNoSpace})
+	g = openDirs(t, fs, vfs.WithErrors(fs, full), 12, []string{"/data"})
+	g.feed(g.topic("t", id(1), 1)...)
+	g.topics.Start()
+	g.until("offline", func() bool { _, err := g.topics.Lookup("t", 0); return errors.Is(err, seglog.ErrFull) })
+	full.Disarm()
+	g.sched.RunFor(6 * time.Minute)
+	if r, err := g.topics.Lookup("t", 0); err != nil || r.View().End != 5 {
+		t.Fatalf("%v; directories %v", err, g.names())
+	}
+	g.close()
+}
+
 // A power cut right after the creation may leave a directory without the topic's id, or without the
 // file for it. Nothing was in it.
 func TestACreationThatACrashHasCut(t *testing.T) {
