@@ -406,12 +406,14 @@ func (b *Broker) register() {
 		LogDirs: b.logDirs(), UsedTenths: int(b.usedTenths.Load()), Offline: b.offlineNow(),
 	}
 	b.writeRegistration(broker.Registration(), func(err error) {
-		if err == nil || errors.Is(err, catalog.ErrClosed) {
+		if errors.Is(err, catalog.ErrClosed) {
 			return
+		} else if err != nil {
+			b.deps.Observer.Log.Warn("broker registration failed; will retry", "error", err)
 		}
-		b.deps.Observer.Log.Warn("broker registration failed; will retry", "error", err)
+		// The epoch decides, not err. A write with an error may have succeeded, and a lagging node may
+		// apply its registration and the expiry together, so that its catalog never shows either.
 		time.AfterFunc(registerRetryInterval, func() {
-			// a nonzero epoch means that the write succeeded after all
 			if b.brokerEpoch.Load() == 0 && !b.stopping.Load() {
 				b.register()
 			}

@@ -223,7 +223,8 @@ func TestThreeBrokersReplicate(t *testing.T) {
 	}
 }
 
-// A broker that cannot be registered, for want of a quorum, tries again: nobody else would.
+// A broker retries a registration that fails for lack of a quorum, and one that succeeds but has
+// expired before the catalog shows it.
 func TestARegistrationThatFailsIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	s := threeBrokers(t)
@@ -238,10 +239,10 @@ func TestARegistrationThatFailsIsTriedAgain(t *testing.T) {
 	}
 	b.Epoch.Store(0) // as after the end of its lease
 	b.Register()
-	s.eventually("three tries", func() bool {
-		if calls.Load() < 3 {
+	s.eventually("four attempts", func() bool {
+		if calls.Load() < 4 {
 			b.Epoch.Store(0) // the catalog still shows the old registration
 		}
-		return calls.Load() == 3
+		return calls.Load() >= 4
 	})
 }
