@@ -106,6 +106,22 @@ func TestEveryBitFlipIsCorrectedAtOpen(t *testing.T) {
 	}
 }
 
+// A crash during a rewrite leaves a START file, which may get a flipped bit before the next start.
+func TestAFlipInAStartFileIsCorrected(t *testing.T) {
+	l, dir := smallLog(t)
+	must(t, l.Close())
+	want, _, err := readContent(dir)
+	must(t, err)
+	found, err := list(vfs.OS(), filepath.Join(dir, "wal"))
+	must(t, err)
+	name := filepath.Join(dir, "wal", segmentName(found.segments[0]))
+	must(t, vfs.FlipBit(vfs.OS(), name, 20, 3))
+	must(t, vfs.OS().Rename(name, name+startSuffix))
+	if repairs := wantContent(t, dir, want, "a START file"); len(repairs) != 1 {
+		t.Errorf("repairs %+v", repairs)
+	}
+}
+
 func TestAFlipInEachChunkOfASnapshotIsCorrected(t *testing.T) {
 	l, dir := smallLog(t)
 	tree := make([]byte, 3*snapshotChunkBytes)

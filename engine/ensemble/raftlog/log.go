@@ -188,7 +188,7 @@ func walDirOf(dir string) string { return path.Join(dir, Directories[0]) }
 
 // recover performs Open's recovery. The directory is already locked.
 func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, error) {
-	if err := tidy(l.deps.FS, l.walDir); err != nil {
+	if err := tidy(l.deps.FS, l.walDir, l.cfg.Correct); err != nil {
 		return nil, err
 	}
 	var log replay

@@ -150,5 +150,5 @@ func commitReplacement(fs vfs.FS, dir string, first uint64) error {
 	if err := fs.SyncDir(dir); err != nil {
 		return fmt.Errorf("flush directory %s: %w", dir, err)
 	}
-	return tidy(fs, dir)
+	return tidy(fs, dir, false)
 }

@@ -79,8 +79,8 @@ func list(fs vfs.FS, dir string) (listing, error) {
 // tidy completes an interrupted rewrite or truncation. This package never truncates through the WAL
 // library, but another tool may have. A START file supersedes all earlier segments, and an END file
 // all later ones. Such a file is used only if all its records are valid, and finding more than one
-// is corruption.
-func tidy(fs vfs.FS, dir string) error {
+// is corruption. With correct set, a single flipped bit is tolerated; recovery then corrects it.
+func tidy(fs vfs.FS, dir string, correct bool) error {
 	l, err := list(fs, dir)
 	if err != nil {
 		return err
@@ -102,7 +102,7 @@ func tidy(fs vfs.FS, dir string) error {
 	}
 	for _, name := range append(append([]string{}, l.starts...), l.ends...) {
 		first := l.firstOfName[name]
-		if _, err := validate(fs, dir, name, first, false, false, nil); err != nil {
+		if _, err := validate(fs, dir, name, first, false, correct, nil); err != nil {
 			return err
 		}
 		isStart := strings.HasSuffix(name, startSuffix)
