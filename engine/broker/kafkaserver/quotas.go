@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math"
 	"net"
-	"slices"
 	"time"
 
 	"cairn/engine/access"
@@ -294,7 +293,11 @@ func (r *request) createPartitions(ask controller.CreatePartitions, done func([]
 		}
 	}
 	if err := r.chargeMutation(partitions, createPartitionsStrict); err != nil && !ask.ValidateOnly {
-		done(slices.Repeat([]controller.TopicResult{{Err: err}}, len(ask.Topics)))
+		var refused []controller.TopicResult
+		for _, t := range ask.Topics {
+			refused = append(refused, controller.TopicResult{Topic: t.Topic, Err: err})
+		}
+		done(refused)
 		return
 	}
 	r.conn.server.deps.Controller.CreatePartitions(ask, done)
