@@ -18,6 +18,8 @@ type keyHistory struct {
 	end     int64
 	records []keyRecord
 	open    map[int64][]int // by producer: its records that wait for a marker
+	// endedEarly is the offset after the last marker that noteEarlyEnd has found.
+	endedEarly int64
 }
 
 type keyRecord struct {
@@ -122,18 +124,20 @@ func (k *keyHistory) stable() int64 {
 	return stable
 }
 
-// endsAbove reports whether the replica counts a transaction as ended whose marker is still above
+// noteEarlyEnd records that the replica counts a transaction as ended whose marker is still above
 // the high watermark. A replica that was reopened does so, as in Kafka, and may compact past it.
-// That is safe, because the coordinator's decision is final before any marker is written.
-func (k *keyHistory) endsAbove(v *replica.View) (ends bool) {
+// That is safe, because the coordinator's decision is final before any marker is written. Until the
+// history has the marker too, neither this replica nor one that copies from it can be compared.
+func (k *keyHistory) noteEarlyEnd(v *replica.View) error {
 	if v.LastStable <= k.stable() {
-		return false
+		return nil
 	}
-	err := v.Log.Scan(v.HighWatermark, v.End, func(h *batch.Header, control []byte) error {
-		ends = ends || control != nil && k.open[h.ProducerID] != nil
+	return v.Log.Scan(v.HighWatermark, v.End, func(h *batch.Header, control []byte) error {
+		if control != nil && k.open[h.ProducerID] != nil {
+			k.endedEarly = max(k.endedEarly, h.NextOffset())
+		}
 		return nil
 	})
-	return ends || err != nil
 }
 
 // keyTable has the offset of each key's value.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"testing"
@@ -120,11 +121,11 @@ func (o *outages) changed(b *box, r *replica.Replica, old, v *replica.View) {
 	if old == nil && v.Log.Dir().HasOutdated(r.TopicPartition()) {
 		o.recopied++
 	}
-	if err := h.learn(v); err != nil {
+	if err := cmp.Or(h.learn(v), h.noteEarlyEnd(v)); err != nil {
 		o.w.trace("%v: box %d is not read: %v", p, b.id, err) // another replica will be
 		return
 	}
-	if epoch, ok := o.judged[r]; v.HighWatermark == h.end && (!ok || epoch != v.LeaderEpoch) && !h.endsAbove(v) {
+	if epoch, ok := o.judged[r]; v.HighWatermark == h.end && (!ok || epoch != v.LeaderEpoch) && h.end >= h.endedEarly {
 		if err := o.compare(b.id, p, v); err == nil {
 			o.judged[r] = v.LeaderEpoch
 		}
