@@ -36,17 +36,19 @@ func writeSingly(t *testing.T, c *kgo.Client, replicas int16, n int) {
 // garbleRecord damages the value of the record at an offset of t-0.
 func garbleRecord(t *testing.T, data string, offset int64) {
 	t.Helper()
-	name := filepath.Join(data, "topics", "t-0", "00000000000000000000.log")
-	b, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for s := batch.Scan(b); s.Next(); {
-		if s.Header().BaseOffset == offset {
-			if err := vfs.FlipBit(vfs.OS(), name, int64(s.Position()+s.Header().Size()-2), 0); err != nil {
-				t.Fatal(err)
+	segments, _ := filepath.Glob(filepath.Join(data, "topics", "t-0", "*.log")) // a truncation starts a new one
+	for _, name := range segments {
+		b, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for s := batch.Scan(b); s.Next(); {
+			if s.Header().BaseOffset == offset {
+				if err := vfs.FlipBit(vfs.OS(), name, int64(s.Position()+s.Header().Size()-2), 0); err != nil {
+					t.Fatal(err)
+				}
+				return
 			}
-			return
 		}
 	}
 	t.Fatalf("no batch at offset %d", offset)
@@ -110,7 +112,8 @@ func TestFetchFindsDamageAndLeadershipMoves(t *testing.T) {
 // they wait for, and are repaired when it is back.
 func TestRepairWaitsForTheOnlyGoodCopy(t *testing.T) {
 	t.Parallel()
-	s := threeBrokers(t)
+	// A follower that truncates reads on from the last index entry, and waits if it meets the damage.
+	s := threeBrokersWith(t, func(uint64) map[string]string { return map[string]string{"log.index.interval.bytes": "100"} })
 	writeSingly(t, s.kafka(), 3, 20)
 	s.whole("t")
 	closeNode(t, s.nodes[3])
