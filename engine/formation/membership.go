@@ -44,8 +44,8 @@ func First(address string) (Place, error) {
 func server(id uint64, address string, observer bool) (quorum.Server, error) {
 	host, text, err := net.SplitHostPort(address)
 	port, perr := strconv.ParseUint(text, 10, 16)
-	if err = errors.Join(err, perr); err != nil || host == "" || port == 0 {
-		return quorum.Server{}, fmt.Errorf("invalid node address %q, want host:port: %w", address, err)
+	if err != nil || perr != nil || host == "" || port == 0 {
+		return quorum.Server{}, fmt.Errorf("invalid node address %q: want host:port, with a port from 1 to 65535", address)
 	}
 	election := int(port) + electionShift
 	if election > math.MaxUint16 {

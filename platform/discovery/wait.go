@@ -85,10 +85,11 @@ func (n *Network) Await(ctx context.Context, thing string, try func(ctx context.
 // Listen is like net.Listen, but waits until the host in address resolves and an interface has that
 // address. Other errors, such as a port in use, are returned immediately.
 func (n *Network) Listen(ctx context.Context, network, address string) (l net.Listener, err error) {
-	return l, n.Await(ctx, address, func(attempt context.Context) (missing string, err error) {
+	err = n.Await(ctx, address, func(attempt context.Context) (missing string, err error) {
 		l, missing, err = n.listen(attempt, network, address)
 		return missing, err
 	})
+	return l, err
 }
 
 // ListenNow is like Listen, but returns ErrNotYet instead of waiting. It is for callers that can
