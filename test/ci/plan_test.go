@@ -1,49 +1,153 @@
-// Package ci holds a test of .ci/run, and no code.
+// Package ci tests how .ci/plan chooses suites. It has no other code.
 package ci
 
 import (
-	"fmt"
+	"os"
 	"os/exec"
-	"regexp"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 )
 
 const (
-	minutesMax = 60 // of all budgets of one run; CI gives it 90
-	commits    = 24 // more than a round of turns
+	root       = "../.."
+	minutesMax = 60
 )
 
-var planLine = regexp.MustCompile(`(?m)^ *(\d+) minutes  (.+)$`)
+type suite struct {
+	name, command string
+	paths         []string
+}
 
-// Every commit's run fits into its time, and has the suites that always run. Each of the others has
-// its turn.
-func TestEveryTurnFits(t *testing.T) {
-	seen := map[string]int{}
-	for commit := range commits {
-		out, err := exec.Command("../../.ci/run", "--plan", strconv.Itoa(commit)).CombinedOutput()
-		if err != nil {
-			t.Fatalf("commit %d: %v\n%s", commit, err, out)
-		}
-		sum := 0
-		for _, m := range planLine.FindAllStringSubmatch(string(out), -1) {
-			minutes, _ := strconv.Atoi(m[1])
-			sum += minutes
-			seen[m[2]]++
-		}
-		if sum == 0 || sum > minutesMax || !strings.Contains(string(out), fmt.Sprintf("at most %d minutes", sum)) {
-			t.Errorf("commit %d: the budgets add up to %d minutes\n%s", commit, sum, out)
+func suites(t *testing.T) (all []suite) {
+	text, err := os.ReadFile(filepath.Join(root, ".ci/suites"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(text)) {
+		if f := strings.Split(line, "|"); len(f) == 4 && line[0] != '#' {
+			all = append(all, suite{strings.TrimSpace(f[0]), strings.TrimSpace(f[3]), strings.Fields(f[2])})
 		}
 	}
-	for _, always := range []string{"tests", "lint", "released builds"} {
-		if seen[always] != commits {
-			t.Errorf("%s runs for %d of %d commits", always, seen[always], commits)
+	return all
+}
+
+// repository is a git repository with the CI scripts, and a commit that changes the given files.
+type repository struct {
+	t   *testing.T
+	dir string
+}
+
+func newRepository(t *testing.T, changed ...string) repository {
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("git is not installed")
+	}
+	r := repository{t, t.TempDir()}
+	if err := os.CopyFS(filepath.Join(r.dir, ".ci"), os.DirFS(filepath.Join(root, ".ci"))); err != nil {
+		t.Fatal(err)
+	}
+	const commit = `git add -A && git -c user.name=test -c user.email=test@localhost commit -q --allow-empty -m change`
+	r.run("sh", "-c", "git init -q && "+commit)
+	r.run("sh", append([]string{"-c", `for f; do mkdir -p "${f%/*}" && echo >"$f"; done && ` + commit, "sh"}, changed...)...)
+	return r
+}
+
+func (r repository) run(name string, args ...string) string {
+	c := exec.Command(name, args...)
+	c.Dir, c.Env = r.dir, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + r.dir, "CAIRN_CI_BASE=HEAD~1"}
+	out, err := c.CombinedOutput()
+	if err != nil {
+		r.t.Fatalf("%s %q: %v\n%s", name, args, err, out)
+	}
+	return string(out)
+}
+
+// plan returns the suites that run with each reason. It checks the time limit, and that every other
+// suite is listed as skipped.
+func (r repository) plan(commits int) map[string][]string {
+	out := r.run("bash", ".ci/plan", strconv.Itoa(commits))
+	byReason, listed, sum := map[string][]string{}, 0, 0
+	for line := range strings.Lines(out) {
+		switch f := strings.Fields(line); f[0] {
+		case "run":
+			minutes, _ := strconv.Atoi(f[2])
+			sum, byReason[f[4]] = sum+minutes, append(byReason[f[4]], f[1])
+			listed++
+		case "skip":
+			listed++
 		}
 	}
-	for _, sometimes := range []string{"race", "conformance", "faults", "arm under qemu", "fuzz-smoke", "simulation, short"} {
-		if seen[sometimes] < 2 {
-			t.Errorf("%s runs for %d of %d commits", sometimes, seen[sometimes], commits)
+	if sum == 0 || sum > minutesMax || listed != len(suites(r.t)) {
+		r.t.Fatalf("%d suites are listed, and the budgets add up to %d minutes:\n%s", listed, sum, out)
+	}
+	if want := []string{"tests", "build", "lint", "released"}; !slices.Equal(byReason["always"], want) {
+		r.t.Fatalf("%v always run, want %v", byReason["always"], want)
+	}
+	return byReason
+}
+
+func TestChangedPathsChooseSuites(t *testing.T) {
+	for file, want := range map[string][]string{
+		"docs/start.md":                   nil,
+		"test/lan/main.go":                {"lan"},
+		"packaging/monitoring/alerts.yml": {"monitoring", "packages"},
+		"platform/tune/plan.go":           {"race", "tune"},
+		"platform/tune/plan_test.go":      {"race"},
+		"test/corruption/flips_test.go":   {"corruption"},
+	} {
+		got := newRepository(t, file).plan(7)["changed"]
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("a change of %s runs %v, want %v", file, got, want)
+		}
+	}
+}
+
+// Rotation reaches every suite, both when none is affected and when more are affected than fit.
+func TestEverySuiteHasItsTurn(t *testing.T) {
+	t.Parallel()
+	all := suites(t)
+	var everything []string
+	for _, s := range all {
+		everything = append(everything, s.paths[min(1, len(s.paths)-1)]+"/file")
+	}
+	for _, changed := range [][]string{nil, everything} {
+		r, seen := newRepository(t, changed...), map[string]bool{}
+		for commits := range len(all) {
+			for _, names := range r.plan(commits) {
+				for _, name := range names {
+					seen[name] = true
+				}
+			}
+		}
+		if len(seen) != len(all) {
+			t.Errorf("with %d changed files, only %v run", len(changed), seen)
+		}
+	}
+}
+
+// A watched path that was renamed would never select its suite again.
+func TestWatchedPathsExist(t *testing.T) {
+	for _, s := range suites(t) {
+		for _, path := range s.paths {
+			if _, err := os.Stat(filepath.Join(root, path)); err != nil && path != "always" && path != "tests" {
+				t.Errorf("suite %s: %v", s.name, err)
+			}
+		}
+	}
+}
+
+func TestEverySuiteIsListed(t *testing.T) {
+	scripts, _ := filepath.Glob(filepath.Join(root, "test/*/run"))
+	if len(scripts) == 0 {
+		t.Fatal("no suites found")
+	}
+	for _, script := range scripts {
+		command, _ := filepath.Rel(root, script)
+		listed := slices.ContainsFunc(suites(t), func(s suite) bool { return s.command == command })
+		if !listed && command != "test/bench/run" { // benchmarks need an idle machine
+			t.Errorf("%s is not in .ci/suites", command)
 		}
 	}
 }
