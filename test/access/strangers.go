@@ -110,7 +110,7 @@ func (n *node) explains() error {
 		return err
 	}
 	for _, reason := range []string{
-		"no authority that counts here has signed", "has expired", "didn't provide a certificate", "unsupported versions", "wrong password for user", "too many wrong passwords", "have not shown who they are",
+		"not signed by a trusted CA", "has expired", "didn't provide a certificate", "unsupported versions", "wrong password for user", "too many recent failed logins", "connections are unauthenticated",
 	} {
 		if !regexp.MustCompile(reason).Match(text) {
 			err = errors.Join(err, fmt.Errorf("it has no %q", reason))

@@ -99,7 +99,7 @@ func (s *suite) underLoad(ctx context.Context, f fleet) error {
 	if err != nil {
 		return err
 	}
-	if said := fmt.Sprintf("all %d nodes run version next", len(f.machines)); !strings.Contains(string(out), said) {
+	if said := fmt.Sprintf("the cluster runs version next on %d node", len(f.machines)); !strings.Contains(string(out), said) {
 		return fmt.Errorf("cairn cluster update says %q, want %q", out, said)
 	}
 	if err := l.rest(ctx); err != nil {
@@ -183,10 +183,10 @@ func (a *admin) refusals(ctx context.Context, update, dir string) error {
 		body []byte
 		says string
 	}{
-		"cut short":          {good[:len(good)/2], "cut short"},
-		"with another end":   {changed(len(good) - 1), "damaged"},
-		"for another number": {changed(manifest + 1), "does not fit"},
-		"that is none":       {[]byte("hello"), "no update file"},
+		"cut short":          {good[:len(good)/2], "truncated"},
+		"with another end":   {changed(len(good) - 1), "corrupt"},
+		"for another number": {changed(manifest + 1), "does not match"},
+		"that is none":       {[]byte("hello"), "not a valid cairn update file"},
 	} {
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+a.address+status.Update, bytes.NewReader(c.body))
 		if err != nil {
@@ -216,7 +216,7 @@ func (s *suite) crash(ctx context.Context, dir string, a *admin, machines []*mac
 		return err
 	}
 	out, err := s.command(ctx, "cairn", a.flags("cluster", "update", update)...)
-	if err == nil || !strings.Contains(err.Error(), "went back to version next") {
+	if err == nil || !strings.Contains(err.Error(), "rolled back to version next") {
 		return fmt.Errorf("a version that crashes: %s, %w", out, err)
 	}
 	for _, m := range machines {

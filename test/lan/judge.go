@@ -83,7 +83,7 @@ func judge(ctx context.Context, dir string) error {
 		return err
 	}
 	defer alone.Kill()
-	if _, err := beside.says(ctx, "another program has UDP port 5353"); err != nil {
+	if _, err := beside.says(ctx, "another program uses UDP port 5353"); err != nil {
 		return err
 	}
 	if _, err := alone.says(ctx, "announcing this node"); err != nil {

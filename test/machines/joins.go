@@ -111,7 +111,7 @@ func (s *site) copied(ctx context.Context, from *machine) error {
 		return fmt.Errorf("it does not belong as a new machine: %w; it says %q", err, c.Trouble)
 	}
 	log, err := os.ReadFile(from.data + ".log")
-	if err != nil || strings.Contains(string(log), "starting anew") {
+	if err != nil || strings.Contains(string(log), "restarting the node") {
 		return fmt.Errorf("the machine itself was disturbed: see %s.log, %w", from.data, err)
 	}
 	return figure("a copied disk belongs to the cluster as a new machine, and disturbs nobody", time.Since(m.started), copyMax)

@@ -120,7 +120,7 @@ func (s *suite) strangers(ctx context.Context, dir string) (err error) {
 		return err
 	}
 	log, err := os.ReadFile(l.machines[0].data + ".log")
-	if err != nil || !strings.Contains(string(log), "connection of another node refused") {
+	if err != nil || !strings.Contains(string(log), "rejected a connection on the inter-node port") {
 		return fmt.Errorf("the machine has noticed no stranger: %w", err)
 	}
 	return nil

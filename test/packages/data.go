@@ -36,7 +36,7 @@ func (s *suite) moveData(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := says(said, "with its data in /mnt/ssd/cairn", "/etc/fstab does not name /mnt/ssd"); err != nil {
+	if err := says(said, "with its data in /mnt/ssd/cairn", "/mnt/ssd is not in /etc/fstab"); err != nil {
 		return err
 	}
 	if _, err := m.near(s.round, "-find", "before"); err != nil {

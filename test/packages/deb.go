@@ -88,7 +88,7 @@ func (s *suite) busyPort(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := says(said, "serving kafka on 127.0.0.1:9092", "another program has 127.0.0.1:2181", "zookeeper-listen"); err != nil {
+	if err := says(said, "serving kafka on 127.0.0.1:9092", "127.0.0.1:2181 is in use", "zookeeper-listen"); err != nil {
 		return err
 	}
 	if _, err := m.near(s.round, "-zookeeper="); err != nil {

@@ -173,7 +173,7 @@ func (l *lag) rows(served load.Result, back time.Time, took time.Duration) ([]ta
 		return nil, err
 	}
 	name := fmt.Sprintf("three servers, %s, a follower that comes back: ", l.tree)
-	snapshots := float64(bytes.Count(log[l.logged:], []byte("went on from the leader's snapshot")))
+	snapshots := float64(bytes.Count(log[l.logged:], []byte("installed the leader's snapshot")))
 	before, during := l.samples.heap(back.Add(-beforeTime), back), l.samples.heap(back, time.Now())
 	memory, err := measure.ResidentMemory(l.leader.PID())
 	if err != nil {

@@ -87,4 +87,4 @@ tests:
           - exp_labels: {job: cairn, instance: a, path: /data, severity: critical}
             exp_annotations:
               summary: The disk of /data on a has 4% left
-              description: Producers are refused when it is full. Delete topics, or shorten retention.ms; or delete other files.
+              description: Produce requests fail when the disk is full. Delete topics, lower retention.ms, or delete other files.

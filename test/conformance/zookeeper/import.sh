@@ -63,7 +63,7 @@ same() {
 imported_offline() { # VERSION
 	local dir=$work/zk-$1
 	"$cairn" restore --from-zookeeper "$dir/data" --data "$work/offline-$1" | tee "$work/restored" &&
-		grep -q '2 ephemerals were left out' "$work/restored" &&
+		grep -q 'Skipped 2 ephemeral znodes' "$work/restored" &&
 		box "$work/offline-$1" && same "$dir/tree" "$zookeeper" &&
 		# It goes on counting where the other one stopped.
 		[ "$("$cairn" zk --servers "$zookeeper" create /app/seq- -s)" = "$(next_name "$dir/tree")" ] &&

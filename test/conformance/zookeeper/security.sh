@@ -62,7 +62,7 @@ check "by a password with an ä" "sasl: jörg" cli "$port" "" $(as Joerg) -- who
 check "by both" "sasl: anna" cli "$secure_port" "$work/keys/bob.pem" $(as Anna) -- whoami
 check "wrong password" "AuthFailed" cli "$port" "" $(as Wrong) -- whoami
 cli "$secure_port" "$work/foreign/alice.pem" -- whoami >"$work/out" 2>&1 || true
-check "a foreign certificate" "no authority that counts here has signed" cat "$work/server.log"
+check "a foreign certificate" "not signed by a trusted CA" cat "$work/server.log"
 stop_server
 
 prepare_kazoo_tests
