@@ -192,14 +192,14 @@ func TestACLsAreInBackups(t *testing.T) {
 		if err := carry.WriteOwn(&file, []carry.Own{{Path: p}}); err != nil {
 			t.Fatal(err)
 		}
-		if said := restore(file.Bytes(), 400); !strings.Contains(said, "belongs to the cluster itself") {
+		if said := restore(file.Bytes(), 400); !strings.Contains(said, "is internal cluster state") {
 			t.Error(said)
 		}
 	}
 	// A new node without users would take ACLs from anybody.
 	closeNode(t, n)
 	n = open(t, testConfig(t.TempDir()))
-	if said := restore(backup, 403); !strings.Contains(said, "make an admin first") || there() != "" {
+	if said := restore(backup, 403); !strings.Contains(said, "create an admin first") || there() != "" {
 		t.Errorf("%s; there are ACLs for %q", said, there())
 	}
 	if err := n.accounts.Users.Create(t.Context(), "anna", "correct horse", access.Admin, false); err != nil {

@@ -186,8 +186,8 @@ func TestLogDirectoriesThatCannotBe(t *testing.T) {
 	}
 	for _, c := range []struct{ dirs, says string }{
 		{"relative", "not an absolute path"},
-		{root + "/a," + root + "/a", "are one"},
-		{root + "/a," + root + "/a/b", "one is in the other"},
+		{root + "/a," + root + "/a", "are the same directory"},
+		{root + "/a," + root + "/a/b", "or nested"},
 		{file, "file"},
 		{file + "," + file + "2/x", ""}, // the second is made
 	} {

@@ -127,7 +127,7 @@ func TestReconfigLeavesTwoVoters(t *testing.T) {
 // everywhere.
 func TestSettingsOfZooCfgThatCannotBeHonoured(t *testing.T) {
 	const lines = "admin.serverAddress=127.0.0.1\nadmin.serverPort=0\nsecureClientPort=2281\nssl.crl=true\npreAllocSize=5\n"
-	if _, err := Open(ofFile(t, lines), testDeps()); err == nil || !strings.Contains(err.Error(), "ssl.crl: lists of revoked") {
+	if _, err := Open(ofFile(t, lines), testDeps()); err == nil || !strings.Contains(err.Error(), "ssl.crl: certificate revocation") {
 		t.Errorf("on new data: %v", err)
 	}
 	cfg := ofFile(t, lines)

@@ -63,14 +63,14 @@ func TestAStrainedMachineIsSpared(t *testing.T) {
 		return out.String()
 	}
 
-	if look(false, false); said("memory is short") || said("°C") {
+	if look(false, false); said("low memory") || said("°C") {
 		t.Errorf("of a healthy machine: %s", log.String())
 	}
 	is(memory, "MemTotal: 1000000 kB\nMemAvailable: 50000 kB\n")
 	is(heat, "85000")
 	look(true, true)
 	look(true, true)
-	for _, text := range []string{"level=WARN msg=\"memory is short: 48 of the 976 MiB of this machine are left", "strained=memory", "level=ERROR msg=\"cpu-thermal is at 85 °C", "strained=temperature"} {
+	for _, text := range []string{"level=WARN msg=\"low memory: 48 of the 976 MiB on this machine are free", "strained=memory", "level=ERROR msg=\"cpu-thermal is at 85 °C", "strained=temperature"} {
 		if strings.Count(log.String(), text) != 1 {
 			t.Errorf("the log does not say %q once: %s", text, log.String())
 		}
@@ -79,7 +79,7 @@ func TestAStrainedMachineIsSpared(t *testing.T) {
 	for _, f := range doctor.Diagnose(n.health.Facts()) {
 		all += string(f.Grade) + " " + f.Text + "\n"
 	}
-	for _, text := range []string{"note memory is short: 48 of", "bad cpu-thermal is at 85 °C"} {
+	for _, text := range []string{"note low memory: 48 of", "bad cpu-thermal is at 85 °C"} {
 		if !strings.Contains(all, text) {
 			t.Errorf("the doctor does not say %q: %s", text, all)
 		}

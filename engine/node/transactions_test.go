@@ -127,7 +127,7 @@ func TestEveryNodeNamesAnOpenTransaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id, n := range s.nodes {
-		if got := n.broker.HeldBack(0); got.Long.Count != 1 || !strings.HasPrefix(got.Long.String(), `"till-7" for `) || got.Late.Count != 0 {
+		if got := n.broker.HeldBack(0); got.Long.Count != 1 || !strings.HasPrefix(got.Long.String(), `"till-7" open for `) || got.Late.Count != 0 {
 			t.Errorf("node %d: %+v", id, got)
 		}
 		if got := n.broker.HeldBack(time.Minute); got.Long.Count != 0 {

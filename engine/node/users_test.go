@@ -100,9 +100,9 @@ func TestLoginThatCannotBeHonoured(t *testing.T) {
 		chosen                bool
 		refused               string
 	}{
-		"an open listener beside it": {loginAnywhere, "PLAIN", true, "would open a listener without a login"},
-		"Kerberos":                   {loginAnywhere, "SCRAM-SHA-256,GSSAPI", false, "GSSAPI is Kerberos"},
-		"no login":                   {"PLAINTEXT://127.0.0.1:0", "PLAIN", false, "sasl.enabled.mechanisms: no listener asks for a login"},
+		"an open listener beside it": {loginAnywhere, "PLAIN", true, "would open an unauthenticated listener"},
+		"Kerberos":                   {loginAnywhere, "SCRAM-SHA-256,GSSAPI", false, "GSSAPI (Kerberos) is not supported"},
+		"no login":                   {"PLAINTEXT://127.0.0.1:0", "PLAIN", false, "sasl.enabled.mechanisms: no listener uses SASL"},
 	} {
 		cfg := testConfig(t.TempDir())
 		cfg.Kafka.Settings["listeners"], cfg.Kafka.Settings["sasl.enabled.mechanisms"], cfg.Kafka.ListenChosen = c.listeners, c.mechanisms, c.chosen
