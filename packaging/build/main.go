@@ -86,29 +86,31 @@ func run(out, only string) error {
 	return r.writeSums()
 }
 
-// describe asks the repository for what is to be built.
+// describe determines what is to be built. The command runs in packaging/, where the script
+// "version" identifies a clone or a source archive.
 func describe(out, only string) (*release, error) {
 	r := &release{}
-	git := func(args ...string) string {
-		b, err := exec.Command("git", args...).Output()
-		if err != nil {
-			fmt.Fprintf(os.Stderr, "git %s: %v\n", strings.Join(args, " "), err)
-		}
-		return strings.TrimSpace(string(b))
+	version, err := exec.Command("./version").Output()
+	if err != nil {
+		return nil, fmt.Errorf("run packaging/version: %w", err)
 	}
-	if r.root = git("rev-parse", "--show-toplevel"); r.root == "" {
-		return nil, errors.New("packages are built from a clone of the repository")
+	r.version = strings.TrimSpace(string(version))
+	var known bool
+	if _, r.commit, known = strings.Cut(r.version, "+g"); !known {
+		return nil, errors.New("the version is unknown: build packages from a clone or from a `git archive`")
 	}
-	if git("rev-parse", "--is-shallow-repository") == "true" {
-		return nil, errors.New("the version counts all commits, and this clone is shallow: git fetch --unshallow")
+	epoch, err := exec.Command("./version", "--epoch").Output()
+	if err != nil {
+		return nil, fmt.Errorf("run packaging/version: %w", err)
 	}
-	r.commit = git("rev-parse", "--short=7", "HEAD")
-	r.version = "0." + git("rev-list", "--count", "HEAD") + "+g" + r.commit
-	seconds, err := strconv.ParseInt(git("log", "-1", "--format=%ct"), 10, 64)
+	seconds, err := strconv.ParseInt(strings.TrimSpace(string(epoch)), 10, 64)
 	if err != nil {
 		return nil, err
 	}
 	r.time = time.Unix(seconds, 0).UTC()
+	if r.root, err = filepath.Abs(".."); err != nil {
+		return nil, err
+	}
 	if r.out, err = filepath.Abs(out); err != nil {
 		return nil, err
 	}
