@@ -1,32 +1,31 @@
-# cairn: `make run` starts a cluster of one node, `make test` passes the tests. `make help` lists the rest.
+# `make run` starts a single node and `make test` runs the tests. `make help` lists the rest.
 
 GO       ?= go
 VERSION  ?= $(shell packaging/version)
 PREFIX   ?= /usr/local
 LDFLAGS  := -s -w -X main.version=$(VERSION)
-# The library of Kafka's messages is code that was generated for every version of each: inlined, it takes 0.7 MB more, and
-# no request is quicker. Its client is for cairn's commands alone.
+# kmsg is generated code for every version of every Kafka message. Inlining it adds 0.7 MB and makes
+# no request faster. kgo is used only by cairn's commands.
 SMALL    := -gcflags=github.com/twmb/franz-go/pkg/kmsg=-l -gcflags=github.com/twmb/franz-go/pkg/kgo=-l
 BUILD    := CGO_ENABLED=0 $(GO) build -trimpath -tags nethttpomithttp2 $(SMALL) -ldflags '$(LDFLAGS)'
 PACKAGES := ./cmd/... ./configs/... ./engine/... ./platform/... ./test/...
 FUZZTIME ?= 20s
 BOARDS   ?= amd64 arm64 pi
-# Tests of one package at once: those that are marked mostly wait. Under the race detector each costs
-# ten times as much.
+# Parallel tests per package. Those that call t.Parallel mostly wait.
 PARALLEL := -parallel 8
 
 .DEFAULT_GOAL := help
 
 .PHONY: help
-help: ## This list
+help: ## List the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-14s %s\n", $$1, $$2}'
 
 .PHONY: run
-run: build ## Build and start a cluster of one node in ./cairn-data (ARGS="…" adds flags)
+run: build ## Build and start a single node in ./cairn-data (ARGS="…" adds flags)
 	./bin/cairn start $(ARGS)
 
 .PHONY: build
-build: ## bin/cairn, static, for this machine
+build: ## Build bin/cairn, a static binary for this machine
 	$(BUILD) -o bin/cairn ./cmd/cairn
 
 .PHONY: install
@@ -39,18 +38,18 @@ uninstall: ## Remove what `make install` installed; data stays
 	rm -f '$(DESTDIR)$(PREFIX)/bin/cairn'
 
 .PHONY: dist
-dist: ## bin/cairn-linux-{amd64,arm64,armv7,riscv64}
+dist: ## Build bin/cairn-linux-{amd64,arm64,armv7,riscv64}
 	GOOS=linux GOARCH=amd64 $(BUILD) -o bin/cairn-linux-amd64 ./cmd/cairn
 	GOOS=linux GOARCH=arm64 $(BUILD) -o bin/cairn-linux-arm64 ./cmd/cairn
 	GOOS=linux GOARCH=arm GOARM=7 $(BUILD) -o bin/cairn-linux-armv7 ./cmd/cairn
 	GOOS=linux GOARCH=riscv64 $(BUILD) -o bin/cairn-linux-riscv64 ./cmd/cairn
 
 .PHONY: packages
-packages: ## bin/packages: .deb, .rpm, archives and an OCI image for all architectures (ARCH=amd64 builds one)
+packages: ## Build .deb, .rpm, archives and an OCI image in bin/packages (ARCH=amd64 for one architecture)
 	cd packaging && $(GO) run ./build -out ../bin/packages -arch '$(ARCH)'
 
 .PHONY: image
-image: ## bin/images/cairn-{amd64,arm64,pi}.img and .img.xz: disks whose only program is cairn (BOARDS=pi builds one; UPDATE_KEY=FILE adds signed updates)
+image: ## Build the disk images in bin/images (BOARDS=pi for one board; UPDATE_KEY=FILE adds signed updates)
 	cd cmd/cairn-image && $(BUILD) -o ../../bin/cairn-image .
 	mkdir -p bin/images
 	set -e; export SOURCE_DATE_EPOCH=$$(packaging/version --epoch); for board in $(BOARDS); do \
@@ -64,51 +63,56 @@ image: ## bin/images/cairn-{amd64,arm64,pi}.img and .img.xz: disks whose only pr
 	done
 
 .PHONY: repositories
-repositories: ## bin/repositories: signed apt and dnf repositories of bin/packages (CAIRN_GPG_KEY names the key)
+repositories: ## Build signed apt and dnf repositories in bin/repositories (CAIRN_GPG_KEY names the key)
 	packaging/repositories.sh bin/packages bin/repositories
 
 .PHONY: test
-test: ## The tests: no root, no network beyond Go modules
+test: ## Run the tests with few seeds; needs no root and no network beyond Go modules
+	CGO_ENABLED=0 $(GO) test -short $(PARALLEL) $(PACKAGES)
+	cd cmd/cairn-image && CGO_ENABLED=0 $(GO) test -short ./...
+
+.PHONY: test-long
+test-long: ## Run the tests with all their seeds and crash points
 	CGO_ENABLED=0 $(GO) test $(PARALLEL) $(PACKAGES)
 	cd cmd/cairn-image && CGO_ENABLED=0 $(GO) test ./...
 
 .PHONY: race
-race: ## The tests under the race detector and with invariants on (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race -tags invariants -timeout 20m -parallel 4 $(PACKAGES)
+race: ## Run the tests with the race detector and invariant checks (needs a C compiler)
+	CGO_ENABLED=1 $(GO) test -short -race -tags invariants -timeout 20m -parallel 4 $(PACKAGES)
 
 .PHONY: check
-check: ## Lint, the tests with -race and invariants, and 100 seeds of the simulation
+check: ## Run lint, test-long, race and 100 seeds of the simulation
 	test/check/lint
-	$(MAKE) race
+	$(MAKE) test-long race
 	test/check/sim 100 60
 
 .PHONY: sim-long
-sim-long: ## Whole nodes in virtual time: 1,000 seeds of 60 virtual seconds, on all processors (half an hour on two)
+sim-long: ## Run 1,000 seeds of the simulation, 60 virtual seconds each
 	test/check/sim 1000 60
 
 .PHONY: fuzz-smoke
-fuzz-smoke: ## Every fuzz target for FUZZTIME (default 20s)
+fuzz-smoke: ## Run every fuzz target for FUZZTIME (default 20s)
 	test/check/fuzz $(FUZZTIME)
 
 .PHONY: conformance
-conformance: build ## Real clients: kcat, franz-go, go-zookeeper, kazoo, Kafka's and ZooKeeper's Java tools (installs what it needs)
+conformance: build ## Test with real Kafka and ZooKeeper clients (installs what it needs)
 	test/conformance/run
 
 .PHONY: faults
-faults: build ## Nodes that are killed, stand still, are cut off or have full disks, under load (needs root)
+faults: build ## Test nodes that are killed, paused, partitioned or out of disk space (needs root)
 	test/faults/run
 
 .PHONY: released
-released: build ## Released builds beside this one: their data, settings and commands, and an upgrade under load
+released: build ## Test compatibility with the released builds, including a rolling upgrade
 	test/released/run
 
 .PHONY: bench
-bench: build ## Figures beside a floor program and beside Apache ZooKeeper (needs Java), interleaved; prints ratios
+bench: build ## Run the benchmarks against a baseline and Apache ZooKeeper (needs Java)
 	test/bench/run
 	test/bench/run-peer
 	test/bench/run-catchup
 	test/bench/run-move
 
 .PHONY: generate
-generate: ## Everything that is generated from something else
+generate: ## Regenerate generated code and reference pages
 	$(GO) generate $(PACKAGES)
