@@ -11,8 +11,9 @@ BUILD    := CGO_ENABLED=0 $(GO) build -trimpath -tags nethttpomithttp2 $(SMALL) 
 PACKAGES := ./cmd/... ./configs/... ./engine/... ./platform/... ./test/...
 FUZZTIME ?= 20s
 BOARDS   ?= amd64 arm64 pi
-# Parallel tests per package. Those that call t.Parallel mostly wait.
+# Parallel tests per package. Those that call t.Parallel mostly wait for timers.
 PARALLEL := -parallel 8
+RACE     := -race -tags invariants -timeout 20m -parallel 4
 
 .DEFAULT_GOAL := help
 
@@ -67,18 +68,19 @@ repositories: ## Build signed apt and dnf repositories in bin/repositories (CAIR
 	packaging/repositories.sh bin/packages bin/repositories
 
 .PHONY: test
-test: ## Run the tests with few seeds; needs no root and no network beyond Go modules
-	CGO_ENABLED=0 $(GO) test -short $(PARALLEL) $(PACKAGES)
+test: ## Run the quick tests; needs no root and no network beyond Go modules
+	CGO_ENABLED=0 $(GO) test -short -p 4 $(PARALLEL) $(PACKAGES)
 	cd cmd/cairn-image && CGO_ENABLED=0 $(GO) test -short ./...
 
 .PHONY: test-long
-test-long: ## Run the tests with all their seeds and crash points
+test-long: ## Run all tests, with all their seeds and crash points
 	CGO_ENABLED=0 $(GO) test $(PARALLEL) $(PACKAGES)
 	cd cmd/cairn-image && CGO_ENABLED=0 $(GO) test ./...
 
 .PHONY: race
 race: ## Run the tests with the race detector and invariant checks (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -short -race -tags invariants -timeout 20m -parallel 4 $(PACKAGES)
+	CGO_ENABLED=1 $(GO) test $(RACE) -short $$($(GO) list $(PACKAGES) | grep -vx cairn/engine/node)
+	CGO_ENABLED=1 $(GO) test $(RACE) ./engine/node
 
 .PHONY: check
 check: ## Run lint, test-long, race and 100 seeds of the simulation

@@ -81,6 +81,9 @@ func runFlash(host flash.Host, input string, args ...string) (string, error) {
 }
 
 func TestFlashWritesOnlyAfterTheRightAnswer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("writes many images")
+	}
 	image := madeImage(t)
 	for _, c := range []struct {
 		device, input string

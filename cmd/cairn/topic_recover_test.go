@@ -74,6 +74,9 @@ func (m *member) until(t *testing.T, line, want string) string {
 // Node 1 stops, falls out of sync, and is all that is left. The command that doctor names gives
 // every partition a leader: with node 1's records, or empty where it had no replica.
 func TestDoctorNamesTheCommandThatRecoversPartitions(t *testing.T) {
+	if testing.Short() {
+		t.Skip("recovers a cluster")
+	}
 	t.Parallel()
 	nodes := newMembers(t, 3)
 	for _, m := range nodes {

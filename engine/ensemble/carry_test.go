@@ -184,7 +184,7 @@ func TestRestoreThroughElections(t *testing.T) {
 	const nodes = 600
 	stream := source(t, nodes)
 	disturbed := 0
-	for seed := range uint64(12) {
+	for seed := range seedCount(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			small := smallLimits()
 			net := three(t, 100+seed, small)

@@ -32,7 +32,7 @@ func (n *network) writer(t *testing.T, b *box) func(count int, data string) {
 // A box that was brought a snapshot gets what was written meanwhile out of the log, and not another
 // snapshot, and another.
 func TestOneSnapshotIsEnoughWhileOthersWrite(t *testing.T) {
-	for seed := uint64(1); seed <= 4; seed++ {
+	for seed := uint64(1); seed <= seedCount(4); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			l := smallLimits()
 			l.CatchUpEntries, l.SnapshotEntries, l.SnapshotLogBytes = 20, 100_000, 2<<20

@@ -37,7 +37,7 @@ func (n *network) resumed(t *testing.T, b *box, path string) time.Duration {
 // split vote makes it longer.
 func TestASilentLeaderIsReplacedInTime(t *testing.T) {
 	const most = 850 * time.Millisecond // silence, a tick, the first voter's turn, and the second's if the first is not heard
-	for seed := uint64(1); seed <= 30; seed++ {
+	for seed := uint64(1); seed <= seedCount(30); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, a, _ := net.followers(t)
 		net.s.RunFor(time.Duration(seed) * 37 * time.Millisecond)
@@ -52,7 +52,7 @@ func TestASilentLeaderIsReplacedInTime(t *testing.T) {
 // not wait for its silence.
 func TestADeafLeaderIsReplacedInTime(t *testing.T) {
 	const most = 1100 * time.Millisecond // until it looks, up to two elections' times, a turn, and an election
-	for seed := uint64(1); seed <= 20; seed++ {
+	for seed := uint64(1); seed <= seedCount(20); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, a, b := net.followers(t)
 		net.s.RunFor(time.Duration(seed) * 37 * time.Millisecond)
@@ -91,7 +91,7 @@ func TestALateRequestForAVoteDisturbsNobody(t *testing.T) {
 // which would take its vote back from who is about to be elected with it.
 func TestAVoteMayWaitForADisk(t *testing.T) {
 	const flush = 330 * time.Millisecond
-	for seed := uint64(1); seed <= 30; seed++ {
+	for seed := uint64(1); seed <= seedCount(30); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, a, b := net.followers(t)
 		net.s.RunFor(time.Duration(seed) * 37 * time.Millisecond)

@@ -120,7 +120,7 @@ func TestABoxThatDiffersRejoins(t *testing.T) {
 	l := smallLimits()
 	l.SnapshotEntries = 300
 	for _, which := range []string{"a voter", "an observer"} {
-		for seed := uint64(1); seed <= 4; seed++ {
+		for seed := uint64(1); seed <= seedCount(4); seed++ {
 			t.Run(fmt.Sprintf("%s seed %d", which, seed), func(t *testing.T) {
 				net, r := rotten(t, seed, 4, l)
 				net.createOn(t, 1, "/load", "")
@@ -204,7 +204,7 @@ func foundOut(t *testing.T, seed uint64, l limits.ZooKeeper) (net *network, id u
 func TestABoxThatDiffersIsRestartedInTheMiddle(t *testing.T) {
 	l := smallLimits()
 	l.SnapshotEntries = 300
-	for seed := uint64(1); seed <= 3; seed++ {
+	for seed := uint64(1); seed <= seedCount(3); seed++ {
 		net, id := foundOut(t, seed, l)
 		for range 2 {
 			net.replace(t, id)
@@ -233,7 +233,7 @@ func TestABoxThatDiffersIsRestartedInTheMiddle(t *testing.T) {
 func TestALeaderThatDiffersHandsOver(t *testing.T) {
 	l := smallLimits()
 	l.SnapshotEntries = 300
-	for seed := uint64(1); seed <= 4; seed++ {
+	for seed := uint64(1); seed <= seedCount(4); seed++ {
 		net, r := rotten(t, seed, 4, l)
 		net.createOn(t, 1, "/load", "")
 		wrong := net.leads(t)
@@ -320,7 +320,7 @@ func TestTreesThatGoWrongAtRandom(t *testing.T) {
 	l := smallLimits()
 	l.SnapshotEntries, l.CatchUpEntries = 150, 100
 	outvoted := 0
-	for seed := uint64(1); seed <= 4; seed++ {
+	for seed := uint64(1); seed <= seedCount(4); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			net, r := rotten(t, seed, 4, l)
 			net.createOn(t, 1, "/load", "")
@@ -504,7 +504,7 @@ func TestFramesAboutTrees(t *testing.T) {
 // An observer that was cut off for longer than it waits for its leader finds it again, also when
 // the first messages are lost and nothing but heartbeats comes then.
 func TestAnObserverFindsItsLeaderAgain(t *testing.T) {
-	for seed := uint64(1); seed <= 8; seed++ {
+	for seed := uint64(1); seed <= seedCount(8); seed++ {
 		net, _ := rotten(t, seed, 4, limits.ZooKeeper{})
 		for range 3 {
 			net.cut[4] = true

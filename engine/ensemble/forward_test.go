@@ -194,7 +194,7 @@ func TestASessionMovesBetweenBoxes(t *testing.T) {
 // are lost and leaders change; what is applied behind a gap would be wrong.
 func TestForwardedWritesKeepTheirOrder(t *testing.T) {
 	const pipeline = 10
-	for seed := uint64(1); seed <= 12; seed++ {
+	for seed := uint64(1); seed <= seedCount(12); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			net := three(t, seed, limits.ZooKeeper{})
 			_, follower, _ := net.followers(t)
@@ -288,7 +288,7 @@ func TestALaggingBoxIsBroughtASnapshot(t *testing.T) {
 	l := smallLimits()
 	l.CatchUpEntries, l.SnapshotEntries = 20, 200
 	l.SnapshotLogBytes = 16 << 10
-	for seed := uint64(1); seed <= 6; seed++ {
+	for seed := uint64(1); seed <= seedCount(6); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			net := three(t, seed, l)
 			leader, lagging, _ := net.followers(t)
@@ -368,7 +368,7 @@ func TestABoxThatForgotStops(t *testing.T) {
 // A leader that stops hands over first: the writes that came meanwhile, on any box, are applied by
 // the next leader, and no box is without a leader for the length of an election.
 func TestALeaderHandsOver(t *testing.T) {
-	for seed := uint64(1); seed <= 8; seed++ {
+	for seed := uint64(1); seed <= seedCount(8); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, _, _ := net.followers(t)
 		began := net.s.Clock().Now().Mono
@@ -426,7 +426,7 @@ func TestALeaderWithoutASuccessorLeadsOn(t *testing.T) {
 // not have taken the entry yet that the others have committed.
 func TestASessionMovesToALeaderThatIsBehind(t *testing.T) {
 	behind := 0
-	for seed := uint64(1); seed <= 60; seed++ {
+	for seed := uint64(1); seed <= seedCount(60); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, follower, _ := net.followers(t)
 		net.slowDisk = map[uint64]time.Duration{leader.cfg.Box: 5 * time.Millisecond}
@@ -451,7 +451,7 @@ func TestASessionMovesToALeaderThatIsBehind(t *testing.T) {
 // A client that comes from a leader that has just gone moves its session through a box that does
 // not know yet: the move is lost on the way, and made again; the client is not sent away.
 func TestAMoveThatIsLostIsMadeAgain(t *testing.T) {
-	for seed := uint64(1); seed <= 10; seed++ {
+	for seed := uint64(1); seed <= seedCount(10); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, follower, _ := net.followers(t)
 		grant := net.openSession(t, leader, &outbox{})

@@ -62,7 +62,7 @@ func (p *pipelined) settled() {
 // The leader falls silent while a client of another box has writes in flight: another leads soon,
 // and the client notices nothing but the pause. The old leader comes back at any time.
 func TestWritesInFlightOutliveTheirLeader(t *testing.T) {
-	for seed := uint64(1); seed <= 60; seed++ {
+	for seed := uint64(1); seed <= seedCount(60); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			net := three(t, seed, limits.ZooKeeper{})
 			leader, follower, _ := net.followers(t)
@@ -95,7 +95,7 @@ func TestWritesInFlightOutliveTheirLeader(t *testing.T) {
 // found out.
 func TestWritesInFlightOutliveTheirConnection(t *testing.T) {
 	lost := 0
-	for seed := uint64(1); seed <= 40; seed++ {
+	for seed := uint64(1); seed <= seedCount(40); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			net := three(t, seed, limits.ZooKeeper{})
 			leader, follower, _ := net.followers(t)
@@ -127,7 +127,7 @@ func TestWritesInFlightOutliveTheirConnection(t *testing.T) {
 // The leader hands over, or loses the others for a moment, while a client of its own has writes in
 // flight.
 func TestWritesInFlightOutliveTheLeadership(t *testing.T) {
-	for seed := uint64(1); seed <= 60; seed++ {
+	for seed := uint64(1); seed <= seedCount(60); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			net := three(t, seed, limits.ZooKeeper{})
 			leader, _, _ := net.followers(t)
@@ -182,7 +182,7 @@ func TestHeldWritesOutliveSlowDisks(t *testing.T) {
 // The leader hands over to a box in the moment at which that one's first client writes: it does not
 // wait for itself.
 func TestAWriteMeetsTheHandOver(t *testing.T) {
-	for seed := uint64(1); seed <= 20; seed++ {
+	for seed := uint64(1); seed <= seedCount(20); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			net := three(t, seed, limits.ZooKeeper{})
 			leader, follower, _ := net.followers(t)
@@ -240,7 +240,7 @@ func TestHeldWritesAskWithPauses(t *testing.T) {
 func TestASnapshotEndsWhatIsHeld(t *testing.T) {
 	l := smallLimits()
 	l.CatchUpEntries, l.SnapshotEntries, l.SnapshotLogBytes = 20, 200, 16<<10
-	for seed := uint64(1); seed <= 5; seed++ {
+	for seed := uint64(1); seed <= seedCount(5); seed++ {
 		net := three(t, seed, l)
 		leader, follower, _ := net.followers(t)
 		out := &outbox{}
@@ -291,7 +291,7 @@ func TestASnapshotEndsWhatIsHeld(t *testing.T) {
 // the write came to pass before, or never does.
 func TestAHeldWriteDoesNotComeAfterItsClientIsBack(t *testing.T) {
 	outcomes := map[bool]int{}
-	for seed := uint64(1); seed <= 200; seed++ {
+	for seed := uint64(1); seed <= seedCount(200); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, follower, _ := net.followers(t)
 		old := &outbox{}

@@ -118,7 +118,7 @@ func TestTheFounding(t *testing.T) {
 // Boxes that begin in one moment know different ones of the others as founders. Whom the leader has
 // not met another may have told to begin: its place is not given away in that moment.
 func TestNoFounderIsSentAway(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range seedCount(40) {
 		a := newAsking(t, 2300+seed, 1, 2, 3, 4, 5)
 		for id := range uint64(5) {
 			a.start((id+seed)%5 + 1)

@@ -15,7 +15,7 @@ import (
 // read index.
 func TestAReadIndexIsNeverStale(t *testing.T) {
 	stale := 0
-	for seed := uint64(1); seed <= 10; seed++ {
+	for seed := uint64(1); seed <= seedCount(10); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		_, follower, _ := net.followers(t)
 		asked, answered := 0, 0

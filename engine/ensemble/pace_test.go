@@ -24,7 +24,7 @@ func (n *network) stalls(id uint64, holds bool) {
 // Boxes on busy processors do not take each other for dead again and again.
 func TestSlowBoxesKeepTheirLeader(t *testing.T) {
 	changes := 0
-	for seed := uint64(1); seed <= 6; seed++ {
+	for seed := uint64(1); seed <= seedCount(6); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, _, _ := net.followers(t)
 		for id := uint64(1); id <= 3; id++ {
@@ -48,7 +48,7 @@ func TestSlowBoxesKeepTheirLeader(t *testing.T) {
 // Votes that come later than an election usually lasts still elect a leader.
 func TestLateVotesCount(t *testing.T) {
 	missing := 0
-	for seed := uint64(1); seed <= 6; seed++ {
+	for seed := uint64(1); seed <= seedCount(6); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		net.late = func() time.Duration { return time.Duration(net.s.Rand().IntN(800)) * time.Millisecond }
 		net.cut[net.leader(t).cfg.Box] = true
@@ -89,7 +89,7 @@ func TestPatienceEnds(t *testing.T) {
 
 // However patient, a box that is cut off sends its clients away before the others end its sessions.
 func TestThePatientSendTheirClientsAwayInTime(t *testing.T) {
-	for seed := uint64(1); seed <= 20; seed++ {
+	for seed := uint64(1); seed <= seedCount(20); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, follower, _ := net.followers(t)
 		net.stall(leader.cfg.Box, 450*time.Millisecond)

@@ -26,7 +26,7 @@ func (a *asking) discard(id uint64) {
 // Four of five disks were replaced, and the operator goes on from the fifth. The others discard
 // what they hold, one by one, and join it: not each other, though most of them are still there.
 func TestWhoDiscardsAnEnsembleDoesNotComeBackToIt(t *testing.T) {
-	for seed := uint64(1); seed <= 5; seed++ {
+	for seed := uint64(1); seed <= seedCount(5); seed++ {
 		a := newAsking(t, seed, 1, 2, 3, 4, 5)
 		a.begin(1, 2, 3, 4, 5)
 		a.put("/old")

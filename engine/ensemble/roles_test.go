@@ -119,7 +119,7 @@ func TestVotersStandInSeveralRacks(t *testing.T) {
 
 // Voters are never two or four on the way from one to three and five.
 func TestVotersGrowByOneChange(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range seedCount(20) {
 		a := admitting(t, 7400+seed, 1)
 		a.begin(1)
 		var numbers []int

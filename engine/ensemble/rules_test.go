@@ -116,7 +116,7 @@ func (n *network) createOn(t *testing.T, id uint64, path, data string) {
 // When it is replaced they rise, and what the new rules do happens on every box.
 func TestRulesRiseWhenEveryMemberCanRunThem(t *testing.T) {
 	for _, old := range []uint64{2, 4} {
-		for seed := uint64(1); seed <= 3; seed++ {
+		for seed := uint64(1); seed <= seedCount(3); seed++ {
 			t.Run(fmt.Sprintf("box %d seed %d", old, seed), func(t *testing.T) {
 				rules := map[uint64]uint32{1: 2, 2: 2, 3: 2, 4: 2}
 				rules[old] = 1

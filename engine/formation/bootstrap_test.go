@@ -224,6 +224,9 @@ func (s *site) lost() bool {
 func TestThereIsOneCluster(t *testing.T) {
 	shapes := [][2]int{{1, 1}, {2, 2}, {2, 3}, {3, 3}, {3, 4}, {3, 5}, {5, 5}, {5, 7}, {4, 6}, {9, 9}} // expected, and there
 	lost := 0
+	if testing.Short() {
+		*schedules = min(*schedules, 80)
+	}
 	for seed := range *schedules {
 		shape := shapes[seed%len(shapes)]
 		s := newSite(uint64(seed), shape[0], shape[1])

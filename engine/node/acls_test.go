@@ -20,6 +20,7 @@ const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthori
 //
 // Settings: authorizer.class.name, super.users, allow.everyone.if.no.acl.found.
 func TestACLsOfTheCluster(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for _, everyone := range []string{"false", "true"} {
 		s := threeBrokersWith(t, func(uint64) map[string]string {

@@ -104,6 +104,7 @@ func TestMachinesFoundACluster(t *testing.T) {
 // Machines that found a cluster, and ask their clients for a login over TLS, have certificates for it:
 // the first one that is wanted is wanted before they know each other's keys.
 func TestFoundersHaveCertificates(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := newServers(t, 0)
 	secret, err := identity.NewSecret(rand.Reader)

@@ -12,6 +12,7 @@ import (
 // The first node that is back after a power cut does not know yet which topics there are. It must
 // not say that there are none.
 func TestClientsWaitUntilTheNodeKnowsItsTopics(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s, _ := threeBrokersWritten(t, 1, 1)
 	for id := uint64(1); id <= 3; id++ {

@@ -41,6 +41,7 @@ func usageOf(n *Node, kind string) budget.Usage {
 //
 // Settings: cairn.retry.window.ms.
 func TestTransactionalIDsBeyondTheBudget(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	cfg := testConfig(t.TempDir())
 	cfg.Limits.ClientState.TransactionalIDBytesMax = 5000

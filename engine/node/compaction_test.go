@@ -139,6 +139,7 @@ func TestCompactionUnderRealClients(t *testing.T) {
 // A box that was away comes back to a log that was compacted meanwhile: it copies what is left,
 // over the gaps, and its readers find the last of every key.
 func TestAFollowerComesBackToACompactedLog(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := threeBrokersWith(t, func(id uint64) map[string]string {
 		return map[string]string{

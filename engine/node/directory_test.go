@@ -78,6 +78,7 @@ func TestAFailedLogDirectoryHandsOn(t *testing.T) {
 // A replica whose log is lost while its box is down does not lead and is not in sync, however the
 // boxes come back: another leads, and it begins anew from there by itself.
 func TestALostReplicaBeginsAnew(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := threeBrokers(t)
 	c := s.kafka()

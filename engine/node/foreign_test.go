@@ -65,6 +65,7 @@ func (s *servers) discard(id uint64) {
 
 // What a stranger holds is discarded on its operator's word: it joins the others.
 func TestAStrangerIsDiscarded(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := strangers(t)
 	s.discard(1)
@@ -77,6 +78,7 @@ func TestAStrangerIsDiscarded(t *testing.T) {
 // What a stranger holds is kept on its operator's word: it goes on alone, and the others join it
 // when theirs is discarded.
 func TestAStrangerIsKept(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := strangers(t)
 	if _, err := Recover(Config{Data: s.configs[1].Data, Limits: s.configs[1].Limits}, testDeps()); err != nil {

@@ -89,6 +89,7 @@ func (s *servers) asksFrom(id uint64, own, address string, secret identity.Secre
 // was. The old number keeps its key: another machine may have got the address, and the disk be
 // well.
 func TestAMachineThatLostItsDisk(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := newServers(t, 0)
 	secret, address := s.invited()
@@ -126,6 +127,7 @@ func TestAMachineThatLostItsDisk(t *testing.T) {
 // A node that is used invites others, and keeps what it has. They join by the secret alone, and what
 // one of them knows they all do.
 func TestMachinesJoinByASecret(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := newServers(t, 0)
 	secret, address := s.invited()
@@ -168,6 +170,7 @@ func TestMachinesJoinByASecret(t *testing.T) {
 
 // Machines that join in the same moment get different numbers, and none is sent away.
 func TestMachinesJoinAtOnce(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := newServers(t, 0)
 	secret, address := s.invited()
@@ -216,6 +219,7 @@ func TestAMachineThatIsUsedDoesNotJoin(t *testing.T) {
 // A node that was evicted is heard no more, with its whole disk and the secret that it knew. Others
 // join by the new one, under numbers that nobody had.
 func TestAnEvictedNode(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := newServers(t, 0)
 	secret, address := s.invited()
@@ -252,6 +256,7 @@ func TestAnEvictedNode(t *testing.T) {
 
 // The leader is evicted like any other node, and no node evicts itself.
 func TestAnEvictedLeader(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := newServers(t, 0)
 	secret, address := s.invited()
@@ -319,6 +324,7 @@ func TestAChangeIsRepeated(t *testing.T) {
 
 // A node that does not run joins at its next start, also where it has never run.
 func TestAStoppedNodeJoins(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := newServers(t, 0)
 	secret, address := s.invited()

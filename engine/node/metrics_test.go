@@ -33,6 +33,7 @@ func (s *servers) metric(name string) (sum float64) {
 
 // What the metrics say follows what happens.
 func TestBrokerMetrics(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s, producer := threeBrokersWritten(t, 3, 30)
 	is := func(name string, want float64) {

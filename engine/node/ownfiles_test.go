@@ -86,6 +86,7 @@ func (s *servers) awaitRepaired(id uint64, names []string) {
 }
 
 func TestAFlipInEveryOwnFileOfEveryNodeIsRepaired(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s, r := joinedBySecret(t), rand.New(rand.NewPCG(1, 1))
 	flipped, keys := map[uint64][]string{}, map[uint64]string{}

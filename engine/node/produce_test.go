@@ -54,6 +54,7 @@ func created(t *testing.T, client *kgo.Client, topic string) kadm.TopicDetail {
 
 // Once CreateTopics has answered and Metadata names a leader, that leader takes records.
 func TestANewTopicTakesItsFirstRecord(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	check := func(t *testing.T, client *kgo.Client, topics int) {
 		refused := 0

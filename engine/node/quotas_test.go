@@ -76,7 +76,9 @@ func TestQuotas(t *testing.T) {
 	if _, err := maker.CreateTopic(ctx, 20, 1, nil, "many"); err != nil {
 		t.Errorf("the first topic: %v", err)
 	}
-	if grown, err := maker.CreatePartitions(ctx, 1, "many"); err != nil || !errors.Is(grown["many"].Err, kerr.ThrottlingQuotaExceeded) {
+	// A client waits out the throttle time after a rejection, so each rejection needs its own.
+	grower := kadm.NewClient(kafkaClient(t, n, kgo.ClientID("maker"), kgo.RequestRetries(0)))
+	if grown, err := grower.CreatePartitions(ctx, 1, "many"); err != nil || !errors.Is(grown["many"].Err, kerr.ThrottlingQuotaExceeded) {
 		t.Errorf("one partition too many: %+v, %v", grown, err)
 	}
 	if _, err := maker.CreateTopic(ctx, 1, 1, nil, "more"); !errors.Is(err, kerr.ThrottlingQuotaExceeded) {

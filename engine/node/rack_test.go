@@ -15,6 +15,7 @@ import (
 //
 // Settings: broker.rack, replica.selector.class.
 func TestConsumersReadNearby(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := threeBrokersWith(t, func(id uint64) map[string]string {
 		return map[string]string{"broker.rack": fmt.Sprint("rack", id), "replica.selector.class": settings.RackAwareSelector}

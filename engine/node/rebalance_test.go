@@ -47,6 +47,7 @@ func (s *servers) control(id uint64, what string) {
 // What was made on two boxes grows to a third that joins, group offsets included, unless somebody
 // has paused it; every box says how it stands, whichever is the controller's.
 func TestTopicsGrowAsBoxesJoin(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := newServers(t, 3)
 	for id, cfg := range s.configs {

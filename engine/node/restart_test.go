@@ -11,6 +11,7 @@ import (
 // Three nodes are upgraded in the same minute: they restart one after the other, each when the one
 // before it serves again.
 func TestNodesRestartInTurn(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := threeServers(t)
 	type turn struct {

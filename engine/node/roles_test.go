@@ -43,6 +43,7 @@ func taking(t *testing.T, racks ...string) *servers {
 // A node that joins takes its share of the replicas. Once it is removed, they are made anew at
 // once.
 func TestPartitionsMoveOntoANewNode(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := taking(t, "", "", "", "")
 	client := s.kafka()

@@ -111,6 +111,7 @@ func TestFetchFindsDamageAndLeadershipMoves(t *testing.T) {
 // Two replicas are damaged in the same batch while the third is off. They serve the rest, say what
 // they wait for, and are repaired when it is back.
 func TestRepairWaitsForTheOnlyGoodCopy(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	// A follower that truncates reads on from the last index entry, and waits if it meets the damage.
 	s := threeBrokersWith(t, func(uint64) map[string]string { return map[string]string{"log.index.interval.bytes": "100"} })
@@ -139,6 +140,7 @@ func TestRepairWaitsForTheOnlyGoodCopy(t *testing.T) {
 
 // After a crash, nothing on a follower contradicts the leader epoch of its last batch.
 func TestFollowerWithFlippedEpochCatchesUp(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := threeBrokers(t)
 	writeSingly(t, s.kafka(), 3, 3)
@@ -195,6 +197,7 @@ func TestLossIsReportedUntilAccepted(t *testing.T) {
 //
 // Settings: cairn.scrub.interval.ms, cairn.scrub.bytes.per.second.
 func TestScheduledScrubResumes(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const segments, segmentBytes = 4, 1 << 20
 	cfg := testConfig(t.TempDir())

@@ -15,6 +15,7 @@ import (
 // Members of both protocols share a group, which changes its protocol under them. Each record is
 // read, and what is read is committed.
 func TestServedGroups(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := threeBrokers(t)
 	c := s.kafka()

@@ -28,6 +28,7 @@ func (s *servers) speak(id uint64, protocol, path string) (net.Conn, error) {
 // A Kafka client of one node's unix socket reaches what the others lead, though each asks everybody
 // else for a login.
 func TestTheSocketReachesAllBrokers(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := threeBrokersWith(t, func(uint64) map[string]string { return map[string]string{"listeners": loginAnywhere} })
 	s.eventually("a user", func() bool {

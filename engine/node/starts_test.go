@@ -40,6 +40,7 @@ func deleteRecords(t *testing.T, admin *kadm.Client, partitions int32, at int64,
 // brings it back. A follower that does not follow holds the answer up; a box that is not there does
 // not, and follows when it is back.
 func TestRecordsAreDeletedOnAllReplicas(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s, producer := threeBrokersWritten(t, 3, 300)
 	admin := kadm.NewClient(producer)
@@ -94,6 +95,7 @@ func TestRecordsAreDeletedOnAllReplicas(t *testing.T) {
 
 // Who is away and may lead when it is back is waited for: the records would be back with it.
 func TestADeletionWaitsForWhoMayLead(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := threeBrokers(t)
 	producer := s.kafka()
@@ -175,6 +177,7 @@ func askStarts(t *testing.T, b *trim.Trim, answers chan<- []int, wait int64, par
 // by one that has not, and a box that stops, or a partition that is closed, is an end of the wait
 // and no more.
 func TestWhatABoxSaysOfItsStarts(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s, _ := threeBrokersWritten(t, 3, 30)
 	b := s.nodes[1].broker.Rooms(t)
@@ -242,6 +245,7 @@ func TestABoxThatStopsHasFollowedNothing(t *testing.T) {
 
 // A box that cannot follow is asked in peace, a request's wait ends when it says, and with the box.
 func TestAWaitForStartsEnds(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s, _ := threeBrokersWritten(t, 1, 30)
 	snapshot := s.nodes[1].broker.Catalog()

@@ -49,6 +49,7 @@ func (quiet) Printf(string, ...any) {}
 // the cluster's users by the certificates that it gave them. At the port that is for all they may
 // speak TLS or not.
 func TestZooKeeperOverTLSWithTheClustersOwnCertificates(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := ofFile(t, "admin.enableServer=false\nsecureClientPort=0\nsecureClientPortAddress=127.0.0.1\nclient.portUnification=true\n")
 	n := open(t, c)

@@ -26,11 +26,15 @@ func TestBrokers(t *testing.T) {
 }
 
 // One seed is one trace with brokers too.
-func TestBrokersReplay(t *testing.T) { replays(t, 301, config{seconds: 5, brokers: true}) }
+func TestBrokersReplay(t *testing.T) {
+	skipIfShort(t)
+	replays(t, 301, config{seconds: 5, brokers: true})
+}
 
 // The three mistakes that a replicated log is lost by, and three that transactions are, are each
 // found, within a few seeds.
 func TestBrokerBugsAreFound(t *testing.T) {
+	skipIfShort(t)
 	for name, bug := range map[string]func(*node.Adjust){
 		"a follower's fetch position moves the high watermark": func(a *node.Adjust) {
 			a.Broker.Shards = func(c *replica.ShardsConfig) { *c = c.WithBug(t, replica.VouchByPosition) }

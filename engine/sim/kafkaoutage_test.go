@@ -193,6 +193,7 @@ func (o *outages) count(total map[string]int) {
 // markers. Without the bug the same seed passes, because a replica is copied again. A seed does not
 // replay exactly under the race detector, so a later one may have to show that.
 func TestMissedPurgesAreFound(t *testing.T) {
+	skipIfShort(t)
 	bug := func(a *node.Adjust) {
 		a.Broker.Shards = func(c *replica.ShardsConfig) { *c = c.WithBug(t, replica.IgnorePurges) }
 	}

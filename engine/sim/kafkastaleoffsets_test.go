@@ -9,6 +9,7 @@ import (
 
 // A coordinator that was replaced while it was cut off does not return its old offsets.
 func TestReplacedCoordinatorReturnsNoOffsets(t *testing.T) {
+	skipIfShort(t)
 	for seed := uint64(701); seed <= 703; seed++ {
 		var response *kmsg.OffsetFetchResponse
 		replace := func(w *world) {

@@ -24,6 +24,16 @@ var (
 	traces  = flag.String("sim.trace", "", "a directory for the whole traces of the seeds, with what the boxes log")
 )
 
+// shortSeeds is the number of seeds with -short. The first four include every kind of fault.
+const shortSeeds = 4
+
+// skipIfShort leaves a test of the simulation itself, or of a long scenario, to the long run.
+func skipIfShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs without -short")
+	}
+}
+
 // TestMain gives the simulation one processor and no garbage collector of its own accord: a
 // goroutine that a step wakes does not run before the step is over.
 func TestMain(m *testing.M) {
@@ -67,6 +77,9 @@ func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]in
 	n := *seeds
 	if cfg.founds && n == seedsDefault {
 		n = foundingSeeds
+	}
+	if testing.Short() {
+		n = min(n, shortSeeds)
 	}
 	for seed := *from; seed < *from+uint64(n); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -115,6 +128,7 @@ func TestSeeds(t *testing.T) {
 // Servers that answer a read before the session's own earlier write is applied are found out, in
 // every run, without any fault's help.
 func TestABugIsFound(t *testing.T) {
+	skipIfShort(t)
 	for seed := uint64(201); seed <= 203; seed++ {
 		broken := func(cfg zkserver.Config) zkserver.Config { return cfg.WithEarlyReads(t) }
 		w := simulate(t, config{seed: seed, seconds: 3, calm: true, server: broken})

@@ -12,6 +12,7 @@ import (
 // again. What the clients had written is older than retention.ms and goes; what they write now
 // stays.
 func TestAYearWithoutPower(t *testing.T) {
+	skipIfShort(t)
 	for seed := uint64(501); seed < 504; seed++ {
 		old := map[partitionName]int64{} // where each log ended
 		year := func(w *world) {

@@ -190,6 +190,9 @@ func TestMemoryIsLikeAFile(t *testing.T) {
 }
 
 func TestOpenReadsPackedImages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compresses 40 MiB")
+	}
 	want := content(t, made(t, sample()))[:40<<20]
 	want = append(want, 1, 2, 3) // the end is at no round number
 	for name, pack := range map[string]func(io.Writer, io.Reader) error{

@@ -367,6 +367,9 @@ func TestAFormerLeaderFollows(t *testing.T) {
 
 // Followers that have all, and are known to, say nothing and seldom ask.
 func TestIdleFollowersAreQuiet(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates a long time")
+	}
 	c := newCluster(t, 4, 3)
 	for n := range int32(20) {
 		c.open(n, 1+n%3)

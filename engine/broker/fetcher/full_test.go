@@ -15,6 +15,9 @@ import (
 // A follower whose disk is full says so now and then, and not for each of its partitions at each
 // attempt: the log may lie on that disk.
 func TestAFullFollowerDoesNotFillTheLog(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates a long time")
+	}
 	const partitions = 40
 	c := newCluster(t, 3, 2)
 	for n := range int32(partitions) {

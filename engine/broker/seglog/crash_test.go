@@ -133,7 +133,7 @@ func TestErrorAtEveryOperation(t *testing.T) {
 				}
 				stride := 1
 				if testing.Short() {
-					stride = 3
+					stride = 7
 				}
 				for n := 1; n <= count.Operations(); n += stride {
 					mem := vfs.NewMem()

@@ -118,7 +118,7 @@ func TestASweepThatFoundNoSpaceGoesOn(t *testing.T) {
 // segment that was begun since and a recovery point that has passed it: its bytes are not found at
 // the end of a sealed segment.
 func TestARefusedAppendDoesNotComeBack(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range seedCount(40) {
 		mem := vfs.NewMem()
 		plan := vfs.NewPlan()
 		r := mustRig(t, vfs.WithErrors(mem, plan))
@@ -162,7 +162,7 @@ func TestARefusedAppendDoesNotComeBack(t *testing.T) {
 // it: its bytes are not found at the end of a sealed segment.
 func TestWhatWasCutDoesNotComeBack(t *testing.T) {
 	again := 0
-	for seed := range uint64(100) {
+	for seed := range seedCount(100) {
 		mem := vfs.NewMem()
 		p := newPlayer(t, mem)
 		m := p.m
@@ -221,7 +221,7 @@ func TestASnapshotBeyondTheEndDoesNotComeBack(t *testing.T) {
 	} {
 		t.Run(how, func(t *testing.T) {
 			survived := 0
-			for seed := range uint64(200) {
+			for seed := range seedCount(200) {
 				mem := vfs.NewMem()
 				rng := rand.New(rand.NewPCG(seed, 1))
 				p := newPlayer(t, mem)

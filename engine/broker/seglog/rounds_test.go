@@ -19,7 +19,7 @@ import (
 // same time. A power cut at any moment leaves a log that opens, with what was flushed and without
 // what was deleted.
 func TestPowerCutsBesideRoundsOfAllKinds(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range seedCount(8) {
 		powerCuts(t, seed)
 	}
 }

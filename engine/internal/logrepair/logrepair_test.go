@@ -19,6 +19,13 @@ import (
 
 var seeds = flag.Uint64("repair.seeds", 200, "seeds of each property test")
 
+func seedCount() uint64 {
+	if testing.Short() {
+		return min(*seeds, 30)
+	}
+	return *seeds
+}
+
 // flipSomewhere inverts a bit in a file of a random type. In a segment, half of the flips hit the
 // header fields outside the CRC.
 func flipSomewhere(n *node, r *rand.Rand) string {
@@ -50,7 +57,7 @@ func flipSomewhere(n *node, r *rand.Rand) string {
 // One bit flips in any file, while the node runs, after a clean stop, or after a power cut. No
 // consumer gets a wrong record, with or without a scrub, and a scrub leaves the replica whole.
 func TestFlipInAnyFileIsRepaired(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		r, h := rand.New(rand.NewPCG(seed, 1)), newHistory(seed, 40)
 		n := newNodes(t, 2, h)[0]
 		start := r.Int64N(8)
@@ -79,7 +86,7 @@ func TestFlipInAnyFileIsRepaired(t *testing.T) {
 
 // Acknowledged batches beyond the recovery point are not taken for a torn write.
 func TestFlipBeyondTheRecoveryPoint(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		r, h := rand.New(rand.NewPCG(seed, 2)), newHistory(seed, 25)
 		n := newNodes(t, 2, h)[0]
 		n.mem = n.mem.CrashStrict()
@@ -102,7 +109,7 @@ func TestFlipBeyondTheRecoveryPoint(t *testing.T) {
 
 // All replicas are damaged, and none can serve. Each batch has one good copy somewhere.
 func TestReplicasDamagedInDifferentPlaces(t *testing.T) {
-	for seed := range *seeds / 4 {
+	for seed := range seedCount() / 4 {
 		r, h := rand.New(rand.NewPCG(seed, 3)), newHistory(seed, 40)
 		all := newNodes(t, 3, h)
 		for _, n := range all {
@@ -129,7 +136,7 @@ func TestReplicasDamagedInDifferentPlaces(t *testing.T) {
 // Without another copy, exactly the damaged batches are lost, and no aborted record appears.
 func TestLossIsExactAndHidesAbortedRecords(t *testing.T) {
 	markers := 0
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		r, h := rand.New(rand.NewPCG(seed, 4)), newHistory(seed, 40)
 		n := newNodes(t, 1, h)[0]
 		n.stop()
@@ -175,7 +182,7 @@ func (h *history) producerAt(offset int64) int64 {
 
 // A single node loses nothing to a flip outside the CRC, in a marker, or in a coordinator's batch.
 func TestRestoredFromOwnBytes(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		r, h := rand.New(rand.NewPCG(seed, 5)), newHistory(seed, 30)
 		n := newNodes(t, 1, h)[0]
 		n.stop()
@@ -293,7 +300,7 @@ func plain(h *batch.Header) bool { return !h.HasProducerID() }
 
 // In a compacted log a base offset may move into a gap, where no neighbour contradicts it.
 func TestBaseOffsetInAGap(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		r, h := rand.New(rand.NewPCG(seed, 6)), newHistory(seed, 40)
 		n := newNodes(t, 1, h)[0]
 		n.compactAway(plain)
@@ -368,7 +375,7 @@ func TestCompactedLogIsCopiedFromOneDonor(t *testing.T) {
 // Another batch of a compacted log is damaged on both replicas. Exactly that batch is lost, and the
 // rest is still copied whole, whether the loss is recorded by this repair or was by an earlier one.
 func TestCompactedLogIsCopiedWholeAroundALoss(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		r, h := rand.New(rand.NewPCG(seed, 8)), newHistory(seed, 60)
 		all := newNodes(t, 2, h)
 		n, donor := all[0], all[1]
