@@ -43,7 +43,7 @@ func (n *Node) openConsole() error {
 	if err != nil {
 		return &ListenError{"http-listen", n.cfg.HTTP, err}
 	}
-	n.console = c
+	n.console.Store(c)
 	return nil
 }
 

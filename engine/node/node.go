@@ -60,7 +60,7 @@ type Node struct {
 	host         *hostmon.Monitor
 	health       *health.Reporter
 	endpoints    *endpoints.Directory
-	console      *console.Console // nil if there is no HTTP listener
+	console      atomic.Pointer[console.Console] // nil without an HTTP listener; set while its handlers may run
 
 	started  atomic.Bool    // set just before ready is closed
 	ready    chan struct{}  // closed when the node serves clients
@@ -150,8 +150,8 @@ func (n *Node) Addresses() map[string]net.Addr {
 			m["zookeeper"] = at
 		}
 	}
-	if n.console != nil {
-		m["http"] = n.console.Addr()
+	if c := n.console.Load(); c != nil {
+		m["http"] = c.Addr()
 	}
 	return m
 }

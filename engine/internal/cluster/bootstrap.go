@@ -130,8 +130,7 @@ func (m *Manager) FinishBootstrap() {
 	})
 	if err == nil {
 		m.bootstrapping.Store(false)
-		m.place.Founding = false
-		err = m.deps.Machine.save(m.place)
+		err = m.updatePlace(func(p *formation.Place) { p.Founding = false })
 	}
 	if err != nil && !errors.Is(err, ensemble.ErrClosed) {
 		m.log.Warn("cannot store the join secret, so no node can join yet; the next start of a member will retry", "error", err)

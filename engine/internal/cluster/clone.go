@@ -6,6 +6,7 @@ import (
 	"path"
 	"time"
 
+	"cairn/engine/formation"
 	"cairn/platform/identity"
 	"cairn/platform/vfs"
 )
@@ -62,8 +63,8 @@ func (m *Manager) checkClone(ctx context.Context, t *cloneTimers) {
 	case t.duplicateSince == 0:
 		t.duplicateSince = now
 	case now-t.duplicateSince >= duplicateGrace:
-		t.duplicateSince, m.place.Copy = 0, true
-		if err := m.deps.Machine.save(m.place); err != nil {
+		t.duplicateSince = 0
+		if err := m.updatePlace(func(p *formation.Place) { p.Copy = true }); err != nil {
 			m.log.Error("this node's disk is a copy of another node's disk, and recording that in cluster.json failed", "error", err)
 			return
 		}

@@ -81,6 +81,7 @@ type Manager struct {
 	store    *metastore.Store   // set by Attach
 	accounts *accounts.Accounts // set by Serve
 
+	placeMu   sync.Mutex      // serializes updatePlace; fields that it never changes need no lock
 	place     formation.Place // the content of cluster.json
 	keys      keyring
 	addresses *addressBook // nil if address changes are not tracked
@@ -192,4 +193,13 @@ func (m *Manager) RestartNeeded() bool { return m.restartNeeded.Load() }
 func (m *Manager) ownServer() quorum.Server {
 	own, _ := m.cfg.Ensemble.Servers.Server(int64(m.cfg.NodeID))
 	return own
+}
+
+// updatePlace changes cluster.json. The end of a bootstrap and the detection of a cloned disk run on
+// different goroutines.
+func (m *Manager) updatePlace(change func(*formation.Place)) error {
+	m.placeMu.Lock()
+	defer m.placeMu.Unlock()
+	change(&m.place)
+	return m.deps.Machine.save(m.place)
 }
