@@ -213,7 +213,7 @@ func (o *owner) onCompactScanned(c *compactor, l *scanResult) {
 		return
 	}
 	p := l.best.part
-	if p.replica != l.best.replica {
+	if l.best.replicaClosed() {
 		o.compactSoon()
 		return
 	}
@@ -267,8 +267,12 @@ func (o *owner) compactStep(c *compactor) {
 // errCompactionCanceled means that the partition should no longer be compacted.
 var errCompactionCanceled = errors.New("partition is closed or no longer has the compact cleanup policy")
 
+// replicaClosed reports whether the replica was closed, for example for a repair, since the
+// compaction began.
+func (x *compaction) replicaClosed() bool { return x.part.replica != x.replica }
+
 func (o *owner) compactCanceled(x *compaction) bool {
-	return o.stopping != nil || o.parts[x.part.tp] != x.part || x.part.phase != phaseOpen || x.part.replica != x.replica ||
+	return o.stopping != nil || o.parts[x.part.tp] != x.part || x.part.phase != phaseOpen || x.replicaClosed() ||
 		!x.part.topic.Settings.Compact
 }
 
@@ -291,7 +295,7 @@ func (o *owner) onCompacted(c *compactor, err error) {
 	switch {
 	case err != nil:
 		o.compactEnd(c, err)
-	case x.part.replica != x.replica:
+	case x.replicaClosed():
 		o.compactEnd(c, errCompactionCanceled)
 	case x.ready != nil:
 		c.busy = true
