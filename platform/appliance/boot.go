@@ -13,9 +13,9 @@ import (
 // bootDir is where the boot partition is mounted.
 const bootDir = "/boot"
 
-// bootPartition is the FAT partition that holds the files that the firmware boots, and the files
-// that operators copy there for the machine. FAT has no journal, so it is mounted read-only except
-// during change.
+// bootPartition is the FAT partition that the firmware boots from. Operators also copy files there,
+// such as cairn.toml. FAT has no journal, so the partition is mounted read-only except while the
+// change method runs.
 type bootPartition struct {
 	device string
 	mu     sync.Mutex // held while the partition is mounted read-write

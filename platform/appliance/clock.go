@@ -14,18 +14,19 @@ import (
 	"cairn/platform/clock"
 )
 
-// peerError is the maximum error of a clock offset to another node. The offset is measured at the
-// midpoint of a round trip that takes at most two seconds.
+// peerError is the maximum error of a measured offset between this node's clock and another node's.
+// The offset is measured at the midpoint of a round trip that takes at most two seconds.
 const peerError = time.Second
 
 // wallClock connects the machine's HTTP handlers to timekeeping.Run.
 type wallClock struct {
 	requests chan timekeeping.Request
-	source   atomic.Pointer[timekeeping.Source] // nil: the clock was not synchronised
+	source   atomic.Pointer[timekeeping.Source] // what last synchronised the clock; nil if nothing has
 }
 
-// setClock corrects an implausible clock, and reports whether it did. guessed is the result of an
-// earlier call: if it is true, the clock looks plausible but is only an estimate.
+// setClock corrects an implausible clock, and reports whether it did. Pass the result of the
+// previous call as guessed: a clock that was already corrected looks plausible, but its time is
+// only an estimate.
 func (m *machine) setClock(guessed bool) bool {
 	correct := timekeeping.Start
 	if guessed {
@@ -71,8 +72,9 @@ func (m *machine) peerClocks() []timekeeping.Answer {
 	return synchronisedPeers(nodes)
 }
 
-// synchronisedPeers returns the offsets to the nodes whose clocks are synchronised. It returns none
-// if this node's own clock is, for example because its settings declare it trusted.
+// synchronisedPeers returns the clock offsets to the other nodes whose clocks are synchronised. It
+// returns nil if this node's own clock counts as synchronised, for example because the settings
+// declare that clock trusted.
 func synchronisedPeers(nodes []nodeClock) (peers []timekeeping.Answer) {
 	if len(nodes) == 0 || nodes[0].Synchronised {
 		return nil

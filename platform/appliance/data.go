@@ -28,8 +28,9 @@ const (
 	// rolls back a new version whose kernel lacks the disk's driver.
 	diskTimeout = 2 * time.Minute
 	diskPoll    = 100 * time.Millisecond
-	// bootedVariable passes the boot partition's GUID to later processes of the same boot. The
-	// first boot gives the disk new GUIDs, and the firmware still reports the old one.
+	// bootedVariable is the environment variable that passes the boot partition's GUID to later
+	// processes of the same boot. It is needed on the first boot, which gives the disk new GUIDs
+	// while the firmware keeps reporting the old GUID.
 	bootedVariable = "APPLIANCE_BOOTED"
 )
 
@@ -57,7 +58,8 @@ func (m *machine) openData() error {
 			return err
 		}
 	}
-	number := m.disk.number(gpt.DataName) // disks returns only disks that have this partition
+	// always found: the disks function skips disks without a data partition
+	number := m.disk.number(gpt.DataName)
 	device := m.disk.device(number)
 	if err := m.eraseIfWanted(device); err != nil {
 		return err
@@ -84,7 +86,8 @@ func (m *machine) openData() error {
 // has a factory-reset file. After a power failure the reset starts over.
 func (m *machine) eraseIfWanted(device string) error {
 	file := findFile(bootDir, resetNames...)
-	if meta, _ := m.versions.meta(); !meta.Reset && file == "" { // If META is unreadable, keep the data.
+	// If the META partition is unreadable, assume that no admin requested a reset.
+	if meta, _ := m.versions.meta(); !meta.Reset && file == "" {
 		return nil
 	}
 	m.log.Warn("factory reset: erasing the data partition")

@@ -30,7 +30,8 @@ type disk struct {
 func disks(sys, dev string) (found []disk) {
 	names, _ := filepath.Glob(filepath.Join(sys, "block", "*")) // the pattern is valid
 	for _, dir := range names {
-		text, _ := os.ReadFile(filepath.Join(dir, "size")) // on error the size is 0
+		// if the read fails, the disk counts as having 0 sectors
+		text, _ := os.ReadFile(filepath.Join(dir, "size"))
 		d := disk{name: filepath.Base(dir)}
 		d.sectors, _ = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 		f, err := os.Open(filepath.Join(dev, d.name))
@@ -106,9 +107,9 @@ func bootedFrom(sys string) string { return efiText(sys, "LoaderDevicePartUUID")
 // erase block size.
 const partitionGrain = 4 << 20 / gpt.SectorSize
 
-// fill extends the data partition to the end of the disk, and informs the kernel. A disk that can
-// grow was just flashed from an image and shares that image's GUIDs. fill therefore also generates
-// new GUIDs, so that two such disks in one machine can be distinguished.
+// fill extends the data partition to the end of the disk, and informs the kernel. If there is space
+// to grow, the disk was just flashed and still has the GUIDs of its image. fill then also generates
+// new GUIDs, so that two disks flashed from the same image can be told apart.
 func (d *disk) fill() (grown bool, err error) {
 	table, grown := d.table.Grow(d.sectors, partitionGrain)
 	if !grown {
@@ -136,7 +137,8 @@ func (d *disk) fill() (grown bool, err error) {
 	return true, nil
 }
 
-// randomGUID generates a version 4 UUID (RFC 9562). Its third field is little-endian.
+// randomGUID generates a random (version 4) UUID as defined in RFC 9562. In GPT byte order the
+// third field, which holds the version, is little-endian.
 func randomGUID() (id gpt.GUID) {
 	_, _ = rand.Read(id[:]) // never fails
 	id[7] = id[7]&0x0f | 0x40

@@ -16,18 +16,20 @@ const (
 	watchdogsMax = 4
 )
 
-// watchdogs holds the armed watchdogs: the first hardware watchdog that works, and the software
-// watchdog if it was needed before that. An armed watchdog cannot be stopped, so both are fed.
+// watchdogs holds the armed watchdog devices: the first hardware watchdog that works, plus the
+// software watchdog if the hardware watchdog appeared late or not at all. An armed watchdog cannot
+// be stopped, so both receive keep-alives.
 type watchdogs struct {
 	open         func(device string) (*watchdog, error)
 	loadSoftware func()
 	log          *slog.Logger
 
 	armed    []*watchdog
-	attempts int // calls of arm that found no watchdog after hardwareWait
+	attempts int // calls of the arm method that found no watchdog although hardwareWait had passed
 }
 
-// arm looks for watchdogs until a hardware watchdog is armed. now is the time since the first call.
+// arm arms any watchdog that has appeared, unless a hardware watchdog is already armed. It is
+// called periodically, and the now parameter is the time since the first call.
 func (w *watchdogs) arm(now time.Duration) {
 	w.scan()
 	if len(w.armed) > 0 || now < hardwareWait {
@@ -51,15 +53,16 @@ func (w *watchdogs) scan() {
 		if slices.ContainsFunc(w.armed, func(d *watchdog) bool { return d.device == device }) {
 			continue
 		}
-		if dog, err := w.open(device); err == nil { // on error, its driver may still be loaded later
+		// on error, a later scan retries: the driver may not be loaded yet
+		if dog, err := w.open(device); err == nil {
 			w.armed = append(w.armed, dog)
 			w.log.Info("watchdog armed", "driver", dog.identity, "restarts after", dog.Time)
 		}
 	}
 }
 
-// guard feeds the machine's watchdogs for as long as the node makes progress. Only this goroutine
-// may use modules.
+// guard sends keep-alives to the machine's watchdogs for as long as the node makes progress. The
+// module loader passed as modules must not be used by any other goroutine.
 func (m *machine) guard(modules *hardware) {
 	dogs := watchdogs{open: armWatchdog, loadSoftware: func() { modules.want("softdog") }, log: m.log}
 	starving := false
@@ -69,8 +72,9 @@ func (m *machine) guard(modules *hardware) {
 		alive := m.service.alive(time.Since(m.began))
 		m.mu.Unlock()
 		for _, dog := range dogs.armed {
-			// Never close the file: closing counts as a keep-alive, and permanently stops some
-			// hardware (drivers/watchdog/watchdog_dev.c, watchdog_release).
+			// To trigger the reboot, stop sending keep-alives but leave the device open. Closing it
+			// counts as a keep-alive, and permanently stops some hardware watchdogs
+			// (drivers/watchdog/watchdog_dev.c, watchdog_release).
 			if !alive && !starving {
 				m.log.Error("the node is making no progress: the watchdog will restart the machine", "within", dog.Time)
 			} else if alive {

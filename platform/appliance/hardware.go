@@ -40,7 +40,8 @@ func newHardware(log *slog.Logger) (*hardware, error) {
 	return &hardware{index: index, load: loadModule, done: map[string]bool{}, log: log}, nil
 }
 
-// clone returns a loader for another goroutine. The kernel refuses to load a module twice.
+// clone returns a separate module loader for use by another goroutine. The two loaders need no
+// coordination, because the kernel refuses to load a module twice.
 func (h *hardware) clone() *hardware {
 	return &hardware{index: h.index, load: h.load, done: map[string]bool{}, log: h.log}
 }
@@ -111,8 +112,8 @@ func listenForDevices() (events, error) {
 	return events(fd), nil
 }
 
-// next waits until a device is added. missed reports that the socket buffer overflowed, so the
-// caller must rescan all devices.
+// next waits for the kernel to add a device, and returns the device's properties. If missed is
+// true, the socket buffer overflowed and events were lost, so the caller must rescan all devices.
 func (e events) next(buf []byte) (device map[string]string, missed bool, err error) {
 	for {
 		n, from, err := unix.Recvfrom(int(e), buf, 0)

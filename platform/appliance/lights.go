@@ -25,20 +25,21 @@ type lights struct{ dir string }
 var statusLight = regexp.MustCompile(`(?i)^(act|led0|(.*:)?(status|heartbeat|work|user|sys|power-status))(-?[0-9]+)?$`)
 
 func (l lights) show(s ledState) {
-	all, _ := os.ReadDir(l.dir) // most PCs have none
+	all, _ := os.ReadDir(l.dir) // most PCs have no status LEDs
 	for _, e := range all {
 		if !statusLight.MatchString(e.Name()) {
 			continue
 		}
 		light := filepath.Join(l.dir, e.Name())
 		if s == serving {
-			// The trigger default-on is a kernel module that the image does not have. The kernel
-			// reduces a brightness to the LED's maximum.
+			// Turn the LED on by setting its brightness, because the image lacks the kernel module
+			// for the "default-on" trigger. The kernel caps the value 255 at the LED's maximum.
 			setAttribute(light, "trigger", "none")
 			setAttribute(light, "brightness", "255")
 			continue
 		}
-		setAttribute(light, "trigger", "timer") // this creates delay_on and delay_off
+		// the timer trigger creates the attributes delay_on and delay_off
+		setAttribute(light, "trigger", "timer")
 		half := strconv.Itoa(map[ledState]int{starting: 500, broken: 100}[s])
 		setAttribute(light, "delay_on", half)
 		setAttribute(light, "delay_off", half)

@@ -28,7 +28,7 @@ var kernelMounts = []mount{
 	{"tmpfs", "/tmp", "tmpfs", restrictedFlags, "mode=1777,size=16M"},
 }
 
-// mountAll mounts what is not mounted yet.
+// mountAll mounts the given file systems, skipping any that are already mounted.
 func mountAll(all []mount) error {
 	var errs []error
 	for _, m := range all {

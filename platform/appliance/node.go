@@ -23,8 +23,9 @@ const (
 	notifySocket = "/run/notify"
 	// runtimeDir holds the node's unix socket, as it does under systemd.
 	runtimeDir = "/run/cairn"
-	// busyInterval is how often supervise polls the node while it has work pending, and
-	// idleInterval how often it does so otherwise. requestTimeout limits each request.
+	// busyInterval is how often the supervise loop polls the node while a task is pending, such as
+	// the trial of a new version. idleInterval applies otherwise. requestTimeout is the timeout of
+	// each request to the node.
 	busyInterval   = 5 * time.Second
 	idleInterval   = time.Minute
 	requestTimeout = 10 * time.Second
@@ -73,8 +74,8 @@ func newLocal() *local {
 	return &local{http.Client{Transport: &http.Transport{DialContext: dial}, Timeout: requestTimeout}}
 }
 
-// ask POSTs request as JSON to path, or sends a GET if request is nil. It decodes the result into
-// response, unless that is nil.
+// ask calls an HTTP endpoint of the node. It POSTs the request argument as JSON, or sends a GET if
+// that argument is nil. If the response argument is not nil, the JSON reply is decoded into it.
 func (l *local) ask(path string, request, response any) error {
 	method, body := http.MethodGet, io.Reader(nil)
 	if request != nil {
@@ -93,7 +94,7 @@ func (l *local) ask(path string, request, response any) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = got.Body.Close() }() // nothing to lose on a read
+	defer func() { _ = got.Body.Close() }() // a close error does not matter after reading
 	said, err := io.ReadAll(io.LimitReader(got.Body, 1<<20))
 	if err == nil && got.StatusCode != http.StatusOK {
 		err = fmt.Errorf("the node responded with status %d: %s", got.StatusCode, bytes.TrimSpace(said))
@@ -143,7 +144,8 @@ func (m *machine) supervise() {
 			shown = now
 			m.lights.show(now)
 		}
-		if m.versions.trial != nil { // Only a trial justifies a test write every few seconds.
+		// Test writes wear flash, so make them this often only while a new version is on trial.
+		if m.versions.trial != nil {
 			h.Data = m.data.check() == nil
 		}
 		m.versions.checkTrial(uptime(), h)
@@ -154,7 +156,7 @@ func (m *machine) supervise() {
 			m.log.Warn("the changed settings were not confirmed in time and are rolled back")
 			if h.Joined {
 				m.ending.whenSafe(restartNode)
-			} else { // it may be stuck waiting for an address, and ignore SIGUSR1
+			} else { // the node may be stuck waiting for an address, and would then ignore SIGUSR1
 				m.ending.now(restartNode)
 			}
 			return
@@ -244,8 +246,9 @@ func reportedRecently(reported string, now time.Duration) bool {
 	return err == nil && now-before < reportPause
 }
 
-// repeatsReport reports whether file has a report with the same cause that is less than reportPause
-// old. It limits the writes of a machine that restarts again and again.
+// repeatsReport reports whether the file already holds a failure report with the same cause,
+// written less than reportPause ago. The check limits flash writes on a machine that keeps
+// rebooting.
 func repeatsReport(file, why string, now time.Time) bool {
 	info, err := os.Stat(file)
 	if err != nil || now.Sub(info.ModTime()).Abs() >= reportPause {

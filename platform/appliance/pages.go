@@ -17,10 +17,10 @@ import (
 // Page is an endpoint that the appliance adds to the node's HTTP server.
 type Page struct {
 	Path, Title string
-	// Viewers allows the viewer role as well as admins.
+	// Viewers opens the endpoint to users with the viewer role, in addition to admins.
 	Viewers bool
-	// BytesMax, if not 0, is the maximum size of a large request body, which may take long to
-	// upload. 0 allows only small bodies.
+	// BytesMax is the maximum size of the request body, for an endpoint that accepts large, slow
+	// uploads. If it is 0, the endpoint accepts only small bodies.
 	BytesMax int64
 	Handler  http.Handler
 }
@@ -80,9 +80,10 @@ func get(show func(http.ResponseWriter) error) http.Handler {
 	})
 }
 
-// post returns the handler of a command that requires the content type kind; "" means JSON. This
-// prevents cross-site request forgery, because a web page cannot send that content type across
-// origins (fetch.spec.whatwg.org, CORS-safelisted request-header).
+// post returns a handler for a POST endpoint. Requests must have the Content-Type given in kind, or
+// JSON if kind is empty. That requirement prevents cross-site request forgery, because a web page
+// cannot send such a content type across origins (fetch.spec.whatwg.org, CORS-safelisted
+// request-header).
 func post(kind string, do func(body io.Reader) error) http.Handler {
 	if kind == "" {
 		kind = "application/json"

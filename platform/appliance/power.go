@@ -21,19 +21,19 @@ import (
 type exitAction int32
 
 const (
-	restartAfterExit exitAction = iota // reboot the node after an unplanned exit
-	restartNode                        // reboot the node on request
+	restartAfterExit exitAction = iota // restart the node process after an unplanned exit
+	restartNode                        // restart the node process on request
 	reboot                             // reboot the machine
-	rebootTrial                        // reboot, and have the firmware boot the other slot once
+	rebootTrial                        // reboot, and have the firmware boot the new version once, on trial
 	powerOff
 )
 
-// ending records the requested exitAction and signals the node to stop.
+// ending signals the node to stop, and remembers what the machine must do afterwards.
 type ending struct {
 	ctx  context.Context // cancelled when the node must stop immediately
 	stop context.CancelFunc
 
-	mu  sync.Mutex // protects how; a leaf lock
+	mu  sync.Mutex // protects the exit action below; a leaf lock
 	how exitAction
 }
 
@@ -60,8 +60,8 @@ func (e *ending) now(how exitAction) {
 	e.stop()
 }
 
-// whenSafe records an exit action and stops the node once the cluster can spare it. The node treats
-// SIGUSR1 as a request for a graceful restart (platform/service).
+// whenSafe records an exit action and asks the node to stop as soon as that is safe for the
+// cluster. The node treats SIGUSR1 as a request for a graceful restart (platform/service).
 func (e *ending) whenSafe(how exitAction) {
 	e.set(how)
 	_ = unix.Kill(os.Getpid(), unix.SIGUSR1) // signalling our own process cannot fail

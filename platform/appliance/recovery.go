@@ -14,21 +14,21 @@ import (
 const (
 	// attachedInterval is how often the machine checks that its disk is still connected.
 	attachedInterval = 2 * time.Second
-	// probeInterval is how often the machine tests the data partition with a write, which wears
-	// flash. It also tests whenever the node exits, so the interval matters only for a node that
-	// writes nothing.
+	// probeInterval is how often the machine tests the data partition with a write. It is long
+	// because writes wear flash. The test also runs whenever the node exits, so the interval
+	// matters only for a node that writes nothing.
 	probeInterval = 10 * time.Minute
-	// stallMax is how long a disk may complete none of its pending requests before it is tested too,
-	// and stalledProbeTimeout is how long that test may take.
+	// stallMax is how long a disk may have requests pending without completing any. After that time
+	// the disk is tested with a write, which must finish within stalledProbeTimeout.
 	stallMax            = time.Minute
 	stalledProbeTimeout = 30 * time.Second
-	// reconnectTimeout is how long the machine waits for a disconnected disk before it reboots. It
-	// waits first because most firmware stops for good if it finds no boot disk. It reboots
-	// eventually because only that resets a failed disk controller.
+	// reconnectTimeout is how long the machine waits for a disconnected disk before it reboots.
+	// Rebooting at once would be risky, because most firmware halts if it finds no boot disk.
+	// Waiting forever would not help either, because only a reboot resets a failed disk controller.
 	reconnectTimeout = 10 * time.Minute
 	reconnectPoll    = time.Second
 
-	// exitsMax is the number of consecutive unplanned exits of the node that restart the machine.
+	// exitsMax is the number of consecutive unplanned node exits after which the machine reboots.
 	exitsMax = 5
 	// stableAfter is how long the node must run for earlier exits to be forgotten.
 	stableAfter = 10 * time.Minute
@@ -67,9 +67,9 @@ func (m *machine) probe(timeout time.Duration) error {
 	return m.data.check()
 }
 
-// restartIfLogDirFailed reboots the machine when the node's log directory has failed. In that case
-// the node keeps running with its partitions offline, even if the I/O error was temporary. If
-// reboots do not help, they happen once per brokenPause.
+// restartIfLogDirFailed reboots the machine if the node's log directory has failed. Without a
+// reboot the node would keep running with its partitions offline, even if the I/O error was
+// temporary. The machine must have been up for brokenPause, which limits the rate of reboots.
 func (m *machine) restartIfLogDirFailed(up time.Duration) {
 	var nodes []struct { // the first is this node
 		Failed bool `json:"log_dir_failed"`
@@ -116,7 +116,8 @@ func (m *machine) countExit(code int) {
 	m.report("the node exited")
 }
 
-// consecutiveExits counts one more exit, of a node that ran for the given time.
+// consecutiveExits returns the number of consecutive node exits, including the exit that just
+// happened. The count restarts at 1 if the node had run for at least stableAfter.
 func consecutiveExits(before int, ran time.Duration) int {
 	if ran >= stableAfter {
 		return 1
@@ -124,17 +125,18 @@ func consecutiveExits(before int, ran time.Duration) int {
 	return before + 1
 }
 
-// exitsNeedRestart reports whether to reboot the machine instead of restarting only the node. If
-// reboots do not help, they happen once per brokenPause. For a version on trial, slot.Probation
-// decides instead, and records the reason for a rollback.
+// exitsNeedRestart reports whether to reboot the machine instead of restarting only the node. The
+// machine must have been up for brokenPause, which limits the rate of reboots. While a new version
+// is on trial the result is false: slot.Probation then decides, and records the reason for a
+// rollback.
 func exitsNeedRestart(exits int, up time.Duration, onTrial bool) bool {
 	return exits >= exitsMax && up >= brokenPause && !onTrial
 }
 
-// restartForDisk prepares a restart after the data partition has failed. A new process would not
-// help: it inherits the dead mount.
+// restartForDisk prepares a reboot after the data partition has failed. Restarting only the process
+// would not help, because the new process would inherit the failed mount.
 func (m *machine) restartForDisk(cause error) {
-	m.log.Error("the machine restarts to mount its data partition again", "error", cause)
+	m.log.Error("restarting the machine to mount its data partition again", "error", cause)
 	m.ending.now(reboot)
 	m.lights.show(broken)
 	boot := m.boot
@@ -156,7 +158,7 @@ func (m *machine) reopenBoot() (*bootPartition, error) {
 	began := time.Now()
 	d, err := findOwnDisk()
 	for err != nil && time.Since(began) < reconnectTimeout && m.ending.get() != powerOff {
-		time.Sleep(reconnectPoll) // m.ending.wait would return at once
+		time.Sleep(reconnectPoll) // not m.ending.wait, which returns at once now that a stop was requested
 		d, err = findOwnDisk()
 	}
 	if err != nil {

@@ -22,8 +22,8 @@ import (
 
 // Program is the cairn program, as the appliance runs it.
 type Program struct {
-	// Run runs a cairn command line until ctx is done, and returns its exit code. The node serves
-	// pages on its HTTP port.
+	// Run runs a cairn command line until ctx is done, and returns its exit code. The node adds the
+	// endpoints in the pages argument to its HTTP port.
 	Run func(ctx context.Context, pages []Page, args []string, out, errs io.Writer) int
 	// Settings parses the content of a cairn.toml.
 	Settings func(file []byte) (settings.Settings, error)
@@ -51,7 +51,7 @@ type machine struct {
 	versions      *versions
 	settingsStore *settingsStore
 	began         time.Time
-	reported      string // reportedVariable, as set by the previous process
+	reported      string // uptime at which an earlier process last wrote a failure report, or ""
 
 	mu      sync.Mutex // protects service; a leaf lock
 	service service
@@ -120,7 +120,7 @@ func (m *machine) prepare() (err error) {
 	// The EFI variables file system is mounted under /sys.
 	_ = mountAll([]mount{{"efivarfs", "/sys/firmware/efi/efivars", "efivarfs", restrictedFlags, ""}}) // not every machine has EFI
 	guessed := m.setClock(false)
-	if mounted(dataDir) { // by the previous process
+	if mounted(dataDir) { // the previous process left it mounted
 		if err := m.data.attached(); err != nil {
 			return err
 		}
@@ -137,7 +137,7 @@ func (m *machine) prepare() (err error) {
 	if err := m.openData(); err != nil {
 		return fmt.Errorf("%w. Nothing on the data partition was changed; a factory reset erases it", err)
 	}
-	m.setClock(guessed) // again, now with the time saved on the data partition
+	m.setClock(guessed) // check the clock again, now that the time saved on the data partition is readable
 	m.settingsStore = m.openSettings()
 	m.tune()
 	m.connect()
@@ -145,7 +145,7 @@ func (m *machine) prepare() (err error) {
 		return err
 	}
 	go m.supervise()
-	m.expectProgress(0) // the node may take any time to open its data
+	m.expectProgress(0) // clear the watchdog deadline: the node may take arbitrarily long to open its data
 	go m.watchData()
 	return nil
 }

@@ -8,8 +8,9 @@ import (
 
 const (
 	// progressTime is the watchdog timeout passed to the node (WATCHDOG_USEC in sd_notify(3)). The
-	// node sends six keep-alives per timeout, and stops when one of its components has been stalled
-	// for half the timeout (platform/service). A flush on a bad SD card can take that long.
+	// node sends six keep-alives per timeout. It stops sending them when one of its components has
+	// been stalled for half the timeout (platform/service). The timeout is generous because a flush
+	// on a bad SD card can take that long.
 	progressTime = 120 * time.Second
 	// silenceMax is the time without a keep-alive after which the machine is rebooted.
 	silenceMax = progressTime / 4
@@ -27,9 +28,10 @@ type service struct {
 	watched  bool
 	stopping time.Duration // when the node began to stop; 0 if it is not stopping
 
-	// The appliance's own work can also hang on a disk, while the node is stopped or idle.
-	deadline      time.Duration // of the current step; 0: none
-	probeDeadline time.Duration // of the running write test; 0: none is running
+	// Deadlines for the appliance's own work, which can hang on a disk even while the node is
+	// stopped or idle.
+	deadline      time.Duration // deadline of the current boot or shutdown step; 0 if there is none
+	probeDeadline time.Duration // deadline of the disk write test in progress; 0 if there is none
 }
 
 // handle processes one sd_notify message.
@@ -45,8 +47,9 @@ func (s *service) handle(message string, now time.Duration) {
 	}
 }
 
-// expect sets a deadline for one of the appliance's own steps; a limit of 0 clears it. While it is
-// set, the node's messages are ignored, because the node is not running or was told to stop.
+// expect sets a deadline for a boot or shutdown step; a limit of 0 clears the deadline. While a
+// deadline is set, the node's keep-alives are ignored, because the node is not running or was told
+// to stop.
 func (s *service) expect(now, limit time.Duration) {
 	s.deadline = 0
 	if limit > 0 {

@@ -25,8 +25,9 @@ import (
 const tryTime = 5 * time.Minute
 
 // settingsStore holds the machine's settings. Confirmed settings are stored on the data partition.
-// Settings on trial are stored only in tmpfs, so a reboot also rolls them back. Each change
-// restarts the process, which then reads both from their files.
+// Changed settings are on trial until an admin confirms them. They are stored only in tmpfs, so a
+// reboot rolls them back. Each change restarts the process, which then reads the settings from
+// these files.
 type settingsStore struct {
 	kept  string // file with the confirmed settings
 	tried string // tmpfs directory with the settings on trial and their deadline
@@ -45,7 +46,8 @@ const (
 	untilName    = "until"
 )
 
-// settingsNames are the accepted names of cairn.toml on the boot partition; see resetNames.
+// settingsNames are the accepted names of cairn.toml on the boot partition. Some editors append
+// .txt to a file name.
 var settingsNames = []string{settingsName, settingsName + ".txt"}
 
 // openSettings imports any settings file from the boot partition, and then loads the settings in
@@ -90,11 +92,14 @@ func (w *settingsStore) take(boot string, change func(func() error) error) (bool
 	if err != nil {
 		return false, err
 	}
-	// A power failure interrupted wipe between overwriting and deleting.
+	// The file holds only zeros: a power failure interrupted an earlier wipe after the file was
+	// overwritten but before it was deleted.
 	if len(file) > 0 && len(bytes.Trim(file, "\x00")) == 0 {
 		return false, change(func() error { return wipe(from, len(file)) })
 	}
-	if len(bytes.TrimSpace(file)) == 0 { // FAT writes the directory entry before the content.
+	// An interrupted copy leaves an empty file, because FAT writes the directory entry before the
+	// content.
+	if len(bytes.TrimSpace(file)) == 0 {
 		return false, fmt.Errorf("%s is empty: copy it again, and eject the SD card before removing it", filepath.Base(from))
 	}
 	if _, err := w.read(file); err != nil {

@@ -12,10 +12,11 @@ const (
 	statInFlight = 8
 )
 
-// stallDetector notices a disk that has requests in flight and completes none. The node does not
-// always notice: its loops keep running while they wait for a flush. It is pure.
+// stallDetector detects a disk that has requests in flight but completes none. The node itself may
+// miss such a stall, because its event loops keep running while they wait for a flush. The detector
+// does no I/O.
 type stallDetector struct {
-	completed string // the counters of the last sample; "": no request was in flight
+	completed string // completed reads and writes at the last sample; "" if no request was in flight
 	since     time.Duration
 }
 

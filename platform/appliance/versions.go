@@ -16,8 +16,8 @@ import (
 	"cairn/platform/appliance/update"
 )
 
-// versions drives this machine's A/B updates. Package update performs the actions, and package slot
-// holds the rules.
+// versions drives this machine's A/B updates. Package slot decides which steps to take, and package
+// update performs them.
 type versions struct {
 	owner   *update.Owner // nil if updates are unavailable
 	release bundle.Manifest
@@ -28,7 +28,7 @@ type versions struct {
 	// rebooting then restores the previous version.
 	lost bool
 
-	trial  *slot.Probation                // nil unless the running version is on trial; owned by supervise
+	trial  *slot.Probation                // nil unless the running version is on trial; owned by the supervise goroutine
 	waits  atomic.Pointer[string]         // what the trial is still waiting for
 	failed atomic.Pointer[status.Failure] // why the last update was rolled back, or nil
 }
@@ -59,7 +59,7 @@ func (m *machine) openVersions() *versions {
 		Policy:  bundle.Policy{Keys: keys, Board: release.Board, SizeMax: status.UpdateBytesMax},
 	})
 	if m.boot == nil || booted == 0 {
-		now, _ := v.owner.Meta() // without META there is no trial
+		now, _ := v.owner.Meta() // if the META record is unreadable, assume that no version is on trial
 		v.lost = isRunningTrial(now.Trial, booted, release.Version)
 	}
 	if m.boot == nil {
@@ -148,7 +148,8 @@ func (v *versions) goBack(why string) {
 	}
 }
 
-// install writes an update, and reboots into it once the cluster can spare this node.
+// install writes an update, and reboots into it as soon as stopping this node is safe for the
+// cluster.
 func (v *versions) install(source io.Reader, before slot.Health) error {
 	if v.owner == nil || v.booted == 0 {
 		return errNoUpdates

@@ -36,15 +36,16 @@ func (v volume) device() (string, error) {
 
 // statistics returns the I/O counters of the disk that holds the volume's partition, or "".
 func (v volume) statistics() string {
-	device, _ := v.device() // attached reports the error
-	// Not filepath.Join: ".." must apply to the target of the link.
+	device, _ := v.device() // on error the result is ""; the attached method reports that error
+	// Avoid filepath.Join, which would remove ".." lexically: it must apply to the target of the
+	// symbolic link.
 	text, _ := os.ReadFile(v.sys + "/dev/block/" + device + "/../stat")
 	return string(text)
 }
 
 // attached returns errDiskRemoved if the kernel no longer has the volume's block device. It does no
-// disk I/O. A disk that reconnects gets another device number, because the mount still holds the
-// old one.
+// disk I/O. A disk that has reconnected still counts as removed: it gets a new device number,
+// because the mount holds on to the old number.
 func (v volume) attached() error {
 	device, err := v.device()
 	if err != nil {
@@ -56,9 +57,9 @@ func (v volume) attached() error {
 	return nil
 }
 
-// check tests the volume with a write and an fsync, and returns errDiskRemoved or errDataFailed. The
-// mount flags cannot tell: ext4 aborts its journal without marking the file system read-only
-// (ext4_handle_error in fs/ext4/super.c).
+// check tests the volume with a write and an fsync. On failure it returns errDiskRemoved or
+// errDataFailed. Checking the mount flags would not be enough, because ext4 aborts its journal
+// without marking the file system read-only (ext4_handle_error in fs/ext4/super.c).
 func (v volume) check() error {
 	if err := v.attached(); err != nil {
 		return err
@@ -71,14 +72,15 @@ func (v volume) check() error {
 	if err == nil {
 		return nil
 	}
-	if removed := v.attached(); removed != nil { // during the write
+	if removed := v.attached(); removed != nil { // the disk was disconnected during the write
 		return removed
 	}
 	return writeFailure(err)
 }
 
-// writeFailure wraps an error in errDataFailed, or returns nil if it only reports a shortage. The
-// node handles a full disk, and a restart would not free it.
+// writeFailure wraps an error in errDataFailed. It returns nil if the error only reports a lack of
+// disk space, file descriptors or memory: the node handles a full disk itself, and a reboot would
+// not free any space.
 func writeFailure(err error) error {
 	for _, shortage := range []error{unix.ENOSPC, unix.EDQUOT, unix.EMFILE, unix.ENFILE, unix.ENOMEM} {
 		if errors.Is(err, shortage) {

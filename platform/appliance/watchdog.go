@@ -29,7 +29,8 @@ func armWatchdog(device string) (*watchdog, error) {
 		return nil, fmt.Errorf("arm the watchdog: %w", err)
 	}
 	fd := int(f.Fd())
-	// Hardware with a fixed timeout rejects this, so read the actual timeout afterwards.
+	// Hardware with a fixed timeout rejects WDIOC_SETTIMEOUT, so ignore the error and read the
+	// actual timeout afterwards.
 	_ = unix.IoctlSetPointerInt(fd, unix.WDIOC_SETTIMEOUT, int(watchdogTime/time.Second))
 	seconds, err := unix.IoctlGetInt(fd, unix.WDIOC_GETTIMEOUT)
 	if err != nil || seconds <= 0 {

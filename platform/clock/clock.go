@@ -26,8 +26,8 @@ type Now struct {
 // ZooKeeper's ctime.
 func (n Now) UnixMilli() int64 { return n.Wall.UnixMilli() }
 
-// Clock is a source of time. The scheduler reads it and passes the time to a mailbox owner's Step;
-// the owner never reads a clock itself.
+// Clock is a source of time. Event loops built on package mailbox never read a Clock themselves:
+// the scheduler reads it and passes the time to their Step method.
 type Clock interface {
 	Now() Now
 }

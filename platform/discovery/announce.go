@@ -31,15 +31,16 @@ type Announcer struct {
 	lastLogged string // the last message logged
 }
 
-// stationKey identifies a station by interface index and address family.
+// stationKey identifies an mDNS responder socket (a station) by interface index and address family.
 type stationKey struct {
 	index int
 	ipv4  bool
 }
 
-// Announce starts an mDNS responder for the services given to Set. It also responds to queries for
-// host (such as "cairn-ab12") with the suffix .local. host must be unique on the network, and must
-// differ from the machine's own host name, which the system's responder may serve.
+// Announce starts an mDNS responder for the services that are later passed to Announcer.Set. The
+// responder also answers queries for the given host name plus ".local", such as "cairn-ab12.local".
+// That name must be unique on the network. It must also differ from the machine's own host name,
+// which the system's responder may serve.
 //
 // Interfaces and addresses may change at any time. While another program is bound to the mDNS port,
 // the Announcer sends no responses: see the package comment.
@@ -92,7 +93,8 @@ func (a *Announcer) run(ctx context.Context) {
 	}
 }
 
-// refresh brings the stations up to date with the services and the network interfaces.
+// refresh brings the per-interface mDNS responders up to date with the services and the network
+// interfaces.
 func (a *Announcer) refresh() {
 	a.mu.Lock()
 	services := a.services // Set replaces the slice and never modifies it
@@ -120,8 +122,9 @@ func (a *Announcer) refresh() {
 	}
 }
 
-// update keeps one station for each interface and address family that has an address. If stations
-// fail to open, it returns the last error; the next refresh retries them.
+// update keeps one mDNS responder running for each interface and address family that has an
+// address. If any responder fails to start, update returns the last error, and the next refresh
+// tries again.
 func (a *Announcer) update(interfaces []net.Interface, services []Service) (last error) {
 	machine := reachable()
 	kept := map[stationKey]*station{}

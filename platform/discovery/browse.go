@@ -23,11 +23,11 @@ const (
 	betterAddressWait = 250 * time.Millisecond
 )
 
-// Browse searches the LAN for services of a kind, on every interface, over IPv4 and IPv6. Because
-// packets get lost, it sends the query three times within three seconds, and then listens until ctx
-// is done. It calls found as soon as a service responds, and again when later responses change the
-// service's addresses. A service with only link-local IPv6 addresses is reported after a short
-// delay. The results include this machine's own services.
+// Browse searches the LAN for services of the given type, on every interface, over IPv4 and IPv6.
+// Because packets get lost, it sends the query three times within three seconds, and then listens
+// until ctx is done. The found callback is called as soon as a service responds, and again when
+// later responses change the service's addresses. A service with only link-local IPv6 addresses is
+// reported after a short delay. The results include this machine's own services.
 //
 // The results are unauthenticated. Instance and Text contain only printable characters. Browse
 // returns an error if it cannot send queries on any interface.
@@ -53,7 +53,7 @@ type browser struct {
 	kind    string
 	further int // number of follow-up queries sent
 
-	mu    sync.Mutex    // protects what follows; held while found is called
+	mu    sync.Mutex    // protects the fields below; held while the found callback runs
 	found func(Service) // nil once Browse has returned
 	known map[string]*foundService
 	all   bool // betterAddressWait has elapsed
@@ -82,7 +82,8 @@ func (b *browser) take(l *link, from netip.Addr, m *dns.Msg) (enough bool) {
 			k.Addresses = nil
 			b.known[key] = k
 		}
-		// The first response may have been to another host's query, without the TXT record.
+		// The TXT record can arrive late: the first response seen may have answered another host's
+		// query, and omitted that record.
 		late := k.Text == nil && s.Text != nil
 		if late {
 			k.Text = s.Text
@@ -106,7 +107,7 @@ func (b *browser) give(k *foundService) {
 	b.found(given)
 }
 
-// giveAll reports the services that were held back.
+// giveAll reports the services that were held back because they had only link-local IPv6 addresses.
 func (b *browser) giveAll() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -133,7 +134,8 @@ type foundService struct {
 
 // learn merges the addresses listed in a response and records the response's source address. It
 // reports whether the service's addresses or their order changed. Addresses are sorted by
-// addressRank, and within a rank the sources of responses come first.
+// addressRank. Among addresses of equal rank, any address from which a response arrived comes
+// first.
 func (s *foundService) learn(named []netip.Addr, from netip.Addr) bool {
 	before := slices.Clone(s.Addresses)
 	for _, a := range named {

@@ -13,7 +13,8 @@ import (
 // ipMulticastAll is Linux's IP_MULTICAST_ALL, which package syscall does not name.
 const ipMulticastAll = 49
 
-// groups returns the mDNS group of each address family that an interface with these addresses has.
+// groups returns the mDNS multicast groups that an interface with the given addresses can join, one
+// per address family.
 func groups(near []netip.Prefix) (list []net.IP) {
 	if slices.ContainsFunc(near, func(p netip.Prefix) bool { return p.Addr().Is4() }) {
 		list = append(list, group4)
@@ -27,9 +28,9 @@ func groups(near []netip.Prefix) (list []net.IP) {
 // joinGroup opens a socket on port 5353 that sends to an mDNS group on one interface, and receives
 // that group's packets from that interface only.
 //
-// The socket is bound to the group's address, so it never receives a unicast packet: it takes none
-// from Avahi or systemd-resolved, and no host beyond the link can reach it. Package net would bind
-// the wildcard address instead.
+// The socket is bound to the group's address, so it never receives unicast packets. It therefore
+// steals no packets from Avahi or systemd-resolved, and no host beyond the link can reach it.
+// Package net is not used, because it would bind the wildcard address.
 func joinGroup(i net.Interface, group net.IP) (*net.UDPConn, error) {
 	family, configure := syscall.AF_INET6, configure6
 	if group.To4() != nil {
@@ -40,7 +41,7 @@ func joinGroup(i net.Interface, group net.IP) (*net.UDPConn, error) {
 		return nil, fmt.Errorf("join %s on %s: %w", group, i.Name, err)
 	}
 	file := os.NewFile(uintptr(fd), "mdns")
-	defer func() { _ = file.Close() }() // the connection has a duplicate
+	defer func() { _ = file.Close() }() // net.FilePacketConn duplicates the descriptor
 	var c net.PacketConn
 	if err = errors.Join(syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1), configure(fd, i.Index)); err == nil {
 		c, err = net.FilePacketConn(file)
@@ -51,8 +52,8 @@ func joinGroup(i net.Interface, group net.IP) (*net.UDPConn, error) {
 	return c.(*net.UDPConn), nil
 }
 
-// configure4 names the interface by its index, so that no route to the group is needed. The TTL of
-// 255 is from RFC 6762, section 11.
+// configure4 sets up an IPv4 socket for mDNS. It selects the interface by index, so that no route
+// to the multicast group is needed. The TTL of 255 is from RFC 6762, section 11.
 func configure4(fd, index int) error {
 	group := [4]byte(group4.To4())
 	return errors.Join(
@@ -64,7 +65,8 @@ func configure4(fd, index int) error {
 		syscall.SetsockoptIPMreqn(fd, syscall.IPPROTO_IP, syscall.IP_ADD_MEMBERSHIP, &syscall.IPMreqn{Multiaddr: group, Ifindex: int32(index)}))
 }
 
-// configure6 binds the socket to the interface through the zone, so destinations need no zone.
+// configure6 sets up an IPv6 socket for mDNS. It binds the socket to the interface by giving the
+// bind address a zone, so destination addresses need no zone.
 func configure6(fd, index int) error {
 	group := [16]byte(group6)
 	return errors.Join(
@@ -74,8 +76,8 @@ func configure6(fd, index int) error {
 		syscall.SetsockoptIPv6Mreq(fd, syscall.IPPROTO_IPV6, syscall.IPV6_JOIN_GROUP, &syscall.IPv6Mreq{Multiaddr: group, Interface: uint32(index)}))
 }
 
-// onLink reports whether an address belongs to a neighbour of an interface with these addresses
-// (RFC 6762, section 11).
+// onLink reports whether an address is on the local link: it is link-local, or lies in one of the
+// given subnets of the interface (RFC 6762, section 11).
 func onLink(near []netip.Prefix, a netip.Addr) bool {
 	a = a.Unmap().WithZone("")
 	return a.IsLinkLocalUnicast() || slices.ContainsFunc(near, func(p netip.Prefix) bool { return p.Contains(a) })

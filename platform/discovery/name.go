@@ -88,7 +88,8 @@ func addresses(m *dns.Msg, name, zone string) []netip.Addr {
 	return list
 }
 
-// addressRank is the sort key of an address. The more machines can reach it, the lower its rank.
+// addressRank is the sort key of an address. Addresses that more machines can reach get a lower
+// rank and sort first.
 func addressRank(a netip.Addr) int {
 	switch {
 	case a.Is4() && !a.IsLinkLocalUnicast():

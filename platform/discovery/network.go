@@ -18,7 +18,7 @@ import (
 const (
 	// headStart is how long the system resolver runs alone before an mDNS query is sent as well.
 	headStart = 100 * time.Millisecond
-	// findTime is the timeout of one search.
+	// findTime is the timeout of one attempt to resolve a name.
 	findTime = 4 * time.Second
 	// keepTime is how long a result is cached before it is refreshed. The stale result is still
 	// served during the refresh.
@@ -34,8 +34,9 @@ const (
 // Network resolves names, dials and listens on the local network. The zero value is ready to use,
 // and the methods are safe for concurrent use.
 type Network struct {
-	// Waiting, if not nil, is called with a description of what Listen, ListenNow or Await is
-	// waiting for: when the description changes, once a minute, and with "" when the wait ends.
+	// Waiting, if not nil, receives a description of what Listen, ListenNow or Await is waiting
+	// for. It is called whenever the description changes, and once a minute otherwise. When the
+	// wait ends, it is called with "".
 	Waiting func(what string)
 
 	system func(ctx context.Context, host string) ([]netip.Addr, error) // nil: the system's resolver
@@ -54,7 +55,7 @@ type name struct {
 	fruitless int // consecutive searches that found nothing new
 }
 
-// search is one attempt to resolve a name. Its result may be read once done is closed.
+// search is one attempt to resolve a name. Its result may be read once the done channel is closed.
 type search struct {
 	began     time.Time
 	done      chan struct{}
@@ -102,9 +103,10 @@ func (n *Network) ask(ctx context.Context, host string) ([]netip.Addr, error) {
 // keyOf returns the cache key of a host name.
 func keyOf(host string) string { return strings.ToLower(strings.TrimSuffix(host, ".")) }
 
-// known returns the cached addresses of a name and its latest search. If the entry is missing or
-// expired, it starts a search in the background. The search outlives the caller, because a dial
-// between nodes times out after 100 ms; the next dial then finds the result in the cache.
+// known returns the cached addresses of a name and the latest search for it. If the cache entry is
+// missing or expired, known starts a search in the background. The search is not tied to the
+// caller's context, because a dial between nodes times out after only 100 ms. The next dial then
+// finds the result in the cache.
 func (n *Network) known(host string) ([]netip.Addr, *search) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -167,9 +169,9 @@ func (n *Network) invalidate(host string) {
 	}
 }
 
-// find queries the system resolver and, after headStart, mDNS too, because an unresponsive DNS
-// server would outlast any caller's timeout. If both fail and host is this machine's own name, it
-// returns the machine's addresses.
+// find resolves a host name. It queries the system resolver first. After headStart it queries mDNS
+// too, because an unresponsive DNS server would outlast any caller's timeout. If both queries fail
+// and the name is this machine's own, find returns the machine's addresses.
 func (n *Network) find(host string) ([]netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), findTime)
 	defer cancel()

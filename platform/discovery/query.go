@@ -22,7 +22,8 @@ const (
 	linksMax = 16
 	// packetBytesMax is the largest packet that a responder may send (RFC 6762, section 17).
 	packetBytesMax = 9000
-	// packetsMax is how many responses about the queried name are read from one link.
+	// packetsMax is the maximum number of responses about the queried name that are read from one
+	// socket.
 	packetsMax = 256
 )
 
@@ -165,12 +166,12 @@ func listen(network, address string, set func(fd int) error) (*net.UDPConn, erro
 	return c.(*net.UDPConn), nil
 }
 
-// responseHandler is called for one response at a time, with the link that received it and its
-// source address. It returns true to end the query.
+// responseHandler is called for one mDNS response at a time, with the socket that received the
+// response and the sender's address. It returns true to end the query.
 type responseHandler func(by *link, from netip.Addr, answer *dns.Msg) (enough bool)
 
-// ask sends a query on all links and passes the responses to take, until ctx is done or take
-// returns true. It closes the links.
+// ask sends an mDNS query on all the given sockets and passes each response to the take callback,
+// until ctx is done or the callback returns true. It then closes the sockets.
 func ask(ctx context.Context, links []*link, name string, types []uint16, take responseHandler) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -180,7 +181,7 @@ func ask(ctx context.Context, links []*link, name string, types []uint16, take r
 		}
 	})
 	var reading sync.WaitGroup
-	var mu sync.Mutex // serializes the calls of take
+	var mu sync.Mutex // serializes calls of the take callback
 	for _, l := range links {
 		reading.Go(func() {
 			l.answers(name, func(from netip.Addr, m *dns.Msg) {
@@ -207,8 +208,8 @@ func ask(ctx context.Context, links []*link, name string, types []uint16, take r
 	reading.Wait()
 }
 
-// sender sends a query once on every link. Each record type gets its own packet, because minimal
-// responders answer only the first question in a packet.
+// sender sends an mDNS query once on each of its sockets. Each record type gets its own packet,
+// because minimal responders answer only the first question in a packet.
 type sender struct {
 	links []*link
 	name  string
@@ -237,7 +238,9 @@ func (l *link) answers(name string, f func(from netip.Addr, m *dns.Msg)) {
 	if _, err := dns.PackDomainName(name, b, 0, nil, false); err != nil {
 		return
 	}
-	first := lowerASCII(nil, b[:1+b[0]]) // Even with name compression, the first label appears in full once.
+	// Packets are filtered by the name's first label before they are parsed. A response about the
+	// name contains that label in full at least once, even with DNS name compression.
+	first := lowerASCII(nil, b[:1+b[0]])
 	var lower []byte
 	for count := 0; count < packetsMax; {
 		n, from, err := l.conn.ReadFromUDPAddrPort(b)

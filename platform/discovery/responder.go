@@ -8,42 +8,48 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Times and bounds of responses. The section numbers are those of RFC 6762.
+// Timing and limits of mDNS responses. Section numbers refer to RFC 6762.
 const (
 	// multicastPause is the least time between two multicasts of a record on a link (section 6).
 	multicastPause = time.Second
-	// A response that other hosts may send too waits sharedDelay and a random time below jitterMax
-	// (section 6). After a truncated query it waits truncatedDelay instead (section 7.2).
+	// If other hosts may answer the same query, the response is delayed by sharedDelay plus a
+	// random time below jitterMax (RFC 6762, section 6). For a truncated query, truncatedDelay
+	// replaces sharedDelay (section 7.2).
 	sharedDelay    = 20 * time.Millisecond
 	truncatedDelay = 400 * time.Millisecond
 	jitterMax      = 100 * time.Millisecond
-	// announcements is how often a new record is multicast without a query (section 8.3).
+	// announcements is how many times a new record is multicast unsolicited (RFC 6762, section
+	// 8.3).
 	announcements = 2
-	// legacyTTL is the largest TTL in a response to a legacy query, in seconds (section 6.7).
+	// legacyTTL is the largest TTL, in seconds, in a response to a legacy query: a query whose
+	// source port is not 5353 (RFC 6762, section 6.7).
 	legacyTTL = 10
 	// answersMax is the maximum number of unicast responses per second. The limit exists because
 	// source addresses can be forged.
 	answersMax = 200
-	// responseBytesMax fits into an Ethernet frame with IPv6 (section 17).
+	// responseBytesMax is the size above which a response is split. It fits into an Ethernet frame,
+	// even with IPv6 (RFC 6762, section 17).
 	responseBytesMax = 1400
-	// topBit of a class asks for a unicast response in a question (section 5.4), and is the
-	// cache-flush bit in a record (section 10.2).
+	// topBit is the highest bit of the DNS class field. In a question it requests a unicast
+	// response (RFC 6762, section 5.4). In a record it is the cache-flush bit (section 10.2).
 	topBit = 1 << 15
 )
 
-// responder decides which responses to send on one link, and when. It is pure: the caller passes
-// the time and sends the messages. The zero value has no records.
+// responder decides which mDNS responses to send on one link, and when. It does no I/O: the caller
+// passes the time and sends the messages. The zero value has no records.
 //
-// It does not probe for its names (section 8.1): they derive from the machine's key.
+// The responder does not probe for name conflicts (RFC 6762, section 8.1), because its names are
+// derived from the machine's key.
 type responder struct {
 	zone     zone
-	sent     map[setKey]time.Time // the last multicast of each record set of the zone
-	pending  map[setKey]pending   // scheduled multicasts; keys are in the zone
-	second   time.Time            // start of the second that answered counts
+	sent     map[setKey]time.Time // when each record set of the zone was last multicast
+	pending  map[setKey]pending   // scheduled multicasts, only of record sets that are in the zone
+	second   time.Time            // start of the current one-second window of the unicast rate limit
 	answered int
 }
 
-// pending is a multicast of a record set that is due at some time, and repeated after it.
+// pending is a scheduled multicast of a record set: when it is due, and how many times it is
+// repeated afterwards.
 type pending struct {
 	at      time.Time
 	repeats int
@@ -57,8 +63,8 @@ type query struct {
 	jitter time.Duration // random, below jitterMax
 }
 
-// set replaces the zone and schedules announcements of what has changed. It returns the goodbyes
-// for records that are gone (section 10.1), to be multicast now.
+// set replaces the zone and schedules announcements of the changed records. It returns goodbye
+// messages for the removed records (RFC 6762, section 10.1), which the caller must multicast now.
 func (r *responder) set(z zone, now time.Time) []*dns.Msg {
 	if r.sent == nil {
 		r.sent, r.pending = map[setKey]time.Time{}, map[setKey]pending{}
@@ -71,8 +77,9 @@ func (r *responder) set(z zone, now time.Time) []*dns.Msg {
 			delete(r.sent, key)
 			delete(r.pending, key)
 		}
-		// The cache-flush bit replaces a unique set. The list of service types is the same record
-		// on many hosts, and NSEC records are never announced.
+		// Three kinds of records need no goodbye. A unique record set that still exists is replaced
+		// in caches through the cache-flush bit. The list of service types is shared with other
+		// hosts. NSEC records are never announced.
 		if z[key] != nil && !key.shared() || key.name == serviceTypes || key.kind == dns.TypeNSEC {
 			continue
 		}
@@ -98,7 +105,7 @@ func (r *responder) set(z zone, now time.Time) []*dns.Msg {
 // receive handles a query. It returns the unicast responses to send now, and schedules the
 // multicast ones.
 func (r *responder) receive(q query, now time.Time) []*dns.Msg {
-	if q.Response || q.Opcode != dns.OpcodeQuery || q.Rcode != dns.RcodeSuccess { // section 18
+	if q.Response || q.Opcode != dns.OpcodeQuery || q.Rcode != dns.RcodeSuccess { // RFC 6762, section 18
 		return nil
 	}
 	var unicast []setKey
@@ -112,7 +119,7 @@ func (r *responder) receive(q query, now time.Time) []*dns.Msg {
 				}
 			case q.Truncated:
 				r.schedule(key, now.Add(truncatedDelay+q.jitter), 0)
-			case key.shared() || len(q.Question) > 1: // section 6.3
+			case key.shared() || len(q.Question) > 1: // RFC 6762, section 6.3
 				r.schedule(key, now.Add(sharedDelay+q.jitter), 0)
 			default:
 				r.schedule(key, now, 0)
@@ -127,12 +134,13 @@ func (r *responder) receive(q query, now time.Time) []*dns.Msg {
 	}
 	all := r.responses(unicast)
 	for _, m := range all {
-		m.Id = q.Id // section 18.1
+		m.Id = q.Id // RFC 6762, section 18.1
 	}
 	return all
 }
 
-// due returns the messages to multicast now, and the time of the next ones, or zero.
+// due returns the messages to multicast now, and the time at which more messages are due. That time
+// is zero if nothing is scheduled.
 func (r *responder) due(now time.Time) (messages []*dns.Msg, next time.Time) {
 	var keys []setKey
 	for _, key := range sortedKeys(r.pending) {
@@ -167,8 +175,8 @@ func (r *responder) schedule(key setKey, at time.Time, repeats int) {
 	r.pending[key] = pending{p.at, max(p.repeats, repeats)}
 }
 
-// known reports whether the querier lists all records of a set with at least half of their TTL
-// (section 7.1).
+// known implements known-answer suppression (RFC 6762, section 7.1). It reports whether the query
+// already lists every record of a set, with at least half of the TTL remaining.
 func (r *responder) known(key setKey, answers []dns.RR) bool {
 	for _, rr := range r.zone[key] {
 		if !slices.ContainsFunc(answers, func(a dns.RR) bool { return dns.IsDuplicate(a, rr) && a.Header().Ttl >= rr.Header().Ttl/2 }) {
@@ -178,8 +186,8 @@ func (r *responder) known(key setKey, answers []dns.RR) bool {
 	return true
 }
 
-// fresh reports whether a set was multicast within a quarter of its TTL. Otherwise it is multicast
-// even for a querier that asks for unicast (section 5.4).
+// fresh reports whether a record set was multicast within the last quarter of its TTL. If it was
+// not, the response must be multicast even if the querier asks for unicast (RFC 6762, section 5.4).
 func (r *responder) fresh(key setKey, now time.Time) bool {
 	return now.Before(r.sent[key].Add(time.Duration(r.zone[key][0].Header().Ttl) * time.Second / 4))
 }
@@ -210,8 +218,8 @@ func (r *responder) responses(keys []setKey) []*dns.Msg {
 	return []*dns.Msg{m}
 }
 
-// legacyResponse is what a unicast DNS server would send: the query's ID and questions, short TTLs,
-// and no cache-flush bit.
+// legacyResponse builds a response like that of a unicast DNS server, with the query's ID and
+// questions, short TTLs, and no cache-flush bit.
 func (r *responder) legacyResponse(q query, keys []setKey) *dns.Msg {
 	m := r.message(keys)
 	m.Id, m.Question = q.Id, q.Question

@@ -85,7 +85,8 @@ func instanceOf(name, kind string) (string, bool) {
 	return plain(name[:next-1])
 }
 
-// textOf reads the entries of a TXT record (RFC 6763, section 6). Those without a key are left out.
+// textOf parses the key=value entries of a TXT record (RFC 6763, section 6). It skips entries
+// without a key.
 func textOf(entries []string) map[string]string {
 	text := map[string]string{}
 	for _, e := range entries {

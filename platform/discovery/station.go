@@ -24,7 +24,7 @@ type station struct {
 	timer     *time.Timer
 }
 
-// openStation starts a station without records.
+// openStation starts an mDNS responder on one interface. The responder has no records yet.
 func openStation(i net.Interface, group net.IP) (*station, error) {
 	conn, err := joinGroup(i, group)
 	if err != nil {
@@ -41,7 +41,7 @@ func openStation(i net.Interface, group net.IP) (*station, error) {
 	return s, nil
 }
 
-// set replaces the records, and the addresses of the interface.
+// set replaces the DNS records that the responder serves, and its list of the interface's subnets.
 func (s *station) set(z zone, near []netip.Prefix) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -50,7 +50,7 @@ func (s *station) set(z zone, near []netip.Prefix) {
 	s.flush()
 }
 
-// close withdraws the records and ends the station.
+// close withdraws the DNS records and stops the responder.
 func (s *station) close() {
 	s.set(nil, nil)
 	_ = s.conn.Close() // UDP has nothing to flush
@@ -79,7 +79,8 @@ func (s *station) handle(m *dns.Msg, from netip.AddrPort) {
 	s.flush()
 }
 
-// flush multicasts what is due, and sets the timer for the rest. mu is held.
+// flush multicasts the responses that are due, and sets the timer for the remaining responses. The
+// caller holds mu.
 func (s *station) flush() {
 	due, next := s.responder.due(time.Now())
 	s.send(s.group, due...)
@@ -88,7 +89,8 @@ func (s *station) flush() {
 	}
 }
 
-// send ignores errors: an interface may have just gone, and queriers retry.
+// send writes the messages to an address. It ignores errors, because the interface may just have
+// been removed, and queriers retry anyway.
 func (s *station) send(to *net.UDPAddr, messages ...*dns.Msg) {
 	for _, m := range messages {
 		if b, err := m.Pack(); err == nil {

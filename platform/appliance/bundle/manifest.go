@@ -26,7 +26,7 @@ type Manifest struct {
 
 // File describes one file of an update.
 type File struct {
-	Name string `json:"name"` // with slashes, relative to the slot
+	Name string `json:"name"` // slash-separated path, relative to the A/B slot that receives the update
 	Size int64  `json:"size"`
 	Sum  Sum    `json:"sha256"`
 }

@@ -41,7 +41,7 @@ type Reader struct {
 	source io.Reader
 	next   int       // index of the file that Next returns
 	left   int64     // unread bytes of the current file
-	hash   hash.Hash // of the current file's bytes read so far
+	hash   hash.Hash // running checksum of the bytes read from the current file
 	err    error     // sticky error
 }
 

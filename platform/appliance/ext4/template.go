@@ -28,11 +28,12 @@ func main() {
 		"-m", "0", // reserve no blocks for root, because cairn runs as root
 		"-I", "256", "-N", "2048", // 2048 inodes per 128 MiB, because log segments are large
 		"-J", "size=16", // MiB
-		// The checksum seed is stored, so that a machine can take a UUID of its own.
+		// metadata_csum_seed stores the checksum seed separately from the UUID, so that each
+		// machine can change the UUID without rewriting checksums.
 		"-O", "none,has_journal,ext_attr,resize_inode,dir_index,filetype,extent,64bit,flex_bg,sparse_super,"+
 			"large_file,huge_file,dir_nlink,extra_isize,metadata_csum,metadata_csum_seed",
-		// Reserve group descriptors for 4 TiB. With more, a resize would need over a quarter of the
-		// journal for one transaction, which the kernel refuses.
+		// Reserve group descriptors for growth to 4 TiB. If more were reserved, a resize would need
+		// over a quarter of the journal for one transaction, which the kernel refuses.
 		"-E", "hash_seed=6361726e-0000-4000-8000-00000000da7a,resize=1073741824,"+
 			"lazy_itable_init=0,lazy_journal_init=0,nodiscard,root_owner=0:0",
 		file, "64M")

@@ -71,13 +71,15 @@ type Table struct {
 	// only the MBR.
 	Hybrid bool
 
-	// Damaged means that Read found only one intact copy. Write restores both.
+	// Damaged is set if Read found only one of the table's two copies intact. Write restores both
+	// copies.
 	Damaged bool
 }
 
-// Grow returns the table for a disk of the given number of sectors, with the last partition
-// extended to the end of the disk and aligned down to align sectors. It reports whether the table
-// must be written, because the disk has grown or a copy is damaged.
+// Grow returns the table adjusted for a disk with the given number of sectors. The last partition
+// is extended to the end of the disk, and its end is rounded down to a multiple of the align
+// parameter. Grow also reports whether the table must be written, because the disk has grown or a
+// copy of the table is damaged.
 func (t Table) Grow(sectors, align int64) (Table, bool) {
 	damaged := t.Damaged
 	t.Damaged = false
@@ -158,8 +160,9 @@ func Read(r io.ReaderAt, sectors int64) (Table, error) {
 	return t, nil
 }
 
-// header encodes a header sector. sector, other and entriesAt are the sector numbers of this
-// header, the other header and this header's entries. Offsets: UEFI specification, table 5.5.
+// header encodes a GPT header (UEFI specification, table 5.5). The parameters sector, other and
+// entriesAt are sector numbers. They locate this header, the second copy of the header, and this
+// header's partition entries.
 func (t Table) header(entries []byte, sector, other, entriesAt int64) []byte {
 	h, le := make([]byte, SectorSize), binary.LittleEndian
 	copy(h, "EFI PART")

@@ -19,13 +19,13 @@ type Index struct {
 type Module struct {
 	Name    string   // with underscores, as in /proc/modules
 	Before  []Needed // all transitive dependencies, in load order
-	Aliases []string // patterns of the modaliases that it handles
+	Aliases []string // modalias patterns of the devices that the module handles
 }
 
 // Needed is a dependency of a module.
 type Needed struct {
 	Name     string
-	Optional bool // the dependent module loads even if this one fails
+	Optional bool // the module that depends on Name can load even if Name fails to load
 }
 
 // IndexFile is the path of the index in the initramfs.
@@ -107,8 +107,9 @@ func (x *Index) find(name string) *Module {
 	return &x.Modules[i]
 }
 
-// Match returns the names of the modules that match a device's modalias from sysfs or a uevent, an
-// alias that the kernel requests (such as fs-ext4), or a module name.
+// Match returns the names of the modules that match its argument. The argument is a device's
+// modalias (from sysfs or a uevent), an alias that the kernel requests (such as fs-ext4), or a
+// module name.
 func (x *Index) Match(wanted string) []string {
 	var names []string
 	for _, m := range x.Modules {

@@ -2,9 +2,9 @@ package kmodule
 
 import "strings"
 
-// covers reports whether the pattern alias matches all of name. In a pattern, * matches any text, ?
-// any character, and [0-9A-F] one character of a set. Hyphen and underscore are equivalent, as in
-// modprobe.
+// covers reports whether alias, a glob pattern, matches the whole name. In the pattern, * matches
+// any text, ? any character, and [0-9A-F] one character of a set. Hyphen and underscore are
+// equivalent, as in modprobe.
 //
 // path.Match is unsuitable because its * does not match a slash, and device tree names contain
 // slashes.

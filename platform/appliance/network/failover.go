@@ -47,9 +47,10 @@ type placement struct {
 	link    string
 }
 
-// place assigns each IPv4 address to its own link, or, if that has no carrier, to the first link
-// with carrier in the same network. A link-local address never moves: it is only unique on the link
-// where it was claimed.
+// place decides through which link peers should reach each IPv4 address. Normally that is the link
+// that has the address. If that link has no carrier, place picks the first link in the same network
+// that has carrier. A link-local address never moves, because it is only unique on the link where
+// it was claimed.
 func place(links []found) (all []placement) {
 	for _, owner := range links {
 		for _, p := range owner.Addresses {
@@ -68,7 +69,8 @@ func place(links []found) (all []placement) {
 	return all
 }
 
-// announcer decides when placements are announced. It is pure.
+// announcer decides when to send gratuitous ARP requests, which tell peers through which link to
+// reach each address. It does no I/O.
 type announcer struct {
 	placements []placement
 	links      int // number of links at the last observation
@@ -76,8 +78,8 @@ type announcer struct {
 	next       time.Duration
 }
 
-// observe schedules announcements if the placements have changed. A machine with one link needs no
-// announcements, unless it has just lost a second link.
+// observe schedules gratuitous ARP requests if the assignment of addresses to links has changed. A
+// machine with one link needs no such requests, unless it has just lost a second link.
 func (a *announcer) observe(now time.Duration, links []found) {
 	placements := place(links)
 	if !slices.Equal(placements, a.placements) && max(len(links), a.links) > 1 {
@@ -86,10 +88,11 @@ func (a *announcer) observe(now time.Duration, links []found) {
 	a.placements, a.links = placements, len(links)
 }
 
-// due returns when tick is to be called. more is false if there is nothing to announce.
+// due returns the time at which to call tick. The second result is false if there is nothing to
+// announce.
 func (a *announcer) due() (at time.Duration, more bool) { return a.next, a.left > 0 }
 
-// tick returns the placements to announce now.
+// tick returns the addresses that are due to be announced, each with the link to announce it on.
 func (a *announcer) tick(now time.Duration) []placement {
 	if a.left == 0 || now < a.next {
 		return nil

@@ -18,18 +18,18 @@ import (
 	"cairn/platform/appliance/network/lease"
 )
 
-// found is the observed state of a link.
+// found is the state of a network link as read from the kernel.
 type found struct {
 	Link
 	index    int
 	mac      net.HardwareAddr
 	carrier  bool
-	random   bool           // no permanent MAC address: it is random at each boot
+	random   bool           // the hardware has no permanent MAC address, so each boot gets a random address
 	all      []netip.Prefix // all addresses, including those not set by this package
 	gateways []netip.Addr   // gateways of all default routes
 }
 
-// ours is the route protocol value that marks the routes created by this package.
+// ours is the netlink route protocol with which this package marks the routes that it creates.
 const ours = unix.RTPROT_STATIC
 
 // observe reads the wired interfaces and then their VLANs, each sorted by name. Bridge ports are
@@ -216,8 +216,8 @@ func (r Route) request(l netlink.Link) *netlink.Route {
 }
 
 // gatewayReachable reports whether the kernel's neighbour table shows a gateway as reachable. It
-// also triggers a new probe, whose result the next call sees. While a probe is pending, it returns
-// the previous result, which the caller passes in.
+// also triggers a new probe, whose result the next call sees. While a probe is pending,
+// gatewayReachable repeats the previous result, which the caller passes as the last argument.
 func gatewayReachable(index int, gateway netip.Addr, before bool) bool {
 	// With NTF_USE the kernel sends a probe if it has no MAC address for the neighbour, and changes
 	// nothing else (neigh_event_send).
@@ -232,7 +232,8 @@ func gatewayReachable(index int, gateway netip.Addr, before bool) bool {
 				continue
 			}
 			now = verdict(n.State, before)
-			if n.State&(netlink.NUD_STALE|netlink.NUD_DELAY) != 0 { // the kernel would wait 5 s before probing
+			// probe now: the kernel itself would wait 5 s
+			if n.State&(netlink.NUD_STALE|netlink.NUD_DELAY) != 0 {
 				// Keep NTF_ROUTER: a neighbour that loses this flag loses its routes too.
 				ask.Flags, ask.State, ask.HardwareAddr = n.Flags&netlink.NTF_ROUTER, netlink.NUD_PROBE, n.HardwareAddr
 			}

@@ -29,15 +29,15 @@ import (
 )
 
 const (
-	// pollInterval is how often the kernel's state is reconciled without a change notification.
-	// Each pass probes the gateways and retries failed steps.
+	// pollInterval is how often the network configuration is reconciled when the kernel reports no
+	// change. Each pass probes the gateways and retries failed steps.
 	pollInterval = 10 * time.Second
-	// While a gateway is unreachable, the interval starts at pollRetryMin and backs off to
+	// While a gateway is unreachable, the poll interval starts at pollRetryMin and backs off to
 	// pollRetryMax.
 	pollRetryMax = 2 * time.Second
 	pollRetryMin = 50 * time.Millisecond
-	// saveAfter is how far a renewal must extend a lease before the lease is saved again. Otherwise
-	// short leases would wear out an SD card.
+	// saveAfter limits writes of the leases file: a renewed lease is saved only if its expiry has
+	// moved by at least this much. Otherwise short leases would wear out an SD card.
 	saveAfter = 10 * time.Minute
 	// savedMax is the maximum number of stored leases. A machine may see many different interfaces
 	// over its life.
@@ -54,9 +54,9 @@ type Config struct {
 	// Leases is the file that stores DHCP leases across restarts. If it is empty, leases are not
 	// stored.
 	Leases string
-	// Machine is an ID that is stable for as long as the machine keeps its data. Interfaces without
-	// a permanent MAC address get an address derived from it. If it is empty, their address changes
-	// with each boot.
+	// Machine is an ID that is stable for as long as the machine keeps its data. An interface
+	// without a permanent MAC address gets a MAC address derived from this ID. If the ID is empty,
+	// such an interface gets a different MAC address on each boot.
 	Machine string
 	// Named, if not nil, is called once with the machine's host name, when the first interface
 	// appears.
@@ -85,8 +85,8 @@ type Network struct {
 	problems  map[string]string // error texts, keyed by operation
 	written   map[string]string // last written content, by file name
 	announcer announcer
-	// published is the last published state, as text because State contains slices and cannot be
-	// compared.
+	// published is the State last passed to Config.Changed. It is kept as text, because State
+	// contains slices and cannot be compared with ==.
 	published string
 }
 
@@ -269,9 +269,9 @@ func (n *Network) reconcile(now clock.Now) {
 	n.publish(links)
 }
 
-// mtuVariable, followed by an interface name, is the environment variable that passes the
-// interface's original MTU to later processes of the same boot. They would otherwise see only the
-// MTU that this process configured.
+// mtuVariable is the prefix of an environment variable whose name ends in an interface name. The
+// variable passes that interface's original MTU to later processes of the same boot, which would
+// otherwise see only the MTU that this process configured.
 const mtuVariable = "APPLIANCE_MTU_"
 
 // originalMTU returns the MTU that an interface had before this package changed it. It returns 0
@@ -283,7 +283,7 @@ func originalMTU(l Link) int {
 	if mtu, err := strconv.Atoi(os.Getenv(mtuVariable + l.Name)); err == nil {
 		return mtu
 	}
-	// on failure, the next process keeps the current MTU
+	// If Setenv fails, the next process takes the current MTU for the original MTU.
 	_ = os.Setenv(mtuVariable+l.Name, strconv.Itoa(l.MTU))
 	return l.MTU
 }
@@ -303,7 +303,8 @@ func vlanOf(s settings.Network, links []found, f found) (settings.Addressing, er
 	return settings.Addressing{}, fmt.Errorf("no settings for %s", f.Name)
 }
 
-// choose sets the machine's host name as soon as it has an interface.
+// choose sets the machine's host name, once: immediately if the name is configured, or else when
+// the first interface appears.
 func (n *Network) choose(links []found) {
 	if n.name != "" || len(links) == 0 && n.config.Settings.HostName == "" {
 		return
@@ -319,8 +320,9 @@ func (n *Network) choose(links []found) {
 	}
 }
 
-// stable returns the MAC address that an interface should have. A derived address is marked as
-// unicast and locally administered in its first byte.
+// stable returns a MAC address for an interface that stays the same across boots. If the hardware
+// has no permanent address, the result is derived from Config.Machine and marked as unicast and
+// locally administered.
 func (n *Network) stable(f found) net.HardwareAddr {
 	if !f.random || n.config.Machine == "" {
 		return f.mac
@@ -450,7 +452,7 @@ func (n *Network) publish(links []found) {
 		s.Problems = append(s.Problems, strings.ReplaceAll(text, "\n", "; "))
 	}
 	slices.Sort(s.Problems)
-	type whole State // drops the String method, which omits fields
+	type whole State // a type without State's String method, so that %+v prints every field
 	if text := fmt.Sprintf("%+v", whole(s)); text != n.published {
 		n.published = text
 		if n.config.Changed != nil {

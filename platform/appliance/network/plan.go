@@ -42,11 +42,11 @@ type linkFacts struct {
 	leases []*lease.Lease
 	mac    string // desired MAC address; "" keeps the current one
 	mtu    int    // the interface's original MTU
-	alive  bool   // it has carrier, or lost it only a moment ago
+	alive  bool   // the link has carrier, or lost it only a moment ago
 }
 
-// want computes the desired state of all links. cards are the observed interfaces, in order of
-// route metric.
+// want computes the desired state of all links. The cards parameter lists the observed network
+// interfaces; earlier interfaces get lower route metrics.
 func want(s settings.Network, cards []found, grants map[string]linkFacts) (links []Link) {
 	add := func(l Link, a settings.Addressing) {
 		g := grants[l.Name]
@@ -74,8 +74,8 @@ func vlanName(card string, id int) string {
 	return card[:min(len(card), settings.CardNameMax-len(end))] + end
 }
 
-// address adds the addresses, routes and name servers from the settings and the leases. A dead link
-// gets no routes, so that traffic uses another link.
+// address fills in the link's addresses, routes and name servers from the settings and the leases.
+// A link that has lost carrier gets no routes, so that traffic uses another link.
 func (l *Link) address(a settings.Addressing, g linkFacts, metric int) {
 	for _, text := range a.Addresses {
 		if p, err := netip.ParsePrefix(text); err == nil {
@@ -117,7 +117,8 @@ func (l *Link) address(a settings.Addressing, g linkFacts, metric int) {
 	}
 }
 
-// everywhere returns the destination of the default route in a's address family.
+// everywhere returns the destination of the default route (0.0.0.0/0 or ::/0) for the family of the
+// given address.
 func everywhere(a netip.Addr) netip.Prefix {
 	if a.Is4() {
 		return netip.PrefixFrom(netip.IPv4Unspecified(), 0)
@@ -125,7 +126,7 @@ func everywhere(a netip.Addr) netip.Prefix {
 	return netip.PrefixFrom(netip.IPv6Unspecified(), 0)
 }
 
-// verb is what a step does.
+// verb is the kind of operation that a Step performs.
 type verb int
 
 const (
@@ -208,7 +209,7 @@ func plan(have, want []Link) (steps []Step) {
 		if w.MTU != 0 && w.MTU != h.MTU {
 			steps = append(steps, Step{do: setMTU, link: w})
 		}
-		if w.SLAAC != h.SLAAC { // before any router advertisement arrives
+		if w.SLAAC != h.SLAAC { // set before the link comes up and receives router advertisements
 			steps = append(steps, Step{do: setSLAAC, link: w})
 		}
 		if w.Up != h.Up {

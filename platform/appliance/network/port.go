@@ -23,11 +23,11 @@ const (
 	carrierGrace = 5 * time.Second
 )
 
-// port is a Network's state for one link.
+// port holds the DHCP clients, sockets and leases of one network link.
 type port struct {
 	found
 	mtu         int            // the link's original MTU
-	lost        time.Duration  // when it lost carrier
+	lost        time.Duration  // when the link lost carrier
 	storedLease *lease.Lease   // the stored lease from before the restart
 	own         *lease.Lease   // a self-assigned link-local address
 	router      *lease.Lease   // name servers from IPv6 router advertisements
@@ -36,9 +36,9 @@ type port struct {
 	routerEnds time.Duration
 
 	client  *lease.Client4 // nil if DHCP is off
-	claim   *lease.Claim   // nil while DHCP servers respond
+	claim   *lease.Claim   // claims an address by ARP; nil while DHCP servers respond
 	dhcp    *wire          // open during a DHCP exchange
-	arp     *wire          // open while claim is set
+	arp     *wire          // open while an address is claimed by ARP
 	client6 *lease.Client6 // nil if IPv6 autoconfiguration is off
 	dhcp6   *net.UDPConn   // open during a DHCPv6 exchange
 	renewal net.Conn       // keeps port 68 open for the response to a unicast renewal
@@ -278,7 +278,8 @@ func (n *Network) closeDHCP6(p *port) {
 	}
 }
 
-// listen passes a socket's packets to take on the Run goroutine, until the socket is closed.
+// listen starts a goroutine that reads packets until the socket is closed. For each packet, the
+// take callback is called on the Run goroutine.
 func (n *Network) listen(socket io.Reader, take func(packet []byte)) {
 	n.readers.Go(func() {
 		for {
@@ -294,7 +295,7 @@ func (n *Network) listen(socket io.Reader, take func(packet []byte)) {
 	})
 }
 
-// follow updates a port from the link's observed state, and starts or stops its DHCP clients.
+// follow records a link's observed state in p, and starts or stops the link's DHCP clients.
 func (n *Network) follow(p *port, f found, a settings.Addressing, need lease.Need, now clock.Now) {
 	if p.carrier && !f.carrier {
 		p.lost = now.Mono

@@ -33,7 +33,7 @@ const (
 	searchNamesMax = 16
 )
 
-// needs returns what each link's routers advertise DHCPv6 for, keyed by link index.
+// needs returns what the routers on each link tell hosts to obtain by DHCPv6, keyed by link index.
 func needs() (map[int]lease.Need, error) {
 	q := nl.NewNetlinkRequest(unix.RTM_GETLINK, unix.NLM_F_DUMP)
 	q.AddData(nl.NewIfInfomsg(unix.AF_INET6))
@@ -84,7 +84,7 @@ func needOf(flags uint32) lease.Need {
 
 // announced is a DNS option from a router advertisement.
 type announced struct {
-	index    int // of the link
+	index    int // index of the link that received the advertisement
 	kind     byte
 	servers  []netip.Addr
 	search   []string
@@ -148,7 +148,7 @@ func (n *Network) applyAdvertisement(a announced) {
 			l = *p.router
 		}
 		if a.lifetime == 0 {
-			a.servers, a.search = nil, nil // withdrawn
+			a.servers, a.search = nil, nil // a lifetime of 0 withdraws the option
 		}
 		if a.kind == nameServers {
 			l.NameServers = slices.Clone(a.servers)

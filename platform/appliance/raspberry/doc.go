@@ -15,10 +15,10 @@
 // package starts no goroutine.
 package raspberry
 
-// MessageNode names the device tree node under /reserved-memory that reserves the message page. The
-// address must be in the first GiB, which is all that the firmware sees. It must also avoid the
-// kernel and the initramfs, which the firmware loads at the start and the end of the memory that
-// all models have.
+// MessageNode is the device tree node, under /reserved-memory, that reserves a memory page for
+// messages to the firmware. The page's address, MessageAt, must be in the first GiB, because the
+// firmware sees no more. It must also avoid the kernel and the initramfs, which the firmware loads
+// at the start and the end of the memory range common to all models.
 const (
 	MessageNode = "cairn-message"
 	MessageAt   = 256 << 20

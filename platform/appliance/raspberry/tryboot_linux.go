@@ -88,9 +88,9 @@ func mapped(memory *os.File, at int64, size int) ([]uint32, error) {
 	return unsafe.Slice((*uint32)(unsafe.Pointer(&b[within])), size/4), nil
 }
 
-// request sends the message, which the firmware sees at messageAt, and waits for the response. All
-// accesses are atomic, because the memory is shared with the firmware and the compiler could
-// reorder or omit plain accesses.
+// request sends the tryboot request to the firmware and waits for the response. messageAt is the
+// address of the message buffer as the firmware sees it. All accesses are atomic, because the
+// memory is shared with the firmware and the compiler could reorder or omit plain accesses.
 func request(mailbox, message []uint32, messageAt uint32) error {
 	const status = 1 // index of the response code
 	words := []uint32{7 * 4, 0, setRebootFlags, 4, 0, tryboot, 0}

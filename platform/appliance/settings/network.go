@@ -128,8 +128,8 @@ func (s Network) Check() error {
 	return errors.Join(errs...)
 }
 
-// check validates the addressing of an interface or VLAN. taken maps the addresses already in use
-// to their interfaces, and check adds to it.
+// check validates the addressing of an interface or VLAN. The taken map holds the addresses already
+// in use, each with its interface; check adds the new addresses to that map.
 func (a Addressing) check(at string, taken map[netip.Addr]string) (errs []error) {
 	fault := func(format string, args ...any) { errs = append(errs, fmt.Errorf(at+": "+format, args...)) }
 	var networks []netip.Prefix
@@ -194,7 +194,8 @@ func isHost(p netip.Prefix) bool {
 	if a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a.Is4In6() || p.Bits() == 0 {
 		return false
 	}
-	if a.Is6() || p.Bits() >= 31 { // RFC 3021
+	// IPv6 subnets, and IPv4 /31 and /32 subnets (RFC 3021), reserve no addresses
+	if a.Is6() || p.Bits() >= 31 {
 		return true
 	}
 	last := a.Next()

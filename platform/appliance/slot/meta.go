@@ -39,7 +39,8 @@ const (
 	MetaSize = 1 << 20
 )
 
-// ErrNoMeta means that neither copy is intact. The caller should then use the zero Meta.
+// ErrNoMeta means that neither copy of the META record is intact. The caller should then use the
+// zero Meta.
 var ErrNoMeta = errors.New("the META partition has no intact record")
 
 // Meta is the state that a machine must keep outside its data partition.
@@ -48,7 +49,7 @@ type Meta struct {
 	Version string // the version in Good, or "" if unknown
 	Index   uint64 // lowest rollback index that may be installed
 	Trial   Trial
-	Failure Failure // of the last update; zero if it succeeded
+	Failure Failure // why the last update was rolled back; zero if it succeeded
 	Reset   bool    // erase the data partition at the next boot
 
 	others []field // unknown fields, written by later versions
@@ -195,8 +196,8 @@ func (m Meta) equal(o Meta) bool {
 	return errA == nil && errB == nil && bytes.Equal(a, b)
 }
 
-// newest returns the intact copy with the highest sequence number. at is its index, or -1 if there
-// is none.
+// newest returns the intact copy of the META record with the highest sequence number. The third
+// result is that copy's index, or -1 if no copy is intact.
 func newest(r io.ReaderAt) (m Meta, sequence uint64, at int, err error) {
 	at = -1
 	b := make([]byte, metaCopy)
@@ -228,7 +229,8 @@ type MetaFile interface {
 	Sync() error
 }
 
-// Store writes META. If it fails, the previous record stays in effect.
+// Store writes the record to the META partition. If the write fails, the previous record stays in
+// effect.
 func Store(f MetaFile, m Meta) error {
 	_, sequence, at, _ := newest(f)
 	b, err := m.encode(sequence + 1)

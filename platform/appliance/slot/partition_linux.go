@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Partition executes plans on the boot partition, which must be mounted at Root without the options
-// sync and dirsync.
+// Partition executes update plans on the boot partition. The partition must be mounted at Root,
+// without the mount options "sync" and "dirsync".
 type Partition struct {
 	Root string
 	Meta MetaFile
@@ -29,7 +29,8 @@ func (p Partition) change(f func() error) error {
 	return p.Change(f)
 }
 
-// Files lists the files that the rules need, for Machine.Files.
+// Files lists the boot partition's files that determine the state of the slots. The result is the
+// value for Machine.Files.
 func (p Partition) Files() ([]File, error) {
 	var files []File
 	for _, dir := range []string{"", entryDir} {
@@ -62,8 +63,8 @@ func (p Partition) Files() ([]File, error) {
 	return files, nil
 }
 
-// Run executes steps in order, and stops at the first error. Recover finishes the job at the next
-// boot.
+// Run executes steps in order, and stops at the first error. After an error, Machine.Recover
+// completes the interrupted operation at the next boot.
 func (p Partition) Run(steps []Step) error {
 	if len(steps) == 0 {
 		return nil
@@ -125,7 +126,8 @@ const (
 	syncEach  = 4 << 20
 )
 
-// Write writes and syncs one file of a new version. name is Loader.Place, or a path under it.
+// Write writes and syncs one file of a new version. The file's name must be the path that
+// Loader.Place returns, or a path below it.
 func (p Partition) Write(name string, r io.Reader) error {
 	return p.change(func() error { return p.write(name, r) })
 }

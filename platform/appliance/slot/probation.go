@@ -6,7 +6,7 @@ import (
 )
 
 // A new version is kept once it has been healthy for SteadyMin. It is rolled back if it is
-// unhealthy TrialMax or more after boot.
+// unhealthy when the machine has been up for at least TrialMax.
 const (
 	SteadyMin = 120 * time.Second
 	TrialMax  = 15 * time.Minute
@@ -30,8 +30,8 @@ type Health struct {
 	Joined  bool // the node serves as part of its cluster
 }
 
-// lacks describes the first way in which the machine is less healthy than before the update. It
-// returns "" if there is none.
+// lacks compares h with the machine's health before the update, and describes the first regression
+// that it finds. It returns "" if there is no regression.
 func (h Health) lacks(before Health) string {
 	missing := before.Network &^ h.Network
 	switch {
@@ -61,9 +61,10 @@ const (
 	ReturnToOld
 )
 
-// Probation decides whether a version on trial is kept. To start, set only Before.
+// Probation decides whether a version on trial is kept or rolled back. Create it with only the
+// Before field set.
 type Probation struct {
-	Before Health // Trial.Before
+	Before Health // the machine's health before the update, from Trial.Before
 	since  time.Duration
 	well   bool
 }

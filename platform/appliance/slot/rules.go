@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Machine is the input of the update rules.
+// Machine is a snapshot of the boot state, from which the methods below compute update plans.
 type Machine struct {
 	Loader Loader
 	Files  []File // the current files on the boot partition
@@ -25,7 +25,9 @@ type Plan struct {
 // Update identifies a version.
 type Update struct {
 	Version string
-	Index   uint64 // rollback index: a machine refuses one below that of a version it kept
+	// rollback index: a machine refuses an update with a lower index than any version that passed
+	// its trial there
+	Index uint64
 }
 
 // Reasons to refuse an update.
@@ -44,11 +46,12 @@ func (m Machine) Recover() Plan {
 	switch {
 	case own == Empty:
 		return Plan{}
-	case trial.Slot == 0 && own == Trying: // META was lost during a trial
+	case trial.Slot == 0 && own == Trying: // the META record was lost during a trial
 		next := m.Meta
 		next.Trial = Trial{Slot: m.Booted}
 		return Plan{Steps: []Step{Record{next}}}
-	case trial.Slot == 0 && own == Spare: // nothing else boots, or an operator chose this slot once
+	// booted the spare slot: the other slot cannot boot, or an operator chose this slot once
+	case trial.Slot == 0 && own == Spare:
 		return Plan{}
 	case trial.Slot == 0:
 		return m.settle(m.Booted)
@@ -66,7 +69,8 @@ func (m Machine) Recover() Plan {
 	return m.failed(other)
 }
 
-// failed records why the version on trial in the other slot is not running.
+// failed returns the plan for a trial that has failed: the new version is in the other slot, but
+// the machine booted the old version. The plan stores the reason in the META record.
 func (m Machine) failed(standing Standing) Plan {
 	next := m.Meta
 	next.Failure = Failure{Version: m.Meta.Trial.Version, Why: m.Meta.Trial.Rejected}
@@ -109,8 +113,9 @@ func (m Machine) settle(s Slot) Plan {
 	return Plan{Steps: steps}
 }
 
-// Prepare clears the other slot for an update. The caller then writes the update to place, syncs it
-// and verifies it.
+// Prepare returns a plan that clears the inactive slot for an update, and the path for the new
+// version. After running the plan, the caller writes the update to that path, syncs it and verifies
+// it.
 func (m Machine) Prepare(u Update) (place string, p Plan, err error) {
 	own := m.Loader.Standings(m.Files)[m.Booted]
 	switch {
@@ -126,8 +131,8 @@ func (m Machine) Prepare(u Update) (place string, p Plan, err error) {
 	return m.Loader.Place(to), Plan{Steps: steps}, nil
 }
 
-// Start begins the trial of an update that has been completely written. before is the machine's
-// current health, which the new version must match.
+// Start returns the plan that begins the trial of a completely written update. The Health argument
+// is the machine's current health, which the new version must match.
 func (m Machine) Start(u Update, before Health) Plan {
 	next := m.Meta
 	next.Failure = Failure{}

@@ -52,8 +52,9 @@ type Loader interface {
 	// Standings returns the boot state of both slots.
 	Standings(files []File) map[Slot]Standing
 
-	// Set returns the steps that put a slot into a boot state, or none if it is already in that
-	// state. The change to Trying requires a new version at Place.
+	// Set returns the steps that put a slot into a boot state, or no steps if the slot is already
+	// in that state. Before a slot is set to Trying, a new version must have been written to the
+	// path that Place returns.
 	Set(files []File, s Slot, to Standing) []Step
 
 	// Place returns the path to which a slot's new version is written before it becomes bootable. A
@@ -82,7 +83,7 @@ type Patch struct {
 	Byte byte
 }
 
-// Record stores META.
+// Record is the step that writes Meta to the META partition.
 type Record struct{ Meta Meta }
 
 func (Rename) step() {}

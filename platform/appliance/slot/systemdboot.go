@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// LoaderConf is the loader/loader.conf of an image that boots with systemd-boot. The rules depend
-// on its second line: see the package comment.
+// LoaderConf is the loader/loader.conf of an image that boots with systemd-boot. The update logic
+// depends on its "default" pattern, which matches any slot with boot attempts left (see the package
+// comment).
 const LoaderConf = `timeout 0
 default cairn-?+[1-9]*.efi
 editor no

@@ -60,7 +60,7 @@ func (l Tryboot) Set(files []File, s Slot, to Standing) []Step {
 			}
 		}
 		return nil
-	case Spare: // implied when config.txt selects the other slot
+	case Spare: // nothing to do: a slot is the spare whenever config.txt selects the other slot
 		return nil
 	case Trying:
 		name = "tryboot.txt"

@@ -9,12 +9,13 @@ const (
 	Machine = "/machine"        // GET: a Status
 	Log     = "/machine/log"    // GET: the log of the kernel and cairn since boot
 	Update  = "/machine/update" // the body is an update file, of type UpdateType
-	// GET: the cairn.toml. POST: a new cairn.toml, which is rolled back unless Confirm follows.
+	// GET returns the cairn.toml. POST installs a new cairn.toml, which is rolled back unless a
+	// POST to Confirm follows.
 	Settings = "/machine/settings"
 	Confirm  = "/machine/settings/confirm"
 	Restart  = "/machine/restart"
 	Off      = "/machine/off"
-	Reset    = "/machine/reset" // the body is an Erasing: erase the data, and restart
+	Reset    = "/machine/reset" // factory reset and reboot; the body is an Erasing value
 	Time     = "/machine/time"  // the body is a TimeRequest
 )
 
@@ -33,16 +34,16 @@ type Status struct {
 	Version string `json:"version"`
 	Board   string `json:"board"` // the board type that an update must match
 	Slot    string `json:"slot"`  // the slot of the running version: a, b or none
-	// Kept means that the running version has passed its trial. Otherwise Trial says what the trial
-	// is waiting for.
+	// Kept is true if the running version has passed its trial. While it is false, the Trial field
+	// says what the trial is waiting for.
 	Kept  bool   `json:"kept"`
 	Trial string `json:"trial,omitempty"`
 	// Failure says why the last update was rolled back.
 	Failure *Failure `json:"failure,omitempty"`
 	// Network has one line for each network interface.
 	Network string `json:"network"`
-	// Undone is the number of seconds until unconfirmed settings are rolled back, or 0 if there are
-	// none.
+	// Undone is the number of seconds until unconfirmed settings are rolled back, or 0 if all
+	// settings are confirmed.
 	Undone int `json:"undone_seconds,omitempty"`
 	// Up is the machine's uptime in seconds.
 	Up int `json:"up_seconds"`

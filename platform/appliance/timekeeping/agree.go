@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// errorMin is the minimum error assumed for an Answer. Servers on a LAN claim errors of
-// microseconds, so the jitter of this machine's network interface would make them disagree. It
-// corresponds to MINDISP (5 ms) in RFC 5905, with a margin for a busy CPU.
+// errorMin is the minimum error assumed for a measured clock offset. Servers on a LAN claim errors
+// of microseconds, and without this minimum the jitter of this machine's network interface would
+// make them disagree. The value corresponds to MINDISP (5 ms) in RFC 5905, with a margin for a busy
+// CPU.
 const errorMin = 10 * time.Millisecond
 
 // Answer is the clock offset measured against one server.
@@ -32,7 +33,8 @@ func (a Answer) allows(offset time.Duration) bool { return a.low() <= offset && 
 func Agree(answers []Answer) (best Answer, wrong []string, ok bool) {
 	var together []Answer
 	for _, a := range answers {
-		// If intervals overlap, the lower end of one of them lies in all of them.
+		// When several intervals overlap, their highest lower bound lies in all of them. It is
+		// therefore enough to test each answer's lower bound.
 		allow := slices.DeleteFunc(slices.Clone(answers), func(b Answer) bool { return !b.allows(a.low()) })
 		if len(allow) > len(together) || len(allow) == len(together) && spread(allow) < spread(together) {
 			together = allow
@@ -50,7 +52,7 @@ func Agree(answers []Answer) (best Answer, wrong []string, ok bool) {
 	return best, wrong, true
 }
 
-// spread is the sum of the errors.
+// spread returns the sum of the answers' error bounds.
 func spread(answers []Answer) (sum time.Duration) {
 	for _, a := range answers {
 		sum += a.Error

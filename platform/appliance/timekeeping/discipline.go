@@ -4,13 +4,14 @@ import "time"
 
 // Limits of a Discipline.
 const (
-	// stepFrom is the smallest offset for which the first correction is a step rather than a slew.
+	// stepFrom applies to the first correction of the clock: an offset of at least this size is
+	// corrected at once (stepped), and a smaller offset gradually (slewed).
 	stepFrom = 128 * time.Millisecond
 	// slewMax is the largest offset that the kernel slews (MAXPHASE in linux/timex.h).
 	slewMax = 500 * time.Millisecond
-	// farRounds is the number of consecutive rounds with an offset above slewMax after which an
-	// already set clock is stepped. This corrects a machine that was suspended, but ignores an
-	// attack or fault that lasts a minute.
+	// farRounds is how many consecutive NTP polls must report an offset above slewMax before an
+	// already synchronised clock is stepped. Waiting for several polls ignores an attack or fault
+	// that lasts a minute, but still corrects a machine that was suspended.
 	farRounds = 3
 
 	// Servers of pool.ntp.org must not be polled more than once a minute.
@@ -27,17 +28,17 @@ type Correction int
 // Corrections.
 const (
 	Wait Correction = iota // do nothing yet
-	Slew                   // adjust its rate until the offset is gone
-	Step                   // set it immediately
+	Slew                   // adjust the clock's rate until the offset is gone
+	Step                   // set the clock immediately
 )
 
 // Discipline decides how to correct the clock, and when to poll the servers next. The zero value is
 // ready to use.
 type Discipline struct {
 	set      bool
-	far      int           // consecutive rounds with an offset above slewMax
-	failures int           // consecutive rounds without agreement
-	interval time.Duration // poll interval after a successful round
+	far      int           // consecutive polls with an offset above slewMax
+	failures int           // consecutive polls in which the servers did not agree
+	interval time.Duration // delay before the next poll, after a successful poll
 }
 
 // Set reports whether the clock was ever corrected.
@@ -70,10 +71,10 @@ func (d *Discipline) Agreed(offset time.Duration) Correction {
 	return Slew
 }
 
-// Failed records a round in which the servers did not agree.
+// Failed notes a poll in which the NTP servers did not agree.
 func (d *Discipline) Failed() { d.failures++ }
 
-// Next returns the delay before the next round. Until the clock has been set once, failed rounds
+// Next returns the delay before the next NTP poll. Until the clock has been set once, failed polls
 // are retried quickly.
 func (d *Discipline) Next() time.Duration {
 	if d.failures == 0 {

@@ -18,7 +18,8 @@ const (
 
 // Request sets the clock by hand.
 type Request struct {
-	// Time is the correct time at the moment Received, which must have a monotonic reading.
+	// Time is the time to set. Received is the moment at which Time was correct, and must have a
+	// monotonic clock reading.
 	Time, Received time.Time
 	// Done receives the result. It must be buffered.
 	Done chan<- error
@@ -40,7 +41,7 @@ func (k *keeper) setByHand(r Request) error {
 }
 
 // followPeers takes the time from the cluster's synchronised nodes, if most of them agree. It
-// returns the outcome as a suffix for the round's report.
+// returns a description of the outcome, to append to the report of the failed NTP poll.
 //
 // The kernel does not mark a clock set in this way as synchronised. This node therefore never
 // becomes a time source for others, and a group of nodes cannot confirm its own wrong time.
@@ -82,7 +83,7 @@ func (k *keeper) set(t time.Time, source Source) error {
 	return nil
 }
 
-// confirm records that a source has set the clock, or found it right.
+// confirm notes that a time source has set the clock or verified it.
 func (k *keeper) confirm(source Source) {
 	k.verified = true
 	if k.Synchronised != nil {

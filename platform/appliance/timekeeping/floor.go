@@ -9,12 +9,13 @@ import (
 )
 
 // useMax is longer than any version stays in use, so a time more than useMax after the build is
-// implausible. Firmware reads the year 70 of an RTC without a battery as 2070 (EDK2,
-// PcatRealTimeClockRuntimeDxe), and records with such timestamps would never expire.
+// implausible. Such times do occur: an RTC without a battery reports the year 70, which firmware
+// reads as 2070 (EDK2, PcatRealTimeClockRuntimeDxe). Records with such timestamps would never
+// expire.
 const useMax = 20 * 365 * 24 * time.Hour
 
-// synchronisedSuffix is appended to the name of Remember's file. The resulting file records the
-// last time at which the clock was known to be right.
+// synchronisedSuffix is appended to the name of the saved-time file to name a second file. That
+// second file stores the last time at which the clock was known to be right.
 const synchronisedSuffix = "-synchronised"
 
 // Start corrects an implausible clock: a clock that is earlier than the build time or the last
@@ -31,8 +32,8 @@ func Start(c Clock, built time.Time, file string) (added time.Duration, err erro
 	return Resume(c, built, file)
 }
 
-// Resume advances a clock that does not know the time to the latest time on record: the build time,
-// or a time saved in file. It returns the amount added.
+// Resume sets a clock that has lost the time to the latest known time: the build time or a time
+// saved in the given file. It returns the amount added to the clock.
 //
 // The machine needs a clock before the data partition is mounted. If Start had to set the clock
 // without the file, call Resume once the file is readable.
@@ -47,7 +48,8 @@ func Resume(c Clock, built time.Time, file string) (added time.Duration, err err
 
 func tooLate(t, built time.Time) bool { return !built.IsZero() && t.Sub(built) > useMax }
 
-// latest returns the latest of built and the plausible times that Remember saved in files.
+// latest returns the latest known time: the build time, or a later plausible time that Remember
+// saved in one of the files.
 func latest(built time.Time, files ...string) (time.Time, error) {
 	last := built
 	var errs []error

@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	askTime       = 3 * time.Second // timeout of a whole round, including DNS lookups
+	askTime       = 3 * time.Second // timeout for polling all NTP servers once, including DNS lookups
 	serversMax    = 12
-	addressesMax  = 4 // per name; a pool name resolves to this many
+	addressesMax  = 4 // addresses used per server name; an NTP pool name resolves to this many
 	rememberEvery = 10 * time.Minute
 	ntpPort       = "123"
 )
@@ -28,7 +28,7 @@ var pool = []string{"pool.ntp.org", "2.pool.ntp.org"}
 
 // Servers are names or addresses of NTP servers, each with or without a port.
 type Servers struct {
-	Set     []string // from the machine's settings; if set, no others are used
+	Set     []string // from the machine's settings; if not empty, no other servers are used
 	Learned []string // from DHCP; used together with the public pool
 }
 
@@ -46,13 +46,13 @@ type Config struct {
 	Built time.Time
 	// File stores the time across restarts (see Remember). If it is empty, the time is not stored.
 	File string
-	// Servers is called before each round.
+	// Servers returns the NTP servers to query. It is called before each poll.
 	Servers func() Servers
-	// Changed receives a value when the network changes, which starts a round immediately if the
-	// clock has never been set. It may be nil.
+	// Changed receives a value when the network changes. If the clock has never been set, Run then
+	// polls the servers immediately. The channel may be nil.
 	Changed <-chan struct{}
-	// Report is called with a one-line summary of a round whenever it differs from the previous
-	// summary.
+	// Report is called with a one-line summary of a poll, unless the summary repeats the previous
+	// one.
 	Report func(what string)
 	// Peers returns the offsets to the cluster's nodes whose clocks are synchronised. It is called
 	// when NTP provides no time, and may be nil.
@@ -97,7 +97,7 @@ type keeper struct {
 	Config
 	discipline Discipline
 	reported   string
-	following  Source // the source used in the last round, or ""
+	following  Source // the time source used in the last poll, or ""
 	verified   bool   // some source has set or confirmed the clock
 }
 
@@ -150,7 +150,7 @@ func (k *keeper) round(ctx context.Context) {
 	}
 }
 
-// disagreement describes why a round failed.
+// disagreement describes why polling the NTP servers yielded no time.
 func disagreement(answers []Answer, errs []error) string {
 	if len(answers) == 0 {
 		return fmt.Sprintf("no NTP server provided the time: %v", errors.Join(errs...))
@@ -184,7 +184,7 @@ func (k *keeper) remember() {
 func (k *keeper) ask(ctx context.Context, names []string) (answers []Answer, errs []error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	var mu sync.Mutex // protects answers, errs and asked; never held while blocking
+	var mu sync.Mutex // protects the variables answers, errs and asked; never held while blocking
 	var all sync.WaitGroup
 	asked := map[string]bool{}
 	for _, name := range names {

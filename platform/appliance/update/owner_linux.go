@@ -20,12 +20,14 @@ type Config struct {
 	Policy    bundle.Policy // Index may be left zero: it is read from META
 }
 
-// Owner changes META and the slots.
+// Owner performs all changes to the machine's A/B slots and to the META partition, which holds the
+// update state.
 type Owner struct {
 	cfg Config
 
 	installing sync.Mutex // held while an update is written
-	mu         sync.Mutex // held while META or a boot state changes; acquired after installing
+	// held while the META record or a slot's boot state changes; lock order: installing, then mu
+	mu sync.Mutex
 }
 
 // New returns an Owner. A machine must have only one.
@@ -34,7 +36,7 @@ func New(cfg Config) *Owner { return &Owner{cfg: cfg} }
 // ErrBusy means that another update is being written.
 var ErrBusy = errors.New("another update is being written to this machine: wait for it to finish")
 
-// machine reads the input of the update rules.
+// machine reads the current boot state, from which update plans are computed.
 func (o *Owner) machine() (slot.Machine, error) {
 	files, err := o.cfg.Partition.Files()
 	if err != nil {
@@ -44,7 +46,8 @@ func (o *Owner) machine() (slot.Machine, error) {
 	return slot.Machine{Loader: o.cfg.Loader, Files: files, Meta: meta, Booted: o.cfg.Booted, Running: o.cfg.Running}, nil
 }
 
-// follow computes a plan with rule, and executes its steps.
+// follow calls the rule function to compute a plan from the current boot state, and executes the
+// plan's steps.
 func (o *Owner) follow(rule func(slot.Machine) (slot.Plan, error)) (slot.Plan, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -74,8 +77,8 @@ func (o *Owner) Keep() error {
 	return err
 }
 
-// GoBack rolls back the running version. If the plan has no restart, there is no version to roll
-// back to.
+// GoBack rolls back the running version. If there is no version to roll back to, the returned plan
+// has Restart set to false.
 func (o *Owner) GoBack(why string) (slot.Plan, error) {
 	return o.follow(func(m slot.Machine) (slot.Plan, error) { return m.GoBack(why), nil })
 }
@@ -97,9 +100,9 @@ func (o *Owner) Note(change func(*slot.Meta)) error {
 	return slot.Store(o.cfg.Partition.Meta, meta)
 }
 
-// Install writes an update to the inactive slot. before is the machine's current health. The
-// returned plan contains the reboot that starts the trial. After an error nothing has changed,
-// except that the inactive slot may be empty.
+// Install writes an update to the inactive slot. The Health argument is the machine's current
+// health, which the new version must match. The returned plan asks for the reboot that starts the
+// trial. After an error nothing has changed, except that the inactive slot may be empty.
 func (o *Owner) Install(source io.Reader, before slot.Health) (slot.Plan, error) {
 	if !o.installing.TryLock() {
 		return slot.Plan{}, ErrBusy

@@ -36,7 +36,7 @@ type Claim struct {
 	sent      int // probes and announcements sent for this address
 	due       time.Duration
 	conflicts int
-	defended  time.Duration // time of the last defence; 0 if none
+	defended  time.Duration // when the address was last defended against a conflict; 0 if never
 }
 
 // ARP holds the fields of an ARP packet: the sender's MAC and IP addresses, and the target address.
@@ -46,9 +46,9 @@ type ARP struct {
 	Target netip.Addr
 }
 
-// NewClaim starts claiming the given address, or a link-local address if the given address is
-// invalid. The sequence of link-local addresses is derived from the MAC address, so it is the same
-// on every boot.
+// NewClaim starts claiming the given address. If that address is the zero value, NewClaim picks a
+// link-local address. The link-local candidates are derived from the MAC address, so they are the
+// same on every boot.
 func NewClaim(now time.Duration, card net.HardwareAddr, first netip.Addr, random *rand.Rand) *Claim {
 	c := &Claim{card: card, random: random, address: first}
 	if !first.IsValid() {
@@ -80,10 +80,10 @@ func (c *Claim) Address() (netip.Addr, bool) {
 	return c.address, c.sent > probes
 }
 
-// Due returns when Tick is to be called. ok is false if there is nothing more to send.
+// Due returns the time at which to call Tick. ok is false if there is nothing more to send.
 func (c *Claim) Due() (at time.Duration, ok bool) { return c.due, c.sent < probes+announcements }
 
-// Tick returns the request that is due, or nil.
+// Tick returns the ARP request to send now, or nil if none is due.
 func (c *Claim) Tick(now time.Duration) *ARP {
 	if _, more := c.Due(); !more || now < c.due {
 		return nil

@@ -15,14 +15,15 @@ import (
 )
 
 const (
-	// The initial and maximum retransmission delays. RFC 2131 starts at 4 s. That is too long here,
-	// because a switch may drop the first packets after a cable is plugged in.
+	// The initial and maximum retransmission delays. RFC 2131 suggests an initial delay of 4 s.
+	// This client retries sooner, because a switch may drop the first packets after a cable is
+	// plugged in.
 	pauseMin = time.Second
 	pauseMax = 64 * time.Second
-	// rebootTries is how often the client requests its previous address before it falls back to
-	// discovery.
+	// rebootTries is how many times the client requests its previous address before it falls back
+	// to discovery.
 	rebootTries = 3
-	// requestTries is how often the client requests an offered address.
+	// requestTries is how many times the client requests an offered address.
 	requestTries = 4
 	// renewPause is the minimum retransmission delay while renewing or rebinding (RFC 2131, 4.4.5).
 	renewPause = time.Minute
@@ -56,8 +57,8 @@ type Message struct {
 }
 
 // NewClient4 returns a client for an interface that has no carrier yet. hostName is sent to the
-// server, and may be empty. last is the address from before the restart, or invalid if there is
-// none.
+// server, and may be empty. The parameter named last is the address that the interface had before
+// the restart, or the zero value if it had none.
 func NewClient4(card net.HardwareAddr, hostName string, last netip.Addr, random *rand.Rand) *Client4 {
 	return &Client4{client: client{card: card, random: random}, hostName: hostName, last: last}
 }
@@ -84,7 +85,8 @@ func (c *Client4) Silent(now clock.Now) time.Duration {
 	return now.Mono - c.since
 }
 
-// enter switches to a state. Every state except requesting starts a new transaction.
+// enter switches the client to state s. Every state except "requesting" starts a new DHCP
+// transaction.
 func (c *Client4) enter(s state, now clock.Now) {
 	c.state, c.tries, c.due = s, 0, now.Mono
 	if s != requesting {
@@ -228,7 +230,7 @@ func (c *Client4) granted(now clock.Now, d *dhcpv4.DHCPv4) *Lease {
 		mask = net.IP(address.AsSlice()).DefaultMask()
 	}
 	ones, size := mask.Size()
-	if size != 32 || ones == 0 { // a /0 network could have no gateway
+	if size != 32 || ones == 0 { // reject a /0 mask, which would leave no destination for a gateway
 		return nil
 	}
 	total = max(total, timeMin)
@@ -256,7 +258,8 @@ func (c *Client4) granted(now clock.Now, d *dhcpv4.DHCPv4) *Lease {
 	return l
 }
 
-// routesOf returns the routes of an ACK. Classless routes replace the router (RFC 3442).
+// routesOf returns the routes in a DHCP ACK. If the ACK has classless static routes, its router
+// option is ignored (RFC 3442).
 func routesOf(d *dhcpv4.DHCPv4) (routes []Route) {
 	for _, r := range d.ClasslessStaticRoute() {
 		to, _ := netip.AddrFromSlice(r.Dest.IP.To4())

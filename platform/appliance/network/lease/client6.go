@@ -25,14 +25,15 @@ const (
 	refresh      = 24 * time.Hour
 )
 
-// Need is what a link's router advertises DHCPv6 for. Each value includes the lower values.
+// Need says what the router on a link tells hosts to obtain by DHCPv6. Each value includes the
+// lower values.
 type Need int
 
 // The values of Need.
 const (
 	Nothing     Need = iota
-	Information      // name servers and similar; addresses come from SLAAC
-	Address          // an address too
+	Information      // only settings such as name servers; addresses come from SLAAC
+	Address          // an address as well as the settings
 )
 
 // Client6 is a DHCPv6 client (RFC 8415) that requests an address, or only name servers. Unlike
@@ -46,14 +47,15 @@ type Client6 struct {
 	server dhcpv6.DUID
 }
 
-// NewClient6 returns a client for an interface that has no carrier yet. card is the interface's MAC
-// address. machine is the MAC address from which all the machine's interfaces derive their DUID.
+// NewClient6 returns a client for an interface that has no carrier yet. The card parameter is that
+// interface's MAC address. The machine parameter is the MAC address from which the DHCPv6 client ID
+// (DUID) is derived, and is the same for all interfaces.
 func NewClient6(card, machine net.HardwareAddr, random *rand.Rand) *Client6 {
 	return &Client6{client: client{card: card, random: random}, duid: &dhcpv6.DUIDLL{HWType: iana.HWTypeEthernet, LinkLayerAddr: machine}}
 }
 
-// Connected tells the client that the link has carrier, and what its router advertises DHCPv6 for.
-// A lower need than before is ignored.
+// Connected tells the client that the link has carrier, and what the router tells hosts to obtain
+// by DHCPv6. The client remembers the highest Need that it has seen, and ignores a lower value.
 func (c *Client6) Connected(now clock.Now, need Need) {
 	if need <= c.need && c.state != stopped || max(need, c.need) == Nothing {
 		return
@@ -92,7 +94,8 @@ func (c *Client6) Tick(now clock.Now) []byte {
 		c.enter(rebinding, now)
 	case c.state == requesting && c.tries == request6Most:
 		c.enter(selecting, now)
-	case c.state == rebooting && now.Mono-c.began >= confirmTime: // no server objected (section 18.2.3)
+	// no server rejected the address, so keep it (RFC 8415, section 18.2.3)
+	case c.state == rebooting && now.Mono-c.began >= confirmTime:
 		c.state, c.due = bound, max(c.lease.renew, now.Mono)
 		return nil
 	}
@@ -156,7 +159,8 @@ func (c *Client6) message(now clock.Now) []byte {
 	return m.ToBytes()
 }
 
-// association returns the IAID, which distinguishes this interface from the machine's others.
+// association returns the identity association ID (IAID), which distinguishes this interface from
+// the machine's other interfaces.
 func (c *Client6) association() (id [4]byte) {
 	copy(id[:], c.card[max(len(c.card)-4, 0):])
 	return id
@@ -201,8 +205,8 @@ func (c *Client6) Receive(now clock.Now, payload []byte) {
 	}
 }
 
-// take stores the lease from a reply. times holds the durations until renewal, rebinding and
-// expiry.
+// take stores the lease from a server's reply. The times array holds the durations until renewal,
+// rebinding and expiry.
 func (c *Client6) take(m *dhcpv6.Message, address netip.Prefix, times [3]time.Duration) {
 	c.lease = &Lease{
 		Address: address, NameServers: addressesOf(m.Options.DNS()), TimeServers: addressesOf(m.Options.NTPServers()),
