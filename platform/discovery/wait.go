@@ -33,8 +33,9 @@ type waitStatus struct {
 	at   time.Time
 }
 
-// reportWait passes what thing is waiting for to Network.Waiting, if it has changed or a reminder
-// is due. An empty missing means that the wait is over.
+// reportWait passes the status of one wait to Network.Waiting, if the status has changed or a
+// reminder is due. The first argument identifies the wait. The second describes what is still
+// missing, and is empty when the wait is over.
 func (n *Network) reportWait(thing, missing string) {
 	n.mu.Lock()
 	was := n.waitStatus[thing]
@@ -54,9 +55,9 @@ func (n *Network) reportWait(thing, missing string) {
 	}
 }
 
-// Await calls try until it reports nothing missing, try returns an error, or ctx is done. thing
-// identifies the wait. try must describe the same condition with the same text each time, because
-// every change is reported.
+// Await calls the try function repeatedly, until try reports nothing missing, try returns an error,
+// or ctx is done. The string argument identifies the wait. Every change in the text that try
+// returns is reported, so try must always describe the same condition with the same text.
 //
 // Waiting is needed after a power failure: the machine boots faster than the router that provides
 // its DHCP lease and DNS.
@@ -111,7 +112,8 @@ func (n *Network) ListenNow(ctx context.Context, network, address string) (net.L
 	return l, nil
 }
 
-// listen makes one attempt to listen. missing says what to wait for before the next attempt.
+// listen makes one attempt to listen. If the network is not ready, the string result says what to
+// wait for before the next attempt.
 func (n *Network) listen(ctx context.Context, network, address string) (l net.Listener, missing string, err error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || host == "" {
@@ -123,7 +125,8 @@ func (n *Network) listen(ctx context.Context, network, address string) (l net.Li
 		if _, err := net.LookupPort(network, port); err != nil {
 			return nil, "", err
 		}
-		// The error is left out because its text differs on each attempt.
+		// The status omits the lookup error, whose text differs on each attempt and would be
+		// reported as a change.
 		return nil, fmt.Sprintf("the name %s to resolve, in order to listen on it", host), nil
 	}
 	slices.SortStableFunc(addresses, func(a, b netip.Addr) int { return addressRank(a) - addressRank(b) })

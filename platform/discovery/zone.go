@@ -15,8 +15,8 @@ import (
 // serviceTypes is the name that lists the types of services on a link (RFC 6763, section 9).
 const serviceTypes = "_services._dns-sd._udp.local."
 
-// zone holds the records that this machine has on one link. No set is empty. It is immutable once
-// it is built.
+// zone holds the DNS records that this machine announces on one link, grouped into record sets. No
+// record set is empty. A zone is immutable once it is built.
 type zone map[setKey][]dns.RR
 
 // setKey identifies the records of one name and type.
@@ -37,8 +37,9 @@ func (k setKey) compare(o setKey) int {
 // recordTypes are the types that a zone has besides NSEC, in ascending order.
 var recordTypes = []uint16{dns.TypeA, dns.TypePTR, dns.TypeTXT, dns.TypeAAAA, dns.TypeSRV}
 
-// newZone builds the records of a host and its services. A service without addresses gets those of
-// the link as address records (RFC 6762, section 6.2), and those of the machine in its TXT record.
+// newZone builds the DNS records of a host and its services. If a service has no addresses of its
+// own, its A and AAAA records list the addresses of this link (RFC 6762, section 6.2), and its TXT
+// record lists all addresses of the machine.
 func newZone(host string, services []Service, link, machine []netip.Addr) zone {
 	z := zone{}
 	for i, s := range services {
@@ -46,7 +47,8 @@ func newZone(host string, services []Service, link, machine []netip.Addr) zone {
 		if s.Addresses != nil {
 			here, all = s.Addresses, s.Addresses
 		}
-		if !slices.Equal(s.Addresses, services[0].Addresses) { // a name has one set of addresses
+		// a service with different addresses needs its own host name
+		if !slices.Equal(s.Addresses, services[0].Addresses) {
 			target = strings.Replace(host, ".", fmt.Sprintf("-%d.", i), 1)
 		}
 		for _, rr := range s.records(target, here, all) {
@@ -63,8 +65,9 @@ func newZone(host string, services []Service, link, machine []netip.Addr) zone {
 	return z
 }
 
-// addNSEC adds the record that lists the types of a unique name. It is the negative response for
-// all other types, without which a resolver waits for its timeout (RFC 6762, section 6.1).
+// addNSEC adds an NSEC record, which lists the record types that a name has. It serves as the
+// negative response to queries for any other type; without it, a resolver would wait until its
+// timeout (RFC 6762, section 6.1).
 func (z zone) addNSEC(of *dns.RR_Header) {
 	nsec := &dns.NSEC{Hdr: dns.RR_Header{Name: of.Name, Rrtype: dns.TypeNSEC, Class: dns.ClassINET, Ttl: of.Ttl}, NextDomain: of.Name}
 	for _, key := range z.present(of.Name, recordTypes...) {
@@ -87,10 +90,11 @@ func (z zone) match(q dns.Question) []setKey {
 	return z.present(q.Name, dns.TypeNSEC)
 }
 
-// withAdditional appends the sets that a querier would ask for next (RFC 6763, section 12).
+// withAdditional appends the keys of the additional records, which a querier would otherwise ask
+// for next (RFC 6763, section 12).
 func (z zone) withAdditional(keys []setKey) []setKey {
 	keys = slices.Clone(keys)
-	for i := 0; i < len(keys); i++ { // keys grows, at most to the size of the zone
+	for i := 0; i < len(keys); i++ { // the slice grows during the loop, at most to the size of the zone
 		for _, rr := range z[keys[i]] {
 			var more []setKey
 			switch rr := rr.(type) {
@@ -111,7 +115,7 @@ func (z zone) withAdditional(keys []setKey) []setKey {
 	return keys
 }
 
-// present returns the keys of a name for those of the types that it has.
+// present returns the keys of the record sets that exist for a name, among the given record types.
 func (z zone) present(name string, kinds ...uint16) (keys []setKey) {
 	for _, kind := range kinds {
 		if key := keyFor(name, kind); z[key] != nil {
@@ -142,7 +146,7 @@ func (s Service) check() error {
 // AAAA records, and the second goes into the TXT record. It returns nil if the first list is empty.
 func (s Service) records(host string, here, all []netip.Addr) []dns.RR {
 	if len(here) == 0 {
-		return nil // the library would ask DNS for the host's addresses
+		return nil // without addresses, hashicorp/mdns would look the host up in DNS
 	}
 	var ips []net.IP
 	for _, a := range here {
@@ -159,7 +163,7 @@ func (s Service) records(host string, here, all []netip.Addr) []dns.RR {
 	slices.Sort(text)
 	m, err := mdns.NewMDNSService(label(s.Instance), s.Kind, "local.", host, s.Port, ips, text)
 	if err != nil {
-		return nil // check has passed, so this does not happen
+		return nil // unreachable: Service.check has already validated the service
 	}
 	return append(m.Records(dns.Question{Name: domain(s.Kind), Qtype: dns.TypePTR}), m.Records(dns.Question{Name: serviceTypes, Qtype: dns.TypePTR})...)
 }

@@ -28,7 +28,7 @@ import (
 
 // Config configures a Door.
 type Config struct {
-	// What names the connections in the log, such as "Kafka connection".
+	// What is the log's name for a connection of this listener, such as "Kafka connection".
 	What string
 	// Address is the host:port to listen on. Port 0 selects any free port. If Address is empty, the
 	// Door does not listen.
@@ -38,7 +38,8 @@ type Config struct {
 	// Places holds the connection limits. Several listeners may share one Places.
 	Places *Places
 	// Open means that the listener requires no authentication. Its connections count as
-	// authenticated from the start, so Places.StrangersMax does not apply to them.
+	// authenticated from the start, so the limit on unauthenticated connections
+	// (Places.StrangersMax) does not apply.
 	Open bool
 	// Handshake, if not nil, runs before a connection is served and must finish within
 	// HandshakeTimeout.
@@ -50,9 +51,9 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Handshake authenticates a new connection. The returned connection replaces c. The returned
-// certificate is the client's, with possession of its private key proven, or nil. The handshake
-// must return when ctx is done.
+// Handshake authenticates a new connection, and returns the connection to use from then on. It also
+// returns the client's certificate if the client proved that it holds the private key, and nil
+// otherwise. The handshake must return when ctx is done.
 type Handshake func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error)
 
 // Guest is an accepted connection.
@@ -60,14 +61,15 @@ type Guest struct {
 	Conn net.Conn
 	// From is the remote IP address without its zone. It is invalid for connections other than TCP.
 	From netip.Addr
-	// Certificate is what the handshake returned.
+	// Certificate is the client certificate that the handshake returned, or nil.
 	Certificate *x509.Certificate
 
 	// Turn is the connection's sequence number, in order of acceptance.
 	Turn uint64
 
 	places *Places
-	// The connection is authenticated and holds a slot. Places.mu protects this field and the next.
+	// known is true once the connection is authenticated and counts against Places.Max. Places.mu
+	// protects this field and the next.
 	known                bool
 	unauthenticatedEntry *list.Element // entry in the list of unauthenticated connections, or nil
 	raw                  net.Conn
@@ -108,7 +110,8 @@ func New(cfg Config, serve func(*Guest)) *Door {
 	return d
 }
 
-// Start begins accepting connections, on the current address and on any later address.
+// Start begins accepting connections on the current address, and on any address that the listener
+// is moved to later.
 func (d *Door) Start() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -145,7 +148,7 @@ func (d *Door) Close() error {
 	return err
 }
 
-// Wait returns when the last connection has been served. Call Close first.
+// Wait blocks until the handlers of all connections have returned. Call Close first.
 func (d *Door) Wait() { d.serving.Wait() }
 
 // acceptFrom starts an accept loop that runs until l is closed. mu must be held.
@@ -195,7 +198,8 @@ func (d *Door) Admit(c net.Conn) {
 	}
 	d.serving.Go(func() {
 		defer g.places.leave(g)
-		defer func() { _ = g.Conn.Close() }() // the server has finished writing
+		// the handler has finished writing, so a close error does not matter
+		defer func() { _ = g.Conn.Close() }()
 		err := d.handshake(g)
 		if err == nil {
 			d.serve(g)
@@ -209,8 +213,8 @@ func (d *Door) Admit(c net.Conn) {
 	})
 }
 
-// variable matches the start of the variable part of an error message: an address, a time, or a
-// value chosen by the client.
+// variable is a regular expression that finds where the variable part of an error message begins:
+// an address, a time, or a value chosen by the client.
 var variable = regexp.MustCompile(`["(\[]|\b[0-9]`)
 
 // kindOf returns the constant prefix of an error message. It is the key for rate-limited logging,

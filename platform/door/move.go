@@ -13,12 +13,13 @@ const (
 	retryMax = 2 * time.Second
 )
 
-// Open listens on the desired address, unless the Door already does. No connection is accepted
-// before Start.
+// Open binds the listener to the desired address, unless it is already bound there. No connection
+// is accepted before Start.
 //
-// If the new address is in use, the Door still releases its old address. The holder of the new
-// address may be waiting for the old address, so this lets two servers on one machine swap ports.
-// While no interface has the new address (discovery.ErrNotYet), the Door keeps its old address.
+// If the new address is in use, the listener still releases its old address. The process that holds
+// the new address may be waiting for the old address, so releasing it lets two servers on one
+// machine swap ports. While no interface has the new address (discovery.ErrNotYet), the listener
+// keeps its old address.
 func (d *Door) Open() error {
 	d.opening.Lock()
 	defer d.opening.Unlock()
@@ -100,8 +101,8 @@ func (d *Door) move() {
 	}
 }
 
-// arrived reports whether the Door listens on the desired address. If so, it ends the current move
-// so that another can start.
+// arrived reports whether the listener is bound to the desired address. If so, it marks the rebind
+// as finished, so that another rebind can start.
 func (d *Door) arrived() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -11,8 +11,8 @@ type peeked struct {
 	first []byte
 }
 
-// Unread returns a connection that yields first, a byte already read from c, and then the rest of
-// c.
+// Unread pushes back one byte that was already read from c. The returned connection yields that
+// byte, followed by the rest of c's data.
 func Unread(c net.Conn, first byte) net.Conn { return &peeked{Conn: c, first: []byte{first}} }
 
 // NetConn returns the underlying connection, so that Abort can reset it.

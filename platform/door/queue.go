@@ -23,7 +23,7 @@ func NewQueue(cfg Config) (*Queue, error) {
 }
 
 // hand passes a connection to Accept. It then blocks until the server closes the connection, so
-// that the connection keeps its slot.
+// that the connection counts against the connection limits for as long as it is open.
 func (q *Queue) hand(g *Guest) {
 	h := &queuedConn{Conn: g.Conn, guest: g, ended: make(chan struct{})}
 	select {
@@ -62,5 +62,6 @@ func (h *queuedConn) Close() error {
 	return h.Conn.Close()
 }
 
-// Known calls Guest.Known. It is for servers that authenticate a client after Accept.
+// Known marks the connection as authenticated (see Guest.Known). It is for servers that
+// authenticate a client after Accept.
 func (h *queuedConn) Known() bool { return h.guest.Known() }

@@ -6,17 +6,19 @@ import (
 	"sync"
 )
 
-// Places limits and counts the connection slots of a server. The zero value has no limits.
+// Places counts a server's connections and enforces the connection limits. The zero value has no
+// limits.
 type Places struct {
 	// Max is the maximum number of connections, and PerAddressMax the maximum from one remote
 	// address. Zero means unlimited.
 	Max, PerAddressMax int
-	// StrangersMax, if positive, is a separate limit for unauthenticated connections. A connection
-	// then does not count against Max until Guest.Known is called. When this limit is exceeded, the
-	// oldest unauthenticated connection is closed.
+	// StrangersMax, if positive, is a separate limit for unauthenticated connections. When it is
+	// exceeded, the oldest unauthenticated connection is closed. With this limit set, a connection
+	// counts against Max only after Guest.Known has marked it as authenticated.
 	StrangersMax int
 
-	// Protects the fields below. The only outside call made under it closes an evicted connection.
+	// mu protects the fields below. The only external call made while it is held is the Close of an
+	// evicted connection.
 	mu              sync.Mutex
 	authenticated   int
 	unauthenticated list.List // unauthenticated *Guest, oldest first
@@ -40,8 +42,9 @@ func (p *Places) Open() int {
 	return p.authenticated + p.unauthenticated.Len()
 }
 
-// enter assigns a slot to a connection. If none is free, it returns which limit was reached and
-// that limit's value. If open is true, the connection counts as authenticated.
+// enter counts a new connection against the limits. If the connection must be refused, enter
+// returns which limit was reached and that limit's value. If the open argument is true, the
+// connection counts as authenticated.
 func (p *Places) enter(g *Guest, open bool) (Reason, int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

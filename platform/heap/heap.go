@@ -8,19 +8,23 @@ import (
 	"time"
 )
 
-// Bounds of GOGC. The cost of a collection grows with the live heap, so below percentMin a heap of
-// small objects would be marked too often. percentMax is the runtime's default, and is exceeded
-// only to allow garbageMin. During startup the lower bound is percentBuilding: loading happens only
-// once, and its garbage adds to the memory used for the data being read.
+// Bounds of GOGC:
+//
+//   - percentMin is the lower bound. The cost of a collection grows with the live heap, so with a
+//     lower value a heap of small objects would be marked too often.
+//   - percentBuilding is the lower bound during startup. Loading happens only once, and its garbage
+//     adds to the memory used for the data being read.
+//   - percentMax is the runtime's default. It is exceeded only to allow a tiny heap garbageMin
+//     bytes of garbage.
 const (
 	percentMin      = 20
 	percentBuilding = 10
 	percentMax      = 100
 )
 
-// garbageMin is the number of bytes of garbage allowed even for a tiny live heap, within the
-// Keeper's bound. Without it, a server with 4 MiB of live data would collect ten times a second
-// under load, which costs a tenth of its CPU time.
+// garbageMin is the number of bytes of garbage allowed even for a tiny live heap, unless the limit
+// passed to Keep is lower. Without this minimum, a server with 4 MiB of live data would collect ten
+// times a second under load, which costs a tenth of its CPU time.
 const garbageMin = 16 << 20
 
 // liveMetric is the size of the live heap after the last collection, in bytes.
@@ -29,13 +33,17 @@ const liveMetric = "/gc/heap/live:bytes"
 // Keeper adjusts GOGC after each garbage collection until it is stopped.
 type Keeper struct {
 	garbageMax uint64
-	percent    int // The current GOGC. Owned by Keep, and then by the finalizer goroutine.
-	stopped    atomic.Bool
-	built      atomic.Bool
-	tight      atomic.Bool
-	rest       *time.Timer // fires restAfter after the last collection
-	restAfter  time.Duration
-	settled    atomic.Bool // The next collection was forced by atRest, and must not restart the idle timer.
+	// The current GOGC. Only Keep accesses it at first, and only the finalizer goroutine
+	// afterwards.
+	percent   int
+	stopped   atomic.Bool
+	built     atomic.Bool
+	tight     atomic.Bool
+	rest      *time.Timer // idle timer: fires when no collection has run for restAfter
+	restAfter time.Duration
+	// If true, the idle timer forced the next collection, so that collection must not restart the
+	// timer.
+	settled atomic.Bool
 }
 
 // restAfter is the time without a collection after which the process counts as idle. An idle
@@ -57,7 +65,8 @@ func keep(garbageMax uint64, restAfter time.Duration) *Keeper {
 	return k
 }
 
-// atRest releases memory after restAfter has passed without a collection.
+// atRest returns memory to the operating system. The idle timer calls it when no collection has run
+// for restAfter.
 func (k *Keeper) atRest() {
 	if k.stopped.Load() {
 		return
@@ -69,7 +78,7 @@ func (k *Keeper) atRest() {
 	_ = releaseProgram() // on failure the pages just stay mapped
 }
 
-// Built tells the Keeper that startup has finished loading, so the live heap will grow only slowly
+// Built is called when startup has finished loading data, so the live heap will grow only slowly
 // from now on. It does nothing on a nil Keeper.
 func (k *Keeper) Built() {
 	if k != nil {
@@ -77,7 +86,7 @@ func (k *Keeper) Built() {
 	}
 }
 
-// tightPart divides the garbage allowance under memory pressure.
+// tightPart is the factor by which the allowed garbage shrinks under memory pressure.
 const tightPart = 4
 
 // Tight sets whether the machine is under memory pressure. Under pressure only a quarter of the
@@ -89,7 +98,7 @@ func (k *Keeper) Tight(is bool) {
 	}
 	k.tight.Store(is)
 	if is {
-		Settle() // if this does not collect, GOGC changes after the next collection
+		Settle() // if Settle does not force a collection, GOGC changes after the next regular collection
 	}
 }
 
@@ -125,8 +134,8 @@ func (k *Keeper) collected() {
 	runtime.SetFinalizer(&sentinel{k}, func(s *sentinel) { s.keeper.collected() })
 }
 
-// percentFor returns GOGC for the given size of the live heap. The parameter small is the number of
-// bytes of garbage that even a small heap may accumulate.
+// percentFor returns GOGC for the given size of the live heap. The parameter named small is the
+// number of bytes of garbage that even a small heap may accumulate.
 func percentFor(live, garbageMax, small uint64, least int) int {
 	if live == 0 {
 		return percentMax

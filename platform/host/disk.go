@@ -46,8 +46,8 @@ type Disk struct {
 
 // Wear is the health report of an eMMC device of version 5 or later.
 type Wear struct {
-	// UsedPercent is an upper bound of the lifetime used, in steps of 10. 110 means that the rated
-	// lifetime is exceeded, and 0 means unknown.
+	// UsedPercent is an upper bound on the percentage of the rated lifetime that is used up, in
+	// steps of 10. The value 110 means that the lifetime is exceeded, and 0 means unknown.
 	UsedPercent int `json:"used_percent,omitempty"`
 	// Spare tells how many reserved blocks are used: normal, warning (80 %) or urgent (90 %). It is
 	// empty if unknown.
@@ -69,7 +69,7 @@ func (r Root) Disks() []Disk {
 // not a whole disk.
 func (r Root) Disk(name string) (Disk, bool) {
 	at := path.Join("sys/block", name)
-	// an eMMC boot partition, such as mmcblk0boot0
+	// Skip eMMC boot partitions, such as mmcblk0boot0.
 	bootArea := strings.HasPrefix(name, "mmcblk") && strings.Contains(name[len("mmcblk"):], "b")
 	if bootArea || strings.HasPrefix(name, "sr") || strings.HasPrefix(name, "fd") || !r.exists(at, "device") && !strings.HasPrefix(name, "vd") {
 		return Disk{}, false
@@ -147,7 +147,8 @@ func (r Root) schedulers(at string) (current string, all []string) {
 }
 
 func (r Root) wear(at string) (w Wear) {
-	for _, area := range strings.Fields(r.text(at, "device/life_time")) { // 0x02 is 10 to 20 %
+	// in steps of 10 %: 0x02 means that 10 to 20 % of the lifetime is used
+	for _, area := range strings.Fields(r.text(at, "device/life_time")) {
 		if n, err := strconv.ParseUint(area, 0, 8); err == nil {
 			w.UsedPercent = max(w.UsedPercent, 10*int(n))
 		}

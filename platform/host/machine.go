@@ -92,12 +92,12 @@ func (r Root) firmware(field string) string {
 	return text
 }
 
-// container detects the container runtime from the files and variables that it leaves.
+// container detects the container runtime from its marker files and environment variables.
 func (r Root) container() string {
 	if name := r.text("run/systemd/container"); name != "" {
 		return name
 	}
-	for variable := range strings.SplitSeq(r.text("proc/1/environ"), "\x00") { // only root may read it
+	for variable := range strings.SplitSeq(r.text("proc/1/environ"), "\x00") { // readable only by root
 		if name, ok := strings.CutPrefix(variable, "container="); ok && name != "" {
 			return name
 		}
@@ -155,7 +155,7 @@ var armParts = map[string]string{
 func (r Root) cpu() CPU {
 	said := r.fields(":", "proc/cpuinfo")
 	c := CPU{Count: r.online(), Architecture: r.text("proc/sys/kernel/arch")}
-	if c.Architecture == "" { // a kernel before 6.1
+	if c.Architecture == "" { // kernels before 6.1 do not report the architecture
 		c.Architecture = runtime.GOARCH
 	}
 	for _, model := range []string{armParts[said["CPU part"]], said["model name"], said["uarch"], said["cpu model"]} {

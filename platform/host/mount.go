@@ -11,8 +11,8 @@ type Place struct {
 	FileSystem string   `json:"file_system"` // type, such as ext4
 	MountPoint string   `json:"mount_point"`
 	Options    []string `json:"-"` // mount and file system options, such as noatime
-	// Device is the block device of the file system, such as sda or dm-0. Its read-ahead setting
-	// applies, not that of the underlying disks.
+	// Device is the block device of the file system, such as sda or dm-0. The kernel uses the
+	// read-ahead setting of this device, not the setting of the underlying disks.
 	Device string `json:"device,omitempty"`
 	// Disks are the names of the underlying whole disks, such as sda. There are several with RAID
 	// or LVM, and none if they are not visible to this process.
@@ -28,7 +28,7 @@ type mount struct {
 	options            []string
 }
 
-// Place finds the disks under a directory, which need not exist yet.
+// Place finds the mount and the disks that hold a directory. The directory need not exist yet.
 func (r Root) Place(dir string) Place { return r.place(r.resolve(dir), 0) }
 
 // loopsMax is the maximum nesting depth of loop devices and other stacked block devices.
@@ -159,7 +159,8 @@ func (r Root) below(name string, loops int) (disks []string) {
 		return nil
 	}
 	if file := r.text("sys/block", name, "loop/backing_file"); file != "" {
-		if r.container() != "" || !r.exists(file) { // the path may be relative to another root
+		// the backing file's path may refer to another root directory, such as the container host's
+		if r.container() != "" || !r.exists(file) {
 			return nil
 		}
 		return r.place(r.resolve(file), loops).Disks

@@ -110,7 +110,7 @@ func (r Root) resolve(name string) string {
 			if below, ok := strings.CutPrefix(followed, strings.TrimSuffix(top, "/")); ok {
 				return path.Join("/", below, rest)
 			}
-			return name // the link leads out of the tree
+			return name // a symbolic link points outside the Root directory
 		}
 		if at == "/" {
 			return name

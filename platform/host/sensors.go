@@ -79,7 +79,9 @@ func (r Root) Power() (p Power) {
 			monitored, p.UnderVoltage = true, r.number(at, "in0_lcrit_alarm") == 1
 		}
 	}
-	if !monitored { // A kernel that has rpi_volt logs a warning when get_throttled is read.
+	// Use get_throttled only as a fallback: kernels with the rpi_volt sensor log a warning when it
+	// is read.
+	if !monitored {
 		bits, _ := strconv.ParseUint(strings.TrimPrefix(r.text("sys/devices/platform/soc/soc:firmware/get_throttled"), "0x"), 16, 32)
 		// Bits 1 to 3: frequency capped, throttled, soft temperature limit.
 		p.UnderVoltage, p.Throttled = bits&1 != 0, bits&(2|4|8) != 0

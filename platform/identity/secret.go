@@ -19,8 +19,8 @@ const (
 	groupDigits  = 4
 	// digits is Douglas Crockford's base 32 alphabet, which has no look-alike characters.
 	digits = "0123456789abcdefghjkmnpqrstvwxyz"
-	// joinInfo is the HKDF label of the key derived from the secret. A different protocol must use
-	// a different label.
+	// joinInfo is the HKDF label of the key that is derived from the join secret. A different
+	// protocol must use a different label.
 	joinInfo = "cairn join 1"
 )
 

@@ -54,9 +54,9 @@ func peerKey(s tls.ConnectionState) (p Public, err error) {
 // Shown returns the public key with which the peer of a connection authenticated.
 func Shown(c *tls.Conn) (Public, error) { return peerKey(c.ConnectionState()) }
 
-// config returns a mutual TLS configuration that presents own and checks the peer's key with
-// verify. Certificate names and validity periods are ignored. Session resumption is disabled, so
-// both ends prove their keys on every connection.
+// config returns a mutual TLS configuration that presents the given certificate and passes the
+// peer's key to the verify callback. Certificate names and validity periods are ignored. Session
+// resumption is disabled, so both ends prove their keys on every connection.
 func config(own tls.Certificate, protocol string, verify func(Public) error) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{own}, NextProtos: []string{protocol}, SessionTicketsDisabled: true,
@@ -104,8 +104,9 @@ func (m *Machine) To(is func(Public) bool) *tls.Config {
 	})
 }
 
-// In returns the server configuration. It accepts machines of the cluster and, while the cluster
-// has a join secret, machines that request to join.
+// In returns the TLS server configuration for incoming connections. It accepts machines that belong
+// to the cluster. While the cluster has a join secret, it also accepts machines that request to
+// join.
 func (m *Machine) In(secret func() (Secret, bool)) *tls.Config {
 	link := config(m.own, linkProtocol, func(p Public) error {
 		if !m.belongs(p) {

@@ -24,7 +24,8 @@ const jksMagic = 0xfeedfeed
 
 func isJKS(data []byte) bool { return len(data) >= 4 && binary.BigEndian.Uint32(data) == jksMagic }
 
-// jksReader consumes fields from the start of a buffer. After a short read, failed stays set.
+// jksReader consumes fields from the start of a buffer. A short read sets the failed flag, which
+// then stays set.
 type jksReader struct {
 	rest   []byte
 	failed bool

@@ -17,7 +17,7 @@ type Keys struct {
 
 	now atomic.Pointer[state]
 
-	mu       sync.Mutex // held while the files are read; protects seen
+	mu       sync.Mutex // held while the files are read; protects the fields below
 	seen     [2]raw     // file contents at the last read, valid or not
 	seenFail [2]string  // last read error, so that it is reported only once
 }
@@ -29,7 +29,7 @@ type state struct {
 	pool         *x509.CertPool
 }
 
-// Open reads both stores. It skips a Source for which Named is false.
+// Open reads the key store and the trust store. It skips a store that is not configured.
 func Open(key, trust Source) (*Keys, error) {
 	k := &Keys{key: key, trust: trust}
 	k.now.Store(&state{})
@@ -106,7 +106,8 @@ func (k *Keys) Certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error)
 	return &all[0], nil
 }
 
-// Follow calls Refresh periodically until ctx is done, and passes each change or error to report.
+// Follow calls Refresh periodically until ctx is done, and passes each change or error to the
+// report callback.
 func (k *Keys) Follow(ctx context.Context, every time.Duration, report func(changed bool, err error)) {
 	t := time.NewTicker(every)
 	defer t.Stop()
@@ -122,8 +123,9 @@ func (k *Keys) Follow(ctx context.Context, every time.Duration, report func(chan
 	}
 }
 
-// Server returns a copy of base that uses the stores' current contents for each new connection.
-// Without a key store it keeps base's certificates, and without a trust store base's ClientCAs.
+// Server returns a copy of the base configuration that uses the stores' current contents for each
+// new connection. If there is no key store, the copy keeps the original certificates. If there is
+// no trust store, it keeps the original ClientCAs.
 func (k *Keys) Server(base *tls.Config) *tls.Config {
 	c := base.Clone()
 	k.put(c)

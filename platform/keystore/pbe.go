@@ -52,7 +52,8 @@ var ciphers = map[string]int{
 	"2.16.840.1.101.3.4.1.2": 16, "2.16.840.1.101.3.4.1.22": 24, "2.16.840.1.101.3.4.1.42": 32, tripleDES: 24,
 }
 
-// spend deducts iterations from work, the file's remaining budget of key derivation iterations.
+// spend deducts iterations from the file's remaining budget of key derivation iterations, and
+// returns an error if the budget is too small.
 func spend(work *int, iterations int) error {
 	if iterations < 1 || iterations > *work {
 		return fmt.Errorf("key derivation iteration count %d is out of range: the limit for the whole file is %d", iterations, iterationsMax)
@@ -170,9 +171,9 @@ func modernBlock(a pkix.AlgorithmIdentifier, password string, work *int) (cipher
 func derive(h func() hash.Hash, id byte, password, salt []byte, iterations, size int) []byte {
 	s := h()
 	v := s.BlockSize()
-	d := bytes.Repeat([]byte{id}, v)                 // 1
-	i := append(fill(salt, v), fill(password, v)...) // 2, 3, 4
-	for out := []byte(nil); ; {                      // 5, 6
+	d := bytes.Repeat([]byte{id}, v)                 // step 1
+	i := append(fill(salt, v), fill(password, v)...) // steps 2 to 4
+	for out := []byte(nil); ; {                      // steps 5 and 6
 		s.Reset()
 		s.Write(d)
 		s.Write(i)
@@ -183,7 +184,7 @@ func derive(h func() hash.Hash, id byte, password, salt []byte, iterations, size
 			a = s.Sum(a[:0])
 		}
 		if out = append(out, a...); len(out) >= size {
-			return out[:size] // 7, 8
+			return out[:size] // steps 7 and 8
 		}
 		b := fill(a, v)[:v]
 		for j := 0; j < len(i); j += v {
@@ -197,7 +198,7 @@ func derive(h func() hash.Hash, id byte, password, salt []byte, iterations, size
 	}
 }
 
-// fill repeats a text up to the next multiple of v.
+// fill repeats the text until its length reaches the next multiple of v.
 func fill(text []byte, v int) []byte {
 	if len(text) == 0 {
 		return nil

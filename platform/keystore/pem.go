@@ -13,9 +13,9 @@ import (
 	"fmt"
 )
 
-// readPEM parses the certificates and, if with.keys is set, the private key. It returns all
-// certificates both as the key's chain and as trusted certificates; the caller uses whichever it
-// needs.
+// readPEM parses the certificates in a PEM file, and also the private key if the caller asks for
+// keys. It returns all certificates both as the key's chain and as trusted certificates; the caller
+// uses whichever it needs.
 func readPEM(data []byte, with secrets) (c contents, err error) {
 	var key crypto.PrivateKey
 	for {

@@ -64,7 +64,7 @@ type pkcs12 struct {
 	with           secrets
 	work           int
 	keys           []crypto.PrivateKey
-	skippedKey     bool // a key was skipped
+	skippedKey     bool // the file has a private key that was skipped because the caller wants no keys
 	certs, trusted []*x509.Certificate
 }
 

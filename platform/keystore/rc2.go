@@ -10,7 +10,7 @@ import (
 // PKCS12 files with RC2 until 2021, and OpenSSL until version 3.
 type rc2 [64]uint16
 
-// rc2Table is PITABLE of the RFC.
+// rc2Table is the permutation table PITABLE of RFC 2268.
 var rc2Table, _ = hex.DecodeString("" +
 	"d978f9c419ddb5ed28e9fd794aa0d89d" +
 	"c67e37832b76538e624c6488448bfba2" +

@@ -121,7 +121,8 @@ type contents struct {
 // distinguished.
 var errPassword = errors.New("the password is wrong, or the file is corrupt")
 
-// secrets holds the passwords for opening a store. If keys is false, private keys are skipped.
+// secrets holds the passwords for opening a store. If its keys field is false, private keys are
+// skipped.
 type secrets struct {
 	store, key string
 	keys       bool

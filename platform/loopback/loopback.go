@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 )
 
-// Listen tries the ports from portMin up to portMax. They are below the kernel's ephemeral port
-// range (net.ipv4.ip_local_port_range, by default from 32768), so an outgoing connection cannot
-// take a server's port while the server is down.
+// The range of ports that Listen tries. It lies below the kernel's ephemeral port range
+// (net.ipv4.ip_local_port_range, by default from 32768), so an outgoing connection cannot take a
+// server's port while the server is down.
 const (
 	portMin = 12000
 	portMax = 32000

@@ -6,8 +6,9 @@ import (
 	"cairn/platform/clock"
 )
 
-// Group is the Runtime of one simulated process under a Scheduler. Its owners and spawned work can
-// be paused together. They use their own clock, whose monotonic time must equal the Scheduler's.
+// Group is the Runtime of one simulated process under a Scheduler. The process's actors and spawned
+// work can be paused together. They use the Group's own clock, whose monotonic time must equal the
+// Scheduler's.
 type Group struct {
 	s      *Scheduler
 	clock  clock.Clock
@@ -31,8 +32,9 @@ func (g *Group) Spawn(name string, run func(), then func()) {
 	g.s.enqueue(work{name: name, run: run, then: then, at: g.s.clock.Now().Mono + delay, group: g})
 }
 
-// Pause suspends or resumes the whole group, like SIGSTOP and SIGCONT. While it is paused, messages
-// queue up and timers fire late. Closing a mailbox still steps its owner.
+// Pause suspends or resumes the whole group, like SIGSTOP and SIGCONT. While the group is paused,
+// messages queue up and timers fire late. Closing a mailbox still lets its actor process the queued
+// messages.
 func (g *Group) Pause(on bool) { g.paused = on }
 
 func (g *Group) drive(t task) driver { return g.s.add(t, g) }

@@ -21,39 +21,41 @@ var (
 // Owner is an actor: the only code that accesses some mutable state. Step is never called
 // concurrently.
 type Owner[M any] interface {
-	// Step processes the queued messages in order. It returns the monotonic time at which to call
-	// Step again even if no message arrives, or zero for never. A time in the past means
-	// immediately, with any messages that have arrived since. The batch is valid only during the
-	// call.
+	// Step processes a batch of queued messages in order. The batch is valid only during the call.
+	//
+	// Step returns the monotonic time at which it must be called again even if no message arrives,
+	// or zero if it needs no timer. If that time is in the past, Step is called again immediately,
+	// with any messages that have arrived meanwhile.
 	Step(now clock.Now, batch []M) (wake time.Duration)
 }
 
-// Runtime runs owners. Production uses Threads, and tests use Scheduler.
+// Runtime runs actors (see Owner). Production uses Threads, and tests use Scheduler.
 type Runtime interface {
 	// Clock returns the clock that supplies the time passed to Step.
 	Clock() clock.Clock
-	// Spawn runs blocking work outside any owner's Step and then calls then, which must do nothing
-	// but post a message. The caller must bound the amount of work in progress.
+	// Spawn runs blocking work outside any actor's Step. Afterwards it calls the second callback,
+	// which must do nothing but post a message. The caller must bound the amount of work in
+	// progress.
 	Spawn(name string, work func(), then func())
 
 	drive(t task) driver
 }
 
-// task is the runtime's view of a mailbox.
+// task is the interface through which a runtime runs a mailbox.
 type task interface {
 	name() string
-	// step calls the owner's Step once with the queued messages. It reports whether messages
-	// remain, when the owner wants to be woken, and whether the mailbox is closed and empty.
+	// step calls the actor's Step once with the queued messages. It reports whether messages
+	// remain, when the actor's timer is due, and whether the mailbox is closed and empty.
 	step(now clock.Now) (more bool, wake time.Duration, done bool)
 }
 
-// driver is a mailbox's view of its runtime.
+// driver is the interface through which a mailbox calls its runtime.
 type driver interface {
 	// wakeUp signals that a message has arrived or that the mailbox was closed.
 	wakeUp()
-	// join waits until step has reported done.
+	// join waits until the closed mailbox has processed its last message.
 	join()
-	// waits reports whether Put may wait for space.
+	// waits reports whether this runtime lets Put block while the mailbox is full.
 	waits() bool
 }
 
@@ -61,7 +63,7 @@ type driver interface {
 // timers.
 const stepMessagesMax = 1024
 
-// Mailbox is a bounded queue in front of an Owner.
+// Mailbox is the bounded message queue of one actor (an Owner).
 type Mailbox[M any] struct {
 	label    string
 	owner    Owner[M]
@@ -75,15 +77,16 @@ type Mailbox[M any] struct {
 	closed bool
 }
 
-// New returns a mailbox that holds at most capacity messages. The owner's Step is not called before
-// the first message or Wake, so the caller has time to store the returned mailbox.
+// New returns a mailbox that holds at most the given number of messages. The actor's Step is not
+// called before the first message or the first call of Wake, so the caller has time to store the
+// returned mailbox.
 func New[M any](rt Runtime, name string, capacity int, owner Owner[M]) *Mailbox[M] {
 	m := &Mailbox[M]{label: name, owner: owner, capacity: max(capacity, 1)}
 	m.driver = rt.drive(m)
 	return m
 }
 
-// Wake schedules a Step without a message, so that the owner can set its timer.
+// Wake schedules a call of Step without a message, so that the actor can set its timer.
 func (m *Mailbox[M]) Wake() { m.driver.wakeUp() }
 
 // Send queues a message, or returns ErrFull or ErrClosed. It never blocks.
@@ -101,9 +104,9 @@ func (m *Mailbox[M]) Send(msg M) error {
 	return nil
 }
 
-// Post queues the completion of an operation that the owner itself started. It ignores the
-// capacity, because the owner bounds the number of operations that it starts. After Close the
-// message is dropped.
+// Post queues the result of an operation that the receiving actor itself started. Post ignores the
+// mailbox's capacity, because the actor bounds the number of operations that it starts. After Close
+// the message is dropped.
 func (m *Mailbox[M]) Post(msg M) {
 	m.mu.Lock()
 	if m.closed {
@@ -114,7 +117,7 @@ func (m *Mailbox[M]) Post(msg M) {
 }
 
 // push appends a message and releases mu. Only the first message of a batch needs to wake the
-// owner, because the driver remembers the signal.
+// actor, because the runtime remembers the wake-up until the actor runs.
 func (m *Mailbox[M]) push(msg M) {
 	first := len(m.queue) == 0
 	m.queue = append(m.queue, msg)
@@ -124,9 +127,9 @@ func (m *Mailbox[M]) push(msg M) {
 	}
 }
 
-// Put queues a message, blocking while the mailbox is full. It is for connection goroutines. An
-// owner must never call it, because owners that block on each other can deadlock. Under the
-// Scheduler it does not block and may return ErrFull.
+// Put queues a message, blocking while the mailbox is full. It is meant for goroutines that serve a
+// connection. An actor must never call Put, because actors that block on each other can deadlock.
+// Under the test Scheduler, Put does not block and may return ErrFull.
 func (m *Mailbox[M]) Put(ctx context.Context, msg M) error {
 	for {
 		err := m.Send(msg)
@@ -158,8 +161,8 @@ func (m *Mailbox[M]) Len() int {
 	return len(m.queue)
 }
 
-// Close rejects further messages and waits until the owner has processed the queued messages. It
-// must not be called from the owner's own Step. It may be called more than once.
+// Close rejects further messages and waits until the actor has processed the queued messages. Close
+// must not be called from that actor's own Step. It may be called more than once.
 func (m *Mailbox[M]) Close() {
 	m.mu.Lock()
 	m.closed = true
@@ -197,7 +200,7 @@ func (m *Mailbox[M]) step(now clock.Now) (more bool, wake time.Duration, done bo
 	clear(batch)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if cap(batch) <= 4*stepMessagesMax { // do not keep a burst's large buffer
+	if cap(batch) <= 4*stepMessagesMax { // reuse the buffer, unless a burst of messages made it large
 		m.spare = batch[:0]
 	}
 	more = len(m.queue) > 0

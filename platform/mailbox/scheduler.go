@@ -11,16 +11,16 @@ import (
 	"cairn/platform/clock"
 )
 
-// Scheduler is the deterministic Runtime for tests. It runs all owners on the calling goroutine
+// Scheduler is the deterministic Runtime for tests. It runs all actors on the calling goroutine
 // with a virtual clock, in an order determined only by the seed. It is not safe for concurrent use.
 // Other goroutines may use it only while the calling goroutine waits for them, as in a
 // testing/synctest bubble.
 type Scheduler struct {
-	turns atomic.Uint64 // see Pass
+	turns atomic.Uint64 // incremented by Pass, only to order accesses for the race detector
 	clock *clock.Virtual
 	rand  *rand.Rand
 	tasks []*scheduled
-	works laterWorks // not due yet
+	works laterWorks // work items that are not due yet
 	due   []work
 	count uint64 // number of work items ever queued
 	ready []int  // candidates for the current step
@@ -34,7 +34,7 @@ type work struct {
 	run  func()
 	then func()
 	at   time.Duration
-	nth  uint64 // sequence number; breaks ties in at
+	nth  uint64 // sequence number; orders work items that are due at the same time
 	// group is the Group that spawned the work, or nil.
 	group *Group
 }
@@ -87,7 +87,8 @@ func (s *Scheduler) Spawn(name string, run func(), then func()) {
 	s.enqueue(work{name: name, run: run, then: then, at: s.clock.Now().Mono + s.delay()})
 }
 
-// After schedules a test's own work, such as the delivery of a message, to run after wait.
+// After schedules a test's own work, such as the delivery of a message, to run after the given
+// delay.
 func (s *Scheduler) After(wait time.Duration, name string, run func()) {
 	s.enqueue(work{name: name, run: run, at: s.clock.Now().Mono + max(wait, 0)})
 }
@@ -117,11 +118,11 @@ func (s *Scheduler) add(t task, g *Group) *scheduled {
 	return d
 }
 
-// scheduled is one owner under the scheduler.
+// scheduled is the Scheduler's state for one actor.
 type scheduled struct {
 	s        *Scheduler
 	task     task
-	group    *Group // nil if the owner is in no Group
+	group    *Group // nil if the actor is in no Group
 	runnable atomic.Bool
 	wake     time.Duration
 	done     bool
@@ -135,7 +136,7 @@ func (d *scheduled) wakeUp() {
 
 func (d *scheduled) waits() bool { return false }
 
-// join steps only this owner until it is done, so that Close does not interleave with other owners.
+// join runs only this actor until its mailbox is drained, so that no other actor runs during Close.
 func (d *scheduled) join() {
 	for range 1 << 20 {
 		d.s.Pass()
@@ -147,11 +148,12 @@ func (d *scheduled) join() {
 	panic(fmt.Sprintf("mailbox: %s does not finish after Close", d.task.name()))
 }
 
-// Step runs one runnable owner or one due work item, chosen by the seed. If nothing can run, it
+// Step runs one runnable actor or one due work item, chosen by the seed. If nothing can run, it
 // advances the clock to the next timer or work item. It returns false if nothing is scheduled.
 func (s *Scheduler) Step() bool { return s.stepBefore(0) }
 
-// stepBefore is Step, but does not move the clock beyond limit; 0 is no limit.
+// stepBefore is like Step, but does not advance the clock beyond the given limit. A limit of 0
+// means no limit.
 func (s *Scheduler) stepBefore(limit time.Duration) bool {
 	s.Pass()
 	defer s.Pass()

@@ -8,7 +8,7 @@ import (
 	"cairn/platform/clock"
 )
 
-// Threads is the production Runtime. It runs each owner on its own goroutine.
+// Threads is the production Runtime. It runs each actor on its own goroutine.
 type Threads struct {
 	clock clock.Clock
 
@@ -48,9 +48,9 @@ func (t *Threads) drive(k task) driver {
 	return d
 }
 
-// Longest returns the name of the owner whose current Step has been running longest, and for how
-// long. The duration is 0 if all owners are idle. It serves to detect a hung owner, whose state is
-// unavailable for as long as its Step does not return.
+// Longest returns the name of the actor whose current Step has been running longest, and for how
+// long. The duration is 0 if all actors are idle. Callers use it to detect a hung actor, whose
+// state is unavailable until its Step returns.
 func (t *Threads) Longest() (name string, took time.Duration) {
 	now := t.clock.Now().Mono
 	t.mu.Lock()
@@ -63,7 +63,7 @@ func (t *Threads) Longest() (name string, took time.Duration) {
 	return name, took
 }
 
-// thread is the goroutine that runs one owner.
+// thread is the goroutine that runs one actor.
 type thread struct {
 	task   task
 	clock  clock.Clock

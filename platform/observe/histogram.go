@@ -23,7 +23,7 @@ type Histogram struct {
 	set    *metrics.Set
 	series string
 	once   sync.Once
-	h      *metrics.PrometheusHistogram // set by once
+	h      *metrics.PrometheusHistogram // created by the first call of Observe
 }
 
 // Observe adds one observation. It may be called from any goroutine.

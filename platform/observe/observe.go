@@ -20,7 +20,7 @@ import (
 // Counter is a monotonic counter. Inc and Add are safe for concurrent use.
 type Counter = metrics.Counter
 
-// Observer is the logger and the metrics of one part of a node.
+// Observer holds the logger and the metrics of one component of a node.
 type Observer struct {
 	Log     *slog.Logger
 	Metrics *Metrics
@@ -34,7 +34,8 @@ func New(log *slog.Logger) *Observer {
 // Discard returns an observer that discards its logs and whose metrics are not exported.
 func Discard() *Observer { return New(slog.New(slog.DiscardHandler)) }
 
-// With returns an observer whose log lines carry args; the metrics are the same set.
+// With returns an observer that adds the given attributes to every log line, and shares o's
+// metrics.
 func (o *Observer) With(args ...any) *Observer {
 	return &Observer{Log: o.Log.With(args...), Metrics: o.Metrics}
 }

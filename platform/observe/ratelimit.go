@@ -9,8 +9,8 @@ import (
 // … occurrences are logged regardless.
 const repeatInterval = time.Minute
 
-// kindsMax is the maximum number of kinds that are counted separately. Further kinds share one
-// counter.
+// kindsMax is the maximum number of event kinds that the log rate limiter counts separately.
+// Further kinds share one counter.
 const kindsMax = 256
 
 // Seldom rate-limits log lines about events that unauthenticated clients can trigger thousands of
@@ -26,8 +26,8 @@ type eventCount struct {
 	next   int64 // the next count that is always logged
 }
 
-// Due counts an event of the given kind at the monotonic time now. It returns the number of such
-// events so far, and whether to log this one. The first event is always logged.
+// Due counts an event of the given kind; the now argument is a monotonic time. Due returns the
+// number of such events so far, and whether to log this event. The first event is always logged.
 func (s *Seldom) Due(kind string, now time.Duration) (count int64, due bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

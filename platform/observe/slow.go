@@ -22,15 +22,15 @@ type Slow struct {
 	skipped int
 }
 
-// Note logs a request that finished at now, if it was slow and the rate limit allows. describe
-// supplies the log attributes, and is called only if the request is logged.
+// Note logs a request that has just finished, if it was slow and the rate limit allows. The
+// describe callback supplies the log attributes, and is called only if the request is logged.
 func (s *Slow) Note(now, took time.Duration, describe func() []any) {
 	if skipped, due := s.Due(now, took); due {
 		s.Say(took, skipped, describe())
 	}
 }
 
-// Due reports whether to log a request that finished at now, and how many slow requests were
+// Due reports whether to log a request that has just finished, and how many slow requests were
 // skipped since the last log line.
 func (s *Slow) Due(now, took time.Duration) (skipped int, due bool) {
 	if s.Threshold == 0 || took < s.Threshold {

@@ -37,11 +37,12 @@ var (
 	markUpper = []byte{0xfe, 0xff}
 )
 
-// Decode returns the text in UTF-8, without a byte-order mark. marked reports whether the file
-// shows its encoding; if it does not, the bytes are returned unchanged.
+// Decode converts text to UTF-8 without a byte-order mark. The second result reports whether the
+// encoding could be detected; if it could not, the bytes are returned unchanged.
 //
-// UTF-16 without a mark is recognised if the file begins with an ASCII character, as every settings
-// file does: no other text has a zero byte there.
+// UTF-16 without a byte-order mark is recognised if the file begins with an ASCII character, as
+// every settings file does. One of the first two bytes is then zero, which happens in no other
+// encoding.
 func Decode(b []byte) (text []byte, marked bool) {
 	switch {
 	case bytes.HasPrefix(b, markUTF8):
@@ -58,7 +59,7 @@ func Decode(b []byte) (text []byte, marked bool) {
 	return b, false
 }
 
-// fromUTF16 drops an incomplete character at the end.
+// fromUTF16 converts UTF-16 to UTF-8. It drops an odd byte at the end.
 func fromUTF16(b []byte, order binary.ByteOrder) []byte {
 	units := make([]uint16, len(b)/2)
 	for i := range units {

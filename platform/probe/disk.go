@@ -80,7 +80,7 @@ func measure(ctx context.Context, files vfs.FS, name string) (Result, error) {
 		return Result{}, err
 	}
 	defer file.Close()
-	if err := file.Truncate(0); err != nil { // left over from a killed probe
+	if err := file.Truncate(0); err != nil { // a killed probe may have left data in the file
 		return Result{}, err
 	}
 	direct, err := openDirect(name)

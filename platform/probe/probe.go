@@ -20,11 +20,11 @@ import (
 
 // Size and time limits of each phase of the probe.
 const (
-	pieceMin   = 1 << 20  // first sequential write; each next is twice as large
+	pieceMin   = 1 << 20  // size of the first sequential write; each further write is twice as large
 	writtenMax = 15 << 20 // 1 + 2 + 4 + 8 MiB
 	writeTime  = 3 * time.Second
 	block      = 4096
-	flushesMax = 300 // each adds up to 50 KiB of file system metadata
+	flushesMax = 300 // each flush also writes up to 50 KiB of file system metadata
 	flushTime  = 4 * time.Second
 	readsMax   = 2000
 	readTime   = 2 * time.Second
@@ -57,9 +57,10 @@ type File interface {
 	Sync() error
 }
 
-// Measure benchmarks writes to file and reads from reader. reader must bypass the page cache, and
-// is given buffers aligned to 4096 bytes; it is nil if the file system does not support direct I/O.
-// Cancelling ctx stops the probe between two operations.
+// Measure benchmarks a disk by writing to the given file and reading through the given reader. The
+// reader must bypass the page cache, and receives buffers aligned to 4096 bytes. Pass a nil reader
+// if the file system does not support direct I/O. Cancelling ctx stops the probe between two
+// operations.
 func Measure(ctx context.Context, file File, reader io.ReaderAt, now func() time.Time) (Result, error) {
 	m := measurement{ctx: ctx, file: file, now: now, buffer: noise()}
 	r := Result{Measured: now().UTC().Truncate(time.Second)}
@@ -119,8 +120,8 @@ func (m *measurement) append(length int) error {
 }
 
 // write measures sequential throughput. It doubles the size of each write for as long as the next
-// write is expected to fit in the time limit. It returns the rate of the last write, which the
-// final flush distorts least.
+// write is expected to fit in the time limit. It returns the rate of the last and largest write,
+// because the fixed cost of the flush distorts that rate least.
 func (m *measurement) write() (bytesPerSecond int64, err error) {
 	left := writeTime
 	for piece := pieceMin; m.end+int64(piece) <= writtenMax; piece *= 2 {

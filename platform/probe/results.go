@@ -75,5 +75,6 @@ func read(files vfs.FS, dir string) (kept, error) {
 	return held, err
 }
 
-// ValidateKept returns an error unless b parses as the file Kept, of any version.
+// ValidateKept returns an error unless b parses as a disks.json file (see Kept) of any format
+// version.
 func ValidateKept(b []byte) error { return json.Unmarshal(b, new(struct{ Version int })) }

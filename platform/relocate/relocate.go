@@ -57,7 +57,7 @@ func isFree(dir string) (bool, error) {
 	return true, err
 }
 
-// Inside reports whether dir is outer or a directory under outer.
+// Inside reports whether the first directory equals the second or lies below it.
 func Inside(dir, outer string) bool {
 	rest, err := filepath.Rel(outer, dir)
 	return err == nil && rest != ".." && !strings.HasPrefix(rest, "../")
@@ -112,7 +112,7 @@ func Copy(from, to string, uid, gid int) error {
 	if err := test.Run(); err != nil {
 		return fmt.Errorf("the service's user cannot access %s because it lacks permission on a parent directory: mount the disk elsewhere, such as /srv/disk", to)
 	}
-	// Use cp because it preserves sparse files, which logs and their indexes are.
+	// Use cp because it preserves sparse files. Log segments and their indexes are sparse.
 	if out, err := exec.Command("cp", "-a", "--sparse=auto", from+"/.", to).CombinedOutput(); err != nil {
 		return fmt.Errorf("copy the data: %w: %s", err, strings.TrimSpace(string(out)))
 	}

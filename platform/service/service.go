@@ -49,10 +49,10 @@ func RestartRequests() <-chan os.Signal {
 	return requests
 }
 
-// Watchdog sends keep-alive pings to the service manager until ctx is done. stalled returns the
-// longest time for which any component has made no progress. Once that reaches half of the watchdog
-// timeout, the pings stop and the service manager kills the process. Watchdog does nothing unless
-// WatchdogSec= is set (systemd.service(5)).
+// Watchdog sends keep-alive pings to the service manager until ctx is done. The stalled callback
+// returns the longest time for which any component has made no progress. Once that time reaches
+// half of the watchdog timeout, the pings stop and the service manager kills the process. Watchdog
+// does nothing unless WatchdogSec= is set (systemd.service(5)).
 func Watchdog(ctx context.Context, stalled func() time.Duration) {
 	micros, err := strconv.ParseInt(os.Getenv("WATCHDOG_USEC"), 10, 64)
 	if pid := os.Getenv("WATCHDOG_PID"); err != nil || micros <= 0 || pid != "" && pid != strconv.Itoa(os.Getpid()) {

@@ -31,7 +31,8 @@ func Cairn() Unit {
 var ErrNoUnit = errors.New("the cairn service is not installed on this machine, or systemd is not running")
 
 func systemctl(args ...string) (string, error) {
-	if _, err := os.Stat("/run/systemd/system"); err != nil { // sd_booted(3)
+	// the check that sd_booted(3) uses to detect systemd
+	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		return "", ErrNoUnit
 	}
 	out, err := exec.Command("systemctl", args...).CombinedOutput()

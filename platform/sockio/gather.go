@@ -5,7 +5,7 @@ import (
 )
 
 // gatherMax is the maximum number of slices in one writev. The kernel allows 1024 (IOV_MAX), but a
-// response rarely has more than a header and a few parts.
+// response rarely has more than a header and a few other slices.
 const gatherMax = 64
 
 // gather holds the data staged for the next write: slices borrowed from the caller, and slices of
@@ -16,8 +16,8 @@ type gather struct {
 	n      int
 	used   int      // bytes used in the current buffer
 	long   bool     // the response is large: skip the small buffer
-	small  *[]byte  // SendfileMin bytes
-	large  *[]byte  // copyPiece bytes
+	small  *[]byte  // pooled buffer of SendfileMin bytes, or nil
+	large  *[]byte  // pooled buffer of copyPiece bytes, or nil
 	iov    iovector // the slices as passed to the kernel
 }
 
@@ -62,7 +62,8 @@ func (g *gather) add(b []byte) {
 	g.n++
 }
 
-// space returns up to want bytes of free buffer space. The caller fills it and then calls take.
+// space returns free buffer space of at most the requested size. The caller fills the space and
+// then calls take.
 func (g *gather) space(want int) []byte {
 	switch {
 	case g.large != nil:
@@ -73,7 +74,8 @@ func (g *gather) space(want int) []byte {
 	case g.small != nil && g.used+want <= len(*g.small):
 		return (*g.small)[g.used:][:want]
 	}
-	// Switch to the large buffer. Staged slices of the small buffer stay valid until free.
+	// Switch to the large buffer. Slices already staged in the small buffer stay valid until g.free
+	// is called.
 	g.large = larges.Get().(*[]byte)
 	g.used = 0
 	return cutTo(*g.large, want)

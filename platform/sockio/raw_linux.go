@@ -16,11 +16,14 @@ import (
 // and limits how long a thread blocks in the kernel.
 const sendfileMax = 4 << 20
 
-// rawSender makes system calls on the connection's descriptor. Its two step functions are bound
-// once and take their arguments from fields, so that a send does not allocate.
+// rawSender makes system calls on the connection's descriptor. To avoid allocating on each send, it
+// creates its two poller callbacks (writevStep and sendfileStep) once and passes their arguments in
+// fields.
 type rawSender struct {
-	w    *Writer         // the Writer that contains this rawSender
-	conn syscall.RawConn // Nil if the connection is not plain TCP; then only total and the deadline are used.
+	w *Writer // the Writer that contains this rawSender
+	// Nil if the connection is not plain TCP. The rawSender then only counts bytes and manages the
+	// write deadline.
+	conn syscall.RawConn
 	// total is the number of bytes written to the connection so far, by any method.
 	total int64
 	// deadlineSet means that a write deadline is set and must be cleared at the end of the Send.
@@ -55,11 +58,13 @@ func (r *rawSender) writev(out *gather, more bool) error {
 	return err
 }
 
-// run lets the network poller drive a step until it is done.
+// run has the network poller call the step function whenever the socket is writable, until the
+// function returns true.
 func (r *rawSender) run(step func(fd uintptr) bool) error {
 	r.err, r.progress = nil, true
 	if r.deadlineSet {
-		// The time since the last wait was spent reading a file, so do not charge it to the peer.
+		// Restart the stall timeout: the time since the last wait was spent reading a file, not
+		// waiting for the peer.
 		if err := r.extendDeadline(); err != nil {
 			return err
 		}
@@ -128,8 +133,9 @@ func (r *rawSender) took(n int64) {
 	r.progress = true
 }
 
-// full returns the result of a step whose socket buffer is full: wait, with a deadline counted from
-// the last progress. A response that fits into the socket buffer never sets a deadline.
+// full handles a full socket buffer. It returns false to make the poller wait, or true if setting
+// the deadline failed. The write deadline restarts only if bytes were sent since it was last set. A
+// response that fits into the socket buffer never sets a deadline.
 func (r *rawSender) full() (done bool) {
 	if !r.progress {
 		return false

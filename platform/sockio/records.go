@@ -5,9 +5,9 @@ import (
 	"sync"
 )
 
-// Records is a connection that sits beneath TLS and batches its records. crypto/tls makes one
-// system call for each 16 KiB record; with Records, a Writer sends all records of a piece
-// (copyPiece) in one call.
+// Records is a connection that sits beneath TLS and batches TLS records. On its own, crypto/tls
+// makes one system call for each 16 KiB record. With Records, a Writer sends the records for up to
+// copyPiece bytes in one call.
 type Records struct {
 	net.Conn
 
@@ -16,7 +16,8 @@ type Records struct {
 	used int
 }
 
-// heldBytes fits all TLS records of a piece, including 22 bytes of overhead for each record.
+// heldBytes is the size of the batch buffer. It fits the TLS records for copyPiece bytes of
+// payload, including 22 bytes of overhead for each record.
 const heldBytes = copyPiece + 4<<10
 
 var helds = sync.Pool{New: func() any { b := make([]byte, heldBytes); return &b }}

@@ -15,13 +15,14 @@ import (
 )
 
 const (
-	// SendfileMin is the length from which a file range is sent by sendfile. Below about 32 KiB, a
-	// pread into a pooled buffer and one write cost the server no more CPU, and the reader less.
-	// (Measured over loopback with ranges of 16 KiB, 64 KiB and 1 MiB.)
+	// SendfileMin is the minimum length of a file range that is sent by sendfile. Below about 32
+	// KiB, copying (a pread into a pooled buffer and one write) costs the sender no more CPU than
+	// sendfile, and costs the receiver less. (Measured over loopback with ranges of 16 KiB, 64 KiB
+	// and 1 MiB.)
 	SendfileMin = 32 << 10
 
-	// copyPiece is how many bytes are read and written at a time when they have to be copied.
-	// Larger pieces gain little: a range of 1 MiB in one piece was measured to be 6 % faster.
+	// copyPiece is the chunk size for data that must be copied through memory. Larger chunks gain
+	// little: copying 1 MiB in one chunk was measured to be only 6 % faster.
 	copyPiece = 128 << 10
 )
 
@@ -35,8 +36,9 @@ var (
 	ErrStalled = errors.New("peer is not reading")
 )
 
-// Part is a piece of a response: Bytes or, if File is set, Length bytes of the file from Position
-// on. Both are borrowed until Send returns; the file must stay open until then.
+// Part is one section of a response. If File is nil, the section is Bytes. Otherwise it is Length
+// bytes of File, starting at Position. Both are borrowed until Send returns, and the file must stay
+// open until then.
 //
 // The range of the file must not be overwritten before the peer has acknowledged it: sendfile gives
 // the socket the file's own pages, not copies.
@@ -50,10 +52,10 @@ type Part struct {
 // Config configures a Writer.
 type Config struct {
 	// StallTimeout is how long Send may make no progress before it fails with ErrStalled. On a
-	// connection that is not plain TCP, such as TLS, it is the timeout for each piece of 128 KiB. 0
-	// means no limit.
+	// connection that is not plain TCP, such as TLS, it is the timeout for writing each 128 KiB
+	// chunk. Zero means no limit.
 	StallTimeout time.Duration
-	// SendfileMin replaces the constant SendfileMin if it is not 0.
+	// SendfileMin, if not 0, overrides the package's default minimum length for sendfile.
 	SendfileMin int64
 	// Counters, if not nil, receives the Writer's statistics. Many Writers may share one Counters.
 	Counters *Counters
@@ -85,7 +87,7 @@ func (c *Counters) Stalls() uint64 { return c.stalls.Load() }
 // be the connection's only writer. An idle Writer holds no buffer.
 type Writer struct {
 	conn    net.Conn
-	records *Records // beneath a TLS connection; otherwise nil
+	records *Records // batches the records of a TLS connection; nil for other connections
 	cfg     Config
 
 	// mu keeps two responses from interleaving. Send holds it while it waits for the peer.
@@ -93,7 +95,7 @@ type Writer struct {
 	err    error      // the first failure; every later Send returns it
 	out    *gather    // staged data of the Send in progress
 	raw    rawSender  // raw.conn is nil unless conn is plain TCP
-	staged stagedSums // byte counts of out, by origin
+	staged stagedSums // how many of the staged bytes came from memory, and how many from files
 }
 
 // stagedSums holds byte counts that are added to Counters once the bytes are written.
@@ -136,7 +138,8 @@ func (w *Writer) Send(parts []Part) (sent int64, err error) {
 	w.cfg.Counters.sends.Add(1)
 	before := w.raw.total
 	w.out = takeGather()
-	// Use the large buffer from the start, so that header and records share one write.
+	// For a large response that must be copied, use the large buffer from the start, so that the
+	// header and the payload share one write.
 	w.out.long = w.raw.conn == nil && longerThan(parts, SendfileMin)
 	for i := range parts {
 		if err = w.part(&parts[i], i == len(parts)-1); err != nil {
@@ -166,7 +169,7 @@ func longerThan(parts []Part, n int64) bool {
 	return n < 0
 }
 
-// part stages or sends one part. Staged data is written by the next flush.
+// part stages or sends one Part of a response. Staged data is written by the next flush.
 func (w *Writer) part(p *Part, last bool) error {
 	switch {
 	case p.File == nil:
@@ -215,8 +218,8 @@ func (w *Writer) join(b []byte) error {
 	return nil
 }
 
-// copyFile reads a range into the buffer, piece by piece. It leaves the last piece staged, so that
-// it shares a write with what follows.
+// copyFile reads a file range into the buffer and sends it, one chunk at a time. It leaves the last
+// chunk staged, so that the chunk shares a write with the data that follows.
 func (w *Writer) copyFile(file vfs.File, position, length int64) error {
 	for length > 0 {
 		space, err := w.space(int(min(length, copyPiece)))
@@ -237,8 +240,8 @@ func (w *Writer) copyFile(file vfs.File, position, length int64) error {
 	return nil
 }
 
-// space returns between 1 and want bytes of buffer space. It flushes first if the buffer is full,
-// or so nearly full that the system calls would be small.
+// space returns at least one byte of buffer space, and at most the requested size. It flushes first
+// if the buffer is full, or so nearly full that the system calls would be small.
 func (w *Writer) space(want int) ([]byte, error) {
 	if left := copyPiece - w.out.used; w.out.full() || left < min(want, SendfileMin) {
 		if err := w.flush(true); err != nil {
@@ -262,7 +265,7 @@ func (w *Writer) sendfile(p *Part, d vfs.Descriptor) error {
 	return err
 }
 
-// flush writes the staged data. more means that more data follows immediately, so the kernel may
+// flush writes the staged data. Pass true if more data follows immediately, so that the kernel may
 // delay a partial packet (MSG_MORE).
 func (w *Writer) flush(more bool) (err error) {
 	if w.out.n == 0 {
@@ -282,9 +285,10 @@ func (w *Writer) flush(more bool) (err error) {
 	return err
 }
 
-// writeEach writes to connections that are not plain TCP, in pieces with a deadline each. A TLS
-// connection cannot be used after a write has missed its deadline. So a deadline cannot be extended
-// while a write makes progress, and the pieces keep each write short.
+// writeEach writes the staged data to a connection that is not plain TCP, in chunks that each get
+// their own deadline. The chunks keep each write short. That matters because a TLS connection is
+// unusable after a write has missed its deadline, so a write that is slow but making progress
+// cannot be resumed.
 func (w *Writer) writeEach() error {
 	for _, b := range w.out.parts() {
 		for len(b) > 0 {
@@ -303,7 +307,8 @@ func (w *Writer) writeEach() error {
 	return nil
 }
 
-// writePiece writes one piece, batching its TLS records into one system call.
+// writePiece writes one chunk of at most copyPiece bytes, batching its TLS records into one system
+// call.
 func (w *Writer) writePiece(b []byte) (int, error) {
 	const record = 16 << 10 // maximum payload of a TLS record
 	if w.records == nil || len(b) <= record {

@@ -11,7 +11,7 @@ import (
 	"cairn/platform/observe"
 )
 
-// Class determines a job's priority and the kind of round that flushes it.
+// Class determines a job's priority, and which other jobs are flushed in the same batch (round).
 type Class uint8
 
 const (
@@ -21,15 +21,15 @@ const (
 	// Log is a partition's log.
 	Log
 	// Checkpoint is background work that may be delayed. It flushes many files in sequence, so it
-	// has separate rounds and does not hold up flushes that clients are waiting for.
+	// is batched separately and does not hold up flushes that clients are waiting for.
 	Checkpoint
-	// Directory is short work on the entries and checkpoint files of a log directory, batched for
-	// all partitions that request it. It has separate rounds, so that it never waits for
-	// Checkpoint.
+	// Directory is short work on the entries and checkpoint files of a log directory, done once for
+	// all partitions that request it. It is batched separately, so that it never waits for
+	// Checkpoint jobs.
 	Directory
 	// Behind is the log of an out-of-sync replica, which writes a lot while it catches up. No
-	// client waits for it. It has separate rounds, one file at a time, because its large flushes
-	// would delay every other job in a shared round.
+	// client waits for these flushes. They are batched separately and run one file at a time,
+	// because they are large and would delay every other job in a shared batch.
 	Behind
 	classes
 )
@@ -38,8 +38,9 @@ const (
 var ErrClosed = errors.New("syncer closed")
 
 // Job is something that can be flushed. Jobs are compared by pointer. If the same job is submitted
-// several times during a round, the next round flushes it once. A job submitted in classes that
-// have separate rounds is flushed once in each round, possibly concurrently.
+// several times while a batch of flushes (a round) runs, the next round flushes it once. If a job
+// is submitted in classes that are batched separately, each of those batches flushes it once,
+// possibly concurrently.
 type Job interface {
 	// Flush makes durable everything that was written before it was called.
 	Flush() error
@@ -49,12 +50,12 @@ type Job interface {
 type Config struct {
 	// Name is the device's log directory. It labels the metrics.
 	Name string
-	// ParallelMax is the number of files that a round flushes concurrently. Concurrent flushes
-	// overlap their latency, up to the device's capacity: 16 files on ext4 took 2.9 ms sequentially
-	// and 1.3 ms in parallel. Default 4.
+	// ParallelMax is the number of files in one batch that are flushed concurrently. Concurrent
+	// flushes overlap their latency, up to the device's capacity: 16 files on ext4 took 2.9 ms
+	// sequentially and 1.3 ms in parallel. Default 4.
 	ParallelMax int
-	// WaitingMax bounds the number of waiting submissions. It is a backstop, because the submitters
-	// are bounded themselves. Default 65536.
+	// WaitingMax bounds the number of queued flush requests. It is only a safeguard, because the
+	// callers limit their own requests. Default 65536.
 	WaitingMax int
 	// Observer receives the metrics; nil discards them.
 	Observer *observe.Observer
@@ -63,14 +64,14 @@ type Config struct {
 // Syncer schedules and runs the flushes of one device.
 type Syncer struct {
 	box   *mailbox.Mailbox[message]
-	owner *owner // Close reads its state only after the mailbox has stopped
+	owner *owner // the scheduling state; Close reads it only after the mailbox has stopped
 }
 
 type message struct {
 	class Class
 	job   Job
 	done  func(error)
-	round *round // if set, a lane of this round has finished
+	round *round // if set, one worker of this batch of flushes has finished
 	stop  bool   // reject all waiting and future submissions
 }
 
@@ -99,9 +100,9 @@ func New(rt mailbox.Runtime, cfg Config) *Syncer {
 	return s
 }
 
-// Submit asks for a flush that starts after this call. done is called once, on one of the syncer's
-// goroutines, and must only post a message. If the submission is refused, Submit itself calls done
-// with ErrFull or ErrClosed.
+// Submit asks for a flush that starts after this call. The done callback is called once, on one of
+// the syncer's goroutines, and must do nothing but post a message. If the request is refused,
+// Submit itself calls the callback with ErrFull or ErrClosed.
 func (s *Syncer) Submit(class Class, job Job, done func(error)) {
 	err := s.box.Send(message{class: class, job: job, done: done})
 	switch {
@@ -117,8 +118,8 @@ func (s *Syncer) Submit(class Class, job Job, done func(error)) {
 // first flush.
 func (s *Syncer) FlushTime() time.Duration { return time.Duration(s.owner.flushTime.Load()) }
 
-// Close fails all waiting submissions with ErrClosed and waits for the running rounds to finish.
-// After that the syncer touches no file. Close may be called more than once.
+// Close fails all waiting submissions with ErrClosed and waits for the flushes in progress to
+// finish. After that the syncer touches no file. Close may be called more than once.
 func (s *Syncer) Close() {
 	s.box.Post(message{stop: true})
 	s.box.Close()
@@ -129,18 +130,20 @@ func (s *Syncer) Close() {
 	}
 }
 
-// owner is the syncer's mailbox owner. It collects submissions while a round runs.
+// owner is the actor that schedules the flushes. While one batch of flushes (a round) runs, it
+// collects submissions for the next.
 type owner struct {
 	rt       mailbox.Runtime
 	box      *mailbox.Mailbox[message]
 	cfg      Config
 	waiting  [classes][]group
 	index    map[waitKey]*[]func(error)
-	running  [kinds]*round // one of each kind
-	raftOnly bool          // the last round was Raft-only although Log jobs were waiting
+	running  [kinds]*round // the running batch of each kind, or nil
+	raftOnly bool          // the last batch held only Raft jobs, although Log jobs were waiting
 	closed   bool
 
-	// rounds and seconds cover only foreground (Raft and Log) rounds.
+	// Metrics. The rounds counter and the seconds histogram cover only batches of Raft and Log
+	// jobs.
 	flushes, rounds, behind, requests *observe.Counter
 	seconds                           *observe.Histogram
 	flushTime                         atomic.Int64 // moving average with weight 1/averageWindow
@@ -150,7 +153,8 @@ type owner struct {
 // that has become slow.
 const averageWindow = 16
 
-// recordRound adds a round's duration to the histogram and to the moving average.
+// recordRound adds the duration of a batch of flushes to the histogram, and updates the moving
+// average of the flush latency.
 func (o *owner) recordRound(r *round, took time.Duration) {
 	o.seconds.Observe(took.Seconds())
 	inTurn := (len(r.groups) + len(r.lanes) - 1) / len(r.lanes)
@@ -161,7 +165,7 @@ func (o *owner) recordRound(r *round, took time.Duration) {
 	o.flushTime.Store(mean + (each-mean)/averageWindow)
 }
 
-// The kinds of round. Rounds of different kinds run concurrently.
+// The kinds of flush batch (round). Batches of different kinds run concurrently.
 const (
 	foregroundRound = iota
 	catchUpRound
@@ -170,7 +174,7 @@ const (
 	kinds
 )
 
-// kind returns the kind of round that flushes the class.
+// kind returns the kind of batch in which jobs of this class are flushed.
 func (c Class) kind() int {
 	switch c {
 	case Behind:
@@ -183,7 +187,7 @@ func (c Class) kind() int {
 	return foregroundRound
 }
 
-// waitKey identifies a job that is waiting for a round of one kind.
+// waitKey identifies a job that is waiting to be flushed in one kind of batch.
 type waitKey struct {
 	job  Job
 	kind int
@@ -195,24 +199,25 @@ type group struct {
 	done *[]func(error)
 }
 
-// round is a set of jobs that are flushed together, by several concurrent lanes.
+// round is a batch of jobs that are flushed together, by several concurrent workers (lanes).
 type round struct {
 	kind   int
 	groups []group
 	lanes  []lane
-	left   int // lanes not yet reported finished; accessed only by the owner
+	left   int // workers that have not reported back yet; accessed only by the syncer's actor
 	began  time.Duration
 }
 
-// lane flushes every len(lanes)-th job of a round. It is run by the goroutine spawned for it or by
-// Close, whichever claims it first. Close cannot simply wait for the goroutine, because a Scheduler
-// may not have started it yet.
+// lane is one of the n workers of a batch, and flushes every n-th job. It runs on the goroutine
+// spawned for it or inside Close, whichever claims it first. Close cannot simply wait for the
+// goroutine, because the test Scheduler may not have started it yet.
 type lane struct {
 	taken atomic.Bool
 	ended sync.WaitGroup
 }
 
-// Step queues new submissions, and starts a round of each kind that has none running.
+// Step queues new submissions. It then starts a batch of flushes for each kind of batch that is not
+// already running.
 func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	for _, m := range batch {
 		if m.round != nil {
@@ -258,7 +263,7 @@ func (o *owner) add(m message) {
 	o.waiting[m.class] = append(o.waiting[m.class], group{m.job, waiters})
 }
 
-// refuseAll fails all waiting submissions with ErrClosed. Running rounds continue.
+// refuseAll fails all waiting submissions with ErrClosed. Flushes in progress continue.
 func (o *owner) refuseAll() {
 	o.closed = true
 	for c := range o.waiting {
@@ -272,10 +277,10 @@ func (o *owner) refuseAll() {
 	o.index = nil
 }
 
-// start begins a round with all jobs that are waiting for that kind of round.
+// start begins a batch of flushes with all jobs that are waiting for that kind of batch.
 //
-// Raft jobs get a round to themselves, so that consensus does not wait for the partitions' files.
-// If Log jobs were waiting at that time, the next round takes both classes. Otherwise a busy raft
+// Raft jobs get a batch to themselves, so that consensus does not wait for the partitions' files.
+// If Log jobs were waiting at that time, the next batch takes both classes. Otherwise a busy raft
 // log would starve the partitions.
 func (o *owner) start(kind int, now clock.Now) {
 	var groups []group
@@ -325,7 +330,8 @@ func (o *owner) start(kind int, now clock.Now) {
 	}
 }
 
-// finish runs the lanes that have not started yet, and waits for all lanes to finish.
+// finish waits until all jobs of the batch are flushed. If a worker goroutine has not started yet,
+// finish flushes that worker's jobs itself.
 func (r *round) finish() {
 	for i := range r.lanes {
 		r.flush(i)
@@ -333,8 +339,8 @@ func (r *round) finish() {
 	}
 }
 
-// flush runs a lane, unless another goroutine has taken it. It calls a job's done functions as soon
-// as that job is flushed.
+// flush flushes the jobs of worker i, unless another goroutine has already claimed them. It calls a
+// job's completion callbacks as soon as that job is flushed.
 func (r *round) flush(i int) {
 	l := &r.lanes[i]
 	if !l.taken.CompareAndSwap(false, true) {

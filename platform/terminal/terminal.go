@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Is reports whether in is a terminal.
+// Is reports whether the reader is a terminal.
 func Is(in io.Reader) bool {
 	f, ok := in.(*os.File)
 	if !ok {
@@ -23,7 +23,7 @@ func Is(in io.Reader) bool {
 	return err == nil
 }
 
-// Ask prints each prompt to out and reads one line for it from the terminal in, without echo.
+// Ask prints each prompt and reads a one-line answer to it from the terminal, with echo turned off.
 func Ask(in *os.File, out io.Writer, prompts ...string) (answers []string, err error) {
 	fd := int(in.Fd())
 	was, err := unix.IoctlGetTermios(fd, unix.TCGETS)

@@ -22,8 +22,9 @@ type Result struct {
 func (r Result) Name() string { return settingName(r.File) }
 
 // Apply makes the changes of a plan, after recording the current values in the journal. If the
-// kernel rejects a setting, its Result says so and the other settings are still changed. A returned
-// error concerns the journal; in that case either nothing was changed, or the results are complete.
+// kernel rejects a setting, that setting's Result says so and the other settings are still changed.
+// Apply returns an error only if the journal cannot be read or written. In that case either nothing
+// was changed, or the returned results list every change.
 func Apply(kernel Kernel, j *Journal, p Plan) ([]Result, error) {
 	changes := p.Changes()
 	if len(changes) == 0 {
@@ -70,8 +71,8 @@ func (held *journal) note(kernel Kernel, l Line) {
 	held.Entries = append(held.Entries, e)
 }
 
-// changed records a setting's new value. It drops the entry if the setting still has its original
-// value.
+// changed stores a setting's new value in the journal. It drops the journal entry if the setting
+// still has its original value.
 func (held *journal) changed(kernel Kernel, file, is string) {
 	i := held.find(file)
 	e := &held.Entries[i]
@@ -80,7 +81,8 @@ func (held *journal) changed(kernel Kernel, file, is string) {
 	}
 }
 
-// moved returns the dependent settings that no longer have their recorded values.
+// moved returns the settings that the kernel changed as a side effect of this entry's change, and
+// that still differ from their original values.
 func (e entry) moved(kernel Kernel) []setting {
 	return slices.DeleteFunc(e.dependants(), func(s setting) bool {
 		is, err := kernel.Read(s.file)
@@ -117,9 +119,10 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// Revert restores the values that the settings had before the first Apply since boot, in reverse
-// order. A setting that was changed by something else in the meantime is restored only with force.
-// A setting that cannot be restored stays in the journal, and its Result has an Error.
+// Revert restores the values that the settings had before the first Apply since boot, undoing the
+// changes in reverse order. A setting that something else has changed in the meantime is restored
+// only if force is true. A setting that cannot be restored stays in the journal, and its Result has
+// an Error.
 func Revert(kernel Kernel, j *Journal, force bool) ([]Result, error) {
 	if _, err := j.fs.Stat(j.name); errors.Is(err, vfs.ErrNotExist) {
 		return nil, nil

@@ -38,20 +38,20 @@ type entry struct {
 	File string `json:"file"`
 	Was  string `json:"was"` // value before the first change
 	Set  string `json:"set"` // value after the latest change
-	// PartnerWas is the original value of the setting that the kernel changes along with this one
-	// (see partner).
+	// PartnerWas is the original value of a second setting that the kernel changes as a side
+	// effect, such as vm.dirty_ratio for vm.dirty_bytes.
 	PartnerWas string `json:"partner_was,omitempty"`
-	// Own holds the original values of the I/O scheduler's tunables, keyed by file (see
-	// tunablesDir).
+	// Own holds the original values of the I/O scheduler's tunables, keyed by file. The kernel
+	// discards them when the scheduler changes.
 	Own map[string]string `json:"own,omitempty"`
 }
 
 // setting is a kernel file and its original value.
 type setting struct{ file, was string }
 
-// dependants returns the settings that the kernel may have changed along with this one, in the
-// order in which to restore them. nr_requests comes first, because writing it changes some of the
-// scheduler's tunables.
+// dependants returns the settings that the kernel may have changed as a side effect of this entry's
+// change, in the order in which to restore them. nr_requests comes first, because writing it
+// changes some of the scheduler's tunables.
 func (e entry) dependants() (all []setting) {
 	if other := dependant(e.File); other != "" && e.PartnerWas != "" {
 		all = append(all, setting{other, e.PartnerWas})

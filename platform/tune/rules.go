@@ -25,9 +25,9 @@ const (
 	hugePages       = "/sys/kernel/mm/transparent_hugepage/enabled"
 )
 
-// twin maps a setting in bytes to its counterpart in percent. Only one of each pair is in effect,
-// and the kernel sets the other to 0. The setting in bytes cannot be set to 0 directly; write its
-// twin instead.
+// twin maps each dirty-page limit in bytes to its counterpart in percent. Only one setting of each
+// pair is in effect, and the kernel sets the other to 0. The limit in bytes cannot be set to 0
+// directly; write the percentage instead.
 var twin = map[string]string{dirtyBytes: dirtyRatio, backgroundBytes: backgroundRatio}
 
 // dependant returns the setting that the kernel may reset when file is written, or "". Changing the
@@ -53,14 +53,15 @@ func tunablesDir(file string) string {
 	return ""
 }
 
-// partner returns the setting that the kernel changes along with file, or "".
+// partner returns the setting that the kernel changes as a side effect when the given file is
+// written, or "".
 func partner(file string) string { return twin[file] + dependant(file) }
 
 func queue(device, setting string) string { return "/sys/block/" + device + "/queue/" + setting }
 
 func steering(c host.Card) string { return "/sys/class/net/" + c.Name + "/queues/rx-0/rps_cpus" }
 
-// files returns the settings that the rules read.
+// files returns the paths of the kernel settings that are needed to compute a plan.
 func (f Facts) files() []string {
 	all := []string{
 		dirtyBytes, dirtyRatio, backgroundBytes, backgroundRatio, swappiness, minFree,
@@ -85,8 +86,8 @@ type traits struct {
 	merge      bool // requests for adjacent sectors must be merged
 	// readAhead is the acceptable range of read-ahead, in KiB.
 	readAhead [2]uint64
-	// background and dirty are the MiB of dirty pages at which the kernel starts writeback and
-	// blocks writers, respectively. They equal about 1 s and 4 s of such a disk's throughput.
+	// Limits for dirty pages, in MiB. The kernel starts writeback at the background limit, and
+	// blocks writers at the dirty limit. They equal about 1 s and 4 s of such a disk's throughput.
 	background, dirty uint64
 }
 
@@ -113,7 +114,8 @@ var kinds = map[host.Kind]traits{
 	host.Virtual: {atOnce, "the hypervisor schedules the requests itself", false, leave, 16, 64},
 }
 
-// Sizes and thresholds used by the rules. A constant named …Parts divides the total memory.
+// Sizes and thresholds for the recommended settings. A constant whose name ends in Parts is a
+// divisor of the total memory.
 const (
 	mebibyte         = 1 << 20
 	gibibyte         = 1 << 30
@@ -122,7 +124,7 @@ const (
 	dirtyParts       = 7
 	minFreeParts     = 32
 	minFreeKiB       = 8 << 10
-	connectionsSmall = 1024 // with less than 1 GB
+	connectionsSmall = 1024 // listen backlog on a machine with less than 1 GB of memory
 	connections      = 4096
 	steeredCPUsMin   = 4
 	steeredCPUsMax   = 32 // a longer CPU mask needs comma-separated groups
@@ -144,8 +146,8 @@ type planner struct {
 	Plan
 }
 
-// add appends a line for a setting, if this kernel has the setting. If the current value fits, it
-// is kept.
+// add appends a recommendation for one kernel setting to the plan, unless this kernel lacks the
+// setting. If the fits callback accepts the current value, the plan recommends keeping that value.
 func (p *planner) add(file string, fits func(has string) bool, wants, why string) {
 	has, ok := p.Values[file]
 	if !ok {
@@ -247,8 +249,8 @@ func (f Facts) dirtyLimits() (background, dirty uint64) {
 	return background, 4 * background
 }
 
-// limitDirty adds a line that limits dirty pages to most bytes. If the limit is currently a
-// percentage of memory that amounts to less, it is kept.
+// limitDirty adds a recommendation to cap dirty pages at the given number of bytes. If the current
+// limit is already that low, in bytes or as a percentage of memory, the plan recommends keeping it.
 func (p *planner) limitDirty(file string, most uint64, why string) {
 	share, _ := strconv.ParseUint(p.Values[twin[file]], 10, 7)
 	if p.Values[file] == "0" {

@@ -21,7 +21,7 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Facts is the complete input of a plan.
+// Facts holds everything that is needed to compute a tuning plan for a machine.
 type Facts struct {
 	Machine host.Machine
 	Dir     string // cairn's data directory; it need not exist yet
@@ -33,7 +33,8 @@ type Facts struct {
 	Values map[string]string
 }
 
-// Look gathers the facts of a machine whose data are in dir.
+// Look reads the machine's hardware description and current kernel settings. dir is the node's data
+// directory.
 func Look(root host.Root, dir string) Facts {
 	f := Facts{Machine: root.Machine(), Dir: dir, Data: root.Place(dir), Values: map[string]string{}}
 	f.Measured, _ = probe.Find(vfs.OS(), path.Join(string(root), dir), probe.Name(f.disks()))
@@ -55,19 +56,20 @@ func Look(root host.Root, dir string) Facts {
 	return f
 }
 
-// Line is one setting in a plan.
+// Line is the recommendation for one kernel setting: the current value, the recommended value and
+// the reason.
 type Line struct {
 	File  string `json:"file"`
 	Has   string `json:"has"`
 	Wants string `json:"wants"` // equal to Has if no change is needed
 	Why   string `json:"why"`
-	// partnerHas is the current value of the setting that the kernel changes along with this one
-	// (see partner).
+	// partnerHas is the current value of a second setting that the kernel changes as a side effect,
+	// such as vm.dirty_ratio for vm.dirty_bytes.
 	partnerHas string
-	own        map[string]string // see entry.Own
+	own        map[string]string // current values of the I/O scheduler's tunables, keyed by file
 }
 
-// before returns the journal entry needed to undo this line.
+// before returns the journal entry that is needed to undo the change of this setting.
 func (l Line) before() entry {
 	return entry{File: l.File, Was: l.Has, Set: l.Wants, PartnerWas: l.partnerHas, Own: l.own}
 }
@@ -94,7 +96,7 @@ type Plan struct {
 	Notes []string
 }
 
-// Changes returns the lines whose setting needs to change.
+// Changes returns the recommendations that differ from the current values.
 func (p Plan) Changes() (lines []Line) {
 	for _, l := range p.Lines {
 		if !l.Fits() {
@@ -142,8 +144,8 @@ func (f files) Write(file, value string) error {
 	return err
 }
 
-// same compares two values of a setting. It ignores the kernel's padding of CPU masks: e equals
-// 00000000,0000000e.
+// same compares two values of a setting. It ignores the kernel's padding of CPU masks, so "e"
+// equals "00000000,0000000e".
 func same(a, b string) bool { return bare(a) == bare(b) }
 
 func bare(value string) string {

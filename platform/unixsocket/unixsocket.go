@@ -67,16 +67,16 @@ func listen(path string) (_ net.Listener, err error) {
 	if err != nil {
 		return nil, err
 	}
-	l.SetUnlinkOnClose(false) // it would unlink the path from before the rename
+	l.SetUnlinkOnClose(false) // Close would otherwise unlink the temporary path, not the renamed socket
 	if err = errors.Join(allow(made), os.Rename(made, path)); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
 	return &listener{l, path}, nil
 }
 
-// allow gives the cairn group access to the socket. If the group does not exist, or the node is
-// neither root nor a member, only the node's user gets access, because the file's default group
-// might include every user.
+// allow gives the Unix group "cairn" access to the socket. If that group does not exist, or the
+// node's user is neither root nor in the group, only the node's user gets access. The file's
+// default group gets none, because it might include every user.
 func allow(path string) error {
 	mode := os.FileMode(0o600)
 	if g, err := user.LookupGroup(group); err == nil {

@@ -9,21 +9,21 @@ import (
 )
 
 // Ballast reserves disk space in placeholder files, to be freed for essential writes when the disk
-// is full. Each file is one piece of the reserve, and is deleted to free its space. Files left by
-// an earlier process are recognized by name. The methods are safe for concurrent use. A nil Ballast
-// reserves nothing.
+// is full. The files have equal size, and space is freed by deleting one file at a time. Files left
+// by an earlier process are recognized by name. The methods are safe for concurrent use. A nil
+// Ballast reserves nothing.
 type Ballast struct {
 	fs     FS
 	prefix string
 	piece  int64
 
-	mu    sync.Mutex // protects held; locked while files are created and removed
+	mu    sync.Mutex // protects the field below; locked while files are created and removed
 	held  []bool
 	lacks atomic.Int64 // bytes missing from the full reserve
 }
 
-// OpenBallast adopts the existing pieces, named prefix0, prefix1 and so on. Refill creates the
-// missing pieces.
+// OpenBallast adopts the existing placeholder files, whose names are the prefix followed by 0, 1
+// and so on. Call Refill to create the missing files.
 func OpenBallast(fs FS, prefix string, pieces int, pieceBytes int64) *Ballast {
 	b := &Ballast{fs: fs, prefix: prefix, piece: pieceBytes, held: make([]bool, pieces)}
 	for i := range b.held {
@@ -37,7 +37,8 @@ func OpenBallast(fs FS, prefix string, pieces int, pieceBytes int64) *Ballast {
 
 func (b *Ballast) name(i int) string { return fmt.Sprint(b.prefix, i) }
 
-// Release deletes one piece, unless keep or fewer pieces remain. It reports whether it freed space.
+// Release deletes one placeholder file, but never leaves fewer files than the keep argument. It
+// reports whether it freed space.
 func (b *Ballast) Release(keep int) bool {
 	if b == nil {
 		return false
@@ -63,7 +64,8 @@ func (b *Ballast) Release(keep int) bool {
 	return true
 }
 
-// Refill recreates missing pieces as long as at least spare bytes remain free on the device.
+// Refill recreates missing placeholder files. It stops before the device's free space would fall
+// below the given number of bytes.
 func (b *Ballast) Refill(spare int64) {
 	if b.Lacks() == 0 {
 		return
@@ -83,7 +85,7 @@ func (b *Ballast) Refill(spare int64) {
 	}
 }
 
-// fill creates one piece. On failure it leaves no file behind.
+// fill creates one placeholder file. On failure it leaves no file behind.
 func (b *Ballast) fill(name string) error {
 	f, err := b.fs.Open(name, Create)
 	if err != nil {

@@ -15,8 +15,9 @@ type CacheConfig struct {
 	// closed, so the limit is exceeded while more are in use; the excess files are closed on
 	// release. A higher limit saves open(2) calls but uses more descriptors.
 	FilesMax int
-	// MappingsMax is the same limit for memory mappings. A higher limit saves mmap(2) calls and
-	// page faults but uses more address space, which is scarce on 32-bit systems.
+	// MappingsMax is the number of memory mappings kept, enforced in the same way as FilesMax. A
+	// higher limit saves mmap(2) calls and page faults but uses more address space, which is scarce
+	// on 32-bit systems.
 	MappingsMax int
 	// InUseMax is the maximum number of files in use at the same time, a safeguard below the
 	// descriptor limit. Beyond it, Acquire fails with ErrCacheFull. 0 means 8 times FilesMax.
@@ -45,8 +46,8 @@ type Cache struct {
 	mu       sync.Mutex
 	closed   bool
 	entries  map[cacheKey]*cacheEntry
-	idle     *list.List // of *cacheEntry without handles, least recently used first
-	idleMaps *list.List // of *cacheMapping without handles, least recently used first
+	idle     *list.List // list of *cacheEntry without handles, least recently used first
+	idleMaps *list.List // list of *cacheMapping without handles, least recently used first
 	open     int        // files that are open or being opened
 	maps     int        // mappings that exist
 
@@ -58,8 +59,8 @@ type cacheKey struct {
 	name string
 }
 
-// cacheEntry is one open file. It stays in the map until it is evicted or forgotten, and after that
-// lives until its last handle is released.
+// cacheEntry is one open file. It stays in Cache.entries until it is evicted or Forget is called.
+// After that, the file stays open until its last handle is released.
 type cacheEntry struct {
 	key      cacheKey
 	writable bool
@@ -67,8 +68,8 @@ type cacheEntry struct {
 	file     File
 	err      error
 	handles  int
-	detached bool          // not in the map
-	place    *list.Element // in Cache.idle when handles is 0 and it is not detached
+	detached bool          // the entry is not in Cache.entries
+	place    *list.Element // position in Cache.idle; nil if the entry has handles or is detached
 	mapping  *cacheMapping // the newest and therefore longest mapping
 }
 
@@ -78,7 +79,7 @@ type cacheMapping struct {
 	entry    *cacheEntry
 	handles  int
 	detached bool          // no longer the entry's current mapping
-	place    *list.Element // in Cache.idleMaps when handles is 0 and it is not detached
+	place    *list.Element // position in Cache.idleMaps; nil if the mapping has handles or is detached
 }
 
 // NewCache returns an empty cache. FilesMax and MappingsMax are raised to at least 1.
@@ -130,7 +131,8 @@ func (c *Cache) Acquire(fsys FS, name string, mode Mode) (*Handle, error) {
 		c.mu.Unlock()
 		return nil, e.err
 	}
-	return c.openLocked(key, mode) // the concurrent open that failed may not have used Create
+	// retry: the concurrent open may have failed only because it did not use Create
+	return c.openLocked(key, mode)
 }
 
 // hasCapacityLocked reports whether another file may be put in use.
@@ -204,13 +206,13 @@ func (c *Cache) Forget(fsys FS, name string) {
 	drop.close()
 }
 
-// ForgetTree is Forget for all names below a directory.
+// ForgetTree is like Forget, but applies to all names below a directory.
 func (c *Cache) ForgetTree(fsys FS, dir string) {
 	prefix := strings.TrimSuffix(dir, "/") + "/"
 	c.forgetAll(func(key cacheKey) bool { return key.fs == fsys && strings.HasPrefix(key.name, prefix) })
 }
 
-// ForgetTrees is ForgetTree for several directories, in one pass over the cache.
+// ForgetTrees is like ForgetTree, but handles several directories in one pass over the cache.
 func (c *Cache) ForgetTrees(fsys FS, dirs []string) {
 	gone := make(map[string]bool, len(dirs))
 	for _, dir := range dirs {

@@ -30,9 +30,9 @@ const (
 	OpLock
 	OpUsage
 
-	// OpMutate is everything that changes what is on the device or makes it durable.
+	// OpMutate selects every operation that changes data on the device or makes it durable.
 	OpMutate = OpWrite | OpTruncate | OpPreallocate | OpSync | OpRename | OpRemove | OpMkdir | OpSyncDir
-	// OpAll is every kind.
+	// OpAll selects every kind of operation.
 	OpAll = OpUsage<<1 - 1
 )
 
@@ -88,7 +88,7 @@ func (p *Plan) Injected() int {
 	return p.injected
 }
 
-// Arm adds a fault. Its Nth counts from this call.
+// Arm adds a fault. The fault's Nth field counts only the operations after this call.
 func (p *Plan) Arm(f Fault) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,9 +8,9 @@ import (
 	"syscall"
 )
 
-// FlipBit simulates bit rot for tests and the simulation: it inverts bit (0 to 7) of the byte at
-// position. The flip is not a write. It survives any crash that the byte survives, and it works
-// while the power is off.
+// FlipBit simulates bit rot for tests and the simulation: it inverts one bit (numbered 0 to 7) of
+// the byte at the given position. The flip does not count as a write: it needs no sync, and
+// survives any crash that the byte survives. FlipBit also works while the simulated power is off.
 func (m *Mem) FlipBit(name string, position int64, bit uint) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -33,7 +33,7 @@ func (n *memNode) flip(position int64, mask byte) error {
 	case position < 0 || position >= int64(len(n.data)):
 		return syscall.EINVAL
 	}
-	// Copy the array, because a reader of a mapping may be using data without the lock.
+	// Flip the bit in a copy, because a reader of a mapping may be using n.data without the lock.
 	n.data = append(make([]byte, 0, cap(n.data)), n.data...)
 	n.data[position] ^= mask
 	// The flip affects only the newest write of that byte. Older versions, which a crash may bring
@@ -54,8 +54,9 @@ func (n *memNode) flip(position int64, mask byte) error {
 	return nil
 }
 
-// FlipBit inverts bit (0 to 7) of the byte at position in a file of any file system. It is for
-// tests. On a Mem it calls Mem.FlipBit; on other file systems it writes the byte and flushes.
+// FlipBit inverts one bit (numbered 0 to 7) of the byte at the given position in a file of any file
+// system. It is for tests. On a Mem it calls Mem.FlipBit; on other file systems it writes the byte
+// and flushes.
 func FlipBit(files FS, name string, position int64, bit uint) (err error) {
 	if m, ok := files.(*Mem); ok {
 		return m.FlipBit(name, position, bit)

@@ -16,8 +16,8 @@ import (
 type pages struct {
 	name string
 	b    []byte
-	// refs is the number of Reads in progress, plus one until Close. At zero the memory is
-	// unmapped.
+	// refs counts the Reads in progress, plus one reference that Close releases. When it reaches
+	// zero, the memory is unmapped.
 	refs   atomic.Int64
 	closed atomic.Bool
 }

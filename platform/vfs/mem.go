@@ -36,9 +36,9 @@ type Mem struct {
 	// mu protects everything below and all nodes. It is never held while a caller's function runs.
 	mu      sync.Mutex
 	root    *memNode
-	nextID  uint64 // numbers nodes and journal transactions, to make crashes deterministic
+	nextID  uint64 // last ID given to an inode or journal transaction; the IDs make crashes deterministic
 	devices map[uint64]*memDevice
-	mounts  map[string]uint64 // clean directory → device
+	mounts  map[string]uint64 // device ID by cleaned directory path
 	syncs   int
 	crashAt int // the sync at which power fails; 0 means never
 	crashed bool
@@ -322,7 +322,8 @@ func (m *Mem) SyncDir(dir string) error {
 	return nil
 }
 
-// sync counts a sync, and then either simulates the power failure scheduled for it or runs effect.
+// sync counts one sync call. If a power failure is scheduled for this call, sync simulates it;
+// otherwise it runs the effect callback.
 func (m *Mem) sync(name string, effect func() error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

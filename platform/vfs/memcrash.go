@@ -33,7 +33,7 @@ func (m *Mem) CrashAll() *Mem { return m.crash(chance{pick: func(n int) int { re
 
 // chance decides how many unsynced changes survive a crash.
 type chance struct {
-	rng  *rand.Rand      // if nil, pick alone chooses all or nothing
+	rng  *rand.Rand      // if nil, the pick function alone decides, and keeps either all changes or none
 	pick func(n int) int // returns a number from 0 to n
 }
 
@@ -49,10 +49,10 @@ func (m *Mem) crash(c chance) *Mem {
 	return after
 }
 
-// survivingNames returns, for each directory, how many of its pending changes survive. The two
-// halves of a rename between directories must survive together. If only one half would, its
-// directory's count is reduced to exclude it, and this repeats until all directories are
-// consistent.
+// survivingNames returns, for each directory, how many of its pending changes survive. A rename
+// between directories is a change in both directories, and the two changes must survive together.
+// If only one would survive, the count of its directory is reduced to exclude it. This repeats
+// until all directories are consistent.
 func (m *Mem) survivingNames(c chance) map[*memNode]int {
 	dirs := map[*memNode]bool{}
 	m.root.collectDirs(dirs)
@@ -161,8 +161,8 @@ func (s *survival) image(n *memNode) []byte {
 	}
 }
 
-// prefix applies a random prefix of the changes, and the first sectors of the next write. The
-// file's length may already cover that whole write.
+// prefix simulates a torn write. It applies a random prefix of the changes, and then only the first
+// sectors of the next write. The resulting file length may already cover that whole write.
 func (s *survival) prefix(image []byte, ops []dataOp) []byte {
 	k := s.pick(len(ops))
 	for _, op := range ops[:k] {
@@ -184,9 +184,9 @@ func (s *survival) prefix(image []byte, ops []dataOp) []byte {
 	return image
 }
 
-// sectors leaves each sector in a random one of the states that it went through. Truncations
-// persist in order. If a truncation is lost, later writes beyond its length are lost too, because
-// their blocks had not been freed yet.
+// sectors simulates reordered writes: each sector ends up with a randomly chosen version from its
+// history. Truncations persist in order. If a truncation is lost, later writes beyond the truncated
+// length are lost too, because their blocks had not been freed yet.
 func (s *survival) sectors(image []byte, ops []dataOp) []byte {
 	ops, sizes := s.dropAfterLostTruncate(ops, int64(len(image)))
 	touched := map[int64]int{}
@@ -214,9 +214,9 @@ func (s *survival) sectors(image []byte, ops []dataOp) []byte {
 	return resize(image, sizes[s.pick(len(sizes)-1)])
 }
 
-// dropAfterLostTruncate chooses how many truncations persist. It returns ops without the lost
-// truncations and the writes that depend on them. It also returns the possible lengths of the file:
-// those since the last truncation that persisted.
+// dropAfterLostTruncate randomly chooses how many truncations survive the crash. It returns the
+// operations that remain after removing the lost truncations and the writes that depend on them. It
+// also returns every length that the file has had since the last surviving truncation.
 func (s *survival) dropAfterLostTruncate(ops []dataOp, size int64) (left []dataOp, sizes []int64) {
 	truncations := 0
 	for _, op := range ops {

@@ -166,8 +166,8 @@ func (m *memMapping) Read(f func(b []byte)) error {
 		return &fs.PathError{Op: "read mapping", Path: m.name, Err: err}
 	}
 	if m.length <= roundBlocks(int64(len(data))) {
-		// data's capacity is a whole number of blocks, zeroed past its length like a file's last
-		// page.
+		// The slice's capacity is a whole number of blocks, and the bytes past its length are zero,
+		// as in the last page of a real mapping.
 		f(data[:m.length:m.length])
 		return nil
 	}

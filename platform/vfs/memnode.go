@@ -25,15 +25,20 @@ type memNode struct {
 	unlinked bool // the name has been removed
 	locked   bool
 
-	// Directory fields. Invariant: names equals durable with all of pendingNames applied.
+	// Directory fields. Invariant: applying all of pendingNames to the durable map yields the names
+	// map.
 	names        map[string]*memNode
 	durable      map[string]*memNode
 	pendingNames []nameOp
 
-	// File fields. Invariants: data equals synced with all of pending applied; cap(data) is a
-	// multiple of memBlock; the bytes between len(data) and cap(data) are zero. A reader of a
-	// mapping may use data without the lock, so truncation allocates a new array instead of reusing
-	// the truncated bytes.
+	// File fields. Invariants:
+	//
+	//   - Applying all pending changes to the synced slice yields the data slice.
+	//   - cap(data) is a multiple of memBlock.
+	//   - The bytes between len(data) and cap(data) are zero.
+	//
+	// A reader of a mapping may use the data slice without the lock, so truncation allocates a new
+	// array instead of reusing the truncated bytes.
 	data    []byte
 	synced  []byte
 	pending []dataOp
@@ -41,7 +46,8 @@ type memNode struct {
 }
 
 // nameOp is a directory change that is not durable yet: a name is removed, added, or both (a rename
-// within the directory). If peer is set, it is one half of a rename between directories.
+// within the directory). For a rename between directories, each directory has a nameOp whose peer
+// field points to the other directory.
 type nameOp struct {
 	removed, added string
 	node           *memNode
@@ -97,9 +103,9 @@ func (n *memNode) change(op nameOp) {
 	n.pendingNames = append(n.pendingNames, op)
 }
 
-// commitNames makes the first upto changes durable. For a rename between directories, it also
-// commits the other half and all earlier changes of that directory, because the journal is written
-// in order.
+// commitNames makes the given number of pending directory changes durable, oldest first. For a
+// rename between directories, it also commits the other directory's changes up to and including
+// that rename, because the journal is written in order.
 func (n *memNode) commitNames(upto int) {
 	ops := n.pendingNames[:upto]
 	n.pendingNames = slices.Clone(n.pendingNames[upto:])
@@ -254,7 +260,7 @@ func (s *blockSet) set(first, end int64) (n uint64) {
 	return n
 }
 
-// cut removes the blocks from first onwards and returns how many it removed.
+// cut removes the given block and all later blocks from the set, and returns how many it removed.
 func (s *blockSet) cut(first int64) (n uint64) {
 	for b := first; b < int64(len(s.words))*64; b++ {
 		if s.has(b) {

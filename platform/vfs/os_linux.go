@@ -190,10 +190,10 @@ var (
 // keep the File alive until its system call returns.
 func (f *osFile) Fd() uintptr { return f.f.Fd() }
 
-// ReadAt is pread(2) until p is full or the file ends (io.EOF).
+// ReadAt calls pread(2) until p is full or the file ends (io.EOF).
 func (f *osFile) ReadAt(p []byte, off int64) (int, error) { return f.f.ReadAt(p, off) }
 
-// WriteAt is pwrite(2) until all of p is written.
+// WriteAt calls pwrite(2) until all of p is written.
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 	n, err := f.f.WriteAt(p, off)
 	return n, noSpace(err)

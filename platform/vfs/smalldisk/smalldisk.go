@@ -17,11 +17,11 @@ import (
 // namespace.
 const inside = "CAIRN_TEST_SMALLDISK"
 
-// Run calls f with an empty directory on a device of that many bytes. The test must do nothing
+// Run calls f with an empty directory on a device of the given size. The test must do nothing
 // before or after Run.
 //
-// Run starts the test again in a process that may mount a device. The mount goes away with that
-// process. If the kernel does not allow it, the test is skipped.
+// Run reruns the test in a child process that is allowed to mount a device. The mount disappears
+// when that process exits. If the kernel does not allow the mount, the test is skipped.
 func Run(t *testing.T, bytes int64, f func(dir string)) {
 	t.Helper()
 	if os.Getenv(inside) == "" {
