@@ -220,7 +220,7 @@ func (m *machine) writeReport(boot *bootPartition, why string) {
 		return
 	}
 	if err := os.Setenv(reportedVariable, uptime().String()); err != nil {
-		m.log.Error("cannot pass the time of this report to the next process", "error", err)
+		m.log.Error("cannot record the time of this failure report; the next report may be written sooner than usual", "error", err)
 	}
 	text, err := kernelLog()
 	if err != nil {

@@ -45,7 +45,7 @@ func (m *machine) watchData() {
 		switch {
 		case err != nil:
 		case stall.observe(time.Since(m.began), m.data.statistics()) >= stallMax:
-			m.log.Warn("the disk completes no requests: testing it with a write", "for", stallMax)
+			m.log.Warn("the disk has stopped completing I/O requests: running a write test", "for", stallMax)
 			err = m.probe(stalledProbeTimeout)
 		case time.Since(probed) >= probeInterval:
 			probed = time.Now()
@@ -105,7 +105,7 @@ func (m *machine) countExit(code int) {
 	before, _ := strconv.Atoi(os.Getenv(exitsVariable)) // unset in the first process
 	exits := consecutiveExits(before, time.Since(m.began))
 	if err := os.Setenv(exitsVariable, strconv.Itoa(exits)); err != nil {
-		m.log.Error("cannot count the node's exits", "error", err)
+		m.log.Error("cannot record the number of consecutive node exits", "error", err)
 	}
 	if exitsNeedRestart(exits, uptime(), m.versions.waits.Load() != nil) {
 		m.log.Error("the node keeps exiting: restarting the machine", "exits", exits, "code", code)

@@ -132,7 +132,7 @@ func (m *machine) prepare() (err error) {
 		m.log.Error("cannot read the boot partition: settings placed there are ignored, and updates are disabled", "error", err)
 	}
 	if m.versions = m.openVersions(); m.versions.lost {
-		return errors.New("this version is on trial, but cannot find the boot partition or its own slot")
+		return errors.New("this version is on trial, but cannot find the boot partition or the A/B slot that it booted from")
 	}
 	if err := m.openData(); err != nil {
 		return fmt.Errorf("%w. Nothing on the data partition was changed; a factory reset erases it", err)

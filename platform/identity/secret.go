@@ -98,7 +98,7 @@ func ParseSecret(text string) (s Secret, err error) {
 	}
 	copy(s.bytes[:], b)
 	if strings.ReplaceAll(s.Text(), "-", "") != all.String() {
-		return Secret{}, errors.New("the join secret has a wrong character: compare it with the output of `cairn cluster invite`")
+		return Secret{}, errors.New("the join secret has a wrong character (checksum mismatch): compare it with the output of `cairn cluster invite`")
 	}
 	return s, nil
 }

@@ -45,7 +45,7 @@ func Disk(ctx context.Context, place host.Place, dir string) (Result, error) {
 	defer lock.Close() //nolint:errcheck // nothing depends on it any more
 	r, err := measure(ctx, files, name)
 	if errors.Is(err, context.Canceled) {
-		err = errors.New("interrupted: nothing was measured")
+		err = errors.New("the disk probe was interrupted: nothing was measured")
 	}
 	return r, errors.Join(err, files.Remove(name))
 }

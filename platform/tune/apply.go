@@ -170,7 +170,7 @@ func (e entry) revert(kernel Kernel, force bool) (r Result, done bool) {
 		if _, r.Error = write(kernel, other, e.PartnerWas); r.Error == "" {
 			r.To, err = kernel.Read(e.File)
 			if err != nil || r.To != "0" {
-				r.Error = "the kernel did not reset it to 0"
+				r.Error = "restoring the limit as a percentage did not reset the limit in bytes to 0"
 			}
 		}
 		return r, r.Error == ""

@@ -98,7 +98,7 @@ func (j *Journal) open(kernel Kernel) (held journal, unlock func(), err error) {
 	}
 	if err != nil {
 		unlock()
-		return held, nil, fmt.Errorf("read the journal %s: %w; restart the machine and remove the file", j.name, err)
+		return held, nil, fmt.Errorf("read the journal %s: %w; restart the machine to reset the kernel settings, and then remove the journal file", j.name, err)
 	}
 	if held.Boot != boot {
 		held = journal{Version: journalVersion, Boot: boot}

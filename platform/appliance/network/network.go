@@ -164,7 +164,7 @@ func prepare() error {
 		err = netlink.LinkSetUp(lo)
 	}
 	if err != nil {
-		return fmt.Errorf("set lo up: %w", err)
+		return fmt.Errorf("bring up the loopback interface: %w", err)
 	}
 	return errors.Join(os.WriteFile("/proc/sys/net/ipv4/conf/all/promote_secondaries", []byte("1"), 0o644), ignoreDeadRoutes())
 }

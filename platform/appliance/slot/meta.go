@@ -150,7 +150,7 @@ func (m Meta) encode(sequence uint64) ([]byte, error) {
 		add(f.tag, f.value)
 	}
 	if len(b)+4 > metaCopy {
-		return nil, fmt.Errorf("META has %d bytes, at most %d are allowed", len(b)+4, metaCopy)
+		return nil, fmt.Errorf("the update state for the META partition has %d bytes, but at most %d are allowed", len(b)+4, metaCopy)
 	}
 	binary.BigEndian.PutUint32(b[16:], uint32(len(b)-metaHeader))
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))

@@ -29,9 +29,9 @@ type Request struct {
 func (k *keeper) setByHand(r Request) error {
 	switch k.following {
 	case NTP:
-		return errors.New("the clock follows NTP servers, which would undo the change: correct them, or set time-servers")
+		return errors.New("the clock follows NTP servers, which would undo a manual change: correct the time on those servers, or choose other servers with the time-servers setting")
 	case Cluster:
-		return errors.New("the clock follows other nodes, which would undo the change: correct their time source")
+		return errors.New("the clock follows other nodes, which would undo a manual change: correct the time source of those nodes")
 	}
 	if err := k.set(r.Time.Add(time.Since(r.Received)), Admin); err != nil {
 		return err
