@@ -39,7 +39,8 @@ type Config struct {
 type Deps struct {
 	Ensemble *ensemble.Ensemble
 	Log      *slog.Logger
-	// MayStoreSecrets returns an error while some node might show secret znodes to its clients.
+	// MayStoreSecrets returns an error while some node runs a version that would expose secret
+	// znodes to ZooKeeper clients.
 	MayStoreSecrets func() error
 }
 

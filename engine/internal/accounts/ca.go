@@ -17,9 +17,9 @@ import (
 	"cairn/platform/discovery"
 )
 
-// The backoff between attempts to create the CA, which requires the keys of all nodes. The nodes of
-// a new cluster exchange their keys within moments, but a node that runs an older version may not
-// be upgraded for days.
+// The backoff between attempts to create the CA. Creation fails until all nodes have published
+// their keys. In a new cluster that takes moments, but a node that runs an older version may not be
+// upgraded for days.
 const (
 	createBackoffMin = 100 * time.Millisecond
 	createBackoffMax = 10 * time.Second

@@ -21,7 +21,8 @@ const (
 	// inUseTimeout is how long OpenLate retries an address that is in use, in case the raft log
 	// names a different address.
 	inUseTimeout = 3 * time.Second
-	// The delay between attempts if the address is in use, or not assigned to any interface.
+	// The retry delays for an address that is in use, and for an address that no network interface
+	// has.
 	inUseBackoff      = 10 * time.Millisecond
 	unassignedBackoff = 100 * time.Millisecond
 )
@@ -37,8 +38,8 @@ type Binder struct {
 	Log       *slog.Logger
 }
 
-// Listen is the listen function for a door.Config. A movable listener must not block on its old
-// address, because the configuration may assign it a new one.
+// Listen is the listen function for a door.Config. If Movable is set, it does not wait for the
+// address to become available, because the ensemble's configuration may assign a different address.
 func (b Binder) Listen(network, address string) (net.Listener, error) {
 	if b.Movable && b.ListenNow != nil {
 		return b.ListenNow(network, address)

@@ -1,11 +1,12 @@
-// Package bitflip tells a flipped bit from other damage, by the CRC-32C of the data.
+// Package bitflip uses the CRC-32C of damaged data to detect and correct a single flipped bit.
 //
 // CRC-32C has a Hamming distance of at least 4 for data below 256 MiB (Castagnoli, Bräuer and
-// Herrmann, 1993). One flipped bit therefore changes the checksum in a way that names its position,
-// and two never look like one. Arbitrary damage looks like one flipped bit with a probability of
-// bits/2^32, which is negligible for small data only.
+// Herrmann, 1993). The change in the checksum therefore identifies the position of a single flipped
+// bit, and two flipped bits are never mistaken for one. Arbitrary damage to n bits of data is
+// mistaken for a single flipped bit with a probability of n/2^32, which is negligible only for
+// small data.
 //
-// The package is pure.
+// The package consists of pure functions.
 package bitflip
 
 import (
@@ -21,16 +22,18 @@ func Checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 // InChecksum is the position that Locate returns if the flipped bit is in the stored checksum.
 const InChecksum = -1
 
-// Locate finds the one flipped bit that explains why size bytes have the CRC-32C computed instead
-// of stored. It returns the position of the byte and the mask of the bit. ok is false if the
-// checksums are equal or no single bit explains the difference.
+// Locate finds the single flipped bit that explains why the computed CRC-32C of some data differs
+// from the stored CRC-32C. size is the data's length in bytes. It returns the position of the byte
+// and the mask of the bit. ok is false if the checksums are equal or no single bit explains the
+// difference.
 func Locate(computed, stored uint32, size int64) (position int64, mask byte, ok bool) {
 	difference := computed ^ stored
 	if bits.OnesCount32(difference) == 1 {
 		return InChecksum, 0, true
 	}
-	// A CRC is linear: a flipped bit changes it by a value that depends only on the bit's distance
-	// from the end. One step of the shift register moves that value one bit further away.
+	// A CRC is linear: the effect of a flipped bit on the checksum depends only on the bit's
+	// distance from the end of the data. Each step of the shift register yields the effect of the
+	// bit that is one position further from the end.
 	effect := uint32(crc32.Castagnoli)
 	for distance := int64(0); difference != 0 && distance < 8*size; distance++ {
 		if effect == difference {
@@ -41,8 +44,8 @@ func Locate(computed, stored uint32, size int64) (position int64, mask byte, ok 
 	return 0, 0, false
 }
 
-// Correct undoes one flipped bit in b, whose CRC-32C should be stored. It reports whether one
-// flipped bit, in b or in stored, explains a mismatch.
+// Correct repairs a single flipped bit in b, given the stored CRC-32C of b. It reports whether the
+// checksums differed because of a single flipped bit, either in b or in the stored checksum.
 func Correct(b []byte, stored uint32) bool {
 	position, mask, ok := Locate(Checksum(b), stored, int64(len(b)))
 	if ok && position != InChecksum {

@@ -1,13 +1,13 @@
-// Package budget counts, in bytes per node, the state that Kafka clients leave behind: producer
-// state in partitions, transactional ids, and consumer groups with their offsets.
+// Package budget tracks how much memory a node uses for the state of Kafka clients: producer state
+// in partitions, transactional ids, and consumer groups with their offsets.
 //
 // The budget is divided into one Account per kind of state, so that a flood of one kind neither
-// evicts nor locks out another. The owners of the state report their size through a Holder, and
-// act on these levels of an account:
+// evicts nor locks out another. The components that keep the state report its size through a
+// Holder, and react when an account reaches these percentages of its limit:
 //
 //	 75 %  eviction stops; also the most that state replayed from a log may take
 //	 90 %  eviction of idle state starts (Selector)
-//	100 %  newcomers are refused with a retriable error
+//	100 %  new clients are refused with a retriable error
 //	125 %  clients that the node already knows may not add state
 //	200 %  ceiling for state that cannot be refused, such as what a follower replicates
 //
@@ -30,14 +30,16 @@ type Config struct {
 	Log         *slog.Logger
 }
 
-// Budget is the memory for client state of one node.
+// Budget tracks and limits the memory that one node uses for client state.
 type Budget struct {
 	Producers, TransactionalIDs, Groups *Account
-	// Replayed is the part of Producers that was read from a log, so that its age is unknown.
+	// Replayed counts the producer state that was rebuilt from a log and whose age is therefore
+	// unknown. It is a subset of Producers.
 	Replayed *Pool
-	// Refusals is the part of Producers that keeps the batches of refused producers in order.
+	// Refusals counts the memory used to remember refused producers, so that their batches stay in
+	// order. It is a subset of Producers.
 	Refusals *Pool
-	// Connections knows which producers are connected to this node.
+	// Connections tracks which producers are connected to this node.
 	Connections *Connections
 
 	retryWindow func() time.Duration
@@ -75,7 +77,8 @@ func (b *Budget) EvictionPause() time.Duration { return min(time.Second, b.retry
 // Level is a fraction of an account's limit, in percent.
 type Level int64
 
-// The levels that the package comment describes.
+// The usage levels at which eviction stops or starts and clients are refused; see the package
+// comment.
 const (
 	Target    Level = 75
 	Evicting  Level = 90
@@ -92,13 +95,13 @@ type Account struct {
 	log   *slog.Logger
 
 	evicted, evictedEarly, refused event
-	nextPass                       atomic.Int64 // monotonic time
+	nextPass                       atomic.Int64 // monotonic time before which no eviction pass may start
 }
 
-// Bytes converts a level to bytes.
+// Bytes returns the given percentage of the account's limit, in bytes.
 func (a *Account) Bytes(l Level) int64 { return a.limit * int64(l) / 100 }
 
-// Below reports whether the account is used to less than the level.
+// Below reports whether the account's usage is below level l.
 func (a *Account) Below(l Level) bool { return a.Used() < a.Bytes(l) }
 
 // Excess is how many bytes an eviction pass should free.
@@ -109,8 +112,8 @@ func (a *Account) Excess() int64 {
 	return a.Used() - a.Bytes(Target)
 }
 
-// StartPass reports whether the caller may start an eviction pass. If so, it returns false to all
-// callers for the length of the pause.
+// StartPass reports whether the caller may start an eviction pass. After returning true, it returns
+// false to all callers until the given pause has elapsed.
 func (a *Account) StartPass(now, pause time.Duration) bool {
 	next := a.nextPass.Load()
 	return int64(now) >= next && a.nextPass.CompareAndSwap(next, int64(now+pause))
@@ -126,7 +129,7 @@ func (a *Account) Evicted(now time.Duration, n int) {
 // EvictedEarly counts and logs the eviction of n entries that were within the retry window.
 func (a *Account) EvictedEarly(now time.Duration, n int) {
 	if total, due := a.evictedEarly.add(now, n); due {
-		a.log.Warn("evicted replicated client state within the retry window; give this node as much memory as the others", a.attributes(total)...)
+		a.log.Warn("evicted replicated client state that clients may still need for retries; give this node as much memory as the other nodes", a.attributes(total)...)
 	}
 }
 
@@ -141,18 +144,19 @@ func (a *Account) attributes(total int64) []any {
 	return []any{"kind", a.name, "total", total, "bytes", a.Used(), "limit", a.limit}
 }
 
-// Usage is a reading of an account. Nodes send it to each other as JSON.
+// Usage is a snapshot of an account's statistics. Nodes send it to each other as JSON.
 type Usage struct {
 	Node        int32 // set by the caller of Account.Usage
 	Kind        string
 	Used, Limit int64 // bytes
-	// Evicted, EvictedEarly and Refused count since the node started.
+	// Evicted, EvictedEarly and Refused are totals since the node started.
 	Evicted, EvictedEarly, Refused int64
-	// Refusing and EvictingEarly report whether that happened in the last ten minutes.
+	// Refusing means that a request was refused in the last ten minutes. EvictingEarly means that,
+	// in the same period, state was evicted before its retry window had ended.
 	Refusing, EvictingEarly bool
 }
 
-// Usage reads the account.
+// Usage returns the account's current statistics.
 func (a *Account) Usage(now time.Duration) Usage {
 	u := Usage{Kind: a.name, Used: a.Used(), Limit: a.limit}
 	u.Evicted, _ = a.evicted.read(now)

@@ -7,23 +7,23 @@ import (
 	"sync/atomic"
 )
 
-// producersPerConnection is how many producer ids one connection protects from eviction: the ones
-// that it started to use last. A Kafka client uses one id at a time, and has abandoned the earlier
-// ones. Without a bound, a single connection could pin the whole budget.
+// producersPerConnection is how many of its newest producer ids a connection protects from
+// eviction. A Kafka client uses one id at a time and abandons its earlier ids. Without this limit,
+// a single connection could pin the whole budget.
 const producersPerConnection = 4
 
 // Connections tracks the producer ids in use on the open connections of a node. The zero value is
 // empty and ready.
 type Connections struct {
 	mu       sync.Mutex     // protects the maps, and the fields of every Connection
-	count    map[int64]int  // connections by producer id
-	admitted map[int64]bool // those of them that a partition has accepted
+	count    map[int64]int  // number of connections per producer id
+	admitted map[int64]bool // connected producers from which a partition has accepted a batch
 }
 
 // Connection is one client connection.
 type Connection struct {
 	all       *Connections
-	last      atomic.Int64 // the last id plus one; spares the lock for all but a producer's first request
+	last      atomic.Int64 // last producer id plus one; lets repeated requests of a producer skip the lock
 	producers []int64      // oldest first
 	closed    bool
 }
@@ -31,7 +31,7 @@ type Connection struct {
 // Open returns a connection without producers. The caller must close it.
 func (c *Connections) Open() *Connection { return &Connection{all: c} }
 
-// Use records that the connection carries requests of a producer. Negative ids are ignored.
+// Use notes that a producer sends requests on this connection. Negative ids are ignored.
 func (c *Connection) Use(producer int64) {
 	if producer < 0 || c.last.Swap(producer+1) == producer+1 {
 		return
@@ -53,7 +53,8 @@ func (c *Connection) Use(producer int64) {
 	all.count[producer]++
 }
 
-// Close ends the protection of the connection's producers. Later calls of Use have no effect.
+// Close stops protecting the connection's producers from eviction. Later calls of Use have no
+// effect.
 func (c *Connection) Close() {
 	c.all.mu.Lock()
 	defer c.all.mu.Unlock()
@@ -63,8 +64,8 @@ func (c *Connection) Close() {
 	c.producers, c.closed = nil, true
 }
 
-// Admit records that a partition has accepted a producer's batch. It holds while the producer stays
-// connected.
+// Admit notes that a partition has accepted a batch from the producer. The producer stays admitted
+// for as long as it is connected.
 func (c *Connections) Admit(producer int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -77,7 +78,8 @@ func (c *Connections) Admit(producer int64) {
 	c.admitted[producer] = true
 }
 
-// Admitted reports whether a connected producer is at work on some partition of the node.
+// Admitted reports whether the producer is connected and a partition on this node has accepted one
+// of its batches.
 func (c *Connections) Admitted(producer int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,20 +8,20 @@ import (
 	"sync/atomic"
 )
 
-// Pool sums the bytes of its holders. The zero value is empty and ready.
+// Pool adds up the memory usage that its Holders report. The zero value is an empty pool.
 type Pool struct {
 	used atomic.Int64
 
 	mu    sync.Mutex        // protects sizes, and Holder.released
-	sizes map[*Holder]int64 // of the holders that are not empty
+	sizes map[*Holder]int64 // bytes per holder; empty holders are omitted
 }
 
 // Used is the sum over all holders, in bytes.
 func (p *Pool) Used() int64 { return p.used.Load() }
 
-// FairShare returns the greatest size such that the pool holds at most total bytes once every
-// larger holder has shrunk to it (max-min fairness). Small holders thus never pay for large ones.
-// It returns math.MaxInt64 if the pool already fits.
+// FairShare returns the largest per-holder size limit that would bring the pool down to total bytes
+// (max-min fairness). Only holders above that limit have to shrink. It returns math.MaxInt64 if the
+// pool is already small enough.
 func (p *Pool) FairShare(total int64) int64 {
 	p.mu.Lock()
 	sizes := slices.Collect(maps.Values(p.sizes))
@@ -36,7 +36,7 @@ func (p *Pool) FairShare(total int64) int64 {
 	return math.MaxInt64
 }
 
-// Holder is one partition's part of a pool.
+// Holder reports one partition's memory usage to a Pool.
 type Holder struct {
 	pool     *Pool
 	bytes    atomic.Int64 // copy of the size, so that Set takes no lock when nothing has changed
@@ -54,7 +54,7 @@ func (h *Holder) Set(bytes int64) {
 	}
 }
 
-// Release returns the holder's bytes to the pool for good.
+// Release permanently removes the holder's bytes from the pool's total.
 func (h *Holder) Release() { h.set(0, true) }
 
 func (h *Holder) set(bytes int64, release bool) {

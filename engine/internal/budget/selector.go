@@ -5,34 +5,34 @@ import (
 	"time"
 )
 
-// Entry describes a piece of state that has no open transaction and might be evicted.
+// Entry describes a candidate for eviction: client state that has no open transaction.
 type Entry struct {
 	Producer int64 // producer id
-	// Reused is false for single-use state: one batch in a partition, or one transaction.
+	// Reused is false if the state was used only once, for a single batch or a single transaction.
 	Reused bool
 	Idle   time.Duration // since the last use
 	Bytes  int64
 }
 
-// Idle times are sorted into buckets, eight for each doubling.
+// Idle times are grouped into logarithmic buckets, eight per power of two.
 const (
 	bucketBits = 3
 	ageBuckets = 64 << bucketBits
 )
 
 // Selector chooses the entries that one eviction pass removes: single-use entries before reused
-// ones, and within each class the longest idle first. It never chooses an entry within the retry
-// window, or one of a connected producer.
+// entries, and within each class the longest idle first. It never chooses an entry that was used
+// within the retry window, or whose producer is connected.
 //
-// The owner shows it all entries with Add, calls Choose, and then evicts the entries for which
-// Chosen is true. The selector keeps a histogram instead of the entries, so a pass takes constant
-// memory and does not depend on their order. It may therefore choose more than it was asked for:
-// entries whose idle times are within an eighth of each other are evicted together.
+// The caller passes all entries to Add, calls Choose, and then evicts the entries for which Chosen
+// is true. The selector keeps a histogram instead of the entries, so a pass takes constant memory
+// and does not depend on their order. It may therefore choose more than it was asked for: entries
+// whose idle times are within an eighth of each other are evicted together.
 type Selector struct {
 	window    time.Duration
 	connected map[int64]int
-	bytes     [2 * ageBuckets]int64 // by rank
-	lowest    int                   // the lowest rank that is chosen
+	bytes     [2 * ageBuckets]int64 // bytes of evictable entries, indexed by rank
+	lowest    int                   // entries of this rank or higher are evicted
 }
 
 // NewSelector starts an eviction pass.
@@ -40,14 +40,15 @@ func (b *Budget) NewSelector() *Selector {
 	return &Selector{window: b.retryWindow(), connected: b.Connections.snapshot(), lowest: 2 * ageBuckets}
 }
 
-// Add records a candidate.
+// Add registers a candidate for eviction.
 func (s *Selector) Add(e Entry) {
 	if !s.protected(e) {
 		s.bytes[rank(e)] += e.Bytes
 	}
 }
 
-// Choose selects at least the given number of bytes, or all unprotected entries if they are fewer.
+// Choose selects entries that add up to at least the given number of bytes. If there are not
+// enough, it selects all unprotected entries.
 func (s *Selector) Choose(bytes int64) {
 	for s.lowest = len(s.bytes); bytes > 0 && s.lowest > 0; {
 		s.lowest--

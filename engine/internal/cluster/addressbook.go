@@ -16,7 +16,8 @@ import (
 	"cairn/engine/formation"
 )
 
-// addressesMax limits the published addresses of one node, and likewise its discovered addresses.
+// addressesMax is the most published addresses that are kept per node. The same limit applies to
+// addresses discovered on the LAN.
 const addressesMax = 16
 
 // addressBook collects the possible addresses of all nodes and passes them to the link. Its sources
@@ -37,7 +38,7 @@ func newAddressBook(initial *formation.Ensemble, l Link, isolated bool) *address
 	return &addressBook{initial: initial, link: l, isolated: isolated, servers: initial.Servers}
 }
 
-// apply is the subscription to addressesPath.
+// apply updates the published addresses when the znodes under addressesPath change.
 func (b *addressBook) apply(batch ensemble.Batch) {
 	b.mu.Lock()
 	if batch.Initial {
@@ -95,7 +96,7 @@ func (b *addressBook) updateLink() {
 	b.link.SetPeers(b.peers())
 }
 
-// server returns a node's line in the current configuration.
+// server returns a node's server.N entry in the ensemble's current configuration.
 func (b *addressBook) server(node int32) quorum.Server {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -156,7 +157,8 @@ func (b *addressBook) hostFor(node uint64, localHost string) string {
 }
 
 // best picks the address of this node that the other nodes are most likely to reach. It prefers an
-// address that no other node has, on a network that another node is also on. own must not be empty.
+// address that no other node has, on a network that another node is also on. The list of this
+// node's addresses (own) must not be empty.
 func (b *addressBook) best(self uint64, own []netip.Prefix) netip.Addr {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -39,8 +39,8 @@ func (m *Manager) TracksAddresses() bool { return m.addresses != nil }
 // PeerHost returns the host at which a client can reach another node, or "" if it is not known.
 // localHost is the address at which the client connected to this node.
 //
-// If addresses are not tracked, the host comes from this node's own configuration. A node's line for
-// itself may say 0.0.0.0, but the other nodes' lines for it name a real host.
+// If addresses are not tracked, the host comes from this node's own configuration. That is because
+// a node may list itself as 0.0.0.0, whereas the other nodes must list it under a real host.
 func (m *Manager) PeerHost(node int32, localHost string) string {
 	if m.cfg.Ensemble == nil {
 		return ""
@@ -88,17 +88,18 @@ func (m *Manager) trackAddresses(ctx context.Context) {
 	}
 }
 
-// onDiscovered handles a node that was found on the LAN. cluster is a prefix of that node's ensemble
-// ID. An announcement by Avahi only says that a machine runs cairn. Then node is 0, and the key
-// exchange will show which node it is.
+// onDiscovered handles a node that was found on the LAN. The cluster argument is a prefix of that
+// node's ensemble ID. The node ID is 0 for an announcement by Avahi, which only says that a machine
+// runs cairn; the key exchange then identifies the node.
 func (m *Manager) onDiscovered(cluster string, node uint64, address string) {
 	if node == 0 || cluster != "" && strings.HasPrefix(m.EnsembleID(), cluster) {
 		m.addresses.addDiscovered(node, address)
 	}
 }
 
-// publishAddresses writes this node's addresses to the tree if they differ from last, or if another
-// node has taken its configured address. It returns the addresses that are now published.
+// publishAddresses writes this node's addresses to the replicated tree if they differ from those
+// published last, or if another node has taken its configured address. It returns the addresses
+// that are now published.
 func (m *Manager) publishAddresses(ctx context.Context, last []netip.Prefix) []netip.Prefix {
 	own := m.deps.Networks()
 	if len(own) == 0 || slices.Equal(own, last) && !m.addresses.server(m.cfg.NodeID).Displaced() {
@@ -121,9 +122,10 @@ func (m *Manager) publishAddresses(ctx context.Context, last []netip.Prefix) []n
 	return own
 }
 
-// replaceLostAddress changes this node's line in the configuration if the machine has lost the
-// address in that line. It keeps a host name, and it keeps an address that the machine never had,
-// as is the case behind NAT. at is the znode with the addresses that this node published before.
+// replaceLostAddress updates this node's server.N entry in the ensemble's configuration if the
+// machine no longer has the address in that entry. It does not replace a host name, or an address
+// that the machine never had, as is the case behind NAT. The first argument is the path of the
+// znode with this node's previously published addresses.
 func (m *Manager) replaceLostAddress(at string, own []netip.Prefix) error {
 	var c quorum.Config
 	var before []netip.Prefix
@@ -152,8 +154,9 @@ func (m *Manager) replaceLostAddress(at string, own []netip.Prefix) error {
 	return err
 }
 
-// displaced returns new configuration lines for the other nodes that are listed at the owner's
-// address. Two nodes cannot share an address, so these lines have a placeholder host.
+// displaced returns new server.N entries for the other nodes that the configuration lists at the
+// same address as the given server. Two nodes cannot share an address, so these entries have a
+// placeholder host.
 func displaced(c quorum.Config, owner quorum.Server) (lines []string) {
 	for _, s := range c.Servers {
 		if s.ID != owner.ID && s.Host == owner.Host && s.PeerPort == owner.PeerPort {

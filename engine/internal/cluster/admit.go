@@ -46,8 +46,9 @@ type joinResponse struct {
 // join secret.
 type joinHandler struct{ m *Manager }
 
-// Secret implements link.Joining. During bootstrap the tree does not have the secret yet, but other
-// initial members may still use it, so the configured secret applies.
+// Secret implements link.Joining. During bootstrap, the replicated tree does not have the join
+// secret yet, but other initial members may need it to connect. Secret then returns the locally
+// configured secret.
 func (h joinHandler) Secret() (identity.Secret, bool) {
 	s, ok := h.m.storedSecret()
 	if !ok && h.m.Bootstrapping() {
@@ -164,8 +165,8 @@ func (m *Manager) LookUp(key identity.Public) (a Assignment, err error) {
 	return a, errors.Join(viewErr, err)
 }
 
-// freeAddress takes the address of a joining node away from any member that the configuration still
-// lists there. That member must have moved or be gone. freeAddress returns the resulting
+// freeAddress removes the joining node's address from any other member that the configuration still
+// lists at that address. Such a member must have moved or left. freeAddress returns the resulting
 // configuration.
 func (m *Manager) freeAddress(ctx context.Context, c quorum.Config, joining quorum.Server, address string) (quorum.Config, error) {
 	lines := displaced(c, joining)
@@ -176,7 +177,7 @@ func (m *Manager) freeAddress(ctx context.Context, c quorum.Config, joining quor
 		return m.store.Reconfigure(jute.ReconfigRequest{Joining: strings.Join(lines, ","), CurConfigID: -1})
 	})
 	if err != nil {
-		return c, fmt.Errorf("take address %s from the node that had it before: %w", address, err)
+		return c, fmt.Errorf("remove address %s from the configuration of the node that had it before: %w", address, err)
 	}
 	return m.store.Servers()
 }

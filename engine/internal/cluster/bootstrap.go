@@ -31,7 +31,7 @@ type Forming struct {
 	// Expect is the number of nodes that bootstrap a cluster. With 0, this node only joins an
 	// existing cluster.
 	Expect int
-	// Known are addresses at which to look for other nodes.
+	// Known lists the addresses at which to look for other nodes.
 	Known []string
 	// Own returns the address at which other nodes reach this node, or "" while it has none. It is
 	// not used if Listen names a host.
@@ -40,7 +40,8 @@ type Forming struct {
 	Listen string
 	// Find searches for other nodes once.
 	Find func(found func(address string))
-	// Waits receives the node's name, and a function that describes what the node is waiting for.
+	// Waits is called with the node's name and a function that describes what the node is waiting
+	// for.
 	Waits func(name string, waits func() string)
 }
 
@@ -84,7 +85,7 @@ func (m *Machine) Bootstrap(ctx context.Context, f Forming, deps BootstrapDeps) 
 			},
 			Waits: func(waits func() string) { f.Waits(NodeName(public), waits) },
 		})
-	if err != nil || members == nil { // nil: the node has joined an existing cluster
+	if err != nil || members == nil { // members is nil if the node has joined an existing cluster
 		return err
 	}
 	p, err := members.Place(public)

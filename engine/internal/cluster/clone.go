@@ -25,7 +25,8 @@ const (
 	// rejoinBackoff is the delay between a clone's attempts to join as a new node.
 	rejoinBackoff = 30 * time.Second
 
-	// cloneDataDir keeps the clone's old data for an operator to inspect.
+	// cloneDataDir is the directory to which a clone moves its old data, for an operator to
+	// inspect.
 	cloneDataDir = "aside-copy"
 	// nextKeyDir holds the clone's new key until the clone has joined.
 	nextKeyDir = "next"
@@ -44,7 +45,8 @@ type cloneTimers struct {
 	nextRejoin     time.Duration
 }
 
-// checkClone performs steps 1 and 2 above when they are due. trackAddresses calls it periodically.
+// checkClone detects that this node runs on a cloned disk, and then joins the cluster with a new
+// key (steps 1 and 2 at the top of this file). trackAddresses calls it periodically.
 func (m *Manager) checkClone(ctx context.Context, t *cloneTimers) {
 	now := m.deps.Clock.Now().Mono
 	switch {
@@ -103,8 +105,9 @@ func (m *Manager) rejoin(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// setCloneAside performs step 3: it moves the named entries to cloneDataDir and installs the new
-// key. It reports whether the node was a clone. It is safe to repeat after a crash.
+// setCloneAside completes a clone's rejoin: it moves the named entries of the data directory to
+// cloneDataDir and installs the new key. It reports whether the node was a clone. It is safe to
+// repeat after a crash.
 func (m *Machine) setCloneAside(names []string) (clone bool, err error) {
 	fs, aside := m.FS, m.path(cloneDataDir)
 	nextKey := path.Join(m.Dir, nextKeyDir, identity.File)

@@ -68,8 +68,8 @@ func (m *Manager) checkQuorumWithout(ctx context.Context, node uint64) error {
 	return err
 }
 
-// majorityWithout reports whether the online nodes other than the given one are a majority both of
-// the configured voters and of raft's current voters. The two sets differ briefly after a
+// majorityWithout reports whether a quorum would remain online without the given node. It checks
+// both the configured voters and raft's current voters. The two sets differ briefly after a
 // reconfiguration, and a new leader may not have applied the last reconfiguration yet.
 func majorityWithout(c quorum.Config, status ensemble.Cluster, node uint64) bool {
 	configuredOnline, votersOnline, voters := 0, 0, 0

@@ -25,8 +25,8 @@ var (
 
 // Joining is the request body of POST /cluster/join.
 type Joining struct {
-	Address string `json:"address"` // of any member of the cluster
-	Port    int    `json:"port"`    // on which this node will listen for other nodes
+	Address string `json:"address"` // the address of any member of the cluster
+	Port    int    `json:"port"`    // the port on which this node will listen for other nodes
 	Listen  string `json:"listen,omitempty"`
 	Secret  string `json:"secret"`
 }

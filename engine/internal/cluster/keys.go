@@ -28,18 +28,19 @@ const (
 	keyRevoked = "gone"
 )
 
-// keyring passes the keys in the tree to the link. After the subscription starts, only the
-// ensemble's goroutine uses it.
+// keyring passes the nodes' public keys from the replicated tree to the link between nodes. After
+// the subscription starts, only the ensemble's goroutine uses it.
 type keyring struct {
 	link    Link
 	current link.Keys
-	// initial are the keys that the node received when it joined or bootstrapped its cluster. They
-	// apply until the tree requires TLS, so that the link never accepts plaintext in between.
+	// initial holds the keys that the node received when it joined or bootstrapped its cluster.
+	// They apply until the replicated tree marks TLS as required, so that the link never accepts
+	// plaintext in the meantime.
 	initial link.Keys
 	tlsOnly bool // the tree requires TLS
 }
 
-// apply is the subscription to keysPath.
+// apply updates the link's keys when the znodes under keysPath change.
 func (k *keyring) apply(b ensemble.Batch) {
 	if len(b.Changes) == 0 {
 		k.link.SetKeys(k.current) // the node has no tree yet
@@ -88,9 +89,9 @@ func keysOf(p formation.Place) link.Keys {
 	return k
 }
 
-// persistKeys makes the ensemble keep a copy of the nodes' keys next to its log. It loads that copy
-// if corruption has left this node without a tree, because the node must still authenticate the
-// nodes that repair it.
+// persistKeys makes the ensemble keep a copy of the nodes' public keys next to its raft log. The
+// copy is loaded if corruption has destroyed this node's znodes, because the node must still
+// authenticate the nodes that repair it.
 func (m *Manager) persistKeys() error {
 	var saved *link.Keys
 	if b := m.ensemble.KeptKeys(); b != nil {
@@ -132,8 +133,8 @@ func (m *Manager) PublishKey() {
 	})
 }
 
-// MayStoreSecrets returns an error if some member has not published a key. Such a member may run
-// the first release, which shows secret znodes to ZooKeeper clients.
+// MayStoreSecrets returns an error if some member has not published a key. Such a member may be
+// running cairn's first release, which exposes secret znodes to ZooKeeper clients.
 func (m *Manager) MayStoreSecrets() error {
 	if m.cfg.Ensemble == nil {
 		return nil

@@ -69,9 +69,13 @@ type Deps struct {
 // Manager admits nodes to the cluster and evicts them, and keeps the link informed of the members'
 // keys and addresses.
 //
-// It starts in three steps. New comes before the ensemble opens, because opening it already calls
-// SetServers and SetEnsembleID. Attach comes right after the ensemble has opened. Serve comes
-// before the link starts. After that, the methods may be called from any goroutine.
+// It starts in three steps:
+//
+//  1. Call New before opening the ensemble, which calls SetServers and SetEnsembleID.
+//  2. Call Attach right after the ensemble has opened.
+//  3. Call Serve before the link starts.
+//
+// After that, the methods may be called from any goroutine.
 type Manager struct {
 	cfg  Config
 	deps Deps
@@ -137,7 +141,7 @@ func (m *Manager) Attach(e *ensemble.Ensemble) error {
 }
 
 // Serve registers the handler for requests that are authenticated by the join secret. Such requests
-// can also create users in a. Serve requires a link.
+// can also create users in the given Accounts. Deps.Link must not be nil.
 func (m *Manager) Serve(a *accounts.Accounts) error {
 	m.accounts = a
 	if err := m.persistKeys(); err != nil {
@@ -189,14 +193,14 @@ func (m *Manager) EnsembleID() string {
 // RestartNeeded reports whether the node must be reopened to apply a new cluster.json.
 func (m *Manager) RestartNeeded() bool { return m.restartNeeded.Load() }
 
-// ownServer returns this node's line in the configuration that it started with.
+// ownServer returns this node's server.N entry in the configuration that it started with.
 func (m *Manager) ownServer() quorum.Server {
 	own, _ := m.cfg.Ensemble.Servers.Server(int64(m.cfg.NodeID))
 	return own
 }
 
-// updatePlace changes cluster.json. The end of a bootstrap and the detection of a cloned disk run on
-// different goroutines.
+// updatePlace applies a change to cluster.json. It takes a lock because its callers,
+// FinishBootstrap and checkClone, run on different goroutines.
 func (m *Manager) updatePlace(change func(*formation.Place)) error {
 	m.placeMu.Lock()
 	defer m.placeMu.Unlock()

@@ -82,8 +82,8 @@ func (m *Manager) storedSecret() (s identity.Secret, ok bool) {
 	return s, err == nil
 }
 
-// cacheSecret is the subscription to secretPath. A node that the cluster rejects has no leader, so
-// it can no longer read the secret from the tree.
+// cacheSecret remembers the join secret whenever its znode changes. The cached value is needed when
+// the cluster rejects this node, which then has no leader and cannot read the znode.
 func (m *Manager) cacheSecret(b ensemble.Batch) {
 	for _, c := range b.Changes {
 		if s, err := identity.ParseSecret(string(c.Data)); err == nil {

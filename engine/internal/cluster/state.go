@@ -33,15 +33,15 @@ const deletingSuffix = ".gone"
 // Dial opens a network connection, like net.Dialer.DialContext.
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-// Machine is what a node needs to enter a cluster: its data directory and a way to reach other
-// nodes. The caller must hold the lock on the data directory.
+// Machine holds what a node needs to bootstrap or join a cluster: its data directory and a way to
+// reach other nodes. The caller must hold the lock on the data directory.
 type Machine struct {
 	// Dir is the data directory, and Files manages the checksummed files in it.
 	Dir   string
 	Files *smallfile.Dir
 	// EnsembleDir is the name of the ensemble's directory in Dir. DataNames are the names of the
 	// other entries that belong to the node's current identity. A node deletes all of these when it
-	// enters a cluster.
+	// joins or bootstraps a cluster.
 	EnsembleDir string
 	DataNames   []string
 	// Version is the version of this binary, as reported to other nodes.
@@ -60,7 +60,7 @@ type State struct {
 }
 
 // Load reads cluster.json. On the first start after joining a cluster, it deletes the data that the
-// node held as a standalone node. It calls inUse before that: if clients have stored anything, Load
+// node held as a standalone node. However, if inUse reports that clients have stored anything, Load
 // keeps the data, deletes cluster.json instead, and returns the zero State.
 func (m *Machine) Load(inUse func() (bool, error)) (State, error) {
 	b, err := StateFile.Read(m.FS, m.Dir)

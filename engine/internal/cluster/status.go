@@ -7,7 +7,8 @@ import (
 	"cairn/engine/ensemble"
 )
 
-// TroubleRejected is the Trouble in the status of a node whose key all other nodes reject.
+// TroubleRejected is the status message (ensemble.Cluster.Trouble) of a node whose key is rejected
+// by all other nodes.
 const TroubleRejected = "the other nodes reject this node's key, because it was removed or evicted. To add it again, " +
 	"stop it, give it an empty data directory, and run `cairn join`"
 

@@ -1,12 +1,12 @@
 // Package damage describes corruption that a node has found in its own files. The components that
 // own the files produce reports; the scrub, the doctor and the metrics consume them.
 //
-// It is vocabulary: no I/O, no clock, no goroutine.
+// The package only defines shared types. It does no I/O, reads no clock and starts no goroutine.
 package damage
 
 import "strings"
 
-// State says what became of a corrupt file.
+// State is the repair status of a corrupt file.
 type State string
 
 // The states of a Report.
@@ -23,7 +23,7 @@ const (
 	Unrepairable State = "unrepairable"
 )
 
-// Report is one corrupt file.
+// Report describes one corrupt file.
 type Report struct {
 	// Partition is "topic-number" if the file belongs to a Kafka partition.
 	Partition string `json:"partition,omitempty"`
@@ -46,13 +46,13 @@ func (r Report) Subject() string {
 	return r.Path
 }
 
-// Topic is that of Partition, or empty.
+// Topic returns the topic name in Partition, or "" if the file belongs to no partition.
 func (r Report) Topic() string { return r.Partition[:max(strings.LastIndexByte(r.Partition, '-'), 0)] }
 
-// Repaired reports whether the file is whole again and nothing was lost.
+// Repaired reports whether the file was repaired without data loss.
 func (r Report) Repaired() bool { return r.State == Repaired }
 
-// Repairing reports whether the outcome is still open.
+// Repairing reports whether the repair is still in progress.
 func (r Report) Repairing() bool { return r.State == Repairing }
 
 // Result is the outcome of verifying a set of files once.

@@ -15,7 +15,7 @@ type History struct {
 	reports []Report
 }
 
-// Add records reports. Each replaces an earlier report of the same file.
+// Add stores reports. Each replaces any earlier report about the same file.
 func (h *History) Add(reports ...Report) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

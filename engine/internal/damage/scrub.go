@@ -2,12 +2,12 @@ package damage
 
 import "time"
 
-// ScrubRequest asks for a pass of the scrub now.
+// ScrubRequest asks a node to start a scrub (a verification of its files) immediately.
 type ScrubRequest struct {
 	// Topic limits the pass to one topic's partitions. Empty means all files.
 	Topic string `json:"topic,omitempty"`
-	// AcceptLoss, which needs a Topic, verifies nothing. It ends the repairs that wait for a good
-	// copy by giving the records up, and acknowledges the topic's losses.
+	// AcceptLoss requests no verification. Instead, repairs that are waiting for a good copy
+	// discard the damaged records, and the topic's data losses are acknowledged. It requires Topic.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 
@@ -16,12 +16,13 @@ type ScrubStatus struct {
 	Node int32 `json:"node"`
 	// Error says why the node has not answered, or has refused the request. Nothing else is set then.
 	Error string `json:"error,omitempty"`
-	// Running says that a pass is under way, and Requested that an admin has asked for it.
+	// Running means that a scrub pass is in progress. Requested means that an admin started the
+	// pass.
 	Running   bool `json:"running"`
 	Requested bool `json:"requested"`
 	// Passes counts the requested passes that have ended since the node started.
 	Passes int `json:"passes"`
-	// Bytes of BytesTotal were verified by the present pass, or by the last one.
+	// Bytes is how much the current or most recent pass has verified, out of BytesTotal.
 	Bytes      int64 `json:"bytes"`
 	BytesTotal int64 `json:"bytes_total"`
 	// Skipped counts the partitions that the pass could not verify completely: they are offline, or
@@ -29,7 +30,8 @@ type ScrubStatus struct {
 	Skipped int `json:"skipped_partitions"`
 	// Completed is when the last pass over all files ended; zero if none has.
 	Completed time.Time `json:"completed,omitzero"`
-	// Damage is what is not repaired, then the latest repairs. Omitted counts those left out.
+	// Damage lists the unrepaired files, followed by the latest repairs. Omitted counts the reports
+	// that did not fit in the list.
 	Damage  []Report `json:"damage,omitempty"`
 	Omitted int      `json:"omitted,omitempty"`
 	// Accepted are the losses that the last request with AcceptLoss has acknowledged.

@@ -106,8 +106,9 @@ func (d *Directory) Listeners(ctx context.Context) Listeners {
 	return all
 }
 
-// zooKeeperListener takes the addresses of the other nodes from the ensemble's configuration, or
-// else from their own reports. It returns nil if this node has no ZooKeeper listener.
+// zooKeeperListener describes how clients reach ZooKeeper, or returns nil if this node has no
+// ZooKeeper listener. The other nodes' addresses come from the ensemble's configuration, or else
+// from those nodes' status reports.
 func (d *Directory) zooKeeperListener(ctx context.Context) *ZooKeeperListener {
 	zk := d.deps.ZooKeeper
 	if zk == nil {
@@ -116,7 +117,8 @@ func (d *Directory) zooKeeperListener(ctx context.Context) *ZooKeeperListener {
 	settings := zk.TLS()
 	l := &ZooKeeperListener{TLS: settings.Unified, OwnKeys: settings.Key.Path != ""}
 	if at := zk.SecureAddr(); at != nil {
-		// The configuration has only the plaintext ports of the other nodes, so they are left out.
+		// List only this node: the ensemble's configuration does not include the other nodes' TLS
+		// ports.
 		l.TLS, l.Servers = true, []string{d.advertised(at, "", 0)}
 		return l
 	}

@@ -22,12 +22,13 @@ const (
 	TextLogin   = "login"   // Kafka's security protocol, unless it is PLAINTEXT
 	TextCluster = "cluster" // the first ClusterDigits digits of the ensemble ID
 
-	// ClusterDigits is long enough to distinguish the clusters on one network.
+	// ClusterDigits is how many digits of the ensemble ID are announced: enough to distinguish the
+	// clusters on one network.
 	ClusterDigits = 8
 )
 
-// BootstrapAnnouncements returns the announcements of a node that has no cluster yet, and listens
-// for other nodes on the given port.
+// BootstrapAnnouncements returns the mDNS announcements of a node that has no cluster yet. port is
+// where that node listens for other nodes.
 func BootstrapAnnouncements(name string, port int, s identity.Secret) []discovery.Service {
 	return []discovery.Service{{Kind: ServiceNode, Instance: name, Port: port, Text: map[string]string{TextJoin: s.Mark()}}}
 }

@@ -62,8 +62,8 @@ func (r *Reporter) Facts() *doctor.Facts {
 	return f
 }
 
-// markAuthenticated renames a listener with the prefix by which doctor recognises that it requires a
-// login.
+// markAuthenticated adds a prefix to a listener's name, which tells `cairn doctor` that the
+// listener requires a login.
 func markAuthenticated(listeners map[string]net.Addr, name string) {
 	if at := listeners[name]; at != nil {
 		delete(listeners, name)

@@ -68,12 +68,13 @@ type Deps struct {
 	Addresses func() map[string]net.Addr
 	// ClockSynchronised reports whether the wall clock is synchronised or trusted by the operator.
 	ClockSynchronised func() bool
-	// ClockPlausible reports whether this binary could be running at the given time.
+	// ClockPlausible reports whether a wall-clock time is plausible, given when this binary was
+	// built.
 	ClockPlausible func(time.Time) bool
 	// Request sends a request to HandlePeerRequest on another node. It is nil on a standalone node.
 	Request func(node uint64, request []byte) ([]byte, error)
 
-	// Metrics write additional metrics in the Prometheus text format.
+	// Metrics are functions that write additional metrics in the Prometheus text format.
 	Metrics []func(io.Writer)
 	// Facts provide additional input for `cairn doctor`.
 	Facts []FactSource

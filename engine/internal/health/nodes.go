@@ -23,7 +23,8 @@ type Condition struct {
 	Clock time.Time `json:"clock"`
 	// KeptClock means that the clock is synchronised or trusted by the operator.
 	KeptClock bool `json:"clock_kept"`
-	// AheadMs is how far the clock is ahead of that of the node that served the HTTP request.
+	// AheadMs is how many milliseconds this node's clock is ahead of the clock of the node that
+	// served the HTTP request.
 	AheadMs int64 `json:"clock_ahead_ms"`
 	// DiskUsed is the usage of the node's fullest disk, in percent.
 	DiskUsed int `json:"disk_used_percent"`

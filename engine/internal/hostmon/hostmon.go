@@ -23,7 +23,8 @@ const (
 	// sampleInterval is the time between periodic samples. Each reads about a dozen small kernel
 	// files.
 	sampleInterval = time.Minute
-	// firstSampleDelay keeps the first sample, which takes a few milliseconds, out of the startup.
+	// firstSampleDelay postpones the first sample, which takes a few milliseconds, until after
+	// startup.
 	firstSampleDelay = time.Second
 	// disksInterval is how often the list of disks and their wear is refreshed.
 	disksInterval = time.Hour
@@ -42,8 +43,8 @@ type Deps struct {
 	Observer *observe.Observer
 	// Dirs returns the directories in which the node stores data, with the data directory first.
 	Dirs func() []string
-	// DataFlushTime returns the flush latency of the data directory's device, and LogFlushTime that
-	// of the device of any other directory.
+	// DataFlushTime returns the fsync latency of the data directory's disk. LogFlushTime returns
+	// the fsync latency of the given device, and is used for all other directories.
 	DataFlushTime func() time.Duration
 	LogFlushTime  func(device uint64) time.Duration
 	// Throttle is called after each periodic sample. It must not call the Monitor.

@@ -29,7 +29,8 @@ import (
 
 // Routes that exist only on the Unix socket.
 const (
-	// Path responds with a Nearby.
+	// Path is the route that tells a local program whether the TCP ports require a login (see
+	// Nearby).
 	Path = "/local"
 	// KafkaPath is followed by a node ID, or by 0 for this node.
 	KafkaPath     = "/local/kafka/"
@@ -55,8 +56,8 @@ type Deps struct {
 	Log    *slog.Logger
 	// RequiresLogin reports whether the TCP ports require a login.
 	RequiresLogin func() bool
-	// ServeKafka and ServeZooKeeper serve a connection as an admin's. Each is nil if that protocol
-	// is disabled.
+	// ServeKafka and ServeZooKeeper serve a connection with admin privileges. Each is nil if that
+	// protocol is disabled.
 	ServeKafka, ServeZooKeeper func(net.Conn)
 	// DialKafka connects to the broker of another node. It is nil on a standalone node.
 	DialKafka func(node uint64) (net.Conn, error)

@@ -18,19 +18,20 @@ type openTxn struct {
 	epoch           int16
 }
 
-// openTxns follows the transactions of a log while its batches are read in order. Unlike
-// partition.Producers it keeps nothing of other producers, however many there were.
+// openTxns tracks the open transactions of a log while its batches are read in order. Unlike
+// partition.Producers, it uses no memory for producers without an open transaction.
 type openTxns struct{ byProducer map[int64]openTxn }
 
 func newOpenTxns() *openTxns { return &openTxns{map[int64]openTxn{}} }
 
-// list are the open transactions, oldest first.
+// list returns the open transactions, oldest first.
 func (o *openTxns) list() []openTxn {
 	return slices.SortedFunc(maps.Values(o.byProducer), func(a, b openTxn) int { return cmp.Compare(a.first, b.first) })
 }
 
-// observe takes the next batch. whole is needed of control batches only. If the batch aborts a
-// transaction, it returns the row for the transaction index.
+// observe updates the open transactions with the next batch. The batch's bytes (whole) are needed
+// only for control batches. If the batch aborts a transaction, observe returns the entry for the
+// transaction index.
 func (o *openTxns) observe(h *batch.Header, whole []byte) (row seglog.AbortedTxn, aborted bool) {
 	t, open := o.byProducer[h.ProducerID]
 	if !h.Attributes.Control() {
@@ -54,7 +55,7 @@ func (o *openTxns) observe(h *batch.Header, whole []byte) (row seglog.AbortedTxn
 	return row, true
 }
 
-// observePiece is observe for a verified batch in a file.
+// observePiece calls observe for a verified batch that is stored in a file.
 func (o *openTxns) observePiece(p seglog.Piece, file io.ReaderAt) (row seglog.AbortedTxn, aborted bool, err error) {
 	var whole []byte
 	if p.Header.Attributes.Control() && p.Size <= restoreBytesMax {
@@ -67,8 +68,8 @@ func (o *openTxns) observePiece(p seglog.Piece, file io.ReaderAt) (row seglog.Ab
 	return row, aborted, nil
 }
 
-// openBefore are the transactions that are open where segment i begins: by the nearest snapshot of
-// producers, and the segments after it.
+// openBefore returns the transactions that are open at the start of segment i. It loads the nearest
+// earlier producer snapshot and replays the segments from there.
 func (r *repair) openBefore(i int) (*openTxns, error) {
 	open, segments, from := newOpenTxns(), r.salvage.Segments(), i
 	for ; from >= 0; from-- {
@@ -91,8 +92,8 @@ func (r *repair) openBefore(i int) (*openTxns, error) {
 	return open, nil
 }
 
-// walkAborted reads segment i and passes on the transactions that are aborted in it. A hole is
-// ErrCorrupt.
+// walkAborted reads segment i and calls add for each transaction that is aborted in it. It returns
+// ErrCorrupt if the segment is damaged.
 func walkAborted(s *seglog.Salvage, i int, open *openTxns, stop <-chan struct{}, add func(seglog.AbortedTxn) error) error {
 	return s.Survey(i, func(p seglog.Piece, file io.ReaderAt) error {
 		if p.Torn {

@@ -10,13 +10,13 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// missing are offsets of which no source has a verified copy.
+// missing is a range of offsets of which no replica has supplied a verified copy.
 type missing struct {
 	span
 	unreachable       []int32 // replicas that could not be asked
 	leaderUnsupported bool
-	// obsolete says that nothing is lost with them: they were deleted, or a later leader was
-	// elected without them.
+	// obsolete means that these offsets do not count as data loss: they were already deleted, or a
+	// later leader was elected without them.
 	obsolete bool
 }
 
@@ -27,7 +27,7 @@ type filling struct {
 	// ours reports whether a source's batch belongs to this replica's history. Two batches with the
 	// same offset and leader epoch were written by the same leader, and so were all before them.
 	ours func(source int32, h *batch.Header) bool
-	// epoch is the highest leader epoch that the range may have had.
+	// epoch is the highest leader epoch that a batch in the range may have had.
 	epoch int32
 	start int64 // this replica's log start offset
 	stop  <-chan struct{}
@@ -38,15 +38,16 @@ type filling struct {
 	// accounted lists the sources that had batches in the range, or had compacted a part of it away.
 	accounted []int32
 
-	misfits bool            // a source had batches that could not be taken
+	misfits bool            // a source had batches that do not match this replica's log
 	failed  map[int32]error // sources that are not asked again
-	cleaned map[int32]int64 // what each has said of its compaction
+	cleaned map[int32]int64 // compaction progress (Intact.Cleaned) that each source has reported
 }
 
 // errChanged means that a source was compacted while it was being read.
 var errChanged = errors.New("another replica's log changed during the repair")
 
-// run calls onBatch and onMissing in the order of the offsets.
+// run walks the range in offset order. It calls onBatch for each batch found, and onMissing for
+// each gap.
 func (f *filling) run() error {
 	f.failed = map[int32]error{}
 	if f.cleaned == nil {
@@ -65,8 +66,8 @@ func (f *filling) run() error {
 	return nil
 }
 
-// step takes what the first source has that has anything at an offset, and returns the offset after
-// it.
+// step copies batches from the first source that has data at the given offset, or reports a gap if
+// no source has any. It returns the offset at which to continue.
 func (f *filling) step(at int64) (int64, error) {
 	m := missing{span: span{at, f.to}}
 	deleted := f.start
@@ -82,7 +83,7 @@ func (f *filling) step(at int64) (int64, error) {
 			}
 			continue
 		}
-		// A later source stands in only up to m.to, where an earlier one has batches again.
+		// Use a fallback source only up to m.to, where a preferred source has batches again.
 		next, foreign := min(f.compactedAway(source.ID, at, got), m.to), false
 		if next <= at {
 			if next, foreign, err = f.take(source.ID, at, m.to, got.Batches); err != nil {
@@ -108,8 +109,9 @@ func (f *filling) step(at int64) (int64, error) {
 	return m.to, f.onMissing(m)
 }
 
-// compactedAway is the offset up to which a source shares this replica's history from at on, and has
-// no batches because compaction has removed them. Its next batch may be of any later epoch.
+// compactedAway returns the end of the gap that compaction has left in a source's log at the given
+// offset, as far as the source shares this replica's history. The source's next batch may belong to
+// any later epoch.
 func (f *filling) compactedAway(source int32, at int64, got seglog.Intact) int64 {
 	first, err := batch.Parse(got.Batches)
 	if err != nil || got.Epoch < 0 || !f.ours(source, &batch.Header{BaseOffset: at, LeaderEpoch: got.Epoch}) {
@@ -118,7 +120,8 @@ func (f *filling) compactedAway(source int32, at int64, got seglog.Intact) int64
 	return min(first.BaseOffset, got.EpochEnd, f.to)
 }
 
-// read asks a source, and verifies its response: it has crossed a network and another node's memory.
+// read fetches batches from a source and verifies their checksums, because the network or the other
+// node's memory may have corrupted them.
 func (f *filling) read(source Peer, at int64) (seglog.Intact, error) {
 	if err := f.failed[source.ID]; err != nil {
 		return seglog.Intact{}, err
@@ -151,9 +154,10 @@ func verify(batches []byte) error {
 	return s.Err()
 }
 
-// take passes on the batches that begin between at and end and fit the range. It returns the offset
-// up to which the source has accounted for the range. A batch beyond end shows that compaction has
-// removed the rest. foreign says that the source has a batch of another history there.
+// take calls onBatch for the source's batches that begin in [at, end) and lie within the range
+// being filled. next is the offset up to which the source has covered the range; a batch beyond end
+// shows that compaction has removed the remaining offsets. foreign means that the source's log has
+// diverged from this replica's log.
 func (f *filling) take(source int32, at, end int64, batches []byte) (next int64, foreign bool, err error) {
 	for s := batch.Scan(batches); at < end && s.Next(); {
 		h := s.Header()
@@ -173,7 +177,7 @@ func (f *filling) take(source int32, at, end int64, batches []byte) (next int64,
 	return at, false, nil
 }
 
-// filling prepares the collection of a hole's batches from the other replicas.
+// filling returns a collector that fetches the batches of a damaged region from the other replicas.
 func (r *repair) filling(h *hole) *filling {
 	ours := func(_ int32, b *batch.Header) bool {
 		if want := r.salvage.EpochFor(b.LastOffset()); want >= 0 {
@@ -190,7 +194,7 @@ func (r *repair) filling(h *hole) *filling {
 // self is the source id of this replica's own intact batches.
 const self = math.MinInt32
 
-// readBytesMax is how much of its own log a repair reads at a time.
+// readBytesMax is how many bytes a repair reads from the local log at a time.
 const readBytesMax = 256 << 10
 
 func (r *repair) readOwn(offset int64) (seglog.Intact, error) {

@@ -11,18 +11,18 @@ import (
 	"cairn/engine/internal/bitflip"
 )
 
-// hole is a damaged part of a segment, and how it is to be filled.
+// hole describes a damaged region of a segment, and where its replacement batches come from.
 type hole struct {
 	seglog.Piece
 	epoch int32 // the leader epoch that its last batch most likely had
-	// producer is the producer id in its first header, which may be garbage.
+	// producer is the producer id in the region's first batch header. It may itself be corrupt.
 	producer int64
-	// restored is the batch made from the hole's own bytes, if that is how it is filled.
+	// restored is the batch that was reconstructed from the damaged bytes themselves, or nil.
 	restored []byte
-	sources  []int32 // replicas that have its batches, or have compacted them away
-	bytes    int64   // of those batches
+	sources  []int32 // replicas that have the region's batches, or have removed them by compaction
+	bytes    int64   // total size of the batches that those replicas have
 	missing  []missing
-	// noMarker says that the hole is known not to have held a transaction marker.
+	// noMarker means that the damaged region is known not to have held a transaction marker.
 	noMarker bool
 }
 
@@ -38,20 +38,22 @@ const (
 const (
 	// markerSize is the length in bytes of a batch with a transaction marker.
 	markerSize = 78
-	// restoreBytesMax bounds the holes that are read into memory.
+	// restoreBytesMax is the size of the largest damaged region that is read into memory.
 	restoreBytesMax = 16 << 20
-	// correctBytesMax bounds the batches of a coordinator in which a flipped bit is corrected. Other
-	// damage passes for one flipped bit once in 30,000 cases at this size.
+	// correctBytesMax is the size of the largest batch of an internal topic in which a flipped bit
+	// is corrected. At this size, other damage is mistaken for a single flipped bit once in 30,000
+	// cases.
 	correctBytesMax = 16 << 10
 )
 
-// resolve finds out, without writing anything, where the batches of a hole come from.
+// resolve determines where the replacement batches for a damaged region will come from. It writes
+// nothing.
 func (r *repair) resolve(p seglog.Piece, file io.ReaderAt) (*hole, error) {
 	var raw []byte
 	if p.Size >= batch.HeaderSize && p.Size <= restoreBytesMax {
 		raw = make([]byte, p.Size)
 		if _, err := file.ReadAt(raw, p.Position); err != nil {
-			raw = nil // the file is shorter than it was
+			raw = nil // the file has shrunk since it was scanned
 		}
 	}
 	h := &hole{Piece: p, epoch: likelyEpoch(p, r.salvage.EpochFor(p.To-1), raw)}
@@ -62,7 +64,8 @@ func (r *repair) resolve(p seglog.Piece, file io.ReaderAt) (*hole, error) {
 		return h, err
 	}
 	h.sources = f.accounted
-	// Without a known epoch, or from the middle of a batch, the other replicas' batches do not fit.
+	// The other replicas' batches cannot be matched to a missing segment if its leader epoch is
+	// unknown, or if it starts in the middle of one of their batches.
 	if p.Size == 0 && f.misfits && len(h.missing) > 0 && !r.AcceptLoss {
 		return h, fmt.Errorf("%w: the segment from offset %d is missing, and the other replicas' batches cannot be matched to it", ErrNotRepairable, p.From)
 	}
@@ -72,15 +75,19 @@ func (r *repair) resolve(p seglog.Piece, file io.ReaderAt) (*hole, error) {
 	return h, nil
 }
 
-// likelyEpoch is the leader epoch of a hole: by the checkpoint, by its neighbours if they agree, by
-// its own header if that lies between them, and otherwise the one before.
+// likelyEpoch estimates the leader epoch of a damaged region. In order of preference, it uses:
+//
+//  1. the leader epoch checkpoint;
+//  2. the epoch of the neighbouring batches, if they agree;
+//  3. the epoch in the damaged header, if it lies between the neighbours' epochs;
+//  4. the epoch of the preceding batch.
 func likelyEpoch(p seglog.Piece, known int32, raw []byte) int32 {
 	if known >= 0 {
 		return known
 	}
 	if raw != nil && p.EpochMin != p.EpochMax {
 		stated := int32(binary.BigEndian.Uint32(raw[epochPosition:]))
-		for bit := 32; bit >= 0; bit-- { // as it is, and then without one bit
+		for bit := 32; bit >= 0; bit-- { // try the stated epoch, then clear each bit in turn
 			if e := stated &^ (1 << bit); max(p.EpochMin, 0) <= e && e <= p.EpochMax {
 				return e
 			}
@@ -92,8 +99,9 @@ func likelyEpoch(p seglog.Piece, known int32, raw []byte) int32 {
 	return max(p.EpochMin, 0)
 }
 
-// examine looks at the hole's own bytes as one batch. It restores the batch if its CRC holds, or if
-// it is a marker or a coordinator's batch with one flipped bit. raw is changed.
+// examine tries to parse the damaged bytes as a single batch. It restores the batch if the CRC
+// matches. It also corrects a single flipped bit in a transaction marker or in a batch of an
+// internal topic. It modifies raw.
 func (h *hole) examine(raw []byte, internal bool) {
 	h.noMarker = h.Size > 0 && h.Size < markerSize
 	if raw == nil {
@@ -125,8 +133,9 @@ func (h *hole) examine(raw []byte, internal bool) {
 	}
 }
 
-// baseOffset places a batch of so many offsets in a range: where it fills the range, where its
-// header says, or at the only place that is one flipped bit away from that.
+// baseOffset determines the base offset of a restored batch, which must lie within the given range.
+// If the batch does not fill the range exactly, it uses the base offset stated in the header or,
+// failing that, the only valid offset that differs from the stated one by a single bit.
 func baseOffset(stated, offsets int64, in span) (int64, bool) {
 	fits := func(base int64) bool { return base >= in.from && base <= in.to-offsets }
 	switch {

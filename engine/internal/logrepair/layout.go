@@ -7,15 +7,15 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// holesMax bounds the holes of one segment that a repair keeps track of.
+// holesMax is the maximum number of damaged regions that a repair handles in one segment.
 const holesMax = 10_000
 
-// layout is what a survey found in one segment.
+// layout is the result of scanning one segment for damage.
 type layout struct {
 	holes   []*hole
-	fillers []span     // offsets that an earlier repair gave up
-	epochs  []epochEnd // of the intact batches, in order
-	end     int64      // offset after the last piece that is not torn
+	fillers []span     // offset ranges that an earlier repair declared lost
+	epochs  []epochEnd // leader epochs of the intact batches, in order
+	end     int64      // end offset of the segment, excluding a torn write at its tail
 	torn    bool
 }
 
@@ -25,7 +25,7 @@ type epochEnd struct {
 	end   int64
 }
 
-// survey verifies segment i and resolves its holes.
+// survey scans segment i for damaged regions and determines how each can be repaired.
 func (r *repair) survey(i int) (layout, error) {
 	l := layout{end: r.salvage.Segments()[i].Base}
 	err := r.salvage.Survey(i, func(p seglog.Piece, file io.ReaderAt) error {
@@ -37,7 +37,7 @@ func (r *repair) survey(i int) (layout, error) {
 			return stopped(r.Stop)
 		}
 		if len(l.holes) == holesMax {
-			return fmt.Errorf("%w: more than %d damaged places in one segment", ErrNotRepairable, holesMax)
+			return fmt.Errorf("%w: more than %d damaged regions in one segment", ErrNotRepairable, holesMax)
 		}
 		h, err := r.resolve(p, file)
 		l.holes = append(l.holes, h)
@@ -57,7 +57,8 @@ func (l *layout) addIntact(p seglog.Piece) {
 }
 
 // epochAt returns the leader epoch of the first intact batch that ends after an offset, or -1. It
-// serves for offsets beyond the recovery point, whose epochs the checkpoint does not have.
+// is needed for offsets beyond the recovery point, which the leader epoch checkpoint does not
+// cover.
 func (l *layout) epochAt(offset int64) int32 {
 	for _, e := range l.epochs {
 		if offset < e.end {

@@ -1,19 +1,21 @@
 // Package logrepair repairs the damaged log of one replica in place, from verified batches of the
-// other replicas. It replaces only what is damaged, so the replica's intact batches stay available
-// to others that are damaged elsewhere.
+// other replicas. It replaces only what is damaged, so the intact batches remain available for
+// repairing other replicas.
 //
 // A repair has these steps:
 //
-//  1. The damaged segment is surveyed: verified batches, and holes between them.
-//  2. Each hole is resolved. Its batches come from other replicas, or from its own bytes if the
-//     damage lies outside the CRC. If neither works and an unreachable replica may have a copy, the
-//     repair ends here and changes nothing.
-//  3. The segment is rewritten. Offsets that no replica has get a filler, and their damaged bytes
-//     are quarantined. Transactions whose marker may be among them are aborted.
+//  1. The segment is scanned for damaged regions ("holes") between verified batches.
+//  2. A replacement is found for each hole. Its batches come from other replicas, or from its own
+//     bytes if only fields outside the CRC are damaged. If neither works and an unreachable replica
+//     may have a copy, the repair ends here and changes nothing.
+//  3. The segment is rewritten. Offsets that no replica has are covered by an empty filler batch,
+//     and their damaged bytes are quarantined. Transactions whose marker may have been lost are
+//     aborted.
 //  4. Indexes are rebuilt from the log.
 //
-// The log is closed meanwhile. The package starts no goroutine: Repair blocks on the device and on
-// the other replicas. It must not know the catalog or who leads; its caller says so.
+// The log is closed during the repair. The package starts no goroutine: Repair blocks on the disk
+// and on the other replicas. It must not depend on the cluster metadata; the caller tells it which
+// replica is the leader.
 package logrepair
 
 import (
@@ -26,13 +28,14 @@ import (
 	"cairn/engine/internal/damage"
 )
 
-// Errors that callers and peers tell apart with errors.Is.
+// Errors that callers and Peer implementations match with errors.Is.
 var (
 	// ErrNoCopy is returned by Peer.Read if the replica has no log of the partition.
 	ErrNoCopy = errors.New("the replica has no log")
-	// ErrUnsupported is returned by Peer.Read if the replica runs a build that serves no repairs.
-	ErrUnsupported = errors.New("the replica does not serve repairs")
-	// ErrNotRepairable is returned by Repair for damage that it has no method for, such as a log
+	// ErrUnsupported is returned by Peer.Read if the replica's version of cairn does not support
+	// repair requests.
+	ErrUnsupported = errors.New("the replica's version of cairn does not support repair requests")
+	// ErrNotRepairable is returned by Repair for damage that it cannot handle, such as a log
 	// without segments.
 	ErrNotRepairable = errors.New("the log cannot be repaired in place")
 	// ErrStopped is returned by Repair once Request.Stop is closed.
@@ -42,10 +45,11 @@ var (
 // Peer is another replica of the partition.
 type Peer struct {
 	ID int32
-	// LeaderEpoch is the epoch in which it leads the partition, or -1.
+	// LeaderEpoch is the current leader epoch if this peer is the partition's leader, and -1
+	// otherwise.
 	LeaderEpoch int32
-	// Read is seglog's Integrity.ReadIntact on that replica. Any error but ErrNoCopy means that it may
-	// have a copy that cannot be read now.
+	// Read calls seglog.Integrity.ReadIntact on the peer. Any error except ErrNoCopy means that the
+	// peer may have a copy that cannot be read now.
 	Read func(offset int64) (seglog.Intact, error)
 }
 
@@ -58,30 +62,32 @@ type Request struct {
 	// File is the damaged file, as a seglog.CorruptionError names it.
 	File  string
 	Peers []Peer
-	// Internal marks a coordinator's topic. Its records are given up only with AcceptLoss.
+	// Internal marks the topic of a group or transaction coordinator. Its damaged records are
+	// discarded only if AcceptLoss is set.
 	Internal bool
-	// AcceptLoss gives up what no reachable replica has.
+	// AcceptLoss discards damaged records of which no reachable replica has a copy.
 	AcceptLoss bool
 	// Stop, if not nil, ends the repair early when it is closed.
 	Stop <-chan struct{}
 }
 
-// Outcome is what became of the damage.
+// Outcome is the result of a repair.
 type Outcome struct {
 	// State is Repaired, Lost, Waiting or Unrepairable. The last two leave the log as it was.
 	State  damage.State
 	Detail string
-	// WaitFor are the replicas that may have a good copy and could not be read.
+	// WaitFor lists the replicas that may have a good copy but could not be read.
 	WaitFor []int32
-	// LeaderUnsupported says that the leader is among them because it runs an older build.
+	// LeaderUnsupported means that the leader is in WaitFor because its version of cairn does not
+	// support repair requests.
 	LeaderUnsupported bool
-	// LostOffsets is how many offsets were given up.
+	// LostOffsets is the number of offsets whose records were discarded.
 	LostOffsets int64
 }
 
-// Repair repairs the file and what depends on it. An error leaves a log that a later repair can
-// continue with. It is one of this package's, or of seglog: ErrFull, ErrFailed, or ErrCorrupt about
-// another file that has to be repaired first.
+// Repair repairs the damaged file and the files derived from it. After an error, a later call can
+// resume the repair. It returns this package's errors, or seglog's ErrFull, ErrFailed or
+// ErrCorrupt. ErrCorrupt refers to another file that has to be repaired first.
 func Repair(req Request) (Outcome, error) {
 	s, err := req.Dir.Integrity.Salvage(req.Partition, req.Config)
 	if errors.Is(err, seglog.ErrNotExist) {
@@ -96,7 +102,7 @@ func Repair(req Request) (Outcome, error) {
 		return Outcome{}, err
 	}
 	if !ok {
-		return Outcome{}, fmt.Errorf("%w; it is copied whole once another replica leads and is in sync", ErrNotRepairable)
+		return Outcome{}, fmt.Errorf("%w; the whole log will be copied once another in-sync replica is the leader", ErrNotRepairable)
 	}
 	r := &repair{Request: req, salvage: s}
 	out := Outcome{State: damage.Repaired, Detail: "rebuilt from the log"}
@@ -127,7 +133,7 @@ func stopped(stop <-chan struct{}) error {
 	}
 }
 
-// segment verifies segment i and rewrites it if it has holes.
+// segment verifies segment i and rewrites it if it has damaged regions.
 func (r *repair) segment(i int) (Outcome, error) {
 	l, err := r.survey(i)
 	if err != nil {
@@ -145,7 +151,8 @@ func (r *repair) segment(i int) (Outcome, error) {
 	return r.splice(i, l.holes)
 }
 
-// blocked reports whether records would be lost that may not be given up yet.
+// blocked reports whether the repair must stop because it would discard records without permission:
+// an unreachable replica may have them, or they belong to an internal topic.
 func (r *repair) blocked(holes []*hole) (Outcome, bool) {
 	var out Outcome
 	var ranges []span
@@ -168,14 +175,14 @@ func (r *repair) blocked(holes []*hole) (Outcome, bool) {
 		out.Detail = fmt.Sprintf("no reachable replica has a good copy of %s; %s may have one", describe(ranges), nodes(out.WaitFor))
 	case r.Internal:
 		out.State = damage.Unrepairable
-		out.Detail = fmt.Sprintf("no replica has a good copy of %s, and a coordinator's records are not skipped automatically", describe(ranges))
+		out.Detail = fmt.Sprintf("no replica has a good copy of %s, and damaged records of an internal topic are never discarded automatically", describe(ranges))
 	default:
 		return Outcome{}, false
 	}
 	return out, true
 }
 
-// span is a range of offsets; to is exclusive.
+// span is the half-open offset range [from, to).
 type span struct{ from, to int64 }
 
 // listedMax is how many ranges a message lists.
@@ -196,14 +203,14 @@ func describe(ranges []span) string {
 	return strings.Join(parts, ", ")
 }
 
-// LossReport is the report of a recorded loss.
+// LossReport converts a recorded data loss to a damage report.
 func LossReport(tp seglog.TopicPartition, loss seglog.Loss) damage.Report {
 	return damage.Report{Partition: tp.String(), Path: loss.Path, Cause: "no replica had a good copy", State: damage.Lost, Detail: describeLoss(loss)}
 }
 
 func describeLoss(loss seglog.Loss) string {
 	if loss.Incomplete {
-		return fmt.Sprintf("lost records from offset %d on; the record of how many was destroyed later, and the node's log has it", loss.From)
+		return fmt.Sprintf("lost records from offset %d on; the stored end offset of this loss was itself damaged, so see the node's log output for the full range", loss.From)
 	}
 	text := "lost " + describe([]span{{loss.From, loss.To}})
 	for _, t := range loss.Aborted[:min(len(loss.Aborted), listedMax)] {

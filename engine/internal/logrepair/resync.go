@@ -11,15 +11,18 @@ import (
 	"cairn/engine/internal/damage"
 )
 
-// compactedDifferently reports whether other replicas account for offsets of the hole, but possibly
-// not with the batches that the hole had.
+// compactedDifferently reports whether other replicas cover offsets of the damaged region, but may
+// hold different batches there because they were compacted differently.
 func (h *hole) compactedDifferently() bool {
 	return h.restored == nil && h.bytes != h.Size && len(h.sources) > 0
 }
 
-// donor returns the first replica that accounted for a hole. Its Read fails with errChanged where
-// this replica's batches must not stand in: while the donor is unreachable, and beyond the donor's
-// end if this replica has compacted there and may have dropped a tombstone that the donor needs.
+// donor returns the replica to copy the log from: the first one that covered the damaged region h.
+// The returned Peer's Read fails with errChanged wherever falling back to local batches is unsafe:
+//
+//   - while the donor is unreachable;
+//   - beyond the donor's log end, if the local log is compacted there and may lack a tombstone for
+//     one of the donor's records.
 func (r *repair) donor(h *hole) (Peer, error) {
 	own, err := r.readOwn(h.From)
 	donor := r.Peers[slices.IndexFunc(r.Peers, func(p Peer) bool { return p.ID == h.sources[0] })]
@@ -37,12 +40,12 @@ func (r *repair) donor(h *hole) (Peer, error) {
 	return donor, err
 }
 
-// resync replaces all segments with the batches of the replica that accounted for a hole. Where
-// that donor is damaged or behind, this replica's own batches stay.
+// resync replaces all segments with the batches of a donor: the replica that covered the damaged
+// region h. Where the donor is damaged or behind, the local batches are kept.
 //
 // Each replica compacts independently. The donor may have dropped a tombstone or a marker whose
-// records are still here, or may have kept a record whose tombstone is gone here. Filling only the
-// hole would bring deleted or aborted records back.
+// records are still here, or may have kept a record whose tombstone is gone here. Replacing only
+// the damaged region would bring deleted or aborted records back.
 func (r *repair) resync(h *hole) (Outcome, error) {
 	donor, err := r.donor(h)
 	if err != nil {
@@ -79,7 +82,7 @@ func (r *repair) resync(h *hole) (Outcome, error) {
 	return out, err
 }
 
-// copySegment writes the batches that f collects in place of a segment.
+// copySegment writes a segment's replacement from the batches that f collects.
 func (s *splicing) copySegment(f *filling, l layout) error {
 	s.next = f.from
 	f.ours = func(source int32, b *batch.Header) bool {
@@ -88,7 +91,8 @@ func (s *splicing) copySegment(f *filling, l layout) error {
 		}
 		for _, h := range l.holes {
 			if h.From <= b.BaseOffset && b.BaseOffset < h.To {
-				return s.filling(h).ours(source, b) // it estimates an epoch that the log has not recorded
+				// compares with an estimated epoch if the log has recorded none
+				return s.filling(h).ours(source, b)
 			}
 		}
 		if epoch := s.salvage.EpochFor(b.LastOffset()); epoch >= 0 {
@@ -102,7 +106,7 @@ func (s *splicing) copySegment(f *filling, l layout) error {
 		return err
 	}
 	epoch := l.epochAt(f.to - 1)
-	if epoch < 0 { // the segment ends with a hole
+	if epoch < 0 { // the segment ends with a damaged region
 		epoch = s.epochAt(l.holes[len(l.holes)-1], f.to-1)
 	}
 	return s.write(appendEmpty(f.to, epoch))
@@ -134,8 +138,8 @@ func (s *splicing) copyMissing(m missing, l layout) error {
 	return fmt.Errorf("%w: the replicas' batches at %s do not match", ErrNotRepairable, describe([]span{m.span}))
 }
 
-// writeRestored writes the batch that was restored from a hole, if it lies in the missing offsets.
-// The hole's other offsets were removed by compaction.
+// writeRestored writes the batch that was reconstructed from the damaged region h, if the batch
+// lies within the given offset range. The region's other offsets were removed by compaction.
 func (s *splicing) writeRestored(h *hole, in span) error {
 	head, err := batch.Parse(h.restored)
 	if err != nil || !(span{head.BaseOffset, head.NextOffset()}).within(in) {

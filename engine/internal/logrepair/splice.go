@@ -14,16 +14,16 @@ import (
 	"cairn/engine/internal/damage"
 )
 
-// splicing rewrites a segment: its own verified batches, and those that fill its holes.
+// splicing rewrites a segment from its intact batches and the replacements for its damaged regions.
 type splicing struct {
 	*repair
 	out    io.Writer
-	index  int   // of the segment that is being written
+	index  int   // index of the segment that is being written
 	next   int64 // offset after the last batch written
 	open   *openTxns
 	losses []lostHole
-	// firstMarker is the offset of the first abort marker that the repair has made up. Snapshots of
-	// producers behind it may show its transaction as open.
+	// firstMarker is the offset of the first abort marker that the repair has generated. Producer
+	// snapshots after this offset may still show the aborted transaction as open.
 	firstMarker int64
 }
 
@@ -37,7 +37,7 @@ func (r *repair) splicing() *splicing {
 	return &splicing{repair: r, open: newOpenTxns(), firstMarker: math.MaxInt64}
 }
 
-// splice rewrites segment i, whose holes were resolved in this order.
+// splice rewrites segment i and replaces its damaged regions, which must be listed in file order.
 func (r *repair) splice(i int, holes []*hole) (Outcome, error) {
 	s := r.splicing()
 	if slices.ContainsFunc(holes, func(h *hole) bool { return len(h.missing) > 0 && !h.noMarker }) {
@@ -57,7 +57,7 @@ func (r *repair) splice(i int, holes []*hole) (Outcome, error) {
 			case p.Damage == nil:
 				return s.keep(p, file)
 			case len(left) == 0 || left[0].Position != p.Position || left[0].Size != p.Size:
-				return &seglog.CorruptionError{File: r.salvage.File(i), Position: p.Position, Err: p.Damage} // it is new
+				return &seglog.CorruptionError{File: r.salvage.File(i), Position: p.Position, Err: p.Damage} // damage that appeared after the scan
 			}
 			h := left[0]
 			left = left[1:]
@@ -67,8 +67,8 @@ func (r *repair) splice(i int, holes []*hole) (Outcome, error) {
 	return s.commit(holes, err)
 }
 
-// commit records the losses and replaces the rewritten segments, unless writing them failed with
-// err.
+// commit saves the data losses and replaces the old segments with the rewritten ones. err is the
+// result of writing them; if it is not nil, nothing is committed.
 func (s *splicing) commit(holes []*hole, err error) (Outcome, error) {
 	if errors.Is(err, errUndecided) {
 		return Outcome{State: damage.Unrepairable, Detail: err.Error()}, nil
@@ -110,8 +110,8 @@ func (s *splicing) write(whole []byte) error {
 	return err
 }
 
-// fill writes the batches of a hole. The other replicas are read again, so that no hole has to fit
-// in memory.
+// fill writes the replacement batches for a damaged region. It fetches them from the other replicas
+// again, so that they need not fit in memory.
 func (s *splicing) fill(h *hole) error {
 	if h.restored != nil {
 		return s.write(h.restored)
@@ -130,8 +130,9 @@ func (s *splicing) fill(h *hole) error {
 	if err := f.run(); err != nil {
 		return err
 	}
-	// Another replica may have responded this time, or the same one has compacted meanwhile. Its
-	// batches may lack a tombstone whose record is still here: see resync.
+	// A different size means that another replica responded this time, or that the same replica was
+	// compacted in the meantime. Its batches may lack a tombstone for a record that is still in the
+	// local log; see resync.
 	if s.Config.Compact && written != h.bytes {
 		return errChanged
 	}
@@ -141,8 +142,8 @@ func (s *splicing) fill(h *hole) error {
 	return s.write(appendEmpty(h.To, s.epochAt(h, h.To-1)))
 }
 
-// appendEmpty makes a batch without records at the last offset before end. A segment has to end
-// where the next one begins, also if compaction has removed its last records on another replica.
+// appendEmpty returns an empty batch at offset end-1. A segment must end where the next one begins,
+// even if its last records were compacted away on the replica that it is copied from.
 func appendEmpty(end int64, epoch int32) []byte {
 	return batch.AppendEmpty(nil, &batch.Header{
 		BaseOffset: end - 1, LeaderEpoch: epoch, MaxTimestamp: batch.NoTimestamp,
@@ -157,9 +158,9 @@ func (s *splicing) epochAt(h *hole, offset int64) int32 {
 	return h.epoch
 }
 
-// giveUp writes what stands for lost offsets: an abort marker for each transaction that may have
-// ended there, and a filler. Without the markers, a later commit of the same producer would expose
-// aborted records.
+// giveUp writes placeholders for lost offsets: an abort marker for each transaction that may have
+// ended there, and a filler batch for the remaining offsets. Without the markers, a later commit by
+// the same producer would expose aborted records.
 func (s *splicing) giveUp(h *hole, m missing) error {
 	loss := seglog.Loss{From: m.from, To: m.to}
 	at := m.from
@@ -194,13 +195,14 @@ func (s *splicing) giveUp(h *hole, m missing) error {
 	return s.write(seglog.AppendFiller(nil, max(at, m.to-math.MaxInt32), m.to, s.epochAt(h, m.to-1)))
 }
 
-// errUndecided ends a repair that cannot abort all transactions that may have been aborted.
-var errUndecided = errors.New("a transaction marker is lost, and the transaction index does not say whose it was")
+// errUndecided means that the repair cannot tell which open transactions the lost markers ended,
+// and has too few offsets to abort them all.
+var errUndecided = errors.New("a transaction marker is lost, and the transaction index does not show which transaction it ended")
 
-// doubtful are the transactions that get an abort marker in the missing offsets. There may be fewer
-// offsets than open transactions, but never fewer than lost markers. Those come first that the
-// transaction index shows as aborted there, and then those whose producer id is closest to what is
-// left of the header.
+// doubtful returns the transactions that get an abort marker in the missing offsets. There is room
+// for every lost marker, but possibly not for every open transaction. Transactions that the
+// transaction index shows as aborted in this range come first. The others are ordered by how
+// closely their producer id matches the id in the damaged header.
 func (s *splicing) doubtful(h *hole, m missing) ([]openTxn, error) {
 	rows, indexed := s.salvage.Aborted(m.from, m.to)
 	distance := map[int64]int{}
@@ -210,7 +212,8 @@ func (s *splicing) doubtful(h *hole, m missing) ([]openTxn, error) {
 		if i >= 0 {
 			distance[t.producer] = -1
 		}
-		return i >= 0 && rows[i].LastOffset >= m.to // its marker is intact
+		// the transaction's abort marker lies after the missing offsets
+		return i >= 0 && rows[i].LastOffset >= m.to
 	})
 	if int64(len(all)) > m.to-m.from && !indexed && !s.AcceptLoss {
 		return nil, errUndecided
@@ -239,7 +242,7 @@ func (s *splicing) outcome(holes []*hole) Outcome {
 	case len(sources) > 0:
 		out.Detail = "copied from " + nodes(slices.Compact(sources))
 	case slices.ContainsFunc(holes, func(h *hole) bool { return len(h.missing) > 0 }):
-		out.Detail = "dropped, because the other replicas have deleted or replaced these records"
+		out.Detail = "the damaged records were dropped, because the other replicas have deleted or replaced these records"
 	default:
 		out.Detail = "restored from the replica's own data"
 	}

@@ -15,23 +15,24 @@ import (
 // CatalogTree adapts the ensemble to catalog.Tree, the interface through which the broker uses the
 // replicated tree.
 //
-// Leadership callbacks are held back until Start. A controller that learned of its leadership
-// before its catalog had subscribed would plan on an empty catalog.
+// Leadership callbacks are delayed until Start. Otherwise the controller could become active before
+// the broker's metadata cache (the catalog) had subscribed, and would act on empty metadata.
 type CatalogTree struct {
 	e          *ensemble.Ensemble
 	leadership []func(catalog.Leadership) // callbacks that Start registers
-	// held are the completions of the multis in the batch that is being applied. The ensemble
-	// completes a write before it notifies subscribers. If the controller saw the completion before
-	// the catalog showed the change, it would respond to a client that cannot see the change yet,
-	// and it would plan the change again. Only the ensemble's goroutine uses this field.
+	// held are the callbacks of the multi operations in the batch that is being applied. They are
+	// delayed because the ensemble completes a write before it notifies subscribers. Without the
+	// delay, the controller would respond to a client before the metadata cache showed the change,
+	// and would then make the same change again. Only the ensemble's goroutine uses this field.
 	held []func()
 }
 
 // CatalogTree returns a new adapter for the broker.
 func (s *Store) CatalogTree() *CatalogTree { return &CatalogTree{e: s.ensemble} }
 
-// Start enables the leadership callbacks and the completion of multis. Call it once, after the
-// catalog has subscribed: subscribers are notified in the order in which they subscribed.
+// Start enables the leadership callbacks and the callbacks of Multi. Call it once, after the
+// metadata catalog has subscribed, because subscribers are notified in the order in which they
+// subscribed.
 func (t *CatalogTree) Start() {
 	_, _ = t.e.Subscribe(catalog.Root, func(ensemble.Batch) { t.release() }) // fails only if the ensemble has stopped
 	t.e.Leadership(func(l ensemble.Leadership) {
@@ -84,7 +85,7 @@ func (t *CatalogTree) Multi(ops []catalog.Op, done func([]catalog.OpResult, erro
 	})
 }
 
-// inCatalog reports whether a change is in the subtree that the catalog subscribes to.
+// inCatalog reports whether a change is in the subtree that holds the Kafka cluster metadata.
 func inCatalog(c znode.Change) bool {
 	return c.Path == catalog.Root || strings.HasPrefix(c.Path, catalog.Root+"/")
 }
@@ -147,8 +148,9 @@ func (t *CatalogTree) Register(r catalog.Registration, done func(error)) {
 	t.e.Register(ensemble.Registration{Ops: ops}, func(_ ensemble.Registered, err error) { done(treeError(err)) })
 }
 
-// treeErrors maps the ensemble's errors to the catalog's; the first match wins. ErrUncertain must
-// come first: it is joined with its cause, and the cause alone would mean that nothing was applied.
+// treeErrors maps the ensemble's errors to those of package catalog; the first match wins.
+// ErrUncertain must come first, because it is joined with its cause, and matching the cause would
+// wrongly report that nothing was applied.
 var treeErrors = []struct{ from, to error }{
 	{ensemble.ErrUncertain, catalog.ErrUncertain},
 	{ensemble.ErrNotLeader, catalog.ErrNotLeader},

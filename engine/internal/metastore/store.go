@@ -94,7 +94,7 @@ func (s *Store) WriteIdempotent(ctx context.Context, ops ...jute.Op) error {
 	return s.Retry(ctx, func() error { return s.Write(ctx, ops...) })
 }
 
-// Retry calls change again for as long as it fails with ensemble.ErrUncertain,
+// Retry calls the change function again for as long as it fails with ensemble.ErrUncertain,
 // ensemble.ErrNotLeader or ErrReconfigInProgress. It calls Sync before each retry.
 func (s *Store) Retry(ctx context.Context, change func() error) error {
 	for {

@@ -28,8 +28,8 @@ type Table struct {
 	changed chan struct{} // closed at the next change; nil if no writer is waiting
 }
 
-// Table returns the table at a path. It is empty until Subscribe is called. Put calls mayCreate
-// before it adds a key, and returns the error if there is one.
+// Table returns the table at a path. The table is empty until Subscribe is called. Put calls
+// mayCreate before it adds a key, and fails if mayCreate returns an error.
 func (s *Store) Table(path string, mayCreate func() error) *Table {
 	return &Table{store: s, path: path, mayCreate: mayCreate}
 }
@@ -128,9 +128,9 @@ func (t *Table) apply(b ensemble.Batch) {
 	}
 }
 
-// awaitChange waits until the cached entry differs from was, where nil stands for no entry. The
-// ensemble completes a write before it notifies subscribers, so without this wait a caller of Put
-// might not see its own write.
+// awaitChange waits until the cached entry differs from the previous entry (was), which is nil if
+// the key did not exist. The ensemble completes a write before it notifies subscribers, so without
+// this wait a caller of Put might not see its own write.
 func (t *Table) awaitChange(ctx context.Context, key string, was *access.Entry) error {
 	for {
 		t.mu.Lock()

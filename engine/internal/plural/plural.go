@@ -16,7 +16,8 @@ func Count[N integer](n N, noun string) string {
 	return fmt.Sprintf("%d %s", n, Choose(n, noun, of(noun)))
 }
 
-// Choose returns one if n is 1, and many otherwise. Use it for verbs and irregular nouns.
+// Choose returns the singular form (one) if n is 1, and the plural form (many) otherwise. Use it
+// for verbs and irregular nouns.
 func Choose[N integer](n N, one, many string) string {
 	if n == 1 {
 		return one

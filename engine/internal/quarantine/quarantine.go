@@ -1,7 +1,7 @@
-// Package quarantine keeps copies of corrupt files before a repair replaces them, for an admin to
-// inspect. Nothing reads the copies again.
+// Package quarantine saves copies of corrupt files before a repair replaces them, so that an admin
+// can inspect them. cairn never reads the copies.
 //
-// It starts no goroutine, and must not know the files' formats.
+// The package starts no goroutine, and must not depend on the files' formats.
 package quarantine
 
 import (
@@ -18,14 +18,15 @@ import (
 const (
 	// Dir is the name of the directory that holds the copies.
 	Dir = "quarantine"
-	// filesMax is how many copies one directory holds: a failing device must not fill itself.
+	// filesMax limits the copies in one directory, so that a failing disk does not fill up with
+	// them.
 	filesMax = 8
-	// spareFactor is how many times a file's size must be free for a copy to be made.
+	// A file is copied only if the free space is at least spareFactor times the file's size.
 	spareFactor = 4
 )
 
-// Copy copies a file to parent/quarantine/NUMBER-NAME and returns that path. It deletes the oldest
-// copies beyond eight. It returns vfs.ErrNoSpace if the device is short of space.
+// Copy copies a file to parent/quarantine/NUMBER-NAME and returns that path. It keeps only the
+// eight newest copies. It returns vfs.ErrNoSpace if the disk is short of space.
 func Copy(fs vfs.FS, parent, name string) (string, error) {
 	to, err := copyInto(fs, path.Join(parent, Dir), name)
 	if err != nil {
@@ -34,11 +35,12 @@ func Copy(fs vfs.FS, parent, name string) (string, error) {
 	return to, nil
 }
 
-// Describe makes a Copy and returns a clause about it for a report. A repair goes on without a copy.
+// Describe calls Copy and returns text for a damage report: where the copy is, or why copying
+// failed. A failed copy does not stop a repair.
 func Describe(fs vfs.FS, parent, name string) string {
 	to, err := Copy(fs, parent, name)
 	if err != nil {
-		return "the corrupt file could not be kept: " + err.Error()
+		return "the corrupt file could not be kept for inspection: " + err.Error()
 	}
 	return "the corrupt file is kept as " + to
 }

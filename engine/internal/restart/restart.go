@@ -32,7 +32,8 @@ import (
 const (
 	lockPath = "/cairn/restart"
 	lockTTL  = 5 * time.Minute
-	// safeTimeout limits the wait in step 2.
+	// safeTimeout limits how long the lock's holder waits for the cluster to be able to tolerate
+	// its restart.
 	safeTimeout  = 2 * time.Minute
 	pollInterval = time.Second
 	// electionGrace is how long the cluster must be without a leader before a node assumes that the
@@ -154,7 +155,7 @@ func inSync(s *catalog.Snapshot, broker int32) bool {
 	return true
 }
 
-// view is the input of one decision of a node that waits to restart.
+// view is the cluster state from which a waiting node decides whether it may restart.
 type view struct {
 	self    int32
 	holder  string // the content of the lock's znode; "" if the lock is free

@@ -14,15 +14,15 @@ import (
 	"cairn/engine/internal/damage"
 )
 
-// Question is the name under which brokers ask each other about their scrubs.
+// Question is the name of the inter-broker request that starts a scrub or queries its status.
 const Question = "scrub"
 
-// peerRequest asks a node for its Status, after it has started a pass if Start is set.
+// peerRequest asks a node for its Status. If Start is set, the node also starts a scrub pass.
 type peerRequest struct {
 	Start *Request `json:",omitempty"`
 }
 
-// Answer serves Question.
+// Answer returns the handler for scrub requests from other brokers.
 func (s *Scrubber) Answer() peer.Question {
 	return peer.Answer(func(_ int32, q peerRequest, done func(Status, error)) { done(s.serve(q), nil) })
 }
@@ -31,7 +31,7 @@ func (s *Scrubber) serve(q peerRequest) Status {
 	if q.Start == nil {
 		return s.Status()
 	}
-	before := s.Status() // the caller tells new repairs from old ones by it
+	before := s.Status() // lets the caller distinguish new repairs from earlier ones
 	if err := s.Start(*q.Start); err != nil {
 		return Status{Node: s.deps.Node, Error: err.Error()}
 	}
@@ -41,7 +41,7 @@ func (s *Scrubber) serve(q peerRequest) Status {
 
 // Cluster is the response to GET /scrub and POST /scrub/start.
 type Cluster struct {
-	Nodes []Status `json:"nodes"` // by number
+	Nodes []Status `json:"nodes"` // sorted by node id
 }
 
 // responseTime is how long another node may take to respond.
@@ -64,7 +64,7 @@ func (s *Scrubber) askAll(q peerRequest) Cluster {
 			}
 			peer.Ask(k.Peers, id, Question, q, func(status Status, err error) {
 				if errors.Is(err, kerr.UnsupportedVersion) {
-					err = errors.New("it runs an older version of cairn, which has no scrub")
+					err = errors.New("the node runs an older version of cairn, which has no scrub")
 				}
 				if status.Node = id; err != nil {
 					status = Status{Node: id, Error: err.Error()}
@@ -91,8 +91,8 @@ func (s *Scrubber) askAll(q peerRequest) Cluster {
 	return c
 }
 
-// StartCluster reads a Request from the body of an HTTP request, and begins a pass on all nodes.
-// The error is ErrInvalid.
+// StartCluster reads a Request from the body of an HTTP request, and starts a scrub pass on all
+// nodes. It returns ErrInvalid for a bad request.
 func (s *Scrubber) StartCluster(r *http.Request) (Cluster, error) {
 	var request Request
 	body := json.NewDecoder(r.Body)
@@ -106,10 +106,12 @@ func (s *Scrubber) StartCluster(r *http.Request) (Cluster, error) {
 	return s.askAll(peerRequest{Start: &request}), nil
 }
 
-// reportsBytesMax bounds a list of reports. A Status has two, and must fit one message on the link.
+// reportsBytesMax limits the JSON size of a list of reports. A Status has two such lists, and must
+// fit in one inter-node message.
 const reportsBytesMax = 28 << 10
 
-// mostUrgent keeps as many reports as fit: those that need attention, then the latest repairs.
+// mostUrgent returns as many reports as fit in reportsBytesMax: unrepaired files first, then the
+// latest repairs.
 func mostUrgent(all []damage.Report) (kept []damage.Report, omitted int) {
 	var repaired []damage.Report
 	for _, r := range all {
@@ -123,7 +125,7 @@ func mostUrgent(all []damage.Report) (kept []damage.Report, omitted int) {
 	kept = append(kept, repaired...)
 	size := 0
 	for i, r := range kept {
-		b, _ := json.Marshal(r) // strings and a number
+		b, _ := json.Marshal(r) // cannot fail: a report has only strings and a number
 		if size += len(b) + 1; size > reportsBytesMax {
 			return kept[:i], len(kept) - i
 		}

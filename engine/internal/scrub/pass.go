@@ -15,14 +15,16 @@ import (
 )
 
 const (
-	// stepBytes is how much is read without a pause. A flush may have to wait that long.
+	// stepBytes is how much the scrub reads between pauses. An fsync may have to wait for one such
+	// read.
 	stepBytes = 128 << 10
-	// filesBytes is what a partition's or a segment's small files count for in the rate.
+	// filesBytes is the size that the rate limit charges for the small files of a partition or
+	// segment.
 	filesBytes = 16 << 10
-	// restFactor is how many times as long as it has read a pass rests, whatever its rate allows:
-	// a slow or busy device is used a quarter of the time.
+	// restFactor is the minimum ratio of pause time to read time, regardless of the rate limit. It
+	// keeps the scrub from using a slow or busy disk for more than a quarter of the time.
 	restFactor = 3
-	// requestedSpeedup multiplies the rate of a pass that an admin waits for.
+	// requestedSpeedup multiplies the rate limit when an admin has requested the pass.
 	requestedSpeedup = 2
 	// pauseMin is the shortest pause that is worth a timer.
 	pauseMin = 2 * time.Millisecond
@@ -31,15 +33,15 @@ const (
 	repairsMax = 6
 )
 
-// pass is one run over the files.
+// pass is one run of the scrub over the node's files.
 type pass struct {
 	*Scrubber
 	plan      *schedule
 	request   Request
 	requested bool
-	stepped   time.Duration // when the present step began
-	owed      time.Duration // rest that was too short to take
-	saved     time.Duration // when the position was written
+	stepped   time.Duration // when the current read step began
+	owed      time.Duration // accumulated pause time that is still below pauseMin
+	saved     time.Duration // when the resume position was last saved
 }
 
 func newPass(s *Scrubber, plan *schedule, wanted *Request) *pass {
@@ -51,10 +53,10 @@ func newPass(s *Scrubber, plan *schedule, wanted *Request) *pass {
 	return p
 }
 
-// whole reports whether the pass covers all files, and so counts for the schedule.
+// whole reports whether the pass covers all files. Only such a pass updates the schedule.
 func (p *pass) whole() bool { return p.request.Topic == "" }
 
-// run returns an error only if ctx has ended.
+// run performs the pass. It returns an error only if ctx is done.
 func (p *pass) run(ctx context.Context) error {
 	if p.request.AcceptLoss {
 		return p.acceptLoss(ctx)
@@ -91,7 +93,7 @@ func (p *pass) save() {
 	}
 }
 
-// reached notes the first segment that is not verified yet.
+// reached advances the resume position to the given segment, which is the first unverified one.
 func (p *pass) reached(tp seglog.TopicPartition, offset int64) {
 	if !p.whole() {
 		return
@@ -102,7 +104,7 @@ func (p *pass) reached(tp seglog.TopicPartition, offset int64) {
 	}
 }
 
-// wait starts something and waits until it calls done.
+// wait calls start and blocks until the done callback is called or ctx is cancelled.
 func wait(ctx context.Context, start func(done func())) error {
 	over := make(chan struct{})
 	start(func() { close(over) })
@@ -123,7 +125,7 @@ func (p *pass) count(bytes int64) {
 	})
 }
 
-// pace rests after a step that has read so many bytes.
+// pace pauses after a read of the given size, to enforce the rate limit.
 func (p *pass) pace(ctx context.Context, bytes int64) error {
 	rate := float64(max(p.settings().BytesPerSecond, 1))
 	if p.requested {
@@ -143,10 +145,11 @@ func (p *pass) pace(ctx context.Context, bytes int64) error {
 	return ctx.Err()
 }
 
-// restMax bounds the rest for a step that took long because the machine stood still.
+// restMax limits the pause after a read that was slow only because the machine had stalled.
 const restMax = 10 * time.Second
 
-// rest is the pause after a step that took so long to read so many bytes, at a rate in bytes a second.
+// rest returns how long to pause after a read, given the read's duration and size, and the rate
+// limit in bytes per second.
 func rest(took time.Duration, bytes int64, rate float64) time.Duration {
 	return max(time.Duration(float64(bytes)/rate*float64(time.Second))-took, min(restFactor*took, restMax))
 }
@@ -164,7 +167,8 @@ func (p *pass) ownFiles(ctx context.Context) error {
 	return err
 }
 
-// partitions are the open partitions of the request from a position on, by name, and their size.
+// partitions returns the open partitions that the pass must verify, sorted by name and starting at
+// the given position. It also returns their total size.
 func (p *pass) partitions(from position) (list []seglog.TopicPartition, bytes int64) {
 	p.deps.Kafka.Topics.All(func(r *replica.Replica) {
 		tp := r.TopicPartition()
@@ -204,18 +208,18 @@ func (p *pass) logs(ctx context.Context, from position) error {
 		}
 		if err != nil && !errors.Is(err, topics.ErrUnknown) {
 			p.update(func(s *Status) { s.Skipped++ })
-			p.deps.Observer.Log.Warn("the scrub has not verified all of a partition", "topic", tp.Topic, "partition", tp.Partition, "error", err)
+			p.deps.Observer.Log.Warn("the scrub could not verify a partition completely", "topic", tp.Topic, "partition", tp.Partition, "error", err)
 		}
 	}
 	p.update(func(s *Status) { s.BytesTotal = s.Bytes })
 	return nil
 }
 
-// partition verifies a partition's small files, and its segments from an offset on. Damage that
-// stays does not end it; the first such error is returned.
+// partition verifies a partition's small files, and its segments from the given offset on. It
+// continues past damage that cannot be repaired, and returns the first such error.
 func (p *pass) partition(ctx context.Context, tp seglog.TopicPartition, offset int64) error {
 	p.reached(tp, offset)
-	end := int64(0) // of the log when the scrub came to it: a busy log must not hold the pass
+	end := int64(0) // initial log end offset; stopping there keeps a growing log from prolonging the pass
 	first := p.attempt(ctx, tp, func(v seglog.View) error {
 		end = v.EndOffset()
 		return p.smallFiles(ctx, tp, v)
@@ -237,8 +241,8 @@ func (p *pass) partition(ctx context.Context, tp seglog.TopicPartition, offset i
 	return first
 }
 
-// attempt calls verify with a view of the partition. After damage, or a change of the log, it waits
-// for the repair and calls it again with a new view.
+// attempt calls verify with a snapshot of the partition's log. If verify finds damage or the log
+// has changed, attempt waits for any repair and retries with a new snapshot.
 func (p *pass) attempt(ctx context.Context, tp seglog.TopicPartition, verify func(seglog.View) error) error {
 	t := p.deps.Kafka.Topics
 	var err, before error
@@ -288,7 +292,8 @@ func (p *pass) segment(ctx context.Context, v seglog.View, offset int64) error {
 	return err
 }
 
-// acceptLoss gives up what the topic's repairs wait for, and acknowledges its recorded losses.
+// acceptLoss makes the topic's waiting repairs discard the damaged records, and acknowledges the
+// topic's recorded data losses.
 func (p *pass) acceptLoss(ctx context.Context) error {
 	t := p.deps.Kafka.Topics
 	selection := topics.Selection{Topic: p.request.Topic, Partition: -1}
@@ -300,7 +305,7 @@ func (p *pass) acceptLoss(ctx context.Context) error {
 	for _, tp := range list {
 		r, err := t.Lookup(tp.Topic, tp.Partition)
 		if err != nil {
-			continue // it was deleted meanwhile
+			continue // the partition has been deleted in the meantime
 		}
 		dir := r.View().Log.Dir()
 		losses, err := dir.Integrity.Losses(tp)
@@ -308,7 +313,7 @@ func (p *pass) acceptLoss(ctx context.Context) error {
 			if loss.Acknowledged {
 				continue
 			}
-			if loss.Acknowledged = true; dir.Integrity.RecordLoss(tp, loss) == nil { // else it stays in the reports
+			if loss.Acknowledged = true; dir.Integrity.RecordLoss(tp, loss) == nil { // on error, the loss stays unacknowledged
 				losses[i], accepted = loss, append(accepted, logrepair.LossReport(tp, loss))
 			}
 		}

@@ -12,18 +12,19 @@ import (
 	"cairn/platform/vfs"
 )
 
-// File is the name of the schedule in the data directory: a line of JSON, and a line with its
-// CRC-32C in hexadecimal. A missing or damaged file means that a pass is due.
+// File is the name of the file in the data directory that stores the scrub schedule. It has a line
+// of JSON, and a line with the JSON's CRC-32C in hexadecimal. A missing or damaged file means that
+// a pass is due.
 const File = "scrub.state"
 
 const (
 	fileBytesMax = 4096
-	// startDelay keeps a pass out of the way of a node's start.
+	// startDelay postpones a scheduled pass, so that it does not slow down the node's startup.
 	startDelay = 10 * time.Minute
-	// resumeDelay is the same for a pass that a stop has interrupted. It is short, so that a machine
-	// which is never on for long still gets through.
+	// resumeDelay replaces startDelay for a pass that a shutdown interrupted. It is short, so that
+	// the pass finishes even on a machine that never stays on for long.
 	resumeDelay = time.Minute
-	// saveInterval is how often the position of a pass is written at most.
+	// saveInterval is the minimum time between two saves of the resume position.
 	saveInterval = time.Minute
 	never        = time.Duration(1<<63 - 1)
 )
@@ -39,11 +40,11 @@ type position struct {
 type schedule struct {
 	// Completed is the wall time at which the last pass ended.
 	Completed time.Time `json:"completed,omitzero"`
-	// Resume is set while a pass is unfinished.
+	// Resume is where an unfinished pass continues, or nil.
 	Resume *position `json:"resume,omitempty"`
 
 	started   time.Duration // monotonic time at which the node started
-	completed time.Duration // the same of Completed; 0 if that was before the start
+	completed time.Duration // Completed on the monotonic clock; 0 if no pass has ended since startup
 }
 
 func loadSchedule(fs vfs.FS, data string, now clock.Now) *schedule {
@@ -74,9 +75,9 @@ func (s *schedule) save(fs vfs.FS, data string) error {
 	return vfs.WriteFile(fs, path.Join(data, File), withChecksum(text))
 }
 
-// wait is the time until the next pass is due. The wall clock may be wrong, so every doubt makes a
-// pass earlier: one that ended in the future counts as never run, and while the node runs only the
-// monotonic clock counts.
+// wait returns the time until the next pass is due. The wall clock may be wrong, so it errs on the
+// side of an early pass. A completion time in the future is ignored, and time since startup is
+// measured on the monotonic clock.
 func (s *schedule) wait(now clock.Now, interval time.Duration) time.Duration {
 	up := now.Mono - s.started
 	switch {

@@ -1,10 +1,10 @@
-// Package scrub reads every file of a node from the device now and then, so that corruption is
-// found while other replicas still have good copies. It only verifies: the owner of a file repairs
-// what the scrub finds, and the scrub waits for that and verifies the file again.
+// Package scrub periodically reads every file of a node from disk, so that corruption is found
+// while other replicas still have good copies. The scrub only verifies. The component that owns a
+// corrupt file repairs it, and the scrub then verifies the file again.
 //
-// A pass covers the node's own files and then the Kafka partitions in the order of their names. It
-// is rate-limited, and its position is saved so that it resumes after a restart. A pass that an
-// admin requests interrupts the scheduled one.
+// A pass covers the files outside the log directories, and then the Kafka partitions in the order
+// of their names. It is rate-limited, and its position is saved so that it resumes after a restart.
+// A pass that an admin requests interrupts a scheduled pass.
 //
 // The package owns one goroutine, which sleeps between passes. It must not change a log.
 package scrub
@@ -26,7 +26,7 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Settings may change while the node runs.
+// Settings configures the scrub. The values may change while the node runs.
 type Settings struct {
 	// Interval (cairn.scrub.interval.ms) is the time from the end of one scheduled pass to the start
 	// of the next. 0 switches scheduled passes off.
@@ -35,22 +35,22 @@ type Settings struct {
 	BytesPerSecond int64
 }
 
-// DefaultSettings are those of a node without a Kafka broker.
+// DefaultSettings returns the settings for a node without a Kafka broker.
 func DefaultSettings() Settings {
 	return Settings{Interval: 7 * 24 * time.Hour, BytesPerSecond: 8 << 20}
 }
 
-// Deps is the outside of a Scrubber.
+// Deps are the dependencies of a Scrubber.
 type Deps struct {
 	Node     int32
 	Data     string // the data directory, in which the schedule is kept
 	FS       vfs.FS
 	Clock    clock.Clock
 	Observer *observe.Observer
-	// Ready is closed once the node has started. No pass begins before.
+	// Ready is closed once the node has started. No pass begins until then.
 	Ready <-chan struct{}
-	// VerifyOwn verifies the files outside the log directories and starts their repair; OwnDamage
-	// lists what is and was wrong with them.
+	// VerifyOwn verifies the files outside the log directories and starts repairing any that are
+	// corrupt. OwnDamage lists the current and past corruption of those files.
 	VerifyOwn func(done func(damage.Result))
 	OwnDamage func() []damage.Report
 	// Kafka is nil on a node without a broker.
@@ -64,14 +64,14 @@ type Kafka struct {
 	Settings func() Settings
 	// HasTopic reports whether the cluster has a topic.
 	HasTopic func(name string) bool
-	// Peers is nil on a node that is alone. Brokers are those that are registered (true) or hold a
-	// replica.
+	// Peers is nil on a standalone node. Brokers returns the ids of the brokers that are registered
+	// (mapped to true) or are unregistered but hold a replica (false).
 	Peers   *peer.Peers
 	Brokers func() map[int32]bool
 }
 
 type (
-	// Request asks for a pass now.
+	// Request asks for an immediate scrub pass.
 	Request = damage.ScrubRequest
 	// Status is the state of one node's scrub.
 	Status = damage.ScrubStatus
@@ -80,7 +80,7 @@ type (
 // Scrubber runs the passes of one node. Its methods may be called from any goroutine.
 type Scrubber struct {
 	deps     Deps
-	requests chan struct{} // holds a signal while wanted is set
+	requests chan struct{} // wakes the goroutine when a pass is requested
 	stop     context.CancelFunc
 	done     chan struct{}
 	verified *observe.Counter
@@ -88,8 +88,8 @@ type Scrubber struct {
 
 	mu        sync.Mutex // protects the fields below; nothing is called while it is held
 	status    Status
-	wanted    *Request           // waits to be run, or runs
-	interrupt context.CancelFunc // ends the pass under way
+	wanted    *Request           // the requested pass, pending or running; nil if there is none
+	interrupt context.CancelFunc // cancels the running pass
 }
 
 // Open starts a Scrubber.
@@ -107,28 +107,28 @@ func Open(deps Deps) *Scrubber {
 	return s
 }
 
-// Close ends the pass under way and saves its position.
+// Close stops the running pass and saves its position.
 func (s *Scrubber) Close() error {
 	s.stop()
 	<-s.done
 	return nil
 }
 
-// ErrInvalid is returned for a request that no node would run.
+// ErrInvalid is returned for a request that is malformed or names an unknown topic.
 var ErrInvalid = errors.New("invalid scrub request")
 
 func (s *Scrubber) validate(r Request) error {
 	switch {
 	case r.AcceptLoss && r.Topic == "":
-		return fmt.Errorf("%w: a loss is accepted for one topic at a time", ErrInvalid)
+		return fmt.Errorf("%w: accepting data loss requires a topic name", ErrInvalid)
 	case r.Topic != "" && (s.deps.Kafka == nil || !s.deps.Kafka.HasTopic(r.Topic)):
 		return fmt.Errorf("%w: there is no topic %.250q", ErrInvalid, r.Topic)
 	}
 	return nil
 }
 
-// Start begins a pass on this node. The same request again restarts it; another is refused until it
-// has ended.
+// Start begins a pass on this node. Repeating the request restarts the pass. A different request is
+// refused until the pass has ended, unless it sets AcceptLoss.
 func (s *Scrubber) Start(r Request) error {
 	select {
 	case <-s.deps.Ready:
@@ -215,12 +215,14 @@ func (s *Scrubber) run(ctx context.Context, plan *schedule) {
 	}
 }
 
-// stagger keeps nodes that start together from waking at the same instant.
+// stagger returns a small per-node delay, so that nodes that start together do not wake at the same
+// instant.
 func (s *Scrubber) stagger() time.Duration {
 	return time.Duration(s.deps.Node%64) * 1013 * time.Microsecond
 }
 
-// lookInterval is how soon a changed setting or a corrected clock takes effect.
+// lookInterval is how often the schedule is rechecked, so that a changed setting or a corrected
+// clock takes effect.
 const lookInterval = time.Minute
 
 // next runs the pass that was requested, or the scheduled one if it is due.
@@ -243,7 +245,7 @@ func (s *Scrubber) next(ctx context.Context, plan *schedule) {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.wanted == wanted { // else a newer request has interrupted this pass
+	if s.wanted == wanted { // otherwise a newer request has interrupted this pass
 		s.wanted, s.status.Running, s.status.Requested = nil, false, false
 		if wanted != nil && err == nil {
 			s.status.Passes++

@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// flipsMax is the number of differing bits up to which two versions of a file count as the same
-	// content with bit flips. Versions that another program writes differ in length, or in a random
-	// name or key of at least 128 bits.
+	// flipsMax is the most bits in which a file may differ from its copy and still count as
+	// corrupted by bit flips, not deliberately rewritten. A rewritten file differs in length, or in
+	// a random name or key of at least 128 bits.
 	flipsMax = 16
-	// sumFlipsMax is the number of flipped bits that the checksum itself may have. Unrelated content
-	// comes that close to a SHA-256 sum with a probability below 2^-170.
+	// sumFlipsMax is the number of flipped bits tolerated in the stored checksum. The probability
+	// that unrelated content matches a SHA-256 sum this closely is below 2^-170.
 	sumFlipsMax = 16
 )
 
@@ -24,14 +24,15 @@ func encodeCopy(content []byte) []byte {
 	return append(sum[:], content...)
 }
 
-// verdict is what a file and its copy amount to.
+// verdict is the result of checking a file against its redundant copy.
 type verdict struct {
 	content []byte // what the file should hold; nil if that is unknown
-	// fileCause and copyCause say why each is corrupt; empty if it is not.
+	// fileCause and copyCause say why the file and the copy are corrupt. Empty means intact.
 	fileCause, copyCause string
 }
 
-// resolve decides what a file should hold. stored is its redundant copy, nil if there is none.
+// resolve determines a file's correct content. The argument stored holds the file's redundant copy,
+// or nil if there is none.
 func resolve(file, stored []byte, validate func([]byte) error) verdict {
 	var v verdict
 	good, known := decodeCopy(stored, file)
@@ -43,7 +44,7 @@ func resolve(file, stored []byte, validate func([]byte) error) verdict {
 		return v
 	}
 	if !utf8.Valid(file) || bytes.IndexByte(file, 0) >= 0 {
-		v.fileCause = "it is not text"
+		v.fileCause = "the content is not valid text"
 	} else if err := validate(file); err != nil {
 		v.fileCause = err.Error()
 	} else if known && isDamagedVersion(file, good) {
@@ -51,14 +52,15 @@ func resolve(file, stored []byte, validate func([]byte) error) verdict {
 	}
 	switch {
 	case v.fileCause == "":
-		v.content = file // an older release or an admin wrote it
+		v.content = file // the file is valid; an older release or an admin changed it
 	case known:
 		v.content = good
 	}
 	return v
 }
 
-// isDamagedVersion reports whether file is good with a few bit flips, or cut off within a line.
+// isDamagedVersion reports whether file equals the good content except for a few flipped bits, or
+// is a prefix of it that ends in the middle of a line.
 func isDamagedVersion(file, good []byte) bool {
 	if len(file) == len(good) {
 		return distance(file, good) <= flipsMax
@@ -66,8 +68,9 @@ func isDamagedVersion(file, good []byte) bool {
 	return bytes.HasPrefix(good, file) && !bytes.HasSuffix(file, []byte("\n")) && good[len(file)] != '\n'
 }
 
-// decodeCopy returns the content that the copy's checksum is for. If the copy has flipped bits, it
-// tries the file, and then each combination of the bits in which the two differ.
+// decodeCopy returns the content that matches the checksum in the redundant copy. If the copy's own
+// content does not match, it tries the file's content, and then each combination of the bits in
+// which the two differ.
 func decodeCopy(stored, file []byte) (content []byte, ok bool) {
 	if len(stored) < sha256.Size {
 		return nil, false

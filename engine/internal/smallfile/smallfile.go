@@ -1,8 +1,8 @@
 // Package smallfile protects the small text files of a data directory against corruption. Their
 // formats have no checksum and must stay readable for older releases, so each file NAME gets a
-// redundant copy NAME.copy with a checksum. FORMAT.md has the rules.
+// redundant copy NAME.copy with a checksum. FORMAT.md has the details.
 //
-// It starts no goroutine, and must not know what the files mean.
+// The package starts no goroutine, and must not interpret the files' contents.
 package smallfile
 
 import (
@@ -43,9 +43,9 @@ func (f File) Read(fs vfs.FS, dir string) ([]byte, error) {
 	return s.content, err
 }
 
-// Write replaces the file in dir, durably, and then its redundant copy. The old copy is removed
-// first, so that it cannot undo the write after a crash. It must not run beside Dir.Verify of the
-// same file: use Dir.Write then.
+// Write durably replaces the file in dir, and then its redundant copy. The old copy is removed
+// first, so that a repair after a crash cannot restore the old content. Use Dir.Write instead if
+// Dir.Verify may run concurrently on the same file.
 func (f File) Write(fs vfs.FS, dir string, content []byte) error {
 	name := path.Join(dir, f.Name)
 	if err := removeCopy(fs, name); err != nil {
@@ -69,13 +69,15 @@ func removeCopy(fs vfs.FS, name string) error {
 	return fs.SyncDir(path.Dir(name))
 }
 
-// state is a file and its copy as they are on the device, with the verdict.
+// state holds the bytes of a file and of its redundant copy as read from disk, and the result of
+// checking them.
 type state struct {
 	verdict
 	file, stored []byte
 }
 
-// load reads and checks a file. remembered is its content as this process last saw it, or nil.
+// load reads and checks a file. The remembered argument is the content that this process last saw
+// in the file, or nil.
 func (f File) load(fs vfs.FS, dir string, remembered []byte) (s state, err error) {
 	name := path.Join(dir, f.Name)
 	file, readErr := readFromDevice(fs, name, f.BytesMax)
@@ -83,7 +85,7 @@ func (f File) load(fs vfs.FS, dir string, remembered []byte) (s state, err error
 		return s, readErr
 	}
 	s.file = file
-	s.stored, _ = readFromDevice(fs, name+CopySuffix, f.BytesMax+sha256.Size) // an unreadable copy is no copy
+	s.stored, _ = readFromDevice(fs, name+CopySuffix, f.BytesMax+sha256.Size) // an unreadable copy counts as missing
 	s.verdict = resolve(s.file, s.stored, f.Validate)
 	if _, known := decodeCopy(s.stored, s.file); !known && remembered != nil {
 		v := resolve(s.file, encodeCopy(remembered), f.Validate)
@@ -104,7 +106,7 @@ func (f File) load(fs vfs.FS, dir string, remembered []byte) (s state, err error
 	return s, corrupt
 }
 
-// readFromDevice reads a whole file past the page cache.
+// readFromDevice reads a whole file from disk, bypassing the page cache.
 func readFromDevice(fs vfs.FS, name string, bytesMax int64) ([]byte, error) {
 	f, err := fs.Open(name, vfs.ReadOnly)
 	if err != nil {
@@ -123,7 +125,7 @@ func readFromDevice(fs vfs.FS, name string, bytesMax int64) ([]byte, error) {
 }
 
 // Dir verifies and repairs the protected files of one directory, which the process has locked. It
-// remembers their content as a third copy. All methods may be called from any goroutine.
+// keeps their content in memory as a third copy. All methods may be called from any goroutine.
 type Dir struct {
 	fs      vfs.FS
 	path    string
@@ -139,7 +141,7 @@ func NewDir(fs vfs.FS, dir string, log *slog.Logger) *Dir {
 	return &Dir{fs: fs, path: dir, log: log, remembered: map[string][]byte{}}
 }
 
-// Write is File.Write in this directory.
+// Write calls File.Write for this directory. It may run concurrently with Verify.
 func (d *Dir) Write(f File, content []byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -162,7 +164,7 @@ func (d *Dir) Verify(files ...File) (result damage.Result) {
 		name := path.Join(d.path, f.Name)
 		if errors.Is(err, vfs.ErrNotExist) {
 			delete(d.remembered, f.Name)
-			_ = removeCopy(d.fs, name) // or at the next Verify
+			_ = removeCopy(d.fs, name) // on error, the next Verify tries again
 			continue
 		}
 		result.Files++
@@ -181,12 +183,12 @@ func (d *Dir) Verify(files ...File) (result damage.Result) {
 	return result
 }
 
-// repair makes a file and its copy hold the content of the verdict.
+// repair rewrites the file and its redundant copy as needed, so that both hold s.content.
 func (d *Dir) repair(name string, s *state) (reports []damage.Report) {
 	if s.fileCause != "" {
 		r := d.rewrite(name, s.file, s.content, s.fileCause)
 		if reports = append(reports, r); r.State != damage.Repaired {
-			return reports // the copy may be the only good one
+			return reports // leave the redundant copy alone: it may be the only good version
 		}
 	}
 	want := encodeCopy(s.content)
@@ -195,7 +197,7 @@ func (d *Dir) repair(name string, s *state) (reports []damage.Report) {
 	}
 	if !bytes.Equal(s.stored, want) {
 		if err := vfs.WriteFile(d.fs, name+CopySuffix, want); err != nil {
-			d.log.Warn("a file has no redundant copy; the next scrub tries again", "file", name, "error", err)
+			d.log.Warn("cannot write the redundant copy of a file; the next scrub tries again", "file", name, "error", err)
 		}
 	}
 	return reports

@@ -10,8 +10,8 @@ import (
 	"cairn/engine/link"
 )
 
-// NewBrokers registers a handler for the link's broker protocol, and returns the broker's client
-// for that protocol.
+// NewBrokers registers a handler for inter-broker messages on the link between nodes, and returns
+// the client through which this broker sends such messages.
 func NewBrokers(l Link, log *slog.Logger) *peer.Peers {
 	peers := peer.New(brokerLink{l}, log)
 	l.Handle(link.Broker, brokerHandler{peers})
@@ -38,9 +38,10 @@ type brokerHandler struct{ *peer.Peers }
 // Stream implements link.Handler. Brokers do not send streams.
 func (brokerHandler) Stream(uint64, []byte, int64, io.Reader) error { return errors.ErrUnsupported }
 
-// Lost implements link.Handler. It does nothing: a follower resends a durable offset that has had
-// no effect.
+// Lost implements link.Handler. It does nothing: if a follower's report of its durable offset is
+// lost, the follower sends it again.
 func (brokerHandler) Lost(uint64, bool) {}
 
-// Gone implements link.Handler. It does nothing: a broker's registration ends with its lease.
+// Gone implements link.Handler. It does nothing: a broker is unregistered only when its lease
+// expires.
 func (brokerHandler) Gone(uint64) {}

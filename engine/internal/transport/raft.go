@@ -43,8 +43,8 @@ type Raft struct {
 	running sync.WaitGroup
 }
 
-// NewRaft registers a handler for the link's raft protocol. intercept sees each incoming request
-// first. If it returns nil, the request goes to the ensemble.
+// NewRaft registers a handler for the link's raft protocol. Each incoming request is first passed
+// to the intercept function. If that returns nil, the request goes to the ensemble.
 func NewRaft(l Link, intercept func(request []byte) (response []byte)) *Raft {
 	r := &Raft{link: l, intercept: intercept, sending: map[uint64]bool{}}
 	l.Handle(link.Raft, r)
@@ -107,9 +107,9 @@ func (r *Raft) streamSnapshot(to, index uint64, message []byte) bool {
 	}
 	src, err := e.OpenSnapshot(index)
 	if err != nil {
-		return false // a newer snapshot has replaced it; raft will retry
+		return false // the snapshot was replaced by a newer one; raft will retry
 	}
-	defer func() { _ = src.Close() }() // read-only
+	defer func() { _ = src.Close() }() // closing a file that was only read loses nothing
 	return r.link.Stream(link.Raft, to, message, src.Size, src) == nil
 }
 

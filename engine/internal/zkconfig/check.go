@@ -22,8 +22,9 @@ func RequiredDir(f *zoocfg.Config) string {
 	return f.DataDir
 }
 
-// Ignored lists the zoo.cfg keys and JVM flags that have no effect. f may be nil. strict is
-// datadir.Identity.Strict; without it, the security settings are ignored too.
+// Ignored lists the zoo.cfg keys and JVM flags that have no effect. f may be nil. strict is false
+// for a data directory created by cairn's first release (see datadir.Identity.Strict); the security
+// settings are then ignored too.
 func Ignored(f *zoocfg.Config, strict bool) (list []settings.Unkept) {
 	if f == nil {
 		return nil
@@ -53,8 +54,8 @@ func Ignored(f *zoocfg.Config, strict bool) (list []settings.Unkept) {
 }
 
 // CheckIgnored logs the ignored settings. In strict mode it fails instead if one of them affects
-// durability or security. The first release accepted all of these settings, so a node with a data
-// directory of that release is not strict and still starts.
+// durability or security. Strict mode is off for data directories created by cairn's first release,
+// which accepted all of these settings, so such nodes still start.
 func CheckIgnored(f *zoocfg.Config, strict bool, log *slog.Logger) error {
 	byReason := map[string][]string{}
 	var errs []error

@@ -44,12 +44,13 @@ type Config struct {
 	File *zoocfg.Config
 	// LinearizableReads makes each read wait for a round trip to a quorum. File can also enable it.
 	LinearizableReads bool
-	// Strict is datadir.Identity.Strict. Without it, the security settings in File are ignored.
+	// Strict enforces the security settings in File. It is false for a data directory created by
+	// cairn's first release, which ignored them; see datadir.Identity.Strict.
 	Strict bool
 	Limits limits.ZooKeeper
 	// SlowRequests is the threshold for logging a request as slow; 0 disables that log.
 	SlowRequests time.Duration
-	// NodeID, DataDir and Built are reported by the four-letter words.
+	// NodeID, DataDir and Built (the build time) are reported by the four-letter-word commands.
 	NodeID  int32
 	DataDir string
 	Built   time.Time
@@ -109,8 +110,8 @@ func Listen(cfg Config, binder bind.Binder, observer *observe.Observer, listenEr
 	}
 	security, secureAddress := cfg.security()
 	slots := zkserver.NewPlaces(s.serverConfig().Limits)
-	// On a port that accepts both TLS and plaintext, a connection only takes a regular slot once
-	// the client has sent something.
+	// On a port that accepts both TLS and plaintext, a connection counts against the regular
+	// connection limit only once the client has sent data.
 	s.client = zkserver.NewDoor(door.Config{Address: cfg.Listen, Listen: listen, Places: slots, Open: !security.TLS.Unified}, s.serverConfig().Limits, observer, s.Server)
 	var err error
 	if secureAddress != "" {
@@ -218,7 +219,8 @@ func (s *Service) serverConfig() zkserver.Config {
 		cfg.Unified = true
 		if c.Login {
 			cfg.EnforceAuthSchemes = []string{jute.SchemeSASL, jute.SchemeX509}
-			cfg.Admin.Words = []string{"srvr", "ruok", "isro"} // other words reveal znodes and clients without authentication
+			// the other four-letter words would reveal znodes and clients without authentication
+			cfg.Admin.Words = []string{"srvr", "ruok", "isro"}
 		}
 	}
 	if c.Adjust != nil {

@@ -23,9 +23,9 @@ func (c Config) SecureAddress() string {
 
 // security returns the effective security settings and the address of the TLS-only port.
 //
-// Without a zoo.cfg, the client port accepts both TLS and plaintext. The first release ignored the
-// security settings, so clients of its data directories are not set up to authenticate. Unless
-// Strict is set, those settings stay ignored, and zkconfig.Ignored reports them.
+// Without a zoo.cfg, the client port accepts both TLS and plaintext. cairn's first release ignored
+// the security settings, so clients of a node upgraded from it may not be set up to authenticate.
+// Unless Strict is set, those settings stay ignored, and zkconfig.Ignored reports them.
 func (c Config) security() (s zoocfg.Security, secureAddress string) {
 	switch {
 	case c.File == nil:
@@ -76,7 +76,8 @@ func (s *Service) openTLS(deps Deps) (*authority.Policy, error) {
 	}
 	if t.Key.Path != "" {
 		p.Own = keys.Certificate
-	} else if s.cfg.File != nil { // without a zoo.cfg, the first TLS client triggers the request
+		// without a zoo.cfg, the certificate is requested when the first TLS client connects
+	} else if s.cfg.File != nil {
 		ca.Request()
 	}
 	if t.Trust.Path != "" {
