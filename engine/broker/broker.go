@@ -40,16 +40,15 @@ import (
 
 // Config configures a Broker.
 type Config struct {
-	// ID is the broker id. ClusterID is the id that the broker proposes if the cluster has none
-	// yet.
+	// ID is the broker id. ClusterID is proposed as the cluster's id if it has none yet.
 	ID        int32
 	ClusterID string
 	// Data is the node's data directory. Logs are stored under it unless the operator sets log
 	// directories.
 	Data string
 	// Asked holds the operator's settings. If Strict is set, a setting that cairn cannot honour is
-	// an error. Strict is false for data created by an older release: settings which that release
-	// ignored are then only reported.
+	// an error. Strict is false for a data directory created by an older release; such settings are
+	// then only reported, because that release ignored them.
 	Asked  Asked
 	Strict bool
 	Limits limits.Limits
@@ -57,11 +56,11 @@ type Config struct {
 	// Host is the address at which other nodes reach this node. If the broker listens on all
 	// interfaces, other brokers advertise Host to their clients.
 	//
-	// PeerHost returns the host to advertise for another broker to a client that connected to this
-	// node at the local address came. It may be nil.
+	// PeerHost returns the host to advertise for another broker. Its second argument is the local
+	// address at which the client connected to this node. It may be nil.
 	Host     string
 	PeerHost func(broker int32, came string) string
-	// SlowRequests is passed on as kafkaserver.Config.SlowRequests.
+	// SlowRequests is the threshold for logging a request as slow; 0 disables that log.
 	SlowRequests time.Duration
 	Adjust       Adjust
 }
@@ -92,8 +91,7 @@ type Adjust struct {
 	Catalog func(*catalog.Base)
 	Topics  func(*topics.Config)
 	Budget  func(*budget.Budget)
-	// StaleCatalog injects a bug: the broker acts on its catalog before the catalog is known to be
-	// up to date.
+	// StaleCatalog injects a bug: the broker acts on metadata that may still be outdated.
 	StaleCatalog bool
 }
 
@@ -107,7 +105,7 @@ type Deps struct {
 	Listen   func(network, address string) (net.Listener, error)
 	// Syncer flushes the device of the data directory.
 	Syncer *syncer.Syncer
-	// Tree is the replicated tree. Follows is called once the catalog has subscribed to the tree.
+	// Tree is the znode tree. Follows is called once the metadata cache has subscribed to it.
 	Tree    catalog.Tree
 	Follows func()
 	// Serving reports whether the ensemble has a quorum. Quorum describes the ensemble's members.
@@ -166,15 +164,15 @@ type Broker struct {
 
 	writeRegistration func(catalog.Registration, func(error))  // Tree.Register; tests replace it to inject failures
 	readIndex         func(func(error))                        // Tree.ReadIndex
-	brokerEpoch       atomic.Int64                             // epoch of this broker's registration in the catalog; 0 if unregistered
+	brokerEpoch       atomic.Int64                             // epoch of this broker's registration; 0 if unregistered
 	running           context.Context                          // canceled when the broker stops, to end all waits
 	stop              context.CancelFunc                       // cancels running
 	stopping          atomic.Bool                              // shutting down: do not register again
 	updating          atomic.Bool                              // updateRegistration has a write in flight
-	usedTenths        atomic.Int32                             // used share of the space for logs, in tenths, as reported to the cluster
-	offline           atomic.Pointer[map[catalog.UUID][]int32] // offline partitions, as last reported by topics
-	settled           func()                                   // Begin's callback; set before the catalog subscribes to the tree
-	seen              bool                                     // the catalog has shown this incarnation; used only by the apply goroutine
+	usedTenths        atomic.Int32                             // disk usage of the logs, from 0 to 10, as reported to the cluster
+	offline           atomic.Pointer[map[catalog.UUID][]int32] // offline partitions, as last reported by package topics
+	settled           func()                                   // Begin's callback; set before the metadata cache starts
+	seen              bool                                     // the metadata has shown this run's registration; raft apply goroutine only
 }
 
 type closer struct {
@@ -185,9 +183,9 @@ type closer struct {
 // onClose registers a function for Close to run. Close runs them in reverse order.
 func (b *Broker) onClose(name string, f func() error) { b.closers = append(b.closers, closer{name, f}) }
 
-// Open opens the broker's components from the bottom up: the catalog, then the logs, then the
-// listeners. The broker leads no partition before Begin. If Open fails, it closes everything that
-// it opened.
+// Open opens the broker's components from the bottom up: the metadata cache, then the logs, then
+// the listeners. The broker leads no partition before Begin. If Open fails, it closes everything
+// that it opened.
 func Open(cfg Config, deps Deps) (*Broker, error) {
 	b := &Broker{cfg: cfg, deps: deps, writeRegistration: deps.Tree.Register, readIndex: deps.Tree.ReadIndex}
 	b.running, b.stop = context.WithCancel(context.Background())
@@ -351,10 +349,10 @@ const stopTime = 3 * time.Second
 
 // Begin activates the broker. Call it once the replicated tree is up to date. Then:
 //
-//  1. The catalog subscribes to the tree.
+//  1. The metadata cache (the catalog) subscribes to the tree.
 //  2. Package topics opens the partitions assigned to this broker.
 //  3. The broker registers, and the controller elects leaders.
-//  4. done is called once the broker leads all partitions that it should lead.
+//  4. The done callback is called once the broker leads all partitions that it should lead.
 func (b *Broker) Begin(done func()) {
 	b.settled = done
 	b.watchSpace()
@@ -374,8 +372,8 @@ func (b *Broker) Begin(done func()) {
 	})
 }
 
-// follow handles a catalog change. Once the catalog has the cluster id and this incarnation's
-// registration, it arranges for Begin's callback to be called.
+// follow handles a change of the cluster metadata. Once the metadata has the cluster id and this
+// incarnation's registration, follow arranges for Begin's callback to be called.
 func (b *Broker) follow(s *catalog.Snapshot) {
 	b.watchRegistration(s)
 	if b.outdated(s.Broker(b.cfg.ID)) {
@@ -390,9 +388,8 @@ func (b *Broker) follow(s *catalog.Snapshot) {
 	}
 }
 
-// registerRetryInterval is the delay before a failed registration is retried. A retry is needed
-// because loss of quorum is temporary, and a controller whose own broker is unregistered does
-// nothing.
+// registerRetryInterval is the delay before a failed registration is retried. Retrying is
+// essential: the quorum may return, and a controller is idle until its own broker has registered.
 const registerRetryInterval = 200 * time.Millisecond
 
 // register registers the broker in the tree. The logs must be open, because the controller elects
@@ -411,8 +408,8 @@ func (b *Broker) register() {
 		} else if err != nil {
 			b.deps.Observer.Log.Warn("broker registration failed; will retry", "error", err)
 		}
-		// The epoch decides, not err. A write with an error may have succeeded, and a lagging node may
-		// apply its registration and the expiry together, so that its catalog never shows either.
+		// Retry based on the broker epoch, not on err. A failed write may have been applied, and a
+		// successful one may have expired before a lagging node's metadata ever showed it.
 		time.AfterFunc(registerRetryInterval, func() {
 			if b.brokerEpoch.Load() == 0 && !b.stopping.Load() {
 				b.register()
@@ -426,8 +423,8 @@ func (b *Broker) endpoints() (list []catalog.Endpoint) {
 	for _, l := range b.cfg.Asked.listenerSpecs {
 		host, port := hostPort(b.server.Address(l.Name))
 		if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() {
-			// Wildcard listener. This broker tells its own clients the address to which they
-			// connected; other brokers advertise this host.
+			// Wildcard listener: other brokers advertise the configured host. This broker itself
+			// advertises the address to which each client connected.
 			host = b.cfg.Host
 		}
 		if l.AdvertisedHost != "" {
@@ -465,8 +462,7 @@ func hostPort(a net.Addr) (string, int) {
 	return "", 0
 }
 
-// ServeLocal serves a client that connected through a node's unix socket, and then closes the
-// connection.
+// ServeLocal serves a client of a node's Unix socket, and then closes the connection.
 func (b *Broker) ServeLocal(c net.Conn) { b.server.ServeLocal(c) }
 
 // Door describes an open listener.

@@ -13,14 +13,14 @@ import (
 // request is a controller operation that any broker may request.
 type request[Q, R any] struct {
 	name string // the request's name in the peer protocol
-	// do runs the operation on this node's controller, on behalf of broker from. It fails with
-	// NOT_CONTROLLER if this node is not the active controller.
+	// do runs the operation on this node's controller; the from argument is the id of the
+	// requesting broker. It fails with NOT_CONTROLLER if this node is not the active controller.
 	do func(c *controller.Controller, from int32, q Q, done func(R, error))
 }
 
 // callController sends a request to the active controller. It tries this node's controller first,
 // and on NOT_CONTROLLER forwards the request to the controller's broker, as Kafka does (KIP-590).
-// done is called once.
+// The done callback is called once.
 func callController[Q, R any](b *Broker, what request[Q, R], q Q, done func(R, error)) {
 	what.do(b.controller, b.cfg.ID, q, func(r R, err error) {
 		to := b.catalog.Current().ControllerID
@@ -139,7 +139,7 @@ func (b *Broker) ControlRebalance(q controller.RebalanceControl, done func(error
 	callController(b, requestRebalance, rebalanceRequest{&q}, func(_ rebalance, err error) { done(err) })
 }
 
-// RebalanceStatus returns the status of the controller's automatic rebalancing through done.
+// RebalanceStatus passes the status of automatic rebalancing to the done callback.
 func (b *Broker) RebalanceStatus(done func(controller.RebalanceStatus, error)) {
 	callController(b, requestRebalance, rebalanceRequest{}, func(r rebalance, err error) {
 		switch {

@@ -15,8 +15,8 @@ import (
 	"cairn/engine/broker/replica"
 )
 
-// leaders is the fetcher's connection to partition leaders. Fetches use the Kafka protocol; durable
-// offsets (vouchers) use the peer protocol.
+// leaders is the fetcher's connection to partition leaders. Fetches use the Kafka protocol, and
+// reports of durable offsets use cairn's own inter-broker protocol (package peer).
 type leaders struct {
 	*remote.Brokers
 	*peer.Peers
@@ -36,7 +36,7 @@ func (b *Broker) openFetcher() error {
 	return nil
 }
 
-// replicaDeps returns the dependencies of the replica shards.
+// replicaDeps returns the dependencies of the event loops (shards) that run the replicas.
 func (b *Broker) replicaDeps() replica.Deps {
 	deps := replica.Deps{Runtime: b.deps.Runtime, Observer: b.deps.Observer, Budget: b.clientState.Budget, Moved: func() { b.topics.Moved() },
 		Failed: func(r *replica.Replica) { b.topics.Failed(r) }, Outdated: func(r *replica.Replica) { b.topics.Outdated(r) }}
@@ -64,7 +64,7 @@ func (b *Broker) followPartition(r *replica.Replica, leader int32, inSync bool) 
 	}
 }
 
-// watchRegistration tracks the broker epoch of this incarnation in the catalog. If the
+// watchRegistration tracks this incarnation's broker epoch in the cluster metadata. If the
 // registration's lease expires while the broker is running, it registers the broker again.
 func (b *Broker) watchRegistration(s *catalog.Snapshot) {
 	epoch := int64(0)
@@ -88,8 +88,8 @@ func (b *Broker) watchRegistration(s *catalog.Snapshot) {
 const proposeRetryInterval = 500 * time.Millisecond
 
 // proposeInSync asks the controller to change a partition's ISR. If the outcome is unknown it
-// retries, which is safe because the controller applies the change at most once. A successful
-// change reaches the replica through the catalog.
+// retries, which is safe because the controller applies the change at most once. The replica learns
+// of a successful change through a metadata update.
 func (b *Broker) proposeInSync(r *replica.Replica, epoch, partitionEpoch int32, isr []partition.Member, done func(written bool)) {
 	id, own := b.cfg.ID, b.brokerEpoch.Load()
 	change := controller.InSyncChange{
@@ -107,7 +107,7 @@ func (b *Broker) proposeInSync(r *replica.Replica, epoch, partitionEpoch int32, 
 		switch {
 		case err == nil, errors.Is(err, kerr.InvalidUpdateVersion), errors.Is(err, kerr.FencedLeaderEpoch), errors.Is(err, kerr.StaleBrokerEpoch),
 			errors.Is(err, kerr.UnknownTopicID), errors.Is(err, kerr.UnknownTopicOrPartition):
-			// The catalog will deliver the current state.
+			// Nothing to do: a metadata update will give the replica the partition's current state.
 		case errors.Is(err, kerr.IneligibleReplica), errors.Is(err, kerr.InvalidRequest):
 			done(false)
 		default:

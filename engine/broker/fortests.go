@@ -20,7 +20,7 @@ type Rooms struct {
 	Fetcher *fetcher.Fetcher // Fetcher and Trim are nil on a standalone node
 	Trim    *trim.Trim
 
-	// Epoch is the broker epoch. UsedTenths is the used share of the space for logs that is
+	// Epoch is the broker epoch. UsedTenths is the disk usage of the logs, from 0 to 10, as
 	// reported to the cluster. Enroll is the function that writes the registration.
 	Epoch      *atomic.Int64
 	UsedTenths *atomic.Int32

@@ -52,8 +52,8 @@ type (
 	}
 )
 
-// forward runs a request on the local controller by calling own, and forwards it if the result is
-// NOT_CONTROLLER. refusal extracts the request-level error from a response.
+// forward runs a request on the local controller (the own function), and forwards it if the result
+// is NOT_CONTROLLER. The refusal function extracts the request-level error from a response.
 func forward[Q, R any](b *Broker, api string, q Q, own func(Q, func(R)), refusal func(R) *controller.Error, done func(R)) {
 	var here R
 	ask := request[forwarded[Q], forwardResponse]{rpcForward,
@@ -153,7 +153,7 @@ func (f forwarding) CreatePartitions(q controller.CreatePartitions, done func([]
 // AlterConfigs implements kafkaserver.Controller.
 func (f forwarding) AlterConfigs(q controller.AlterConfigs, done func([]controller.ResourceResult)) {
 	for i := range q.Resources {
-		// checked here because only this node can read its files
+		// Check key stores before forwarding, because only this node can read their files.
 		if err := f.b.checkKeyStores(&q.Resources[i]); err != nil {
 			results := make([]controller.ResourceResult, len(q.Resources))
 			for i, r := range q.Resources {

@@ -12,7 +12,7 @@ import (
 )
 
 // openGroups starts the group coordinator. The coordinator is notified of leadership changes in
-// __consumer_offsets (see led) and of topic deletions.
+// __consumer_offsets (see Broker.led) and of topic deletions.
 func (b *Broker) openGroups() error {
 	b.clientState = newClientState(b)
 	b.groups = coordinator.New(
@@ -59,8 +59,8 @@ func (b *Broker) led(r *replica.Replica, leader bool, epoch int32) {
 	}
 }
 
-// leadsOffsets reports whether the catalog shows this node as the leader of a partition of
-// __consumer_offsets in a leader epoch.
+// leadsOffsets reports whether, according to the cluster metadata, this node leads the given
+// partition of __consumer_offsets in the given leader epoch.
 func (b *Broker) leadsOffsets(partition, epoch int32) bool {
 	t := b.internal(catalog.GroupOffsetsTopic)
 	if t == nil {

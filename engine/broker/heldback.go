@@ -18,8 +18,7 @@ import (
 // rpcHeldBack asks a broker for the transactions that block read_committed consumers.
 const rpcHeldBack = "readers held back"
 
-// HeldBack lists the transactions that block read_committed consumers, on one node or in the whole
-// cluster.
+// HeldBack lists the transactions that block read_committed consumers, on one node or on all.
 type HeldBack struct {
 	Late txn.Some // partitions with a hanging transaction
 	Long txn.Some // long-running open transactions
@@ -27,9 +26,8 @@ type HeldBack struct {
 
 type heldBackRequest struct{ Long time.Duration }
 
-// HeldBack collects the blocking transactions from all brokers. A transaction counts as
-// long-running once it has been open for the duration long. Brokers that do not respond in time are
-// left out.
+// HeldBack collects the transactions that block read_committed consumers from all brokers that
+// respond in time. Its argument is the age at which an open transaction counts as long-running.
 func (b *Broker) HeldBack(long time.Duration) HeldBack {
 	all := b.heldBack(long)
 	var others []int32

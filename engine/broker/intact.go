@@ -30,7 +30,7 @@ type (
 	}
 	intactResponse struct {
 		seglog.Intact
-		Size   int  // total size of the batches; Intact holds only this response's part
+		Size   int  // total size of the batches, which may span several responses
 		NoCopy bool `json:",omitempty"`
 	}
 )
@@ -53,7 +53,7 @@ func (x intactBatches) handle(_ int32, q intactRequest, done func(intactResponse
 	}
 }
 
-// local reads from the log directory that has the replica. It reports seglog.ErrNotExist only if
+// local reads verified batches from this broker's replica. It reports seglog.ErrNotExist only if
 // every log directory could be searched.
 func (x intactBatches) local(q intactRequest) (seglog.Intact, error) {
 	b := x.b
@@ -73,7 +73,7 @@ func (x intactBatches) local(q intactRequest) (seglog.Intact, error) {
 		}
 		got, err := d.dir.Integrity.ReadIntact(tp, seglog.ID(q.Topic), q.Offset, intactBytesMax)
 		if len(got.Batches) == 0 && d.dir.HasOutdated(tp) {
-			err = errors.New("the replica is being copied again, and its earlier log is set aside")
+			err = errors.New("the replica is being copied from the leader again, and its old log has been moved aside")
 		}
 		if err == nil {
 			return got, nil

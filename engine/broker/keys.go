@@ -39,8 +39,8 @@ func (b *Broker) openStores(l settings.Listener) (*stores, error) {
 	return s, nil
 }
 
-// values returns the listener's effective settings. changed takes precedence over this broker's
-// dynamic settings, which take precedence over the static configuration.
+// values returns the listener's effective settings. The proposed changes in the argument override
+// this broker's dynamic settings, which override the static configuration.
 func (s *stores) values(changed map[string]string) map[string]string {
 	all := maps.Clone(s.b.cfg.Asked.Settings)
 	own, _ := s.b.catalog.Current().BrokerOverrides(s.b.cfg.ID)
@@ -70,8 +70,7 @@ func openStores(values map[string]string) (*opened, error) {
 	return o, nil
 }
 
-// own returns the certificate from the key store, or the node's own certificate if no key store is
-// configured.
+// own returns the certificate from the key store or, without a key store, the node's certificate.
 func (s *stores) own(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if o := s.now.Load(); o.key.Named() {
 		return o.Certificate(hello)

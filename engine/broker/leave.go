@@ -14,8 +14,8 @@ const (
 	// leaveTime is how long a controlled shutdown waits for leadership to move to other brokers
 	// (compare Kafka's controlled.shutdown.max.retries).
 	leaveTime = 4 * time.Second
-	// leaveRetryInterval is the delay after a failed attempt. Attempts fail while there is no
-	// controller.
+	// leaveRetryInterval is the delay between controlled shutdown attempts, which fail while there
+	// is no controller.
 	leaveRetryInterval = 50 * time.Millisecond
 )
 

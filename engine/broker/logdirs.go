@@ -24,15 +24,15 @@ import (
 // logDir is one of the node's log directories.
 type logDir struct {
 	path string
-	dir  *seglog.Dir // nil if opening failed with err
+	dir  *seglog.Dir // nil if the directory could not be opened; see err
 	err  error
 }
 
 // TopicsDir is the default log directory, relative to the data directory.
 const TopicsDir = "topics"
 
-// logDirPaths returns the configured log directories (log.dirs, or else log.dir), or the default
-// log directory.
+// logDirPaths returns the log directories from log.dirs, or else log.dir, or else the default.
+// @750
 func (b *Broker) logDirPaths() ([]string, error) {
 	paths, err := settings.LogDirsOf(b.cfg.Asked.Settings)
 	if paths == nil && err == nil {
@@ -203,7 +203,7 @@ const (
 	spaceHysteresis = 0.8
 )
 
-// measureSpace updates usedTenths from the disk usage of the log directories.
+// measureSpace measures the disk usage of the log directories, and stores it in usedTenths.
 func (b *Broker) measureSpace() {
 	var logs, available float64
 	for _, dir := range b.opened() {
@@ -249,8 +249,8 @@ func (b *Broker) watchSpace() {
 	})
 }
 
-// updateRegistrationAsync runs updateRegistration on another goroutine, because the caller may be a
-// mailbox owner or hold the tree's lock.
+// updateRegistrationAsync runs updateRegistration on another goroutine, because the caller may be
+// an event loop that must not block, or may hold the replicated tree's lock.
 func (b *Broker) updateRegistrationAsync() {
 	b.deps.Runtime.Spawn("update broker registration", func() { b.updateRegistration(b.catalog.Current()) }, func() {})
 }
@@ -266,7 +266,7 @@ func (b *Broker) updateRegistration(s *catalog.Snapshot) {
 	znode := changed.Registration()
 	_, version, ok := b.deps.Tree.Read(znode.Path)
 	if !ok {
-		b.updating.Store(false) // the next registration will have the current state
+		b.updating.Store(false) // not registered; the next registration will include the current state
 		return
 	}
 	b.deps.Tree.Multi([]catalog.Op{{Kind: catalog.OpSet, Path: znode.Path, Data: znode.Data, Version: version}}, func(results []catalog.OpResult, err error) {

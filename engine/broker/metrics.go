@@ -18,8 +18,8 @@ import (
 	"cairn/platform/observe"
 )
 
-// openMetrics registers the metrics that count catalog changes. Gauges are computed on each scrape,
-// by WriteMetrics.
+// openMetrics registers the metrics that count ISR changes and leader elections. Gauges are
+// computed on each scrape, by WriteMetrics.
 func (b *Broker) openMetrics() {
 	m, self := b.deps.Observer.Metrics, b.cfg.ID
 	shrinks, expands := m.Counter("cairn_isr_shrinks_total"), m.Counter("cairn_isr_expands_total")
@@ -36,8 +36,8 @@ func (b *Broker) openMetrics() {
 }
 
 // leaderless measures how long partitions have no usable leader. An interval starts when this
-// node's catalog shows no leader, or shows that the leader's registration has ended. Only the
-// goroutine that applies raft entries uses it.
+// node's metadata shows no leader, or shows that the leader's registration has ended. Only the
+// goroutine that applies raft entries uses this type.
 type leaderless struct {
 	since map[partitionKey]time.Duration
 	took  *observe.Histogram
@@ -84,8 +84,7 @@ func (l *leaderless) begin(key partitionKey, now time.Duration) {
 	}
 }
 
-// metricsTime is the timeout for collecting metrics from the coordinators, the shards or other
-// brokers.
+// metricsTime is the timeout for collecting metrics from coordinators, replicas or other brokers.
 const metricsTime = 2 * time.Second
 
 // WriteMetrics writes the broker's current metrics in the Prometheus text format.

@@ -67,8 +67,7 @@ func (b *Broker) onDurableOffset(v fetcher.Voucher) {
 	}
 }
 
-// epochsMax limits the entries in one response, so that it fits the peer protocol's message size
-// limit.
+// epochsMax limits the leader epochs in one response, so that it fits in an inter-broker message.
 const epochsMax = 400
 
 func (b *Broker) handleEpochs(_ int32, q epochsRequest, done func(epochs, error)) {
@@ -120,7 +119,7 @@ func (k brokers) HighestEpochs(id int32, done func([]controller.PartitionEpoch, 
 	}
 }
 
-// moreEpochs requests the pages that follow list, until it has the last page.
+// moreEpochs fetches the remaining pages of a broker's leader epochs and appends them to list.
 func (k brokers) moreEpochs(id int32, list []controller.PartitionEpoch, done func([]controller.PartitionEpoch, error)) {
 	var q epochsRequest
 	if len(list) > 0 {

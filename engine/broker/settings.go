@@ -11,8 +11,8 @@ import (
 	"cairn/engine/broker/settings"
 )
 
-// Check validates the operator's settings as Open does, and reads the key stores that they name. id
-// is 0 if the broker has no id yet. strict is Config.Strict.
+// Check validates the operator's settings as Open does, and reads the key stores that they name.
+// Pass 0 as the id if the broker has none yet. For the strict argument, see Config.Strict.
 func Check(k Asked, id int32, strict bool) (settings.Resolved, error) {
 	resolved, err := k.resolve(id, strict)
 	if err != nil {
@@ -57,8 +57,7 @@ type listenerSpec struct {
 	mechanisms []string // enabled SASL mechanisms; nil if the listener does not use SASL
 }
 
-// failedAddress returns the configured address of the listener that err, an error from starting the
-// server, refers to.
+// failedAddress returns the configured address of the listener that a startup error refers to.
 func (k *Asked) failedAddress(err error) string {
 	for _, d := range k.listenerSpecs {
 		if strings.Contains(err.Error(), "kafka listener "+d.Name+" on ") {

@@ -44,7 +44,7 @@ func (b *Broker) transactionSettings() txn.Settings {
 		TimeoutMax:    s.Settings.Milliseconds("transaction.max.timeout.ms"),
 		Expiration:    s.Settings.Milliseconds("transactional.id.expiration.ms"),
 		Version:       txn.Version(s.Level(catalog.Transactions)),
-		IDsMax:        math.MaxInt, // the client state budget limits them by size instead
+		IDsMax:        math.MaxInt, // the memory budget for client state limits transactional ids instead
 		PartitionsMax: transactionPartitionsMax,
 	}
 }
@@ -140,10 +140,10 @@ func splitPartitions(all []txn.Partition) (parts [][]txn.Partition) {
 }
 
 // gather starts n asynchronous operations by calling begin for each. An operation finishes by
-// calling one exactly once, with a function that stores its result; these functions run under a
-// mutex. done is called after the last operation has finished.
+// calling its callback exactly once, passing a function that stores its result under a mutex. The
+// done callback is called after the last operation has finished.
 func gather(n int, begin func(i int, one func(func())), done func()) {
-	var mu sync.Mutex // protects left and the results
+	var mu sync.Mutex // protects the counter and the results
 	left := n
 	for i := range n {
 		begin(i, func(do func()) {
@@ -164,7 +164,7 @@ func gather(n int, begin func(i int, one func(func())), done func()) {
 func (b *Broker) mark(m txn.Markers, epoch int32, done func([]txn.Partition)) {
 	s := b.catalog.Current()
 	if slices.ContainsFunc(m.Partitions, func(p txn.Partition) bool { return partitionOf(s, p) == nil }) {
-		// Either the topic was deleted, or this node's catalog does not have it yet.
+		// Either the topic was deleted, or this node's metadata does not have it yet.
 		b.readIndex(func(err error) {
 			if err != nil {
 				done(nil)
@@ -184,14 +184,14 @@ func partitionOf(s *catalog.Snapshot, p txn.Partition) *catalog.Partition {
 	return nil
 }
 
-// markIn sends the marker requests to the leaders that snapshot s names.
+// markIn sends the transaction markers to the partition leaders in metadata snapshot s.
 func (b *Broker) markIn(s *catalog.Snapshot, m txn.Markers, epoch int32, done func([]txn.Partition)) {
 	var settled []txn.Partition
 	leaders := map[int32][]txn.Partition{}
 	for _, p := range m.Partitions {
 		at := partitionOf(s, p)
 		if at == nil {
-			settled = append(settled, p) // deleted: it needs no marker
+			settled = append(settled, p) // the partition was deleted and needs no marker
 			continue
 		}
 		if leader := s.LeaderOf(at); leader >= 0 {

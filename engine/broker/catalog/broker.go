@@ -26,8 +26,8 @@ type LogDir struct {
 // Broker is a registered broker. It is immutable.
 type Broker struct {
 	ID int32
-	// Epoch is the broker epoch: the zxid that created the registration. A restarted broker has a
-	// new one.
+	// Epoch is the broker epoch: the zxid that created the registration. A restarted broker gets a
+	// new epoch.
 	Epoch int64
 	// Incarnation is a random id that is generated every time the node starts.
 	Incarnation UUID
@@ -36,7 +36,7 @@ type Broker struct {
 	// Features maps each feature name to the supported {min, max} levels.
 	Features map[string][2]int16
 	LogDirs  []LogDir
-	// UsedTenths is the used fraction of the space for logs, in tenths from 0 to 10.
+	// UsedTenths is how full the broker's space for logs is, from 0 (empty) to 10 (full).
 	UsedTenths int
 	// Offline lists, by topic, the partitions that the broker cannot serve although their log
 	// directory is online. Causes are a corrupt or missing log, or the broker's partition limit. At

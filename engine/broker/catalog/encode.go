@@ -25,7 +25,7 @@ type TopicAssignment struct {
 	ID               UUID
 	Partitions       [][]int32 // replicas by partition number
 	Adding, Removing map[int32][]int32
-	// AutoReplication is set if no replication factor was specified, and Placed if replicas were
+	// AutoReplication is set if no replication factor was specified. Placed is set if replicas were
 	// assigned manually. Both fields are specific to cairn.
 	AutoReplication, Placed bool
 }
@@ -390,7 +390,7 @@ type controllerJSON struct {
 	Timestamp string `json:"timestamp"`
 }
 
-// EncodeController encodes the znode that names the controller. at is the wall-clock time, which is
+// EncodeController encodes the znode that names the controller. The wall-clock timestamp is
 // informational only.
 func EncodeController(broker int32, at time.Time) []byte {
 	return mustJSON(controllerJSON{Version: 2, BrokerID: &broker, Timestamp: strconv.FormatInt(at.UnixMilli(), 10)})

@@ -8,14 +8,14 @@ import (
 // Health holds the cluster metrics that a node reports. They have the same meaning as Kafka's
 // ReplicaManager and KafkaController MBeans.
 type Health struct {
-	// Replicas counts this node's replicas, Leaders those that it leads, and OfflineReplicas those
-	// that it cannot serve.
+	// Replicas counts this node's replicas. Of these, Leaders counts the partition leaders, and
+	// OfflineReplicas counts the replicas that the node cannot serve.
 	Replicas, Leaders, OfflineReplicas int
-	// Partitions led by this node whose ISR is smaller than the replica set, smaller than
-	// min.insync.replicas, and equal to min.insync.replicas.
+	// These count the partitions led by this node whose ISR is, respectively, smaller than the
+	// replica set, smaller than min.insync.replicas, or exactly at min.insync.replicas.
 	UnderReplicated, UnderMinInSync, AtMinInSync int
-	// Partitions in the whole cluster that have no valid leader, and that are not led by their
-	// preferred replica.
+	// OfflinePartitions counts the cluster's partitions that have no valid leader. NotPreferred
+	// counts the partitions that are not led by their preferred replica.
 	OfflinePartitions, NotPreferred int
 	// Reassigning counts the partitions with a reassignment in progress.
 	Reassigning                 int

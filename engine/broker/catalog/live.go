@@ -4,16 +4,17 @@ import (
 	"sync/atomic"
 )
 
-// Catalog publishes the latest Snapshot of the replicated tree. Current may be called from any
-// goroutine. Everything else runs on the goroutine that applies raft entries.
+// Catalog is the broker's metadata cache: it publishes the latest Snapshot of the cluster metadata.
+// Current may be called from any goroutine. Everything else runs on the goroutine that applies raft
+// entries.
 type Catalog struct {
 	current   atomic.Pointer[Snapshot]
 	listeners []func(before, after *Snapshot)
 	problem   func(Problem)
 }
 
-// New returns a catalog that shows an empty cluster until it follows a tree. problem, which may be
-// nil, is called for every malformed znode.
+// New returns a Catalog that shows an empty cluster until Follow is called. The problem callback,
+// which may be nil, is called for every malformed znode.
 func New(base Base, problem func(Problem)) *Catalog {
 	c := &Catalog{problem: problem}
 	c.current.Store(Empty(base))
@@ -24,11 +25,12 @@ func New(base Base, problem func(Problem)) *Catalog {
 // goroutine that applies raft entries and must not block. OnChange must be called before Follow.
 func (c *Catalog) OnChange(f func(before, after *Snapshot)) { c.listeners = append(c.listeners, f) }
 
-// Follow subscribes to the tree.
+// Follow subscribes to the replicated tree, which keeps the Catalog up to date from then on.
 func (c *Catalog) Follow(tree Tree) { tree.Subscribe(Root, c.Apply) }
 
-// Apply projects one batch and publishes the result. The subscription of Follow calls it, and tests
-// may call it directly. It must not be called concurrently.
+// Apply applies one batch of znode changes and publishes the resulting snapshot. Follow registers
+// it as the subscription's callback, and tests may call it directly. It must not be called
+// concurrently.
 func (c *Catalog) Apply(b Batch) {
 	before := c.current.Load()
 	after := Project(before, b)

@@ -2,7 +2,7 @@ package catalog
 
 import "slices"
 
-// NoLeader is the Leader of a partition that has none.
+// NoLeader is the value of Partition.Leader for a partition without a leader.
 const NoLeader int32 = -1
 
 // Partition is a partition's metadata from the replicated tree. It is immutable, including its
@@ -21,7 +21,8 @@ type Partition struct {
 	// one and not reported it. Such a replica cannot join the ISR.
 	Directories []UUID
 
-	// HasState reports whether the controller has written the state below.
+	// HasState reports whether the controller has written the partition's state znode, from which
+	// the fields below come.
 	HasState bool
 	// Leader is a broker id or NoLeader. That broker leads only if LeaderBrokerEpoch is its current
 	// broker epoch: see Snapshot.LeaderOf.
@@ -82,7 +83,7 @@ func (p *Partition) Original() []int32 { return less(p.Replicas, p.Adding) }
 // it.
 func (p *Partition) Factor() int { return min(len(p.Target()), len(p.Original())) }
 
-// less returns list minus the elements of without.
+// less returns the elements of the first list that are not in the second.
 func less(list, without []int32) []int32 {
 	if len(without) == 0 {
 		return list
@@ -118,9 +119,9 @@ func (p *Partition) State() PartitionState {
 	return s
 }
 
-// Needs reports whether stopping the broker would shrink the ISR below least, the number of
-// replicas that acks=all requires. It ignores unavoidable cases: a partition with no more than
-// least replicas pauses in any rolling restart.
+// Needs reports whether stopping the broker would shrink the ISR below the given minimum, which is
+// the number of replicas that acks=all requires. It ignores unavoidable cases: a partition with no
+// more replicas than that minimum pauses in any rolling restart.
 func (p *Partition) Needs(broker int32, least int) bool {
 	return slices.Contains(p.ISR, broker) && len(p.ISR)-1 < min(least, len(p.Replicas)-1)
 }

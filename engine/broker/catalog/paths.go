@@ -92,8 +92,8 @@ func DeleteTopicPath(topic string) string { return deleteTopicsPath + "/" + topi
 
 func itoa(n int32) string { return strconv.FormatInt(int64(n), 10) }
 
-// parseIndex parses a broker id or partition number from a path. It must have no sign or leading
-// zeros, and must not exceed greatest.
+// parseIndex parses a broker id or partition number from a path. The number must have no sign or
+// leading zeros, and must not exceed the given maximum.
 func parseIndex(s string, greatest int32) (int32, bool) {
 	if s == "" || len(s) > 10 || (s[0] == '0' && len(s) > 1) || strings.Trim(s, "0123456789") != "" {
 		return 0, false

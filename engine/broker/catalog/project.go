@@ -49,8 +49,8 @@ func (s *Snapshot) forget() {
 	s.Settings = settings.NewBroker(s.base.Static, nil, nil)
 }
 
-// projection is a snapshot under construction. fresh holds the topics that this batch has already
-// copied, so that each topic is copied only once, however many of its partitions change.
+// projection is a snapshot under construction. Its fresh field holds the topics that this batch has
+// already copied, so that each topic is copied only once, however many of its partitions change.
 type projection struct {
 	*Snapshot
 	fresh           map[*Topic]bool
@@ -59,7 +59,7 @@ type projection struct {
 
 var errStray = errors.New("znode belongs to an unknown topic or partition")
 
-// apply applies one change. It ignores paths that the catalog does not know.
+// apply applies one znode change. It ignores unknown paths.
 func (p *projection) apply(c Change) error {
 	rest, ok := strings.CutPrefix(c.Path, Root+"/")
 	if !ok {
@@ -219,7 +219,7 @@ func (p *projection) topicNode(c Change, name string, below []string) error {
 	return nil
 }
 
-// partitionState applies a change of a partition's state znode to part.
+// partitionState updates a Partition from a change of its state znode.
 func partitionState(part *Partition, c Change) error {
 	if c.Kind == Deleted {
 		*part = Partition{Topic: part.Topic, Index: part.Index, Replicas: part.Replicas, Adding: part.Adding, Removing: part.Removing, Leader: NoLeader, Node: part.Node}
@@ -357,7 +357,7 @@ func (p *projection) groupConfig(c Change, name string) error {
 	return err
 }
 
-// config applies a change of a settings znode to the map in, and returns the new settings.
+// config applies a change of a settings znode to the given map, and returns the new settings.
 func (p *projection) config(in *ordered.Map[map[string]string], c Change, name string) (map[string]string, error) {
 	if c.Kind == Deleted {
 		*in = in.Without(name)

@@ -16,7 +16,8 @@ func EncodeQuotas(rates quota.Rates) []byte {
 	return b
 }
 
-// DecodeQuotas decodes an entity's quotas. It skips kinds that only a later release knows.
+// DecodeQuotas decodes an entity's quotas. It skips unknown quota types, which a later release may
+// have written.
 func DecodeQuotas(data []byte) (quota.Rates, error) {
 	var named map[string]float64
 	if err := json.Unmarshal(data, &named); err != nil {

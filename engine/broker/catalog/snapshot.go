@@ -11,7 +11,7 @@ import (
 	"cairn/engine/ordered"
 )
 
-// Base holds the inputs of a projection that do not come from the tree.
+// Base holds the node-local inputs of a Snapshot, which do not come from the replicated tree.
 type Base struct {
 	// BrokerID is this node's broker id. Topic settings fall back to this broker's dynamic
 	// settings.
@@ -125,7 +125,7 @@ func unifiedKey(prefix, name string) string { return strings.ReplaceAll(prefix, 
 // Topics yields all topics in the order of their names.
 func (s *Snapshot) Topics() iter.Seq[*Topic] { return s.TopicsFrom("") }
 
-// TopicsFrom yields the topics whose names sort at or after from, in order.
+// TopicsFrom yields the topics in the order of their names, starting at the given name.
 func (s *Snapshot) TopicsFrom(from string) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
 		for _, t := range s.topics.All(from) {
@@ -273,7 +273,7 @@ func (s *Snapshot) ConfiguredBrokers() iter.Seq2[string, map[string]string] {
 	return s.brokerConfigs.All("")
 }
 
-// Deletions yields the names that are marked for deletion, in order.
+// Deletions yields the names of the topics that are marked for deletion, in order.
 func (s *Snapshot) Deletions() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for name := range s.deletions.All("") {
@@ -284,10 +284,10 @@ func (s *Snapshot) Deletions() iter.Seq[string] {
 	}
 }
 
-// Diff calls f for every topic that differs between two snapshots, in order of name. before is nil
-// for a new topic, and after is nil for a deleted topic. A topic that was deleted and recreated
-// gives one call, with two different ids. The cost is proportional to the changes, not to the
-// number of topics.
+// Diff calls f for every topic that differs between two snapshots, in order of name. The first
+// argument of f is nil for a new topic, and the second is nil for a deleted topic. A topic that was
+// deleted and recreated gives one call, with two different ids. The cost is proportional to the
+// changes, not to the number of topics.
 func Diff(before, after *Snapshot, f func(before, after *Topic)) {
 	ordered.Diff(before.topics, after.topics, func(_ string, a, b **Topic) {
 		switch {

@@ -20,21 +20,21 @@ var (
 	ErrBusy      = errors.New("too many requests in flight")
 	ErrFull      = errors.New("the replicated tree is full")
 	ErrClosed    = errors.New("closed")
-	// ErrUncertain means that the write may or may not have been applied. After a ReadIndex, the
-	// tree shows which.
+	// ErrUncertain means that the write may or may not have been applied. To find out, call
+	// ReadIndex and then read the tree.
 	ErrUncertain = errors.New("outcome unknown")
 )
 
 // Tree is the broker's interface to the replicated znode tree. No method blocks. Callbacks run on
 // the goroutine that applies raft entries, so they must only post a message or publish a value.
 type Tree interface {
-	// Read returns a znode from this node's copy of the tree. data is borrowed and must not be
-	// modified.
+	// Read returns a znode from this node's copy of the tree. The returned data is shared and must
+	// not be modified.
 	Read(path string) (data []byte, version int32, ok bool)
-	// Multi applies ops atomically, and takes ownership of them. done is called exactly once, after
-	// the resulting changes have been delivered to every subscriber. err is nil only if the
-	// operations were applied. If they were applied, or rejected by the tree, results has one entry
-	// per operation.
+	// Multi applies the operations atomically, and takes ownership of them. The done callback is
+	// called exactly once, after the resulting changes have been delivered to every subscriber. Its
+	// error is nil only if the operations were applied. If they were applied, or rejected by the
+	// tree, it receives one result per operation.
 	Multi(ops []Op, done func(results []OpResult, err error))
 	// ReadIndex calls done(nil) once this node has applied everything that was committed before the
 	// call.
@@ -44,9 +44,10 @@ type Tree interface {
 	Subscribe(prefix string, f func(Batch))
 	// Leadership calls f with the current leadership state, and again whenever it changes.
 	Leadership(f func(Leadership))
-	// Register creates a znode that exists as long as this node's session. A new incarnation
-	// atomically replaces the old znode, and gets a new czxid. To change the data but keep the
-	// czxid, use Multi. done is called once, with the result of the first attempt.
+	// Register creates an ephemeral znode that is tied to this node's session. When the node
+	// registers after a restart, the old znode is atomically replaced, and the new znode has a new
+	// czxid. To change the data but keep the czxid, use Multi. The done callback is called once,
+	// with the result of the first attempt.
 	Register(r Registration, done func(err error))
 }
 
@@ -68,10 +69,11 @@ type OpKind uint8
 
 // The kinds of operation.
 const (
-	OpCreate OpKind = iota // create a persistent znode; ErrNodeExists, ErrNoNode for a missing parent
-	OpSet                  // replace the data
-	OpDelete               // delete; ErrNotEmpty
-	OpCheck                // compare the version only
+	// create a persistent znode; fails with ErrNodeExists, or ErrNoNode if the parent is missing
+	OpCreate OpKind = iota
+	OpSet           // replace the data
+	OpDelete        // delete the znode; fails with ErrNotEmpty if it has children
+	OpCheck         // compare the version only
 )
 
 // String returns the operation's name, as used in errors and test scripts.

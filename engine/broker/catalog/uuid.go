@@ -10,8 +10,8 @@ import (
 // without padding (org.apache.kafka.common.Uuid).
 type UUID [16]byte
 
-// Reserved ids. Zero means no id, and one is the id of Kafka's metadata topic. All directory ids
-// below 100 are reserved too (DirectoryId.java: lost, unassigned, migrating).
+// Reserved ids. ZeroUUID means no id, and oneUUID is the id of Kafka's metadata topic. All
+// directory ids below 100 are reserved too (DirectoryId.java: lost, unassigned, migrating).
 var (
 	ZeroUUID = UUID{}
 	oneUUID  = UUID{15: 1}

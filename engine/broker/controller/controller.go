@@ -16,13 +16,14 @@ import (
 // Brokers sends the controller's requests to brokers. It calls the local broker directly, and
 // reaches the others over the link.
 type Brokers interface {
-	// HighestEpochs asks a registered broker for the highest leader epoch in each of its logs, and
-	// for the log directory of each replica that has none in the catalog. The broker may omit other
-	// empty logs. done is called once, from any goroutine, and only posts a message.
+	// HighestEpochs asks a registered broker for the highest leader epoch in each of its logs. The
+	// broker also reports the log directory of each replica for which the cluster metadata records
+	// none. It may omit other empty logs. The done callback is called once, from any goroutine, and
+	// only posts a message.
 	HighestEpochs(broker int32, done func([]PartitionEpoch, error))
 	// DropTopic asks a broker to confirm that it no longer holds a topic that is marked for
-	// deletion. done is called once, from any goroutine, and only posts a message. The topic's
-	// znodes remain until then, but for at most ten seconds.
+	// deletion. The done callback is called once, from any goroutine, and only posts a message. The
+	// controller waits up to ten seconds for it before deleting the topic's znodes.
 	DropTopic(broker int32, topic catalog.UUID, done func(error))
 }
 
@@ -30,9 +31,9 @@ type Brokers interface {
 type Config struct {
 	// BrokerID is this node's broker id.
 	BrokerID int32
-	// Incarnation is the id with which this node registered at its current start. The controller
-	// holds no elections until the catalog shows that registration, because any earlier one is from
-	// the previous start. The zero id means that this node has no broker.
+	// Incarnation is the random id in this node's current broker registration. The controller holds
+	// no elections until the metadata shows this id, because a registration with another id is from
+	// the node's previous run. The zero id means that this node has no broker.
 	Incarnation catalog.UUID
 	// ClusterID is written if the cluster has no id yet. If it is empty, a random id is generated.
 	ClusterID string
@@ -50,7 +51,7 @@ const requestTimeout = 30 * time.Second
 type Deps struct {
 	Runtime  mailbox.Runtime
 	Tree     catalog.Tree
-	Catalog  *catalog.Catalog // must not follow the tree yet, because New registers for its changes
+	Catalog  *catalog.Catalog // must not be subscribed to the tree yet, because New calls OnChange
 	Brokers  Brokers
 	Random   io.Reader // for topic ids
 	Observer *observe.Observer
@@ -63,7 +64,8 @@ type Deps struct {
 }
 
 // Controller accepts requests to change the cluster's metadata. Its methods may be called from any
-// goroutine and never block. done is called once, on the owner's goroutine, and must not block.
+// goroutine and never block. Their done callback is called once, on the controller's event loop,
+// and must not block.
 type Controller struct {
 	box      *mailbox.Mailbox[message]
 	catalog  *catalog.Catalog
@@ -74,8 +76,7 @@ type Controller struct {
 	ensure   func(name string, done func(error))
 }
 
-// New creates and starts the controller. The catalog may start following the tree once New has
-// returned.
+// New creates and starts the controller. Call Catalog.Follow only after New has returned.
 func New(cfg Config, deps Deps) *Controller {
 	if cfg.PendingMax <= 0 {
 		cfg.PendingMax = 1000
@@ -90,7 +91,7 @@ func New(cfg Config, deps Deps) *Controller {
 	var poked atomic.Bool
 	o.seen = func() { poked.Store(false) }
 	deps.Catalog.OnChange(func(_, _ *catalog.Snapshot) {
-		if !poked.Swap(true) { // coalesce changes into one message until the owner has taken it
+		if !poked.Swap(true) { // post one message for all changes until the event loop has handled it
 			c.box.Post(message{kind: catalogChanged})
 		}
 	})
@@ -124,7 +125,8 @@ func (c *Controller) AlterConfigs(req AlterConfigs, done func([]ResourceResult))
 	c.submit(&alteration{req: req, done: done}, requestTimeout)
 }
 
-// ElectLeaders runs leader elections. The second argument of done is the top-level error.
+// ElectLeaders runs leader elections. The done callback receives the per-partition results and the
+// top-level error.
 func (c *Controller) ElectLeaders(req ElectLeaders, done func([]PartitionResult, *Error)) {
 	c.submit(&electing{req: req, done: done}, req.Timeout)
 }
@@ -164,7 +166,8 @@ func (c *Controller) AutoCreate(topic string) error {
 
 var errBusy = &Error{Kind: kerr.RequestTimedOut, Message: "too many requests are waiting for the controller; retry later"}
 
-// submit queues a plan for the owner, or fails it immediately if too many are waiting.
+// submit queues a request for the controller's event loop, or fails it immediately if too many are
+// waiting.
 func (c *Controller) submit(p plan, timeout time.Duration) {
 	if timeout <= 0 {
 		timeout = requestTimeout

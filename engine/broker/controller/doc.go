@@ -4,12 +4,12 @@
 //
 // It has two parts:
 //
-//   - Planning is pure (planning.go and the plan_ files). From a catalog snapshot and a request, it
+//   - Planning is pure (planning.go and the plan_ files). From a metadata snapshot and a request, it
 //     computes the operations on the replicated tree and the response. From the snapshot alone, it
 //     computes the necessary elections (election.go).
-//   - The owner (owner.go) is an event loop: a mailbox and a Step. Once its node leads the ensemble,
-//     it waits for a read index and writes the next controller epoch. From then on it submits the
-//     planned operations to the tree as multis (atomic ZooKeeper transactions).
+//   - An event loop (owner.go) carries out the plans. Once its node leads the ensemble, it waits
+//     for a read index and writes the next controller epoch. From then on it submits the planned
+//     operations to the tree as atomic transactions (ZooKeeper's "multi").
 //
 // At most one multi is in flight. Planned operations are applied immediately to a copy of the
 // snapshot, so hundreds of requests can build on each other and share one multi. Each multi checks
@@ -22,11 +22,11 @@
 //   - the return of leadership to the preferred replicas (plan_balance.go).
 //
 // The controller chooses the log directory of each replica, or learns it from the replica's node
-// (directories.go). A replica cannot join the ISR until the catalog records its log directory.
+// (directories.go). A replica cannot join the ISR until the metadata records its log directory.
 //
 // A restarted node initially leads nothing. The controller asks it for the highest leader epoch in
 // each of its logs, and elects it only with a higher epoch. A request completes when this node's
-// catalog reflects its result.
+// metadata cache reflects its result.
 //
 // The package must not access logs or sockets, and must never block.
 package controller

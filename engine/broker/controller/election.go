@@ -18,8 +18,8 @@ const (
 
 // reconcile plans the state changes that a topic's partitions need, given the live brokers. New
 // partitions get their first state, partitions without a valid leader get an election, offline
-// replicas leave the ISR, and finished reassignments are completed. It returns false if the multi
-// fills up before all partitions are done.
+// replicas leave the ISR, and finished reassignments are completed. It returns false if the
+// transaction reaches its size limit before all partitions are done.
 func reconcile(w *work, f *facts, name string) bool {
 	t := w.now.Topic(name)
 	if t == nil || t.Deleting {
@@ -47,8 +47,8 @@ func reconcile(w *work, f *facts, name string) bool {
 	return true
 }
 
-// initialStates plans the first state of each partition that has none. It returns false if the
-// multi fills up before all are done.
+// initialStates plans the initial leader and ISR of each partition that has no state yet. It
+// returns false if the transaction reaches its size limit before all partitions are done.
 func initialStates(w *work, f *facts, name string) bool {
 	t := w.now.Topic(name)
 	var ops []catalog.Op
@@ -85,8 +85,8 @@ func initialStates(w *work, f *facts, name string) bool {
 
 // firstState returns the state of a new partition. It chooses a log directory for each online
 // replica. The ISR has all online replicas, except those that are shutting down or have no working
-// log directory. The leader is the first of them whose broker has reported its logs. ok is false if
-// there is no such replica yet.
+// log directory. The leader is the first ISR member whose broker has reported its leader epochs. ok
+// is false if there is no such replica yet.
 func firstState(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32) (state catalog.PartitionState, ok bool) {
 	p := t.Partitions[index]
 	state = catalog.PartitionState{
@@ -95,7 +95,7 @@ func firstState(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32) (s
 	for _, r := range p.Replicas {
 		b := s.Broker(r)
 		if b == nil {
-			continue // gets a directory when it registers: see placed
+			continue // the broker is offline; the replica gets a directory when the broker registers
 		}
 		dir := chooseDirectory(b, t.ID, index)
 		if !dir.IsZero() {
@@ -136,7 +136,8 @@ func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 	forgets := func(r int32) bool { return s.Forgetful(t, p, r) }
 	know := without(next.ISR, forgets)
 	if (slices.ContainsFunc(p.ISR, forgets) || slices.ContainsFunc(p.ELR, forgets)) && len(know)+len(without(eligibleLeaders(t, p, know), forgets)) == 0 {
-		// no replica is known to have more data, so keep these
+		// No other replica is known to have more data, so keep the replicas that may have lost
+		// records.
 		know, forgets = next.ISR, func(int32) bool { return false }
 	}
 	next.ISR = know
@@ -161,15 +162,15 @@ func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 	return next, changed
 }
 
-// without returns a copy of list without the elements for which gone is true.
+// without returns a copy of list, omitting the elements that match the predicate.
 func without(list []int32, gone func(int32) bool) []int32 {
 	return slices.DeleteFunc(slices.Clone(list), gone)
 }
 
-// choose selects the leader, and moves it into next's ISR if necessary. waiting is set if an
-// in-sync replica is registered but has not reported its logs yet. The caller then writes nothing,
-// because it would have to rewrite the state of all of that node's partitions once the report
-// arrives.
+// choose selects the leader, and adds it to next.ISR if necessary. It returns waiting=true if an
+// in-sync replica is registered but has not reported its leader epochs yet. The caller then writes
+// nothing, because it would have to rewrite the state of all of that node's partitions once the
+// report arrives.
 func choose(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partition, next *catalog.PartitionState, kind electionKind) (leader int32, waiting bool) {
 	alive := func(r int32) bool {
 		b := s.Broker(r)

@@ -10,14 +10,16 @@ type PartitionEpoch struct {
 	Topic     catalog.UUID
 	Partition int32
 	Epoch     int32
-	// Directory is the log's directory if the catalog records none, and otherwise zero.
+	// Directory is the id of the replica's log directory. It is set only if the cluster metadata
+	// records none.
 	Directory catalog.UUID `json:",omitzero"`
 	Bytes     int64        `json:",omitempty"` // size of the log; older releases do not report it
 }
 
 // epochs holds the log reports that brokers send after they register, by broker id. It keeps only
-// what the catalog lacks: unrecorded log directories, and leader epochs above the catalog's. The
-// latter occur only if the tree was restored from an older state.
+// what the cluster metadata lacks: unrecorded log directories, and leader epochs that are higher
+// than the recorded ones. Higher epochs occur only if the metadata was restored from an older
+// state.
 type epochs map[int32]*brokerEpochs
 
 type brokerEpochs struct {
@@ -39,8 +41,8 @@ func (e epochs) known(b *catalog.Broker) bool {
 	return r != nil && r.known && r.brokerEpoch == b.Epoch
 }
 
-// floor returns the highest leader epoch in a broker's log of a partition if that exceeds the
-// catalog's epoch, and otherwise -1.
+// floor returns the highest leader epoch in a broker's log of a partition, or -1 if that epoch does
+// not exceed the one in the cluster metadata.
 func (e epochs) floor(broker int32, topic catalog.UUID, partition int32) int32 {
 	if r := e[broker]; r != nil {
 		if epoch, ok := r.above[replicaKey{topic, partition}]; ok {
@@ -58,7 +60,7 @@ func (e epochs) directory(broker int32, topic catalog.UUID, partition int32) cat
 	return catalog.ZeroUUID
 }
 
-// asking records that a broker's report has been requested.
+// asking marks a broker's log report as requested.
 func (e epochs) asking(b *catalog.Broker) {
 	e[b.ID] = &brokerEpochs{brokerEpoch: b.Epoch, asked: true}
 }
@@ -101,7 +103,7 @@ func (e epochs) report(broker int32, brokerEpoch int64, logs []PartitionEpoch, s
 	return true
 }
 
-// failed records that a request for a report has failed, so that it is retried.
+// failed marks the request for a broker's log report as failed, so that it is retried.
 func (e epochs) failed(broker int32, brokerEpoch int64) {
 	if r := e[broker]; r != nil && r.brokerEpoch == brokerEpoch {
 		r.asked = false

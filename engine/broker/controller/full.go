@@ -6,12 +6,12 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-// staying returns isr without the replicas that are shutting down or whose log directory is full.
-// It returns isr unchanged if none would remain.
+// staying returns the replicas that remain in the ISR after removing those that are shutting down
+// or whose log directory is full. It returns the ISR unchanged if none would remain.
 //
-// It keeps as many full replicas as min.insync.replicas requires. They still accept transaction
-// markers and the coordinators' records, so open transactions can complete. The leader does not
-// count them for producers' records.
+// Replicas with a full directory are kept if min.insync.replicas requires them. They still accept
+// transaction markers and the coordinators' records, so open transactions can complete. The leader
+// does not count them for producers' records.
 func staying(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partition, isr []int32) []int32 {
 	stay := without(isr, func(r int32) bool { return f.leaving.has(s, r) || s.ReplicaFull(p, r) })
 	if len(stay) == 0 {

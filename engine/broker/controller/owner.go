@@ -24,7 +24,8 @@ var (
 // retryDelay is the backoff after a transient failure.
 const retryDelay = 100 * time.Millisecond
 
-// fullDelay is the backoff after a full tree has rejected background work, such as elections.
+// fullDelay is the backoff after background work, such as elections, was rejected because the
+// replicated tree had reached its size limit.
 const fullDelay = 5 * time.Second
 
 type messageKind uint8
@@ -41,14 +42,14 @@ const (
 	closing
 )
 
-// message is any message to the owner.
+// message is a message to the controller's event loop.
 type message struct {
 	kind       messageKind
 	request    *pending
 	leadership catalog.Leadership
 	err        error
 	results    []catalog.OpResult
-	generation int // the owner.generation in which the operation was started
+	generation int // the value of owner.generation when the operation was started
 	broker     int32
 	epoch      int64 // broker epoch
 	logs       []PartitionEpoch
@@ -61,8 +62,8 @@ type pending struct {
 	timeout  time.Duration
 	deadline time.Duration
 	release  func()
-	inFlight bool // completes as soon as the in-flight multi is applied
-	part     bool // the in-flight multi contains operations of this request
+	inFlight bool // the request completes once the in-flight transaction is applied
+	part     bool // the in-flight transaction contains operations of this request
 }
 
 // phase is this node's progress towards being the active controller.
@@ -76,8 +77,9 @@ const (
 	active
 )
 
-// owner is the controller's state, which only Step accesses. At most one multi is in flight, and
-// every plan is based on a snapshot that includes all earlier multis.
+// owner is the state of the controller's event loop; only Step accesses it. At most one metadata
+// transaction (multi) is in flight, and each is planned from a snapshot that includes all earlier
+// transactions.
 type owner struct {
 	cfg      Config
 	tree     catalog.Tree
@@ -100,16 +102,16 @@ type owner struct {
 	wall     time.Time
 	retryAt  time.Duration // no planning before this time; 0 means no delay
 	requests []*pending
-	single   bool // after the tree was full: plan one request, or only elections, per multi, to find the cause
+	single   bool // the tree was full: write each request, and the elections, separately to find the cause
 	inFlight bool
 	indexing bool // a read index is in flight
-	unsure   bool // the last multi's outcome is unknown, so a read index must precede the next
+	unsure   bool // the last write's outcome is unknown; wait for a read index before the next write
 
 	facts     facts
-	planned   *catalog.Snapshot // the snapshot that dirty was computed from
+	planned   *catalog.Snapshot // the metadata snapshot from which the dirty set was computed
 	dirty     map[string]bool   // topics whose partitions may need a new state
 	electAt   time.Duration     // no elections are planned before this time, because the tree was full
-	all       bool              // every topic must be checked, starting with the one named by sweep
+	all       bool              // all topics must be checked; the sweep field names the topic to resume at
 	sweep     string
 	balanceAt time.Duration    // time of the next preferred leader check
 	balancing []TopicPartition // partitions still to be returned to their preferred leaders
@@ -137,7 +139,8 @@ func newOwner(cfg Config, deps Deps) *owner {
 	return o
 }
 
-// Step handles the queued messages, and then plans the next multi unless one is in flight.
+// Step handles the queued messages, and then plans the next metadata transaction unless one is in
+// flight.
 func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	o.now, o.wall = now.Mono, now.Wall
 	o.facts.now = now.Mono
@@ -149,7 +152,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 		o.readIndex()
 	}
 	for o.phase == active && !o.inFlight && !o.unsure && o.now >= o.retryAt && o.plan() {
-		// plan completed requests without a multi, and may be able to plan more.
+		// o.plan completed requests that needed no write; call it again for the remaining requests.
 	}
 	return o.wake()
 }
@@ -222,7 +225,7 @@ func (o *owner) readIndex() {
 }
 
 // indexRead handles a completed read index. It either takes over as controller, or resumes planning
-// after a multi with an unknown outcome.
+// after a transaction with an unknown outcome.
 func (o *owner) indexRead(m *message) {
 	if m.generation != o.generation {
 		return
@@ -278,7 +281,8 @@ func (o *owner) takeOver() {
 	o.multi(ops)
 }
 
-// multi submits operations to the tree. The result arrives as a multiDone message.
+// multi submits operations to the replicated tree as one transaction. The result arrives as a
+// multiDone message.
 func (o *owner) multi(ops []catalog.Op) {
 	o.inFlight = true
 	o.multis.Inc()
@@ -288,8 +292,8 @@ func (o *owner) multi(ops []catalog.Op) {
 	})
 }
 
-// multiDone handles the result of the in-flight multi. If it was applied, the catalog already
-// reflects it.
+// multiDone handles the result of the in-flight transaction. If the transaction was applied, the
+// metadata cache already reflects it.
 func (o *owner) multiDone(m *message) {
 	if m.generation != o.generation {
 		return
@@ -319,8 +323,8 @@ func (o *owner) becomeActive() {
 	o.log.Info("this node is now the controller", "epoch", o.epoch)
 }
 
-// multiFailed handles a failed multi. In every case, the next plan starts again from the current
-// snapshot.
+// multiFailed handles a failed transaction. Whatever the cause, planning restarts from the current
+// metadata snapshot.
 func (o *owner) multiFailed(m *message) {
 	o.failures.Inc()
 	o.retryAt = o.now + retryDelay
@@ -339,20 +343,21 @@ func (o *owner) multiFailed(m *message) {
 		o.unsure, o.retryAt = true, 0
 	case errors.Is(m.err, catalog.ErrNotLeader), errors.Is(m.err, catalog.ErrNoQuorum), errors.Is(m.err, catalog.ErrBusy),
 		errors.Is(m.err, catalog.ErrClosed):
-		// either transient, or a leadership change will follow
+		// Nothing to do: the error is transient, or a leadership change will follow.
 	case len(m.results) > 0 && errors.Is(m.results[0].Err, catalog.ErrBadVersion):
 		o.log.Warn("another controller has written a newer controller epoch", "epoch", o.epoch)
 		o.phase = reading
 	default:
-		o.log.Error("the replicated tree rejected the controller's multi: this is a bug in cairn", "error", m.err, "operation", firstFailed(m.results))
+		o.log.Error("the replicated tree rejected the controller's metadata transaction: this is a bug in cairn", "error", m.err, "operation", firstFailed(m.results))
 	}
 	o.release()
 }
 
-// refusedAsFull handles a multi that was rejected because the tree is full. It first switches to
-// one request per multi, to find the cause. A request that is rejected on its own fails, even if it
-// is partly written, because a retry would be rejected too. Elections that are rejected on their
-// own are postponed, so that they do not block requests, especially deletions.
+// refusedAsFull handles a transaction that was rejected because the replicated tree is full. It
+// first switches to one request per transaction, to find the cause. If a single request is then
+// rejected, that request fails, even if it is partly written, because a retry would be rejected
+// too. If the elections are rejected, they are postponed, so that they do not block requests,
+// especially deletions.
 func (o *owner) refusedAsFull(cause error) {
 	if !o.single {
 		o.single = true
@@ -374,7 +379,8 @@ func firstFailed(results []catalog.OpResult) int {
 	return slices.IndexFunc(results, func(r catalog.OpResult) bool { return r.Err != nil && !errors.Is(r.Err, catalog.ErrRolledBack) })
 }
 
-// release returns the requests of a failed multi to planning, and schedules a check of all topics.
+// release marks the requests of a failed transaction for replanning, and schedules a check of all
+// topics.
 func (o *owner) release() {
 	for _, p := range o.requests {
 		p.inFlight, p.part = false, false
@@ -382,8 +388,8 @@ func (o *owner) release() {
 	o.planned, o.all, o.sweep = nil, true, ""
 }
 
-// finish completes the requests that were waiting for the multi: successfully if err is nil, and
-// otherwise with err.
+// finish completes the requests that were waiting for the in-flight transaction: successfully if
+// err is nil, and otherwise with err.
 func (o *owner) finish(err *Error) {
 	kept := o.requests[:0]
 	for _, p := range o.requests {
@@ -412,7 +418,7 @@ func (o *owner) failAll(err *Error) {
 	o.requests = o.requests[:0]
 }
 
-// expire fails the requests that have timed out, except those that the in-flight multi will
+// expire fails the requests that have timed out, except those that the in-flight transaction will
 // complete.
 func (o *owner) expire() {
 	kept := o.requests[:0]
@@ -428,7 +434,7 @@ func (o *owner) expire() {
 	o.requests = kept
 }
 
-// wake returns the owner's next deadline, or 0 if there is none.
+// wake returns the time at which the event loop must next run, or 0 if no timer is pending.
 func (o *owner) wake() time.Duration {
 	var at time.Duration
 	due := func(t time.Duration) {
@@ -451,7 +457,7 @@ func (o *owner) wake() time.Duration {
 		timers = append(timers, o.healAt, o.balanceAt)
 	}
 	for _, t := range timers {
-		if t > o.now { // overdue work is blocked on something that a message will signal
+		if t > o.now { // skip expired timers: their work is blocked until a message arrives
 			due(t)
 		}
 	}

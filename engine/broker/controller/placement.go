@@ -34,9 +34,9 @@ func (l *load) follow(s *catalog.Snapshot) {
 	l.at = s
 }
 
-// topic adds by to the counts for each partition of t whose replicas differ in other. Comparing the
-// slices' addresses is enough: an assignment change reallocates all replica slices, and a state
-// change keeps them.
+// topic adds a delta (by) to the counts for each partition of t whose replicas differ in the other
+// version of the topic. Comparing the slices' addresses is enough: an assignment change reallocates
+// all replica slices, and a state change keeps them.
 func (l *load) topic(t, other *catalog.Topic, by int) {
 	if t == nil {
 		return
@@ -48,7 +48,7 @@ func (l *load) topic(t, other *catalog.Topic, by int) {
 	}
 }
 
-// add adds by (1 or -1) to the counts for one partition's replicas.
+// add adds a delta (1 or -1) to the counts of the brokers that hold one partition's replicas.
 func (l *load) add(replicas []int32, by int) {
 	for i, id := range replicas {
 		b := l.brokers[id]
@@ -72,8 +72,8 @@ type site struct {
 }
 
 // sites returns the brokers that can take replicas, with their round-robin positions for the topic.
-// Brokers that are shutting down or have no working log directory are omitted, provided that factor
-// others remain.
+// Brokers that are shutting down or have no working log directory are omitted, provided that enough
+// others remain for the replication factor.
 func sites(s *catalog.Snapshot, f *facts, topic catalog.UUID, factor int) []*site {
 	f.load.follow(s)
 	var good, all []*site
@@ -151,17 +151,18 @@ func place(s *catalog.Snapshot, f *facts, topic catalog.UUID, first, partitions,
 	return replicas, nil
 }
 
-// compareShares compares the loads that a and b would have after taking one more, relative to their
-// free space.
+// compareShares compares the loads of brokers a and b, relative to their free space, if each took
+// one more replica or leadership. hasA and hasB are their current counts.
 func compareShares(a, b *site, hasA, hasB int) int {
 	return cmp.Compare((hasA+1)*b.freeSpace, (hasB+1)*a.freeSpace)
 }
 
-// after returns the site's distance from the position rotation in the round-robin order.
+// after returns how many steps this broker comes after the given position in the round-robin order
+// of n brokers.
 func (at *site) after(rotation, n int) int { return ((at.rotation-rotation)%n + n) % n }
 
-// took counts a replica of the topic on this site. fresh means that the cluster-wide load does not
-// include it yet.
+// took counts a replica of the topic on this broker. If fresh is true, the replica is new and is
+// also added to the broker's overall load.
 func (at *site) took(preferred, fresh bool) {
 	at.topicReplicas++
 	if fresh {
@@ -175,8 +176,8 @@ func (at *site) took(preferred, fresh bool) {
 	}
 }
 
-// nextSite returns the best site for a partition's next replica, excluding those in has. It returns
-// nil if none is left.
+// nextSite returns the best broker for a partition's next replica. The has argument lists the
+// brokers that already hold a replica. It returns nil if no other broker is left.
 func nextSite(all, has []*site, rotation int) (best *site) {
 	inRack := func(rack string) (n int) {
 		for _, at := range has {

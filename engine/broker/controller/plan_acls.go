@@ -32,7 +32,7 @@ func (c *Controller) DeleteACLs(filters []acl.Filter, done func([]DeletedACLs)) 
 	c.submit(&revoking{filters: filters, done: done}, requestTimeout)
 }
 
-// granting plans CreateACLs.
+// granting is the state of a CreateACLs request.
 type granting struct {
 	acls    []acl.Binding
 	done    func([]ACLResult)
@@ -68,8 +68,9 @@ func (g *granting) answer() { g.done(g.results) }
 
 func (g *granting) fail(err *Error) { g.done(slices.Repeat([]ACLResult{{err}}, len(g.acls))) }
 
-// revoking plans DeleteACLs. The filters are matched once, before anything is deleted, because two
-// filters may match the same ACL and the deletion may take several multis.
+// revoking is the state of a DeleteACLs request. The filters are matched once, before anything is
+// deleted, because two filters may match the same ACL and the deletion may take several
+// transactions.
 type revoking struct {
 	filters []acl.Filter
 	done    func([]DeletedACLs)
@@ -93,8 +94,8 @@ func (r *revoking) step(w *work, _ *facts) outcome {
 	return ready
 }
 
-// find matches the filters. In total they may match at most aclsMax ACLs
-// (AclControlManager.deleteAclsForFilter).
+// find collects the ACLs that match each filter. Together the filters may match at most aclsMax
+// ACLs, as in Kafka's AclControlManager.deleteAclsForFilter.
 func (r *revoking) find(acls *acl.Set) {
 	r.results = make([]DeletedACLs, len(r.filters))
 	left := aclsMax

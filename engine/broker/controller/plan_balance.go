@@ -53,8 +53,8 @@ func ledByOther(s *catalog.Snapshot, p *catalog.Partition) bool {
 	return leader != catalog.NoLeader && leader != p.Replicas[0]
 }
 
-// planBalance plans preferred leader elections when the check is due, until the multi is full.
-// Elections that are lost with a failed multi are found again by the next check.
+// planBalance plans preferred leader elections when the periodic check is due, up to the
+// transaction's size limit. If the transaction fails, the next check plans them again.
 func (o *owner) planBalance(w *work) {
 	if !o.registered(w.now) {
 		return

@@ -19,12 +19,12 @@ const (
 	overrideBytesMax = 64 << 10
 )
 
-// multiFull is a sentinel that never reaches a client: the multi filled up before the resource was
-// planned.
+// multiFull means that the transaction reached its size limit before a resource's changes were
+// planned. It never reaches a client.
 var multiFull = &Error{}
 
-// alteration plans AlterConfigs and IncrementalAlterConfigs. The changes to each resource are
-// atomic.
+// alteration is the state of an AlterConfigs or IncrementalAlterConfigs request. The changes to
+// each resource are atomic.
 type alteration struct {
 	req     AlterConfigs
 	done    func([]ResourceResult)
@@ -64,8 +64,8 @@ func (a *alteration) step(w *work, f *facts) outcome {
 }
 
 // resource plans the changes to one resource. The order of the checks and their messages match
-// Kafka (ConfigAdminManager, ConfigurationControlManager). It returns multiFull if the request
-// needs another step.
+// Kafka (ConfigAdminManager, ConfigurationControlManager). It returns multiFull if the changes do
+// not fit in the current transaction.
 func (a *alteration) resource(w *work, r ResourceChange) *Error {
 	if a.times[resourceKey{r.Type, r.Name}] > 1 {
 		return refuse(kerr.InvalidRequest, "Each resource must appear at most once.")
@@ -287,7 +287,7 @@ func checkTopicsDurability(before, after *catalog.Snapshot) error {
 	return nil
 }
 
-// tried returns the snapshot that op would produce, without planning op.
+// tried returns the metadata snapshot that op would produce, without adding op to the transaction.
 func tried(w *work, op catalog.Op) *catalog.Snapshot {
 	trial := w.trial()
 	trial.do(op)
@@ -295,9 +295,9 @@ func tried(w *work, op catalog.Op) *catalog.Snapshot {
 }
 
 // endEligible clears the ELR of each partition whose ISR is large enough under the topic's new
-// settings. It must be planned before those settings, because with a lower min.insync.replicas the
-// leader acknowledges writes that the ELR's members lack (KIP-966; ReplicationControlManager also
-// clears the ELR on such a change). It returns false if the multi fills up first.
+// settings. Call it before writing those settings: with a lower min.insync.replicas, the leader
+// acknowledges writes that the ELR's members lack (KIP-966; ReplicationControlManager also clears
+// the ELR on such a change). It returns false if the transaction reaches its size limit first.
 func endEligible(w *work, t *catalog.Topic) bool {
 	for i, p := range t.Partitions {
 		if len(p.ELR) == 0 || len(p.ISR) < t.Settings.EffectiveMinISR(p.Factor()) {

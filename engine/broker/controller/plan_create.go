@@ -20,7 +20,7 @@ const topicNameMax = 249
 // metadataTopic is the name of Kafka's metadata log, which clients may not create.
 const metadataTopic = "__cluster_metadata"
 
-// creation plans CreateTopics.
+// creation is the state of a CreateTopics request.
 type creation struct {
 	req     CreateTopics
 	done    func([]CreatedTopic)
@@ -36,8 +36,8 @@ type topicCreation struct {
 	req  NewTopic
 	id   catalog.UUID
 	auto bool // the replication factor was left to the controller
-	// a step has seen the created topic; if it is gone later, it was deleted and is not created
-	// again
+	// found means that the topic has been seen in the metadata. If it is missing later, it was
+	// deleted and must not be created again.
 	found  bool
 	result *CreatedTopic
 }
@@ -74,8 +74,8 @@ func (c *creation) step(w *work, f *facts) outcome {
 	return ready
 }
 
-// check performs the validation that needs no catalog: duplicate and reserved names, and the total
-// number of partitions.
+// check performs the validation that needs no cluster metadata: duplicate and reserved names, and
+// the total number of partitions.
 func (c *creation) check() {
 	c.checked = true
 	var total int64
@@ -116,8 +116,8 @@ func (c *creation) fail(err *Error) {
 	c.done(results)
 }
 
-// step plans the creation of one topic. finished is false if the multi is full, or if no broker can
-// lead the partitions yet.
+// step plans the creation of one topic. It returns finished=false if the transaction has reached
+// its size limit, or if no broker can lead the partitions yet.
 func (t *topicCreation) step(w *work, f *facts, trial bool) (result *CreatedTopic, finished bool) {
 	existing := w.now.Topic(t.req.Name)
 	switch made := t.made(existing); {
@@ -152,7 +152,7 @@ func (t *topicCreation) step(w *work, f *facts, trial bool) (result *CreatedTopi
 	return t.continueWith(w, f, w.now.Topic(t.req.Name))
 }
 
-// made reports whether existing is the topic that an earlier step created.
+// made reports whether the given topic is the one that this request created in an earlier step.
 func (t *topicCreation) made(existing *catalog.Topic) bool {
 	if existing == nil || t.id.IsZero() || existing.ID != t.id {
 		return false
@@ -312,8 +312,8 @@ func manual(s *catalog.Snapshot, req NewTopic) ([][]int32, *Error) {
 	return replicas, nil
 }
 
-// checkReplicas rejects a replica list that is empty, has a duplicate or unregistered broker, or
-// whose length differs from a nonzero factor.
+// checkReplicas rejects a replica list that is empty, or has a duplicate or unregistered broker. If
+// factor is not 0, the list must also have that length.
 func checkReplicas(s *catalog.Snapshot, brokers []int32, factor int) *Error {
 	if len(brokers) == 0 {
 		return refuse(kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
@@ -334,8 +334,8 @@ func checkReplicas(s *catalog.Snapshot, brokers []int32, factor int) *Error {
 	return nil
 }
 
-// internalCreation returns the creation of an internal topic, with the partition count and settings
-// that the broker is configured with.
+// internalCreation returns the request to create an internal topic, with the partition count and
+// settings from the broker's configuration.
 func internalCreation(s *catalog.Snapshot, name string) *topicCreation {
 	kind := "offsets.topic"
 	if name == catalog.TransactionStateTopic {
@@ -350,8 +350,8 @@ func internalCreation(s *catalog.Snapshot, name string) *topicCreation {
 	return &topicCreation{req: req, auto: auto}
 }
 
-// ensuring plans EnsureTopic. It is ready when the topic exists and all its partitions have a
-// state, regardless of which request created it.
+// ensuring is the state of an EnsureTopic request. The request completes when the topic exists and
+// a leader has been elected for each partition, regardless of which request created the topic.
 type ensuring struct {
 	name     string
 	done     func(error)

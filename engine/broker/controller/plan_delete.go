@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// deletion plans DeleteTopics. It marks the topics for deletion, and is ready when a removal has
-// deleted them.
+// deletion is the state of a DeleteTopics request. The request marks the topics for deletion, and
+// completes once their znodes are gone.
 type deletion struct {
 	req     DeleteTopics
 	done    func([]DeletedTopic)
@@ -143,12 +143,13 @@ func (d *deletion) fail(err *Error) {
 	d.done(d.results)
 }
 
-// dropTimeout is how long a removal waits for brokers to confirm that they have dropped a topic. A
-// broker that misses it later finds the topic gone from the catalog, and moves its replicas aside.
+// dropTimeout is how long the controller waits for brokers to confirm that they have dropped a
+// deleted topic. A broker that was too late finds the topic missing from the metadata, and moves
+// its replicas aside.
 const dropTimeout = 10 * time.Second
 
-// removal tracks the deletion of a marked topic. Its brokers drop their replicas first, and then
-// its znodes are deleted.
+// removal tracks a topic that is marked for deletion. Its brokers drop their replicas first, and
+// then its znodes are deleted.
 type removal struct {
 	topic   catalog.UUID
 	name    string
@@ -169,8 +170,8 @@ func holders(s *catalog.Snapshot, t *catalog.Topic) []int32 {
 	return brokers
 }
 
-// planRemoval deletes a topic's znodes, children first. It returns false if the multi fills up
-// before all are deleted.
+// planRemoval deletes a topic's znodes, children first. It returns false if the transaction reaches
+// its size limit before all are deleted.
 func planRemoval(w *work, name string) bool {
 	t := w.now.Topic(name)
 	if t == nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// electing plans ElectLeaders.
+// electing is the state of an ElectLeaders request.
 type electing struct {
 	req     ElectLeaders
 	done    func([]PartitionResult, *Error)
@@ -101,7 +101,7 @@ func (e *electing) answer() {
 
 func (e *electing) fail(err *Error) { e.done(nil, err) }
 
-// allocation plans the allocation of a block of producer ids. If a block is written but its
+// allocation is the state of a request for a block of producer ids. If a block is written but the
 // response is lost, its ids stay unused, which is harmless.
 type allocation struct {
 	broker int32

@@ -26,13 +26,14 @@ import (
 // afterwards.
 
 const (
-	// movesMax is the number of concurrent reassignments, including manual ones, at which the
-	// controller starts no more. Reassignments that wait for an offline node do not count.
+	// movesMax limits concurrent reassignments: once this many are running, including manual ones,
+	// the controller starts no more. Reassignments that wait for an offline node do not count.
 	movesMax = 10
-	// healInterval is the delay between a catalog change and the next check of the replicas.
+	// healInterval is the delay between a metadata change and the next check for replicas to
+	// reassign.
 	healInterval = time.Second
-	// goneInterval is the interval between checks while a node is offline. Polling is needed
-	// because the catalog does not show that a node has been removed.
+	// goneInterval is how often the controller checks whether an offline node has been removed from
+	// the cluster. It must poll, because the Kafka metadata does not show a removal.
 	goneInterval = 5 * time.Second
 	// settleTime is how long all brokers must be online before replicas are balanced between them,
 	// because nodes often join or restart one after another. It is capped at
@@ -40,22 +41,24 @@ const (
 	settleTime = time.Minute
 )
 
-// location identifies storage that can be unavailable. It is a whole broker, one of its log
-// directories (directory is set), or a single replica that the broker cannot serve although its
-// directory is online (alone is set).
+// location identifies storage that can be unavailable. It is one of:
+//
+//   - a whole broker;
+//   - one of its log directories, if the directory field is set;
+//   - a single offline replica in a working directory, if the alone field is set.
 type location struct {
 	broker    int32
 	directory catalog.UUID
 	alone     replicaKey
 }
 
-// absences maps each unavailable location that has replicas to the time at which this controller
-// first noticed it. A new controller restarts these timers, so it never replaces a replica too
-// early.
+// absences maps each offline broker, log directory or replica to the time at which this controller
+// first noticed the outage. Only storage that holds replicas is listed. A new controller restarts
+// these timers, so it never replaces a replica too early.
 type absences map[location]time.Duration
 
-// locationOf returns the unavailable location that makes a replica offline. ok is false if the
-// replica is online.
+// locationOf returns what makes a replica offline: its broker, its log directory, or the replica
+// itself. ok is false if the replica is online.
 func locationOf(s *catalog.Snapshot, p *catalog.Partition, id int32) (lost location, ok bool) {
 	switch {
 	case s.Broker(id) == nil:
@@ -78,7 +81,7 @@ type candidate struct {
 	why       string  // why the reassignment cannot start; empty if it can
 }
 
-// reason describes the reassignment for the operator, as the What of an Act.
+// reason describes the reassignment for the operator; the text becomes Act.What.
 func (one *candidate) reason() string {
 	switch {
 	case one.to != nil && within(one.to, one.topic.Partitions[one.partition].Replicas):
@@ -105,12 +108,14 @@ type presence struct {
 	since time.Duration
 }
 
-// awayMax returns cairn.rebalance.away.ms, capped at a century.
+// awayMax returns how long a replica may be offline before it is replaced: cairn.rebalance.away.ms,
+// capped at a century.
 func awayMax(s *catalog.Snapshot) time.Duration {
 	return min(s.Settings.Milliseconds("cairn.rebalance.away.ms"), 100*365*24*time.Hour)
 }
 
-// survey holds the reassignments that a snapshot needs, and those in progress.
+// survey is the result of checking all partitions: the reassignments that are needed, and those in
+// progress.
 type survey struct {
 	moving     []TopicPartition
 	active     int         // number of moving partitions that are copying data
@@ -118,7 +123,7 @@ type survey struct {
 	absent     absences
 	presence   map[int32]presence
 	due        time.Duration // when the next timer expires; 0 means never
-	whole      bool          // no broker has joined recently, and no offline replica may still return
+	whole      bool          // the cluster is stable: no broker joined recently, and no offline replica is awaited
 }
 
 // takeSurvey checks the replicas of all topics. It is called at most once per healInterval.
@@ -154,7 +159,7 @@ func takeSurvey(s *catalog.Snapshot, f *facts, before absences) survey {
 				continue
 			}
 			if s.LeaderOf(p) == catalog.NoLeader {
-				one.why = "it has no leader for a new replica to copy from"
+				one.why = "the partition has no leader for a new replica to copy from"
 			}
 			v.candidates = append(v.candidates, one)
 		}
@@ -166,8 +171,8 @@ func takeSurvey(s *catalog.Snapshot, f *facts, before absences) survey {
 	return v
 }
 
-// settles records since when each broker has been online, and clears v.whole if any has been online
-// for less than wait.
+// settles notes how long each broker has been online. If any has been online for less than the
+// given duration, the cluster is not yet stable, and v.whole is cleared.
 func (v *survey) settles(s *catalog.Snapshot, f *facts, wait time.Duration) {
 	v.presence = map[int32]presence{}
 	for b := range s.Brokers() {
@@ -183,7 +188,8 @@ func (v *survey) settles(s *catalog.Snapshot, f *facts, wait time.Duration) {
 	}
 }
 
-// even adds up to n load-balancing moves, provided that no other reassignment can start.
+// even adds up to n load-balancing moves to the candidates, provided that no more urgent
+// reassignment can start.
 func (v *survey) even(s *catalog.Snapshot, f *facts, n int) {
 	if !v.whole || slices.ContainsFunc(v.candidates, func(one candidate) bool { return one.why == "" }) {
 		return
@@ -212,7 +218,7 @@ func (v *survey) even(s *catalog.Snapshot, f *facts, n int) {
 	}
 }
 
-// idle reports whether the cluster has several brokers, all settled, and no reassignment is needed
+// idle reports whether the cluster is stable and has several brokers, and no reassignment is needed
 // or in progress.
 func (v *survey) idle() bool {
 	return v.whole && len(v.candidates)+len(v.moving) == 0 && len(v.presence) > 1
@@ -224,8 +230,8 @@ func (v *survey) wait(due time.Duration) {
 	}
 }
 
-// missed records that a location is unavailable, and reports whether its replicas should be
-// replaced now.
+// missed notes that a broker, log directory or replica is offline, and reports whether the affected
+// replicas should be replaced now.
 func (v *survey) missed(f *facts, before absences, at location, limit time.Duration) bool {
 	since, known := before[at]
 	if !known {
@@ -240,13 +246,14 @@ func (v *survey) missed(f *facts, before absences, at location, limit time.Durat
 	return false
 }
 
-// gone reports whether a location is a whole node that has been removed from the cluster.
+// gone reports whether the unavailable storage is a whole node that has been removed from the
+// cluster.
 func (f *facts) gone(at location) bool {
 	return at == location{broker: at.broker} && f.removed(at.broker)
 }
 
-// heal plans reassignments for as many candidates as movesMax allows, and sets why on the others.
-// moves is false while rebalancing is paused.
+// heal starts reassignments for as many candidates as movesMax allows. For each of the others, it
+// stores the reason in the why field. The moves argument is false while rebalancing is paused.
 func (v *survey) heal(w *work, f *facts, moves bool) (begun []*candidate) {
 	left := movesMax - v.active
 	changes := map[string]*healing{}
@@ -304,7 +311,8 @@ func (v *survey) heal(w *work, f *facts, moves bool) (begun []*candidate) {
 	return begun
 }
 
-// healing holds the placement state of one topic during heal.
+// healing holds the replica placement state of one topic while its automatic reassignments are
+// planned.
 type healing struct {
 	reshape reshape
 	sites   []*site
@@ -377,13 +385,13 @@ func (h *healing) target(one *candidate, f *facts) []int32 {
 }
 
 // renewed returns the partition with its lost replicas recreated in other log directories of their
-// own nodes, or nil if there are none to recreate. It serves a node with a replaced disk when no
+// own nodes, or nil if there are none to recreate. This covers a node with a replaced disk when no
 // other node can take the replica. An offline replica on a working disk is left for its node to
 // repair.
 //
-// No needed data is given up, because replicas in the ISR or ELR are skipped. The caller must bump
-// the leader epoch: the node may not have registered again, and the durable offset that the lost
-// replica reported in this epoch does not apply to the empty one.
+// No needed data is discarded, because replicas in the ISR or ELR are skipped. The caller must bump
+// the leader epoch. The node may still have the same broker epoch, and the durable offset that the
+// lost replica reported must not be attributed to the new, empty replica.
 func renewed(s *catalog.Snapshot, one *candidate) (to *catalog.Partition) {
 	p := one.topic.Partitions[one.partition]
 	for _, id := range one.lost {
@@ -421,7 +429,8 @@ func (h *healing) preferOther(target []int32, has []*site) {
 	}
 }
 
-// took updates the sites' counts for a planned move, so that later moves of the same topic see it.
+// took updates the per-broker counts for a planned move, so that later moves of the same topic take
+// it into account.
 func (h *healing) took(p *catalog.Partition, target []int32) {
 	for _, at := range h.sites {
 		switch had, has := slices.Index(p.Target(), at.id), slices.Index(target, at.id); {

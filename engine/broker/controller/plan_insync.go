@@ -35,9 +35,9 @@ type InSyncReplica struct {
 	Epoch  int64
 }
 
-// InSyncResult is the result for one partition. Err is nil once the catalog shows the requested
-// ISR. After a timeout or a controller change, the outcome is unknown. Any other error means that
-// nothing was written.
+// InSyncResult is the result for one partition. Err is nil once the cluster metadata shows the
+// requested ISR. After a timeout or a controller change, the outcome is unknown. Any other error
+// means that nothing was written.
 type InSyncResult struct {
 	Topic     catalog.UUID
 	Partition int32
@@ -49,7 +49,7 @@ func (c *Controller) AlterInSync(req AlterInSync, done func([]InSyncResult)) {
 	c.submit(&inSyncAlteration{req: req, done: done}, requestTimeout)
 }
 
-// inSyncAlteration plans AlterInSync.
+// inSyncAlteration is the state of an AlterInSync request.
 type inSyncAlteration struct {
 	req     AlterInSync
 	done    func([]InSyncResult)
@@ -72,7 +72,8 @@ func (a *inSyncAlteration) step(w *work, f *facts) outcome {
 	return ready
 }
 
-// alter plans one change. The rules are those of ReplicationControlManager.alterPartition.
+// alter validates and plans one ISR change, with the same checks as Kafka's
+// ReplicationControlManager.alterPartition.
 func (a *inSyncAlteration) alter(w *work, f *facts, at int, change *InSyncChange) *Error {
 	b := w.now.Broker(a.req.Broker)
 	if b == nil || b.Epoch != a.req.BrokerEpoch {
@@ -145,17 +146,18 @@ func eligible(s *catalog.Snapshot, p *catalog.Partition, r InSyncReplica) bool {
 	return b != nil && b.Epoch == r.Epoch && s.ReplicaOnline(p, r.Broker)
 }
 
-// inOrderOf returns brokers sorted in the order of replicas.
+// inOrderOf returns the given brokers in the order in which they appear in the replica list.
 func inOrderOf(replicas, brokers []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(replicas), func(r int32) bool { return !slices.Contains(brokers, r) })
 }
 
-// eligibleLeaders returns a partition's ELR for the new ISR isr (KIP-966). It is empty if isr meets
-// min.insync.replicas. Otherwise it holds the previous ELR and the replicas that are leaving the
-// ISR: the high watermark cannot advance, so they have every acknowledged record.
+// eligibleLeaders returns the ELR (KIP-966) that goes with a partition's new ISR. The ELR is empty
+// if the new ISR meets min.insync.replicas. Otherwise it holds the previous ELR and the replicas
+// that are leaving the ISR: the high watermark cannot advance, so they have every acknowledged
+// record.
 //
-// The previous ELR is dropped if the old ISR meets the minimum, as it can after the minimum was
-// lowered. The leader may then have acknowledged records that those replicas lack.
+// The previous ELR is dropped if the old ISR meets the minimum, which can happen after the minimum
+// was lowered. The leader may then have acknowledged records that those replicas lack.
 func eligibleLeaders(t *catalog.Topic, p *catalog.Partition, isr []int32) (elr []int32) {
 	before, minimum := p.ELR, t.Settings.EffectiveMinISR(p.Factor())
 	if len(isr) >= minimum {

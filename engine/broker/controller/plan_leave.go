@@ -15,8 +15,8 @@ type Leave struct {
 	BrokerEpoch int64
 }
 
-// Leave moves leaderships off a broker. led is the number of partitions that it still leads because
-// no other replica is in sync.
+// Leave moves leaderships off a broker. The done callback receives the number of partitions that
+// the broker still leads because no other replica is in sync.
 func (c *Controller) Leave(req Leave, done func(led int, err error)) {
 	c.submit(&leave{req: req, done: func(led int, err *Error) {
 		if err != nil {
@@ -27,7 +27,7 @@ func (c *Controller) Leave(req Leave, done func(led int, err error)) {
 	}}, requestTimeout)
 }
 
-// leave plans Leave.
+// leave is the state of a controlled shutdown request.
 type leave struct {
 	req  Leave
 	done func(led int, err *Error)
@@ -44,7 +44,7 @@ func (l *leave) step(w *work, f *facts) outcome {
 	f.leaving[l.req.Broker] = l.req.BrokerEpoch
 	for t := range w.now.TopicsFrom("") {
 		if w.full() || !reconcile(w, f, t.Name) {
-			return again // the topics planned so far will need no changes in the next step
+			return again // the transaction is full; the next step finds the topics handled so far up to date
 		}
 	}
 	for t := range w.now.Topics() {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// growth plans CreatePartitions.
+// growth is the state of a CreatePartitions request.
 type growth struct {
 	req   CreatePartitions
 	done  func([]TopicResult)

@@ -19,7 +19,7 @@ type AlterQuotas struct {
 	ValidateOnly bool
 }
 
-// QuotasOf is a change for one entity.
+// QuotasOf describes the quota changes for one entity.
 type QuotasOf struct {
 	Entity quota.Entity
 	Put    quota.Rates
@@ -34,7 +34,7 @@ func (c *Controller) AlterQuotas(q AlterQuotas, done func([]QuotaResult)) {
 // QuotaResult is the result for one entity.
 type QuotaResult struct{ Err *Error }
 
-// limiting plans AlterQuotas.
+// limiting is the state of an AlterQuotas request.
 type limiting struct {
 	q       AlterQuotas
 	done    func([]QuotaResult)

@@ -23,7 +23,7 @@ import (
 // reassignment wanted as both adding and removing. A cancellation therefore always restores the
 // replicas from before the first reassignment.
 
-// reassigning plans AlterPartitionReassignments.
+// reassigning is the state of an AlterPartitionReassignments request.
 type reassigning struct {
 	req     AlterReassignments
 	done    func([]PartitionResult)
@@ -88,8 +88,9 @@ func (r *reassigning) step(w *work, f *facts) outcome {
 	return ready
 }
 
-// wanted returns the partition and state that entry at of the request produces. to is nil if
-// nothing changes. The error messages match ReplicationControlManager.alterPartitionReassignment.
+// wanted returns the partition and state that result from the request's entry at the given index.
+// The partition is nil if nothing changes. The error messages match Kafka's
+// ReplicationControlManager.alterPartitionReassignment.
 func (r *reassigning) wanted(s *catalog.Snapshot, f *facts, at int) (to *catalog.Partition, state *catalog.PartitionState, err *Error) {
 	one := &r.req.Partitions[at]
 	t := s.Topic(one.Topic)
@@ -122,8 +123,9 @@ func (r *reassigning) wanted(s *catalog.Snapshot, f *facts, at int) (to *catalog
 	return to, state, nil
 }
 
-// moved returns the partition with a reassignment to target started, or already completed if there
-// is nothing to wait for. It returns nil if nothing changes.
+// moved starts a reassignment to the target replicas, and returns the resulting partition and
+// state. The reassignment completes at once if there is nothing to wait for. It returns nil if
+// nothing changes.
 func moved(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *catalog.Partition, target []int32) (*catalog.Partition, *catalog.PartitionState) {
 	if !p.HasState { // the partition has never had a leader, so there is nothing to copy
 		if slices.Equal(p.Replicas, target) {
@@ -155,8 +157,8 @@ func moved(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 	return to, &state
 }
 
-// completed returns the partition after its reassignment, if that can complete: all target replicas
-// are online and in sync (PartitionReassignmentReplicas.maybeCompleteReassignment).
+// completed returns the partition as it is after its reassignment. ok is false unless all target
+// replicas are online and in sync (PartitionReassignmentReplicas.maybeCompleteReassignment).
 //
 // If no member of the ISR or ELR is being removed, only the added replicas must be in sync. Kafka
 // would also wait for an offline replica that stays, and so could not replace a lost replica while
@@ -180,7 +182,7 @@ func completed(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *
 	return to, state, state.Leader != catalog.NoLeader && within(needed, state.ISR)
 }
 
-// within reports whether every element of some is in all.
+// within reports whether the first list is a subset of the second.
 func within(some, all []int32) bool {
 	return !slices.ContainsFunc(some, func(id int32) bool { return !slices.Contains(all, id) })
 }
@@ -208,8 +210,8 @@ func cancelled(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *
 	return to, &state, nil
 }
 
-// settled returns the state for a partition whose replicas change from those of p to those of to.
-// The leader epoch is always bumped.
+// settled returns a partition's state after a change of its replicas. The last two arguments are
+// the partition before and after the change. The leader epoch is always bumped.
 func settled(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p, to *catalog.Partition) catalog.PartitionState {
 	state := electFor(s, f, t, index, to)
 	if state.LeaderEpoch == p.LeaderEpoch {
@@ -219,9 +221,9 @@ func settled(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p, to
 }
 
 // electFor computes the state of a partition whose replicas have changed. It runs a full election,
-// because writing a new state would otherwise hide what an election must act on: offline replicas,
-// possible data loss, and an ELR that a lower minimum has invalidated. A leader that has not yet
-// reported its logs to this controller keeps leading.
+// because once a new state is written, a later election could no longer detect offline replicas,
+// possible data loss, or an ELR invalidated by a lower min.insync.replicas. A leader that has not
+// yet reported its leader epochs to this controller keeps leading.
 func electFor(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, to *catalog.Partition) catalog.PartitionState {
 	state, changed := elect(s, f, t, index, to, cleanElection)
 	state.ControllerEpoch = s.ControllerEpoch
@@ -243,7 +245,7 @@ type reshape struct {
 	assignment *catalog.TopicAssignment // nil until some replicas change
 }
 
-// set records a partition's new replicas and state. A nil state leaves the state unchanged.
+// set stores a partition's new replicas and state. A nil state leaves the state unchanged.
 func (r *reshape) set(index int32, to *catalog.Partition, state *catalog.PartitionState) {
 	if p := r.topic.Partitions[index]; to != p {
 		if r.assignment == nil {
@@ -259,14 +261,15 @@ func (r *reshape) set(index int32, to *catalog.Partition, state *catalog.Partiti
 	}
 }
 
-// full reports whether the collected state changes would fill the multi. The assignment is not
-// counted, because its size is the same however many partitions change.
+// full reports whether the collected state changes would bring the transaction to its size limit.
+// The topic's replica assignment is not counted, because its size is the same however many
+// partitions change.
 func (r *reshape) full(w *work) bool {
 	return len(w.ops)+len(r.ops) >= multiOpsMax || w.bytes+r.size >= multiBytesMax
 }
 
-// plan adds the collected changes to the multi. The assignment comes first, so that a state never
-// names a broker that is not a replica.
+// plan adds the collected changes to the transaction. The replica assignment comes first, so that a
+// partition's state never names a broker that is not a replica.
 func (r *reshape) plan(w *work) {
 	if r.assignment != nil {
 		w.do(set(catalog.TopicPath(r.topic.Name), catalog.EncodeTopic(*r.assignment)))

@@ -20,7 +20,7 @@ func (c *Controller) ControlRebalance(req RebalanceControl, done func(error)) {
 	c.submit(&rebalanceControl{req: req, done: done}, requestTimeout)
 }
 
-// rebalanceControl plans RebalanceControl.
+// rebalanceControl is the state of a request to pause or resume rebalancing.
 type rebalanceControl struct {
 	req  RebalanceControl
 	done func(error)
@@ -87,8 +87,8 @@ type PartitionWanted struct {
 type Absence struct {
 	Broker    int32  `json:"broker"`
 	Directory string `json:"directory,omitempty"`
-	// AwaySeconds is how long this controller has seen it offline. LeftSeconds is the time until
-	// its replicas are replaced.
+	// AwaySeconds is how long this controller has seen the broker or directory offline. LeftSeconds
+	// is the time until its replicas are replaced.
 	AwaySeconds int64 `json:"away_seconds"`
 	LeftSeconds int64 `json:"left_seconds"`
 }
@@ -98,7 +98,7 @@ func (c *Controller) RebalanceStatus(done func(RebalanceStatus, error)) {
 	c.submit(&rebalanceStatus{done: done}, requestTimeout)
 }
 
-// rebalanceStatus is the read-only plan behind RebalanceStatus.
+// rebalanceStatus is the state of a RebalanceStatus request, which writes nothing.
 type rebalanceStatus struct {
 	done   func(RebalanceStatus, error)
 	status RebalanceStatus

@@ -7,9 +7,10 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-// plan builds and submits the next multi. Topic removals come first because they free space, then
-// requests in order, then elections and rebalancing. It returns true if it completed requests
-// without a multi and others remain, so that it can be called again immediately.
+// plan builds and submits the next metadata transaction. Topic removals come first because they
+// free space, then requests in order, then elections and rebalancing. It returns true if it should
+// be called again immediately: it completed requests that needed no write, and other requests
+// remain.
 func (o *owner) plan() bool {
 	o.retryAt = 0
 	s := o.catalog.Current()
@@ -19,7 +20,8 @@ func (o *owner) plan() bool {
 	checks := len(w.ops)
 	o.planRemovals(w)
 	if o.single {
-		o.planElections(w) // on their own and first, so that a stream of requests cannot starve them
+		// write elections first and separately, so that a stream of requests cannot starve them
+		o.planElections(w)
 	}
 	answered := false
 	if !o.single || len(w.ops) == checks {
@@ -35,12 +37,13 @@ func (o *owner) plan() bool {
 		return false
 	}
 	if answered {
-		o.finish(nil) // the requests need no changes, or the catalog already shows them
+		o.finish(nil) // the requests need no changes, or the metadata already shows the changes
 	}
 	return answered && len(o.requests) > 0
 }
 
-// planRequests runs one step of each request, in order, and reports whether any is ready.
+// planRequests advances each waiting request by one step, in order, and reports whether any of them
+// is fully planned.
 func (o *owner) planRequests(w *work) (answered bool) {
 	if !o.registered(w.now) {
 		return false
@@ -62,7 +65,8 @@ func (o *owner) planRequests(w *work) (answered bool) {
 	return answered
 }
 
-// notice marks the topics to check, based on the catalog's changes since the last plan.
+// notice marks the topics whose metadata has changed since the last planning run, so that they are
+// checked for elections.
 func (o *owner) notice(s *catalog.Snapshot) {
 	if o.planned == nil {
 		o.all, o.sweep = true, ""
@@ -111,17 +115,19 @@ func (o *owner) epochsReported(m *message) {
 	}
 }
 
-// registered reports whether the catalog shows this node's current registration, or the node has no
-// broker. Nothing is planned before that, because creating a topic could fail for lack of brokers.
+// registered reports whether the metadata shows this node's current broker registration, or the
+// node has no broker. Nothing is planned until then, because creating a topic could fail for lack
+// of brokers.
 func (o *owner) registered(s *catalog.Snapshot) bool {
 	b := s.Broker(o.cfg.BrokerID)
 	return o.cfg.Incarnation.IsZero() || (b != nil && b.Incarnation == o.cfg.Incarnation)
 }
 
-// planElections reconciles the partitions that may need a new state, until the multi is full.
+// planElections updates the leader and ISR of the partitions that may need it, up to the
+// transaction's size limit.
 func (o *owner) planElections(w *work) {
 	if o.now < o.electAt || !o.registered(w.now) {
-		return // this node's partitions would lose their leader, only to get it back once it registers
+		return // while this node is unregistered, an election would needlessly move its leaderships away
 	}
 	if o.all {
 		for t := range w.now.TopicsFrom(o.sweep) {
@@ -131,7 +137,7 @@ func (o *owner) planElections(w *work) {
 			}
 			delete(o.dirty, t.Name)
 		}
-		o.all, o.sweep = false, "" // topics that changed after the sweep passed them are still in dirty
+		o.all, o.sweep = false, "" // topics that changed after this scan passed them are still in o.dirty
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.dirty)) {
 		if w.full() || !reconcile(w, &o.facts, name) {
@@ -141,7 +147,8 @@ func (o *owner) planElections(w *work) {
 	}
 }
 
-// planRemovals deletes the znodes of marked topics once their brokers have dropped them.
+// planRemovals deletes the znodes of topics that are marked for deletion, once their brokers have
+// dropped them.
 func (o *owner) planRemovals(w *work) {
 	for name := range w.now.Deletions() {
 		if w.full() {

@@ -14,7 +14,7 @@ type ProducerIDs struct {
 	waiting  []func(id int64, err error)
 }
 
-// NewProducerIDs returns an allocator that gets its blocks from allocate, such as
+// NewProducerIDs returns an allocator that gets its blocks of ids from the given function, such as
 // Controller.AllocateProducerIDs.
 func NewProducerIDs(allocate func(done func(first int64, count int32, err error))) *ProducerIDs {
 	return &ProducerIDs{allocate: allocate}

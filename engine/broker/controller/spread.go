@@ -28,14 +28,14 @@ type spread struct {
 	at         []*spreadBroker
 	partitions []*spreadPartition
 	bytes      map[int32]map[replicaKey]int64
-	in         []int // replicas per rack of the partition last passed to crowded
+	in         []int // replicas per rack for one partition; filled by the crowded method
 }
 
 // spreadBroker is a broker with its load, including the planned moves.
 type spreadBroker struct {
 	id        int32
 	rack      int // index of the rack, in order of first appearance
-	freeSpace int // see site.freeSpace
+	freeSpace int // free space for logs, on a scale from 1 to 11
 	brokerLoad
 }
 
@@ -103,8 +103,8 @@ func (v *spread) uneven(s *catalog.Snapshot) bool {
 	return false
 }
 
-// crowded counts a partition's replicas per rack into v.in. It reports whether one rack has at
-// least two more than another.
+// crowded reports whether one rack has at least two more of a partition's replicas than another
+// rack. It leaves the counts per rack in v.in.
 func (v *spread) crowded(replicas []int32) bool {
 	if len(v.in) < 2 {
 		return false
@@ -122,8 +122,8 @@ func (v *spread) crowded(replicas []int32) bool {
 // than a tenth of a.
 func outweighs(a, b int) bool { return a-b > max(1, a/10) }
 
-// fits reports whether moving one unit from a to b is worthwhile, and improves their balance
-// relative to their free space.
+// fits reports whether moving one replica or leadership from broker a to broker b is worthwhile,
+// and improves their balance relative to their free space. hasA and hasB are their current counts.
 func (b *spreadBroker) fits(a *spreadBroker, hasB, hasA int) bool {
 	return outweighs(hasA, hasB) && (2*hasB+1)*a.freeSpace < (2*hasA-1)*b.freeSpace
 }
@@ -150,7 +150,7 @@ func (v *spread) next() (*spreadPartition, []int32) {
 	return nil, nil
 }
 
-// apart offers moves of a replica to a rack that has fewer replicas of its partition.
+// apart proposes moves of a replica to a rack that has fewer replicas of its partition.
 func (v *spread) apart(p *spreadPartition, offer func(int, []int32)) {
 	if !v.crowded(p.replicas) {
 		return
@@ -162,7 +162,7 @@ func (v *spread) apart(p *spreadPartition, offer func(int, []int32)) {
 	})
 }
 
-// level offers moves of a replica to a broker with fewer replicas overall. It prefers the largest
+// level proposes moves of a replica to a broker with fewer replicas overall. It prefers the largest
 // difference between brokers, then the topic that is most skewed between the two, and then a leader
 // replica if the source broker leads more partitions than the target.
 func (v *spread) level(p *spreadPartition, offer func(int, []int32)) {
@@ -179,7 +179,7 @@ func (v *spread) level(p *spreadPartition, offer func(int, []int32)) {
 	})
 }
 
-// lead offers to make another of the partition's replicas its preferred leader.
+// lead proposes making another of the partition's replicas its preferred leader.
 func (v *spread) lead(p *spreadPartition, offer func(int, []int32)) {
 	a := v.broker(p.replicas[0])
 	for i, id := range p.replicas[1:] {
@@ -191,7 +191,8 @@ func (v *spread) lead(p *spreadPartition, offer func(int, []int32)) {
 	}
 }
 
-// moves yields every pair of a replica's broker and a broker that has no replica of the partition.
+// moves yields every possible move of one of the partition's replicas: from its broker a to a
+// broker b that has no replica of the partition.
 func (v *spread) moves(p *spreadPartition, yield func(i int, a, b *spreadBroker)) {
 	for i, id := range p.replicas {
 		a := v.broker(id)
@@ -206,8 +207,8 @@ func (v *spread) moves(p *spreadPartition, yield func(i int, a, b *spreadBroker)
 	}
 }
 
-// crowds reports whether a move from a to b would worsen the rack balance of the partition last
-// passed to crowded.
+// crowds reports whether moving a replica from broker a to broker b would worsen the partition's
+// rack balance. The crowded method must have been called for that partition first.
 func (v *spread) crowds(a, b *spreadBroker) bool {
 	return a.rack != b.rack && v.in[b.rack] >= v.in[a.rack]
 }

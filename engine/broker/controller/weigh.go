@@ -43,8 +43,8 @@ func (o *owner) weigh(s *catalog.Snapshot) {
 	}
 }
 
-// weighed stores one broker's partition sizes. They are used only if every broker responds;
-// otherwise the next round asks again.
+// weighed stores one broker's partition sizes. The sizes are used only if every broker responds;
+// otherwise they are requested again after weighInterval.
 func (o *owner) weighed(m *message) {
 	w := &o.weighing
 	if m.generation != o.generation || m.err != nil || w.bytes == nil {
@@ -60,7 +60,7 @@ func (o *owner) weighed(m *message) {
 	}
 }
 
-// exchange is a pair of moves in opposite directions.
+// exchange is a pair of replica moves that swaps a large and a small partition between two brokers.
 type exchange struct {
 	heavy, light     *spreadPartition
 	heavyTo, lightTo []int32
@@ -102,8 +102,8 @@ func (v *spread) exchange() *exchange {
 	return nil
 }
 
-// between pairs b's smallest movable partition with the partition of a that leaves the smallest
-// difference between the two brokers.
+// between chooses two partitions to swap between brokers a and b. It takes the smallest movable
+// partition on b, and the partition on a that best evens out the two brokers' data sizes.
 func (v *spread) between(a, b *spreadBroker, gap int64) *exchange {
 	size := func(p *spreadPartition, at *spreadBroker) int64 {
 		return v.bytes[at.id][replicaKey{p.topic.ID, p.index}]

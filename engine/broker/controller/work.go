@@ -6,29 +6,30 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-// Limits on one multi. The tree accepts larger entries, but small ones keep raft's pipeline moving
-// and the tree's lock brief.
+// Limits on the size of one metadata transaction (a ZooKeeper multi). The replicated tree accepts
+// larger transactions, but small ones keep raft's pipeline moving and hold the tree's lock only
+// briefly.
 const (
 	multiOpsMax   = 600
 	multiBytesMax = 384 << 10
 )
 
-// work is a multi under construction: its operations so far, and the snapshot that they will
-// produce. Each operation is applied to that snapshot immediately, by the same code that applies it
-// after the commit, so later planning sees its effect.
+// work is a metadata transaction (a ZooKeeper multi) under construction: its operations so far, and
+// the snapshot that they will produce. Each operation is applied to that snapshot immediately, by
+// the same code that applies it after the commit, so later planning sees its effect.
 type work struct {
 	now       *catalog.Snapshot
 	ops       []catalog.Op
 	bytes     int
-	unbounded bool // no size limit, for a trial that is discarded
+	unbounded bool // no size limit; set for a dry run
 }
 
-// full reports whether no more should be planned into this multi.
+// full reports whether the transaction has reached its size limit.
 func (w *work) full() bool {
 	return !w.unbounded && (len(w.ops) >= multiOpsMax || w.bytes >= multiBytesMax)
 }
 
-// do adds operations to the multi. All of them must be valid on w.now.
+// do adds operations to the transaction. All of them must be valid in the snapshot w.now.
 func (w *work) do(ops ...catalog.Op) {
 	b := catalog.Batch{Zxid: w.now.Zxid}
 	for _, op := range ops {
@@ -46,8 +47,8 @@ func (w *work) do(ops ...catalog.Op) {
 	w.now = catalog.Project(w.now, b)
 }
 
-// trial returns a scratch work without size limits, whose operations are never submitted. It serves
-// ValidateOnly requests.
+// trial returns a dry-run transaction, which has no size limit and is never submitted. It is used
+// for ValidateOnly requests.
 func (w *work) trial() *work { return &work{now: w.now, unbounded: true} }
 
 func create(path string, data []byte) catalog.Op {
@@ -58,8 +59,9 @@ func set(path string, data []byte) catalog.Op {
 	return catalog.Op{Kind: catalog.OpSet, Path: path, Data: data, Version: catalog.AnyVersion}
 }
 
-// setState returns the operation that writes a partition's state. It carries the znode's current
-// version, so that the projected partition epoch is correct for later operations in the same multi.
+// setState returns the operation that writes a partition's state. The operation carries the znode's
+// current version, so that later operations in the same transaction see the correct partition
+// epoch.
 func setState(t *catalog.Topic, index int32, state catalog.PartitionState) catalog.Op {
 	return catalog.Op{Kind: catalog.OpSet, Path: catalog.StatePath(t.Name, index), Data: catalog.EncodeState(state), Version: t.Partition(index).PartitionEpoch}
 }
@@ -76,18 +78,19 @@ func put(exists bool, path string, data []byte) catalog.Op {
 	return create(path, data)
 }
 
-// facts holds the controller's state that plans need in addition to the snapshot.
+// facts holds the controller's in-memory state that planning needs in addition to the metadata
+// snapshot.
 type facts struct {
 	epochs  epochs
 	leaving leaving
 	// load counts each broker's replicas, for placement.
 	load load
-	// now is the monotonic time. absent holds the offline locations, and since when they have been
-	// offline.
+	// now is the monotonic time. The absent map says since when each offline broker, log directory
+	// or replica has been offline.
 	now    time.Duration
 	absent absences
-	// presence holds the registered brokers, and since when this controller has seen them. removed
-	// reports whether a broker's node has been permanently removed from the cluster.
+	// presence says since when this controller has seen each registered broker. The removed
+	// function reports whether a broker's node has been permanently removed from the cluster.
 	presence map[int32]presence
 	removed  func(broker int32) bool
 	acts     acts
@@ -102,21 +105,21 @@ type facts struct {
 	thisBroker int32
 }
 
-// outcome is the result of one step of a plan.
+// outcome is the result of one planning step of a request.
 type outcome uint8
 
 const (
-	// again means that the multi is full or the plan is waiting for something. It gets another step
-	// with the next snapshot.
+	// again means that the transaction is full or the request is waiting for something. The request
+	// gets another step with the next metadata snapshot.
 	again outcome = iota
 	// ready means that the request is complete once the operations planned so far are applied.
 	ready
 )
 
-// plan is the state of one request in the controller. step has no side effects beyond the plan's
-// own state and the operations that it adds. It must be safe to call repeatedly on newer snapshots,
-// even if earlier operations were lost or their outcome is unknown. Finally, exactly one of answer
-// and fail is called.
+// plan is the state of one request in the controller. Its step method adds operations to a
+// transaction, and has no side effects beyond that and the plan's own state. It must be safe to
+// call step repeatedly on newer snapshots, even if earlier operations were lost or their outcome is
+// unknown. Finally, either the answer method or the fail method is called, exactly once.
 type plan interface {
 	step(w *work, f *facts) outcome
 	// answer completes the request with the results of the last step.
