@@ -77,8 +77,8 @@
 //	broker/batch            Kafka's record batch format; pure
 //	broker/seglog           a partition's log on disk
 //	broker/compact          log compaction
-//	broker/partition        a partition's rules: producers, epochs, high watermark, ISR; pure
-//	broker/replica          runs the leader and follower replicas, in shards
+//	broker/partition        a partition's logic: producers, epochs, high watermark, ISR; pure
+//	broker/replica          runs the leader and follower replicas on event loops (shards)
 //	broker/fetcher          replicates from the leaders, and reports durable offsets to them
 //	broker/remote           sends the fetcher's requests in the Kafka protocol
 //	broker/peer             requests between brokers, over the link
@@ -94,11 +94,11 @@
 //
 // Internal libraries, which the ensemble and the broker may also import:
 //
-//	internal/budget         one memory limit per node for the state that clients leave behind
+//	internal/budget         one memory limit per node for producer, transaction and group state
 //	internal/scrub          periodically verifies all files, at a limited rate
 //	internal/logrepair      repairs a partition's log in place, from the other replicas
 //	internal/smallfile      small files with a checksummed copy
-//	internal/quarantine     keeps copies of corrupt files from before their repair
+//	internal/quarantine     saves copies of corrupt files before they are repaired
 //	internal/damage         reports of corrupt files; pure
 //	internal/bitflip        locates a single flipped bit from a CRC; pure
 //	internal/plural         plurals in messages; pure
@@ -145,9 +145,10 @@
 //     the partition's replica.
 //  3. replica/append.go:write validates the producer's sequence number, and sets the offset and the
 //     leader epoch in place. It writes consecutive batches with one call of seglog/log.go:Append.
-//  4. The shard asks the syncer for one flush that covers all of these batches.
+//  4. The shard (the event loop that owns the replica) asks the syncer for one flush that covers
+//     all of these batches.
 //  5. The end of the flush arrives as a message (replica/shard.go:onFlushed). partition.State
-//     advances the high watermark. The shard publishes a new view and completes the waiting
+//     advances the high watermark. The shard publishes a new replica.View and completes the waiting
 //     requests in order (replica/shard.go:settle).
 //
 // With acks=all, step 5 also waits for the followers. See "Replication".
@@ -159,7 +160,7 @@
 //     (seglog/verify.go).
 //  2. platform/sockio sends the header and the span with sendfile. Small spans are copied instead.
 //  3. If there is nothing to send, the request is parked (kafkaserver/01_fetch.go:park). The shard
-//     wakes it when the view changes.
+//     wakes it when the replica's View changes.
 //
 // # Replication
 //
@@ -250,7 +251,7 @@
 //  2. Followers learn the new offset from the next fetch response. Each deletes records up to that
 //     offset, but not beyond its own high watermark (replica/copy.go:followStart).
 //  3. The node that received the request waits until the new offset is durable on every replica
-//     that is online or could be elected when it returns (broker/trim). It uses a catalog that is
+//     that is online or could be elected when it returns (broker/trim). It uses metadata that is
 //     at least as recent as the deletion. It does not wait for replicas that only an unclean
 //     election could choose.
 //  4. That node responds to the client.
@@ -265,7 +266,7 @@
 //     log that most needs compaction (topics/compaction.go:compactScan,
 //     compact/examine.go:Examine).
 //  2. A compact.Pass reads the keys of the dirty section, and writes new segments next to the old
-//     ones. It works in steps, outside the owner's goroutine, at a limited rate.
+//     ones. It works in steps, outside the event loops, at a limited rate.
 //  3. The shard swaps in each new segment (seglog/replace.go:Replace). Only this step is visible to
 //     reads and appends.
 //  4. A checkpoint records the offset up to which the log is compacted.
@@ -326,8 +327,8 @@
 //     package lobby). It searches for other nodes on the LAN and at the configured addresses, and
 //     exchanges its status with them.
 //  2. The nodes agree on a set of initial members, or on an existing cluster to join
-//     (formation/bootstrap.go). A node writes each promise to formation.json before it sends the
-//     promise.
+//     (formation/bootstrap.go). When a node promises to support a set, it saves that promise in
+//     formation.json before it tells the other nodes.
 //  3. The node saves its membership in cluster.json and starts. Once there is a leader, the join
 //     secret and the members' keys are written to the tree
 //     (internal/cluster/bootstrap.go:FinishBootstrap).

@@ -2,9 +2,9 @@ package console
 
 import "net/http"
 
-// Command is the handler of a section that changes state or reveals a secret. Until the first user
-// exists, it serves only the node's own machine. It accepts only a JSON POST without an Origin
-// header, which a web page cannot send.
+// Command is the handler of an HTTP route that changes state or reveals a secret. Until the first
+// user exists, it serves only the node's own machine. It accepts only a JSON POST without an Origin
+// header; a web page cannot send such a request.
 type Command http.HandlerFunc
 
 // commandElsewhere is the response to a remote client while there are no users.

@@ -29,12 +29,12 @@ type Section struct {
 	Title string
 	// For says who may use the section once the cluster has users. The default is admins only.
 	For Audience
-	// Here, if not empty, restricts the section to the node's own machine until the first user
-	// exists. It is the error message that remote clients receive.
+	// Here is an error message for remote clients. If it is set, the route is restricted to the
+	// node's own machine until the first user exists.
 	Here string
-	// StreamBytesMax is the maximum body size of a streaming section. A request to such a section
-	// has no overall timeout, as long as data keeps flowing. With 0, the console's default limits
-	// on size and time apply.
+	// StreamBytesMax, if not 0, makes this a streaming route and is its maximum body size. A
+	// request to a streaming route has no overall timeout, as long as data keeps flowing. With 0,
+	// the console's default limits on size and time apply.
 	StreamBytesMax int64
 }
 
@@ -74,13 +74,13 @@ const (
 	bodyBytesMax   = 1 << 20
 	connectionsMax = 128
 	// unauthenticatedMax is a separate limit for connections that have not yet made an authorized
-	// request to a non-public section.
+	// request to a non-public route.
 	unauthenticatedMax = 64
 	requestTime        = 30 * time.Second
 	idleTime           = 2 * time.Minute
 )
 
-// Open listens and serves the sections.
+// Open starts an HTTP server for the configured routes.
 func Open(cfg Config) (*Console, error) {
 	at := cfg.Door
 	at.What, at.Places = "HTTP connection", &door.Places{Max: connectionsMax, StrangersMax: unauthenticatedMax}
@@ -117,7 +117,7 @@ func Open(cfg Config) (*Console, error) {
 	return c, nil
 }
 
-// bounded wraps the section's handler with its limits on size and time.
+// bounded wraps the route's handler with its limits on body size and time.
 func (s *Section) bounded() http.Handler {
 	if s.StreamBytesMax == 0 {
 		return http.MaxBytesHandler(s.Handler, bodyBytesMax)

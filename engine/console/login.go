@@ -14,7 +14,7 @@ import (
 	"cairn/platform/observe"
 )
 
-// Audience says who may use a section once the cluster has users.
+// Audience says who may use an HTTP route once the cluster has users.
 type Audience uint8
 
 // The audiences. The zero value is the strictest.
@@ -44,7 +44,7 @@ type refusal struct {
 	reason string
 }
 
-// protect wraps a section's handler so that only authorized requests reach it.
+// protect wraps a route's handler so that only authorized requests reach it.
 func (g *guard) protect(s *Section, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if g.Trusted {
@@ -115,12 +115,12 @@ func (g *guard) authenticate(r *http.Request, from netip.Addr) (access.Client, *
 	name, password, sent := basicAuth(r)
 	if !sent {
 		if over != nil && g.Certificate != nil {
-			// a certificate that is meant for something else is ignored
+			// Ignore a client certificate that does not map to a user.
 			if who, err := g.Certificate(over.ConnectionState()); err == nil && who != nil {
 				return *who, nil
 			}
 		}
-		return access.Client{}, &refusal{http.StatusUnauthorized, "this needs a login: pass --user to cairn's commands. On the node's own machine, root and members of the group cairn need no login unless they specify an address"}
+		return access.Client{}, &refusal{http.StatusUnauthorized, "this needs a login: pass --user to the cairn command. Or run the command on the node's machine as root or as a member of the group cairn, without --http or CAIRN_HTTP, so that it uses the Unix socket"}
 	}
 	who, err := g.Passwords.Check(from, name, password)
 	if err == nil {
@@ -146,10 +146,10 @@ func (a Audience) String() string {
 	return string(access.Admin)
 }
 
-// basicAuth removes the Basic credentials from a request and returns them. ZooKeeper's AdminServer
-// uses the same header for its own schemes, so other values stay. If there are none, basicAuth sets
-// the scheme "ip", so that the AdminServer authorizes the client by its address and requires no
-// second login.
+// basicAuth removes the Basic credentials from a request and returns them. It keeps other
+// Authorization headers, which ZooKeeper's AdminServer uses for its own schemes. If no such header
+// remains, basicAuth adds one with the scheme "ip". The AdminServer then authorizes the client by
+// its address and requires no second login.
 func basicAuth(r *http.Request) (name, password string, ok bool) {
 	var others []string
 	for _, value := range r.Header.Values("Authorization") {

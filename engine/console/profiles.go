@@ -17,10 +17,10 @@ const profilesPath = "/debug/pprof/"
 // The default and the maximum duration of a CPU profile or a trace.
 const profileSeconds, profileSecondsMax = 30, 600
 
-// Profiles returns the section with Go's runtime profiles. Profiles reveal what the process does
-// and cost CPU time, so only admins get them, or only the node's own machine until the first user
-// exists. The routes match those of net/http/pprof, which is not used because it adds about 100 KB
-// to the binary.
+// Profiles returns the HTTP route for Go's runtime profiles. Profiles reveal what the process does
+// and cost CPU time, so they require the admin role. Until the first user exists, they are served
+// only to the node's own machine. The paths match those of net/http/pprof, which is not used
+// because it adds about 100 KB to the binary.
 func Profiles() Section {
 	return Section{
 		Path: profilesPath, Title: "Go runtime profiles of this process (pprof)",

@@ -12,8 +12,8 @@ import (
 )
 
 // Upgrade returns a handler that switches the connection to another protocol (RFC 9110, section
-// 7.8). find returns the function that serves the connection, or an error for the client. The
-// serving function owns the connection.
+// 7.8). The find callback returns the function that serves the connection, or an error for the
+// client. The serving function owns the connection.
 func Upgrade(protocol string, find func(*http.Request) (func(net.Conn), error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Upgrade") != protocol {
@@ -27,7 +27,7 @@ func Upgrade(protocol string, find func(*http.Request) (func(net.Conn), error)) 
 			return
 		}
 		c, read, err := http.NewResponseController(w).Hijack()
-		if err != nil { // serve may hold resources, so give it a closed connection
+		if err != nil { // still call serve, with a closed connection, so that it releases its resources
 			near, far := net.Pipe()
 			_ = far.Close()
 			serve(near)
@@ -66,7 +66,7 @@ func requestUpgrade(c net.Conn, read *bufio.Reader, protocol, path string, withi
 	if response.StatusCode == http.StatusSwitchingProtocols {
 		return c.SetDeadline(time.Time{})
 	}
-	defer func() { _ = response.Body.Close() }() // read-only
+	defer func() { _ = response.Body.Close() }() // the body was only read, so the error does not matter
 	why, err := io.ReadAll(io.LimitReader(response.Body, bodyBytesMax))
 	return errors.Join(err, fmt.Errorf("%s %s: %s", protocol, path, strings.TrimSpace(string(why))))
 }

@@ -31,7 +31,7 @@ func (c Config) With(t helper, a Adjust) Config {
 // Rooms exposes a node's components to a simulation.
 type Rooms struct {
 	Ensemble *ensemble.Ensemble
-	// VerifyOwnFiles scrubs the files that are not in a Kafka log directory.
+	// VerifyOwnFiles checks the files outside the Kafka log directories for corruption.
 	VerifyOwnFiles func(done func(damage.Result))
 	Scrubber       *scrub.Scrubber
 	// Catalog returns the broker's current metadata, and Replicas calls its argument with each open

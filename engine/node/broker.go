@@ -19,7 +19,8 @@ func (n *Node) openBroker() error {
 		ID: n.id.Number, ClusterID: n.id.Cluster, Data: n.cfg.Data, Asked: *n.cfg.Kafka, Strict: n.id.Strict,
 		Limits: n.cfg.Limits, CPUs: n.cfg.CPUs, PeerHost: n.cluster.PeerHost, Adjust: n.cfg.adjust.Broker, SlowRequests: n.cfg.SlowRequests,
 	}
-	if e := n.cfg.Ensemble; e != nil && !n.cluster.TracksAddresses() { // otherwise the host may change
+	// if addresses are tracked, the configured host may be outdated
+	if e := n.cfg.Ensemble; e != nil && !n.cluster.TracksAddresses() {
 		own, _ := e.Servers.Server(int64(e.Box))
 		cfg.Host = own.Host
 	}

@@ -15,19 +15,19 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Checked is the result of Check for a valid Config.
+// Checked is what Check returns for a valid Config.
 type Checked struct {
 	// Listeners are the addresses that the node must be able to listen on, by setting name.
 	Listeners map[string]string
-	// Unkept are the ignored settings of the [kafka] section and of a zoo.cfg.
+	// Unkept lists the settings in the [kafka] section and in zoo.cfg that cairn ignores.
 	Unkept []settings.Unkept
 	// Warnings are problems that do not prevent the node from starting.
 	Warnings []string
 }
 
-// Check runs the validation of Open on a configuration and on the files that it names. It writes
-// nothing, takes no lock and opens no port, so it works while the node runs. A data directory
-// whose identity cannot be read is treated as a new one.
+// Check validates a configuration and the files that it names, in the same way as Open. It writes
+// nothing, takes no lock and opens no port, so it works while the node runs. A data directory whose
+// identity cannot be read is treated as new.
 func Check(cfg Config, fs vfs.FS) (Checked, error) {
 	n := newNode(cfg, Deps{FS: fs, Observer: observe.Discard()})
 	c := Checked{Listeners: map[string]string{}}
@@ -67,8 +67,8 @@ func Check(cfg Config, fs vfs.FS) (Checked, error) {
 	return c, nil
 }
 
-// checkLogDirs finds log directories whose path is blocked by a regular file. That is a warning if
-// another log directory is usable, and an error otherwise.
+// checkLogDirs finds log directories whose path, or a parent of it, is not a directory. That is a
+// warning if another log directory is usable, and an error otherwise.
 func checkLogDirs(cfg Config, fs vfs.FS) (warnings []string, _ error) {
 	dirs, err := settings.LogDirsOf(cfg.Kafka.Settings)
 	if err != nil {
@@ -97,7 +97,7 @@ func (n *Node) checkIdentity() error {
 		return err
 	}
 	if errors.Is(err, syscall.ENOTDIR) {
-		return fmt.Errorf("data directory %s: a file is in the way of %s", n.cfg.Data, path.Join(n.cfg.Data, datadir.File))
+		return fmt.Errorf("data directory %s: a file is in the way of %s: part of that path is not a directory", n.cfg.Data, path.Join(n.cfg.Data, datadir.File))
 	}
 	n.id = id
 	n.id.Strict = id.Strict || id.Number == 0 || n.cfg.HeedSettings

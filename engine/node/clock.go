@@ -6,9 +6,9 @@ import (
 	"cairn/platform/clock"
 )
 
-// binaryYearsMax is the longest time after its build for which a binary is assumed to run. A
-// hardware clock that has lost its time can show any date, and in 2090 all records would look
-// expired.
+// binaryYearsMax is how many years after the build date a wall-clock time still counts as
+// plausible. A hardware clock that has lost its time can show any date, and in 2090 all records
+// would look expired.
 const binaryYearsMax = 20
 
 // builtAt is the commit time of this binary's source, or the date of the first release if the
@@ -39,7 +39,8 @@ func (n *Node) clockSafeForRetention(now clock.Now) bool {
 	return n.clockSynchronised() || plausible(now.Wall)
 }
 
-// plausible reports whether this binary could be running at the given time.
+// plausible reports whether a wall-clock time lies within binaryYearsMax years after this binary
+// was built.
 func plausible(at time.Time) bool {
 	return at.After(builtAt) && at.Before(builtAt.AddDate(binaryYearsMax, 0, 0))
 }

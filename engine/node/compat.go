@@ -52,7 +52,7 @@ type (
 
 // Routes that exist only on the Unix socket.
 const (
-	Local          = local.Path          // responds with a Nearby
+	Local          = local.Path          // reports whether the TCP ports require a login (see Nearby)
 	LocalKafka     = local.KafkaPath     // followed by a node ID, or by 0 for this node
 	LocalZooKeeper = local.ZooKeeperPath // upgrades the connection to the ZooKeeper protocol
 )
@@ -83,8 +83,8 @@ func Authority(ctx context.Context, dial Dial, address string, s identity.Secret
 	return cluster.FetchCA(ctx, dial, address, s)
 }
 
-// Waiting returns the mDNS announcements of a node that is in its bootstrap phase, and listens for
-// other nodes on the given port.
+// Waiting returns the mDNS announcements of a node that is in its bootstrap phase. port is where
+// that node listens for other nodes.
 func Waiting(name string, port int, s identity.Secret) []discovery.Service {
 	return endpoints.BootstrapAnnouncements(name, port, s)
 }
@@ -96,8 +96,8 @@ func (n *Node) Presence() (name string, services []discovery.Service) {
 }
 
 // AwaitTurn acquires the lock of a rolling restart: it blocks until this node may restart. If the
-// context ends first, it returns the context's cause. It calls say whenever the reason for waiting
-// changes.
+// context ends first, it returns the context's cause. The say callback is called whenever the
+// reason for waiting changes.
 func (n *Node) AwaitTurn(ctx context.Context, say func(why string)) error {
 	return n.restartLock().Acquire(ctx, say)
 }

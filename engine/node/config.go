@@ -41,8 +41,8 @@ type Config struct {
 	HTTP string
 	// HTTPLogin requires remote HTTP clients to log in even before the first user exists.
 	HTTPLogin bool
-	// HeedSettings enforces strict mode (datadir.Identity.Strict) even on a data directory that
-	// the first release created.
+	// HeedSettings enables strict mode (datadir.Identity.Strict) even on a data directory created
+	// by cairn's first release. Settings that this release ignored are then enforced.
 	HeedSettings bool
 	// PublicMetrics serves /metrics without a login. Otherwise /metrics requires a login once the
 	// cluster has users.
@@ -58,7 +58,7 @@ type Config struct {
 	// Secret is the join secret of nodes that bootstrap a cluster by themselves, or nil. If the
 	// cluster has rotated its secret since then, the rotated secret applies.
 	Secret *identity.Secret
-	// Unkept are ignored settings that the caller has found. They appear in `cairn doctor` and in
+	// Unkept lists ignored settings that the caller has found. They appear in `cairn doctor` and in
 	// /metrics.
 	Unkept []settings.Unkept
 
@@ -99,9 +99,11 @@ type Deps struct {
 	Networks func() []netip.Prefix
 	// Find, if not nil, queries the LAN once for other nodes.
 	Find func(found func(cluster string, node uint64, address string))
-	// Host is the machine that the node monitors for resource pressure; empty disables monitoring.
+	// Host is the root of the /proc and /sys trees in which the node monitors resource pressure;
+	// empty disables monitoring.
 	Host host.Root
-	// Tight, if not nil, is called once a minute with whether memory is under pressure.
+	// Tight, if not nil, is called once a minute. Its argument is true if the machine is low on
+	// memory.
 	Tight func(is bool)
 	// Synchronised reports whether the wall clock is synchronised. If it is nil, the node asks the
 	// kernel (clock.Synchronised).

@@ -47,8 +47,8 @@ func (n *Node) openConsole() error {
 	return nil
 }
 
-// openSocket serves the Unix socket, and the Kafka connections that other nodes forward from theirs.
-// The node continues if the socket cannot be opened.
+// openSocket serves the Unix socket, and the Kafka connections that other nodes forward from their
+// own Unix sockets. The node continues if the socket cannot be opened.
 func (n *Node) openSocket(sections []console.Section) {
 	deps := local.Deps{Listen: n.deps.Socket, Log: n.deps.Observer.Log, RequiresLogin: n.requiresLogin}
 	if n.zookeeper != nil {

@@ -25,8 +25,8 @@ const (
 	spoolDir    = "spool"    // temporary files of backups and restores
 )
 
-// smallFiles are the checksummed files in the data directory. Together with ensembleDir they are the
-// node's own files, as opposed to those in a Kafka log directory.
+// smallFiles are the checksummed files in the data directory. These files and ensembleDir are
+// called the node's own files, as opposed to the files in Kafka log directories.
 var smallFiles = []smallfile.File{
 	datadir.Protected, cluster.KeyFile, cluster.StateFile, lobby.Protected,
 	{Name: probe.Kept, BytesMax: 1 << 20, Validate: probe.ValidateKept, Remedy: "delete the file and run `cairn probe` again"},
@@ -115,13 +115,14 @@ func (n *Node) openSyncer() error {
 	return nil
 }
 
-// verifyOwnFiles reads the node's own files from the device once, and starts repairing those that
-// are corrupt. It does not block. done is called once, on any goroutine, and must not block.
+// verifyOwnFiles reads the files outside the Kafka log directories from disk, and starts repairing
+// any that are corrupt. It does not block. The done callback is called once, on any goroutine, and
+// must not block.
 func (n *Node) verifyOwnFiles(done func(damage.Result)) {
 	n.ensemble.Verify(func() damage.Result { return n.files.Verify(smallFiles...) }, done)
 }
 
-// ownDamage lists the current and the recently repaired corruption in the node's own files.
+// ownDamage lists current and recently repaired corruption outside the Kafka log directories.
 func (n *Node) ownDamage() []damage.Report {
 	return slices.Concat(n.files.Reports(), n.ensemble.Damage())
 }

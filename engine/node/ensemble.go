@@ -15,7 +15,7 @@ import (
 	"cairn/engine/internal/zkconfig"
 )
 
-// openSpool prepares backups and restores. Its list of subtrees names the parts of cairn's own state
+// openSpool sets up backup and restore. The subtrees listed here are the parts of cairn's own state
 // that a backup can include.
 func (n *Node) openSpool() (err error) {
 	hasUsers := func() bool { return n.accounts.Users.Any() }
@@ -33,7 +33,8 @@ func (n *Node) openSpool() (err error) {
 	return err
 }
 
-// openEnsemble opens the replicated tree, together with the cluster manager that it calls back.
+// openEnsemble opens the replicated tree. It creates the cluster manager first, because the
+// ensemble calls the manager while opening.
 func (n *Node) openEnsemble() error {
 	n.cluster = cluster.New(
 		cluster.Config{NodeID: n.id.Number, Ensemble: n.cfg.Ensemble, State: n.membership, ZooCfg: n.cfg.zooCfg() != nil, Key: n.key, Secret: n.cfg.Secret},
@@ -104,7 +105,8 @@ func (n *Node) applyServers(c quorum.Config, changed bool) {
 	}
 }
 
-// resign transfers the leadership before the node stops, which spares the other nodes an election.
+// resign transfers the raft leadership before the node stops, so that the other nodes need no
+// election.
 func (n *Node) resign() error {
 	resigned := make(chan struct{})
 	n.ensemble.Resign(func() { close(resigned) })

@@ -60,9 +60,10 @@ type Node struct {
 	host         *hostmon.Monitor
 	health       *health.Reporter
 	endpoints    *endpoints.Directory
-	console      atomic.Pointer[console.Console] // nil without an HTTP listener; set while its handlers may run
+	// nil without an HTTP listener; atomic because handlers may run before it is set
+	console atomic.Pointer[console.Console]
 
-	started  atomic.Bool    // set just before ready is closed
+	started  atomic.Bool    // set just before the ready channel is closed
 	ready    chan struct{}  // closed when the node serves clients
 	starting sync.WaitGroup // the goroutines that complete the startup
 	closers  []closer       // in start order
@@ -130,7 +131,8 @@ func (n *Node) Failed() error {
 }
 
 // Addresses returns the addresses of the open listeners, under the keys "kafka", KafkaLogin,
-// "zookeeper" and "http". A further Kafka listener of the same kind has its name appended to the key.
+// "zookeeper" and "http". If several Kafka listeners would have the same key, all but the first get
+// their listener name appended to it.
 func (n *Node) Addresses() map[string]net.Addr {
 	m := map[string]net.Addr{}
 	if n.broker != nil {

@@ -133,7 +133,7 @@ func (n *Node) isUsed() (used bool, err error) {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("check whether this node holds data: %w; if its cluster is configured with a list of addresses, it needs no secret-file: run `cairn cluster invite` on the node instead", err)
+			return fmt.Errorf("check whether this node holds data: %w; if the node's cluster is configured with a list of addresses, omit secret-file and run `cairn cluster invite` on the node instead", err)
 		}
 		return nil
 	})

@@ -72,7 +72,7 @@ func (n *Node) hostDeps() hostmon.Deps {
 	}
 }
 
-// openReports creates the two components that describe the others: health and endpoints.
+// openReports creates the components that report the node's health and its client endpoints.
 func (n *Node) openReports() error {
 	scrubFacts := func() func(*doctor.Facts) {
 		nodes := n.scrub.ClusterStatus().Nodes
@@ -94,7 +94,7 @@ func (n *Node) openReports() error {
 		Ignored: slices.Concat(n.cfg.Unkept, zkconfig.Ignored(n.cfg.zooCfg(), n.id.Strict)),
 	}, deps)
 
-	// A node that replaces a ZooKeeper server announces nothing, like ZooKeeper.
+	// A node configured by zoo.cfg behaves like ZooKeeper, and sends no mDNS announcements.
 	cfg := endpoints.Config{NodeID: n.id.Number, Name: cluster.NodeName(unique), Silent: n.cfg.zooCfg() != nil}
 	if n.cfg.Kafka != nil {
 		cfg.KafkaSettings = n.cfg.Kafka.Settings
