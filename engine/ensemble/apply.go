@@ -14,10 +14,10 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// apply applies one committed batch while holding the write lock once. For each entry it changes
-// the tree, fires the watches of this node's connections, and calls the proposal's completion, so a
-// client's events and responses are queued in zxid order. Subscribers are notified once, after the
-// whole batch.
+// apply applies one batch of committed entries, taking the write lock only once. For each entry it
+// changes the tree, fires the watches of this node's connections, and calls the proposal's done
+// callback, so a client's events and responses are queued in zxid order. Subscribers are notified
+// once, after the whole batch.
 func (o *owner) apply(entries []*pb.Entry) {
 	if len(entries) == 0 {
 		return
@@ -35,7 +35,7 @@ func (o *owner) apply(entries []*pb.Entry) {
 	if o.raft.Leads() && !o.raft.Ready && !o.diverged() && entries[len(entries)-1].GetTerm() == o.node.BasicStatus().HardState.GetTerm() {
 		o.becomeReady()
 	}
-	// the batch may be what this node needs to start serving
+	// Run maintain again: this batch may allow the node to start serving.
 	o.again = o.again || !o.e.serving.Load() || o.trees.Open()
 	o.trackCatchUp()
 	if err := o.disk.compact(o.applied, o.catchUp(), o.e.cfg.Limits.SnapshotLogBytes); err != nil {
@@ -125,7 +125,7 @@ func (o *owner) applyEntry(data []byte) error {
 		p.kept = o.flushes.done.when(o.applied + 1)
 	}
 	if from.nodeID != o.e.cfg.Box {
-		p = nil // its completion runs on the node where the write originated
+		p = nil // a forwarded write: the originating node calls its done callback
 	}
 	if p != nil {
 		if a := o.e.attached[p.write.session()]; a != nil {
@@ -154,7 +154,7 @@ func (o *owner) applyEntry(data []byte) error {
 	if p != nil {
 		o.writes.complete(p, outcome)
 	}
-	return o.e.cfg.checkRules(o.e.tree) // the entry may have raised the rules version
+	return o.e.cfg.checkRules(o.e.tree) // the entry may require a newer cairn build
 }
 
 // applyConfChange applies a committed raft configuration change.

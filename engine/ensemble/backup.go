@@ -43,11 +43,11 @@ const backupStartTimeout = time.Minute
 // one raft index and contains every write that the ensemble acknowledged before the call. Writes
 // continue in the meantime.
 //
-// One background goroutine writes to w, which must be about as fast as a disk: until the backup is
-// complete, modified znodes are held in memory twice and no snapshot is taken. done runs on the
-// ensemble's goroutine or the caller's.
+// A background goroutine writes to w. The writer must be about as fast as a disk, because until the
+// backup is complete, modified znodes are held in memory twice and no snapshot is taken. The done
+// callback runs on the ensemble's goroutine or the caller's.
 //
-// Only one backup can wait or run at a time; a second one fails with ErrFull. The error is
+// Only one backup can wait or run at a time; a second backup fails with ErrFull. The error is
 // ErrNoQuorum if this node has had no leader for a minute or its tree has diverged.
 func (e *Ensemble) Backup(w io.Writer, done func(BackupInfo, error)) {
 	b := &backupJob{w: w, done: done}
@@ -94,7 +94,8 @@ func (s *snapshots) backupIfDue() {
 	cut, err := b.tree.CutBackup()
 	s.e.mu.Unlock()
 	if err != nil {
-		s.failLater(fmt.Errorf("start a backup at index %d: %w", s.applied, err)) // a bug: another Cut is still open
+		// a bug: only one tree view may be open at a time
+		s.failLater(fmt.Errorf("start a backup at index %d: %w", s.applied, err))
 		return
 	}
 	b.cut, b.info = cut, BackupInfo{Zxid: cut.Zxid(), Index: s.applied}
@@ -107,7 +108,7 @@ func (s *snapshots) backupIfDue() {
 		})
 }
 
-// writeBackup runs on a background goroutine.
+// writeBackup writes the backup's view of the tree to b.w. It runs on a background goroutine.
 func (e *Ensemble) writeBackup(b *backupJob) error {
 	counted := &countingWriter{w: b.w}
 	if err := e.writeCut(counted, b.tree, b.cut, BackupFrameBytes); err != nil {
@@ -128,14 +129,15 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// backupWritten closes the backup's Cut and reports the result to the caller of Backup.
+// backupWritten closes the backup's point-in-time view of the tree, and reports the result to the
+// caller of Backup.
 func (s *snapshots) backupWritten(b *backupJob, began time.Duration, err error) {
 	s.e.mu.Lock()
 	b.cut.Close()
 	s.e.mu.Unlock()
 	s.running, s.again = false, true
 	if err == nil && s.diverged() {
-		err = errors.Join(ErrNoQuorum, errDiffers) // the tree diverged during the backup, which may be wrong
+		err = errors.Join(ErrNoQuorum, errDiffers) // the tree diverged meanwhile, so the backup may be wrong
 	}
 	if err == nil {
 		s.e.deps.Observer.Log.Info("backup written", "index", b.info.Index, "zxid", b.info.Zxid, "nodes", b.info.Nodes,

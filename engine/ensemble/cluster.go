@@ -60,8 +60,9 @@ type ClusterMember struct {
 	// Client is the server's client address. For other servers it is known only if the
 	// configuration includes it.
 	Client string `json:"client,omitempty"`
-	// Build is the cairn version that the server runs, and Rules is the highest rules version that
-	// it supports. Both are zero if the server has not reported them to the leader recently.
+	// Build is the cairn version that the server runs. Rules is the highest version of the tree's
+	// apply semantics (the rules version) that the server supports. Both are zero if the server has
+	// not reported them to the leader recently.
 	Build string `json:"build,omitempty"`
 	Rules uint32 `json:"rules,omitempty"`
 	// Line is the server's configuration line without the "server.N=" prefix.
@@ -71,8 +72,9 @@ type ClusterMember struct {
 // ErrAlone means that this server is standalone.
 var ErrAlone = errors.New("this server is standalone and has no other members")
 
-// Cluster calls done with the leader's view of the ensemble, or with this server's view if no
-// leader is known. done runs on the caller's goroutine or another one, and must not block.
+// Cluster calls done with the state of the ensemble as the leader sees it, or as this server sees
+// it if no leader is known. The callback runs on the caller's goroutine or another goroutine, and
+// must not block.
 func (e *Ensemble) Cluster(done func(Cluster, error)) {
 	if err := e.send(message{kind: msgCluster, extras: &extras{cluster: done}}); err != nil {
 		done(Cluster{}, err)
@@ -190,7 +192,7 @@ func (o *owner) trouble() string {
 }
 
 // Reconfigure changes the configuration like a client's reconfig request, but without authorization
-// checks. done is called as for Propose.
+// checks. The done callback follows the same rules as in Propose.
 func (e *Ensemble) Reconfigure(q jute.ReconfigRequest, done func(Applied, error)) {
 	w := Write{Entry: znode.Entry{Kind: znode.KindReconfig, Flags: znode.FlagInternal, Data: q.Append(nil)}}
 	e.Propose(w, done)

@@ -40,15 +40,15 @@ func (w *writes) complete(p *proposal, outcome znode.Outcome) {
 	p.grant(Grant{Session: outcome.Session, Password: w.e.tree.Password(outcome.Session), TimeoutMs: p.write.Entry.TimeoutMs}, nil)
 }
 
-// finish calls the proposal's completion with the outcome. The caller holds the write lock.
+// finish calls the proposal's done callback with the outcome. The caller holds the write lock.
 func (w *writes) finish(p *proposal, outcome znode.Outcome) {
 	p.done(Applied{
 		Outcome: outcome, Tree: w.e.tree, Watches: w.e.watches, Handed: max(p.offered, p.sent), Kept: p.kept, At: w.now.Mono,
 	}, nil)
 }
 
-// settling is an applied reconfig whose response waits until raft has dropped the voters that the
-// reconfig removed or demoted.
+// settling is an applied reconfig request whose response is delayed until the removed or demoted
+// voters have also left raft's voter set.
 type settling struct {
 	p       *proposal
 	outcome znode.Outcome
@@ -58,8 +58,8 @@ type settling struct {
 // settleMax is the longest time that the response to a reconfig waits.
 const settleMax = 10 * time.Second
 
-// answerSettled responds to the reconfigs that have taken effect or timed out, or to every reconfig
-// if all is set.
+// answerSettled responds to the delayed reconfig requests that have taken effect or timed out. If
+// all is true, it responds to every delayed request.
 func (w *writes) answerSettled(all bool) {
 	if len(w.settling) == 0 {
 		return
@@ -85,11 +85,11 @@ func (w *writes) decline(p *proposal, err error) {
 	w.refuseForward(p.from, err)
 }
 
-// abandon fails a local write that has no outcome. The write's connection will be closed, and
-// further writes from it are rejected so that they cannot overtake the failed one. The connection
-// stays attached, so it still receives responses to earlier requests, and is closed like any other
-// when the session or the node ends. ErrTreeFull counts as an outcome and leaves the connection
-// usable.
+// abandon fails a write from this node that was not applied, or whose outcome is unknown. The
+// client's connection will be closed, and its further writes are rejected so that they cannot
+// overtake the failed write. Until then the connection stays attached to its session: it still
+// receives responses to earlier requests, and is closed as usual when the session ends or the node
+// stops. ErrTreeFull is an exception and leaves the connection usable.
 func (w *writes) abandon(p *proposal, err error) {
 	if p.write.From != nil && !errors.Is(err, ErrTreeFull) {
 		w.e.mu.Lock()

@@ -21,8 +21,8 @@ import (
 var (
 	// ErrNotLeader means that this node is not the leader. The write was not proposed.
 	ErrNotLeader = errors.New("not the leader")
-	// ErrNoQuorum means that this node cannot confirm that its tree is up to date: it has not
-	// applied a read index since it started, or it has no leader. Nothing was proposed.
+	// ErrNoQuorum means that this node cannot confirm that its tree is up to date: either it has no
+	// leader, or it has not yet caught up with the leader since it started. Nothing was proposed.
 	ErrNoQuorum = errors.New("no quorum")
 	// ErrUncertain means that the write was in flight when leadership was lost or the node stopped,
 	// so it may or may not be committed. A client sees this as a connection loss.
@@ -42,15 +42,15 @@ var (
 	ErrSessionMoved = errors.New("session moved")
 	// ErrClosed means that the ensemble was closed.
 	ErrClosed = errors.New("ensemble closed")
-	// ErrFailed means that the raft log failed, and that this node's ensemble has stopped until the
-	// process restarts. See Failed.
+	// ErrFailed means that the raft log failed, and that this node has stopped taking part in the
+	// ensemble until the process restarts. Ensemble.Failed returns the cause.
 	ErrFailed = errors.New("ensemble failed")
 )
 
 // Config identifies this node in the ensemble and sets its behaviour.
 type Config struct {
-	// Dir is the ensemble's directory, which contains wal and snap. It must be on a real file
-	// system.
+	// Dir is the ensemble's directory, which contains the wal and snap subdirectories. It must be
+	// on a real file system.
 	Dir string
 	// Box is this node's server id; 0 is treated as 1. The raft id is derived from it (see package
 	// quorum).
@@ -69,15 +69,15 @@ type Config struct {
 	// of an ensemble must use the same value. Without Admit, only reconfig changes the membership.
 	Admit bool
 	// VoterAwayMax is how long a voter may be unreachable before an observer is promoted to replace
-	// it. It applies only with Admit, and the replacement copies no data. The default of 5 minutes
-	// is longer than a restart, or than an upgrade with a disk check on a small machine.
+	// it. It applies only if Admit is set. The promotion copies no data. The default of 5 minutes
+	// is longer than a small machine needs for a restart, or for an upgrade with a disk check.
 	VoterAwayMax time.Duration
 	// VotersMin is the minimum number of voters after a reconfig; 0 means 1. ZooKeeper requires 2
 	// if standaloneEnabled is true, because a single remaining server would restart in standalone
 	// mode (PrepRequestProcessor).
 	VotersMin int
-	// Limits are this package's resource limits. The zero value selects those for the smallest
-	// memory size.
+	// Limits are this package's resource limits. The zero value selects the limits for the smallest
+	// supported amount of memory.
 	Limits limits.ZooKeeper
 	// TickTime is ZooKeeper's tickTime, the granularity of session expiry. Default 2 s.
 	TickTime time.Duration
@@ -118,11 +118,12 @@ type Config struct {
 	// ClientAddress is this server's ZooKeeper client address. Cluster shows it if the
 	// configuration does not include one.
 	ClientAddress string
-	// Build is the version of this binary. It is shown to operators so that they can see which node
-	// holds back the rules version. It is truncated to 64 bytes.
+	// Build is the version of this binary, truncated to 64 bytes. It is shown to operators so that
+	// they can see which node still needs an upgrade before the cluster can raise its rules
+	// version.
 	Build string
-	// Rules is the highest rules version that this node supports. 0 selects this build's version;
-	// only tests set another value.
+	// Rules is the highest version of the tree's apply semantics (the rules version) that this node
+	// supports. 0 selects this build's version; only tests set another value.
 	Rules uint32
 
 	// unnamed leaves the ensemble without an id, as older builds did. Only tests set it.
@@ -137,26 +138,27 @@ type Deps struct {
 	// FS must be backed by the operating system's file system, because the WAL library opens files
 	// by path.
 	FS vfs.FS
-	// Syncer is the syncer of the device that holds Dir.
+	// Syncer schedules the flushes (fsync) of the device that holds Config.Dir.
 	Syncer   *syncer.Syncer
 	Observer *observe.Observer
-	// Random generates the cluster's session secret and this process's incarnation nonce. It is
-	// crypto/rand.Reader in production.
+	// Random generates the secret for session passwords, and the nonce that distinguishes this
+	// process from earlier runs. It is crypto/rand.Reader in production.
 	Random io.Reader
 	// Transport sends messages to other nodes. It is nil on a standalone node.
 	Transport Transport
-	// Ask sends a request to another server's Ensemble.Answer. It never blocks and calls done once,
-	// with an error if the server does not respond. If Ask is nil, a node with an empty directory
-	// bootstraps from its configuration without contacting other servers.
+	// Ask sends a request to another server's Ensemble.Answer method. It never blocks. It calls the
+	// done callback once, with an error if the server does not respond. If Ask is nil, a node with
+	// an empty directory bootstraps from its configuration without contacting other servers.
 	Ask func(server uint64, question []byte, done func(answer []byte, err error))
 	// Named is called with the id of the ensemble that this node's data directory belongs to:
-	// during Open if the id is on disk, and whenever it is learned or changes. The transport must
-	// connect two nodes only if they have the same id or neither has one. An existing connection
-	// stays open until both have an id and the ids differ. Named must not block, and may be nil.
+	// during Open if the id is on disk, and whenever the id is learned or changes. The transport
+	// must connect two nodes only if their ids are equal or neither node has an id. An existing
+	// connection stays open until both nodes have an id and the ids differ. Named must not block,
+	// and may be nil.
 	Named func(ensemble string)
-	// Peers is called with the servers' addresses whenever they may have changed. changed reports
-	// whether the configuration was modified since bootstrap; until it is, each server's own
-	// configuration file may be more accurate. Peers must not block, and may be nil.
+	// Peers is called with the servers' addresses whenever they may have changed. The changed
+	// argument reports whether the configuration was modified since bootstrap; if it was not, each
+	// server's own configuration file may be more accurate. Peers must not block, and may be nil.
 	Peers func(c quorum.Config, changed bool)
 	// Rack reads a server's rack from the tree; known is false if none is recorded. Paused reads
 	// whether an operator has paused automatic cluster changes. If they are nil, all servers are in
@@ -173,9 +175,9 @@ type Transport interface {
 	// (heartbeats and votes) must not queue behind other messages. The loss of a non-urgent message
 	// is reported through Ensemble.Unreachable.
 	Send(to uint64, message []byte, urgent bool)
-	// SendSnapshot sends the snapshot at index (see Ensemble.OpenSnapshot), together with message,
-	// to ReceiveSnapshot on a lagging node. It never blocks. The result is always reported through
-	// Ensemble.SnapshotSent.
+	// SendSnapshot sends the snapshot with the given index (see Ensemble.OpenSnapshot) and an
+	// accompanying message to a lagging node, which passes both to Ensemble.ReceiveSnapshot. It
+	// never blocks. The result is always reported through Ensemble.SnapshotSent.
 	SendSnapshot(to uint64, index uint64, message []byte)
 }
 

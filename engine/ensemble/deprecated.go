@@ -2,7 +2,7 @@ package ensemble
 
 import "cairn/engine/ensemble/repair"
 
-// RecoveryZxids is how far a recovery advances the zxid.
+// RecoveryZxids is the amount by which Recover advances the zxid.
 //
 // Deprecated: use [repair.RecoveryZxids].
 const RecoveryZxids = repair.RecoveryZxids

@@ -18,10 +18,10 @@ type TreeDigest struct {
 	Digest uint64
 }
 
-// digestsShown is how many digests are kept for Digests.
+// digestsShown is how many recent tree digests Ensemble.Digests returns.
 const digestsShown = 64
 
-// noteDigest records a digest for Digests. The caller holds the write lock.
+// noteDigest adds d to the list that Ensemble.Digests returns. The caller holds the write lock.
 func (e *Ensemble) noteDigest(d TreeDigest) {
 	if len(e.digests) == digestsShown {
 		e.digests = append(e.digests[:0], e.digests[1:]...)
@@ -37,8 +37,8 @@ func (e *Ensemble) Digests() []TreeDigest {
 	return slices.Clone(e.digests)
 }
 
-// noteDigest records the tree's digest if one is due at the entry just applied. A follower also
-// sends it to the leader. The caller holds the write lock.
+// noteDigest records the tree's digest if a digest is due at the entry that was just applied. A
+// follower also sends the digest to the leader. The caller holds the write lock.
 func (o *owner) noteDigest() {
 	if !o.trees.Due(o.applied) {
 		return
@@ -58,7 +58,8 @@ func (o *owner) repeatDigest() {
 	}
 }
 
-// compareDigests notifies each node whose tree has diverged.
+// compareDigests compares the tree digests that the nodes have reported, and notifies each node
+// whose tree has diverged.
 func (o *owner) compareDigests() {
 	for _, found := range o.trees.Judge() {
 		if found.Server == o.e.cfg.Box {
@@ -83,8 +84,8 @@ func (o *owner) markDiverged(index, right uint64) {
 		func() { o.e.inbox.Post(message{kind: msgDistrusted, err: err}) })
 }
 
-// distrust stops serving clients and fails the requests that depend on the tree. noted reports
-// whether the divergence is already recorded on disk.
+// distrust stops serving clients after the tree has diverged, and fails the requests that depend on
+// the tree. The noted argument is true if the divergence is already recorded on disk.
 func (o *owner) distrust(index, right uint64, noted bool) {
 	o.trees.Distrust(index, right, o.applied, noted)
 	o.disk.latest, o.disk.held = raftlog.SnapshotMeta{}, o.applied

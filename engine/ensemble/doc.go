@@ -1,16 +1,16 @@
-// Package ensemble runs the raft loop that replicates the znode tree. One goroutine, the owner (a
-// mailbox and a Step function), proposes, appends and applies entries. Other goroutines read the
-// tree under a read-write lock.
+// Package ensemble runs the raft loop that replicates the znode tree. The loop is a single
+// goroutine (type owner) that takes requests from a mailbox, and proposes, appends and applies
+// entries. Other goroutines read the tree under a read-write lock.
 //
 // # The write path
 //
-//  1. Propose passes the write to the owner. A follower forwards it to the leader on an ordered
-//     stream (forward.go).
+//  1. Propose passes the write to the raft loop. A follower forwards it to the leader on an
+//     ordered stream (forward.go).
 //  2. The leader timestamps the write, and briefly waits for others to batch it with (gather.go).
 //  3. The batch is appended to the raft log and flushed (flush.go).
 //  4. Each node applies committed entries, taking the write lock once per batch (apply.go). For
-//     each entry it changes the tree, queues the watch events, and then calls the completion. A
-//     client therefore receives a watch event before any response that shows the change.
+//     each entry it changes the tree, queues the watch events, and then calls the done callback.
+//     A client therefore receives a watch event before any response that shows the change.
 //  5. Subscribers are notified of the whole batch.
 //
 // Reads run in View. The read lock covers the lookup, the watch registration and the queuing of the
@@ -18,9 +18,9 @@
 //
 // # Components
 //
-// In each step the owner handles its messages, advances time, and processes raft's Ready. Safety
+// In each step the loop handles its messages, advances time, and processes raft's Ready. Safety
 // depends on one rule: no vote or acknowledgement is sent before the state it refers to is durable.
-// The owner's components have their own state, and share the time and the raft state (type loop).
+// The loop's components have their own state, and share the time and the raft state (type loop).
 //
 //	writes      in-flight proposals, including those that await a leader or an outcome (held.go)
 //	elections   the leader, this node's campaigns (elect.go), leadership transfer (resign.go)
@@ -29,7 +29,7 @@
 //	snapshots   snapshots and backups, written one at a time
 //	reads       waiting read index requests
 //
-// Other packages make some of the decisions, and the owner carries them out:
+// Other packages make some of the decisions, and the raft loop carries them out:
 //
 //	membership  joining, rollback detection, raft configuration changes (members.go)
 //	repair      diverged trees, and the steps of a restore (digest.go, exchange.go, restore.go)
@@ -50,7 +50,7 @@
 //
 // Open repairs corruption from local files where possible (openlog.go). Otherwise the node takes no
 // part in raft until other nodes have repaired it (salvage.go, supply.go). While the node runs,
-// Verify rereads the files (verify.go), and the owner rewrites corrupt ones from memory
+// Verify rereads the files (verify.go), and the raft loop rewrites corrupt files from memory
 // (rewrite.go).
 //
 // This package must not depend on sockets, on the client protocol's framing (see zkserver), or on

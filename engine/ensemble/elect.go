@@ -15,8 +15,8 @@ const (
 	// silenceTicks is how long the leader may be silent before this node campaigns. By then the
 	// other voters' election timeouts have expired too.
 	silenceTicks = electionTicks + 1
-	// staggerTicks is how long the second voter waits for the first to campaign. The third voter
-	// waits three times as long.
+	// staggerTicks is how long the voter with the second-lowest id waits for the voter with the
+	// lowest id to campaign. The third voter waits three times as long.
 	staggerTicks = 2
 	retryTicks   = 4 // delay after a failed campaign
 )
@@ -55,9 +55,9 @@ func (v *elections) checkHeartbeat(m *pb.Message) error {
 		"rolled back: restore the newer directory", ErrForgot, last, quorum.ServerOf(m.GetFrom()), m.GetCommit(), v.e.cfg.Dir)
 }
 
-// forget handles evidence that a node is no longer the leader. If this node was following it, this
-// node can now vote for another candidate, and schedules its own campaign. Voters campaign in order
-// of their ids to avoid a split vote.
+// forget is called on evidence that a node is no longer the leader. If that node was this node's
+// leader, this node becomes free to vote for another candidate, and schedules its own campaign.
+// Voters campaign in order of their ids to avoid a split vote.
 func (v *elections) forget(nodeID uint64) {
 	if nodeID != v.raft.Leader() || nodeID == v.e.cfg.Box {
 		return
@@ -66,15 +66,16 @@ func (v *elections) forget(nodeID uint64) {
 		return
 	}
 	if v.raft.Votes() {
-		// Even the first voter waits, so that the others have time to notice the leader's loss.
+		// Even the voter that campaigns first waits briefly, so that the other voters have time to
+		// notice that the leader is gone.
 		v.campaignAt = v.now.Mono + v.tickInterval()/2 + v.campaignDelay(nodeID)
 	}
 }
 
-// deposed forgets the leader if it requests votes, which means that it has lost its quorum and
-// stepped down. Waiting for the election timeout, as raft does, would leave the ensemble without a
-// leader for longer. Only a request for a later term counts, so a delayed request from the leader's
-// own election is ignored.
+// deposed forgets the current leader if m is a vote request from that leader, which means that it
+// has lost its quorum and stepped down. Waiting for the election timeout, as raft does, would leave
+// the ensemble without a leader for longer. Only a request for a later term counts, so a delayed
+// request from the leader's own election is ignored.
 func (v *elections) deposed(m *pb.Message) {
 	t := m.GetType()
 	if (t == pb.MsgPreVote || t == pb.MsgVote) && m.GetFrom() == v.raft.Lead && m.GetTerm() > v.node.BasicStatus().HardState.GetTerm() {
@@ -105,11 +106,11 @@ func (v *elections) scheduleCampaign() {
 	since, ticks := v.leaderHeard, silenceTicks
 	switch {
 	case v.role == raft.StateCandidate || v.raft.Leads():
-		return // votes are in flight, and may be waiting for a flush
+		return // already the leader, or votes may still be waiting for a log flush
 	case v.raft.Lead == raft.None:
 		since, ticks = max(v.raft.Leaderless, v.campaignedAt, v.voted), retryTicks
 		if since == v.voted {
-			ticks = electionTicks // the candidate's votes may be waiting for a flush
+			ticks = electionTicks // allow a full timeout: voters must flush their logs before they reply
 		}
 	}
 	if since != 0 && v.now.Mono-since >= time.Duration(ticks)*v.tickInterval() {
@@ -117,8 +118,8 @@ func (v *elections) scheduleCampaign() {
 	}
 }
 
-// campaign starts the scheduled campaign if it is due and there is still no leader. PreVote keeps
-// it from disrupting a live leader.
+// campaign starts the scheduled election if it is due and there is still no leader. Raft's PreVote
+// phase keeps the election from disrupting a live leader.
 func (v *elections) campaign() {
 	if v.campaignAt == 0 || v.now.Mono < v.campaignAt {
 		return
@@ -130,7 +131,7 @@ func (v *elections) campaign() {
 	}
 }
 
-// mayStep reports whether a raft message may be processed while this node is not allowed to vote.
+// mayStep reports whether m is safe to pass to raft on a node that must not vote or campaign.
 func mayStep(m *pb.Message) bool {
 	switch m.GetType() {
 	case pb.MsgVote, pb.MsgPreVote, pb.MsgTimeoutNow:

@@ -19,7 +19,7 @@ func (o *owner) fail(cause error) {
 	o.end(err)
 }
 
-// end fails all waiting requests with reason, and rejects all future ones.
+// end stops this node's ensemble: all waiting and future requests fail with the given reason.
 func (o *owner) end(reason error) {
 	o.over = true
 	o.e.serving.Store(false)

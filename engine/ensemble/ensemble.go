@@ -19,11 +19,11 @@ type Ensemble struct {
 	inbox *mailbox.Mailbox[message]
 	log   *raftlog.Log
 
-	// mu protects the tree, the attached sessions and the subscribers, and orders watch events with
-	// responses. The owner takes the write lock once per committed batch, and briefly for session
-	// and snapshot bookkeeping. Readers hold the read lock while they look up a znode, register a
-	// watch and queue the response. Watches.mu may be acquired while mu is held. Callbacks that run
-	// under mu must not block or call View.
+	// mu protects the tree, the attached sessions and the subscribers, and keeps watch events and
+	// responses in order. The raft loop takes the write lock once per committed batch, and briefly
+	// for session and snapshot bookkeeping. Readers hold the read lock while they look up a znode,
+	// register a watch and queue the response. Watches.mu may be acquired while mu is held.
+	// Callbacks that run under mu must not block or call View.
 	mu          sync.RWMutex
 	tree        *znode.Tree
 	watches     *Watches
@@ -37,7 +37,8 @@ type Ensemble struct {
 	digests      []TreeDigest
 
 	status atomic.Pointer[Status]
-	// readsWaiting is published along with status. learners is nil unless this node is the leader.
+	// readsWaiting counts the waiting read index requests, and is updated along with status.
+	// learners describes the other servers, and is nil unless this node is the leader.
 	readsWaiting atomic.Int64
 	learners     atomic.Pointer[[]Learner]
 	serving      atomic.Bool
@@ -51,8 +52,9 @@ type Ensemble struct {
 	metrics      *metricSet
 	verifier     verifier
 	supplier     supplier
-	salvaging    bool // log is a scratch log: see salvage.go
-	// keys is the latest argument of KeepKeys. keptKeys is the result of KeptKeys.
+	salvaging    bool // the real log is corrupt, and a temporary empty log is open (salvage.go)
+	// keys holds the servers' authentication keys, as last passed to KeepKeys. keptKeys holds the
+	// keys that Open read from disk, if corruption has left this node without a tree.
 	keys     atomic.Pointer[[]byte]
 	keptKeys []byte
 }
@@ -60,18 +62,18 @@ type Ensemble struct {
 // Write is a write from a client or from the node itself. The caller sets the entry's Kind, Ops,
 // Session, Auth and any other field that the kind requires. The leader sets the time, rules
 // version, node id and configured flags. The ensemble owns the entry and everything it references
-// until done is called.
+// until it calls the done callback of Propose.
 type Write struct {
 	Entry znode.Entry
 	// From is the requesting connection. If it no longer owns the session, the write fails with
 	// ErrSessionMoved. Nil skips this check.
 	From Outbox
-	// Local is the id of From's session if that is a local session. In that case Entry has no
-	// session, and has FlagLocal set.
+	// Local is the id of the requesting session if that is a local session, otherwise 0. For a
+	// local session, Entry.Session is 0 and the entry has FlagLocal set.
 	Local int64
 	// Before, if not nil, is called under the write lock just before the write is applied, so the
 	// tree reflects all earlier writes. Use it to respond to waiting reads that were sent before
-	// the write. It has the same restrictions as Propose's done.
+	// the write. It has the same restrictions as the done callback of Propose.
 	Before func(t *znode.Tree, w *Watches)
 }
 
@@ -83,9 +85,11 @@ type Applied struct {
 	// Tree and Watches are valid only during the callback, which may register watches.
 	Tree    *znode.Tree
 	Watches *Watches
-	// Handed is when the write was proposed or forwarded to the leader, Kept is when it became
-	// durable on this server, and At is when it was applied. All three are monotonic times, and 0
-	// if unknown.
+	// Handed, Kept and At are monotonic times, or 0 if unknown:
+	//
+	//   - Handed: the write was proposed, or forwarded to the leader.
+	//   - Kept: the write became durable on this server.
+	//   - At: the write was applied.
 	Handed, Kept, At time.Duration
 }
 
@@ -142,17 +146,17 @@ type Batch struct {
 	// backup.
 	Initial bool
 	Changes []znode.Change
-	// Tree is consistent with the batch. It is valid only during the call.
+	// Tree is the tree after the batch was applied. It is valid only during the callback.
 	Tree *znode.Tree
 }
 
-// Propose submits a write and calls done exactly once. If the write was applied, done receives its
-// outcome, which may include Outcome.Err. Otherwise done receives an error; after ErrUncertain the
-// write may still be committed.
+// Propose submits a write and calls the done callback exactly once. If the write was applied, the
+// callback receives its outcome, which may include Outcome.Err. Otherwise the callback receives an
+// error; after ErrUncertain the write may still be committed.
 //
-// done runs on the ensemble's goroutine or the caller's, after the entry's watch events are queued
-// and before the next entry is applied. It usually runs under the write lock, so it must only queue
-// or post its result, and must not call View.
+// The callback runs on the ensemble's goroutine or the caller's, after the entry's watch events are
+// queued and before the next entry is applied. It usually runs under the write lock, so it must
+// only queue or post its result, and must not call View.
 func (e *Ensemble) Propose(w Write, done func(Applied, error)) {
 	if err := e.send(message{kind: msgPropose, proposal: &proposal{write: w, done: done}}); err != nil {
 		done(Applied{}, err)
@@ -175,10 +179,11 @@ func (e *Ensemble) View(f func(t *znode.Tree, w *Watches)) error {
 	return nil
 }
 
-// ReadIndex calls done once this node has applied every entry that was committed at the time of the
-// call. A View during or after done is linearizable. If the ensemble is not serving yet, the
-// request waits. done runs on the ensemble's goroutine without the lock, or on the caller's after
-// an error. The possible errors are ErrFull, ErrClosed and ErrFailed.
+// ReadIndex calls the done callback once this node has applied every entry that was committed at
+// the time of the call. A View call during or after the callback is linearizable. If the ensemble
+// is not serving yet, the request waits. The callback runs on the ensemble's goroutine without the
+// lock, or on the caller's goroutine after an error. The possible errors are ErrFull, ErrClosed and
+// ErrFailed.
 func (e *Ensemble) ReadIndex(done func(index uint64, err error)) {
 	if err := e.send(message{kind: msgReadIndex, read: done}); err != nil {
 		done(0, err)
@@ -191,8 +196,9 @@ func (e *Ensemble) Applied() (index uint64, zxid int64) {
 	return s.Applied, s.Zxid
 }
 
-// CreateSession opens a session for the connection out, and calls done once the session is
-// committed. The timeout is clamped to the configured range. done is called as for Propose.
+// CreateSession opens a session for a client connection, and calls the done callback once the
+// session is committed. The timeout is clamped to the configured range. The callback follows the
+// same rules as in Propose.
 func (e *Ensemble) CreateSession(timeoutMs int32, out Outbox, done func(Grant, error)) {
 	timeoutMs = e.clampTimeout(timeoutMs)
 	if e.cfg.LocalSessions {
@@ -206,10 +212,10 @@ func (e *Ensemble) CreateSession(timeoutMs int32, out Outbox, done func(Grant, e
 	}
 }
 
-// Reattach moves a session to the connection out. The previous connection is closed, and those of
-// its writes that are not yet proposed are rejected. A wrong password or an unknown session gives
-// ErrSessionExpired. done runs on the ensemble's goroutine under the lock, or on the caller's after
-// an error.
+// Reattach moves a session to a new client connection. The previous connection is closed, and its
+// writes are rejected unless they are already proposed. A wrong password or an unknown session
+// gives ErrSessionExpired. The done callback runs on the ensemble's goroutine under the lock, or on
+// the caller's goroutine after an error.
 func (e *Ensemble) Reattach(session int64, password []byte, timeoutMs int32, out Outbox, done func(Grant, error)) {
 	m := message{kind: msgReattach, extras: &extras{session: session, password: string(password), timeoutMs: e.clampTimeout(timeoutMs), out: out, grant: done}}
 	if IsLocal(session) && e.retakeLocal(&m) {
@@ -220,9 +226,9 @@ func (e *Ensemble) Reattach(session int64, password []byte, timeoutMs int32, out
 	}
 }
 
-// Detach reports that a connection has closed. Its watches are removed, and its session remains
-// until it expires. No method of out is called afterwards. Detach must not be called from within
-// View or a completion.
+// Detach is called when a client connection has closed. The connection's watches are removed and
+// none of its methods is called afterwards, but its session remains until it expires. Detach must
+// not be called from within View or from the done callback of a write.
 func (e *Ensemble) Detach(session int64, out Outbox) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -260,19 +266,20 @@ func (e *Ensemble) Leadership(f func(Leadership)) {
 // packet.
 func (e *Ensemble) Receive(from uint64, b []byte) error { return e.receive(from, b) }
 
-// Unreachable reports that non-urgent messages to a node may have been lost.
+// Unreachable is called by the transport when non-urgent messages to a node may have been lost.
 func (e *Ensemble) Unreachable(nodeID uint64) {
 	_ = e.send(message{kind: msgUnreachable, nodeID: nodeID})
 }
 
-// Gone reports that the connection from a node has closed, which happens immediately when its
-// process dies. If that node was the leader, an election starts without waiting for the election
-// timeout. If the leader is in fact alive, the other voters reject the campaign.
+// Gone is called by the transport when the connection from another node has closed, which happens
+// immediately when that node's process dies. If that node was the leader, an election starts
+// without waiting for the election timeout. If the leader is in fact alive, the other voters reject
+// the campaign.
 func (e *Ensemble) Gone(nodeID uint64) {
 	_ = e.send(message{kind: msgGone, nodeID: nodeID})
 }
 
-// SnapshotSent reports the result of Transport.SendSnapshot.
+// SnapshotSent is called by the transport with the result of Transport.SendSnapshot.
 func (e *Ensemble) SnapshotSent(nodeID uint64, ok bool) {
 	_ = e.send(message{kind: msgSnapshotSent, nodeID: nodeID, ok: ok})
 }

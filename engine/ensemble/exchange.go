@@ -18,8 +18,9 @@ import (
 // errUnwanted rejects a replacement tree that this node did not request or no longer needs.
 var errUnwanted = errors.New("not requested")
 
-// askTreeTicks is the number of heartbeats between requests for a replacement tree. The request is
-// repeated because the leader may not have a usable snapshot yet.
+// askTreeTicks is the number of heartbeats after which a node with a diverged tree asks the leader
+// for a snapshot again. The request is repeated because the leader may not have a usable snapshot
+// yet.
 const askTreeTicks = 4
 
 // repairTree takes the next step in replacing a diverged tree (see repair.Trees).
@@ -28,7 +29,8 @@ func (o *owner) repairTree() {
 		return
 	}
 	if o.raft.Leads() && !o.writes.paused {
-		// Retried on every step: a node with a diverged tree must not be the leader.
+		// A node with a diverged tree must not be the leader, so keep trying to transfer
+		// leadership.
 		o.elections.resign(func() {})
 	}
 	if o.trees.CountsAlone() && !o.snap.running {
@@ -37,13 +39,13 @@ func (o *owner) repairTree() {
 	if want, due := o.trees.Wants(askTreeTicks * o.e.cfg.HeartbeatInterval); due {
 		o.e.deps.Transport.Send(o.raft.Leader(), words(frameAsk, want.Index, want.Right, want.Least), false)
 	}
-	if !o.snap.running { // no snapshot of the diverged tree is being written
+	if !o.snap.running { // wait until any snapshot write of the diverged tree has ended
 		o.exchange()
 	}
 }
 
-// takeAsk sends a snapshot to a member whose tree has diverged. A request that cannot be served now
-// is dropped, and the member retries.
+// takeAsk handles a snapshot request from a member whose tree has diverged. If the snapshot cannot
+// be sent now, the request is dropped, and the member retries.
 func (o *owner) takeAsk(nodeID uint64, f *peerFrame) {
 	if !o.raft.Ready || !o.raft.Has(nodeID) {
 		return
@@ -66,7 +68,7 @@ func (o *owner) takeAsk(nodeID uint64, f *peerFrame) {
 // snapshotHead is the metadata that accompanies a snapshot file.
 type snapshotHead struct {
 	id   raftlog.SnapshotID
-	raft *pb.Message // nil if the snapshot only replaces a diverged tree
+	raft *pb.Message // nil if the snapshot replaces a diverged tree and bypasses raft
 }
 
 // decodeHead decodes and validates the message that accompanies a snapshot file: either a raft
@@ -101,7 +103,8 @@ func (e *Ensemble) decodeHead(from uint64, b []byte) (h snapshotHead, err error)
 	return h, nil
 }
 
-// exchange replaces the diverged tree with the one received from the leader.
+// exchange replaces this node's diverged tree with the snapshot received from the leader, if one
+// has arrived.
 func (o *owner) exchange() {
 	in, installed := o.trees.Heal(o.applied)
 	if installed.Index > 0 {
@@ -132,8 +135,8 @@ func (o *owner) exchange() {
 	o.trust(in.Meta.SnapshotID)
 }
 
-// catchUpTree applies the entries between a received snapshot and the applied index to the
-// snapshot's tree, which is not yet visible to readers.
+// catchUpTree brings the tree of a received snapshot up to this node's applied index by replaying
+// the log entries in between. That tree is not yet visible to readers.
 func (o *owner) catchUpTree(in *repair.Snapshot) error {
 	if in.Meta.Index == o.applied {
 		return nil
@@ -163,8 +166,9 @@ func (c *Config) replay(t *znode.Tree, kind pb.EntryType, data []byte) error {
 	return nil
 }
 
-// trust clears the divergence. The snapshot id becomes this node's only valid snapshot, and no
-// snapshot is written until the others have been set aside.
+// trust marks this node's tree as correct again. Only the snapshot identified by id stays valid.
+// All other snapshots are set aside in the background, and no new snapshot is written until that is
+// finished.
 func (o *owner) trust(id raftlog.SnapshotID) {
 	o.trees.Trust()
 	o.disk.held = nothingHeld
@@ -177,8 +181,8 @@ func (o *owner) trust(id raftlog.SnapshotID) {
 		func() { o.e.inbox.Post(message{kind: msgTrusted, err: err, extras: &extras{trusted: id}}) })
 }
 
-// trusted handles the result of setting aside the old snapshots. If that failed, the node requests
-// the tree again after its next restart.
+// trusted is called once the snapshots of the diverged tree have been set aside, or the attempt has
+// failed. After a failure, the node requests the leader's tree again at its next restart.
 func (o *owner) trusted(id raftlog.SnapshotID, err error) {
 	o.snap.running = false
 	if err == nil && id.Index > 0 {
@@ -191,8 +195,8 @@ func (o *owner) trusted(id raftlog.SnapshotID, err error) {
 	o.again = true
 }
 
-// trustAlone accepts the diverged tree. This node is the only voter, so no other tree can take
-// precedence.
+// trustAlone accepts the diverged tree as correct. This node is the only voter, so no other node's
+// tree can take precedence.
 func (o *owner) trustAlone() {
 	o.e.deps.Observer.Log.Error("this node's tree had diverged, but it is now the only voter; keeping its tree")
 	var newest raftlog.SnapshotID

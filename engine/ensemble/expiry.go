@@ -12,16 +12,17 @@ import (
 const (
 	// nodeLease is how long another node may be silent before its registration expires.
 	nodeLease = 1500 * time.Millisecond
-	// reportInterval is the time between a follower's reports of active sessions. The leader
-	// assumes that the reports arrive as long as the follower's heartbeat responses do.
+	// reportInterval is how often a follower reports its active sessions to the leader. The leader
+	// assumes that it receives these reports as long as it receives the follower's heartbeat
+	// responses.
 	reportInterval = 250 * time.Millisecond
 )
 
 func newKeeper(c Config) (*keeper.Keeper, error) {
 	k := keeper.Default()
 	k.Tick, k.SelfBox, k.BoxLease, k.BoxSilence = c.TickTime, c.Box, nodeLease, 2*reportInterval
-	// A partitioned node first takes silenceMax to notice that it has no leader, and then serves
-	// for LeaderlessMax.
+	// A partitioned node can keep serving clients for this long: it takes up to silenceMax to
+	// notice that it has no leader, and then serves for another LeaderlessMax.
 	k.BoxAnswers = c.silenceMax() + c.LeaderlessMax
 	k.ContainerCheckInterval, k.ContainersPerMinute = c.ReapInterval, c.ReapPerMinuteMax
 	k.ContainerNeverUsed = c.ContainerNeverUsedMax
@@ -31,7 +32,8 @@ func newKeeper(c Config) (*keeper.Keeper, error) {
 	return keeper.New(k), nil
 }
 
-// runKeeper reports session activity to the keeper, and proposes the expirations that are due.
+// runKeeper passes recent session activity to the session-expiry tracker, and proposes the
+// expirations that are due.
 func (s *sessions) runKeeper() {
 	s.e.mu.RLock()
 	for id, a := range s.e.attached {
@@ -49,24 +51,27 @@ func (s *sessions) runKeeper() {
 			s.e.metrics.expired.Inc()
 			s.e.deps.Observer.Log.Info("session expired", "session", e.Session)
 		}
-		s.writes.internal(*e, nil) // the keeper repeats a lost proposal
+		s.writes.internal(*e, nil) // if the proposal is lost, the tracker returns the entry again
 	}
 	s.nextKeep = max(wake, s.now.Mono+time.Millisecond)
 }
 
-// keepSession restarts the keeper's timer for a session that was created or moved.
+// keepSession restarts the expiry timer of a session that was created or moved. Only the leader has
+// such timers.
 func (s *sessions) keepSession(session znode.SessionInfo) {
 	if !s.raft.Ready {
 		return
 	}
 	s.keep.Opened(s.now, session)
-	// No session expires within one tick, so the keeper need not run for every new session.
+	// No session expires within one TickTime, so the expiry check can wait that long instead of
+	// running for every new session.
 	s.nextKeep = min(s.nextKeep, s.now.Mono+s.e.cfg.TickTime)
 }
 
-// Deadlines calls done with the expiry times of sessions in ascending order, and the ids of the
-// sessions that expire at each time. It serves the four-letter word dump. The result is empty
-// unless this node is the leader. done runs on the ensemble's goroutine and must not block.
+// Deadlines calls the done callback with the expiry times of sessions in ascending order, and the
+// ids of the sessions that expire at each time. The four-letter word "dump" uses it. The result is
+// empty unless this node is the leader. The callback runs on the ensemble's goroutine and must not
+// block.
 func (e *Ensemble) Deadlines(done func(at []time.Time, sessions [][]int64)) {
 	if err := e.send(message{kind: msgDeadlines, extras: &extras{deadlines: done}}); err != nil {
 		done(nil, nil)
@@ -89,9 +94,9 @@ func (s *sessions) deadlines(done func([]time.Time, [][]int64)) {
 const (
 	// touchedMax is the maximum number of sessions in one activity report.
 	touchedMax = 8192
-	// resendMax is how much past activity is reported again after a report was lost. A stalled
-	// connection is normally closed sooner than this. A session may outlive its timeout by this
-	// much.
+	// resendMax applies after an activity report to the leader was lost: sessions that were active
+	// within the last resendMax are reported again. A stalled connection to the leader is normally
+	// closed within that time. As a result, a session may outlive its timeout by up to resendMax.
 	resendMax = 3 * time.Second
 )
 

@@ -20,16 +20,16 @@ type flushes struct {
 	unflushed []*pb.Message
 	appended  int           // entries appended since the last flush was requested
 	flushedAt time.Duration // when the last flush was requested
-	unsynced  bool          // something appended since then needs a flush
-	vote      uint64        // from the last appended hard state
+	unsynced  bool          // data appended since the last flush request must be flushed
+	vote      uint64        // the vote in the last appended hard state
 	acked     acknowledged
 	last      uint64 // index of the last appended entry
-	asked     uint64 // value of last when the last flush was requested
+	asked     uint64 // index of the last entry that the latest flush request covers
 	done      flushTimes
 }
 
-// flushTimes records when the most recent flushes completed and the last entry that each covered,
-// newest first.
+// flushTimes is the history of recent flushes, newest first. Each element holds a flush's
+// completion time and the index of the last entry that it covered.
 type flushTimes [32]struct {
 	index uint64
 	at    time.Duration
@@ -53,22 +53,22 @@ func (t *flushTimes) when(index uint64) (at time.Duration) {
 	return at
 }
 
-// sendAfterFlush sends responses once everything appended before them is durable. A new commit
-// index alone does not cause a flush, because the leader resends it; it is written with the next
-// flush.
+// sendAfterFlush sends raft responses once everything appended before them is durable. A new commit
+// index alone does not cause a flush, because the leader resends the commit index anyway; it
+// reaches the disk with the next flush.
 func (f *flushes) sendAfterFlush(responses []*pb.Message) {
 	switch {
 	case f.unsynced:
 		f.unflushed = append(f.unflushed, responses...)
-	case f.flushing: // the current flush covers everything they acknowledge
+	case f.flushing: // the running flush covers all that these responses acknowledge
 		f.inFlight = append(f.inFlight, responses...)
 	default:
 		f.respond(responses)
 	}
 }
 
-// flush requests a flush from the syncer. If one is in progress, the next is requested when it
-// completes.
+// flush asks the syncer to flush the log. If a flush is already running, the next flush is
+// requested after it completes.
 func (f *flushes) flush() {
 	if f.flushing || !f.unsynced || f.over || f.now.Mono < f.disk.device.retryAt {
 		return
@@ -83,7 +83,8 @@ func (f *flushes) flush() {
 	f.e.deps.Syncer.Submit(syncer.Raft, f.log, func(err error) { inbox.Post(message{kind: msgFlushed, err: err}) })
 }
 
-// flushed sends the responses that waited for the completed flush.
+// flushed is called when a log flush has completed. It sends the raft responses that waited for the
+// flush.
 func (o *owner) flushed(err error) {
 	o.flushes.flushing = false
 	o.e.metrics.flushes.Add((o.now.Mono - o.flushes.flushedAt).Milliseconds())
@@ -101,7 +102,8 @@ func (o *owner) flushed(err error) {
 	o.flushes.inFlight = responses[:0]
 }
 
-// respond delivers the responses that were attached to a storage message.
+// respond delivers the responses that raft attached to a local append or apply request, either to
+// this node's raft or to another node.
 func (f *flushes) respond(responses []*pb.Message) {
 	for _, m := range responses {
 		if m.GetTo() == f.raft.ID {
@@ -119,8 +121,8 @@ func (f *flushes) transmit(m *pb.Message) {
 		return
 	}
 	if m.GetFrom() != f.raft.ID {
-		// Raft is relaying a read index request from a node that mistook this one for the leader.
-		// Nodes send only their own messages, so drop it; the requester retries.
+		// Raft is relaying a read index request from a node that mistook this node for the leader.
+		// Nodes never relay messages, so drop the request; the requester retries.
 		return
 	}
 	if m.GetType() == pb.MsgAppResp && f.acked.again(f, m) {
@@ -154,9 +156,10 @@ type acknowledged struct {
 }
 
 // again reports whether m duplicates an acknowledgement sent within the last half heartbeat, and
-// otherwise records m. Raft acknowledges every append, even one that only advances the commit
-// index, and under load these are a third of a follower's messages. Dropping a duplicate is safe:
-// if the leader missed the original, it retries on every heartbeat and gets a response.
+// otherwise remembers m. Raft acknowledges every append, even an append that only advances the
+// commit index, and under load such duplicates are a third of a follower's messages. Dropping a
+// duplicate is safe: if the leader missed the original, it retries on every heartbeat and gets a
+// response.
 func (a *acknowledged) again(f *flushes, m *pb.Message) bool {
 	if m.GetReject() {
 		*a = acknowledged{}

@@ -9,20 +9,21 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// forwardWaitMax is how long a forwarded write waits for its outcome from an unchanged leader.
-// After that the leader's response is assumed lost, and the outcome is unknown.
+// forwardWaitMax is how long a forwarded write waits for its outcome while the leader stays the
+// same. After that the leader's response is assumed lost, and the outcome is unknown.
 const forwardWaitMax = 5 * time.Second
 
-// streamTermShift is the position of the term in a stream number. A leader accepts a stream only in
-// that term. Older builds number their streams from 1, and such streams are accepted in any term.
+// streamTermShift is the bit position of the raft term in the id of a forwarding stream. A leader
+// accepts a stream only in the term that the id contains. Older builds number their streams from 1,
+// without a term, and such streams are accepted in any term.
 const streamTermShift = 32
 
 // uplink is the ordered stream of writes that this node forwards to the leader of one term.
 type uplink struct {
 	to, term     uint64
 	stream, next uint64
-	waiting      []origin // in send order; completed writes are skipped
-	gathered     [][]byte // not sent yet; batched to share the cost of a message
+	waiting      []origin // forwarded writes in send order; may include completed ones
+	gathered     [][]byte // encoded writes not sent yet, batched into one message
 	gathering    gathering
 }
 
@@ -30,7 +31,8 @@ type uplink struct {
 func (w *writes) forward(p *proposal) error {
 	u := &w.up
 	if u.to == 0 {
-		// Use w.term: raft may already be in a later term, with a different leader.
+		// Use w.term rather than raft's current term, which may already be a later term with a
+		// different leader.
 		u.to, u.term = w.raft.Leader(), w.term
 		u.stream, u.next = max(u.stream+1, u.term<<streamTermShift), 0
 	}
@@ -101,7 +103,8 @@ func (u *uplink) expire(w *writes) {
 	}
 }
 
-// suspend closes the stream, and holds the sent writes that have no outcome yet (see held).
+// suspend closes the stream. Writes that were sent but have no outcome yet keep waiting until their
+// outcome is known or they can be retried safely (see type held).
 func (u *uplink) suspend(w *writes) { w.hold(u.closeStream(w), u.term) }
 
 // end closes the stream, and fails the sent writes that have no outcome yet with ErrUncertain.
@@ -114,7 +117,7 @@ func (u *uplink) end(w *writes) {
 }
 
 // closeStream closes the stream and returns the writes that were sent on it. Unsent writes are
-// parked until there is a leader. The next call to forward opens a new stream.
+// queued until there is a leader. The next forwarded write opens a new stream.
 func (u *uplink) closeStream(w *writes) []origin {
 	sent := max(len(u.waiting)-len(u.gathered), 0)
 	waiting, unsent := u.waiting[:sent], u.waiting[sent:]
@@ -129,7 +132,7 @@ func (u *uplink) closeStream(w *writes) []origin {
 	return waiting
 }
 
-// refused handles the leader's response that it did not propose a forwarded write.
+// refused is called when the leader has rejected a forwarded write without proposing it.
 func (w *writes) refused(from origin, reason error) {
 	if p := w.pending[from]; p != nil && (reason != ErrNotLeader || !p.holdable()) {
 		w.abandon(w.removePending(from), reason)
@@ -182,7 +185,8 @@ func (w *writes) takeWrite(s *inbound, stream, sequence uint64, from origin, ent
 	}
 	s.next++
 	if entry.Kind == znode.KindSetRules {
-		// Only the leader may raise the rules version, after checking the members' builds.
+		// Followers may not forward this kind of entry. Only the leader raises the rules version,
+		// after checking that every member's build supports it.
 		return ErrNotLeader
 	}
 	p := &proposal{write: Write{Entry: *entry}, from: from}
@@ -192,8 +196,8 @@ func (w *writes) takeWrite(s *inbound, stream, sequence uint64, from origin, ent
 	return w.offer(p)
 }
 
-// parkForward queues a forwarded write until this node has applied every entry committed before its
-// term.
+// parkForward queues a forwarded write until this node, as the new leader, has applied every entry
+// committed before its term.
 func (w *writes) parkForward(p *proposal) error {
 	if err := w.admit(p); err != nil {
 		return err

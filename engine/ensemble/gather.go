@@ -3,16 +3,17 @@ package ensemble
 import "time"
 
 const (
-	// writersMax is how many recently active sessions are tracked. This many are enough to show
-	// that batching is worthwhile.
+	// writersMax is how many recently active sessions are tracked. Tracking more is unnecessary,
+	// because 16 concurrent writers already show that batching is worthwhile.
 	writersMax = 16
-	// writerWindow is how long after its last write a session is expected to write again.
+	// writerWindow is how long a session counts as active after its last write. A batch may wait
+	// for the next write of an active session.
 	writerWindow = 10 * time.Millisecond
 	// gatherEntriesMax and gatherBytesMax are the sizes at which a batch is sent without further
 	// waiting.
 	gatherEntriesMax, gatherBytesMax = 256, 256 << 10
-	// After futileMax consecutive waits that no other session joined, the next futilePause batches
-	// are sent without waiting.
+	// If futileMax batches in a row have waited without getting a write from another session, the
+	// next futilePause batches are sent without waiting.
 	futileMax, futilePause = 3, 32
 )
 
@@ -24,8 +25,8 @@ const (
 // follower they share one message to the leader, where they do not wait again.
 //
 // A batch waits only while some recently active session has no write in it. A single client
-// therefore never waits, and neither does a batch that contains all active sessions. gathering does
-// no I/O; the owner calls it.
+// therefore never waits, and neither does a batch that contains all active sessions. This type does
+// no I/O; the raft loop calls it.
 type gathering struct {
 	delay   time.Duration // maximum wait; 0 disables waiting
 	writers [writersMax]writer
@@ -35,7 +36,7 @@ type gathering struct {
 	urgent  bool // the batch contains a write that must not wait
 	waits   bool // the batch has started to wait
 	joined  bool // another session joined the batch while it waited
-	futile  int  // consecutive waits that no session joined
+	futile  int  // consecutive batches that waited in vain for another session
 	pause   int  // remaining batches to send without waiting
 }
 
@@ -45,8 +46,8 @@ type writer struct {
 	here    bool // the session has a write in the current batch
 }
 
-// add records a write in the current batch. Session 0 marks an internal write, which is urgent.
-// waited is the time that the write has already spent waiting on another node.
+// add records a write in the current batch. Session 0 marks an internal write, which must not wait.
+// The waited argument is the time that the write has already spent in a batch on another node.
 func (g *gathering) add(now, waited time.Duration, session int64, bytes int) {
 	if g.entries == 0 {
 		g.began = now - waited
@@ -72,8 +73,8 @@ func (g *gathering) add(now, waited time.Duration, session int64, bytes int) {
 	*to = writer{session: session, at: now, here: true}
 }
 
-// until returns when the batch should be sent: now, or when the delay expires or no further session
-// is expected, whichever comes first.
+// until returns the time at which the batch should be sent. That is now if the batch must not wait.
+// Otherwise it is the end of the maximum delay, or earlier if no further write is expected by then.
 func (g *gathering) until(now time.Duration) time.Duration {
 	if g.delay == 0 || g.urgent || g.pause > 0 || g.entries >= gatherEntriesMax || g.bytes >= gatherBytesMax {
 		return now
@@ -86,8 +87,8 @@ func (g *gathering) until(now time.Duration) time.Duration {
 	return end
 }
 
-// expected returns the time until which a write is expected from a recently active session that is
-// not in the batch.
+// expected returns the latest time at which a write is still expected from any recently active
+// session that has no write in the batch.
 func (g *gathering) expected() (until time.Duration) {
 	for i := range g.writers {
 		if w := &g.writers[i]; w.session != 0 && !w.here {
@@ -107,8 +108,8 @@ func (g *gathering) startBatch() {
 		g.futile = 0
 	case g.futile < futileMax-1:
 		g.futile++
-	// No session joins, so the clients are probably waiting for each other. Stop waiting for a
-	// while, then try again.
+	// Waiting has repeatedly brought no further writes, so the clients are probably waiting for
+	// each other. Stop waiting for a while, then try again.
 	default:
 		g.pause = futilePause
 	}

@@ -20,21 +20,23 @@ import (
 //     when the barrier is applied were lost, and are proposed again.
 //   - There is no leader for too long, or forwardWaitMax passes. The write fails with ErrUncertain.
 type held struct {
-	waiting []origin // in arrival order; completed writes are skipped
+	waiting []origin // the held writes in arrival order; may include completed ones
 	term    uint64   // latest term in which a held write was forwarded or proposed
 	since   time.Duration
-	// barrier is a generation counter. A barrier resolves only the writes that were held before it
-	// was sent.
+	// barrier is a generation counter that invalidates the barrier (no-op write) in flight. A
+	// barrier resolves only the writes that were already held when it was sent.
 	barrier uint64
 	next    time.Duration // earliest time for the next barrier
 	over    bool          // the writes still held are known to be lost
 }
 
-// barrierPause is the minimum time between two barriers.
+// barrierPause is the minimum time between two barriers, the no-op writes that reveal whether
+// forwarded writes were lost.
 const barrierPause = 250 * time.Millisecond
 
-// hold holds the client writes in waiting that have no outcome yet. Internal writes and reconfigs
-// fail with ErrUncertain instead, because the next leader must decide on them again.
+// hold keeps the given client writes pending until their outcome is known or they can be retried
+// safely. Internal writes and reconfigs fail with ErrUncertain instead, because the next leader
+// must decide on them again.
 func (w *writes) hold(waiting []origin, term uint64) {
 	h := &w.held
 	if !w.holding() {
@@ -51,15 +53,15 @@ func (w *writes) hold(waiting []origin, term uint64) {
 		}
 	}
 	h.term = max(h.term, term)
-	h.barrier++ // a barrier already in flight does not cover these writes
+	h.barrier++ // a no-op barrier sent earlier says nothing about these writes
 	h.over = false
 	for _, p := range failed {
 		w.abandon(p, ErrUncertain)
 	}
 }
 
-// accept proposes a client's write, or queues it behind held and parked writes so that each
-// session's writes stay in order.
+// accept proposes a client's write. If earlier writes are still waiting for a leader or for a
+// retry, it queues the write behind them, so that each session's writes stay in order.
 func (w *writes) accept(p *proposal) {
 	if !w.holding() && len(w.parked) == 0 {
 		w.propose(p)
@@ -79,7 +81,8 @@ func (p *proposal) holdable() bool {
 	return (p.write.From != nil || p.grant != nil) && p.write.Entry.Kind != znode.KindReconfig
 }
 
-// holding reports whether any write is held. It first drops completed writes from the queue.
+// holding reports whether any write still has an unknown outcome after contact with its leader was
+// lost. It first drops completed writes from the queue.
 func (w *writes) holding() bool {
 	h := &w.held
 	for len(h.waiting) > 0 && w.pending[h.waiting[0]] == nil {
@@ -88,10 +91,13 @@ func (w *writes) holding() bool {
 	return len(h.waiting) > 0
 }
 
-// passed records the term of an applied entry. A later term proves that the held writes were lost.
+// passed is called with the term of each applied entry. An entry from a later term than the held
+// writes proves that those writes were lost.
 func (h *held) passed(term uint64) { h.over = h.over || len(h.waiting) > 0 && term > h.term }
 
-// resolveHeld retries or fails the held writes, or sends a barrier, whichever is due.
+// resolveHeld deals with the writes whose outcome is unknown. It retries them if they are known to
+// be lost, and fails them if they have timed out. Otherwise it may send the leader a no-op write to
+// find out whether they were lost.
 func (w *writes) resolveHeld() {
 	h := &w.held
 	switch {
@@ -106,9 +112,9 @@ func (w *writes) resolveHeld() {
 	}
 }
 
-// release queues the held writes to be proposed again. None of them is in the log or can still
-// reach it. propose gives each write a new request id, so late responses to the first attempt are
-// ignored.
+// release queues the held writes to be proposed again, once it is certain that they were lost and
+// can never be committed. Each write gets a new request id, so late responses to the first attempt
+// are ignored.
 func (w *writes) release() {
 	var lost []*proposal
 	for _, from := range w.held.waiting {
@@ -125,8 +131,9 @@ func (w *writes) release() {
 	w.again = true
 }
 
-// overtaken reports whether a later write of the same session was already applied. A leader that
-// drops a write also rejects the later ones, but an older build may not.
+// overtaken reports whether a later write of the same session was already applied, in which case p
+// must not be retried. This happens only under a leader with an older build: a current leader that
+// drops a write also rejects all later writes.
 func (w *writes) overtaken(p *proposal) bool {
 	w.e.mu.RLock()
 	defer w.e.mu.RUnlock()
@@ -134,7 +141,7 @@ func (w *writes) overtaken(p *proposal) bool {
 	return a != nil && a.applied > p.from.request
 }
 
-// giveUp fails all held writes with ErrUncertain.
+// giveUp fails all writes that are held because their outcome is unknown. They get ErrUncertain.
 func (w *writes) giveUp() {
 	if !w.holding() {
 		return
@@ -149,8 +156,8 @@ func (w *writes) giveUp() {
 	w.again = true
 }
 
-// askBarrier forwards a no-op write to the leader. Any write that is still held when the no-op is
-// applied was lost.
+// askBarrier forwards a no-op write to the leader as a barrier. If an earlier write still has no
+// outcome when the no-op is applied, that write was lost.
 func (w *writes) askBarrier() {
 	h := &w.held
 	h.next = w.now.Mono + barrierPause
@@ -168,8 +175,9 @@ func (w *writes) askBarrier() {
 	}
 }
 
-// holdProposed holds the client writes that this node proposed while it was the leader. Forwarded
-// writes are dropped, because the forwarding nodes hold them.
+// holdProposed is called when this node loses leadership. The writes of its own clients stay
+// pending until their outcome is known. Writes forwarded by other nodes are dropped, because those
+// nodes keep track of them.
 func (w *writes) holdProposed() {
 	mine := make([]origin, 0, len(w.pending))
 	for from := range w.pending {

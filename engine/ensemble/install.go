@@ -23,12 +23,12 @@ func (e *Ensemble) OpenSnapshot(index uint64) (*raftlog.SnapshotSource, error) {
 }
 
 // ReceiveSnapshot receives a snapshot from the leader, sent either by raft or at this node's
-// request. msg is the accompanying message, and the size bytes of the file are read from r. It
+// request. It reads size bytes of the snapshot file from r; msg is the accompanying message. It
 // blocks until the file is durable and a tree has been built from it. A concurrent call fails with
 // ErrFull.
 //
 // The current tree stays in place until raft accepts the message or, for a requested snapshot,
-// until this node's applied index reaches the snapshot's.
+// until this node's applied index reaches the snapshot's index.
 func (e *Ensemble) ReceiveSnapshot(from uint64, msg []byte, size int64, r io.Reader) error {
 	if err := e.refusal(); err != nil && !errors.Is(err, ErrNoQuorum) {
 		return err
@@ -123,7 +123,7 @@ func (o *owner) replaceTree(tree *znode.Tree) {
 	o.e.mu.Lock()
 	defer o.e.mu.Unlock()
 	if tree.Restored() != o.e.tree.Restored() {
-		o.e.endLocals() // a backup was restored in the skipped entries
+		o.e.endLocals() // the entries that the snapshot skips include a restore from backup
 	}
 	o.e.tree = tree
 	maps.DeleteFunc(o.e.attached, func(_ int64, a *attachment) bool { return !a.local })

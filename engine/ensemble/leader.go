@@ -32,7 +32,8 @@ func (v *elections) beginLeaderless() {
 	}
 }
 
-// endLeaderless records that a leader is known again.
+// endLeaderless is called when a leader is known again. It records the election time in the
+// metrics.
 func (v *elections) endLeaderless() {
 	if v.raft.Leaderless != 0 && !v.raft.Alone() {
 		v.e.metrics.elections.Add((v.now.Mono - v.raft.Leaderless).Milliseconds())
@@ -43,7 +44,8 @@ func (v *elections) endLeaderless() {
 	}
 }
 
-// available records the end of a period in which this node could not accept writes.
+// available is called when this node can accept writes again. It records the length of the outage
+// in the metrics.
 func (v *elections) available() {
 	if v.unavailableSince == 0 || v.raft.Alone() {
 		return

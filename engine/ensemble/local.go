@@ -35,7 +35,7 @@ func (e *Ensemble) seedLocalIDs() error {
 // global session since.
 func IsLocal(session int64) bool { return session&localBit != 0 }
 
-// createLocal opens a local session for the connection out. The caller holds the write lock.
+// createLocal opens a local session for a client connection. The caller holds the write lock.
 func (e *Ensemble) createLocal(timeoutMs int32, out Outbox) (Grant, error) {
 	if e.locals >= e.cfg.Limits.SessionsMax {
 		return Grant{}, fmt.Errorf("local session limit reached (%d open): %w", e.locals, ErrFull)
@@ -48,7 +48,7 @@ func (e *Ensemble) createLocal(timeoutMs int32, out Outbox) (Grant, error) {
 	return Grant{Session: id, Password: e.tree.Password(id), TimeoutMs: timeoutMs, Local: true}, nil
 }
 
-// reattachLocal moves a local session to the connection out. The caller holds the write lock.
+// reattachLocal moves a local session to a new client connection. The caller holds the write lock.
 func (e *Ensemble) reattachLocal(session int64, password []byte, timeoutMs int32, out Outbox) (Grant, error) {
 	if a := e.attached[session]; a == nil || !a.local || !e.tree.CheckPassword(session, password) {
 		return Grant{}, fmt.Errorf("session 0x%x: %w", session, ErrSessionExpired)
@@ -119,8 +119,8 @@ func (e *Ensemble) LocalSessions() int {
 func (e *Ensemble) openLocal(timeoutMs int32, out Outbox, done func(Grant, error)) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	// Checked under the lock: a node that stops serving closes only the sessions that are attached
-	// at that moment.
+	// This check must be made under the lock. A node that stops serving closes only the sessions
+	// that are attached at that moment, and would miss a session created just afterwards.
 	if err := e.refusal(); err != nil {
 		done(Grant{}, err)
 		return
@@ -154,9 +154,9 @@ func (e *Ensemble) KnowsAlone(session int64) bool {
 	return a != nil && a.local
 }
 
-// Upgrade turns a local session, owned by out, into a global session with the same id. The upgrade
-// is proposed before any later write from out. done is called as for Propose. It is not an error if
-// the session is already global.
+// Upgrade turns a connection's local session into a global session with the same id. The upgrade is
+// proposed before any later write from that connection. It is not an error if the session is
+// already global. The done callback follows the same rules as in Propose.
 func (e *Ensemble) Upgrade(session int64, out Outbox, done func(error)) {
 	var timeoutMs int32
 	e.mu.RLock()

@@ -10,7 +10,7 @@ import (
 	"cairn/engine/ensemble/repair"
 )
 
-// messageKind is the type of a message to the owner.
+// messageKind is the type of a message to the raft loop.
 type messageKind uint8
 
 const (
@@ -43,8 +43,8 @@ const (
 	msgClose
 )
 
-// message is an item in the owner's mailbox. Messages are copied often, so rarely used fields are
-// kept behind the extras pointer.
+// message is an item in the raft loop's mailbox. Messages are copied often, so rarely used fields
+// are kept behind the extras pointer.
 type message struct {
 	kind     messageKind
 	ok       bool

@@ -9,32 +9,35 @@ import (
 // metricSet holds this package's metrics. Where ZooKeeper's ServerMetrics has an equivalent, the
 // metric uses its name and unit (milliseconds), so that existing dashboards work.
 type metricSet struct {
-	// commits counts applied entries on every node. On a follower, received counts the entries
-	// received from the leader, and learned counts those that were committed. proposals, acks and
-	// sent (snapshots) are recorded on the leader.
+	// The commits counter counts applied entries on every node. On a follower, the received counter
+	// counts the entries from the leader, and the learned counter counts the committed entries.
+	// Only the leader records the number of proposals, their commit latency (acks) and the number
+	// of snapshots that it has sent.
 	proposals, commits, received, learned *observe.Counter
 	acks                                  *observe.Summary
 	sent                                  *observe.Counter
 	// propagation is the time from the leader's timestamp until the entry is applied here. It is
 	// subject to clock skew.
 	propagation *observe.Summary
-	// looking counts the periods without a leader, and elections records their length. followSyncs
-	// and learnerSyncs record the time from finding a leader until this node starts serving.
+	// The looking counter counts the periods without a leader, and the elections summary records
+	// their length. followSyncs and learnerSyncs record the time from finding a leader until this
+	// node starts serving, as a follower or as an observer.
 	looking                              *observe.Counter
 	elections, followSyncs, learnerSyncs *observe.Summary
 
 	// unavailable records the time from losing the leader until this node accepts writes again.
 	// leaderUnavailable records only the periods after which this node was the leader.
 	unavailable, leaderUnavailable *observe.Summary
-	// flushed records the number of entries per log flush. flushes records the duration of each
-	// flush, including its wait for the device.
+	// The flushed summary records the number of entries per log flush. The flushes summary records
+	// the duration of each flush, including its wait for the device.
 	flushed, flushes *observe.Summary
-	// opened records the time to load the snapshot and the log at startup, and loaded records the
-	// number of entries in the log.
+	// The opened summary records the time to load the snapshot and the log at startup. The loaded
+	// summary records the number of entries in the log at startup.
 	opened, loaded *observe.Summary
 	failures       *observe.Counter
 
-	// fired records how many connections were notified of each change that triggered a watch.
+	// fired has one summary per event type, which records how many connections each change
+	// notified.
 	fired map[jute.EventType]*observe.Summary
 
 	expired                  *observe.Counter
@@ -43,7 +46,7 @@ type metricSet struct {
 	acts                     *observe.Counter // automatic membership changes made as leader
 	applySeconds             *observe.Histogram
 	snapshotTime             *observe.Summary
-	last, min, max           int // proposal sizes; used only by the owner
+	last, min, max           int // proposal sizes; used only by the raft loop
 }
 
 func newMetricSet(m *observe.Metrics) *metricSet {

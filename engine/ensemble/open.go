@@ -18,8 +18,8 @@ import (
 )
 
 // Open recovers this node's ensemble state from its directory and starts the raft loop. It returns
-// before the ensemble is serving; use ReadIndex to wait for that. A standalone node elects itself
-// within two flushes.
+// before the ensemble is serving; use ReadIndex to wait for that. A standalone node needs at most
+// two log flushes to elect itself.
 func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(deps); err != nil {
@@ -71,7 +71,8 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	return e, nil
 }
 
-// openEitherLog opens the log, or a scratch log for a salvager if the log is corrupt.
+// openEitherLog opens the raft log. If the log is corrupt, it opens a temporary empty log instead,
+// and returns a salvager that repairs the real log with the help of other nodes.
 func (e *Ensemble) openEitherLog(disk *membership.Disk) (log *raftlog.Log, r *raftlog.Recovered, s *salvager, err error) {
 	if err := e.finishSalvage(); err != nil {
 		return nil, nil, nil, fmt.Errorf("open the ensemble in %s: %w", e.cfg.Dir, err)
@@ -91,7 +92,7 @@ func (e *Ensemble) openEitherLog(disk *membership.Disk) (log *raftlog.Log, r *ra
 	return log, r, s, err
 }
 
-// start creates the owner from the recovered state.
+// start creates the raft loop's state from the recovered log.
 func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership.Disk) (*owner, error) {
 	if r.ShorterThanPromised {
 		return nil, fmt.Errorf("open the ensemble in %s: the log ends at record %d, but later records were acknowledged: %w",
@@ -165,14 +166,16 @@ func (e *Ensemble) raftConfig(id uint64, disk *storage, applied uint64) *raft.Co
 		ID: id, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: disk, Applied: applied,
 		AsyncStorageWrites: true,
 		MaxSizePerMsg:      e.cfg.Limits.RaftMessageBytesMax,
-		// This bounds the work done while the write lock is held.
+		// This limits how many entries are applied at once, and thus how long the write lock is
+		// held.
 		MaxCommittedSizePerReady: 4 << 20,
-		// No limit here, because admit limits proposals before they reach raft.
+		// No limit here, because writes.admit limits proposals before they reach raft.
 		MaxUncommittedEntriesSize: 0,
 		MaxInflightMsgs:           e.cfg.Limits.RaftInflightMax,
 		MaxInflightBytes:          uint64(e.cfg.Limits.RaftInflightMax) * e.cfg.Limits.RaftMessageBytesMax,
 		CheckQuorum:               true, PreVote: true, StepDownOnRemoval: true,
-		// The leader timestamps each entry. A proposal forwarded by raft would bypass that.
+		// The leader must timestamp each entry, and a proposal forwarded by raft would bypass that
+		// step.
 		DisableProposalForwarding: true,
 		ReadOnlyOption:            raft.ReadOnlySafe,
 		Logger:                    raftLogger{e.deps.Observer.Log},

@@ -60,7 +60,8 @@ func restoreLog(cfg raftlog.Config, deps raftlog.Deps) (*raftlog.Log, *raftlog.R
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("open the ensemble in %s: %w", cfg.Dir, err)
 	}
-	// Discard any tree read from a corrupt snapshot that the log turned out not to need.
+	// If recovery used no snapshot, start from an empty tree. Any tree loaded above came from a
+	// corrupt snapshot, which the log turned out not to need.
 	if recovered.Snapshot.Index == 0 {
 		tree = znode.New()
 	}

@@ -12,9 +12,9 @@ import (
 	"cairn/platform/clock"
 )
 
-// owner is the state of the raft loop. Only the ensemble's goroutine accesses it. It modifies the
-// tree and the attached sessions under Ensemble.mu. Each of its components has its own state, and
-// all share one loop.
+// owner is the state of the raft loop. Only the ensemble's goroutine accesses it. That goroutine
+// holds Ensemble.mu when it modifies the tree or the attached sessions. Each component (writes,
+// elections and so on) has its own state, and all of them embed the same loop struct.
 type owner struct {
 	*loop
 	writes    *writes
@@ -30,7 +30,7 @@ type owner struct {
 
 	nextTick  time.Duration
 	nextState time.Duration // when to report this node's build to the leader again
-	raising   bool          // a higher rules version is being proposed
+	raising   bool          // an entry that raises the tree's rules version is in flight
 	secretRun bool          // the session secret is being proposed
 	acts      []Act         // this leader's most recent automatic changes
 
@@ -42,8 +42,8 @@ type owner struct {
 	replaced bool             // a backup was restored since subscribers were last notified
 }
 
-// newOwner creates and connects the owner's components. The caller must still set members and call
-// startRaft.
+// newOwner creates and connects the components of the raft loop. The caller must still set the
+// members field and call startRaft.
 func newOwner(e *Ensemble, log *raftlog.Log, r *raftlog.Recovered, keep *keeper.Keeper) *owner {
 	l := &loop{e: e, log: log, applied: r.Snapshot.Index, term: r.HardState.Term}
 	o := &owner{loop: l, reads: reads{loop: l}, flushes: &flushes{loop: l, vote: r.HardState.Vote}}
@@ -56,9 +56,9 @@ func newOwner(e *Ensemble, log *raftlog.Log, r *raftlog.Recovered, keep *keeper.
 	return o
 }
 
-// loop is the state that the owner's components share: the time of the current step and this node's
-// raft state. The owner modifies it. Components only request another iteration (again) or a
-// shutdown (failLater).
+// loop is the state that the components of the raft loop share: the time of the current step and
+// this node's raft state. Only the methods of type owner modify it. Components may only request
+// another iteration, by setting the again field, or a shutdown, by calling failLater.
 type loop struct {
 	e    *Ensemble
 	log  *raftlog.Log
@@ -67,11 +67,11 @@ type loop struct {
 
 	now     clock.Now
 	applied uint64 // the index of the last entry in the tree
-	term    uint64 // from the last appended hard state
+	term    uint64 // the term in the last appended hard state
 	raft    membership.Raft
 	members *membership.Members
 
-	again bool  // state changed, so maintain must run again in this step
+	again bool  // state changed, so this step must run owner.maintain again
 	fatal error // a fatal error found while the lock was held
 	over  bool
 }
@@ -79,8 +79,8 @@ type loop struct {
 // diverged reports whether this node's tree differs from the other nodes' trees.
 func (l *loop) diverged() bool { return l.e.wantsTree.Load() }
 
-// failLater records a fatal error for the owner to act on at its next check. Unlike fail, it may be
-// called with the lock held.
+// failLater records a fatal error, which stops the ensemble at the raft loop's next check. Unlike
+// owner.fail, it may be called with the lock held.
 func (l *loop) failLater(err error) { l.fatal = err }
 
 // Step runs one iteration of the raft loop: it handles the messages in batch, advances time, and
@@ -109,7 +109,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 		o.writes.submit()
 		o.drain()
 	}
-	o.incoming = nil // raft ignored the snapshot, because this node has caught up
+	o.incoming = nil // drop a snapshot that raft ignored because this node has caught up
 	o.publish()
 	return o.wake()
 }
@@ -146,8 +146,8 @@ func (o *owner) tick() {
 	o.writes.answerSettled(false)
 	if !mute {
 		o.elections.campaign()
-		// The campaign starts in the next step, because this step's messages may reveal a new
-		// leader.
+		// A campaign scheduled here starts in the next step at the earliest, because this step's
+		// messages may still reveal a new leader.
 		o.elections.scheduleCampaign()
 	}
 	o.elections.awaitSuccessor()
@@ -162,7 +162,7 @@ func (o *owner) tick() {
 	}
 }
 
-// wake returns the time of the owner's next timer, or 0 if there is none.
+// wake returns the time of the raft loop's next timer, or 0 if there is none.
 func (o *owner) wake() time.Duration {
 	if o.over {
 		return 0

@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	// slowTicks is the gap between messages, in heartbeats, at which a live node counts as slow. It
-	// is just below the election timeout.
+	// slowTicks is the gap between a node's messages, in heartbeats, from which the node counts as
+	// slow. It is just below the election timeout.
 	slowTicks = 7
-	// slowMax is the longest gap that counts as slowness. A longer gap means that the node was
-	// stopped or partitioned.
+	// slowMax is the longest gap between a node's messages, in heartbeats, that still counts as
+	// slowness. A longer gap means that the node was stopped or partitioned.
 	slowMax = 2 * silenceTicks
 	slowFor = time.Minute // how long timeouts stay doubled
 )
 
-// tickInterval returns the current length of a raft tick. With busy CPUs or disks, slow nodes would
-// repeatedly be considered dead and votes would arrive too late. The tick is therefore doubled for
-// slowFor after a node nearly timed out or a vote was late.
+// tickInterval returns the current length of a raft tick. The length is doubled for a minute
+// (slowFor) after a node nearly timed out or a vote was late. Otherwise, with busy CPUs or disks,
+// slow nodes would repeatedly be considered dead and votes would arrive too late.
 func (v *elections) tickInterval() time.Duration {
 	if v.now.Mono < v.slowUntil {
 		return 2 * v.e.cfg.HeartbeatInterval
@@ -29,7 +29,8 @@ func (v *elections) tickInterval() time.Duration {
 	return v.e.cfg.HeartbeatInterval
 }
 
-// waited records a gap between messages, and doubles the timeouts if the gap indicates a slow node.
+// waited is called with the gap between two messages. It doubles the raft timeouts if the gap
+// indicates a slow node.
 func (v *elections) waited(silence time.Duration) {
 	if ticks := silence / v.e.cfg.HeartbeatInterval; ticks >= slowTicks && ticks <= slowMax {
 		v.slowUntil = v.now.Mono + slowFor
@@ -62,8 +63,8 @@ func (v *elections) quorumSilence() time.Duration {
 	return silent[quorum.Majority(len(voters))-1]
 }
 
-// answered measures the round-trip time of a vote request, starting from when this candidate voted
-// for itself.
+// answered measures how long a vote response took, counted from when this candidate voted for
+// itself. A slow response doubles the raft timeouts.
 func (v *elections) answered(m *pb.Message) {
 	if m.GetType() == pb.MsgVoteResp && m.GetTerm() == v.node.BasicStatus().HardState.GetTerm() {
 		v.waited(v.now.Mono - v.voted)

@@ -69,7 +69,7 @@ func (o *owner) takeRaft(m *message) {
 	_ = o.node.Step(m.raft)
 }
 
-// heard records that a message arrived from a node.
+// heard is called for every message from another node, and notes that the node is alive.
 func (o *owner) heard(nodeID uint64) {
 	o.elections.measureSilence(nodeID)
 	o.members.Hear(nodeID)
@@ -94,9 +94,9 @@ func (o *owner) unreachable(nodeID uint64) {
 	}
 }
 
-// gone handles the closing of another node's connection. The node's lease expires at once if this
-// node is the leader, or becomes the leader before that node reconnects. If the other node was the
-// leader, this node forgets it.
+// gone is called when another node's connection has closed. If this node is the leader, or becomes
+// the leader before the other node reconnects, the other node's lease expires at once. If the other
+// node was the leader, this node stops following it.
 func (o *owner) gone(nodeID uint64) {
 	o.elections.ended[nodeID] = true
 	o.members.Gone(nodeID)
@@ -110,8 +110,9 @@ func (o *owner) gone(nodeID uint64) {
 	o.elections.forget(nodeID)
 }
 
-// reportState sends the leader this node's build, supported rules version and latest digest. It
-// does so as soon as the leader changes, and then every stateInterval.
+// reportState sends the leader this node's cairn version, the highest rules version that it
+// supports, and its latest tree digest. It does so as soon as the leader changes, and then every
+// stateInterval.
 func (o *owner) reportState() {
 	if !o.raft.Follows() || o.now.Mono < o.nextState {
 		return
@@ -123,7 +124,8 @@ func (o *owner) reportState() {
 	o.repeatDigest()
 }
 
-// takeState records a member's build, if the report is from this leader's current term.
+// takeState records the cairn version and rules version that a member has reported to this leader.
+// Reports from other terms are ignored.
 func (o *owner) takeState(nodeID uint64, f *peerFrame) {
 	if !o.raft.Leads() || f.term != o.node.BasicStatus().HardState.GetTerm() || !o.raft.Has(nodeID) {
 		return
@@ -134,8 +136,8 @@ func (o *owner) takeState(nodeID uint64, f *peerFrame) {
 	o.again = true
 }
 
-// sendPromises, on the leader, sends all members the highest committed index that each member has
-// acknowledged.
+// sendPromises runs on the leader. It sends all members a table of the highest committed index that
+// each member has acknowledged, so that they can later detect a member whose log was rolled back.
 func (o *owner) sendPromises() {
 	told := o.members.Promises()
 	if told == nil {

@@ -13,14 +13,15 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// proposal tracks one write from arrival to completion. The leader also has proposals for forwarded
-// writes, which have no completion there.
+// proposal tracks one write from its arrival until it is applied or fails. The leader also creates
+// proposals for writes that other nodes forward. Those have no done callback, because the
+// forwarding node responds to the client.
 type proposal struct {
 	write Write
 	from  origin
 	done  func(Applied, error)
-	// grant and out are set for a write that creates a session. out owns the session as soon as it
-	// exists.
+	// The grant callback and the client connection (out) are set only for a write that creates a
+	// session. The connection owns the session as soon as the session exists.
 	grant  func(Grant, error)
 	out    Outbox
 	bytes  int64
@@ -31,7 +32,8 @@ type proposal struct {
 	entry *znode.Entry
 	// offered is when this node proposed the write as leader.
 	offered time.Duration
-	// kept is when the write became durable on this node, or 0 if it was committed before that.
+	// kept is the time at which the write became durable on this node, or 0 if the write was
+	// committed before this node had flushed it.
 	kept time.Duration
 	// sent is when the write was forwarded to the leader, or 0 if this node proposed it.
 	sent time.Duration
@@ -41,7 +43,8 @@ type proposal struct {
 type writes struct {
 	*loop
 
-	// gathered holds the entries for the next append. pending holds all in-flight proposals.
+	// The gathered field holds the entries for the next append, and the pending field holds all
+	// in-flight proposals.
 	incarnation   uint64 // distinguishes this process's request ids from earlier processes'
 	nextRequest   uint64
 	gathered      []*pb.Entry
@@ -52,14 +55,14 @@ type writes struct {
 	time          leaderTime
 
 	parked   []*proposal // writes waiting for a leader, in order of arrival
-	paused   bool        // a leadership transfer is in progress, so writes are parked
+	paused   bool        // a leadership transfer is in progress, so new writes are queued
 	held     held
 	ledTerm  uint64 // last term in which this node was the leader
 	reconfig origin // the most recently proposed client reconfig
 	settling []settling
 
-	up      uplink              // to the leader
-	streams map[uint64]*inbound // from the other nodes
+	up      uplink              // the writes that this node forwards to the leader
+	streams map[uint64]*inbound // the writes that other nodes forward here, by node id
 }
 
 // Each entry in the raft log starts with an origin header of originBytes: a version byte, the node
@@ -97,12 +100,12 @@ func decodeProposal(b []byte) (origin, *znode.Entry, error) {
 	return o, e, e.Unmarshal(b[originBytes:])
 }
 
-// decodedBytesMax is the size up to which an in-flight write is also kept in decoded form. For
-// larger writes, decoding again is a small part of the total cost.
+// decodedBytesMax is the size up to which an in-flight write is also kept in decoded form. Larger
+// writes are decoded again when they are applied, which is a small part of their total cost.
 const decodedBytesMax = 1 << 10
 
-// decode decodes the write in a log entry. It reuses the result of the leader's validation if p has
-// it. p may be nil.
+// decode decodes the write in a log entry. If this node proposed the entry and kept its decoded
+// form in p, that form is reused. The receiver may be nil.
 func (p *proposal) decode(data []byte) (*znode.Entry, error) {
 	if p != nil && p.entry != nil && bytes.Equal(p.data, data) {
 		return p.entry, nil
@@ -111,8 +114,8 @@ func (p *proposal) decode(data []byte) (*znode.Entry, error) {
 	return e, e.Unmarshal(data[originBytes:])
 }
 
-// propose routes a local write. The leader proposes it, and a follower forwards it. If a leader is
-// expected soon, the write is parked.
+// propose routes a write that originated on this node. The leader proposes it, and a follower
+// forwards it. If there is no leader but one is expected soon, the write is queued.
 func (w *writes) propose(p *proposal) {
 	if err := w.admit(p); err != nil {
 		w.abandon(p, err)
@@ -169,8 +172,8 @@ func (w *writes) route() route {
 	return routeNone
 }
 
-// unpark proposes or forwards the parked writes in order, or rejects them if no leader is expected
-// any longer.
+// unpark proposes or forwards, in order, the writes that were waiting for a leader. If no leader is
+// expected any longer, it rejects them.
 func (w *writes) unpark() {
 	if len(w.parked) == 0 || w.route() == routePark {
 		return
@@ -187,7 +190,7 @@ func (w *writes) unpark() {
 	}
 }
 
-// dropParkedForwards drops the parked writes that other nodes forwarded, because this node can no
+// dropParkedForwards drops the queued writes that other nodes forwarded, because this node can no
 // longer propose them.
 func (w *writes) dropParkedForwards() {
 	w.parked = slices.DeleteFunc(w.parked, func(p *proposal) bool {
@@ -211,8 +214,8 @@ func (w *writes) admit(p *proposal) error {
 	return w.holds(&p.write)
 }
 
-// offer validates and stamps a local or forwarded write, and adds it to the batch for the next
-// append.
+// offer runs on the leader. It validates and timestamps a local or forwarded write, and adds it to
+// the batch for the next append.
 func (w *writes) offer(p *proposal) error {
 	w.reconfigure(p)
 	if err := w.checkLimits(p); err != nil {
@@ -239,9 +242,9 @@ func (w *writes) offer(p *proposal) error {
 	return nil
 }
 
-// encode appends the encoded write to head, and also returns the result of decoding it again. Every
-// node must be able to apply every entry in the log, so a write that does not decode is rejected
-// here.
+// encode appends the encoded write to the header bytes in head. It also decodes the result and
+// returns the decoded entry. Every node must be able to apply every entry in the log, so a write
+// that does not decode is rejected here.
 func (w *writes) encode(p *proposal, head []byte) ([]byte, *znode.Entry, error) {
 	data := p.write.Entry.Marshal(head)
 	if len(data) > w.e.cfg.Limits.ProposalBytesMax {
@@ -300,7 +303,7 @@ func (w *Write) session() int64 {
 }
 
 // holds returns ErrSessionMoved if the requesting connection no longer owns the session. A write
-// from a closed session passes, and the tree rejects it when it is applied.
+// from a closed session passes this check, and is rejected later, when it is applied to the tree.
 func (w *writes) holds(write *Write) error {
 	session, from := write.session(), write.From
 	if from == nil {
@@ -370,7 +373,8 @@ func (w *writes) submitNow() {
 	}
 }
 
-// internal proposes a write of the node itself. done may be nil.
+// internal proposes a write on behalf of the node itself rather than a client. The done callback
+// may be nil.
 func (w *writes) internal(e znode.Entry, done func(Applied, error)) {
 	if done == nil {
 		done = func(Applied, error) {}

@@ -7,12 +7,12 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// reads batches ReadIndex calls. Only one read index request is outstanding in raft at a time, and
-// all calls that arrive before it is issued share it.
+// reads batches ReadIndex calls. Only one read index request is outstanding in raft at a time. All
+// calls that arrive in the meantime share the next request.
 type reads struct {
 	*loop
-	// fresh is set once a read index has been applied since this node started or last stopped
-	// serving. The node serves only while fresh is set.
+	// fresh is true if the tree has caught up with a read index since this node started or last
+	// stopped serving. The node serves clients only while fresh is true.
 	fresh bool
 
 	next    []func(uint64, error) // callers waiting for the next request
@@ -36,9 +36,9 @@ func (r *reads) add(done func(uint64, error)) {
 	r.next = append(r.next, done)
 }
 
-// ask issues a read index request if one is needed and a leader is known. A leader first waits
-// until it has applied an entry of its own term, because raft responds to a single voter
-// immediately with a commit index that may be stale after a restart.
+// ask issues a read index request if a request is needed and a leader is known. A leader first
+// waits until it has applied an entry of its own term. Without that wait, raft would answer a sole
+// voter immediately, with a commit index that may be stale after a restart.
 func (r *reads) ask() {
 	if r.context != 0 || len(r.next) == 0 && r.fresh {
 		return
@@ -78,8 +78,8 @@ func (r *reads) confirmed(context []byte, index uint64) {
 	}
 }
 
-// due completes the outstanding request and returns its callers, once the read index is applied and
-// the tree has its session secret.
+// due completes the outstanding read index request and returns the callbacks that wait for it. It
+// returns false until this node has applied the read index and the tree has its session secret.
 func (r *reads) due() (asked []func(uint64, error), ok bool) {
 	if r.context == 0 || !r.known || r.applied < r.index || !r.e.tree.HasSecret() {
 		return nil, false
@@ -90,8 +90,8 @@ func (r *reads) due() (asked []func(uint64, error), ok bool) {
 	return asked, true
 }
 
-// answerReads completes the reads whose index is applied. It starts serving first, because callers
-// use ReadIndex to wait for that.
+// answerReads completes the ReadIndex calls whose index has been applied. It starts serving clients
+// before it runs the callbacks, because callers use ReadIndex to wait until the node is serving.
 func (o *owner) answerReads() {
 	asked, ok := o.reads.due()
 	if !ok {

@@ -14,8 +14,8 @@ import (
 var ErrGlobal = errors.New("a read-only node cannot resume a global session")
 
 // ReadOnly reports whether this node is in read-only mode: it has had no quorum for
-// Config.LeaderlessMax, and serves its last known tree to clients that accept that. When the node
-// regains a quorum, it leaves read-only mode and closes those connections.
+// Config.LeaderlessMax, and serves its last known tree to clients that allow read-only connections.
+// When the node regains a quorum, it leaves read-only mode and closes those connections.
 func (e *Ensemble) ReadOnly() bool { return e.readOnly.Load() }
 
 // ViewReadOnly is like View for a node in read-only mode. It returns ErrNoQuorum if the node is not
@@ -30,10 +30,10 @@ func (e *Ensemble) ViewReadOnly(f func(t *znode.Tree, w *Watches)) error {
 	return nil
 }
 
-// ConnectReadOnly opens a local session on a node in read-only mode or, if session is not 0, moves
-// that local session to out. The connection is closed when the node leaves read-only mode. granted
-// is called under the lock, before anything can be queued to out. The possible errors are
-// ErrNoQuorum, ErrGlobal, ErrSessionExpired and ErrFull.
+// ConnectReadOnly opens a local session for a client connection on a node in read-only mode. If
+// session is not 0, it resumes that local session instead. The connection is closed when the node
+// leaves read-only mode. The granted callback runs under the lock, before anything can be queued on
+// the connection. The possible errors are ErrNoQuorum, ErrGlobal, ErrSessionExpired and ErrFull.
 func (e *Ensemble) ConnectReadOnly(session int64, password []byte, timeoutMs int32, out Outbox, granted func(Grant)) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -83,7 +83,7 @@ func (o *owner) leaveReadOnly() {
 	o.e.deps.Observer.Log.Info("leaving read-only mode")
 	o.sessions.killAll(errReadOnlyOver)
 	if o.e.cfg.LocalSessions {
-		return // the clients resume their local sessions
+		return // keep the local sessions, so that the clients can resume them
 	}
 	o.e.mu.Lock()
 	defer o.e.mu.Unlock()

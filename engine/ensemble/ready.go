@@ -7,8 +7,9 @@ import (
 	"cairn/engine/ensemble/raftlog"
 )
 
-// drain processes raft's Ready until there is none. Appends are only queued: the syncer flushes
-// them in the background, and appends that arrive during a flush join the next one.
+// drain processes raft's Ready structs until none is left. Log appends are only queued here: the
+// syncer flushes them in the background, and appends that arrive during a flush join the next
+// flush.
 func (o *owner) drain() {
 	for !o.ends() && o.node.HasReady() {
 		rd := o.node.Ready()
@@ -60,8 +61,9 @@ func (o *owner) append(m *pb.Message) {
 		if m.GetTerm() != o.term || m.GetVote() != o.flushes.vote {
 			promised, o.elections.voted = true, o.now.Mono
 			if v := m.GetVote(); v != raft.None && v != o.raft.ID {
-				// Let the candidate that got this vote finish. It may be waiting for a flush, and
-				// campaigning now would disrupt its election.
+				// This node has just voted for another candidate, so cancel its own campaign. The
+				// candidate may be waiting for a flush, and campaigning now would disrupt the
+				// election.
 				o.elections.campaignAt = 0
 			}
 		}
@@ -79,7 +81,7 @@ func (o *owner) append(m *pb.Message) {
 	o.flushes.sendAfterFlush(m.GetResponses())
 }
 
-// logEntries converts raft's entries for the log. The data is shared.
+// logEntries converts raft's entries to raftlog entries without copying their data.
 func logEntries(entries []*pb.Entry) []raftlog.Entry {
 	out := make([]raftlog.Entry, len(entries))
 	for i, e := range entries {

@@ -7,13 +7,13 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// Registration announces this node to the cluster with ephemeral znodes, which belong to a session
-// that lasts as long as this process. In a cluster the session also expires if the node's lease
-// does. On a standalone node, only the next process's registration ends it.
+// Registration announces this node to the cluster with ephemeral znodes. They belong to a session
+// that lasts as long as this process. In a cluster, the session also expires when the node's lease
+// expires. On a standalone node, the session ends only when the restarted process registers again.
 type Registration struct {
 	// Ops are applied atomically and without ACL checks. The same transaction closes the session of
-	// the node's previous incarnation and deletes its ephemerals. Ephemerals that Ops create belong
-	// to the node's session.
+	// the node's previous process and deletes that session's ephemeral znodes. Ephemeral znodes
+	// created by Ops belong to the node's new session.
 	Ops []jute.Op
 }
 
@@ -34,8 +34,8 @@ type registering struct {
 }
 
 // Register registers this node, waiting until the ensemble is serving if necessary. Further
-// registrations from the same process use the same session. done is called as for Propose. If an op
-// fails, the error wraps its ZooKeeper error code.
+// registrations from the same process use the same session. The done callback follows the same
+// rules as in Propose. If an op fails, the error wraps its ZooKeeper error code.
 func (e *Ensemble) Register(r Registration, done func(Registered, error)) {
 	if err := e.send(message{kind: msgRegister, extras: &extras{register: &registering{ops: r.Ops, done: done}}}); err != nil {
 		done(Registered{}, err)
@@ -54,8 +54,8 @@ func (s *sessions) register(r *registering) {
 		return
 	}
 	if s.nodeIncarnation == 0 {
-		// The incarnation must increase with every start, even if the previous session is no longer
-		// in the tree. The zxid does, because every registration consumes one.
+		// The incarnation number must increase with every start, even if the previous session is no
+		// longer in the tree. Derive it from the zxid, which every registration advances.
 		s.nodeIncarnation = uint64(s.e.tree.Zxid()) + 1
 		if old, ok := s.e.tree.BoxSession(s.e.cfg.Box); ok {
 			s.nodeIncarnation = max(s.nodeIncarnation, old.Incarnation+1)

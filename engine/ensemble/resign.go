@@ -11,17 +11,17 @@ import (
 // one election timeout.
 const resignMax = time.Second
 
-// resignation is a leadership transfer in progress. Writes are parked for the next leader in the
-// meantime.
+// resignation is a leadership transfer in progress. In the meantime, writes are queued for the next
+// leader.
 type resignation struct {
 	done  []func()
 	until time.Duration
 }
 
 // Resign transfers leadership to the most up-to-date voter, so that stopping this node does not
-// cost an election timeout. done is called once this node is not the leader, or after one second if
-// the transfer fails. It runs on the ensemble's goroutine, or on the caller's if the ensemble has
-// stopped, and must not block.
+// cost an election timeout. The done callback is called as soon as this node is not the leader, or
+// after one second if the transfer fails. The callback runs on the ensemble's goroutine, or on the
+// caller's if the ensemble has stopped, and must not block.
 func (e *Ensemble) Resign(done func()) {
 	if err := e.send(message{kind: msgResign, extras: &extras{resigned: done}}); err != nil {
 		done()
@@ -37,11 +37,11 @@ func (v *elections) resign(done func()) {
 	v.startTransfer(to, done)
 }
 
-// startTransfer starts a leadership transfer to the given raft id, and parks new writes until it
-// ends.
+// startTransfer starts a leadership transfer to the given raft id, and queues new writes until the
+// transfer ends.
 func (v *elections) startTransfer(to uint64, done func()) {
 	if len(v.leaving.done) == 0 {
-		v.writes.submitNow() // raft drops proposals during a transfer
+		v.writes.submitNow() // submit first, because raft drops proposals during a transfer
 		v.leaving.until = v.now.Mono + resignMax
 		v.node.TransferLeader(to)
 	}
@@ -74,7 +74,7 @@ func (v *elections) resigned() {
 	for _, done := range waiting {
 		done()
 	}
-	v.again = v.again || len(waiting) > 0 // resume the parked writes
+	v.again = v.again || len(waiting) > 0 // resume the queued writes
 }
 
 // awaitSuccessor abandons a leadership transfer that has timed out. This node remains the leader.

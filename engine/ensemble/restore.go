@@ -14,7 +14,8 @@ import (
 
 // Errors from Restore that leave the tree unchanged.
 var (
-	// ErrOvertaken means that another restore started, or that this one stalled for too long.
+	// ErrOvertaken means that the restore was aborted, because another restore started or because
+	// it stalled for too long.
 	ErrOvertaken = repair.ErrOvertaken
 	// ErrNoBackup means that the input is not a complete, valid backup.
 	ErrNoBackup = repair.ErrNoBackup
@@ -30,14 +31,14 @@ type restoring struct {
 // Restore atomically replaces the users' znodes with a backup on all nodes, and closes all client
 // sessions.
 //
-// next returns the payloads of the backup's frames in order, and then io.EOF. It is called on a
-// background goroutine, and the ensemble takes ownership of each payload. Validate the whole backup
-// first, because every frame is written to every node's log.
+// The next function returns the payloads of the backup's frames in order, and then io.EOF. It is
+// called on a background goroutine, and the ensemble takes ownership of each payload. Validate the
+// whole backup first, because every frame is written to every node's log.
 //
-// done receives the zxid at which the znodes were replaced. It runs on the ensemble's goroutine or
-// the caller's. The error is ErrFull if this node is already restoring, and ErrTreeFull if the
-// backup exceeds the tree's size limit. After ErrUncertain the restore may or may not have taken
-// effect; after any other error the tree is unchanged.
+// The done callback receives the zxid at which the znodes were replaced. It runs on the ensemble's
+// goroutine or the caller's. The error is ErrFull if this node is already restoring, and
+// ErrTreeFull if the backup exceeds the tree's size limit. After ErrUncertain the restore may or
+// may not have taken effect; after any other error the tree is unchanged.
 func (e *Ensemble) Restore(next func() ([]byte, error), done func(zxid int64, err error)) {
 	r := &restoring{next: next, done: done}
 	if err := e.send(message{kind: msgRestore, extras: &extras{restore: r}}); err != nil {
@@ -122,8 +123,8 @@ func (o *owner) unstage() {
 	}
 }
 
-// endLocals expires this node's local sessions after a restore. The tree closes only global
-// sessions. The caller holds the write lock.
+// endLocals expires this node's local sessions after a restore, because the restore itself closes
+// only global sessions. The caller holds the write lock.
 func (e *Ensemble) endLocals() {
 	for _, id := range slices.Sorted(maps.Keys(e.attached)) {
 		if a := e.forgetLocal(id); a != nil && a.out != nil {

@@ -11,17 +11,18 @@ import (
 // repairRetryInterval is the delay after a failed repair, for example on a full disk.
 const repairRetryInterval = 10 * time.Second
 
-// memoryRepair repairs the log and the snapshots of a running node from its memory, which needs
-// neither a quorum nor another node:
+// memoryRepair repairs the corrupt log segments and snapshots of a running node from the state in
+// its memory. This needs neither a quorum nor another node:
 //
-//  1. A new snapshot is written. It replaces the corrupt ones (raftlog.Log.VerifySnapshot).
-//  2. If a segment is corrupt, the entries after that snapshot replace all segments (Log.Rewrite).
+//  1. A new snapshot is written, which replaces the corrupt snapshots (raftlog.Log.VerifySnapshot).
+//  2. If a segment is corrupt, all segments are replaced by the in-memory entries that follow the
+//     new snapshot (raftlog.Log.Rewrite).
 type memoryRepair struct {
 	*loop
 	flushes *flushes
 
-	waiting corruptFiles // found since the current attempt began
-	current corruptFiles // being repaired; empty if no attempt is in progress
+	waiting corruptFiles // corrupt files found since the current attempt began
+	current corruptFiles // files being repaired; empty if no attempt is in progress
 	retryAt time.Duration
 }
 
@@ -34,7 +35,7 @@ func (r *memoryRepair) add(reports []damage.Report, inLog bool) {
 	r.waiting = corruptFiles{append(r.waiting.reports, reports...), r.waiting.inLog || inLog}
 }
 
-// due reports whether a repair attempt should start, which requires a new snapshot.
+// due reports whether a repair attempt should start. If so, the caller must take a new snapshot.
 func (r *memoryRepair) due() bool {
 	return len(r.waiting.reports) > 0 && len(r.current.reports) == 0 && r.now.Mono >= r.retryAt && r.applied > 0
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // changeRole handles a change of raft's role or leader. Writes that are in flight when this node
-// loses leadership may still be committed by the next leader, so they are held (see held).
+// loses leadership may still be committed by the next leader, so they stay pending (see type held).
 func (o *owner) changeRole(s *raft.SoftState) {
 	led, before := o.raft.Leads(), o.raft.Lead
 	o.elections.role, o.raft.Lead = s.RaftState, s.Lead
@@ -36,26 +36,30 @@ func (o *owner) changeRole(s *raft.SoftState) {
 	if led && !leads {
 		o.elections.resigned()
 		if s.Lead == raft.None {
-			// the vote requests tell the followers that this node has stepped down
+			// Campaign at once: the vote requests tell the followers that this node has stepped
+			// down.
 			o.elections.campaignAt = o.now.Mono
 		}
 	}
 	if leads {
 		o.writes.ledTerm = o.node.BasicStatus().HardState.GetTerm()
-		o.writes.streams = nil // writes forwarded before this term were rejected
+		o.writes.streams = nil // forget the forwarding streams of earlier terms
 	}
 	o.reads.again()
-	o.again = true // parked writes may be able to proceed
+	o.again = true // writes that wait for a leader may be able to proceed
 	o.members.ChangeRole()
 	o.trees.ChangeRole()
 	o.nextState = 0
 	o.notifyRole()
 }
 
-// awaitLeader stops serving once this node has had no leader for LeaderlessMax, because the other
-// nodes may have continued without it. Clients stay connected through a normal election, which is
-// shorter. If doubled timeouts (pace.go) delayed the detection, the delay is subtracted, because
-// the leader relies on this bound (keeper.Config.BoxAnswers).
+// awaitLeader stops serving clients once this node has had no leader for LeaderlessMax, because the
+// other nodes may have continued without it. A normal election is shorter, so clients stay
+// connected through it.
+//
+// If this node noticed the loss of the leader late because its timeouts were doubled (pace.go), it
+// waits correspondingly less. When the leader expires sessions, it relies on a fixed limit for how
+// long a partitioned node keeps serving (keeper.Config.BoxAnswers).
 func (o *owner) awaitLeader() {
 	if o.raft.Leaderless == 0 {
 		return
@@ -114,9 +118,9 @@ func (o *owner) serve() {
 	o.sessions.registerWaiting()
 }
 
-// stopServing closes all client connections, so that the clients try another node. Held writes fail
-// instead of being retried, because this node may continue from a snapshot that already contains
-// them.
+// stopServing closes all client connections, so that the clients try another node. Writes with an
+// unknown outcome fail instead of being retried, because this node may continue from a snapshot
+// that already contains them.
 func (o *owner) stopServing(reason error) {
 	o.reads.fresh = false
 	o.writes.giveUp()

@@ -26,27 +26,30 @@ import (
 //
 // In both cases the ensemble stops with ErrRejoin and is reopened.
 const (
-	// salvageDir holds the scratch log. salvageReports is the file in it that passes repair reports
-	// to the next Open.
+	// salvageDir holds the temporary empty log that is open while the real log is corrupt.
+	// salvageReports is a file in that directory, which passes repair reports to the next Open.
 	salvageDir, salvageReports = "salvage", "reports.json"
-	// salvagePause is the initial backoff after a round of requests that returned no entries. It
-	// doubles up to salvagePauseMax, because each request makes a server read its log.
+	// salvagePause is the initial backoff after all servers were asked for the missing entries and
+	// none returned any. The backoff doubles up to salvagePauseMax, because each request makes a
+	// server read its log.
 	salvagePause, salvagePauseMax = 250 * time.Millisecond, 8 * time.Second
-	// ledTicks is the number of heartbeats for which another server must be the leader before this
-	// node rejoins. A leader without a quorum steps down within two election timeouts, and those
-	// are doubled on a slow network.
+	// ledTicks is the number of heartbeats for which another server must stay the leader before
+	// this node gives up its corrupt log and rejoins. This is long enough to prove that the leader
+	// has a quorum: otherwise it would step down within two election timeouts, each of which is
+	// doubled on a slow network.
 	ledTicks = 6 * electionTicks
 )
 
-// salvager runs the procedure described above on the raft loop, which is otherwise idle.
+// salvager handles a corrupt log: it fetches the missing entries from other servers, or waits for a
+// leader and rejoins as a new member. It runs on the raft loop, which is otherwise idle.
 type salvager struct {
 	*loop
 	cause   error
 	salvage *raftlog.Salvage // nil if other nodes' entries cannot repair the log
 
 	asking   bool
-	round    []uint64 // servers not yet asked in this round
-	received []byte   // the data received so far from round[0]
+	round    []uint64 // servers still to be asked before the next backoff
+	received []byte   // the data received so far from the server being asked
 	nextAt   time.Duration
 	pause    time.Duration
 	ledSince map[uint64]time.Duration
@@ -61,7 +64,7 @@ func (e *Ensemble) openSalvaging(corrupt *corruptLog, disk *membership.Disk) (*s
 	}
 	s := &salvager{cause: corrupt.cause, salvage: corrupt.salvage, pause: salvagePause, ledSince: map[uint64]time.Duration{}}
 	if disk.Servers == "" || disk.Ensemble == "" {
-		s.salvage = nil // without them the node cannot verify who supplies the entries
+		s.salvage = nil // without the member list and ensemble id, no sender can be trusted
 	}
 	e.salvaging = true
 	e.report(s.describe(damage.Waiting, "this node stays out of the ensemble until other nodes supply the lost entries or elect a leader: "+
@@ -123,7 +126,7 @@ func (s *salvager) answered(b []byte, err error) membership.Action {
 	}
 	if s.round, s.received = s.round[1:], nil; len(s.round) == 0 {
 		if s.salvage == nil || len(s.ledSince) > 0 {
-			s.pause = 2 * salvagePause // no need to back off: no log is read, or the rejoin is near
+			s.pause = 2 * salvagePause // poll quickly: the requests read no log, or the rejoin is near
 		}
 		s.nextAt, s.pause = s.now.Mono+s.pause, min(2*s.pause, salvagePauseMax)
 	}
@@ -156,22 +159,23 @@ func (s *salvager) commit() membership.Action {
 		s.salvage = nil
 		return membership.Action{}
 	}
-	if len(reports) == 0 { // the log had no gap, and a snapshot was corrupt
+	if len(reports) == 0 { // only a snapshot was corrupt, and the log itself had no gap
 		reports = append(reports, s.describe(damage.Repaired, "the log was extended with "+source))
 	}
 	s.leaveReports(reports...)
 	return membership.Action{End: fmt.Errorf("%w: its log was rebuilt from %s", ErrRejoin, source)}
 }
 
-// leaveReports saves the reports for the next Open to log. Errors are ignored, because the repair
-// does not depend on the reports.
+// leaveReports saves the repair reports in a file, so that the next Open can log them. Errors are
+// ignored, because the repair does not depend on the reports.
 func (s *salvager) leaveReports(reports ...damage.Report) {
 	if b, err := json.Marshal(reports); err == nil {
 		_ = vfs.WriteFile(s.e.deps.FS, path.Join(s.e.cfg.Dir, salvageDir, salvageReports), b)
 	}
 }
 
-// finishSalvage logs the reports of a completed salvage, and removes the salvage directory.
+// finishSalvage logs the reports of a log repair that completed before this Open, and removes the
+// repair's temporary directory.
 func (e *Ensemble) finishSalvage() error {
 	dir := path.Join(e.cfg.Dir, salvageDir)
 	var reports []damage.Report

@@ -12,20 +12,21 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// sessions is the owner's session state: pending reconnects and registrations and, on the leader,
-// the expiry timers. Ensemble.attached maps sessions to connections, under the lock.
+// sessions is the raft loop's session state: pending reconnects and registrations and, on the
+// leader, the expiry timers. The map from sessions to connections is Ensemble.attached, which
+// Ensemble.mu protects.
 type sessions struct {
 	*loop
 	writes *writes
 	reads  *reads
 
 	keep      *keeper.Keeper
-	nextKeep  time.Duration // when to run the keeper next
+	nextKeep  time.Duration // when to check for expired sessions and znodes next
 	nextTouch time.Duration // when to send the next activity report to the leader
 	resend    bool          // an activity report may have been lost
 	nextLocal time.Duration // when to check local sessions for expiry next
 
-	moves   []*message // session moves to retry at movesAt
+	moves   []*message // reconnect requests to retry at movesAt
 	movesAt time.Duration
 
 	waiting         []*registering
@@ -33,19 +34,20 @@ type sessions struct {
 }
 
 // attachment is this node's state for a session that is, or was, connected here. It includes the
-// client's last activity, which is reported to the leader's keeper periodically.
+// time of the client's last activity, which is reported periodically to the leader for session
+// expiry.
 type attachment struct {
 	out Outbox // nil after Detach
-	// refused rejects further writes from out, because one write had no outcome or the client has
-	// reconnected.
+	// refused is true if further writes from the connection must be rejected, because an earlier
+	// write failed without an outcome or because the client has reconnected.
 	refused   bool
 	timeoutMs int32
 	// touched is the time of the last activity in monotonic nanoseconds, or 0 if there was none
 	// since the last report.
 	touched atomic.Int64
-	told    time.Duration // last value of touched sent to the leader; owner only
-	// asked is the request id of the session's last write, and applied is that of its last applied
-	// write. Only the owner uses them.
+	told    time.Duration // last activity time reported to the leader; raft loop only
+	// The asked field is the request id of the session's last submitted write, and the applied
+	// field is the request id of its last applied write. Only the raft loop uses them.
 	asked   uint64
 	applied uint64
 	local   bool // a local session, which this node expires
@@ -91,9 +93,9 @@ func (s *sessions) reattach(m *message) {
 	}
 	session, open := s.e.tree.Session(m.session)
 	if !open && !m.ok {
-		// The session may just have been created through another node, so look again after a read
-		// index. This applies to the leader too, because its followers can commit an entry before
-		// the leader has flushed it.
+		// The session may just have been created through another node, so catch up with a read
+		// index and look again. This applies to the leader too, because an entry can be committed
+		// by the followers before the leader has flushed it.
 		ask := *m
 		ask.ok = true
 		s.reads.add(func(_ uint64, err error) {
@@ -123,7 +125,7 @@ func (s *sessions) reattach(m *message) {
 	}
 	move := znode.Entry{Kind: znode.KindMoveSession, Session: m.session, TimeoutMs: m.timeoutMs}
 	extras := *m.extras
-	// copied, because m is valid only during this step
+	// Copy m, because it is valid only during this step.
 	ask := message{kind: msgReattach, ok: m.ok, extras: &extras}
 	if ask.began == 0 {
 		ask.began = s.now.Mono
@@ -211,8 +213,8 @@ func (e *Ensemble) Holder(session int64) Outbox {
 	return nil
 }
 
-// changed updates the attachments and the keeper after an entry has opened, moved or closed
-// sessions. The caller holds the write lock.
+// changed updates the sessions' connections and expiry timers after an entry has opened, moved or
+// closed sessions. The caller holds the write lock.
 func (s *sessions) changed(entry *znode.Entry, outcome *znode.Outcome, p *proposal) {
 	switch entry.Kind {
 	case znode.KindCreateSession:
@@ -241,7 +243,7 @@ func (s *sessions) changed(entry *znode.Entry, outcome *znode.Outcome, p *propos
 	}
 }
 
-// opened starts the keeper's timer for the session, if the session exists.
+// opened starts the session's expiry timer, if the session exists.
 func (s *sessions) opened(id int64) {
 	if session, ok := s.e.tree.Session(id); ok {
 		s.keepSession(session)

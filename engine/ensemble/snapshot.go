@@ -21,15 +21,16 @@ type snapshots struct {
 	entries  uint64 // entries applied since the last snapshot started
 	logBytes int64  // bytes appended since the last snapshot started
 	running  bool
-	retryAt  uint64 // value of entries at which a failed snapshot is retried
+	retryAt  uint64 // retry a failed snapshot once the entries counter reaches this value
 	// spaceCheckAt is when to check free space after a snapshot failed on a full disk, or 0.
 	spaceCheckAt time.Duration
-	// cooldownUntil is the earliest time for a snapshot that only a lagging member needs.
+	// cooldownUntil is the earliest time at which to take another snapshot solely for a lagging
+	// member.
 	cooldownUntil time.Duration
 	last          SnapshotStatus
 
 	backup *backupJob // the waiting or running backup, or nil
-	recent *backupJob // backup, once its read index is applied and it can start
+	recent *backupJob // the waiting backup once this node has caught up and it can start
 }
 
 // startedFrom returns the status of a snapshot that was loaded or installed.
@@ -50,7 +51,7 @@ type writtenSnapshot struct {
 	at    time.Time
 	began time.Duration
 	bytes int64
-	// repairs is set if a memoryRepair is waiting for this snapshot.
+	// repairs is true if this snapshot is needed to repair corrupt files (see memoryRepair).
 	repairs bool
 }
 
@@ -79,7 +80,8 @@ func (s *snapshots) writeIfDue() {
 	cut, err := tree.Cut()
 	s.e.mu.Unlock()
 	if err != nil {
-		s.failLater(fmt.Errorf("start a snapshot at index %d: %w", s.applied, err)) // a bug: another Cut is still open
+		// a bug: only one tree view may be open at a time
+		s.failLater(fmt.Errorf("start a snapshot at index %d: %w", s.applied, err))
 		return
 	}
 	w := &writtenSnapshot{tree: tree, cut: cut, zxid: tree.Zxid(), at: s.now.Wall, began: s.now.Mono, repairs: repairs}
@@ -104,7 +106,7 @@ var errReplaced = errors.New("superseded by a newer snapshot from the leader")
 // snapshotChunkBytes is about how much of a snapshot is encoded each time the read lock is held.
 const snapshotChunkBytes = 256 << 10
 
-// writeSnapshot runs on a background goroutine.
+// writeSnapshot writes and commits the snapshot file. It runs on a background goroutine.
 func (e *Ensemble) writeSnapshot(log *raftlog.Log, w *writtenSnapshot) error {
 	file, err := log.CreateSnapshot(w.meta)
 	if err != nil {
@@ -145,9 +147,10 @@ func (e *Ensemble) writeCut(to io.Writer, tree *znode.Tree, cut *znode.Cut, chun
 	return nil
 }
 
-// written handles the end of a snapshot: it closes the Cut, and lets the log delete the segments
-// that the previous snapshot covers. A failed snapshot, for example on a full disk, is not fatal.
-// It is shown in Status and retried later.
+// written is called when writing a snapshot has ended. It closes the point-in-time view of the
+// tree, and lets the log delete the segments that the previous snapshot covers. A failed snapshot,
+// for example on a full disk, is not fatal: the error is shown in Status, and the snapshot is
+// retried later.
 func (s *snapshots) written(w *writtenSnapshot, err error) {
 	s.e.mu.Lock()
 	w.cut.Close()
@@ -159,7 +162,7 @@ func (s *snapshots) written(w *writtenSnapshot, err error) {
 		if w.repairs {
 			s.repair.snapshotWritten(w.meta.SnapshotID, errReplaced)
 		}
-		return // a completed file is set aside with the other obsolete snapshots
+		return // the snapshot is obsolete; if its file was completed, it is set aside later
 	}
 	if err == nil {
 		err = s.log.MarkSnapshot(w.meta.SnapshotID)
@@ -173,7 +176,7 @@ func (s *snapshots) written(w *writtenSnapshot, err error) {
 		s.disk.awaited = nothingHeld
 		s.e.metrics.snapshotFails.Inc()
 		s.last.Err = err
-		s.entries += s.e.cfg.Limits.SnapshotEntries // still due
+		s.entries += s.e.cfg.Limits.SnapshotEntries // keep the snapshot due, so that it is retried
 		s.retryAt = s.entries + max(s.e.cfg.Limits.SnapshotEntries/16, 1)
 		if errors.Is(err, vfs.ErrNoSpace) {
 			s.spaceCheckAt = s.now.Mono + snapshotSpaceInterval

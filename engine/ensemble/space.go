@@ -26,10 +26,10 @@ type Space struct {
 	// Free is the device's free space. Needed is the space required for the next snapshot and for
 	// the log until then.
 	Free, Needed int64
-	// Held is the full size of the log's ballast (space reserved for a full disk). Lacks is how
-	// much of the ballast has been released.
+	// Held is the configured size of the log's ballast, the space reserved for when the disk fills
+	// up. Lacks is how much of the ballast has been released.
 	Held, Lacks int64
-	// Waits reports that the log is blocked because the disk is full.
+	// Waits is true if log writes are blocked because the disk is full.
 	Waits bool
 }
 
@@ -39,7 +39,7 @@ func (s Space) Short() bool { return s.Free-s.Lacks < s.Needed }
 // Out reports whether space is so low that all client writes that grow the tree are rejected.
 func (s Space) Out() bool { return s.Short() && 2*s.Lacks > s.Held }
 
-// diskSpace is the owner's cached view of the free space on its device.
+// diskSpace is the raft loop's cached measurement of the free space on its device.
 type diskSpace struct {
 	checkAt  time.Duration
 	proposed int64 // bytes proposed since the last check
@@ -138,9 +138,9 @@ func (o *owner) awaitSpace(err error) bool {
 }
 
 // yieldWhileFull gives up leadership while this node's disk is full. Such a node cannot apply
-// entries, even those that the other nodes have committed. If the others make progress without it,
-// it disconnects its clients so that they move there. Otherwise its clients stay connected and can
-// still read.
+// entries, not even entries that the other nodes have committed. If the other nodes make progress
+// without this node, it disconnects its clients so that they reconnect elsewhere. Otherwise its
+// clients stay connected and can still read.
 func (o *owner) yieldWhileFull() {
 	if len(o.elections.leaving.done) == 0 {
 		o.elections.resign(func() {})
@@ -155,7 +155,8 @@ func (o *owner) yieldWhileFull() {
 // snapshotSpaceInterval is how often free space is checked after a snapshot failed on a full disk.
 const snapshotSpaceInterval = 10 * time.Second
 
-// hasSpace reports whether a snapshot failed on a full disk and there is enough space now.
+// hasSpace reports whether there is now enough space to retry a snapshot that failed on a full
+// disk. It returns false if no snapshot has failed that way.
 func (s *snapshots) hasSpace() bool {
 	if s.spaceCheckAt == 0 || s.now.Mono < s.spaceCheckAt {
 		return false

@@ -9,7 +9,7 @@ import (
 	"cairn/engine/ensemble/raftlog"
 )
 
-// Status is the ensemble's state as of the owner's last step. The four-letter words, the admin
+// Status is the ensemble's state as of the raft loop's last step. The four-letter words, the admin
 // server and `cairn doctor` show it.
 type Status struct {
 	Box     uint64
@@ -31,8 +31,8 @@ type Status struct {
 	LeadsSince time.Duration
 	// ReadOnly reports whether the node is in read-only mode.
 	ReadOnly bool
-	// Differs reports that this node's tree has diverged. The node serves again once it has
-	// received the leader's snapshot.
+	// Differs is true if this node's tree has diverged from the other nodes' trees. The node serves
+	// again once it has received the leader's snapshot.
 	Differs bool
 	Failed  error
 
@@ -75,8 +75,8 @@ func (e *Ensemble) Status() Status {
 // power cut may discard anything after it in the last segment.
 func (e *Ensemble) LogSynced() raftlog.Position { return e.log.Synced() }
 
-// publish publishes the status at the end of a step. It reads the tree without the lock, which is
-// safe because only the owner modifies the tree.
+// publish updates the result of Ensemble.Status at the end of a step. It reads the tree without the
+// lock, which is safe because it runs on the only goroutine that modifies the tree.
 func (o *owner) publish() {
 	t := o.e.tree
 	o.e.readsWaiting.Store(int64(o.reads.waiting()))
@@ -99,7 +99,8 @@ func (o *owner) publish() {
 	o.e.status.Store(s)
 }
 
-// leadsSince returns when this node became ready as leader, or 0 if it is not.
+// leadsSince returns the time at which this node became the leader and caught up, or 0 if it is not
+// a caught-up leader.
 func (o *owner) leadsSince() time.Duration {
 	if !o.raft.Ready {
 		return 0

@@ -19,26 +19,30 @@ type storage struct {
 	count int
 
 	// latest is the newest snapshot on disk, which is sent to lagging nodes. It is usable only if
-	// the in-memory log continues from it. Otherwise wanted is set, and the owner takes a new one.
+	// the in-memory log continues from it. If it is not usable, the wanted flag is set, and the
+	// raft loop takes a new snapshot.
 	latest raftlog.SnapshotMeta
 	wanted bool
 	// sending holds the nodes to which a snapshot is being sent.
 	sending map[uint64]uint64 // node id → raft id
-	// confIndex is the index of the last membership change. Raft rejects a snapshot whose
-	// membership lacks the receiver, so an older snapshot is useless to a new member.
+	// confIndex is the index of the last membership change. A snapshot from before that index may
+	// be useless to a new member, because raft rejects a snapshot that does not list the receiver
+	// as a member.
 	confIndex uint64
-	// catchingUp maps the raft id of each member that is receiving a snapshot, or catching up after
-	// one, to the index after which it needs the log. Keeping those entries avoids sending it
-	// another snapshot right away.
+	// catchingUp lists the members that are receiving a snapshot or catching up after one. It maps
+	// each raft id to the index after which the member needs log entries. Those entries are kept in
+	// memory, so that the member does not need another snapshot right away.
 	catchingUp map[uint64]uint64
-	// awaited is the index of a snapshot that is being written or waiting to be sent for a lagging
-	// member, or nothingHeld. The entries after it are kept, because the snapshot would be useless
-	// without them.
+	// awaited is the index of a snapshot for a lagging member, while that snapshot is being written
+	// or waiting to be sent. The entries after this index are kept, because the snapshot would be
+	// useless without them. The value nothingHeld means that there is no such snapshot.
 	awaited uint64
-	// held is the index after which entries are kept to bring a replacement tree up to date, or
-	// nothingHeld. sendingFactor limits these entries too.
+	// held is set while this node's tree has diverged. The entries after this index are kept, so
+	// that they can be replayed on the replacement tree. Their size is limited by sendingFactor. At
+	// other times the value is nothingHeld.
 	held uint64
-	// rewriting is like held, for the snapshot that a memoryRepair is waiting for.
+	// rewriting is the index of the snapshot being written to repair corrupt files (see
+	// memoryRepair), or nothingHeld. The entries after this index are kept.
 	rewriting uint64
 
 	device diskSpace
@@ -46,8 +50,8 @@ type storage struct {
 
 const nothingHeld = math.MaxUint64
 
-// sendingFactor limits the log that is kept for nodes receiving a snapshot, as a multiple of the
-// normal limit.
+// sendingFactor is how many times its normal size limit the in-memory log may reach while entries
+// are kept for nodes that receive a snapshot.
 const sendingFactor = 4
 
 // Snapshot implements raft.Storage. Raft calls it when a follower needs an entry that is no longer
@@ -108,9 +112,10 @@ func (s *storage) add(entries []*pb.Entry) error {
 	return nil
 }
 
-// compact drops applied entries from memory once enough have accumulated. The last keep entries are
-// retained for lagging followers, unless the log exceeds bytesMax; keep is 0 on a standalone node.
-// Each compaction copies the retained entries, so thresholds keep it infrequent.
+// compact drops applied entries from memory once enough have accumulated. The keep argument is the
+// number of applied entries to retain for lagging followers, and is 0 on a standalone node. It is
+// ignored if the log exceeds bytesMax. Each compaction copies the retained entries, so thresholds
+// keep compactions infrequent.
 func (s *storage) compact(applied, keep uint64, bytesMax int64) error {
 	const countMin, bytesMin = 1024, 1 << 20
 	full := s.bytes > bytesMax

@@ -8,8 +8,8 @@ import (
 	"cairn/engine/ensemble/raftlog"
 )
 
-// supplyPieceBytes is the amount of log data in one response. Encoded as base64, it must fit the
-// link's limit of 64 KiB.
+// supplyPieceBytes is the maximum amount of log data in one response to a server that is repairing
+// its log. Encoded as base64, the data must fit the 64 KiB limit for responses between nodes.
 const supplyPieceBytes = 32 << 10
 
 // supplier responds to servers that request entries for their corrupt logs; see salvage.go. It reads
@@ -17,11 +17,11 @@ const supplyPieceBytes = 32 << 10
 type supplier struct {
 	mu      sync.Mutex // serializes reads of the log; protects the fields below
 	before  raftlog.EntryID
-	entries []byte // cached entries preceding before, until the last piece is sent
+	entries []byte // the entries that precede the requested id, cached until all are sent
 }
 
-// supply adds a piece of the requested entries to a response. It reads the log on a background
-// goroutine.
+// supply adds the next chunk of the requested log entries to a response. It reads the log on a
+// background goroutine.
 func (e *Ensemble) supply(want membership.EntriesRequest, response []byte, reply func([]byte)) {
 	e.deps.Runtime.Spawn("supply", func() {
 		var a membership.Answer

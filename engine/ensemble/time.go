@@ -7,12 +7,12 @@ import (
 )
 
 // leaderTime generates the timestamps that the leader writes into entries. They never decrease,
-// even if the wall clock does. While the wall clock is behind, the timestamps advance at half
-// speed, so the clock eventually catches up. If they stood still instead, one write with a future
-// timestamp would stop TTL znodes from expiring until that time.
+// even if the wall clock does. While the wall clock is behind the last timestamp, timestamps
+// advance at half speed, so the clock eventually catches up. If they stood still instead, a single
+// timestamp in the future would stop TTL znodes from expiring until the clock reached it.
 type leaderTime struct {
 	ms int64         // last timestamp taken from the clock or the tree
-	at time.Duration // monotonic time at which ms was taken
+	at time.Duration // monotonic time at which that timestamp was taken
 }
 
 // now returns the next timestamp, which is never before treeMs.

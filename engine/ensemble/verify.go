@@ -16,14 +16,14 @@ type verifier struct {
 	files   *smallfile.Dir // the small files in the ensemble's directory
 	history damage.History // corruption found in the log and the snapshots
 
-	mu     sync.Mutex // held while a verification runs, so that none touches a file after Close
+	mu     sync.Mutex // held during a verification, so that Close can wait for it
 	closed bool
 }
 
-// Verify reads the ensemble's files from the device once, and starts repairing those that are
-// corrupt. The function also lets the caller verify its own files in the same background job; like
-// the rest of the job, it does not run after Close. Verify does not block. done is called once, on
-// any goroutine.
+// Verify reads the ensemble's files from the device once, and starts repairing the corrupt files.
+// It does not block. The work runs in a background job, which first calls the function passed as
+// also, so that the caller can verify its own files. None of this work runs after Close. The done
+// callback is called once, on any goroutine.
 func (e *Ensemble) Verify(also func() damage.Result, done func(damage.Result)) {
 	var total damage.Result
 	e.deps.Runtime.Spawn("verify", func() {
@@ -36,8 +36,8 @@ func (e *Ensemble) Verify(also func() damage.Result, done func(damage.Result)) {
 	}, func() { done(total) })
 }
 
-// Damage lists the current and the recently repaired corruption of the ensemble's files, including
-// what Open found.
+// Damage lists the ensemble's files that are corrupt or were recently repaired, including those
+// found by Open.
 func (e *Ensemble) Damage() []damage.Report {
 	return slices.Concat(e.verifier.files.Reports(), e.verifier.history.Reports())
 }
@@ -61,8 +61,8 @@ func (e *Ensemble) verifyBeforeSending(index uint64) error {
 	return bad
 }
 
-// startRepair quarantines corrupt files and asks the owner to repair them. It runs on a background
-// goroutine.
+// startRepair quarantines corrupt files and asks the raft loop to repair them. It runs on a
+// background goroutine.
 func (e *Ensemble) startRepair(corrupt []*raftlog.CorruptError, inLog bool) (reports []damage.Report) {
 	known := e.verifier.history.Reports()
 	var found []damage.Report

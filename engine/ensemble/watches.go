@@ -40,10 +40,11 @@ const (
 // table holds either the data watches or the child watches, like a ZooKeeper WatchManager.
 type table struct {
 	paths map[string]map[Outbox]modes
-	// recursive counts the (connection, path) pairs with a recursive watch. If it is 0, firing
-	// skips the ancestors.
+	// recursive counts the (connection, path) pairs with a recursive watch. If it is 0, a change
+	// need not look for watches on the znode's ancestors.
 	recursive int
-	// other is the other table. counts is shared by both tables.
+	// The other field links the data table to the child table, and vice versa. Both tables share
+	// the same counts.
 	other  *table
 	counts *WatchCounts
 }
@@ -108,7 +109,8 @@ func (w *Watches) add(out Outbox, path string, kind WatchKind) error {
 	return nil
 }
 
-// own records that the connection watches path, subject to the limits.
+// own adds path to the connection's watched paths, or returns ErrFull if that would exceed a watch
+// limit.
 func (w *Watches) own(out Outbox, path string) error {
 	paths := w.watchers[out]
 	if _, ok := paths[path]; ok {
@@ -126,7 +128,8 @@ func (w *Watches) own(out Outbox, path string) error {
 	return nil
 }
 
-// disown removes the (connection, path) pair if neither table contains it any longer.
+// disown removes path from the connection's watched paths, unless the connection still has a data
+// watch or a child watch on it.
 func (w *Watches) disown(out Outbox, path string) {
 	if w.data.paths[path][out]|w.child.paths[path][out] != 0 {
 		return
@@ -267,7 +270,7 @@ func (w *Watches) fire(c *znode.Change) int {
 		w.trigger(&w.data, event, c.ACL)
 	case jute.EventNodeDeleted:
 		w.trigger(&w.data, event, c.ACL)
-		// A connection with watches in both tables gets only one event.
+		// A connection with both a data watch and a child watch gets only one event.
 		w.trigger(&w.child, event, c.ACL)
 	case jute.EventNodeChildrenChanged:
 		w.trigger(&w.child, event, c.ACL)
@@ -280,7 +283,8 @@ func (w *Watches) fire(c *znode.Change) int {
 	return told
 }
 
-// trigger fires one table for the path, and for recursive watches on its ancestors.
+// trigger fires the watches in table t that are set on the event's path, and the recursive watches
+// on the path's ancestors.
 func (w *Watches) trigger(t *table, e Event, acl []jute.ACL) {
 	outs := t.paths[e.Path]
 	for out, m := range outs {
@@ -336,8 +340,8 @@ func (w *Watches) Counts() WatchCounts {
 	return c
 }
 
-// Each calls f for every (connection, path) pair until f returns false. It serves wchc and wchp.
-// The mutex is held, so f must only copy its arguments.
+// Each calls f for every (connection, path) pair until f returns false. The four-letter words wchc
+// and wchp use it. The mutex is held, so f must only copy its arguments.
 func (w *Watches) Each(f func(out Outbox, path string) bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

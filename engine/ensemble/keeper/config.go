@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Config holds the keeper's timeouts and rate limits.
+// Config holds the timeouts and rate limits for expiring sessions, node registrations and znodes.
 type Config struct {
 	// Tick is ZooKeeper's tickTime. Sessions expire at multiples of Tick, so at most one Tick late.
 	Tick time.Duration
@@ -23,11 +23,11 @@ type Config struct {
 	// BoxSilence is how long another node may be silent before its reports of session activity are
 	// considered lost. It must exceed the interval between reports.
 	BoxSilence time.Duration
-	// BoxAnswers is how long a partitioned node may keep responding to its clients' pings, which
-	// makes those clients consider their sessions alive.
+	// BoxAnswers is how long a partitioned node may keep responding to its clients' pings. During
+	// that time the clients believe that their sessions are alive.
 	BoxAnswers time.Duration
-	// SelfBox is this node's id, or 0 for none. Its registration does not expire while the process
-	// runs.
+	// SelfBox is this node's id, or 0 for none. This node's own registration never expires while
+	// the process runs.
 	SelfBox uint64
 	// ProposalsMax limits the number of entries that one Step returns.
 	ProposalsMax int

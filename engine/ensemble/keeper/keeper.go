@@ -8,14 +8,17 @@ import (
 	"cairn/platform/clock"
 )
 
-// Tree is the part of the znode tree that the keeper reads. The caller of Step holds the read lock.
+// Tree is the subset of znode.Tree needed to find expired znodes. The caller of Keeper.Step holds
+// the tree's read lock.
 type Tree interface {
 	TimeMs() int64
-	// Reapable is documented at znode.Tree.Reapable.
+	// Reapable scans part of the tree for expired container and TTL znodes; see
+	// znode.Tree.Reapable.
 	Reapable(cursor uint32, scan, most int, nowMs, neverUsedMs int64) (ops []jute.Op, next uint32)
 }
 
-// Keeper holds the leader's expiry timers. It is idle until Lead is called, and Follow resets it.
+// Keeper holds the leader's expiry timers. It is idle until its Lead method is called, and its
+// Follow method makes it idle again.
 type Keeper struct {
 	cfg     Config
 	leading bool
@@ -24,13 +27,13 @@ type Keeper struct {
 	reaper reaper
 }
 
-// New returns an idle Keeper. cfg must be valid.
+// New returns an idle Keeper. The Config must be valid.
 func New(cfg Config) *Keeper { return &Keeper{cfg: cfg} }
 
-// Lead activates the keeper when this node becomes the leader. Every session's timeout restarts in
-// full, because the previous leader's record of activity is lost (LeaderSessionTracker). silence is
-// how long this node had no contact with a leader. It is deducted from the nodes' leases, but every
-// node keeps at least half a lease.
+// Lead starts the expiry timers when this node becomes the leader. Every session's timeout restarts
+// in full, because the previous leader's record of activity is lost (as in ZooKeeper's
+// LeaderSessionTracker). The silence argument is how long this node had no contact with a leader.
+// That time is deducted from the nodes' leases, but every node keeps at least half a lease.
 func (k *Keeper) Lead(now clock.Now, open []znode.SessionInfo, silence time.Duration) {
 	k.leading = true
 	k.sessions = newSessions(k.cfg, now.Mono)
@@ -46,10 +49,10 @@ func (k *Keeper) Lead(now clock.Now, open []znode.SessionInfo, silence time.Dura
 	}
 }
 
-// Follow deactivates the keeper and discards its state.
+// Follow discards all expiry timers. It is called when this node stops being the leader.
 func (k *Keeper) Follow() { *k = Keeper{cfg: k.cfg} }
 
-// Leading reports whether the keeper is active.
+// Leading reports whether the expiry timers are running, which is the case between Lead and Follow.
 func (k *Keeper) Leading() bool { return k.leading }
 
 // Opened restarts the timer of a session that an applied entry created, registered or moved.
@@ -63,7 +66,8 @@ func (k *Keeper) Opened(now clock.Now, s znode.SessionInfo) {
 	}
 }
 
-// Closed removes a session that an applied entry closed (Outcome.Closed).
+// Closed removes the timer of a session that an applied entry has closed (see
+// znode.Outcome.Closed).
 func (k *Keeper) Closed(id int64) {
 	k.sessions.close(id)
 	k.leases.close(id)
@@ -75,8 +79,8 @@ func (k *Keeper) Touch(now clock.Now, id int64) bool {
 	return k.leading && k.sessions.touch(id, now.Mono)
 }
 
-// Heard records a message from a node and renews its lease. While a node's messages arrive, its
-// reports of session activity are assumed to arrive too.
+// Heard is called for each message from a node, and renews that node's lease. As long as a node's
+// messages arrive, its reports of session activity are assumed to arrive too.
 func (k *Keeper) Heard(now clock.Now, nodeID uint64) {
 	if k.leading {
 		k.leases.heard(nodeID, now.Mono+k.cfg.BoxLease)

@@ -16,7 +16,7 @@ type lease struct {
 	session     int64
 	until       time.Duration
 	self        bool // this node's own lease, which never expires
-	over        bool // expiry was proposed; only a new registration renews it
+	over        bool // expiry was proposed; only a new registration renews the lease
 }
 
 func (l *leases) find(nodeID uint64) (int, bool) {
@@ -51,8 +51,9 @@ func (l *leases) heard(nodeID uint64, until time.Duration) {
 	}
 }
 
-// expired appends an entry for every expired lease, until propose has most entries. The entry is
-// repeated at the interval again until the registration is closed.
+// expired appends an expiry entry to the propose slice for every expired lease. The most argument
+// limits the length of that slice. Until the registration is closed, its entry is returned
+// repeatedly, at the interval that the again argument gives.
 func (l *leases) expired(propose []*znode.Entry, most int, now, again time.Duration) []*znode.Entry {
 	for i := range l.list {
 		a := &l.list[i]

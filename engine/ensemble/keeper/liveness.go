@@ -2,11 +2,11 @@ package keeper
 
 import "time"
 
-// liveness records when a message last arrived from each node. A partitioned node keeps responding
+// liveness tracks when a message last arrived from each node. A partitioned node keeps responding
 // to its clients for a while, but cannot report their activity. The timeouts of its sessions
-// therefore count from when it must have stopped serving, not from its last report.
+// therefore count from the time by which it must have stopped serving, not from its last report.
 type liveness struct {
-	began   time.Duration // when this node became the leader; silence counts from here
+	began   time.Duration // when this node became the leader; no node counts as silent before then
 	silence time.Duration
 	answers time.Duration
 	self    uint64

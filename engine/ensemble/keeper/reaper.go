@@ -7,12 +7,12 @@ import (
 	"cairn/platform/clock"
 )
 
-// reaper scans the tree for expired container and TTL znodes (ZooKeeper's ContainerManager). A
-// round starts every check interval. Each step scans a few thousand znodes and proposes a batch of
-// deletions, within the rate limit.
+// reaper scans the tree for expired container and TTL znodes, like ZooKeeper's ContainerManager. A
+// full scan starts every check interval and proceeds in steps. Each step examines a few thousand
+// znodes and proposes a batch of deletions, within the rate limit.
 type reaper struct {
 	next   time.Duration // time of the next step
-	round  time.Duration // start of the current round, or 0 between rounds
+	round  time.Duration // start time of the current full scan, or 0 between scans
 	cursor uint32
 }
 
@@ -36,7 +36,7 @@ func (r *reaper) step(cfg Config, now clock.Now, tree Tree) *znode.Entry {
 	r.cursor = cursor
 	pause := time.Duration(len(ops)) * time.Minute / time.Duration(cfg.ContainersPerMinute)
 	if cursor == 0 {
-		// If a round took longer than the interval, the next round starts right away.
+		// If the scan took longer than the check interval, the next scan starts right away.
 		r.next = max(r.round+cfg.ContainerCheckInterval, now.Mono+max(pause, time.Millisecond))
 		r.round = 0
 	} else {

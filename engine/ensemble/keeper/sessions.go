@@ -7,14 +7,15 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// sessions groups client sessions by deadline into buckets of one tick (ZooKeeper's ExpiryQueue). A
-// touch that leaves the session in its bucket costs one map lookup.
+// sessions groups client sessions by deadline into buckets that are one tick wide, like ZooKeeper's
+// ExpiryQueue. Renewing a session costs only one map lookup if the session stays in the same
+// bucket.
 type sessions struct {
 	tick     time.Duration
 	byID     map[int64]*timer
 	buckets  map[int64]map[int64]struct{} // tick number → session ids
 	next     int64                        // first tick that has not been processed
-	due      []int64                      // expired but not yet proposed; by deadline, then id
+	due      []int64                      // expired sessions not yet proposed, by deadline and then id
 	liveness liveness
 }
 
@@ -22,7 +23,7 @@ type timer struct {
 	timeout time.Duration
 	nodeID  uint64
 	bucket  int64
-	closing bool // expired; a touch no longer renews it
+	closing bool // the session has expired; activity no longer renews it
 	queued  bool // listed in sessions.due
 }
 
@@ -33,8 +34,8 @@ func newSessions(cfg Config, now time.Duration) sessions {
 	}
 }
 
-// bucketOf returns the first tick after the deadline at, but never a tick that was already
-// processed.
+// bucketOf returns the number of the first tick after the given deadline, but never a tick that was
+// already processed.
 func (s *sessions) bucketOf(at time.Duration) int64 { return max(int64(at/s.tick)+1, s.next) }
 
 func (s *sessions) open(info znode.SessionInfo, now time.Duration) {
@@ -62,7 +63,7 @@ func (s *sessions) touch(id int64, now time.Duration) bool {
 	if t == nil || t.closing {
 		return false
 	}
-	if b := s.bucketOf(now + t.timeout); b > t.bucket { // a deadline never moves back
+	if b := s.bucketOf(now + t.timeout); b > t.bucket { // never move a deadline earlier
 		s.leave(id, t)
 		s.enter(id, t, b)
 	}
@@ -87,8 +88,9 @@ func (s *sessions) leave(id int64, t *timer) {
 	}
 }
 
-// expired appends an entry for every expired session, until propose has most entries. The entry is
-// repeated every tick until the session is closed.
+// expired appends an expiry entry to the propose slice for every expired session. The most argument
+// limits the length of that slice. A session's entry is returned again every tick until the session
+// is closed.
 func (s *sessions) expired(propose []*znode.Entry, most int, now time.Duration) []*znode.Entry {
 	if last := int64(now / s.tick); len(s.buckets) > 0 && s.next <= last {
 		var ticks []int64
@@ -113,7 +115,7 @@ func (s *sessions) expired(propose []*znode.Entry, most int, now time.Duration) 
 			continue
 		}
 		t.queued = false
-		if !t.closing { // reopened since it expired
+		if !t.closing { // the session was reopened after it expired
 			continue
 		}
 		propose = append(propose, &znode.Entry{
@@ -127,8 +129,8 @@ func (s *sessions) expired(propose []*znode.Entry, most int, now time.Duration) 
 	return propose
 }
 
-// hear records a message from a node. If the node had been unreachable, the timeouts of all its
-// sessions restart, because it may have served their clients until now.
+// hear is called for each message from a node. If the node had been unreachable, the timeouts of
+// all its sessions restart, because the node may have been serving their clients until now.
 func (s *sessions) hear(nodeID uint64, now time.Duration) {
 	if !s.liveness.hear(nodeID, now) {
 		return
@@ -140,9 +142,11 @@ func (s *sessions) hear(nodeID uint64, now time.Duration) {
 	}
 }
 
-// expireBucket queues the sessions of a tick in due. It also moves them to the next bucket, so that
-// a lost proposal is repeated. A session on an unreachable node is postponed until a full timeout
-// after the last moment at which that node could have responded to the client.
+// expireBucket marks the sessions in a tick's bucket as expired, and appends them to s.due. It also
+// moves them to the next bucket, so that their expiry is proposed again if the proposal is lost.
+//
+// A session on an unreachable node gets more time: it expires a full timeout after the last moment
+// at which that node could have responded to the client.
 func (s *sessions) expireBucket(tick int64, now time.Duration) {
 	ids := make([]int64, 0, len(s.buckets[tick]))
 	for id := range s.buckets[tick] {
@@ -167,7 +171,7 @@ func (s *sessions) expireBucket(tick int64, now time.Duration) {
 // wake returns the expiry time of the earliest bucket, or 0 if there is none.
 func (s *sessions) wake() time.Duration {
 	if len(s.due) > 0 {
-		return 1 // immediately
+		return 1 // a time in the past, so wake immediately
 	}
 	first := int64(0)
 	for tick := range s.buckets {
@@ -178,8 +182,8 @@ func (s *sessions) wake() time.Duration {
 	return time.Duration(first) * s.tick
 }
 
-// Buckets returns the sessions grouped by expiry time, for the four-letter word dump. The times are
-// monotonic. Both the times and the ids in each group are in ascending order.
+// Buckets returns the sessions grouped by expiry time, for the four-letter word "dump". The times
+// are monotonic clock readings. Both the times and the ids in each group are in ascending order.
 func (k *Keeper) Buckets() (at []time.Duration, ids [][]int64) {
 	var ticks []int64
 	for tick := range k.buckets {

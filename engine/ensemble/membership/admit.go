@@ -35,7 +35,8 @@ func (m *Members) logRejection(server uint64, err error) {
 	}
 }
 
-// proposeServers proposes a new configuration together with the matching roster.
+// proposeServers proposes a new server configuration, together with the matching update of the
+// servers' raft ids (the roster).
 func (m *Members) proposeServers(c quorum.Config, stamp int64, why string) Action {
 	m.deps.Log.Info("changing the ensemble's configuration", "reason", why)
 	a := m.propose(RosterOps(m.roster.Follow(m.servers, c, stamp)), []byte(c.Lines()))

@@ -35,12 +35,13 @@ func (m *Members) status(q *Question, t Tree) (Answer, Action) {
 	case m.relation(q) == relationForeign:
 		return is(StandingForeign)
 	case t.Wrong:
-		return is(StandingWait) // the roster is in the diverged tree, and is unreliable
+		return is(StandingWait) // the member list in a diverged tree is unreliable
 	case len(m.roster.Members) == 0 && q.Raft == 0 && m.disk.Heard[q.Server] == q.Disk:
 		return is(StandingFounder)
 	case len(m.roster.Members) == 0:
-		return is(StandingWait) // the initial roster is not in the tree yet
-	// Reject a build that is too old: it would stop at the first entry.
+		return is(StandingWait) // the initial member list is not in the tree yet
+	// Reject a joining node whose build is too old for the tree: the node would stop at the first
+	// entry that it applies.
 	case q.Raft == 0 && q.Rules != 0 && q.Rules < t.Rules:
 		return Answer{Standing: StandingOlder, Rules: t.Rules, Build: m.cfg.Build}, Action{}
 	case q.Raft != 0:
@@ -53,10 +54,10 @@ func (m *Members) status(q *Question, t Tree) (Answer, Action) {
 func (m *Members) statusOfStarted(q *Question, t Tree) Answer {
 	member, ok := m.roster.Member(q.Server)
 	switch {
-	case ok && member.Raft == q.Raft: // it is a current member
+	case ok && member.Raft == q.Raft: // the requester is a current member
 		return Answer{Standing: StandingWait, Raft: q.Raft, Promised: m.promises.known[q.Raft]}
 	case !t.Serving:
-		return Answer{Standing: StandingWait} // this node's roster may be stale
+		return Answer{Standing: StandingWait} // this node's member list may be stale
 	}
 	return Answer{Standing: StandingRemoved, Raft: q.Raft}
 }
@@ -74,18 +75,20 @@ func (m *Members) statusOfEmpty(q *Question) (Answer, Action) {
 	case !m.raft.Ready:
 		return wait, Action{}
 	case member.Disk == "" && !unclaimed(member) && m.raft.Now-m.raft.ReadySince < bootstrapWait:
-		// Another server may have told it to start as a founder, in which case it will claim its
-		// raft id.
+		// Another server may have told the requester to start as an initial member. In that case
+		// the requester will soon claim its raft id, so wait.
 		return wait, Action{}
-	// An unclaimed id is excluded because raft considers a newly added member alive.
+	// A live node already uses this server id. The check skips raft ids that no node has claimed
+	// yet, because raft considers every newly added member alive.
 	case !unclaimed(member) && m.raft.Lives(member.Raft):
 		return Answer{Standing: StandingOccupied}, Action{}
 	}
 	return wait, m.replaceDisk(q)
 }
 
-// respondEmpty responds for a node whose own directory is still empty. It durably records the
-// requester's disk before reporting that it is empty too.
+// respondEmpty builds the response of a node whose own data directory is still empty. Before
+// replying that it is empty too, it durably records the requester's disk name, so that the
+// requester is later recognized as an initial member.
 func (m *Members) respondEmpty(q *Question) (Answer, Action) {
 	if q.Raft != 0 || m.cfg.Salvaging || m.disk.Corrupt {
 		return Answer{Standing: StandingWait}, Action{}
@@ -126,13 +129,14 @@ func (m *Members) noteApplicant(q *Question) {
 	}
 }
 
-// unclaimed reports whether no disk has used a member's raft id yet. Such an id was assigned before
-// the server's disk was known, and is given to only one disk.
+// unclaimed reports whether a member's raft id has not been used by any data directory (disk) yet.
+// Such an id was assigned before the server's disk was known, and will be given to only one disk.
 func unclaimed(m quorum.Member) bool { return m.Disk == "" && quorum.IncarnationOf(m.Raft) > 0 }
 
-// replaceDisk assigns a raft id to a server's new disk. Unless the server's current id is
-// unclaimed, that id is removed and its acknowledgements no longer count. The new id becomes a
-// voter once it has caught up.
+// replaceDisk assigns a raft id to a server that has a new, empty data directory. If the server's
+// current raft id has never been used, the directory takes over that id. Otherwise the old id is
+// removed, so that its acknowledgements no longer count, and the server gets a new id. The new id
+// becomes a voter once it has caught up.
 func (m *Members) replaceDisk(q *Question) Action {
 	if m.changes.proposing {
 		return Action{}

@@ -15,32 +15,35 @@ import (
 	"cairn/platform/vfs"
 )
 
-// diskFile is stored next to the log, and records the raft id that this disk uses. It is written
-// before the log's first record, so a file with Begun set and no log means that the log was lost.
+// diskFile is the file next to the log that holds this directory's raft id. It is written before
+// the log's first record, so if the file has Disk.Begun set but there is no log, the log was lost.
 const diskFile = "member.json"
 
 // Disk is the content of member.json: the identity of this node's ensemble directory, which this
 // package calls its disk.
 type Disk struct {
 	// Name identifies this directory, and is generated randomly while the directory is empty. The
-	// entries acknowledged under a raft id are on one disk, so a different disk is a different
-	// member.
+	// entries acknowledged under a raft id are stored in exactly one directory, so a directory with
+	// a different name is a different member.
 	Name string `json:"disk"`
 	// Raft is the raft id. It is set together with Begun, when the node starts taking part in raft.
 	Raft  uint64 `json:"raft,omitempty"`
 	Begun bool   `json:"begun,omitempty"`
-	// Heard maps server ids to the disks that were empty at the same time as this one. These are
-	// the founders, as far as this node knows. Each is recorded before this node responds to it.
+	// Heard maps server ids to the names of the data directories that were empty at the same time
+	// as this directory. As far as this node knows, those are the ensemble's initial members. Each
+	// name is saved before this node responds to that server.
 	Heard map[uint64]string `json:"heard,omitempty"`
 	// Ensemble is the id of the ensemble that this disk belongs to, once it is known.
 	Ensemble string `json:"ensemble,omitempty"`
 	// Rejoin, if set, is the reason to set the log aside at the next start. The node then rejoins
 	// with a new raft id.
 	Rejoin string `json:"rejoin,omitempty"`
-	// Left is the id of the ensemble whose data the operator discarded on this node. The node joins
-	// a different ensemble if it finds one.
+	// Left is the id of this node's previous ensemble, if the operator discarded that ensemble's
+	// data on this node. The node prefers to join a different ensemble if it can find one.
 	Left string `json:"left,omitempty"`
-	// Servers, Changed and Keys are a copy of the server information in the tree; see corrupt.go.
+	// Servers, Changed and Keys are copied from the tree: the server configuration, whether it has
+	// changed since bootstrap, and the servers' keys. They are used if the log is corrupt (see
+	// corrupt.go).
 	Servers string          `json:"servers,omitempty"`
 	Changed bool            `json:"changed,omitempty"`
 	Keys    json.RawMessage `json:"keys,omitempty"`
@@ -58,8 +61,8 @@ type Directory struct {
 	Path   string
 	Random io.Reader
 	Log    *slog.Logger
-	// Files coordinates this package's writes with background verification. It is nil if the caller
-	// does not verify the file.
+	// Files coordinates writes of member.json with the background verification of that file. It is
+	// nil if the caller does not verify the file.
 	Files *smallfile.Dir
 }
 
@@ -70,13 +73,13 @@ var Protected = smallfile.File{
 	Remedy:   "make sure that the other nodes have a quorum, move the directory that holds the file away, and start the node again",
 }
 
-// ErrRejoin means that this node cannot continue with its log, and has recorded that in its
-// directory. When the ensemble is reopened, it sets the log aside and rejoins as a new member. The
+// ErrRejoin means that this node cannot continue with its log, and has noted that in member.json.
+// When the ensemble is reopened, the node sets the log aside and rejoins as a new member. The
 // wrapping error gives the reason.
 var ErrRejoin = errors.New("this node must rejoin the ensemble")
 
-// ErrRemoved means that this node was removed from the ensemble, or replaced by a node with another
-// disk.
+// ErrRemoved means that this node was removed from the ensemble, or was replaced by a node with the
+// same server id and a different data directory.
 var ErrRemoved = errors.New("this node's disk is no longer a member of the ensemble")
 
 // ReadDisk reads member.json, or creates it in an empty directory. If the file requests a rejoin,
@@ -111,8 +114,8 @@ func ReadDisk(in Directory) (Disk, error) {
 	return newDisk(in, Disk{Left: d.Left})
 }
 
-// newDisk generates a new disk name and writes the file. d holds the fields to keep from the
-// previous identity.
+// newDisk generates a new disk name and writes member.json. The argument d holds the fields to keep
+// from the previous identity.
 func newDisk(in Directory, d Disk) (Disk, error) {
 	var name [16]byte
 	if _, err := io.ReadFull(in.Random, name[:]); err != nil {
@@ -144,14 +147,14 @@ func (d *Disk) Discard() error {
 	return d.Write()
 }
 
-// Recall reconciles member.json with the recovered log; fresh means that the log is empty. It
-// reports whether this node is already a member. If not, the node must first contact the other
-// servers.
+// Recall reconciles member.json with the recovered log. The fresh argument is true if the log is
+// empty. Recall reports whether this node is already a member; if not, the node must first contact
+// the other servers.
 func (d *Disk) Recall(server uint64, fresh bool) (bool, error) {
 	switch {
 	case !fresh && d.Begun:
 		return true, nil
-	case !fresh: // the log predates member.json
+	case !fresh: // the log was written by a build without member.json
 		d.Raft, d.Begun = quorum.RaftID(server, 0), true
 		return true, d.Write()
 	case d.Begun:
@@ -163,7 +166,8 @@ func (d *Disk) Recall(server uint64, fresh bool) (bool, error) {
 	return false, nil
 }
 
-// hear records a server's disk in Heard, and reports whether that changed anything.
+// hear saves the name of a server's empty data directory in d.Heard, and reports whether the map
+// changed.
 func (d *Disk) hear(server uint64, disk string) bool {
 	if d.Heard[server] == disk || disk == "" || len(d.Heard) >= quorum.ServersMax {
 		return false

@@ -3,8 +3,8 @@
 // acknowledged, and which raft configuration change comes next. A "disk" here is one node's
 // ensemble directory, identified by a random name.
 //
-// The ensemble's owner calls Members with incoming messages and the passage of time, always from
-// its own goroutine. Members returns an Action for the owner to carry out: propose an entry, change
+// The ensemble's raft loop passes incoming messages and the current time to Members, always from
+// the same goroutine. Members returns an Action for the loop to carry out: propose an entry, change
 // raft's membership, start raft, or stop. Requests to other nodes are sent through Deps.Ask, and
 // their responses are passed to Members.Answered.
 //

@@ -33,8 +33,8 @@ func generateID(random io.Reader) (string, error) {
 	return hex.EncodeToString(b[:]), nil
 }
 
-// IdentityOps returns the operations that write the ensemble's identity. version is the expected
-// znode version, or -1 for any.
+// IdentityOps returns the operations that write the ensemble's identity to its znode. The version
+// argument is the expected znode version, or -1 for any.
 func IdentityOps(i quorum.Identity, version int32) []jute.Op {
 	return []jute.Op{
 		{Type: znode.OpEnsure, Path: quorum.PathIdentity},
@@ -42,8 +42,8 @@ func IdentityOps(i quorum.Identity, version int32) []jute.Op {
 	}
 }
 
-// nameOps returns the operations that assign an id to an ensemble without one, or nil. If two such
-// entries are committed, only the first takes effect.
+// nameOps returns the operations that assign an id to the ensemble, or nil if it already has an id.
+// If two such entries are committed, only the first takes effect.
 func (m *Members) nameOps() []jute.Op {
 	if m.identity.ID != "" || m.deps.Ask == nil || m.cfg.Unnamed {
 		return nil
@@ -87,8 +87,8 @@ func (m *Members) readIdentity(t *znode.Tree) error {
 	return nil
 }
 
-// setEnsemble records which ensemble this node's disk belongs to. The ensemble's lock may be held,
-// so writing the file is left to WriteDisk.
+// setEnsemble notes which ensemble this node's data directory belongs to. The caller may hold the
+// ensemble's lock, so writing member.json is left to WriteDisk.
 func (m *Members) setEnsemble(id string) {
 	if id == "" || id == m.disk.Ensemble {
 		return
@@ -97,11 +97,11 @@ func (m *Members) setEnsemble(id string) {
 	m.named(id)
 }
 
-// DiskDue reports whether WriteDisk has changes to write.
+// DiskDue reports whether member.json has changes that WriteDisk has not written yet.
 func (m *Members) DiskDue() bool { return m.disk.unwritten }
 
 // WriteDisk writes member.json if it has changed. A failure is only logged, because the tree has
-// the same information: it costs one extra request at the next start.
+// the same information; the only cost is one extra request to another server at the next start.
 func (m *Members) WriteDisk() {
 	if !m.disk.unwritten {
 		return
@@ -122,8 +122,8 @@ func (m *Members) named(id string) {
 // knownDisksMax limits the number of disk names in a request.
 const knownDisksMax = 2 * quorum.ServersMax
 
-// knownDisks returns the names of the disks that this node knows. They identify its ensemble if the
-// ensemble id is unknown.
+// knownDisks returns the names of all data directories (disks) that this node knows of. Other
+// servers use them to recognize this node's ensemble if the node does not know the ensemble id.
 func (m *Members) knownDisks() []string {
 	disks := []string{m.disk.Name}
 	for _, disk := range m.disk.Heard {
@@ -139,11 +139,11 @@ func (m *Members) knownDisks() []string {
 	return disks[:min(len(disks), knownDisksMax)]
 }
 
-// relation says whether a requester's disk belongs to this node's ensemble.
+// relation says whether a requester's data directory belongs to this node's ensemble.
 type relation uint8
 
 const (
-	relationUnknown relation = iota // one side has no id, or the requester's disk is empty
+	relationUnknown relation = iota // one side has no ensemble id, or the requester has no log yet
 	relationSame
 	relationForeign
 )
@@ -167,8 +167,9 @@ func (m *Members) relation(q *Question) relation {
 }
 
 // fromOtherEnsemble reports whether a response comes from a different ensemble, and logs that once.
-// This node considers itself the misplaced one only if the other ensemble has a leader. Otherwise
-// it may hold the last copy of its own ensemble's data while its peers are down.
+// This node concludes that it is itself in the wrong ensemble only if the other ensemble has a
+// leader. Otherwise this node may hold the last copy of its own ensemble's data while its peers are
+// down.
 func (m *Members) fromOtherEnsemble(server uint64, a *Answer) bool {
 	if a.Standing != StandingForeign && (a.Kin || a.Ensemble == "" || m.disk.Ensemble == "" || a.Ensemble == m.disk.Ensemble) {
 		return false

@@ -11,18 +11,18 @@ import (
 )
 
 // A node with an empty directory cannot tell whether it is bootstrapping a new ensemble, joining an
-// existing one, or replacing a lost disk. It polls the other servers, and takes no part in raft
-// until one of the following happens:
+// existing ensemble, or replacing a lost disk. It polls the other servers, and takes no part in
+// raft until one of the following happens:
 //
-//   - A running server tells it which raft id to use: a founder's id if this disk was present at
-//     bootstrap, or an id that the leader has assigned.
-//   - No server has started, and either all servers are empty, or a majority of the voters is empty
-//     and bootstrapWait has passed. The ensemble then bootstraps with the configured voters, at
-//     incarnation 0. Every responding server has first recorded this disk's name, so the disk is
-//     recognized as a founder even after a crash.
+//   - A running server tells it which raft id to use: the id of an initial member (a founder) if
+//     this directory was present at bootstrap, or else an id that the leader has assigned.
+//   - No server has started raft, and either all servers are empty, or a majority of the voters is
+//     empty and bootstrapWait has passed. The ensemble then bootstraps with the configured voters,
+//     at incarnation 0. Every responding server has first saved this directory's name, so the
+//     directory is recognized as a founder even after a crash.
 //
-// An empty disk never gets a raft id that was used before, because it would vote as if that id had
-// never acknowledged any entry.
+// An empty directory never gets a raft id that was used before, because the node would vote as if
+// that id had never acknowledged any entry.
 
 // Timing of membership requests.
 const (
@@ -31,15 +31,16 @@ const (
 	// bootstrapWait is how long a majority of empty voters waits for unreachable servers before it
 	// bootstraps without them. One of those servers might hold an existing ensemble's data.
 	bootstrapWait = 3 * time.Second
-	// outsideWait is how long a member has no leader before it polls the other servers. It may
-	// belong to a different ensemble, or lack the ensemble id that it needs in order to connect.
+	// outsideWait is how long a member waits without a leader before it polls the other servers.
+	// The member may belong to a different ensemble than they do, or lack the ensemble id that it
+	// needs in order to connect to them.
 	outsideWait = 500 * time.Millisecond
-	// removedWait is how long a member must have no leader before it accepts a response that says
-	// it was removed.
+	// removedWait is how long a member must have had no leader before it believes another server's
+	// response that it was removed from the ensemble.
 	removedWait = 5 * time.Second
 )
 
-// joining is the state of polling the other servers.
+// joining is the state of a node that is polling the other servers for its membership status.
 type joining struct {
 	since   time.Duration
 	next    time.Duration
@@ -51,8 +52,8 @@ type joining struct {
 	said    Standing
 	older   string // explanation if this build is too old to join
 	foreign string // explanation if a server belongs to another ensemble
-	// misplaced means that the other ensemble has a leader, so this node is the one that does not
-	// belong here.
+	// misplaced is true if the polled servers belong to another ensemble that has a leader. In that
+	// case it is this node that is in the wrong ensemble.
 	misplaced bool
 }
 
@@ -96,8 +97,8 @@ func (m *Members) Ask() Action {
 	return Action{}
 }
 
-// Question returns this node's encoded request: for the cluster's status if cluster is set, and
-// otherwise for its own membership status.
+// Question returns this node's encoded request to another server. If cluster is true, it asks for
+// the state of the whole ensemble; otherwise it asks for this node's membership status.
 func (m *Members) Question(cluster bool) []byte { return encode(m.question(cluster)) }
 
 func (m *Members) question(cluster bool) Question {
@@ -117,9 +118,10 @@ func (m *Members) outside() bool {
 	return m.raft.LeaderlessFor(outsideWait) && len(m.cfg.Servers.Servers) > 1
 }
 
-// nameless reports whether this node follows a leader but does not know the ensemble's id. It
-// cannot rely on the log for the id, because it may receive only heartbeats: once the leader has an
-// id, existing connections stay open, but new ones are refused until this node has the id too.
+// nameless reports whether this node follows a leader but does not know the ensemble's id. Such a
+// node must ask for the id, because it may never receive it through the log. Once the leader has an
+// id, it refuses new connections from nodes without the id, so the only open connection may be the
+// one for heartbeats.
 func (m *Members) nameless() bool { return m.disk.Ensemble == "" && m.raft.Follows() && !m.cfg.Unnamed }
 
 // others returns the ids of the servers to poll.
@@ -179,7 +181,8 @@ func (m *Members) learnServers(a *Answer) {
 	for _, s := range c.Servers {
 		j.more = append(j.more, uint64(s.ID))
 	}
-	// the responder's configuration may be stale
+	// The responder's configuration may be stale, so use its addresses only if it is newer or has
+	// no version.
 	if newest := max(j.version, m.servers.Version); c.Version < 0 || c.Version > newest {
 		j.version = max(j.version, c.Version)
 		m.tellPeers(c, a.Changed)
@@ -214,8 +217,8 @@ func (m *Members) logStatus(server uint64, a Answer) {
 	m.joining.said = a.Standing
 }
 
-// Waits explains to an operator what keeps this node out of its ensemble. It is empty if nothing
-// does.
+// Waits returns a message for operators that explains what keeps this node out of its ensemble, or
+// "" if nothing does.
 func (m *Members) Waits() string {
 	if m.cfg.Salvaging {
 		return "this server's log is corrupt: it is waiting for the other servers to supply the lost entries or to elect a leader"
@@ -247,7 +250,8 @@ func (m *Members) why() string {
 	return fmt.Sprintf("it is polling the other servers (not responding: %d of %d)", silent, len(others))
 }
 
-// decide joins or bootstraps the ensemble if the responses allow it, and reports whether they did.
+// decide joins or bootstraps the ensemble if the other servers' responses allow it. The decided
+// result is false if the node must keep polling.
 func (m *Members) decide() (a Action, decided bool) {
 	founder := quorum.RaftID(m.cfg.Server, 0)
 	for _, server := range m.others() {
@@ -270,9 +274,9 @@ func (m *Members) decide() (a Action, decided bool) {
 	return m.begin(Beginning{founder, m.cfg.Voters, m.cfg.Learners}, ""), true
 }
 
-// left reports whether to ignore a response because it comes from the ensemble whose data the
-// operator discarded. It is ignored as long as there may be a different ensemble to join, such as a
-// recovered one.
+// left reports whether to ignore a response because it comes from this node's previous ensemble,
+// whose data the operator discarded here. Such responses are ignored as long as there may be a
+// different ensemble to join, such as a recovered ensemble.
 func (m *Members) left(a *Answer) bool {
 	if m.disk.Left == "" || a.Ensemble != m.disk.Left {
 		return false
@@ -310,8 +314,8 @@ func (m *Members) mayBootstrap() bool {
 	return all || empty >= quorum.Majority(len(voters)) && m.raft.Now-m.joining.since >= bootstrapWait
 }
 
-// begin durably records this node's raft id. ensemble is the id of the ensemble that it joins, or
-// empty if that is not known yet.
+// begin durably records this node's raft id, and returns the action that starts raft. The ensemble
+// argument is the id of the ensemble being joined, or empty if that is not known yet.
 func (m *Members) begin(b Beginning, ensemble string) Action {
 	for server, a := range m.joining.answers {
 		if a.Standing == StandingEmpty && a.Disk != "" {
@@ -319,7 +323,9 @@ func (m *Members) begin(b Beginning, ensemble string) Action {
 		}
 	}
 	if quorum.IncarnationOf(b.ID) != 0 {
-		m.disk.Heard = nil // the empty disks that it met are not founders of an existing ensemble
+		// This node joins an existing ensemble, so the empty servers that it has met are not
+		// initial members.
+		m.disk.Heard = nil
 	}
 	m.disk.Raft, m.disk.Begun, m.disk.Ensemble, m.disk.Left = b.ID, true, ensemble, ""
 	m.named(ensemble)
@@ -329,7 +335,7 @@ func (m *Members) begin(b Beginning, ensemble string) Action {
 	return Action{Begin: &b}
 }
 
-// Began reports that this node has started taking part in raft.
+// Began is called once this node has started taking part in raft.
 func (m *Members) Began(b *Beginning) {
 	m.joining, m.promises.sure = joining{}, true
 	m.deps.Log.Info("joined the ensemble", "server", m.cfg.Server, "raft_id", b.ID, "voters", b.Voters)

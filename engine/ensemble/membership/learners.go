@@ -7,8 +7,8 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// Learner is the leader's view of another server. As in ZooKeeper, the term covers both followers
-// and observers.
+// Learner describes another server as the leader sees it. As in ZooKeeper, "learner" covers both
+// followers and observers.
 type Learner struct {
 	Server uint64
 	// Votes reports whether the server is a raft voter. A configured voter does not vote until it
@@ -23,8 +23,8 @@ type Learner struct {
 	Synced bool
 }
 
-// Learners returns the other servers in order of id, or nil if this node is not the leader. due is
-// false if the previous result is still fresh.
+// Learners returns the other servers in order of id, or nil if this node is not the leader. If the
+// previous result is still fresh, it returns nil and false, and the caller keeps that result.
 func (m *Members) Learners() (all []Learner, due bool) {
 	if !m.raft.Leads() || m.raft.Alone() {
 		return nil, true
@@ -46,7 +46,7 @@ func (m *Members) look() (all []Learner) {
 		l := Learner{Server: server, Votes: slices.Contains(m.raft.Conf.Voters, p.ID), Observer: m.Observes(p.ID), Heard: m.Hears(server)}
 		l.Synced = l.Heard && p.Streams && p.Match+nearEntries >= committed
 		if i := slices.IndexFunc(all, func(other Learner) bool { return other.Server == server }); i >= 0 {
-			all[i] = l // raft ids ascend, so the server's newest disk wins
+			all[i] = l // a server with two raft ids: keep the higher, newer id
 		} else {
 			all = append(all, l)
 		}
@@ -71,11 +71,12 @@ type Build struct {
 	at    time.Duration
 }
 
-// buildReportIntervals is the number of reporting intervals for which a member's report is valid. A
-// silent member may come back with a different build.
+// buildReportIntervals is the number of reporting intervals for which a member's version report
+// stays valid. Reports expire because a silent member may come back with a different build.
 const buildReportIntervals = 4
 
-// Say records a member's reported build, and reports whether it has changed.
+// Say stores the build that a member has reported, and returns true if it differs from the previous
+// report.
 func (m *Members) Say(server uint64, rules uint32, name string) bool {
 	old, ok := m.builds[server]
 	if m.builds == nil {
@@ -88,12 +89,13 @@ func (m *Members) Say(server uint64, rules uint32, name string) bool {
 // Build returns the build that a server reported in this term, or the zero value.
 func (m *Members) Build(server uint64) Build { return m.builds[server] }
 
-// Gone forgets the build of a disconnected server, which may restart with a different one.
+// Gone forgets the build of a disconnected server, because the server may restart with a different
+// build.
 func (m *Members) Gone(server uint64) { delete(m.builds, server) }
 
-// Rules returns the highest rules version that every member supports, or 0 unless every member has
-// reported recently in this term. An offline member therefore blocks a raise, which guarantees that
-// it supports the tree's version when it returns.
+// Rules returns the highest rules version that every member supports. It returns 0 unless every
+// member has reported its version recently in this term. The tree's version therefore cannot be
+// raised while a member is offline, so that member still supports the tree when it returns.
 func (m *Members) Rules() uint32 {
 	rules := m.cfg.Rules
 	for _, server := range m.raft.Members() {

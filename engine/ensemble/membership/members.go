@@ -21,18 +21,18 @@ type Config struct {
 	// configuration.
 	Voters, Learners []uint64
 	Servers          quorum.Config
-	// Admit makes the leader add servers that ask to join, and choose the voters (quorum.Roles).
-	// AwayMax is how long a voter may be unreachable before it is replaced.
+	// Admit enables automatic membership: the leader adds servers that ask to join, and chooses the
+	// voters (quorum.Roles). AwayMax is how long a voter may be unreachable before it is replaced.
 	Admit   bool
 	AwayMax time.Duration
 	// VotersMin is the minimum number of voters after a reconfig.
 	VotersMin int
-	// Rules is the highest rules version that this node supports. Build is its cairn version, used
-	// in messages.
+	// Rules is the highest version of the tree's apply semantics (the rules version) that this node
+	// supports. Build is the node's cairn version, used in messages.
 	Rules uint32
 	Build string
 	// Heartbeat is the length of a raft tick. Beat is the interval at which members report their
-	// build.
+	// cairn version to the leader.
 	Heartbeat, Beat time.Duration
 	// Unnamed leaves the ensemble without an id, as older builds did. Only tests set it.
 	Unnamed bool
@@ -52,8 +52,8 @@ type Deps struct {
 	// Named is called with the id of the ensemble that this node's disk belongs to, whenever the id
 	// is learned or changes.
 	Named func(ensemble string)
-	// Peers is called with the servers' addresses. changed reports whether the configuration was
-	// modified since bootstrap.
+	// Peers is called with the servers' addresses. The changed argument reports whether the
+	// configuration was modified since bootstrap.
 	Peers func(c quorum.Config, changed bool)
 	// Rack returns a server's rack, if the server has reported one. Paused reports whether an
 	// operator has paused automatic changes of voters. If they are nil, all servers are in one rack
@@ -62,37 +62,38 @@ type Deps struct {
 	Paused func() bool
 }
 
-// Action tells the ensemble's owner what to do. The zero value means nothing. At most one field is
-// set, except that Act may accompany Propose.
+// Action tells the ensemble's raft loop what to do. The zero value means do nothing. At most one
+// field is set, except that the Act field may accompany the Propose field.
 type Action struct {
 	End     error        // stop this node's ensemble with this error
 	Begin   *Beginning   // start taking part in raft, then call Began
 	Propose *znode.Entry // propose this entry, and call Proposed when it completes or fails
 	Change  quorum.Step  // change raft's membership; call Unchanged if raft rejects that
 	Resign  bool         // transfer leadership, because this node is being demoted or removed
-	Claim   bool         // tell the leader which disk uses this node's raft id
+	Claim   bool         // tell the leader which data directory uses this node's raft id
 
 	Act string // describes an automatic change and its reason, for operators
 }
 
 // Members is this node's view of the ensemble's membership.
 //
-// The tree stores the desired membership: the configuration, which clients change with reconfig,
-// and the roster of raft ids and disks. The leader reconciles raft's membership with it, one safe
-// step at a time (quorum.Next). If the leader fails midway, the next leader continues.
+// The tree stores the desired membership in two parts: the configuration, which clients change with
+// reconfig, and the roster, which lists each server's raft id and data directory. The leader
+// reconciles raft's membership with the desired membership, one safe step at a time (quorum.Next).
+// If the leader fails midway, the next leader continues.
 type Members struct {
 	cfg  Config
 	deps Deps
 	raft *Raft
 
 	disk Disk
-	// Loaded from the tree.
+	// The next three fields are loaded from the tree.
 	identity quorum.Identity
 	servers  quorum.Config
 	roster   quorum.Roster
 
-	recalled   quorum.Config // from member.json, while corruption has left the node without a tree
-	peersStale bool          // the copy in member.json may be out of date
+	recalled   quorum.Config // saved in member.json; used while the node has no tree
+	peersStale bool          // the servers saved in member.json may be out of date
 
 	joining    joining
 	promises   promises
@@ -101,7 +102,7 @@ type Members struct {
 	heard      map[uint64]time.Duration // time of the last message from each server
 	builds     map[uint64]Build         // builds reported to this leader in its term
 
-	nextLearn time.Duration // when Learners is due again
+	nextLearn time.Duration // when the Learners method next refreshes its result
 	liveness  liveness
 }
 
@@ -111,7 +112,7 @@ type changes struct {
 	changing  bool          // a raft configuration change is proposed but not applied
 	since     time.Duration // when that change was proposed
 	next      time.Duration // when the leader reconciles next
-	parts     time.Duration // when this leader resigns because it is losing its vote, or 0
+	parts     time.Duration // when to resign because of a demotion or removal, or 0
 	claimed   time.Duration
 	refused   map[uint64]string // last logged reason for rejecting each server
 }
@@ -124,8 +125,8 @@ const (
 	// it reconciles again.
 	changeMax = 5 * time.Second
 	// resignDelayTicks is how many heartbeats a leader waits before it resigns after being demoted
-	// or removed. This lets the followers apply that decision and respond to their clients before
-	// the leader changes.
+	// or removed. The delay lets the followers apply the configuration change and respond to their
+	// clients before the leader changes.
 	resignDelayTicks = 3
 	// resignPause is the delay before the leader retries a leadership transfer.
 	resignPause = time.Second
@@ -155,14 +156,14 @@ func (m *Members) Read(t *znode.Tree) error {
 	m.roster, m.servers, m.peersStale = roster, servers, true
 	m.changes.next = 0
 	if m.disk.Corrupt && servers.Version < m.recalled.Version {
-		return nil // the tree is still catching up, and may not know the leader yet
+		return nil // keep the saved addresses: the tree is still catching up and may lack the leader's
 	}
 	m.tellPeers(roster.WithLeavers(servers), roster.Changed)
 	return nil
 }
 
-// In reads the roster and the configuration from a tree. known is false until the initial roster
-// has been written.
+// In reads the membership from a tree: the roster of raft ids and the server configuration. The
+// known result is false until the initial roster has been written.
 func In(t *znode.Tree) (roster quorum.Roster, servers quorum.Config, known bool, err error) {
 	data, _, code := t.Get(quorum.PathRoster, znode.Box())
 	if code == jute.NoNode {
@@ -187,13 +188,13 @@ func (m *Members) tellPeers(c quorum.Config, changed bool) {
 // Servers returns the configuration stored in the tree.
 func (m *Members) Servers() quorum.Config { return m.servers }
 
-// Roster returns the roster stored in the tree.
+// Roster returns the servers' raft ids and disk names, as stored in the tree.
 func (m *Members) Roster() quorum.Roster { return m.roster }
 
-// Ensemble returns the id of the ensemble that this node's disk belongs to.
+// Ensemble returns the id of the ensemble that this node's data directory belongs to.
 func (m *Members) Ensemble() string { return m.disk.Ensemble }
 
-// Hear records that a message arrived from a server.
+// Hear notes the arrival of a message from a server.
 func (m *Members) Hear(server uint64) { m.heard[server] = m.raft.Now }
 
 // Silence returns the time since the last message from a server, or since the start of the
@@ -209,8 +210,9 @@ func (m *Members) Hears(server uint64) bool {
 	return ok && m.raft.Now-at < hearMax
 }
 
-// Tend returns the leader's next reconciliation step. stamp is the leader's current entry
-// timestamp, and reconfiguring reports whether a client's reconfig is in flight.
+// Tend returns the leader's next step in reconciling raft's membership with the configuration. The
+// stamp argument is the leader's current entry timestamp. The reconfiguring argument is true while
+// a client's reconfig is in flight.
 func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 	c := &m.changes
 	if !m.raft.Ready || len(m.cfg.Servers.Servers) == 0 || c.proposing || m.raft.Now < c.next {
@@ -246,8 +248,9 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 	return m.follow()
 }
 
-// follow moves raft's membership one step towards the roster. The leader is demoted or removed
-// last, after transferring leadership, so that no in-flight write is lost to an election.
+// follow moves raft's membership one step towards the desired membership in the tree. The leader
+// itself is demoted or removed last, after transferring leadership, so that no in-flight write is
+// lost to an election.
 func (m *Members) follow() Action {
 	c := &m.changes
 	step := quorum.Next(m.servers, m.roster, m.raft.membership(), m.peers())
@@ -282,13 +285,15 @@ func (m *Members) proposeInitial() Action {
 	return m.propose(append(RosterOps(roster), m.nameOps()...), []byte(m.cfg.Servers.Lines()))
 }
 
-// proposeRoster proposes a new roster and leaves the configuration unchanged.
+// proposeRoster proposes a change to the servers' raft ids or disk names, and leaves the server
+// configuration unchanged.
 func (m *Members) proposeRoster(r quorum.Roster, why string) Action {
 	m.deps.Log.Info("changing the roster", "reason", why)
 	return m.propose(RosterOps(r), nil)
 }
 
-// propose returns an action that proposes ops, and also a new configuration unless lines is nil.
+// propose returns an action that proposes the given znode operations. Unless lines is nil, the same
+// entry replaces the configuration with those server lines.
 func (m *Members) propose(ops []jute.Op, lines []byte) Action {
 	m.changes.proposing = true
 	return Action{Propose: &znode.Entry{Kind: znode.KindReconfig, Data: lines, Ops: ops}}
@@ -302,19 +307,20 @@ func RosterOps(r quorum.Roster) []jute.Op {
 	}
 }
 
-// Proposed reports that the entry in Action.Propose has completed or failed.
+// Proposed is called when the entry from Action.Propose has been applied or has failed.
 func (m *Members) Proposed() { m.changes.proposing = false }
 
-// Changed reports that a raft configuration change was applied.
+// Changed is called when a raft configuration change has been applied.
 func (m *Members) Changed() { m.changes.changing, m.changes.next = false, 0 }
 
-// Unchanged reports that raft rejected a configuration change. A later Tend retries it.
+// Unchanged is called when raft has rejected a configuration change. A later call to Tend retries
+// the change.
 func (m *Members) Unchanged() { m.changes.changing = false }
 
-// Deposed reports that this node is no longer the leader.
+// Deposed is called when this node stops being the leader.
 func (m *Members) Deposed() { m.changes.changing, m.changes.proposing = false, false }
 
-// ChangeRole reports that this node's role or the leader has changed.
+// ChangeRole is called when this node's role or the leader has changed.
 func (m *Members) ChangeRole() { m.builds, m.nextLearn = nil, 0 }
 
 // Goes reports whether a voter is about to be demoted or removed.
@@ -328,9 +334,9 @@ func (m *Members) Settled() bool {
 	return quorum.Settled(m.servers, m.roster, m.raft.Conf.Voters, m.raft.Conf.VotersOutgoing)
 }
 
-// StandForDisk claims this node's raft id for its disk, and repeats the claim until the roster
-// records it. If the roster lists a different disk for the id, this directory is a copy, and the
-// node must rejoin.
+// StandForDisk asks the leader to record that this node's data directory owns its raft id, and
+// repeats the claim until the roster in the tree shows it. If the roster lists a different
+// directory for the id, this directory is a copy, and the node must rejoin.
 func (m *Members) StandForDisk() Action {
 	own, ok := m.roster.Member(m.cfg.Server)
 	if m.deps.Ask == nil || m.Limbo() || !ok || own.Raft != m.raft.ID || own.Disk == m.disk.Name {
@@ -349,7 +355,8 @@ func (m *Members) StandForDisk() Action {
 	return Action{Claim: m.raft.Follows()}
 }
 
-// Claimed handles, on the leader, a disk's claim to a raft id.
+// Claimed runs on the leader. It proposes recording that the named data directory (disk) owns a
+// raft id.
 func (m *Members) Claimed(id uint64, disk string) Action {
 	next, ok := m.roster.Claim(id, disk)
 	if !ok || !m.raft.Ready || m.changes.proposing {
@@ -358,5 +365,5 @@ func (m *Members) Claimed(id uint64, disk string) Action {
 	return m.proposeRoster(next, fmt.Sprintf("server %d reported its disk name", quorum.ServerOf(id)))
 }
 
-// Disk returns the name of this node's disk.
+// Disk returns the random name that identifies this node's data directory.
 func (m *Members) Disk() string { return m.disk.Name }

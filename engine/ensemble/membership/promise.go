@@ -14,10 +14,10 @@ import (
 // its vote could elect a leader that lacks them too. The highest committed index that a member has
 // acknowledged is called its promise.
 //
-//   - The leader periodically sends all members' promises to every member, which keeps them in
-//     memory.
-//   - A starting node asks the others for its own promise before it votes or campaigns. If its log
-//     ends before that index, it rejoins as a new member.
+//   - The leader periodically sends all members' promises to every member, and the members keep
+//     them in memory.
+//   - Before a starting node votes or campaigns, it asks the other members for its own promise. If
+//     its log ends before that index, it rejoins as a new member.
 //
 // If all nodes lose power at once, the promises are lost, and only the log's own checks remain.
 
@@ -25,10 +25,11 @@ import (
 // directory was lost, replaced or rolled back. The node must not vote with this log.
 var ErrForgot = errors.New("the raft log is missing entries that this node has acknowledged")
 
-// promises holds the members' acknowledged indexes, and the state of this node's startup check.
+// promises holds the highest index that each member has acknowledged, and the state of this node's
+// startup check for a rolled-back log.
 type promises struct {
 	known map[uint64]uint64 // the highest acknowledged index of each raft id
-	next  time.Duration     // when the leader next sends them
+	next  time.Duration     // when the leader next sends these indexes to the members
 
 	sure    bool // the startup check is complete, or a leader is known
 	began   bool
@@ -37,14 +38,15 @@ type promises struct {
 	last    uint64 // last index of the log at startup
 }
 
-// PromiseWait is how long a starting node waits for the other servers' responses before it votes.
+// PromiseWait is how long a starting node delays voting while it waits for the other servers to
+// confirm that its log was not rolled back.
 const PromiseWait = time.Second
 
 // promisesMax limits the number of raft ids that are tracked, including former members.
 const promisesMax = 4 * quorum.ServersMax
 
-// Mute reports whether this node must not vote or campaign yet, because its rollback check is
-// incomplete. The first call starts the check.
+// Mute reports whether this node must not vote or campaign yet, because it is still checking with
+// the other servers that its log was not rolled back. The first call starts the check.
 func (m *Members) Mute() bool {
 	p := &m.promises
 	if p.sure || m.Limbo() {
@@ -71,7 +73,8 @@ func (m *Members) askPromises() {
 	}
 }
 
-// promised handles a response to askPromises.
+// promised handles a server's report of the highest index that this node has acknowledged. If the
+// log ends before that index, it was rolled back, and the node must rejoin.
 func (m *Members) promised(server uint64, b []byte, err error) Action {
 	p := &m.promises
 	p.waiting--
@@ -106,7 +109,7 @@ func (m *Members) Promises() map[uint64]uint64 {
 	return told
 }
 
-// Promise records the acknowledged indexes received from the leader.
+// Promise stores the highest index that each raft id has acknowledged, as reported by the leader.
 func (m *Members) Promise(told map[uint64]uint64) {
 	p := &m.promises
 	for id, index := range told {

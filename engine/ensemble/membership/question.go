@@ -10,15 +10,19 @@ type Question struct {
 	Raft uint64 `json:"raft,omitempty"`
 	// Rules is the highest rules version that the requester supports, or 0 if not reported.
 	Rules uint32 `json:"rules,omitempty"`
-	// Line is the requester's configuration line. It is set only with Config.Admit.
+	// Line is the requester's server line for /zookeeper/config. It is set only if membership is
+	// automatic (Config.Admit).
 	Line string `json:"line,omitempty"`
-	// Ensemble is the id of the requester's ensemble. A requester that has a log but no ensemble id
-	// lists the disks that it knows in Kin instead.
+	// Ensemble is the id of the requester's ensemble. If the requester has a log but no ensemble
+	// id, Kin lists the names of the data directories that it knows of, which identify its ensemble
+	// instead.
 	Ensemble string   `json:"ensemble,omitempty"`
 	Kin      []string `json:"kin,omitempty"`
-	// Cluster requests the leader's view of the ensemble instead of a membership status.
+	// Cluster is true if the request is for the state of the whole ensemble instead of the
+	// requester's membership status.
 	Cluster bool `json:"cluster,omitempty"`
-	// Entries requests entries to repair the requester's corrupt log. Older builds ignore it.
+	// Entries, if set, asks for log entries with which to repair the requester's corrupt log. Older
+	// builds ignore it.
 	Entries *EntriesRequest `json:"entries,omitempty"`
 }
 
@@ -38,41 +42,41 @@ type Standing string
 // The membership statuses.
 const (
 	StandingEmpty    Standing = "empty"    // the responder has not joined an ensemble either
-	StandingFounder  Standing = "founder"  // start as a founder, at incarnation 0
+	StandingFounder  Standing = "founder"  // start as an initial member, at incarnation 0
 	StandingMember   Standing = "member"   // start or continue with the id in Answer.Raft
 	StandingWait     Standing = "wait"     // not known yet; retry
 	StandingStranger Standing = "stranger" // the server id is not in the configuration
-	StandingOccupied Standing = "occupied" // a live server with another disk has this server id
-	StandingOlder    Standing = "older"    // the requester does not support Answer.Rules
+	StandingOccupied Standing = "occupied" // another live node already uses this server id
+	StandingOlder    Standing = "older"    // the requester's build is too old for the tree (Answer.Rules)
 	StandingRemoved  Standing = "removed"  // the requester's raft id was removed
-	StandingForeign  Standing = "foreign"  // the requester's disk belongs to another ensemble
+	StandingForeign  Standing = "foreign"  // the requester's data belongs to another ensemble
 )
 
 // Answer is the response to a Question. It is sent as JSON.
 type Answer struct {
 	Standing Standing `json:"standing"`
-	Disk     string   `json:"disk,omitempty"` // the responder's
-	Raft     uint64   `json:"raft,omitempty"` // the requester's
+	Disk     string   `json:"disk,omitempty"` // name of the responder's data directory
+	Raft     uint64   `json:"raft,omitempty"` // the requester's raft id
 	Given    uint32   `json:"given,omitempty"`
 	Rules    uint32   `json:"rules,omitempty"`
-	Build    string   `json:"build,omitempty"`    // the responder's
+	Build    string   `json:"build,omitempty"`    // the responder's cairn version
 	Promised uint64   `json:"promised,omitempty"` // highest index that the requester has acknowledged
 	// Founders and Learners are the raft ids of the log's initial membership.
 	Founders []uint64 `json:"founders,omitempty"`
 	Learners []uint64 `json:"learners,omitempty"`
 	// Servers is the responder's configuration, from which the requester learns of other servers.
-	// It includes the version, except from older builds.
+	// It includes the configuration version, unless the responder runs an older build.
 	Servers string `json:"servers,omitempty"`
 	Changed bool   `json:"changed,omitempty"`
-	// Ensemble is the id of the responder's ensemble. Led reports whether that ensemble has a
-	// leader, and Kin whether the requester's disk belongs to it.
+	// Ensemble is the id of the responder's ensemble. Led is true if that ensemble has a leader.
+	// Kin is true if the requester's data directory belongs to that ensemble.
 	Ensemble string `json:"ensemble,omitempty"`
 	Led      bool   `json:"led,omitempty"`
 	Kin      bool   `json:"kin,omitempty"`
 	// Leads reports whether the responder is the leader. Older builds omit it.
 	Leads *bool `json:"leads,omitempty"`
-	// Entries is one piece of the data that Question.Entries requested, and EntriesBytes is the
-	// total size of that data.
+	// Entries is one chunk of the encoded log entries that Question.Entries requested. EntriesBytes
+	// is the total size of all chunks.
 	Entries      []byte `json:"entries,omitempty"`
 	EntriesBytes int    `json:"entries_bytes,omitempty"`
 }

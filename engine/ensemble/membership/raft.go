@@ -16,7 +16,8 @@ const (
 	nearEntries = 1000
 )
 
-// Raft is this node's raft state. The ensemble's owner updates it, and other code only reads it.
+// Raft is this node's raft state. The ensemble's raft loop updates it, and other code only reads
+// it.
 type Raft struct {
 	Now        time.Duration // start of the current step; all times here are monotonic
 	ID         uint64        // this node's raft id
@@ -66,7 +67,7 @@ func (r *Raft) VotesAlone() bool {
 	return len(r.Conf.Voters) == 1 && r.Conf.Voters[0] == r.ID && len(r.Conf.VotersOutgoing) == 0
 }
 
-// LeaderlessFor reports whether this node has had no leader for at least wait.
+// LeaderlessFor reports whether this node has had no leader for at least the given duration.
 func (r *Raft) LeaderlessFor(wait time.Duration) bool {
 	return r.Leaderless != 0 && r.Now-r.Leaderless >= wait
 }
@@ -110,8 +111,7 @@ func (r *Raft) peers() quorum.Peers {
 
 func (p Progress) near(committed uint64) bool { return p.Match > 0 && p.Match+nearEntries >= committed }
 
-// Lives reports whether a raft id was active within the last election timeout, as seen by the
-// leader.
+// Lives reports whether the leader has heard from a raft id within the last election timeout.
 func (r *Raft) Lives(id uint64) bool { return id == r.ID || r.peers().Live(id) }
 
 // Servers converts raft ids to server ids.

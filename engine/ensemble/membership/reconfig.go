@@ -9,9 +9,10 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// Reconfigure validates a client's reconfig request on the leader, and rewrites e into the entry
-// that every node applies. For a rejected request, that entry only carries the error code. It
-// reports whether the request was accepted. stamp and reconfiguring are as for Tend.
+// Reconfigure validates a client's reconfig request on the leader, and reports whether the request
+// was accepted. It rewrites e into the entry that every node applies; for a rejected request, that
+// entry carries only the error code. The stamp argument is the leader's current entry timestamp,
+// and reconfiguring is true while another client's reconfig is in flight.
 func (m *Members) Reconfigure(e *znode.Entry, stamp int64, reconfiguring bool) bool {
 	servers, code, why := m.reconfigured(e.Data, reconfiguring)
 	if code != jute.OK {

@@ -14,14 +14,16 @@ const (
 	// reachableMin is how long a server must be reachable before it is promoted to balance the
 	// racks.
 	reachableMin = 30 * time.Second
-	// sampleMax is the most time that one liveness sample can account for. A paused process has not
-	// observed its peers during the pause.
+	// sampleMax limits how much time one liveness sample adds to a server's reachable or
+	// unreachable time. A longer gap between samples means that this process was paused and could
+	// not observe its peers.
 	sampleMax = time.Second
 )
 
 // liveness tracks how long each server has been reachable or unreachable. It sums the intervals
 // between samples instead of comparing timestamps, so a leader that was suspended does not consider
-// the others dead. A new leader starts from zero, to avoid replacing voters too early.
+// the other servers dead. A new leader starts counting from zero, to avoid replacing voters too
+// early.
 type liveness struct {
 	term       time.Duration // when this node became the leader
 	last       time.Duration
@@ -49,7 +51,8 @@ func (m *Members) sampleLiveness() {
 	}
 }
 
-// assign proposes a new set of voters if quorum.Roles calls for one.
+// assign proposes a new set of voters if the automatic voter selection (quorum.Roles) requires a
+// change.
 func (m *Members) assign(stamp int64) Action {
 	w := &m.liveness
 	if m.servers.Participants() == len(m.servers.Servers) && len(m.servers.Servers) < quorum.VotersMost {
@@ -77,7 +80,9 @@ func (m *Members) seats() (all []quorum.Seat) {
 	for _, s := range m.servers.Servers {
 		member, ok := m.roster.Member(uint64(s.ID))
 		at := m.liveness.seen[uint64(s.ID)]
-		if s.Displaced() && at.away > 0 { // usually its disk was lost, so replace it at once
+		// Another machine has taken this server's address. That usually means its disk was lost, so
+		// replace the server at once.
+		if s.Displaced() && at.away > 0 {
 			at.away = max(at.away, m.cfg.AwayMax)
 		}
 		listens := ok && member.LeftMs == 0 && slices.Contains(m.raft.Conf.Learners, member.Raft)

@@ -2,9 +2,9 @@ package quorum
 
 import "slices"
 
-// WithoutStatic returns the configuration without the client addresses that are missing from the
-// server lines in file. ok reports whether it removed any. Older builds wrote the first leader's
-// static clientPort into its line. ZooKeeper never publishes that port
+// WithoutStatic removes each client address that the server's line in the local configuration file
+// does not have, and reports whether it removed any. Older builds wrote the first leader's static
+// clientPort into that server's line. ZooKeeper never publishes that port
 // (QuorumPeer.QuorumServer.toString, isClientAddrFromStatic), because clients that watch
 // /zookeeper/config would then connect only to that server.
 func (c Config) WithoutStatic(file Config) (next Config, ok bool) {

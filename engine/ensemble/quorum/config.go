@@ -116,8 +116,9 @@ func (c Config) Server(id int64) (Server, bool) {
 	return Server{}, false
 }
 
-// Differs describes the first difference between c, the local configuration, and o, the ensemble's.
-// It returns "" if they have the same servers, addresses and roles. Client addresses are ignored.
+// Differs describes the first difference between the local configuration c and the ensemble's
+// configuration o. It returns "" if they have the same servers, addresses and roles. Client
+// addresses are ignored.
 func (c Config) Differs(o Config) string {
 	for _, s := range c.Servers {
 		t, ok := o.Server(s.ID)
@@ -147,10 +148,10 @@ func (c Config) Participants() (n int) {
 	return n
 }
 
-// Change returns the configuration that a reconfig request asks for, or ZooKeeper's error code and
-// the reason (PrepRequestProcessor, case reconfig). A leaving id that is not a number gives
-// MarshallingError, as observed with ZooKeeper 3.9.5. The caller must check that the new
-// configuration has a quorum.
+// Change returns the configuration that a reconfig request asks for, or else ZooKeeper's error code
+// and the reason (see the reconfig case in ZooKeeper's PrepRequestProcessor). If the id of a
+// leaving server is not a number, the code is MarshallingError, as observed with ZooKeeper 3.9.5.
+// The caller must check that the new configuration has a quorum.
 func (c Config) Change(q *jute.ReconfigRequest) (Config, jute.Code, error) {
 	if q.CurConfigID != -1 && q.CurConfigID != c.Version {
 		return c, jute.BadVersion, fmt.Errorf("the configuration has version %x, but the request expects version %x", c.Version, q.CurConfigID)

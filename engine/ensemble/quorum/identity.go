@@ -6,18 +6,19 @@ import (
 	"slices"
 )
 
-// PathIdentity is the znode that holds the ensemble's identity. It is separate from the roster
-// because older builds leave unknown znodes alone, but would drop an unknown roster field.
+// PathIdentity is the znode that holds the ensemble's identity. The identity is not stored in the
+// roster znode (PathRoster), because older builds would drop an unknown field there, whereas they
+// leave unknown znodes alone.
 const PathIdentity = "/cairn/ensemble"
 
-// Identity distinguishes ensembles. Server ids and raft ids cannot, because every ensemble starts
-// with the same ones.
+// Identity distinguishes one ensemble from another. Server ids and raft ids cannot do that, because
+// every ensemble starts with the same ids.
 type Identity struct {
 	// ID is generated randomly at bootstrap, and again when the ensemble is recovered from a single
 	// server's disk.
 	ID string `json:"id"`
-	// Was lists the ids from before recoveries, newest first. A node with one of these ids sets its
-	// log aside and rejoins.
+	// Was lists the ids that the ensemble had before each recovery, newest first. A node that still
+	// has such an id sets its log aside and rejoins.
 	Was []string `json:"was,omitempty"`
 }
 
@@ -51,5 +52,5 @@ func (i Identity) Renamed(id string) Identity {
 	return Identity{ID: id, Was: was[:min(len(was), wasMax)]}
 }
 
-// Has reports whether id is the ensemble's current id or one from before a recovery.
+// Has reports whether id is the ensemble's current id or an id that it had before a recovery.
 func (i Identity) Has(id string) bool { return id != "" && (id == i.ID || slices.Contains(i.Was, id)) }

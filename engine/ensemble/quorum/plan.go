@@ -21,14 +21,15 @@ func (s Step) Empty() bool {
 	return len(s.Promote)+len(s.Demote)+len(s.Learners)+len(s.Remove) == 0
 }
 
-// Peers is the leader's view of the other members. Live reports whether a member was recently
-// active, and Near whether it has caught up enough to vote.
+// Peers describes the other members as the leader sees them. Live reports whether a member was
+// recently active. Near reports whether it has caught up enough to vote.
 type Peers struct {
 	Live, Near func(raft uint64) bool
 }
 
-// Next returns the next step from raft's membership towards the configuration and the roster. The
-// step is empty if they already agree, or if the future voters have not caught up.
+// Next returns the next change that brings raft's membership closer to the desired configuration
+// and roster. The step is empty if raft's membership already matches, or if the future voters have
+// not caught up.
 //
 // A new voter starts as a learner, and is promoted once it has caught up. Learners are promoted
 // together: 1 voter becomes 3, or 3 become 5, in one joint change, without passing through an even
@@ -55,7 +56,9 @@ func Next(c Config, r Roster, now Membership, peers Peers) Step {
 	demote, remove := leave(now, want, s.Promote, r, peers)
 	after := len(now.Voters) + len(s.Promote) - len(demote) - len(remove)
 	if len(now.Voters)%2 == 1 && len(want)%2 == 1 && after%2 == 0 {
-		s.Promote = nil // an even number needs a larger quorum and tolerates no more failures
+		// Avoid an even number of voters, which needs a larger quorum without tolerating more
+		// failures.
+		s.Promote = nil
 		if slices.ContainsFunc(want, func(id uint64) bool { return slices.Contains(now.Learners, id) && peers.Live(id) }) {
 			return s // wait: a replacement for the leaving voter is catching up
 		}

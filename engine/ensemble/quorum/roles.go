@@ -10,26 +10,26 @@ import (
 
 // With automatic membership, the leader chooses the voters by these rules:
 //
-//   - There are 1, 3 or 5 voters, as many as the servers allow. The number changes in one joint
-//     step, never through an even number, which would need a larger quorum.
-//   - A voter that stays unreachable is replaced by an observer that has caught up. It is an
-//     observer when it returns.
+//   - There are 1, 3 or 5 voters, as many as the number of servers allows. The number changes in
+//     one joint step, never through an even number, which would need a larger quorum.
+//   - A voter that stays unreachable is replaced by an observer that has caught up. When the former
+//     voter returns, it is an observer.
 //   - Voters are spread across racks, so that losing a rack costs as few votes as possible.
 //   - A server that an operator made an observer is never promoted.
 //
 // Each rule looks only at the current state, and returns a new set of voters or nothing. No rule
 // undoes the result of another, so the roles converge (roles_test.go).
 
-// Seat is the leader's view of a configured server.
+// Seat is the state of a configured server, as input for the leader's choice of voters.
 type Seat struct {
 	Server int64
 	Votes  bool // configured as a voter
 	Leads  bool
-	Told   bool // an operator made it an observer
+	Told   bool // an operator made the server an observer, so never promote it
 	// Ready means that the server is a live learner that has caught up, so it can be promoted.
 	Ready bool
-	// Away is how long the server has been unreachable, and There is how long it has been
-	// continuously reachable. One of them is 0.
+	// Away is how long the server has been unreachable, or 0 if it is reachable. The There field is
+	// how long it has been continuously reachable, or 0 if it is unreachable.
 	Away, There time.Duration
 }
 
@@ -46,8 +46,9 @@ type Roles struct {
 	Rack func(server int64) (name string, known bool)
 }
 
-// VotersMost is the largest number of voters chosen automatically. More voters make every write
-// wait for more disks, and even two simultaneous failures are rare.
+// VotersMost is the largest number of voters chosen automatically. Five voters tolerate two
+// simultaneous failures, which are already rare, and more voters would make every write wait for
+// more disks.
 const VotersMost = 5
 
 // Next returns the new set of voters and the reason for the change, or nil if no change is needed.
@@ -73,9 +74,9 @@ func (r Roles) voters() (all []int64) {
 	return all
 }
 
-// replaced replaces unreachable voters with observers. If two of five voters are unreachable and no
-// observer is available, it shrinks the set to the remaining three, which tolerates one more
-// failure.
+// replaced returns the voter set with unreachable voters replaced by observers. If two of five
+// voters are unreachable and no observer is available, it shrinks the set to the remaining three,
+// which can then tolerate another failure.
 func (r Roles) replaced() ([]int64, string) {
 	voters := r.voters()
 	var gone []int64
@@ -100,7 +101,7 @@ func (r Roles) replaced() ([]int64, string) {
 	return nil, ""
 }
 
-// grown increases the number of voters to 3 or 5 as soon as enough observers are ready.
+// grown returns the voter set increased to 3 or 5 voters, or nil if not enough observers are ready.
 func (r Roles) grown() ([]int64, string) {
 	voters := r.voters()
 	for _, size := range []int{VotersMost, 3} {
@@ -115,8 +116,8 @@ func (r Roles) grown() ([]int64, string) {
 	return nil, ""
 }
 
-// spread replaces a voter with an observer from a rack that has fewer voters. Each such change
-// makes the racks more even, so the changes terminate.
+// spread swaps one voter for an observer from a rack that has fewer voters. Each swap makes the
+// racks more even, so the swapping eventually stops.
 func (r Roles) spread() ([]int64, string) {
 	voters := r.voters()
 	votes := map[string]int{}
@@ -137,7 +138,7 @@ func (r Roles) spread() ([]int64, string) {
 		}
 	}
 	var in, out *Seat
-	best := 1 // the racks must differ by more than one voter, or a swap gains nothing
+	best := 1 // swap only if the racks' voter counts differ by more than 1
 	for i := range r.Seats {
 		a := &r.Seats[i]
 		at, known := rack[a.Server]
@@ -146,7 +147,7 @@ func (r Roles) spread() ([]int64, string) {
 		}
 		for j := range r.Seats {
 			b := &r.Seats[j]
-			if !b.Votes || b.Leads { // never demote the leader: an overfull rack has another voter
+			if !b.Votes || b.Leads { // keep the leader; an overfull rack has another voter to demote
 				continue
 			}
 			if more := votes[rack[b.Server]] - votes[at]; more > best {

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Roster maps each server to its raft id and its disk. It is stored in the tree (PathRoster), so
-// all nodes have the same roster.
+// Roster maps each server to its raft id and to the name of its data directory (its disk). It is
+// stored in the tree (PathRoster), so all nodes have the same roster.
 //
 // A raft id is never reused. The entries acknowledged under an id are on one disk, and a server
 // with a different disk would vote as if it had never acknowledged them. Such a server gets a new
@@ -28,7 +28,8 @@ type Roster struct {
 type Member struct {
 	Server uint64 `json:"server"`
 	Raft   uint64 `json:"raft"`
-	// Disk is the name of the disk that uses the raft id. It is empty until a disk claims the id.
+	// Disk is the name of the data directory that uses the raft id. It is empty until a node claims
+	// the id.
 	Disk string `json:"disk,omitempty"`
 	// LeftMs is the leader's timestamp of the server's removal from the configuration, or 0 for a
 	// current member. A removed server remains an observer for a grace period, so that its clients
@@ -57,8 +58,8 @@ func ServerOf(raft uint64) uint64 { return raft & 0xffffffff }
 // IncarnationOf returns the incarnation in a raft id.
 func IncarnationOf(raft uint64) uint32 { return uint32(raft >> 32) }
 
-// Found returns the initial roster of a new ensemble. disks maps server ids to disk names, where
-// those are known.
+// Found returns the initial roster with which a new ensemble bootstraps. The disks argument maps
+// server ids to the names of their data directories, where those are known.
 func Found(voters, learners []uint64, disks map[uint64]string) Roster {
 	r := Roster{Founders: voters, FoundingLearners: learners}
 	for _, id := range slices.Concat(voters, learners) {
@@ -106,7 +107,7 @@ func (r Roster) Member(server uint64) (Member, bool) {
 	return Member{}, false
 }
 
-// Has reports whether raft is the current raft id of a server.
+// Has reports whether the given raft id is the current id of a server.
 func (r Roster) Has(raft uint64) bool {
 	m, ok := r.Member(ServerOf(raft))
 	return ok && m.Raft == raft
@@ -129,8 +130,8 @@ func (r *Roster) give(server uint64) uint64 {
 	return RaftID(server, r.Given)
 }
 
-// Follow returns the roster after the configuration changed from was to c. New servers get a raft
-// id, and removed servers start their grace period.
+// Follow returns the roster updated for a change from the old configuration (was) to the new
+// configuration (c). New servers get a raft id, and removed servers start their grace period.
 func (r Roster) Follow(was, c Config, nowMs int64) Roster {
 	r = r.Clone()
 	r.Changed = true
@@ -155,8 +156,9 @@ func (r Roster) Follow(was, c Config, nowMs int64) Roster {
 	return r
 }
 
-// Heed returns the roster with Observes updated for the roles that an operator set by changing the
-// configuration from was to c.
+// Heed returns the roster updated for an operator's change from the old configuration (was) to the
+// new configuration (c). It sets Member.Observes for servers that the operator made observers, and
+// clears it for voters.
 func (r Roster) Heed(was, c Config) Roster {
 	r = r.Clone()
 	for i := range r.Members {
@@ -184,8 +186,8 @@ func (r Roster) WithLeavers(c Config) Config {
 	return c
 }
 
-// Claim returns the roster with disk recorded for a raft id. It returns false if the id is unknown
-// or already claimed.
+// Claim returns the roster with the named data directory (disk) recorded as the owner of a raft id.
+// It returns false if the id is unknown or already claimed.
 func (r Roster) Claim(raft uint64, disk string) (Roster, bool) {
 	m, ok := r.Member(ServerOf(raft))
 	if !ok || m.Raft != raft || m.Disk != "" || disk == "" {
@@ -197,7 +199,7 @@ func (r Roster) Claim(raft uint64, disk string) (Roster, bool) {
 	return r, true
 }
 
-// Replace returns the roster with a new raft id for a server that has a new disk.
+// Replace returns the roster with a new raft id for a server that has a new data directory.
 func (r Roster) Replace(server uint64, disk string) Roster {
 	r = r.Clone()
 	m, _ := r.Member(server)
@@ -207,8 +209,8 @@ func (r Roster) Replace(server uint64, disk string) Roster {
 	return r
 }
 
-// Alone returns the roster after a recovery from a single disk. Every configured server has a new,
-// unclaimed raft id.
+// Alone returns the roster for an ensemble that is recovered from a single server's data. Every
+// configured server gets a new raft id that no data directory has claimed yet.
 func (r Roster) Alone(c Config) Roster {
 	next := Roster{Given: r.Given, Changed: true, Founders: r.Founders, FoundingLearners: r.FoundingLearners}
 	for _, s := range c.Servers {

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Server is one server.N line.
+// Server is one server.N line of ZooKeeper's configuration.
 type Server struct {
 	ID int64
 	// Host is the host of the line's first address. Further addresses, after '|', are in More.
@@ -31,9 +31,9 @@ func (s Server) Role() string {
 	return "participant"
 }
 
-// Nowhere is appended to the host of a server whose address now belongs to another machine. RFC
-// 2606 guarantees that such a name never resolves. The server publishes a new address when it
-// returns.
+// Nowhere is a suffix that is appended to a server's host name when its address now belongs to
+// another machine. RFC 2606 guarantees that such a name never resolves. The server publishes a new
+// address when it returns.
 const Nowhere = ".invalid"
 
 // Displaced reports whether another machine has taken over the server's address.

@@ -10,8 +10,8 @@ import (
 // diverged.
 const DigestEvery = 1024
 
-// digestsKept is how many digests a node remembers. A node that lags by more than that is not
-// compared.
+// digestsKept is how many tree digests a node remembers. A node that lags behind the leader by more
+// digests than that is left out of the comparison.
 const digestsKept = 64
 
 // digestDue reports whether a digest is taken after applying the entry at index.
@@ -45,9 +45,10 @@ func (d *digests) at(index uint64) (digest uint64, ok bool) {
 	return n.digest, index != 0 && n.index == index
 }
 
-// poll collects the digests that the members report to the leader. The digest of a majority of the
-// voters is correct. If no majority agrees, for example because voters are offline, the leader's
-// digest is taken as correct, since repairs use the leader's snapshot. The zero value is empty.
+// poll collects the tree digests that the members report to the leader. A digest that a majority of
+// the voters report is taken as correct. If no majority agrees, for example because voters are
+// offline, the leader's digest is taken as correct, since repairs use the leader's snapshot. The
+// zero value is empty.
 type poll struct {
 	comparisons [digestsKept]comparison
 	open        bool // at least one comparison is open
@@ -61,15 +62,15 @@ type comparison struct {
 	told    []uint64          // servers already reported as diverged
 	right   uint64
 	decided bool
-	open    bool // undecided, or has reports that step has not processed
+	open    bool // still undecided, or has reports that poll.step has not seen
 }
 
-// PollWait is how long a comparison without a majority waits for the remaining voters. It is long
-// enough for a node to restart.
+// PollWait is how long a comparison of tree digests waits for the remaining voters if no majority
+// agrees yet. It is long enough for a node to restart.
 const PollWait = 10 * time.Second
 
-// record stores the digest that a member, possibly the leader itself, reports at an index for which
-// digestDue is true.
+// record stores the tree digest that a member, possibly the leader itself, has reported. The index
+// must be a multiple of DigestEvery.
 func (p *poll) record(now time.Duration, index, server, digest uint64) {
 	q := &p.comparisons[slot(index)]
 	if index < q.index {
@@ -85,8 +86,8 @@ func (p *poll) record(now time.Duration, index, server, digest uint64) {
 // Finding identifies a server whose tree has diverged at Index. Right is the correct digest.
 type Finding struct{ Server, Index, Right uint64 }
 
-// step returns the servers whose trees have diverged, each at most once per index. self is the
-// leader's server id.
+// step returns the servers whose trees have diverged, each at most once per index. The self
+// argument is the leader's server id.
 func (p *poll) step(now time.Duration, self uint64, voters []uint64) (found []Finding) {
 	if !p.open {
 		return nil

@@ -21,7 +21,7 @@ type Recovery struct {
 	Box          uint64
 	RaftID       uint64
 	Zxid         int64  // the tree's zxid after the recovery
-	Entries      uint64 // entries that were kept although not known to be committed
+	Entries      uint64 // log entries that were kept although they may not be committed
 	Nodes        int
 	ServersAway  []uint64 // servers that must rejoin with empty directories
 	IndexOfStart uint64
@@ -36,7 +36,8 @@ type Survivor struct {
 	Found  *raftlog.Recovered
 	Tree   *znode.Tree // loaded from the newest snapshot
 	Random io.Reader
-	// Replay applies a log entry to Tree. Apply applies an entry that the recovery generates.
+	// The Replay function applies an existing log entry to Tree. The Apply function applies a new
+	// entry that the recovery generates.
 	Replay func(*raftlog.Entry) error
 	Apply  func(*znode.Entry) znode.Outcome
 	// ChunkBytes is the approximate size of each write to the new snapshot.
@@ -44,7 +45,7 @@ type Survivor struct {
 }
 
 // Recover makes the node the only voter of its ensemble. Nothing on disk changes until the new
-// snapshot is complete. The caller must write Disk afterwards.
+// snapshot is complete. Afterwards the caller must save member.json with s.Disk.Write.
 func (s *Survivor) Recover() (Recovery, error) {
 	if s.Found.Fresh {
 		return Recovery{}, errors.New("this directory has no raft log to recover from")

@@ -10,8 +10,8 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// ErrOvertaken means that another restore started, or that this one stalled until its staged parts
-// were discarded. The tree is unchanged.
+// ErrOvertaken means that the restore was aborted, because another restore started or because it
+// stalled until its staged data was discarded. The tree is unchanged.
 var ErrOvertaken = errors.New("the restore was superseded by another restore, or was idle for too long")
 
 // ErrNoBackup means that the input is not a complete, valid backup. The tree is unchanged.
@@ -25,18 +25,18 @@ const (
 	restoreTimeout = time.Minute
 )
 
-// Restore is the state machine of one restore. Each frame of the backup is proposed as a part that
-// all nodes stage, and a final entry swaps the staged znodes in. If a leader change leaves a
-// proposal's outcome unknown, Restore checks the tree, and retries the proposal only if it did not
-// take effect.
+// Restore is the state machine of one restore. Each frame of the backup is proposed as a log entry
+// (a part), which all nodes apply to a staging tree. A final entry, the swap, replaces the users'
+// znodes with the staged znodes. If a leader change leaves a proposal's outcome unknown, Restore
+// checks the tree, and retries the proposal only if it did not take effect.
 //
-// Methods that return a Next tell the caller what to do next.
+// Methods that return a value of type Next tell the caller what to do next.
 type Restore struct {
 	id uint64
 
 	state   restoreState
-	part    uint64 // part number of frame
-	frame   []byte // the part to stage; nil for the final swap
+	part    uint64 // sequence number of the current backup frame
+	frame   []byte // the backup frame to propose; nil once all frames are staged
 	retryAt time.Duration
 	failAt  time.Duration
 	cause   error // error of the last failed attempt; reported on timeout
@@ -49,7 +49,7 @@ type restoreState uint8
 
 const (
 	restoreReads    restoreState = iota // reading the next frame
-	restoreProposes                     // ready to propose frame, or the swap if frame is nil
+	restoreProposes                     // ready to propose the next frame or the final entry
 	restoreAwaits                       // waiting for a proposal's outcome or a read index
 	restoreWaits                        // waiting to retry
 	restoreEnds
@@ -59,20 +59,21 @@ const (
 type Next uint8
 
 const (
-	// Wait means to wait for the operation in progress, or for Due to return another action.
+	// Wait tells the caller to wait until the operation in progress completes or Restore.Due
+	// returns another action.
 	Wait Next = iota
-	// Read means to read the next frame and call Restore.Read.
+	// Read tells the caller to read the next backup frame and pass it to Restore.Read.
 	Read
-	// Propose means to propose Restore.Entry and call Restore.Proposed.
+	// Propose tells the caller to propose Restore.Entry and pass the result to Restore.Proposed.
 	Propose
-	// Look means to wait for a read index and call Restore.Looked.
+	// Look tells the caller to wait for a read index and then call Restore.Looked.
 	Look
 	// End means that the restore has finished. Restore.End returns the result.
 	End
 )
 
-// NewRestore starts a restore. id must be random and non-zero. unanswered is the error to report if
-// the restore times out without any other error.
+// NewRestore starts a restore. The id must be random and non-zero. The unanswered argument is the
+// error to report if the restore times out without any other error.
 func NewRestore(id uint64, now time.Duration, unanswered error) (*Restore, Next) {
 	return &Restore{id: id, failAt: now + restoreTimeout, cause: unanswered}, Read
 }
@@ -85,13 +86,13 @@ func (r *Restore) Read(frame []byte, err error) Next {
 	case err != nil:
 		return r.end(fmt.Errorf("read part %d: %w", r.part, err))
 	default:
-		r.frame = append([]byte{}, frame...) // non-nil even if empty, because nil means the swap
+		r.frame = append([]byte{}, frame...) // non-nil even if empty, because nil marks the end of the backup
 	}
 	r.state = restoreProposes
 	return Wait
 }
 
-// Due returns the action that is due at now.
+// Due returns the action that is due at the given time.
 func (r *Restore) Due(now time.Duration) Next {
 	switch {
 	case r.state == restoreProposes:
@@ -106,7 +107,8 @@ func (r *Restore) Due(now time.Duration) Next {
 	return Wait
 }
 
-// Entry returns the entry to propose: the next part, or the final swap.
+// Entry returns the entry to propose. It either stages the next backup frame or, after the last
+// frame, swaps the staged znodes into the tree.
 func (r *Restore) Entry() znode.Entry {
 	if r.frame == nil {
 		return znode.Entry{Kind: znode.KindSwap, Data: znode.StageID(r.id)}
@@ -114,7 +116,8 @@ func (r *Restore) Entry() znode.Entry {
 	return znode.Entry{Kind: znode.KindStage, Data: znode.StageData(r.id, r.part, r.frame)}
 }
 
-// Proposed accepts the result of proposing Entry. final means that a retry cannot succeed.
+// Proposed is called with the result of proposing r.Entry(). The final argument is true if the
+// error is permanent, so that a retry cannot succeed.
 func (r *Restore) Proposed(now time.Duration, t *znode.Tree, out znode.Outcome, err error, final bool) Next {
 	switch {
 	case r.state != restoreAwaits:
@@ -181,11 +184,11 @@ func (r *Restore) Wake() time.Duration {
 // ID returns the restore's id.
 func (r *Restore) ID() uint64 { return r.id }
 
-// Parts returns the number of parts staged so far.
+// Parts returns the number of backup frames staged so far.
 func (r *Restore) Parts() uint64 { return r.part }
 
-// End returns the result of the restore: the zxid of the swap, or an error. uncertain means that
-// the swap may have been applied despite the error.
+// End returns the result of the restore: the zxid at which the znodes were replaced, or an error.
+// If uncertain is true, the znodes may have been replaced despite the error.
 func (r *Restore) End() (zxid int64, uncertain bool, err error) {
 	swapping := r.frame == nil && r.part > 0
 	return r.zxid, swapping && r.err != nil && !errors.Is(r.err, ErrNoBackup) && !errors.Is(r.err, ErrOvertaken), r.err

@@ -43,8 +43,8 @@ type Want struct {
 	// Index is where the divergence was detected, and Right is the correct digest there. Both are 0
 	// after a restart.
 	Index, Right uint64
-	// Least is the lowest usable snapshot index. The node's own snapshots are no newer than that,
-	// and its in-memory log reaches back to it.
+	// Least is the lowest usable snapshot index. None of the node's own snapshots is newer than
+	// this index, and the node still has the entries after this index in memory.
 	Least uint64
 }
 
@@ -74,30 +74,32 @@ func (t *Trees) Last() (index, digest uint64, ok bool) {
 	return index, digest, ok && t.divergence == nil
 }
 
-// Differs reports whether this node recorded a different digest at index. It returns false if there
-// is no record for that index.
+// Differs reports whether this node's own digest at index differs from the given digest. It returns
+// false if this node has no digest for that index.
 func (t *Trees) Differs(index, digest uint64) bool {
 	own, ok := t.own.at(index)
 	return ok && own != digest
 }
 
-// Said records, on the leader, a digest that a member reported. applied is the leader's applied
-// index.
+// Said runs on the leader, and stores a tree digest that a member has reported. The applied
+// argument is the leader's applied index.
 func (t *Trees) Said(server, index, digest, applied uint64) {
 	if !t.raft.Leads() || t.divergence != nil || !t.raft.Has(server) || !digestDue(index) || index > applied+DigestEvery {
 		return
 	}
 	if own, ok := t.own.at(index); ok {
-		t.poll.record(t.raft.Now, index, t.server, own) // it may predate this node's leadership
+		// Add the leader's own digest, which may have been taken before this node became the
+		// leader.
+		t.poll.record(t.raft.Now, index, t.server, own)
 	}
 	t.poll.record(t.raft.Now, index, server, digest)
 }
 
-// Open reports whether Judge has comparisons to process.
+// Open reports whether there are digest comparisons for the Judge method to process.
 func (t *Trees) Open() bool { return t.poll.open }
 
-// Judge returns the members whose trees have diverged. If this node is among them, the result ends
-// with it, and the next leader finds the rest.
+// Judge returns the members whose trees have diverged. If this node, the leader, is among them, the
+// list is cut off after this node, and the next leader finds the remaining members.
 func (t *Trees) Judge() []Finding {
 	if !t.poll.open || !t.raft.Leads() || t.divergence != nil {
 		return nil
@@ -124,21 +126,22 @@ func (t *Trees) Digest(index uint64) uint64 {
 	return digest
 }
 
-// Distrust marks this node's tree as diverged. noted reports whether that is already recorded on
-// disk.
+// Distrust marks this node's tree as diverged. The noted argument is true if the divergence is
+// already recorded on disk.
 func (t *Trees) Distrust(index, right, applied uint64, noted bool) {
 	t.divergence = &divergence{want: Want{Index: index, Right: right, Least: applied}, noted: noted}
 }
 
-// Noted reports that the divergence is now recorded on disk.
+// Noted is called once the divergence has been recorded on disk.
 func (t *Trees) Noted() {
 	if t.divergence != nil {
 		t.divergence.noted = true
 	}
 }
 
-// Wants returns the snapshot request to send to the leader, if one is due. The request is repeated
-// after pause, because the leader may not have a usable snapshot yet.
+// Wants returns the snapshot request that a diverged node should send to the leader, if a request
+// is due. The request is repeated after the given pause, because the leader may not have a usable
+// snapshot yet.
 func (t *Trees) Wants(pause time.Duration) (w Want, due bool) {
 	d := t.divergence
 	if d == nil || d.came != nil || !t.raft.Follows() || t.raft.Now < d.nextAsk {
@@ -148,30 +151,30 @@ func (t *Trees) Wants(pause time.Duration) (w Want, due bool) {
 	return d.want, true
 }
 
-// Came accepts a snapshot that this node requested.
+// Came is called when a snapshot that this node requested has arrived.
 func (t *Trees) Came(s *Snapshot) {
 	if d := t.divergence; d != nil && s.Meta.Index >= d.want.Least {
 		d.came = s
 	}
 }
 
-// Useless discards a received snapshot that the in-memory log does not continue, so that Wants
-// requests a newer one.
+// Useless discards a received snapshot that is too old to be brought up to date from the in-memory
+// log. The next call to Wants requests a newer snapshot.
 func (t *Trees) Useless(applied uint64) {
 	d := t.divergence
 	d.came, d.want.Least, d.nextAsk = nil, applied, 0
 }
 
-// Installed reports that raft has replaced this node's tree with a snapshot.
+// Installed is called when raft has replaced this node's tree with a snapshot.
 func (t *Trees) Installed(id raftlog.SnapshotID) {
 	if t.own = (digests{}); t.divergence != nil {
 		t.divergence.came, t.divergence.installed = nil, id
 	}
 }
 
-// Heal returns the replacement for the diverged tree, once this node's applied index has reached
-// the snapshot's. If raft has installed a snapshot in the meantime, Heal returns that snapshot's id
-// instead.
+// Heal returns the received snapshot that replaces the diverged tree, once this node's applied
+// index has reached the snapshot's index. If raft has installed another snapshot in the meantime,
+// Heal returns that snapshot's id instead.
 func (t *Trees) Heal(applied uint64) (came *Snapshot, installed raftlog.SnapshotID) {
 	switch d := t.divergence; {
 	case d == nil || !d.noted:
@@ -189,5 +192,5 @@ func (t *Trees) CountsAlone() bool {
 	return t.divergence != nil && t.divergence.noted && t.raft.VotesAlone()
 }
 
-// Trust clears the divergence and all recorded digests.
+// Trust marks this node's tree as no longer diverged, and discards all recorded digests.
 func (t *Trees) Trust() { t.own, t.poll, t.divergence = digests{}, poll{}, nil }

@@ -16,8 +16,8 @@ import (
 // ErrNotEmpty means that the data directory already contains user znodes.
 var ErrNotEmpty = errors.New("the data directory is not empty")
 
-// aloneWait is how long to wait for a standalone node to elect itself, which takes two flushes on a
-// possibly busy disk.
+// aloneWait is how long to wait for a standalone node to elect itself. The election needs two log
+// flushes, which can be slow on a busy disk.
 const aloneWait = time.Minute
 
 // Fill restores a backup into a standalone node that has no user znodes yet. It returns the tree's

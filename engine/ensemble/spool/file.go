@@ -14,7 +14,7 @@ type spooled struct {
 	fs   vfs.FS
 	name string
 	f    vfs.File
-	end  func() // called after the file is dropped; may be nil
+	end  func() // called after the file is deleted; may be nil
 }
 
 // create creates an empty file in the spool directory.
@@ -47,5 +47,5 @@ func (s *spooled) drop() error {
 	return err
 }
 
-// Close drops the file. It implements io.Closer for the file's reader.
+// Close closes and deletes the file. It implements io.Closer for the file's reader.
 func (s *spooled) Close() error { return s.drop() }

@@ -16,11 +16,12 @@ import (
 )
 
 // Room is a subtree of /cairn that is included in backups. Its children hold data that users
-// created through other APIs than ZooKeeper's, such as Kafka ACLs.
+// created through APIs other than ZooKeeper's, such as Kafka ACLs.
 type Room struct {
 	Path string
-	// Users marks the subtree that holds user accounts. Accounts are backed up only on request. A
-	// restore never deletes an account, because it may belong to the user who is restoring.
+	// Users is true for the subtree that holds user accounts. Accounts are backed up only on
+	// request. A restore never deletes an account, because the account may belong to the user who
+	// is restoring.
 	Users bool
 	// Guarded reports whether restores require authentication as an admin. If they do not, a backup
 	// that contains this subtree is rejected, because it could change other users' permissions. If
@@ -28,8 +29,8 @@ type Room struct {
 	Guarded func() bool
 }
 
-// own returns the children of all subtrees in Config.Rooms, including the user accounts only if
-// users is set.
+// own returns the /cairn znodes to include in a backup: the children of the subtrees in
+// Config.Rooms. User accounts are included only if users is true.
 func (s *Spool) own(users bool) (own []carry.Own, err error) {
 	for _, subtree := range s.cfg.Rooms {
 		if subtree.Users && !users {
@@ -58,8 +59,9 @@ func (s *Spool) children(subtree string, err *error) map[string][]byte {
 	return found
 }
 
-// mayPutOwn returns an error if a znode in own is outside Config.Rooms, or in a subtree that is not
-// guarded.
+// mayPutOwn checks that the /cairn znodes from a backup may be restored. It returns an error if a
+// znode is outside the subtrees in Config.Rooms, or if its subtree requires admin authentication
+// and the cluster does not enforce that (Room.Guarded).
 func (s *Spool) mayPutOwn(own []carry.Own) error {
 	for _, o := range own {
 		i := slices.IndexFunc(s.cfg.Rooms, func(r Room) bool { return path.Dir(o.Path) == r.Path && path.Clean(o.Path) == o.Path })
@@ -77,13 +79,14 @@ func (s *Spool) mayPutOwn(own []carry.Own) error {
 const (
 	// ownTries is how many times restoring a subtree is attempted if it is modified concurrently.
 	ownTries = 10
-	// The limits on the operations, and on the bytes of paths and data, in one log entry.
+	// ownOpsMax and ownBytesMax limit one log entry that restores /cairn znodes: the number of
+	// operations, and the bytes of paths and data.
 	ownOpsMax   = 500
 	ownBytesMax = 256 << 10
 )
 
-// putOwn restores each subtree for which the backup has at least one znode. Other subtrees are left
-// unchanged, because deleting all ACLs could open the cluster to every client.
+// putOwn restores each /cairn subtree for which the backup has at least one znode. Other subtrees
+// are left unchanged, because deleting all ACLs could open the cluster to every client.
 func (s *Spool) putOwn(own []carry.Own) error {
 	for _, subtree := range s.cfg.Rooms {
 		want := map[string][]byte{}

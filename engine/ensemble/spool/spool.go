@@ -34,9 +34,9 @@ type Config struct {
 	Dir string
 	// TreeBytesMax limits the size of a restored tree.
 	TreeBytesMax int64
-	// Ensemble returns the current ensemble, and is called for each operation. It is a function
-	// because the spool is opened before the ensemble and closed after it, so that closing the
-	// ensemble ends the operations in progress.
+	// Ensemble returns the current ensemble, and is called for each operation. The field is a
+	// function because the Spool outlives the ensemble: it is opened first and closed last, so that
+	// closing the ensemble ends the operations in progress.
 	Ensemble func() *ensemble.Ensemble
 	// Rooms lists the subtrees of /cairn that backups include in addition to the users' znodes.
 	Rooms []Room
@@ -68,7 +68,8 @@ func (s *Spool) Close() error {
 	return nil
 }
 
-// begin reserves the named operation, of which only one may run at a time. Call end to release it.
+// begin reserves the named operation ("snapshot" or "restore"), or fails if that operation is
+// already running. Call the returned function to release the reservation.
 func (s *Spool) begin(name string) (end func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -165,7 +166,8 @@ func (c *cancelled) Write(p []byte) (int, error) {
 	return c.w.Write(p)
 }
 
-// convert rewrites a spooled tree in another format to a new file, and drops the original.
+// convert writes the backup in a temporary file to a new temporary file in another format, and
+// deletes the original.
 func (s *Spool) convert(from *spooled, name string, write func(io.Writer, *znode.Backup) error) (*spooled, error) {
 	r, err := from.reader()
 	if err != nil {
@@ -225,8 +227,9 @@ func (s *Spool) restore(body io.Reader, file **spooled) (zkadmin.Restored, error
 	return zkadmin.Restored{Zxid: zxid, Nodes: report.Nodes, Ephemerals: report.Ephemerals, Reserved: report.Reserved}, nil
 }
 
-// check validates the whole upload, and replaces *file with the same tree in cairn's backup format.
-// The tree that it builds in memory is discarded, because each node builds its own.
+// check validates the whole upload, and replaces *file with a file that holds the same tree in
+// cairn's backup format. The tree that check builds in memory is discarded, because each node
+// builds its own tree during the restore.
 func (s *Spool) check(file **spooled) (carry.Report, error) {
 	r, err := (*file).reader()
 	if err != nil {
@@ -245,7 +248,7 @@ func (s *Spool) check(file **spooled) (carry.Report, error) {
 	return report, errors.Join(carry.Write(vfs.Appender(to.f), b), from.drop())
 }
 
-// propose restores the backup that frames returns, and waits for the result.
+// propose restores a backup whose frames the given function returns, and waits for the result.
 func (s *Spool) propose(frames func() ([]byte, error)) (zxid int64, err error) {
 	done := make(chan struct{})
 	s.cfg.Ensemble().Restore(frames, func(z int64, failed error) {
