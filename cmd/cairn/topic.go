@@ -262,7 +262,7 @@ func topicDelete() *cobra.Command {
 
 func topicTrim() *cobra.Command {
 	c := &cobra.Command{Use: "trim TOPIC", Short: "Delete the records of one partition before an offset", Args: cobra.ExactArgs(1)}
-	partition := c.Flags().Int32("partition", 0, "partition")
+	partition := c.Flags().Int32("partition", 0, "partition whose records to delete")
 	before := c.Flags().Int64("before", -1, "first offset to keep; -1 deletes all records up to the high watermark")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		adm, err := admin(c)
