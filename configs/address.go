@@ -32,13 +32,13 @@ func (l *AddressList) UnmarshalTOML(value any) error {
 	return nil
 }
 
-// plaintextSchemes are the URL schemes that an address may begin with. Users copy such addresses
-// from browsers, clients and other settings.
+// plaintextSchemes are the URL schemes that are accepted, and stripped, at the start of an address.
+// Users often paste addresses with a scheme from browsers, clients and other settings.
 var plaintextSchemes = []string{"http", "plaintext", "kafka", "zookeeper", "zk", "tcp"}
 
 // Addresses parses a list of addresses leniently. Addresses may be separated by commas, spaces or
-// both, and the list may end in a comma. Each address may have a scheme and a path. If port is not
-// empty, it is the default port.
+// both, and the list may end in a comma. Each address may have a scheme and a path. The port
+// argument, if not empty, is used for addresses that have no port.
 //
 // The path is a ZooKeeper chroot. It may appear once after the last address, as in ZooKeeper's
 // ConnectStringParser, or after each address. The returned chroot is empty or begins with a slash.

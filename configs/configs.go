@@ -47,8 +47,8 @@ type Config struct {
 	Join AddressList `toml:"join"`
 	// LinkListen is the listen address for the other nodes of the cluster.
 	LinkListen string `toml:"link-listen"`
-	// Box is this node's number: its position in Join, starting at 1. 0 selects the entry that has
-	// an address of this machine and the port of LinkListen.
+	// Box is this node's number: its position in the Join list, starting at 1. If Box is 0, the
+	// node looks for the entry that has an address of this machine and the port of LinkListen.
 	Box int `toml:"box"`
 	// Node is an alias of Box.
 	Node int `toml:"node"`
@@ -56,8 +56,9 @@ type Config struct {
 	// secret`. A machine without a cluster then looks for a cluster with that secret, on the LAN
 	// and at the addresses in Join.
 	SecretFile string `toml:"secret-file"`
-	// Expect is the initial number of machines, all with the same join secret, that bootstrap a new
-	// cluster together. 0 means that this machine only joins an existing cluster.
+	// Expect is the number of machines with the same join secret that must be up before they
+	// bootstrap a new cluster. If it is 0, this machine never bootstraps a cluster, and waits to
+	// join an existing cluster.
 	Expect int `toml:"expect"`
 	// LinearizableReads makes each ZooKeeper read see all writes that were acknowledged before it.
 	// Each read then waits for a round trip between the nodes.
@@ -68,9 +69,10 @@ type Config struct {
 	// SkipBusyPorts makes the node start without a client listener whose port is in use by another
 	// program. The node opens the listener once the port is free.
 	SkipBusyPorts bool `toml:"skip-busy-ports"`
-	// HeedSettings enables strict settings on a data directory created by the first release: the
-	// node applies every setting or refuses to start. The first release accepted some settings but
-	// ignored them, and later releases keep ignoring them on such a directory unless this is set.
+	// HeedSettings matters only for a data directory that was created by cairn's first release.
+	// That release accepted some settings but ignored them, and by default later releases keep
+	// ignoring them on such a directory. If HeedSettings is true, the node instead applies every
+	// setting, or refuses to start if it cannot.
 	HeedSettings bool `toml:"heed-settings"`
 	// PublicMetrics serves /metrics without authentication. Otherwise /metrics requires a login
 	// once the cluster has users.
@@ -84,7 +86,7 @@ type Config struct {
 	// memory of the cgroup or the machine.
 	Memory string `toml:"memory"`
 	// Clock is "trusted" if the operator declares the wall clock correct. Time-based retention then
-	// relies on the clock without further evidence.
+	// relies on the clock even if it is not synchronized.
 	Clock string `toml:"clock"`
 	// SlowRequests is the threshold, such as 500ms, above which a request is logged as slow. Empty
 	// disables this logging.
@@ -245,10 +247,10 @@ func (c *Config) Finish() error {
 	return err
 }
 
-// AsksLogin reports whether the listener with the given setting name requires authentication by
-// default. That is the case if Lan exposes it and the node uses a join secret, because such
-// machines are unattended and may be on an untrusted network. A listener with an explicit address
-// is exempt.
+// AsksLogin reports whether a listener, identified by its setting such as "kafka-listen", requires
+// authentication by default. It does if both Lan and SecretFile are set and the listener's address
+// was not set explicitly. Machines configured this way are unattended and may be on an untrusted
+// network.
 func (c *Config) AsksLogin(name string) bool { return c.Lan && c.SecretFile != "" && !c.given[name] }
 
 // JoinMax is the maximum number of nodes of a cluster.
@@ -277,8 +279,8 @@ func (c *Config) checkJoin() error {
 	return c.checkJoined()
 }
 
-// checkSecret is checkJoin for a node that uses a join secret. Join then only lists addresses at
-// which to look for the cluster.
+// checkSecret validates the cluster settings of a node that uses a join secret. For such a node,
+// the Join list holds only the addresses at which to look for the cluster.
 func (c *Config) checkSecret() error {
 	switch {
 	case c.ZooCfg != "":

@@ -1,9 +1,9 @@
 package configs
 
-// Unkept is an ignored setting: it is set, but has no effect, in whole or in part.
+// Unkept describes a setting that the user has configured but that is ignored, in whole or in part.
 type Unkept struct{ Name, Why string }
 
-// findIgnored records the settings that have no effect because of other settings.
+// findIgnored adds to c.Unkept each setting that has no effect because of another setting.
 func (c *Config) findIgnored() {
 	const (
 		fileSays  = "the zoo.cfg file determines the protocols and listen addresses"

@@ -11,8 +11,8 @@ import (
 	"cairn/engine/broker/settings"
 )
 
-// KafkaStartup returns the broker's startup settings. The caller fills in the node id and the
-// strict mode.
+// KafkaStartup returns the broker's startup settings. The caller must still set the node ID, and
+// whether unsupported settings are rejected (Strict).
 func (c *Config) KafkaStartup() (settings.Startup, error) {
 	values, err := c.KafkaSettings()
 	s := settings.Startup{Listen: c.KafkaListen, ListenChosen: c.Given("kafka-listen"), Secure: c.AsksLogin("kafka-listen"), Settings: values}
@@ -28,8 +28,8 @@ func (c *Config) KafkaStartup() (settings.Startup, error) {
 	return s, err
 }
 
-// DistinctPorts returns an error if two listeners of a node have conflicting addresses. listeners
-// maps setting names to host:port; empty addresses are ignored.
+// DistinctPorts returns an error if two listeners of a node have conflicting addresses. Its
+// argument maps setting names to host:port addresses. Empty addresses are ignored.
 func DistinctPorts(listeners map[string]string) error {
 	names := slices.Sorted(maps.Keys(listeners))
 	for i, a := range names {

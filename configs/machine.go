@@ -20,8 +20,8 @@ type applianceSettings struct {
 	Network settings.Network `toml:"network"`
 }
 
-// unsupportedOnAppliance maps the settings that the cairn image does not allow to advice for the
-// user.
+// unsupportedOnAppliance lists the settings that are not allowed on a machine that runs the cairn
+// image. Each value is the advice to show the user.
 var unsupportedOnAppliance = map[string]string{
 	"data":        "the cairn image always stores its data on the machine's own disk: remove this setting",
 	"secret-file": "the cairn image has no such file: set the join secret directly, as secret = \"…\"",
@@ -35,7 +35,8 @@ func ForMachine(file []byte) (s settings.Settings, err error) {
 	return forMachine(file, func(*Config) error { return nil })
 }
 
-// ForMachineWith returns a function like ForMachine that also calls check on the node's settings.
+// ForMachineWith returns a parser that works like ForMachine, and also passes the node's settings
+// to the given check function for further validation.
 func ForMachineWith(check func(*Config) error) func(file []byte) (settings.Settings, error) {
 	return func(file []byte) (settings.Settings, error) { return forMachine(file, check) }
 }
@@ -48,7 +49,7 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 	var own applianceSettings
 	meta, err := toml.Decode(text, &own)
 	if wrong, ok := errors.AsType[toml.ParseError](err); ok && (strings.EqualFold(wrong.LastKey, "secret") || strings.EqualFold(wrong.LastKey, "admin.password")) {
-		// the parser's own error would leak part of the value
+		// Do not return the parser's error, because it would reveal part of the secret or password.
 		return s, fmt.Errorf("line %d: write %s in quotes", wrong.Position.Line, wrong.LastKey)
 	}
 	if err != nil {
@@ -115,8 +116,9 @@ func checkNode(s *settings.Settings, check func(*Config) error) error {
 	return check(&c)
 }
 
-// checkStart validates [kafka] and the ports as a start would. It always uses strict mode, because
-// the data directory of a cairn image was never created by the first release.
+// checkStart validates the [kafka] table and the listen ports in the same way as a starting node.
+// It always rejects unsupported settings. They are tolerated only on data directories from cairn's
+// first release, and a machine with the cairn image never has such a directory.
 func (c *Config) checkStart() error {
 	listeners := map[string]string{"http-listen": c.HTTPListen}
 	if c.HasRole(RoleZooKeeper) {

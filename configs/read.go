@@ -59,7 +59,7 @@ func (c *Config) read(text string) error {
 	// The decoder matches keys case-insensitively, but reports them as written.
 	for _, key := range meta.Undecoded() {
 		if strings.EqualFold(key[0], "kafka") {
-			continue // the broker's registry of settings validates these names
+			continue // keys in [kafka] are validated later, by the broker
 		}
 		return unknown("setting", key.String(), Names())
 	}
@@ -121,15 +121,15 @@ func lineOfBadText(text []byte) int {
 // name is cairn or begins with cairn- (kubelet's envvars.FromServices).
 var kubernetesMade = regexp.MustCompile(`^CAIRN_(.+_)?(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_.+)?)$`)
 
-// notSettings are the CAIRN_* variables that are not node settings, spelled like setting names.
-// They are skipped so that a node can start in a shell that has them set.
+// notSettings lists the CAIRN_* variables that are not node settings, in lower case and without the
+// prefix. ReadEnvironment skips them, so that a node can start in a shell that has them set.
 var notSettings = []string{
 	"config",
-	"auth", "bootstrap", "ca", "cert", "http", "password-file", "servers", "user", // the client commands
-	"binary", "cache", "debian-mirror", "gpg-key", "minisign-key", "minisign-password", // the build and test scripts
+	"auth", "bootstrap", "ca", "cert", "http", "password-file", "servers", "user", // used by client commands
+	"binary", "cache", "debian-mirror", "gpg-key", "minisign-key", "minisign-password", // used by build and test scripts
 }
 
-// ReadEnvironment applies the CAIRN_* variables. environ has the format of os.Environ.
+// ReadEnvironment applies the CAIRN_* variables. Its argument has the format of os.Environ.
 func (c *Config) ReadEnvironment(environ []string) error {
 	for _, entry := range environ {
 		key, value, _ := strings.Cut(entry, "=")

@@ -17,7 +17,8 @@ type board struct {
 	boot    bootFiles // nil if the board has no disk image and boots only with qemu's -kernel
 }
 
-// bootFiles returns the files of the boot partition, with the system installed in slot A.
+// bootFiles returns the files of the boot partition, with the system installed in the first of the
+// two A/B update slots.
 type bootFiles func(b board, packages string, s *system, version, cmdline string) ([]fat.File, error)
 
 // boards lists the supported boards. About their kernel command lines:

@@ -71,8 +71,8 @@ func signUpdate(out io.Writer, path, update string, names []string) error {
 	return nil
 }
 
-// ofVersion returns the files of slot A, which holds an image's system, under slot-independent
-// names.
+// ofVersion returns the files to put into an update: the system files in the image's boot slot A,
+// renamed so that they can be installed into either A/B slot.
 func ofVersion(l disk.Layout) (files []bundle.Source) {
 	for _, f := range l.Boot {
 		name, raspberry := strings.CutPrefix(f.Name, slot.Tryboot{}.Place(slot.A))

@@ -13,8 +13,9 @@ import (
 // unifiedName is the path of the unified kernel image in slot A on an EFI machine.
 const unifiedName = "EFI/Linux/cairn-a.efi"
 
-// efi returns the bootFiles function for an EFI machine. suffix is the architecture suffix of EFI
-// file names, such as x64. The whole system is a single unified kernel image.
+// efi returns the function that builds the boot partition's files for an EFI machine. Its argument
+// is the architecture suffix of EFI file names, such as x64. The whole system is a single unified
+// kernel image.
 func efi(suffix string) bootFiles {
 	return func(b board, packages string, s *system, version, cmdline string) ([]fat.File, error) {
 		stub, loader, err := bootPrograms(b, packages, suffix)

@@ -25,7 +25,7 @@ type flasher struct {
 	out    io.Writer
 	config string // path of the configuration file
 	yes    bool
-	erase  string // confirms a disk for which --yes is not enough
+	erase  string // value of --erase, which confirms writing to an internal or very large disk
 	keep   bool   // keep the data partition
 }
 
@@ -191,8 +191,8 @@ func (f *flasher) target(device string, size int64) (flash.Disk, error) {
 	return d, d.Refusal(size)
 }
 
-// confirm asks the user for confirmation. For a disk that may be the wrong one, the user must type
-// its full description.
+// confirm asks the user to confirm the write. For an internal or very large disk, which may have
+// been chosen by mistake, the user must type the disk's path, size and model.
 func (f *flasher) confirm(d flash.Disk) error {
 	doubt := d.Doubt()
 	if doubt == "" && f.yes || doubt != "" && f.erase == d.String() {

@@ -1,8 +1,7 @@
 // Command cairn-image builds and flashes bootable disk images that run only cairn.
 //
-// It is a separate module because it also runs on Windows and macOS, where the card reader often is
-// and where cairn itself does not run. Each subcommand has its own file, and this file assembles
-// them.
+// It is a separate module because, unlike cairn, it also runs on Windows and macOS, from which
+// users often flash their SD cards. Each subcommand has its own file, and this file assembles them.
 package main
 
 import (

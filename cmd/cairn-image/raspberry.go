@@ -46,11 +46,13 @@ enable_uart=1
 gpu_mem=32
 `
 
-// raspberryFirmware lists the firmware files that a Raspberry Pi boots from. A Pi 3 uses the first
-// three. A Pi 4 has the equivalent of the first in its EEPROM, and uses the last two.
+// raspberryFirmware lists the firmware files that a Raspberry Pi boots from. A Pi 3 uses
+// bootcode.bin, start.elf and fixup.dat. A Pi 4 has its boot code in EEPROM, and uses start4.elf
+// and fixup4.dat.
 var raspberryFirmware = []string{"bootcode.bin", "start.elf", "fixup.dat", "start4.elf", "fixup4.dat"}
 
-// raspberryTrees maps Linux's names of device trees to Raspberry Pi's names.
+// raspberryTrees maps the file names that Linux uses for device trees to the names that the
+// Raspberry Pi firmware uses.
 var raspberryTrees = map[string]string{
 	"bcm2837-rpi-3-b.dtb":      "bcm2710-rpi-3-b.dtb",
 	"bcm2837-rpi-3-b-plus.dtb": "bcm2710-rpi-3-b-plus.dtb", // also for the 3 A+

@@ -24,8 +24,9 @@ type system struct {
 	trees   map[string][]byte // Raspberry Pi device trees, by file name
 }
 
-// assemble builds the system from the kernel package in the directory packages, the cairn binary as
-// /init, and the additional files in more.
+// assemble builds the kernel and the initramfs. The kernel comes from the Debian package in the
+// given directory. The initramfs holds the kernel modules, the cairn binary as /init, and any
+// additional files that the caller passes.
 func assemble(b board, packages string, cairn []byte, more []initramfs.File) (*system, error) {
 	if err := checkProgram(b, cairn); err != nil {
 		return nil, err
@@ -87,8 +88,8 @@ func checkProgram(b board, program []byte) error {
 	return nil
 }
 
-// readPackage reads the wanted files from the board's package whose file name begins with start.
-// Exactly one package must match.
+// readPackage finds the board's Debian package whose file name has the given prefix, and returns
+// the files in it for which the want function is true. Exactly one package must match.
 func readPackage(packages string, b board, start string, want func(string) bool) (map[string][]byte, error) {
 	pattern := filepath.Join(packages, b.arch, start+"*.deb")
 	found, err := filepath.Glob(pattern)

@@ -38,8 +38,8 @@ func addACLResourceFlags(c *cobra.Command) aclResourceFlags {
 		topics:       c.Flags().StringArray("topic", nil, "topic name (repeatable); readings* matches every topic with the prefix readings, and * matches all topics"),
 		groups:       c.Flags().StringArray("group", nil, "consumer group name (repeatable); a trailing * matches a prefix"),
 		transactions: c.Flags().StringArray("transactional-id", nil, "transactional id of a producer (repeatable); a trailing * matches a prefix"),
-		cluster:      c.Flags().Bool("cluster", false, "the cluster resource"),
-		host:         c.Flags().String("host", "", "IP address of the client (default: any address)"),
+		cluster:      c.Flags().Bool("cluster", false, "apply to the cluster resource, which covers cluster-wide operations"),
+		host:         c.Flags().String("host", "", "client IP address that the ACL applies to (default: any address)"),
 	}
 }
 
@@ -47,8 +47,8 @@ func (o aclResourceFlags) named() bool {
 	return len(*o.topics)+len(*o.groups)+len(*o.transactions) > 0 || *o.cluster
 }
 
-// each calls f with an ACL builder for each resource that the flags name. It is a usage error if
-// they name none.
+// each calls f with an ACL builder for each resource that the flags select. It returns a usage
+// error if the flags select no resource.
 func (o aclResourceFlags) each(f func(*kadm.ACLBuilder) error) error {
 	if !o.named() {
 		return usage("no resource specified: use --topic, --group, --transactional-id or --cluster")
@@ -146,8 +146,8 @@ func aclAdd(verb, short string) *cobra.Command {
 func aclRemove() *cobra.Command {
 	c := &cobra.Command{
 		Use: "remove USER [OPERATION…]", Short: "Remove a user's allow and deny ACLs", Args: cobra.MinimumNArgs(1),
-		Long: "Remove the user's ACLs that match the given operations and resources. Without operations, ACLs\n" +
-			"for any operation match. Without a resource flag, ACLs on any resource match.",
+		Long: "Remove the user's ACLs that match the given operations and resources. If you give no operation,\n" +
+			"all operations match. If you give no resource flag, all resources match.",
 		Example: "  cairn acl remove sensor-7 write --topic readings\n  cairn acl remove sensor-7",
 	}
 	on := addACLResourceFlags(c)

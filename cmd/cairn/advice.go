@@ -17,7 +17,8 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// advice returns a remedy for an error whose own text has none, or "" if no remedy is known.
+// advice returns a suggested remedy to print after an error whose message does not include a
+// remedy. It returns "" if no remedy is known.
 func advice(err error) string {
 	is := func(kinds ...error) bool {
 		return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
@@ -39,7 +40,7 @@ func advice(err error) string {
 		return "ACLs are disabled. Set authorizer.class.name = \"org.apache.kafka.metadata.authorizer.StandardAuthorizer\" in the [kafka] table on every node first."
 	case is(zk.ErrNoAuth):
 		return "Use --user to log in as an authorized user. Access depends on the znode's ACL, and under /cairn on the user's role."
-	// the client library's text for this error code
+	// The client library has no error value for this code, so match its message.
 	case strings.HasSuffix(err.Error(), fmt.Sprint("unknown error: ", int(jute.SessionClosedRequireSASLAuth))):
 		return "This ZooKeeper listener requires a login: use --user with a user created by `cairn user create NAME --zookeeper`."
 	}

@@ -19,7 +19,7 @@ const (
 	announceInterval = 5 * time.Second
 	// browseTime is the duration of one search of the LAN. Browse sends three queries in that time.
 	browseTime = 4 * time.Second
-	// triedMax is the maximum number of addresses tried per machine.
+	// triedMax is the maximum number of a discovered machine's addresses that are dialed.
 	triedMax = 4
 )
 
@@ -55,9 +55,10 @@ func (p *announcement) end() {
 	*p = announcement{}
 }
 
-// findMachines searches the LAN once for machines with the join secret s, and calls found with each
-// host:port. waits is true if the machine does not belong to a cluster yet. An announcement made by
-// Avahi carries neither the secret's mark nor the membership, and is always reported.
+// findMachines searches the LAN once for machines that have the join secret s, and calls found with
+// each host:port. The callback's waits argument is true if the machine does not belong to a cluster
+// yet. Announcements made by Avahi do not say which secret or cluster a machine has, so those
+// machines are always reported.
 func findMachines(ctx context.Context, site *discovery.Network, s identity.Secret, found func(address string, waits bool)) error {
 	ctx, cancel := context.WithTimeout(ctx, browseTime)
 	defer cancel()
@@ -76,7 +77,7 @@ func findMachines(ctx context.Context, site *discovery.Network, s identity.Secre
 func findNodes(ctx context.Context, site *discovery.Network, found func(cluster string, node uint64, address string)) {
 	ctx, cancel := context.WithTimeout(ctx, browseTime)
 	defer cancel()
-	// without multicast, only the known addresses are used
+	// Ignore the error: if multicast is unavailable, the node uses the addresses it already knows.
 	_ = site.Browse(ctx, node.ServiceNode, func(m discovery.Service) {
 		text := m.Text[node.TextNode]
 		id, err := strconv.ParseUint(text, 10, 32)

@@ -33,7 +33,7 @@ func backupCommand() *cobra.Command {
 	}
 	addBackupFlags(c)
 	to := c.Flags().String("to", "", "file to write; an existing file is replaced once the backup is complete")
-	zookeeper := c.Flags().String("to-zookeeper", "", "write to this ZooKeeper dataDir, which must not contain snapshots or logs")
+	zookeeper := c.Flags().String("to-zookeeper", "", "write the backup in ZooKeeper's format to this dataDir, which must not contain snapshots or logs")
 	users := c.Flags().Bool("users", false, "with --to: include the users, so that their passwords work after a restore")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if (*to == "") == (*zookeeper == "") {
@@ -43,7 +43,7 @@ func backupCommand() *cobra.Command {
 		case *users && *to == "":
 			return usage("--users requires --to: ZooKeeper's data format cannot store users")
 		case *users:
-			syscall.Umask(0o077) // only the owner may read the file
+			syscall.Umask(0o077) // make the backup, which has password hashes, readable only by its owner
 			return backup(c, zkadmin.FormatCairnUsers, func(int64) string { return *to })
 		case *to != "":
 			return backup(c, zkadmin.FormatCairn, func(int64) string { return *to })
@@ -111,8 +111,8 @@ func refused(status int, reason string) error {
 	return errors.New(reason)
 }
 
-// backup downloads a snapshot in the given format. name returns the file name for the snapshot's
-// zxid.
+// backup downloads a snapshot in the given format and writes it to a file. The name function
+// returns the file's name, given the snapshot's zxid.
 func backup(c *cobra.Command, format string, name func(zxid int64) string) error {
 	resp, err := commandRequest(c, http.MethodGet, "snapshot", url.Values{"format": {format}}, nil)
 	if err != nil {

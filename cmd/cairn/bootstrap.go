@@ -38,8 +38,8 @@ func secretIn(file string) (*identity.Secret, error) {
 // cairn image.
 var secretLine = regexp.MustCompile(`(?mi)^\s*"?secret"?\s*=(.*)$`)
 
-// parseSecret parses the secret setting of a cairn.toml, or else the first line that is neither
-// blank nor a comment.
+// parseSecret extracts the join secret from text. If text is a cairn.toml, it uses the "secret"
+// key. Otherwise it uses the first line that is neither blank nor a comment.
 func parseSecret(text string) (identity.Secret, error) {
 	if is := secretLine.FindStringSubmatch(text); is != nil {
 		text, _, _ = strings.Cut(is[1], "#")
@@ -64,7 +64,7 @@ func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 	go func() {
 		select {
 		case <-l.restarts:
-			end(errUpgrade) // without a cluster, there is no restart lock to wait for
+			end(errUpgrade) // restart at once: the node has no cluster, so it need not wait for its turn
 		case <-ctx.Done():
 		}
 	}()
@@ -76,7 +76,7 @@ func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 		Secret: *nodeConfig.Secret, Expect: l.cfg.Expect, Own: l.ownAddress, Listen: l.cfg.LinkListen,
 		Waits: func(name string, waits func() string) {
 			if _, text, err := net.SplitHostPort(l.cfg.LinkListen); err == nil && !onLoopback(l.cfg.LinkListen) {
-				port, _ := strconv.Atoi(text) // validated with the settings
+				port, _ := strconv.Atoi(text) // the port was validated when the settings were read
 				l.announcement.set(l.site, l.log, name, node.Waiting(name, port, *nodeConfig.Secret))
 			}
 			go l.reportWaiting(ctx, waits)

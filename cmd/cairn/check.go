@@ -65,8 +65,9 @@ func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 	return checked, configs.DistinctPorts(checked.Listeners)
 }
 
-// machineFiles validates the key stores that the settings of a machine with the cairn image refer
-// to. cairn-image cannot check them, because the files exist only on the machine.
+// machineFiles validates the key store files that are named in the settings. It runs on machines
+// that boot the cairn image. The cairn-image tool cannot do this check, because the files exist
+// only on the machine.
 func machineFiles(cfg *configs.Config) error {
 	if !cfg.HasRole(configs.RoleKafka) || cfg.KafkaListen == "" {
 		return nil

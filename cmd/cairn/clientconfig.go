@@ -19,7 +19,7 @@ import (
 func clientConfigCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "client-config --user NAME --for CLIENT", Short: "Print connection and login settings for a Kafka or ZooKeeper client", Args: cobra.NoArgs,
-		Long: "Print ready-to-use settings for a client library. They are for the most secure listener, unless\n" +
+		Long: "Print ready-to-use settings for a client library. They use the most secure listener, unless\n" +
 			"--listener selects another. The password is not included: configuration files contain the\n" +
 			"placeholder PASSWORD, and code reads the environment variable KAFKA_PASSWORD or\n" +
 			"ZOOKEEPER_PASSWORD.",
@@ -133,7 +133,7 @@ func (k kafkaSettings) mechanism() string {
 func (k kafkaSettings) key() string { return keyFile(k.user) }
 
 // remarks returns comment lines that describe the listener and the files that the settings need.
-// comment is the language's comment marker.
+// The comment argument is the output language's comment marker, such as "#".
 func (k kafkaSettings) remarks(comment string) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, comment+" "+format+"\n", args...) }

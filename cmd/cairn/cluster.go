@@ -84,8 +84,8 @@ func clusterStatus() *cobra.Command {
 	}
 }
 
-// clusterState is the state of the ensemble, plus the nodes' conditions and the rebalancing status
-// if they are available.
+// clusterState is what `cairn cluster status` prints: the state of the ensemble and, if available,
+// each node's clock, disk and partition counts and the rebalancing status.
 type clusterState struct {
 	ensemble.Cluster
 	Nodes     []node.Condition            `json:"nodes,omitempty"`
@@ -108,7 +108,8 @@ func printCluster(out printer, got clusterState) error {
 	if got.Leader != 0 {
 		line := fmt.Sprintf("server %d leads; %d of %s alive; zxid 0x%x, term %d, rules %d", got.Leader, alive, count(voters, "voter"), got.Zxid, got.Term, got.Rules)
 		if len(got.Ensemble) > node.ClusterDigits {
-			line += "; cluster " + got.Ensemble[:node.ClusterDigits] // the prefix that is announced on the LAN
+			// the same prefix of the cluster ID as in mDNS announcements
+			line += "; cluster " + got.Ensemble[:node.ClusterDigits]
 		}
 		out.line(line)
 	}
@@ -129,8 +130,9 @@ func printCluster(out printer, got clusterState) error {
 	return printActs(out, got)
 }
 
-// reachedAt returns the address at which a listener can be reached. If listens has a wildcard host,
-// it substitutes the host of peer, the node's address for other nodes.
+// reachedAt returns the address at which clients can reach a listener that is bound to the address
+// listens. A wildcard host is replaced with the host of peer, which is the address that other nodes
+// use for the same node.
 func reachedAt(listens, peer string) string {
 	host, port, err := net.SplitHostPort(listens)
 	if ip := net.ParseIP(host); err != nil || host != "" && (ip == nil || !ip.IsUnspecified()) {
@@ -201,7 +203,7 @@ func clusterMembers() *cobra.Command {
 
 func printMembers(out printer, got ensemble.Cluster) error {
 	if len(got.Members) == 0 {
-		return nil // the cluster is not bootstrapped yet; its Trouble field explains that
+		return nil // the cluster is not bootstrapped yet, and got.Trouble says why
 	}
 	var rows [][]any
 	for _, m := range got.Members {
@@ -219,7 +221,7 @@ func printMembers(out printer, got ensemble.Cluster) error {
 
 func clusterAdd() *cobra.Command {
 	return &cobra.Command{
-		Use: "add SERVER-LINE…", Short: "Add nodes, each given as server.N=host:port:port[:role][;client port]; start them first", Args: cobra.MinimumNArgs(1),
+		Use: "add SERVER-LINE…", Short: "Add running nodes to the ensemble, each given as server.N=host:port:port[:role][;client port]", Args: cobra.MinimumNArgs(1),
 		Example: "  cairn cluster add 'server.4=box4:2888:3888:observer;2181'",
 		RunE: func(c *cobra.Command, args []string) error {
 			return clusterPost(c, "/reconfig", node.Reconfig{Joining: strings.Join(args, ","), Version: -1})
@@ -227,8 +229,8 @@ func clusterAdd() *cobra.Command {
 	}
 }
 
-// lineOf returns a server's configuration line with the given role. A standalone node has no such
-// line.
+// lineOf returns the server.N configuration line of a server, with its role changed to the given
+// role. It fails on a standalone node, which has no such line.
 func lineOf(c ensemble.Cluster, server, role string) (string, error) {
 	if len(c.Members) == 1 && c.Members[0].Line == "" {
 		return "", ensemble.ErrAlone
@@ -312,7 +314,7 @@ To proceed, add --i-know-that-data-may-be-lost.`
 
 func clusterRecover() *cobra.Command {
 	c := &cobra.Command{
-		Use: "recover", Short: "Recover from the permanent loss of most voters, using one stopped node's disk (last resort)", Args: cobra.NoArgs,
+		Use: "recover", Short: "Rebuild the cluster from one stopped node after the quorum is permanently lost (last resort)", Args: cobra.NoArgs,
 		Long:    recoverWarning,
 		Example: "  cairn cluster recover --data /var/lib/cairn --i-know-that-data-may-be-lost",
 	}
@@ -327,8 +329,9 @@ func clusterRecover() *cobra.Command {
 	return c
 }
 
-// recoverNode makes a stopped node the only voter of its ensemble and prints the result. next is a
-// format string for the next steps, with %v for the list of other servers.
+// recoverNode makes a stopped node the only voter of its ensemble and prints the result. The next
+// argument is a format string that tells the user what to do afterwards, with %v for the list of
+// other servers.
 func recoverNode(out printer, data, next string) error {
 	got, err := node.Recover(stoppedNode(data))
 	if err != nil {
@@ -357,8 +360,8 @@ func clusterCA() *cobra.Command {
 		Use: "ca", Short: "Print the CA certificate that TLS clients use to verify the nodes", Args: cobra.NoArgs,
 		Example: "  cairn cluster ca > ca.pem\n  cairn cluster ca --secret-file cairn.toml > ca.pem",
 	}
-	secret := c.Flags().String("secret-file", "", "file with the join secret, used to authenticate the certificate when it is fetched from another machine")
-	node := c.Flags().String("node", "", "with --secret-file: host:port of a node's cluster listener (default: discover a node on the LAN)")
+	secret := c.Flags().String("secret-file", "", "file with the join secret; needed to fetch the certificate securely from another machine")
+	node := c.Flags().String("node", "", "with --secret-file: host:port on which a node listens for other nodes (default: discover a node on the LAN)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		text, err := authorityOf(c, *secret, *node)
 		if err == nil {

@@ -26,9 +26,9 @@ func clusterUpdate() *cobra.Command {
 		Use: "update UPDATE…", Short: "Perform a rolling upgrade of machines that run the cairn image", Args: cobra.MinimumNArgs(1),
 		Long: "Perform a rolling upgrade of a cluster whose machines run the cairn image. Specify one update\n" +
 			"file for each board type in the cluster.\n\n" +
-			"Each machine is updated when the cluster can tolerate its restart, and must then stay healthy\n" +
+			"Each machine is updated when the cluster can keep working without it, and must then stay healthy\n" +
 			"for two minutes. The command stops if a machine rolls back to its previous version. It is safe\n" +
-			"to run it again at any time.",
+			"to run the command again at any time.",
 		Example: "  cairn cluster update cairn-amd64.update cairn-pi.update --http press-3.lan:9600 --user anna --ca ca.pem",
 		RunE: func(c *cobra.Command, args []string) error {
 			at, err := consoleOf(c)
@@ -59,8 +59,8 @@ type updater struct {
 	version string
 	files   map[string]string // update file by board type
 
-	asked    *consoleClient           // the node that the user specified
-	consoles map[int32]*consoleClient // all nodes found so far, by node number
+	asked    *consoleClient           // client for the node that the user specified with --http
+	consoles map[int32]*consoleClient // clients for all nodes found so far, by node number
 	boards   map[int32]string
 	given    map[int32]bool // nodes to which this run has sent the update
 }
@@ -112,7 +112,8 @@ func (u *updater) run(ctx context.Context) error {
 				return err
 			}
 			step = r.Next(nodes)
-		case r.Updating && r.Since < rollout.BackMax: // the restarting node may be the only node
+		// the node that is restarting may be the cluster's only node
+		case r.Updating && r.Since < rollout.BackMax:
 			step = rollout.Step{Action: rollout.Wait, Why: "no node is responding"}
 		case errors.Is(err, errNoLeader) && time.Since(led) < electionMax:
 			step = rollout.Step{Action: rollout.Wait, Why: err.Error()}

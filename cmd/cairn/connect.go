@@ -44,9 +44,9 @@ func addHTTP(c *cobra.Command) {
 	addLogin(c)
 }
 
-// servers is the value of a flag that lists servers, in any form that configs.Addresses accepts.
-// Its normalized text is a comma-separated list of host:port, followed by the chroot if the flag
-// allows one.
+// servers is the value of a flag that lists server addresses, in any form that configs.Addresses
+// accepts. It stores them as a comma-separated list of host:port, followed by the ZooKeeper chroot
+// if the flag allows a chroot.
 type servers struct {
 	text   string
 	port   string // default port
@@ -58,7 +58,7 @@ type servers struct {
 func newServers(variable, port string, chroot bool) *servers {
 	s := &servers{text: "127.0.0.1:" + port, port: port, chroot: chroot}
 	if text := os.Getenv(variable); text != "" && s.Set(text) != nil {
-		s.text = text // invalid; reported only if the command uses the flag
+		s.text = text // keep the invalid value; it is reported only if the command uses the flag
 	}
 	return s
 }

@@ -25,10 +25,10 @@ func consumeCommand() *cobra.Command {
 		Example: "  cairn consume sensors --from start --max 10\n  cairn consume logs --group shipper",
 	}
 	addBootstrap(c)
-	from := c.Flags().String("from", "end", "where to begin if there is no committed offset: start or end")
+	from := c.Flags().String("from", "end", "where to begin reading a partition that has no committed offset: start or end")
 	group := c.Flags().String("group", "", "consume as a member of this consumer group, and commit the offsets of printed records")
 	most := c.Flags().Int("max", 0, "stop after this many records")
-	idle := c.Flags().Duration("idle", 0, "stop after no record has arrived for this long, such as 5s; the timer runs only while all partitions are readable")
+	idle := c.Flags().Duration("idle", 0, "stop if no record arrives for this long, such as 5s; time during which a partition is unavailable does not count")
 	keys := c.Flags().Bool("keys", false, "print the key and a tab before each value")
 	committed := c.Flags().Bool("committed", false, "use read_committed isolation: skip aborted transactions and wait for open ones")
 	c.RunE = func(c *cobra.Command, topics []string) error {
@@ -159,7 +159,7 @@ func (r *consumer) all(ctx context.Context) error {
 			return err
 		}
 		if err := w.Flush(); err != nil {
-			return err // the reader of the output is gone
+			return err // the program that reads the output has exited
 		}
 		if r.commit {
 			if err := r.commitPrinted(ctx); err != nil {

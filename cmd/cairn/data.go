@@ -167,7 +167,8 @@ func (s *installation) take(dir string) error {
 	if err != nil {
 		return fmt.Errorf("the service failed to start with the imported data; the original is still in %s, and the service's previous data is in %s: %w", from, aside, err)
 	}
-	taken := from + ".taken-" + stamp // renamed, so that no second node is started with it by mistake
+	// rename the source, so that nobody starts a second node on it by mistake
+	taken := from + ".taken-" + stamp
 	if err := os.Rename(from, taken); err != nil {
 		return fmt.Errorf("the data was imported, but %s could not be renamed; do not start a node with it again: %w", from, err)
 	}

@@ -61,7 +61,7 @@ func doctorCommand() *cobra.Command {
 // answerBytesMax is the maximum size of an HTTP response body that is read into memory.
 const answerBytesMax = 4 << 20
 
-// examine fetches a node's findings.
+// examine fetches the results of a node's health checks from its /doctor endpoint.
 func examine(ctx context.Context, at *consoleClient) []doctor.Finding {
 	ctx, cancel := context.WithTimeout(ctx, 2*dialTime)
 	defer cancel()

@@ -9,21 +9,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// fetchTracker is a client hook that tracks whether the leader of every assigned partition responds
-// to fetches. Only then does the absence of records mean that the consumer is idle.
+// fetchTracker is a Kafka client hook that tracks whether the leader of every assigned partition is
+// responding to fetches. A consumer that receives no records counts as idle only while all of these
+// leaders respond.
 type fetchTracker struct {
 	mu                sync.Mutex // protects the fields below; nothing is called while it is held
 	assigned          bool       // an assignment was received, even an empty one
 	partitionsByTopic map[string][]int32
-	at                time.Time                // when the assignment last changed
-	responses         map[int32]*responseTimes // fetch responses since that change, by node
+	at                time.Time // when the assignment last changed
+	// by node, the fetch responses received since the assignment last changed
+	responses map[int32]*responseTimes
 }
 
 // responseTimes are the times of a node's first and latest fetch response.
 type responseTimes struct{ first, last time.Time }
 
-// assign adds partitions to the assignment. kgo.OnPartitionsAssigned also calls it with an empty
-// set.
+// assign adds partitions to the assignment. The Kafka client also calls it when no partitions were
+// added.
 func (r *fetchTracker) assign(_ context.Context, _ *kgo.Client, added map[string][]int32) {
 	r.change(func() {
 		r.assigned = true
@@ -33,7 +35,8 @@ func (r *fetchTracker) assign(_ context.Context, _ *kgo.Client, added map[string
 	})
 }
 
-// revoke removes partitions from the assignment. A call of assign follows.
+// revoke removes partitions from the assignment. The Kafka client calls assign afterwards, when the
+// rebalance has completed.
 func (r *fetchTracker) revoke(_ context.Context, _ *kgo.Client, lost map[string][]int32) {
 	r.change(func() {
 		r.assigned = false
@@ -75,8 +78,9 @@ func (r *fetchTracker) OnBrokerRead(node kgo.BrokerMetadata, key int16, _ int, _
 	}
 }
 
-// since returns the time since which all assigned partitions have been readable. all is false if
-// there is no assignment yet, or if a partition's leader has not responded within window.
+// since returns the time at which all assigned partitions became readable. Its second result is
+// false if there is no assignment yet, or if some partition's leader has not responded within the
+// given window.
 func (r *fetchTracker) since(leader func(topic string, partition int32) int32, now time.Time, window time.Duration) (at time.Time, all bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

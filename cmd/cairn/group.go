@@ -100,8 +100,8 @@ func groupReset() *cobra.Command {
 		Example: "  cairn group reset readers --topic sensors --to start",
 	}
 	topic := c.Flags().String("topic", "", "topic whose offsets to reset")
-	to := c.Flags().String("to", "", "reset to the start or to the end of each partition: start or end")
-	offset := c.Flags().Int64("offset", -1, "reset every partition to this offset, or to its nearest valid offset")
+	to := c.Flags().String("to", "", "position in each partition to reset the offset to: start or end")
+	offset := c.Flags().Int64("offset", -1, "reset every partition to this offset; an offset out of range is moved to the partition's start or end")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if c.Flags().Changed("offset") && *offset < 0 {
 			return usage("--offset %d, want 0 or more", *offset)

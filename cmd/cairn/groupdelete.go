@@ -19,7 +19,7 @@ func groupDelete() *cobra.Command {
 		Use: "delete GROUP…", Short: "Delete groups and their offsets",
 		Example: "  cairn group delete readers\n  cairn group delete --idle 24h --dry-run",
 	}
-	idle := c.Flags().Duration("idle", 0, "delete all groups that have had no members and no commits for this long, instead of named groups")
+	idle := c.Flags().Duration("idle", 0, "instead of naming groups, delete every group that has had no members and no commits for this long")
 	dryRun := c.Flags().Bool("dry-run", false, "with --idle: list the groups and delete nothing")
 	c.Args = func(c *cobra.Command, names []string) error {
 		switch byIdle := c.Flags().Changed("idle"); {
@@ -88,8 +88,8 @@ func idleSummary(found, deleted int, dryRun bool) string {
 	return fmt.Sprintf("Deleted %s.", count(deleted, "idle group"))
 }
 
-// groupsPerDeletion limits the size of a DeleteGroups request and of the batch of tombstones that
-// it causes.
+// groupsPerDeletion is the maximum number of groups in one DeleteGroups request. It also bounds the
+// batch of tombstones that the broker writes for the request.
 const groupsPerDeletion = 100
 
 // deleteGroups deletes groups and returns the names of those that were deleted. The error omits

@@ -46,8 +46,9 @@ func consoleOf(c *cobra.Command) (*consoleClient, error) {
 	return at, err
 }
 
-// localConsoleOf is like consoleOf, for commands whose --user names the subject of the command and
-// not a login. On the node's own machine it uses the unix socket, which needs no login.
+// localConsoleOf is like consoleOf, but for commands in which --user names the user that the
+// command is about, rather than the user to authenticate as. On the node's own machine it uses the
+// unix socket, which needs no authentication.
 func localConsoleOf(c *cobra.Command) (*consoleClient, error) {
 	if !c.Flags().Changed("http") && os.Getenv("CAIRN_HTTP") == "" {
 		if n, _ := localNode(c.Context()); n != "" {
@@ -66,7 +67,8 @@ func (at *consoleClient) do(ctx context.Context, method, path string, header htt
 	if header != nil {
 		r.Header = header
 	}
-	if at.login.user != "" { // keep the Authorization header of ZooKeeper's admin commands
+	// add Basic auth without replacing the header that ZooKeeper's admin commands use
+	if at.login.user != "" {
 		others := r.Header.Values("Authorization")
 		r.SetBasicAuth(at.login.user, at.login.password)
 		r.Header["Authorization"] = append(others, r.Header.Get("Authorization"))
@@ -86,8 +88,8 @@ func authError(resp *http.Response, respBody []byte) error {
 	return nil
 }
 
-// consoleCall sends a request to a node's HTTP API and decodes the JSON response into into, unless
-// into is nil.
+// consoleCall sends a request to a node's HTTP API. If the last argument is not nil, the JSON
+// response is decoded into it.
 func consoleCall(c *cobra.Command, method, path string, body []byte, into any) error {
 	return consoleCallWithin(30*time.Second, c, method, path, body, into)
 }
@@ -128,7 +130,7 @@ func (at *consoleClient) send(ctx context.Context, method, path, kind string, bo
 	if json.Unmarshal(respBody, &failed) != nil || failed.Error == "" {
 		failed.Error = strings.TrimSpace(string(respBody))
 	}
-	// name the login, because the command may concern another user
+	// Say which user failed to authenticate, because the command may be about a different user.
 	if resp.StatusCode == http.StatusUnauthorized && at.login.user != "" {
 		failed.Error = "login as " + at.login.user + ": " + failed.Error
 	}

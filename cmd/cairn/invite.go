@@ -62,8 +62,9 @@ func clusterInvite() *cobra.Command {
 	return c
 }
 
-// invite requests an invitation from the node. A standalone node restarts first, so the request is
-// retried until the node is back.
+// invite asks the node for the join secret and the address that other machines should join. A
+// standalone node must first restart as a cluster member, so the request is retried until the node
+// is back.
 func invite(c *cobra.Command, address string) (node.Invitation, error) {
 	restarting := false
 	for until := time.Now().Add(restartTimeout); ; time.Sleep(100 * time.Millisecond) {
@@ -154,7 +155,7 @@ func clusterEvict() *cobra.Command {
 			}
 			server, err := strconv.ParseUint(args[0], 10, 32)
 			if err != nil {
-				return usage("%q is no server's number", args[0])
+				return usage("%q is not a node number", args[0])
 			}
 			return clusterPost(c, "/evict", map[string]uint64{"server": server})
 		}),
@@ -172,7 +173,7 @@ func joinCommand() *cobra.Command {
 	}
 	addHTTP(c)
 	file := c.Flags().String("secret-file", "", "file with the join secret")
-	data := c.Flags().String("data", "", "data directory of a stopped node, which joins the cluster at its next start")
+	data := c.Flags().String("data", "", "data directory of a stopped node; the node then joins the cluster at its next start")
 	port := c.Flags().Int("port", 9601, "port on which this machine listens for other nodes")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		address := ""
@@ -215,8 +216,8 @@ func joinCommand() *cobra.Command {
 	return c
 }
 
-// findCluster searches the LAN for a node of the cluster that has the given secret. If none
-// responds, the error quotes named as an example of how to specify a node.
+// findCluster searches the LAN for a node of the cluster that has the given secret. If no node
+// responds, the error shows the string named as an example of how to specify a node's address.
 func findCluster(ctx context.Context, secret, named string) (string, error) {
 	s, err := identity.ParseSecret(secret)
 	if err != nil {

@@ -19,8 +19,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// joinConfig configures the node as a member of the static cluster that join lists. If the node's
-// number must be derived from its address, it waits for the network.
+// joinConfig configures the node as a member of the static cluster whose nodes are listed in
+// --join. If the node's number must be derived from its address, joinConfig waits for the network.
 func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site *discovery.Network, log *slog.Logger) error {
 	p := joinMatcher{addresses: cfg.Join, listen: cfg.LinkListen, given: cfg.Box, lookup: site.Lookup, own: discovery.OwnAddresses}
 	if p.given == 0 {
@@ -56,9 +56,9 @@ func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site 
 	return nil
 }
 
-// linkListen returns the listen address for other nodes, which is normally the node's own entry in
-// join. The exception is a host name that resolves only to loopback, as in Debian's /etc/hosts.
-// Then the node listens on all interfaces if lan is set, and logs a warning otherwise.
+// linkListen returns the address on which to listen for other nodes. This is normally the node's
+// own entry in --join. If that entry is a host name that resolves only to loopback, as in Debian's
+// /etc/hosts, the node listens on all interfaces when lan is set, and otherwise logs a warning.
 func (p *joinMatcher) linkListen(ctx context.Context, own string, lan bool, log *slog.Logger) string {
 	host, port, err := net.SplitHostPort(own)
 	if err != nil || isLoopback(host) {
@@ -88,20 +88,20 @@ func isLoopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// joinMatcher determines which entry of join is this node.
+// joinMatcher determines which entry of the --join list refers to this node.
 type joinMatcher struct {
 	addresses []string
-	listen    string // link-listen, whose port identifies this node
+	listen    string // value of --link-listen; this node's entry must have the same port
 	given     int    // value of --node; 0 if not set
 	stored    int    // node number in the data directory; 0 if there is none yet
 	lookup    func(ctx context.Context, host string) ([]netip.Addr, error)
 	own       func() []netip.Addr
 }
 
-// place returns the node's number. If the number cannot be determined yet, missing describes what
-// the node is waiting for. A node that has run before keeps the number in its data directory, even
-// if its address changed or names do not resolve yet. It is an error if its address matches another
-// node's entry.
+// place returns the node's number, which is its position in the --join list. If the number cannot
+// be determined yet, the missing result describes what the node is waiting for. A node that has run
+// before keeps the number stored in its data directory, even if its address has changed or names do
+// not resolve yet. place fails if such a node's address now matches another node's entry.
 func (p *joinMatcher) place(ctx context.Context) (number int, missing string, err error) {
 	if p.stored > len(p.addresses) {
 		return 0, "", fmt.Errorf("the data directory belongs to node %d, but join lists only %s: list all nodes, in the same order on every node",
@@ -128,12 +128,13 @@ func (p *joinMatcher) place(ctx context.Context) (number int, missing string, er
 		strings.Join(p.addresses, ", "), portOf(p.listen), p.own(), len(p.addresses)), nil
 }
 
-// candidates returns the positions in join whose host is this machine and whose port is that of
-// link-listen. It also returns the entries with that port whose names do not resolve.
+// candidates returns the positions of the --join entries that have this machine's address and the
+// port of --link-listen. It also returns the entries with that port whose host names do not
+// resolve.
 func (p *joinMatcher) candidates(ctx context.Context) (places []int, unknown []string, err error) {
 	listenPort := portOf(p.listen)
 	if listenPort == "" {
-		return nil, nil, errors.New("link-listen has no port")
+		return nil, nil, errors.New("link-listen has no port: want host:port")
 	}
 	own := p.own()
 	found := make([]bool, len(p.addresses))

@@ -25,7 +25,7 @@ func addLogin(c *cobra.Command) {
 		return
 	}
 	f.String("user", os.Getenv("CAIRN_USER"), "user to log in as (or CAIRN_USER)")
-	f.String("password-file", os.Getenv("CAIRN_PASSWORD_FILE"), "file with the user's password; without it, the command prompts for the password (or CAIRN_PASSWORD_FILE)")
+	f.String("password-file", os.Getenv("CAIRN_PASSWORD_FILE"), "file with the password of --user (or CAIRN_PASSWORD_FILE); if unset, the command prompts for the password")
 	f.String("cert", os.Getenv("CAIRN_CERT"), "PEM file with a user's key and certificate, to log in with mTLS; requires --ca (or CAIRN_CERT)")
 	f.String("ca", os.Getenv("CAIRN_CA"), "file with the cluster's CA certificate; enables TLS and verifies the server (or CAIRN_CA)")
 }
@@ -51,7 +51,7 @@ func loginOf(c *cobra.Command) (login, error) {
 		}
 	} else {
 		in := c.InOrStdin()
-		if !terminal.Is(in) { // standard input may carry records
+		if !terminal.Is(in) { // do not read the password from a pipe, which may carry records to produce
 			return login{}, usage("--user %s: cannot prompt for the password because standard input is not a terminal; use --password-file", user)
 		}
 		answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), "Password for "+user+": ")
@@ -87,8 +87,8 @@ func kafkaLogin(c *cobra.Command) ([]kgo.Opt, error) {
 	return []kgo.Opt{kgo.SASL(auth.AsSha256Mechanism(), auth.AsSha512Mechanism())}, nil
 }
 
-// loginRefused returns a helpful error if err shows that the broker is reachable but rejected the
-// client's login or closed the connection. Otherwise it returns nil.
+// loginRefused explains a failed connection if err shows that the broker is reachable, but rejected
+// the client's credentials or closed the connection. For other errors it returns nil.
 func loginRefused(c *cobra.Command, addresses string, err error) error {
 	user, _ := c.Flags().GetString("user")
 	ca, _ := c.Flags().GetString("ca")

@@ -24,8 +24,8 @@ func machineCommand() *cobra.Command {
 	group(c)
 	c.AddCommand(machineStatus(), machineLog(), machineSettings(), machineSetTime(),
 		machineAction("confirm", "Confirm changed settings, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
-		machineAction("restart", "Restart the machine as soon as the cluster can tolerate it", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
-		machineAction("off", "Power off the machine as soon as the cluster can tolerate it", status.Off, "the machine will power off as soon as the cluster can tolerate it"),
+		machineAction("restart", "Restart the machine as soon as the cluster can keep working without it", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
+		machineAction("off", "Power off the machine as soon as the cluster can keep working without it", status.Off, "the machine will power off as soon as the cluster can tolerate it"),
 		machineReset())
 	return c
 }
@@ -145,7 +145,8 @@ func machineSetTime() *cobra.Command {
 	}
 }
 
-// machineAction returns a command that posts an empty request to path and then prints done.
+// machineAction returns a command that posts an empty request to path, and prints the message done
+// if the request succeeds.
 func machineAction(name, short, path, done string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs,

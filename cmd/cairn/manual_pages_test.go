@@ -111,7 +111,7 @@ func settingsPage() string {
 		p.row(code(e.Name), standard, changed, e.Doc)
 	}
 	p.say("")
-	p.prose("The following settings are accepted but have no effect. If one of them requests a security feature, the node refuses to start instead of ignoring it.")
+	p.prose("The following settings are accepted but have no effect. The exception is a setting that asks for a security feature: the node then refuses to start.")
 	p.prose("%s", strings.Join(idle, ", "))
 
 	p.say("## Topic settings\n")
@@ -137,7 +137,7 @@ func settingsPage() string {
 		keys = append(keys, code(key))
 	}
 	p.prose("%s", strings.Join(keys, ", "))
-	p.prose("The following keys have no effect. Keys in **bold** concern durability or security: if one of them requests a feature, the node refuses to start instead of ignoring it.")
+	p.prose("The following keys have no effect. Keys in **bold** concern durability or security: if you use such a key to enable a feature, the node refuses to start instead of ignoring the key.")
 	p.table("key | reason")
 	for _, u := range zoocfg.Idle() {
 		name := code(strings.Replace(u.Name+"|", ".|", ".*|", 1))
@@ -307,7 +307,7 @@ func apisPage(r reference) string {
 	p.say("# Served APIs\n\n%sThese lists were obtained by querying a running node.\n", generated)
 	p.say("- [Kafka requests](#kafka-requests)\n- [ZooKeeper requests](#zookeeper-requests)\n- [HTTP](#http)\n")
 	p.say("## Kafka requests\n")
-	p.prose("The minimum versions are the same as in Kafka 4. Produce is supported from version 3. Versions 0 to 2 are advertised only because some clients disable compression if a broker does not list them.")
+	p.prose("The minimum request versions are the same as in Kafka 4. Produce is supported from version 3. Its versions 0 to 2 are advertised only because some clients disable compression if a broker does not list them.")
 	p.table("key | request | versions")
 	r.kafka.EachKeySorted(func(key, first, last int16) {
 		versions := fmt.Sprintf("%d to %d", first, last)

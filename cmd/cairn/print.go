@@ -29,7 +29,8 @@ func (p printer) line(text string) {
 	}
 }
 
-// object writes v as one line of JSON. A map is first converted by losslessJSON.
+// object writes v as one line of JSON. If v is a map, values that are not valid UTF-8 are also
+// written in base64 (see losslessJSON).
 func (p printer) object(v any) error {
 	if m, ok := v.(map[string]any); ok {
 		v = losslessJSON(m)

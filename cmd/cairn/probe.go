@@ -54,7 +54,7 @@ func probeCommand() *cobra.Command {
 type probeReport struct {
 	Dir        string `json:"directory"`
 	FileSystem string `json:"file_system"`
-	Disk       string `json:"disk"` // see probe.Name
+	Disk       string `json:"disk"` // serial number, or else name, model and size
 	probe.Result
 	Kept bool `json:"kept"`
 	on   []string
@@ -91,8 +91,8 @@ func holdsNode(dir string) bool {
 	return err == nil && node.Number != 0
 }
 
-// chownToDirOwner gives a file the owner of its directory, because root may have written the file
-// on behalf of the node's user.
+// chownToDirOwner changes a file's owner to the owner of its directory. This is needed when root
+// writes a file into the data directory of a node that runs as another user.
 func chownToDirOwner(name string) error {
 	info, err := os.Stat(filepath.Dir(name))
 	if err != nil {

@@ -47,7 +47,8 @@ var machineSections []console.Section
 
 // Reasons for stopping the node.
 var (
-	// errPortFree means that the port of a skipped listener has become free.
+	// errPortFree means that a listener was skipped at startup because its port was in use, and the
+	// port is now free.
 	errPortFree = errors.New("a client port that was in use has become free")
 	errUpgrade  = errors.New("a rolling restart was requested, and it is this node's turn")
 )
@@ -106,7 +107,8 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 		tasks.Go(func() { n.EndTurn(background) })
 	})
 	l.log.Info("stopping", "reason", cmp.Or(err, context.Cause(ctx)))
-	// only if the process exits: the service manager kills a process that keeps running after this
+	// Report STOPPING=1 only if the process is about to exit. The service manager would kill a
+	// process that keeps running after this notification.
 	state := "STOPPING=1"
 	if shouldRestart(err) {
 		state = "STATUS=restarting"
@@ -138,9 +140,9 @@ func serviceStatus(n *node.Node, busy []busyPort) string {
 // busyPort is a client listen address that another program is using.
 type busyPort struct{ setting, address string }
 
-// serve waits until the node must stop, and calls ready once the node is ready. It returns nil
-// after a stop signal. Otherwise it returns the reason for stopping, even if the node never became
-// ready, so that the node is restarted.
+// serve blocks until the node must stop, and calls the ready callback when the node becomes ready.
+// It returns nil after a stop signal. Otherwise it returns the reason for stopping, even if the
+// node never became ready, so that the caller can restart the node.
 func (l *process) serve(ctx context.Context, n *node.Node, busy []busyPort, ready func()) error {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -180,9 +182,9 @@ func (l *process) serve(ctx context.Context, n *node.Node, busy []busyPort, read
 	}
 }
 
-// announce updates what the node announces on the LAN. Until the node is ready, it announces only
-// its port for other nodes. They may need that to form a quorum, because all addresses can change
-// during a power failure.
+// announce updates the node's mDNS announcement. Until the node is ready, it announces only the
+// port for traffic between nodes. Other nodes may need this announcement to form a quorum, because
+// all addresses can change during a power failure.
 func (l *process) announce(n *node.Node, ready bool) {
 	name, services := n.Presence()
 	if !ready {
@@ -196,8 +198,8 @@ func (l *process) waitsForTurn(why string) {
 	_ = service.Notify("STATUS=serving; restart postponed: " + why) // informational only
 }
 
-// skipBusyPorts implements skip-busy-ports. It removes from c the client listeners whose ports are
-// in use, and returns them.
+// skipBusyPorts implements --skip-busy-ports. It removes the client listeners whose ports are in
+// use from the configuration c, and returns them.
 func (l *process) skipBusyPorts(c *node.Config) (busy []busyPort) {
 	if !l.cfg.SkipBusyPorts {
 		return nil

@@ -26,7 +26,7 @@ func produceCommand() *cobra.Command {
 	separator := c.Flags().String("key-separator", "", "string that separates the key from the value in each line (default: records have no key)")
 	partition := c.Flags().Int32("partition", -1, "write all records to this partition")
 	codec := c.Flags().String("compress", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
-	timeout := c.Flags().Duration("timeout", giveUpAfter, "fail if no pending record is acknowledged for this long, 0 for never; the default applies only after the end of the input")
+	timeout := c.Flags().Duration("timeout", giveUpAfter, "fail if no record is acknowledged for this long (0 waits forever); unless you set this flag, the timeout applies only once all input has been read")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		compression, err := compressionOf(*codec)
 		if err != nil {
@@ -81,9 +81,9 @@ type producer struct {
 	topic     string
 	separator []byte
 	partition int32
-	// timeout is how long pending records may go without any acknowledgement. If streams is set,
-	// the timeout applies only after the end of the input, so that a log shipper survives a long
-	// cluster outage.
+	// timeout is how long pending records may wait without any acknowledgement. If the streams
+	// field is true, the timeout applies only after the end of the input, so that a log shipper
+	// survives a long cluster outage.
 	timeout time.Duration
 	streams bool
 

@@ -35,13 +35,13 @@ node, and choose what to do with its data:
            with --discard on it, and start it. Kafka partitions stay without a leader if this node
            may lack records that its peers had; cairn doctor explains how to recover them.`
 
-// keptNext describes the next steps after --keep. The other nodes have their own data and never
+// keptNext tells the user what to do after --keep. The other nodes have their own data and never
 // discard it automatically.
 const keptNext = "Start this node. Servers %v keep running separately: stop each in turn, run `cairn cluster rejoin --discard` on it, and start it."
 
 func clusterRejoin() *cobra.Command {
 	c := &cobra.Command{
-		Use: "rejoin", Short: "Keep or discard the data of a stopped node that belongs to another ensemble", Args: cobra.NoArgs,
+		Use: "rejoin", Short: "Resolve a cluster ID mismatch by keeping or discarding the data of a stopped node", Args: cobra.NoArgs,
 		Long:    rejoinHelp,
 		Example: "  cairn cluster rejoin --data /var/lib/cairn --discard",
 	}

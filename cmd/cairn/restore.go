@@ -41,7 +41,7 @@ func restoreCommand() *cobra.Command {
 	addBackupFlags(c)
 	data := c.Flags().String("data", "", "data directory of a stopped node to restore into")
 	from := c.Flags().String("from-zookeeper", "", "dataDir of a stopped ZooKeeper server")
-	logs := c.Flags().String("zookeeper-logs", "", "dataLogDir of that ZooKeeper server, if it has one")
+	logs := c.Flags().String("zookeeper-logs", "", "with --from-zookeeper: the server's dataLogDir, if it is separate from dataDir")
 	memory := c.Flags().String("memory", "", "with --data: the node's memory limit, such as 512MiB (default: a quarter of the machine's memory)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if (len(args) == 1) == (*from != "") || *logs != "" && *from == "" {
@@ -86,8 +86,8 @@ func (r *restorer) run() error {
 	return r.print()
 }
 
-// read loads the source, a file or a ZooKeeper data directory, as a backup. bytesMax limits its
-// size in memory; 0 means no limit.
+// read loads a backup from the file or ZooKeeper data directory that the user specified. bytesMax
+// limits the backup's size in memory; 0 means no limit.
 func (r *restorer) read(bytesMax int64) (b *znode.Backup, err error) {
 	if r.from != "" {
 		dir, logs, err := absolute(r.from, r.logs)
@@ -181,7 +181,7 @@ func (r *restorer) sendTree() error {
 	}
 	read := r.report
 	out, in := io.Pipe()
-	// exits when the request closes the other end of the pipe
+	// This goroutine exits when the HTTP request closes the other end of the pipe.
 	go func() { in.CloseWithError(carry.Write(in, b)) }()
 	err = r.send(out)
 	_ = out.Close() // discard whatever was not sent

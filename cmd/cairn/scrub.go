@@ -24,7 +24,7 @@ func scrubCommand() *cobra.Command {
 	}
 	addHTTP(c)
 	status := c.Flags().Bool("status", false, "show each node's progress and findings without starting a scrub")
-	accept := c.Flags().Bool("accept-loss", false, "discard the records of TOPIC that have no intact copy on a reachable replica, and clear its loss reports")
+	accept := c.Flags().Bool("accept-loss", false, "discard the corrupt records of TOPIC for which no reachable replica has an intact copy, and clear the topic's loss reports")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		request := doctor.ScrubRequest{AcceptLoss: *accept}
 		if len(args) > 0 {
@@ -67,7 +67,7 @@ const (
 	// scrubProgressInterval is how often a line of progress is printed.
 	scrubProgressInterval = 2 * time.Second
 	// scrubGracePeriod is how long the command keeps waiting for a node that does not respond, or
-	// that is still repairing after its pass.
+	// that has verified its files but is still repairing them.
 	scrubGracePeriod = 30 * time.Second
 )
 
@@ -108,9 +108,9 @@ func scrubNow(c *cobra.Command, request doctor.ScrubRequest) error {
 	}
 }
 
-// followScrub updates nodes with the result of a poll, omitting repairs that predate the scrub.
-// running is true if a node is still working on the request. unsettled is true if a node did not
-// respond or is still repairing.
+// followScrub copies the latest polled statuses into nodes, omitting repairs that were made before
+// the scrub started. The running result is true if some node is still scrubbing for this request.
+// The unsettled result is true if some node did not respond or is still repairing.
 func followScrub(started, polled, nodes []doctor.ScrubStatus) (running, unsettled bool) {
 	for i, before := range started {
 		j := slices.IndexFunc(polled, func(s doctor.ScrubStatus) bool { return s.Node == before.Node })
@@ -164,8 +164,8 @@ func verifiedOf(s doctor.ScrubStatus) string {
 
 func mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
 
-// printScrub prints a row for each node and a line for each finding. ended is true if a requested
-// scrub has finished.
+// printScrub prints a table row for each node and a line for each finding. The ended argument is
+// true if the scrub that the user requested has finished.
 func printScrub(out printer, nodes []doctor.ScrubStatus, ended bool) error {
 	var rows [][]any
 	var lines []string

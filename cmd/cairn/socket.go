@@ -47,8 +47,8 @@ func findLocalSocket(c *cobra.Command, flag, variable string) localSocket {
 	return n
 }
 
-// localNode returns the socket of this machine's node and the node's description of itself. The
-// socket is "" if this process cannot open it.
+// localNode returns the socket of the node on this machine, and the status that the node reports on
+// that socket. The socket is "" if this process cannot open it.
 func localNode(ctx context.Context) (n localSocket, is node.Nearby) {
 	data, err := dataDir("", string(host.This))
 	if err != nil {
@@ -106,7 +106,8 @@ func (n localSocket) console() *consoleClient {
 	return &consoleClient{client: n.web(), base: "http://node", at: string(n)}
 }
 
-// ask fetches the node's description of itself through the socket.
+// ask fetches the node's status, such as whether its ports require authentication, through the
+// socket.
 func (n localSocket) ask(ctx context.Context, is *node.Nearby) error {
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
@@ -122,8 +123,8 @@ func (n localSocket) speak(ctx context.Context, protocol, path string) (net.Conn
 	return console.Speak(c, protocol, path, dialTime)
 }
 
-// kafka dials the broker addresses that are advertised to clients of the socket. The host node-N
-// means node N, and node-0 means the local node.
+// kafka connects to a broker through the socket. Clients of the socket are given placeholder broker
+// addresses: the host node-N means node N, and node-0 means the local node.
 func (n localSocket) kafka(ctx context.Context, _, address string) (net.Conn, error) {
 	name, _, err := net.SplitHostPort(address)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A command that is stalled prints the reason after reportAfter, and again every reportEvery. By
-// default it fails after giveUpAfter.
+// A command that makes no progress prints the reason after the delay reportAfter, and repeats it at
+// the interval reportEvery. By default it fails after the timeout giveUpAfter.
 const (
 	reportAfter = 5 * time.Second
 	reportEvery = 30 * time.Second
@@ -27,7 +27,7 @@ const (
 // from the last progress.
 type stall struct {
 	since    time.Duration // time of the last progress
-	reported time.Duration // time of the last report since then; 0 if there was none
+	reported time.Duration // time of the last report of the current stall; 0 if there was none
 }
 
 // step updates the state with the current time and with whether the command is waiting. It returns
@@ -47,10 +47,10 @@ func (s *stall) step(now time.Duration, waits bool, limit time.Duration) (report
 	return true, false
 }
 
-// retryLogger is a logger for the Kafka client that remembers the last error that the client
-// retried. The client exposes such errors in no other way.
+// retryLogger is a logger for the Kafka client. It remembers the last error after which the client
+// retried, because the client exposes such errors only through its log.
 type retryLogger struct {
-	mu   sync.Mutex // protects last
+	mu   sync.Mutex // protects the field last
 	last error
 }
 
@@ -74,7 +74,8 @@ func (r *retryLogger) err() error {
 	return r.last
 }
 
-// clusterFails reports whether err means only that part of the cluster is unavailable.
+// clusterFails reports whether err is caused by an unavailable controller, coordinator or partition
+// leader, or by a broker-side timeout, rather than by the request itself.
 func clusterFails(err error) bool {
 	return slices.ContainsFunc([]error{
 		kerr.NotController, kerr.RequestTimedOut, kerr.CoordinatorNotAvailable, kerr.LeaderNotAvailable, kerr.NotLeaderForPartition,

@@ -48,22 +48,22 @@ func startCommand() *cobra.Command {
 	f.String("zookeeper-listen", d.ZooKeeperListen, "listen address for ZooKeeper clients")
 	f.String("http-listen", d.HTTPListen, "listen address for the HTTP API: metrics, health checks and admin commands")
 	f.StringSlice("join", nil, "host:port of every node of the cluster, including this one, in the same order on all nodes (repeatable or comma-separated)")
-	f.Int("node", 0, "this node's position in --join, starting at 1 (default: the entry with this machine's address and the port of --link-listen)")
-	f.Int("box", 0, "alias of --node")
-	f.String("link-listen", d.LinkListen, "listen address for the other nodes of the cluster; with --join, it defaults to this node's entry")
-	f.String("secret-file", "", "file with the join secret; a node without a cluster uses it to find one on the LAN or at the --join addresses")
-	f.Int("expect", 0, "initial number of machines that bootstrap a new cluster with the join secret; 0 only joins an existing cluster")
-	f.Bool("lan", false, "make listeners without an explicit address listen on all network interfaces")
+	f.Int("node", 0, "this node's ID, which is its position in the --join list, starting at 1 (default: found by matching this machine's address and the --link-listen port)")
+	f.Int("box", 0, "older name of --node")
+	f.String("link-listen", d.LinkListen, "listen address for connections from other nodes; if --join lists all nodes, the default is this node's address in that list")
+	f.String("secret-file", "", "file with the join secret; a node that is not yet in a cluster uses the secret to join nodes that it finds on the LAN or at the --join addresses")
+	f.Int("expect", 0, "with --secret-file: number of machines to wait for before bootstrapping a new cluster; if 0, the node never bootstraps and waits to join an existing cluster")
+	f.Bool("lan", false, "listen on all network interfaces instead of loopback, except for listeners whose address is set explicitly")
 	f.String("zoo-cfg", "", "path of an Apache ZooKeeper zoo.cfg; the node serves only ZooKeeper, as configured by that file")
 	f.Bool("linearizable-reads", false, "make ZooKeeper reads linearizable: each read waits for a round trip between nodes and is never stale")
-	f.Bool("require-data", false, "refuse to start if the data directory holds no node, for example because its disk is not mounted")
-	f.Bool("heed-settings", false, "apply every setting or refuse to start, even on a data directory created by the first release, which ignored some settings")
+	f.Bool("require-data", false, "refuse to start if the data directory contains no existing node data, for example because its disk is not mounted")
+	f.Bool("heed-settings", false, "enforce security settings on a data directory created by cairn's first release, which ignored them; the node then refuses to start if a setting is unsupported")
 	f.Bool("public-metrics", false, "serve /metrics without authentication even if the cluster has users")
-	f.Bool("skip-busy-ports", false, "skip a client listener whose port is in use, and open it once the port is free")
+	f.Bool("skip-busy-ports", false, "if a client port is in use, start without that listener and open it once the port is free")
 	f.String("roles", d.Roles, "protocols to serve: kafka, zookeeper, or both separated by a comma")
 	f.String("log-level", d.LogLevel, "log level: debug, info, warn or error")
 	f.String("memory", "", "memory limit, such as 512MiB (default: a quarter of the machine's or cgroup's memory)")
-	f.String("clock", "", "set to trusted to declare the wall clock correct, so that time-based retention can rely on it")
+	f.String("clock", "", "set to \"trusted\" to treat the system clock as correct even without NTP, so that time-based retention can rely on it")
 	f.String("slow-requests", "", "log requests that take longer than this, such as 500ms, with the time spent in each stage")
 	check := f.Bool("check", false, "validate the settings and exit")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -108,7 +108,8 @@ func configuration(c *cobra.Command) (*configs.Config, error) {
 	return &cfg, cfg.Finish()
 }
 
-// timerSlack is half of the shortest sleep in cairn, which is one millisecond.
+// timerSlack is how long the kernel may delay a timer in order to combine wakeups. It is half of
+// the shortest sleep in cairn, which is one millisecond.
 const timerSlack = 500 * time.Microsecond
 
 // start runs a node until it receives a signal or fails.
@@ -122,8 +123,8 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 	if err != nil {
 		return err
 	}
-	// Skip validation if the node's identity file is damaged. node.Open repairs or reports it, and
-	// the identity determines which settings are valid.
+	// Skip validation if the node's identity file is damaged, because which settings are valid
+	// depends on that file. node.Open repairs the file or reports the damage.
 	if _, err := datadir.Read(vfs.OS(), nodeConfig.Data); err == nil {
 		if _, err := validate(cfg, nodeConfig); err != nil {
 			return err
@@ -150,7 +151,7 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 		defer keeper.Stop()
 	}
 	if err := host.TimerSlack(timerSlack); err != nil {
-		log.Debug("failed to set the timer slack; small requests will cost more", "error", err)
+		log.Debug("failed to set the timer slack; small requests will use more CPU time", "error", err)
 	}
 	l := &process{cfg: cfg, site: site, keeper: keeper, log: log, out: out, restarts: service.RestartRequests()}
 	defer l.announcement.end()
@@ -170,8 +171,8 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 	}
 }
 
-// logWaiting tells the log and the service manager what the start is waiting for. An empty string
-// means that the wait is over.
+// logWaiting reports what the node is waiting for at startup, to the log and to the service
+// manager. An empty string means that the wait is over.
 func logWaiting(log *slog.Logger, what string) {
 	if what == "" {
 		log.Info("the network is available, continuing startup")

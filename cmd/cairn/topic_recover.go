@@ -30,7 +30,7 @@ func topicRecover() *cobra.Command {
 		Long: topicRecoverWarning, Example: "  cairn topic recover --i-know-that-data-may-be-lost",
 	}
 	sure := c.Flags().Bool("i-know-that-data-may-be-lost", false, "confirm that acknowledged records may be lost")
-	empty := c.Flags().Bool("empty", false, "also recreate partitions that have no online replica, as empty partitions on other nodes")
+	empty := c.Flags().Bool("empty", false, "also recover partitions that have no online replica, by recreating them empty on other nodes")
 	c.RunE = func(c *cobra.Command, names []string) error {
 		if !*sure {
 			return usage("%s", topicRecoverWarning)

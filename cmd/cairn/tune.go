@@ -49,7 +49,7 @@ func (t *tuneTarget) look() (tune.Facts, error) {
 	return f, nil
 }
 
-// remedy tells the user how to change settings that differ from the plan.
+// remedy returns a hint that tells the user how to apply the recommended kernel settings.
 func remedy(m host.Machine) string {
 	if m.Container != "" {
 		return "in a container, `cairn tune plan` explains how to change them"
@@ -128,7 +128,7 @@ func printPlan(out printer, lines []tune.Line, notes []string) error {
 
 func tuneCheck() *cobra.Command {
 	c := &cobra.Command{
-		Use: "check", Short: "List the kernel settings that differ from the plan; exit code 1 if any do",
+		Use: "check", Short: "List the kernel settings that differ from the recommended values; exit code 1 if any do",
 		Args: cobra.NoArgs,
 	}
 	t := addMachine(c)
@@ -152,7 +152,7 @@ func tuneCheck() *cobra.Command {
 func tuneApply() *cobra.Command {
 	c := &cobra.Command{
 		Use: "apply", Args: cobra.NoArgs,
-		Short: "Apply the planned settings until the next reboot; exit code 1 if the kernel rejects one",
+		Short: "Apply the recommended kernel settings until the next reboot; exit code 1 if one is rejected",
 		Long: "Apply the changes that `cairn tune plan` lists. They last until the next reboot. The original\n" +
 			"values are saved first, for `cairn tune revert`. Requires root.",
 	}
@@ -176,8 +176,8 @@ func tuneApply() *cobra.Command {
 	return c
 }
 
-// printResults prints the outcome for each setting. If there are no results, it prints the text in
-// nothing.
+// printResults prints the outcome for each setting. If there are no results, it prints the message
+// in its last argument instead.
 func printResults(out printer, results []tune.Result, err error, nothing string) error {
 	failed := 0
 	for _, r := range results {
@@ -217,7 +217,7 @@ func tuneRevert() *cobra.Command {
 	var root string
 	addRoot(c, &root)
 	name := addJournal(c)
-	force := c.Flags().Bool("force", false, "also restore settings that were modified after they were applied")
+	force := c.Flags().Bool("force", false, "also restore settings that something else has changed since cairn tune apply")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		j, err := openJournal(*name)
 		if err != nil {
@@ -232,7 +232,7 @@ func tuneRevert() *cobra.Command {
 func tuneScript() *cobra.Command {
 	c := &cobra.Command{
 		Use: "script", Args: cobra.NoArgs,
-		Short:   "Print a shell script that applies the same settings without cairn",
+		Short:   "Print a shell script that applies the recommended kernel settings without cairn",
 		Example: "  cairn tune script > tune.sh",
 	}
 	t := addMachine(c)

@@ -46,9 +46,9 @@ func userWithPassword(verb, short string) *cobra.Command {
 	file, role, zookeeper := c.Flags().String("password-file", "", "file with the password"), new(string), new(bool)
 	secret, at, saved := new(string), new(string), new(string)
 	if verb == "create" {
-		zookeeper = c.Flags().Bool("zookeeper", false, "also allow ZooKeeper logins; the credential stored for this is as sensitive as the password")
-		secret = c.Flags().String("secret-file", "", "file with the join secret, to create the user from another machine without a login")
-		at = c.Flags().String("node", "", "with --secret-file: host:port of a node's cluster listener (default: discover a node on the LAN)")
+		zookeeper = c.Flags().Bool("zookeeper", false, "also let the user log in to ZooKeeper; the cluster then stores a hash that is as sensitive as the password")
+		secret = c.Flags().String("secret-file", "", "file with the join secret, which authorizes creating the user from another machine without logging in")
+		at = c.Flags().String("node", "", "with --secret-file: host:port on which a node listens for other nodes (default: discover a node on the LAN)")
 		saved = c.Flags().String("save-ca", "", "with --secret-file: save the cluster's CA certificate to this file")
 		role = c.Flags().String("role", "", "admin (full access) or viewer (read access to metrics and cluster status)")
 	}
@@ -96,8 +96,8 @@ func userBySecret(ctx context.Context, file, at, saved string, q node.UserChange
 	return nil
 }
 
-// bySecret reads the join secret from file, and returns it with the address of a node: at if it is
-// given, or else a node discovered on the LAN.
+// bySecret reads the join secret from a file, and returns it together with a node's address. If the
+// address argument (at) is empty, it discovers a node on the LAN.
 func bySecret(ctx context.Context, file, at string) (s identity.Secret, address string, err error) {
 	read, err := secretIn(file)
 	if err != nil {
@@ -194,7 +194,7 @@ func keyFile(user string) string { return strings.ReplaceAll(user, "/", "_") + "
 
 func userCertificate() *cobra.Command {
 	c := &cobra.Command{
-		Use: "certificate NAME", Short: "Issue a key and a client certificate with which a user can log in by mTLS", Args: cobra.ExactArgs(1),
+		Use: "certificate NAME", Short: "Issue a private key and a client certificate for mTLS authentication", Args: cobra.ExactArgs(1),
 		Long: "Write a key and a client certificate to a PEM file. Keep the file secret: it is enough to log in\n" +
 			"as the user. Kafka clients present it on listeners that request client certificates.",
 		Example: "  cairn user certificate sensor-7\n  cairn user certificate sensor-7 --renew --to new.pem",

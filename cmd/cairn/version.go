@@ -13,14 +13,14 @@ import (
 func versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
-		Short: "Print the version of this binary and what it was built from",
+		Short: "Print the version of this binary, its Go version and its platform",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			v := struct {
 				Version string            `json:"version"`
 				Go      string            `json:"go"`
 				System  string            `json:"system"`
-				Format  int               `json:"data_format"` // the newest that it opens
+				Format  int               `json:"data_format"` // newest data directory format that this binary can open
 				Modules map[string]string `json:"modules"`
 			}{version, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH, datadir.Format, map[string]string{}}
 			if info, ok := debug.ReadBuildInfo(); ok {

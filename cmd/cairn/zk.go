@@ -141,7 +141,7 @@ func zkCreate() *cobra.Command {
 
 func zkDelete() *cobra.Command {
 	c := &cobra.Command{Use: "rm PATH", Short: "Delete a znode", Args: cobra.ExactArgs(1)}
-	recursive := c.Flags().BoolP("recursive", "r", false, "delete its descendants too")
+	recursive := c.Flags().BoolP("recursive", "r", false, "also delete all of the znode's descendants")
 	c.RunE = zkRun(func(_ *cobra.Command, conn *znodes, args []string) error {
 		if *recursive {
 			return deleteBelow(conn, args[0])

@@ -113,7 +113,7 @@ func (silent) Printf(string, ...any) {}
 type rotation struct {
 	mu            sync.Mutex // protects the fields below
 	servers       []string
-	current, last int // last is where the current round of attempts began
+	current, last int // indexes into servers; when current returns to last, all servers were tried
 }
 
 // Init implements zk.HostProvider.
@@ -153,7 +153,7 @@ func (r *rotation) Connected() {
 // full converts a path relative to the chroot into the server's path.
 func (z *znodes) full(path string) string {
 	if z.chroot == "" || !strings.HasPrefix(path, "/") {
-		return path // a path without a leading slash is passed on, to be rejected
+		return path // leave an invalid path unchanged, so that it is rejected later
 	}
 	return z.chroot + strings.TrimSuffix(path, "/")
 }

@@ -19,7 +19,8 @@ type saslConn struct {
 	must     bool // fail if the server does not support SASL
 	begun    bool
 	buffered []byte // unread part of the connect response
-	// refused receives the reason why authentication failed. The library would only reconnect.
+	// The refused channel receives the reason why authentication failed. Without it, the client
+	// library would reconnect and never report the failure.
 	refused chan<- error
 }
 

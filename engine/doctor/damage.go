@@ -11,7 +11,8 @@ import (
 // damagedMax is the maximum number of corruption findings per node.
 const damagedMax = 10
 
-// corruption reports each unrepaired file, and summarizes the repaired files.
+// corruption adds a finding for each corrupt file that is not repaired, and one finding per node
+// that summarizes the repaired files.
 func (d *diagnosis) corruption(nodes []ScrubStatus) {
 	for _, n := range nodes {
 		var repaired []string

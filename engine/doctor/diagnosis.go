@@ -1,5 +1,5 @@
-// Package doctor diagnoses a node and its cluster. It turns the facts that the node gathers into
-// the list of findings that `cairn doctor` prints.
+// Package doctor diagnoses a node and its cluster. It turns the status information that the node
+// has gathered into the list of findings that `cairn doctor` prints.
 //
 // The package is pure: it does no I/O, reads no clock and starts no goroutine.
 package doctor
@@ -40,23 +40,24 @@ type Grade string
 
 // The grades, the most severe first.
 const (
-	Bad  Grade = "bad"  // needs action, or data or availability is at risk
+	Bad  Grade = "bad"  // a problem that needs action, or that puts data or availability at risk
 	Note Grade = "note" // a warning or information
 	Fine Grade = "ok"
 )
 
-// Facts is the input of a diagnosis. An unknown fact has its zero value.
+// Facts is the state of the node and its cluster from which a diagnosis is made. A field whose
+// value is unknown is left at zero.
 type Facts struct {
 	Failed   error // the fatal error that stopped the node, if any
 	Unready  error // why the node is not serving clients; nil if it is
 	Cluster  ensemble.Cluster
 	Ensemble ensemble.Status
-	Catalog  *catalog.Snapshot // nil without a broker
+	Catalog  *catalog.Snapshot // cluster metadata; nil if the node does not serve Kafka
 	Unkept   []settings.Unkept
-	// Late lists the partitions with a hanging transaction. Long lists the transactions that have
-	// been open for at least LongTransaction.
+	// The Late field lists the partitions that have a hanging transaction. The Long field lists the
+	// transactions that have been open for at least LongTransaction.
 	Late, Long txn.Some
-	// Scrubs report the corruption that each node has found.
+	// Scrubs holds each node's scrub status, including the corruption that it has found.
 	Scrubs  []ScrubStatus
 	Doors   map[string]net.Addr
 	Machine strain.Machine
@@ -66,14 +67,14 @@ type Facts struct {
 	Certificate time.Time
 	Space       ensemble.Space // disk space on the device that holds the raft log
 	Clock       time.Time
-	Credible    bool // the clock shows a plausible time for this binary's build date
+	Credible    bool // the clock shows a date that is plausible, given this binary's build date
 	// GoodClock is true if the operator declared the clock trusted, or the kernel reports it as
 	// synchronised.
 	GoodClock bool
 	// NeedsClock lists the authentication methods that are disabled unless GoodClock is true.
 	NeedsClock []string
-	// Limits are this node's limits. ClientState is the client state memory usage of every broker
-	// that responded.
+	// Limits holds this node's limits and their usage. ClientState holds the memory that producers,
+	// transactional IDs and groups use on each broker that responded.
 	Limits      []Limit
 	ClientState []budget.Usage
 }
@@ -90,7 +91,7 @@ func Diagnose(f *Facts) []Finding {
 	d.process(f)
 	d.members(f.Cluster)
 	d.corruption(f.Scrubs)
-	if f.Catalog != nil && f.Cluster.Leader != 0 { // without a leader, the catalog may be stale
+	if f.Catalog != nil && f.Cluster.Leader != 0 { // without a raft leader, the metadata may be stale
 		d.partitions(f.Catalog)
 		d.brokers(f.Catalog)
 		d.unreachable(f.Cluster, f.Catalog)
@@ -215,7 +216,8 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 				}
 			}
 			if s.LeaderOf(p) == catalog.NoLeader && slices.Contains(d.corrupt, name) {
-				// the data still exists, and an unclean election would discard it
+				// Do not suggest an unclean election: it would discard data that can still be
+				// repaired.
 				corrupt = append(corrupt, name)
 				continue
 			}
@@ -416,11 +418,11 @@ func (d *diagnosis) certificate(f *Facts) {
 	}
 }
 
-// KafkaLogin is the key, in Facts.Doors, of the Kafka listener that requires authentication. The
-// keys of further such listeners have it as their prefix.
+// KafkaLogin is the name, in the listener map Facts.Doors, of the Kafka listener that requires
+// authentication. If there are several such listeners, all their names begin with KafkaLogin.
 const KafkaLogin = "kafka-login"
 
-// exposure reports which listeners unauthenticated clients on the network can reach.
+// exposure reports the listeners that are open to the network without authentication.
 func (d *diagnosis) exposure(listeners map[string]net.Addr) {
 	var open []string
 	login := false
@@ -445,5 +447,5 @@ func (d *diagnosis) exposure(listeners map[string]net.Addr) {
 	}
 }
 
-// abbreviate returns the first few names and the number of remaining ones.
+// abbreviate formats a list as its first few names, followed by a count of the remaining names.
 func abbreviate(names []string) string { return txn.SomeOf(names).String() }

@@ -6,19 +6,20 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-// recovery determines the single command that gives every leaderless partition a leader.
+// recovery works out which form of `cairn topic recover` to suggest, so that one command gives
+// every leaderless partition a leader.
 type recovery struct {
 	empty bool // at least one partition has no online replica
 }
 
-// add records a leaderless partition.
+// add takes a leaderless partition into account, noting whether it has any online replica.
 func (r *recovery) add(s *catalog.Snapshot, p *catalog.Partition) {
 	if !slices.ContainsFunc(p.Replicas, func(id int32) bool { return s.ReplicaOnline(p, id) }) {
 		r.empty = true
 	}
 }
 
-// advice returns the command and its consequences.
+// advice returns the suggested `cairn topic recover` command and describes what it does.
 func (r *recovery) advice() string {
 	if !r.empty {
 		return "`cairn topic recover --i-know-that-data-may-be-lost` elects leaders from the remaining replicas, which may lack the latest records"

@@ -7,7 +7,8 @@ import (
 	"cairn/engine/strain"
 )
 
-// Limit is a limit of the node or the cluster that clients can reach, with its current usage.
+// Limit is a resource limit of the node or the cluster, such as the number of partitions, together
+// with the current usage.
 type Limit struct {
 	Name      string // one of the constants below; also the label value in metrics
 	Used, Max int64
@@ -58,8 +59,9 @@ func (d *diagnosis) limits(f *Facts) {
 	}
 }
 
-// clientState diagnoses one kind of client state on one node. Idle producers and transactional ids
-// are evicted automatically, so high usage is a problem only if new clients are rejected.
+// clientState checks the memory that producers, transactional IDs or groups use on one node. Idle
+// producers and transactional IDs are evicted automatically, so high usage is a problem only if new
+// clients are rejected.
 func (d *diagnosis) clientState(u budget.Usage) {
 	if u.EvictingEarly {
 		d.addf(Bad, "node %d replicates more producer state than fits in its memory, so retries may cause duplicates after it becomes a leader: "+

@@ -55,7 +55,8 @@ func Files(pkg io.Reader, want func(path string) bool) (map[string][]byte, error
 		}
 		files[path] = body
 	}
-	if _, err := io.Copy(io.Discard, data); err != nil { // the checksum comes last
+	// read to the end, so that the xz checksum is verified
+	if _, err := io.Copy(io.Discard, data); err != nil {
 		return nil, fmt.Errorf("read the package's files: %w", err)
 	}
 	if compressed.N > 0 { // the xz reader treats a stream truncated after its header as empty

@@ -41,8 +41,8 @@ const (
 	MetaSize = slot.MetaSize              // size of the cairn-meta partition in bytes
 	Size     = dataAt + ext4.Size + 1*mib // size of an image in bytes
 
-	// about is the file that describes an image. It is on the boot partition, where users can read
-	// it too.
+	// The constant about is the name of the file that gives an image's version and board. The file
+	// is on the boot partition, where users can read it too.
 	about       = "cairn-image.txt"
 	aboutFormat = "cairn %s for %s\nrollback index %d\n"
 )
@@ -59,10 +59,10 @@ var ErrIncomplete = errors.New("incomplete image")
 type Layout struct {
 	Version string // cairn's version, such as v0.9.0
 	Board   string // amd64, arm64 or pi
-	Index   uint64 // rollback index: platform/appliance/slot
+	Index   uint64 // rollback index, which prevents downgrades; see platform/appliance/slot
 	Time    time.Time
 	Boot    []fat.File
-	Meta    []byte // at most MetaSize
+	Meta    []byte // contents of the cairn-meta partition; at most MetaSize bytes
 
 	// Hybrid also lists the boot partition in the MBR, as the Raspberry Pi firmware requires.
 	Hybrid bool
@@ -128,7 +128,7 @@ func Renewed(d io.ReaderAt, size int64, image Layout) (gpt.Table, error) {
 	return t, nil
 }
 
-// Read parses an image, or a disk that was flashed with an image. size is its size in bytes.
+// Read parses an image, or a disk that was flashed with an image, whose length is size bytes.
 func Read(r io.ReaderAt, size int64) (Layout, gpt.Table, error) {
 	t, err := gpt.Read(r, size/gpt.SectorSize)
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 
 const chunkSize = 1 * mib
 
-// Memory is a sparse in-memory image. An image is mostly zeros, and Memory stores only the other
-// chunks. Keeping the image in memory means that a secret added during flashing is never written to
-// another disk.
+// Memory is a sparse in-memory image. An image is mostly zeros, so Memory stores only the chunks
+// that contain nonzero bytes. Keeping the image in memory means that a secret added during flashing
+// is never written to another disk.
 type Memory struct {
 	size   int64
 	chunks map[int64][]byte // by chunk number; a missing chunk is all zeros

@@ -6,9 +6,10 @@ import (
 	"github.com/ulikunitz/xz"
 )
 
-// Pack compresses an image with xz, which Raspberry Pi Imager and Etcher can read. The Go library's
-// output is reproducible, which different versions of the xz program do not guarantee. The image's
-// files are already compressed, so a larger dictionary would take twice as long and save nothing.
+// Pack compresses an image with xz, which Raspberry Pi Imager and Etcher can read. It uses a Go
+// library, because the output of the xz program can differ between versions and would not be
+// reproducible. The image's files are already compressed, so a larger dictionary would take twice
+// as long and save nothing.
 func Pack(w io.Writer, image io.Reader) error {
 	compressed, err := xz.WriterConfig{DictCap: chunkSize}.NewWriter(w)
 	if err != nil {

@@ -22,14 +22,15 @@ import (
 )
 
 const (
-	sectorSize  = 512
-	entrySize   = 32
-	reserved    = 32 // sectors before the tables, as in volumes formatted by Windows
-	tables      = 2
-	infoSector  = 1
-	backupAt    = 6
-	clustersMin = 65525 + 16 // fewer than 65525 means FAT16; the margin is for implementations that miscount
-	fileMax     = 1<<32 - 1  // bytes
+	sectorSize = 512
+	entrySize  = 32
+	reserved   = 32 // sectors before the tables, as in volumes formatted by Windows
+	tables     = 2
+	infoSector = 1
+	backupAt   = 6
+	// a volume with fewer than 65525 clusters is FAT16; add a margin for drivers that miscount
+	clustersMin = 65525 + 16
+	fileMax     = 1<<32 - 1 // bytes
 
 	attrVolume    = 0x08
 	attrDirectory = 0x10

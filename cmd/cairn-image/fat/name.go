@@ -10,9 +10,9 @@ import (
 // longUnits are the offsets of the 13 UTF-16 code units in a long name entry.
 var longUnits = [13]int{1, 3, 5, 7, 9, 14, 16, 18, 20, 22, 24, 28, 30}
 
-// shortName returns the 8.3 name that accompanies a long name. whole is true if the short name
-// equals the name, so that no long name is needed. taken holds the short names that are already
-// used in the directory.
+// shortName returns the 8.3 name for a file, avoiding the short names that are already taken in its
+// directory. The second result is true if the short name equals the file's name, so that no long
+// name entry is needed.
 func shortName(name string, taken map[[11]byte]bool) (short [11]byte, whole bool) {
 	upper := strings.ToUpper(name)
 	base, ext := strings.TrimLeft(upper, "."), ""
@@ -114,8 +114,8 @@ func (l *longName) add(e []byte) {
 	l.units = append(part, l.units...)
 }
 
-// take returns the name of the short entry e, using the collected long name if it matches, and
-// resets l.
+// take returns the file name for the short-name directory entry e, and resets l. The name is the
+// collected long name if that belongs to e, and otherwise the short name.
 func (l *longName) take(e []byte) string {
 	long := *l
 	*l = longName{}

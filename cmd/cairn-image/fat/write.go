@@ -87,7 +87,7 @@ func tree(files []File) (*node, error) {
 	return root, nil
 }
 
-// place assigns consecutive clusters to n and its descendants, starting at next.
+// place assigns consecutive clusters to n and its descendants, starting at cluster *next.
 func (v Volume) place(n *node, g geometry, next *uint32) error {
 	size := int64(len(n.data))
 	if n.dir {
@@ -121,7 +121,7 @@ func (v Volume) write(w io.WriterAt, g geometry, n *node, parent uint32, table [
 	}
 	data := n.data
 	if n.dir {
-		data = make([]byte, n.clusters*g.clusterSize()) // zeros end a directory
+		data = make([]byte, n.clusters*g.clusterSize()) // a zeroed entry marks the end of a directory
 		copy(data, v.entries(n, parent))
 	}
 	if len(data) > 0 {
@@ -215,8 +215,8 @@ func (v Volume) bootSector(g geometry) []byte {
 	return b
 }
 
-// infoBytes returns the FSInfo sector, which has the number of free clusters. next is the first
-// free cluster.
+// infoBytes returns the FSInfo sector, which holds the number of free clusters and the first free
+// cluster (next).
 func infoBytes(g geometry, next uint32) []byte {
 	b, le := make([]byte, sectorSize), binary.LittleEndian
 	le.PutUint32(b, 0x41615252)

@@ -17,8 +17,8 @@ import (
 	"strings"
 )
 
-// usualMax is the size of the largest card or stick for which a simple yes is enough. A larger disk
-// is more likely to be a backup drive.
+// usualMax is the size in bytes of the largest SD card or USB stick that the user can confirm with
+// a simple "yes". A larger disk is more likely to be a backup drive.
 const usualMax = 300e9
 
 // Disk describes a whole disk.
@@ -29,9 +29,9 @@ type Disk struct {
 	SectorSize int64 // logical sector size in bytes
 	Removable  bool  // an SD card, or attached by USB
 	ReadOnly   bool
-	System     bool     // the running system needs it
-	Mounted    []string // mount points of its file systems, and devices built on it
-	Unmount    string   // the command that unmounts them all, or empty if there is none
+	System     bool     // the running operating system is on this disk
+	Mounted    []string // mount points of the disk's file systems, and RAID or encrypted devices on it
+	Unmount    string   // shell command that unmounts the disk's file systems; empty if there is none
 }
 
 // Host is the computer to which the disk is attached.
@@ -82,8 +82,8 @@ func (d Disk) how() string {
 	return ", with: " + d.Unmount
 }
 
-// Doubt returns the reason why the disk may be the wrong one, in which case the user must type its
-// full description. It returns "" for a typical SD card or USB stick.
+// Doubt returns a reason to suspect that the user chose the wrong disk. The user must then confirm
+// by typing the disk's path, size and model. Doubt returns "" for a typical SD card or USB stick.
 func (d Disk) Doubt() string {
 	switch {
 	case !d.Removable:

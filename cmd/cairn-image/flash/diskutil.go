@@ -8,9 +8,8 @@ import (
 	"strings"
 )
 
-// macDisk builds a Disk from the output of macOS's diskutil: info is from "diskutil info -plist
-// diskN" and list from "diskutil list -plist". This file has no build constraint, so that its tests
-// run on every system.
+// macDisk builds a Disk from the output of two macOS commands: "diskutil info -plist diskN" and
+// "diskutil list -plist". This file has no build constraint, so that its tests run on every system.
 func macDisk(info, list map[string]any) Disk {
 	name := text(info["DeviceIdentifier"])
 	d := Disk{

@@ -50,7 +50,7 @@ func (h linuxHost) Disks() ([]Disk, error) {
 		for _, user := range h.users(dir) {
 			d.Mounted = append(d.Mounted, mounts[user]...)
 			if strings.HasPrefix(user, "dm-") || strings.HasPrefix(user, "md") {
-				// an encrypted or RAID device counts as a user even if it is not mounted
+				// an encrypted or RAID device keeps the disk in use even if it is not mounted
 				d.Mounted = append(d.Mounted, user)
 			}
 		}

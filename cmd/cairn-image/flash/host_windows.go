@@ -60,8 +60,8 @@ func (windowsHost) Disks() ([]Disk, error) {
 			}
 			for _, where := range v.paths {
 				d.System = d.System || strings.HasPrefix(strings.ToLower(system), strings.ToLower(where))
-				// Windows assigns a drive letter to every card automatically. Open detects whether
-				// the card is really in use.
+				// Windows assigns a drive letter to every card automatically, so a letter does not
+				// mean that a removable disk is in use. The Open method checks that later.
 				if !d.Removable {
 					d.Mounted = append(d.Mounted, where)
 				}

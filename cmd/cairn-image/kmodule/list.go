@@ -54,7 +54,7 @@ var groups = []group{
 	{"amd64 arm64", "button"},
 	{"arm64 armhf", "gpio_keys"},
 
-	// Entropy sources. A PC's CPU has its own.
+	// Entropy sources. A PC needs no driver for the random number generator in its CPU.
 	{"", "virtio_rng"},
 	{"arm64 armhf", "arm_smccc_trng"},
 
@@ -74,9 +74,9 @@ var groups = []group{
 	{"arm64", "sunxi_mmc phy_sun4i_usb dwmac_sun8i axp20x_rsb axp20x_i2c axp20x_regulator i2c_mv64xxx sunxi_wdt sun8i_thermal nvmem_sunxi_sid"},
 }
 
-// onDemand maps a module to the modules that the kernel requests through modprobe when that module
-// starts, although it does not declare them. The image has no modprobe, so they are loaded first.
-// Most are Ethernet PHY drivers.
+// onDemand lists undeclared dependencies between modules. When the module in the key starts, the
+// kernel asks modprobe to load the modules in the value. The image has no modprobe, so it loads
+// them in advance. Most are Ethernet PHY drivers.
 var onDemand = map[string][]string{
 	"vfat":        {"nls_cp437", "nls_ascii"}, // FAT_DEFAULT_CODEPAGE and _IOCHARSET of Debian's kernels
 	"asix":        {"ax88796b"},
@@ -88,7 +88,7 @@ var onDemand = map[string][]string{
 	"tg3":         {"broadcom"},
 }
 
-// Listed returns the names of the modules in groups for an architecture.
+// Listed returns the names of the modules that an image for the given architecture must include.
 func Listed(arch string) []string {
 	var names []string
 	for _, g := range groups {

@@ -23,8 +23,8 @@ type Tree struct {
 	aliases *kmodule.Index    // index of all modules, for resolving softdeps
 }
 
-// unused are directories of large modules that no listed module needs. Skipping them halves the
-// memory usage of a build.
+// unused lists directories of large kernel modules that an image never needs. Skipping them halves
+// the memory usage of a build.
 var unused = []string{"sound/", "drivers/gpu/", "drivers/infiniband/", "drivers/media/", "drivers/net/wireless/", "drivers/staging/"}
 
 // InTree reports whether NewTree needs the given file of a kernel package.
@@ -78,8 +78,8 @@ func (t *Tree) index(names []string) *kmodule.Index {
 // File returns the contents of a module.
 func (t *Tree) File(name string) []byte { return t.files[name] }
 
-// Choose returns the index of the modules for an image for arch. It is an error if the kernel lacks
-// a listed module, so that a new kernel cannot drop a driver unnoticed.
+// Choose selects the modules for an image of the given architecture, and returns their index. It
+// fails if the kernel lacks a required module, so that a new kernel cannot drop a driver unnoticed.
 func (t *Tree) Choose(arch string) (*kmodule.Index, error) {
 	chosen := map[string][]kmodule.Needed{}
 	var missing []string
@@ -104,7 +104,8 @@ func (t *Tree) Choose(arch string) (*kmodule.Index, error) {
 	return x, nil
 }
 
-// add adds a module and its dependencies to chosen, each with the modules that must load before it.
+// add adds a module and its dependencies to the chosen map. Each module's entry lists the modules
+// that must be loaded before it.
 func (t *Tree) add(chosen map[string][]kmodule.Needed, name string) error {
 	if _, ok := chosen[name]; ok {
 		return nil

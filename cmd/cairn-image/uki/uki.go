@@ -44,7 +44,7 @@ const (
 type layout struct {
 	coffAt, optionalAt, tableEnd int
 	sections                     int
-	sectionAlignment, alignment  uint64 // in memory and in the file
+	sectionAlignment, alignment  uint64 // section alignment in memory, and in the file
 	headersEnd                   uint64 // where the first section's contents begin
 	memoryEnd, fileEnd           uint64
 	initialized                  uint64
