@@ -11,9 +11,9 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// write processes a replica's queued appends in order. It validates and stamps each append, and
-// coalesces consecutive appends into writes of at most StageBytesMax bytes. Written appends are
-// parked until settle completes them.
+// write processes a replica's queued appends in order. It validates each append and assigns its
+// offsets, and coalesces consecutive appends into writes of at most StageBytesMax bytes. Written
+// appends then wait until shard.settle acknowledges them.
 func (s *shard) write(r *Replica) {
 	o := &r.own
 	if len(o.incoming) == 0 {
@@ -34,9 +34,9 @@ func (s *shard) write(r *Replica) {
 		s.scratch = s.scratch[:0]
 	}
 	for i, a := range incoming {
-		// The producer state is updated for data batches when they are staged, but for markers only
-		// after they are written. So a marker is written on its own: otherwise it would end a
-		// transaction that the producer started after it.
+		// A data batch updates the producer state when it is buffered, but a transaction marker
+		// does so only after it is written. So a marker is written on its own. Otherwise it would
+		// end a transaction that the producer started after the marker.
 		marker := a.Internal && isMarker(a)
 		if marker {
 			flush(i)
@@ -50,8 +50,8 @@ func (s *shard) write(r *Replica) {
 		}
 		retry, err := s.prepare(r, a, at)
 		if retry && len(staged) > 0 {
-			// The original of this retry may be staged, and its write may fail. Write it first,
-			// then check the retry against the log.
+			// This batch is a duplicate, but the original may still be buffered, and its write may
+			// fail. Write the buffered appends first, then check for a duplicate again.
 			flush(i)
 			retry, err = s.prepare(r, a, at)
 		}
@@ -79,8 +79,8 @@ func isMarker(a *AppendRequest) bool {
 	return err == nil && h.Attributes.Control() // prepare rejects a batch that cannot be parsed
 }
 
-// startsSegment reports whether the log would roll a new segment for an append at offset at,
-// following the staged appends.
+// startsSegment reports whether the log would roll a new segment if the append were written at the
+// given offset, after the appends that are already buffered.
 func (s *shard) startsSegment(r *Replica, a *AppendRequest, at int64) bool {
 	h, err := batch.Parse(a.Batch)
 	if err != nil {
@@ -107,7 +107,7 @@ func (o *owned) producersAt(end int64) []byte {
 }
 
 // refuseOrRepeat handles an append that will not be written. If err is set, the append fails at
-// once. Otherwise it is a retry, and is parked until the original batch is acknowledged.
+// once. Otherwise it duplicates an earlier batch, and waits until that batch is acknowledged.
 func (s *shard) refuseOrRepeat(r *Replica, a *AppendRequest, err error) {
 	if err != nil {
 		s.refused.Inc()
@@ -119,9 +119,9 @@ func (s *shard) refuseOrRepeat(r *Replica, a *AppendRequest, err error) {
 	s.park(r, a)
 }
 
-// prepare validates one append and assigns offsets to its batches, starting from offset at. It
-// reports true for a retry of a batch that is already in the log; a.BaseOffset and a.end are then
-// those of the original batch.
+// prepare validates one append and assigns offsets to its batches, starting from the given offset.
+// The retry result is true if the batch duplicates a batch that is already in the log; a.BaseOffset
+// and a.end are then the offsets of the original batch.
 func (s *shard) prepare(r *Replica, a *AppendRequest, at int64) (retry bool, err error) {
 	o := &r.own
 	a.LogAppendTime, a.BaseOffset = -1, at
@@ -217,7 +217,8 @@ func (s *shard) producedAt(r *Replica) time.Duration {
 	return s.now.Mono
 }
 
-// expectRetry records that an append was rejected and that its producer will retry it.
+// expectRetry tells the producer state that an append was rejected and that its producer will retry
+// it.
 func (s *shard) expectRetry(r *Replica, a *AppendRequest) {
 	if h, err := batch.Parse(a.Batch); err == nil {
 		r.own.state.Producers.Refused(&h, s.now.Mono)
@@ -235,7 +236,8 @@ func (s *shard) checkMarker(r *Replica, a *AppendRequest, h *batch.Header, b []b
 	return r.own.state.Producers.CheckMarker(h, marker.CoordinatorEpoch, a.Bumps)
 }
 
-// commit writes the staged appends, which are concatenated in scratch, and parks them.
+// commit writes the buffered appends, which are concatenated in s.scratch, and queues them to wait
+// for acknowledgement.
 func (s *shard) commit(r *Replica, staged []*AppendRequest) {
 	o := &r.own
 	b := s.scratch

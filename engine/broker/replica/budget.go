@@ -14,20 +14,21 @@ import (
 // The producer state of all partitions counts against one account of the node's memory budget.
 // Three mechanisms keep it within the limit:
 //
-//  1. Eviction. When the account is nearly full, every shard evicts idle producers in proportion to
-//     its usage. Producers that are within the retry window, are connected or have an open
-//     transaction are kept.
+//  1. Eviction. When the account is nearly full, each shard (a goroutine that owns a subset of the
+//     replicas) evicts idle producers in proportion to its usage. Producers that are within the
+//     retry window, are connected or have an open transaction are kept.
 //  2. Admission. If eviction frees too little, a leader rejects batches that would add state.
 //  3. Trimming. Log replay and replication cannot reject batches, so they drop the least recently
 //     written producers from the partitions with the most state. Replay trims above budget.Target,
 //     which leaves space for new producers after a restart. Replication trims above budget.Ceiling.
 
-// producerAccount is a replica's share of the budget. It implements partition.Bound.
+// producerAccount tracks the memory that one replica's producer state takes from the node's budget.
+// It implements partition.Bound.
 type producerAccount struct {
 	evictor                 *evictor
 	all, replayed, refusals *budget.Holder
 	reported                int64 // size in bytes at the last update
-	listed                  bool  // in evictor.replicas
+	listed                  bool  // the replica is in evictor.replicas
 }
 
 // Replayed implements partition.Bound. During Shards.Open it runs outside the shard's goroutine.
@@ -49,9 +50,9 @@ func (a *producerAccount) Exhausted() bool { return !a.evictor.budget.Producers.
 // Refused implements partition.Bound.
 func (a *producerAccount) Refused(now time.Duration) { a.evictor.budget.Producers.Refused(now, 1) }
 
-// ManyRefusals implements partition.Bound. Records of rejected batches may use about a quarter of
-// the account. Without that limit, waiting producers could fill the account and lock each other out
-// permanently.
+// ManyRefusals implements partition.Bound. The entries that remember rejected batches may use about
+// a quarter of the memory for producer state. Without that limit, producers that are waiting to
+// retry could use all the memory and lock each other out permanently.
 func (a *producerAccount) ManyRefusals() bool {
 	b := a.evictor.budget
 	return b.Refusals.Used() >= b.Producers.Bytes(budget.Newcomers)/4
@@ -69,9 +70,10 @@ type evictor struct {
 	shards *Shards
 	woken  atomic.Bool // a msgEvict is already queued
 
-	replicas []*Replica // replicas that have had producer state; the next pass drops closed ones
-	closed   int        // number of closed entries in replicas
-	grown    int64      // bytes added above budget.Ceiling since the last pass
+	// replicas that have had producer state; closed replicas stay until the next eviction pass
+	replicas []*Replica
+	closed   int   // number of closed entries in replicas
+	grown    int64 // bytes added above budget.Ceiling since the last pass
 }
 
 // loadProducers loads the producer state of a replica that is being opened, within the budget. It
@@ -89,7 +91,8 @@ func (e *evictor) loadProducers(r *Replica) error {
 	return err
 }
 
-// opened hands a replica's loaded state to its shard. The caller may not touch r.own afterwards.
+// opened tells the replica's shard goroutine to account for the producer state that was just
+// loaded. The caller must not access r.own afterwards.
 func (e *evictor) opened(r *Replica) {
 	if r.own.state.Producers.Len() > 0 {
 		r.shard.inbox.Post(message{kind: msgEvict, replica: r})
@@ -184,7 +187,8 @@ func (e *evictor) admit(r *Replica, h *batch.Header, now time.Duration) error {
 		return nil
 	}
 	if !p.Grows(h.ProducerID) {
-		// it may have reconnected; admission is tracked only when memory is short
+		// The producer may have reconnected, so mark its connection as admitted. This is tracked
+		// only when memory is short.
 		if !account.Below(budget.Evicting) {
 			e.budget.Connections.Admit(h.ProducerID)
 		}
@@ -240,8 +244,8 @@ func (e *evictor) pass(now time.Duration) {
 	}
 }
 
-// replayShare is how many bytes of replayed state each partition may keep. It aims below
-// budget.Target, so that trimming does not start again with the next batch.
+// replayShare returns how many bytes of producer state each partition may keep from log replay. The
+// total stays somewhat below budget.Target, so that the next batch does not trigger trimming again.
 func (e *evictor) replayShare() int64 {
 	return e.budget.Replayed.FairShare(e.budget.Producers.Bytes(budget.Target) / 8 * 7)
 }

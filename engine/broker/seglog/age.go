@@ -16,13 +16,14 @@ import (
 // trusted. It allows for clock skew between machines.
 const FutureTolerance = time.Hour
 
-// TimestampDoubt is how much newer the records of a compressed batch may be than the max timestamp
-// in its header. A leader decompresses a batch to check its timestamps only if the header's
-// timestamp is older than this.
+// TimestampDoubt is how far the record timestamps in a compressed batch may exceed the max
+// timestamp in its header. A leader decompresses a batch to check its timestamps only if the
+// header's timestamp is more than TimestampDoubt in the past.
 const TimestampDoubt = 10 * time.Second
 
-// lateMax is how much older than its segment's last write a record may be without counting as
-// backdated. Clients batch and retry records, so some delay is normal.
+// lateMax is the largest normal delay between a record's timestamp and the last write to its
+// segment. Clients batch and retry records, so some delay is expected. An older record counts as
+// backdated.
 const lateMax = 5 * time.Minute
 
 // verdict is the result of time-based retention for a segment.
@@ -32,7 +33,7 @@ const (
 	young    verdict = iota // keep it and all later segments
 	ageless                 // age unknown: delete it only together with a later segment
 	old                     // delete it
-	doubtful                // its records must be scanned first
+	doubtful                // the record timestamps must be scanned before retention can decide
 )
 
 // classifyAge applies time-based retention to a segment. newest is the highest timestamp in its
@@ -63,7 +64,7 @@ func classifyAge(newest, written, now int64, known bool, retention time.Duration
 	case now-written > keep:
 		return old
 	case written-newest <= lateMax.Milliseconds():
-		return young // keep it until the last write has expired too
+		return young // keep the segment until its modification time is past the retention time too
 	}
 	return doubtful
 }
@@ -145,7 +146,7 @@ func (l *Log) doubt(now clock.Now, i, n int) (*Doubt, error) {
 	if i == len(l.view.segs)-1 {
 		if err := l.roll(now, l.tail.next); err != nil {
 			if errors.Is(err, ErrFull) {
-				err = nil // keep the segment for now
+				err = nil // no space to roll: keep the segment for now
 			}
 			return nil, err
 		}

@@ -15,7 +15,8 @@ type Usage struct {
 	Budget      int64  // the most that logs may use
 }
 
-// Trim asks a log's owner to delete its oldest segments, to enforce the disk budget.
+// Trim is a request to delete a log's oldest segments, to enforce the disk budget. The goroutine
+// that writes the log carries it out.
 type Trim struct {
 	Log *Log
 	// Before is the offset below which whole segments should be deleted with Log.TrimTo.
@@ -24,8 +25,8 @@ type Trim struct {
 	Bytes int64
 }
 
-// Over reports that the log's owner has performed or abandoned the trim. Until then, PlanBudget
-// assumes that its space will be freed. It may be called from any goroutine.
+// Over marks the trim as finished, whether it was performed or abandoned. Until then, PlanBudget
+// assumes that the trim will free its space. Over may be called from any goroutine.
 func (t Trim) Over() {
 	d := t.Log.dir
 	d.mu.Lock()
@@ -74,10 +75,11 @@ func (d *Dir) views() []View {
 	return out
 }
 
-// PlanBudget selects the oldest sealed segments to delete, from the logs that allow it, until the
-// logs fit their budget and the device has twice its reserve free. The plan is empty if pending
-// trims already achieve that, or if nothing more may be deleted. Age is based on record timestamps,
-// but a segment never counts as older than an earlier segment of the same log.
+// PlanBudget selects the oldest sealed segments to delete, from the logs that allow deletion. It
+// selects enough for the logs to fit the disk budget and for the free space to reach twice the
+// reserved space. It returns no trims if pending trims already achieve that, or if nothing more may
+// be deleted. Age is based on record timestamps, but a segment never counts as older than an
+// earlier segment of the same log.
 func (d *Dir) PlanBudget() ([]Trim, error) {
 	u, err := d.Usage()
 	if err != nil {

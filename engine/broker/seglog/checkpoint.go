@@ -130,7 +130,8 @@ func (o offsets) encode() []byte {
 	return withTrailer(fmt.Appendf(nil, "0\n%d\n%s", len(lines)+1, strings.Join(lines, "")))
 }
 
-// parseEpochs reads a leader-epoch-checkpoint: "epoch offset" in each line, both ascending.
+// parseEpochs parses a leader-epoch-checkpoint file. Each line has the form "epoch offset", and
+// both numbers ascend from line to line.
 func parseEpochs(name string, b []byte) (epochs, error) {
 	lines, err := checkpointLines(name, b)
 	if err != nil {

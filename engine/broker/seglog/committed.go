@@ -18,7 +18,8 @@ func (v View) ReadCommitted(offset int64, maxBytes int, limitOffset int64, atLea
 		}
 		rows, err := v.abortedOf(&span, offset, min(limitOffset, v.end), span.Length >= maxBytes)
 		if err == nil && span.segment.files.gone.Load() {
-			err = ErrOutOfRange // the rows may come from a replacement segment that lacks these records
+			// compaction replaced the segment, so the aborted transactions may not match the span
+			err = ErrOutOfRange
 		}
 		if err == nil {
 			return span, rows, nil
@@ -30,9 +31,9 @@ func (v View) ReadCommitted(offset int64, maxBytes int, limitOffset int64, atLea
 	}
 }
 
-// abortedOf lists the aborted transactions of a span, halving the span until their number is within
-// the limit. filled is true if maxBytes may have ended the span before the segment's end and before
-// limit.
+// abortedOf lists the aborted transactions of a span, halving the span until there are at most
+// Limits.AbortedMax. The filled argument is true if the reader's byte limit may have ended the span
+// before the end of the segment and before the limit offset.
 func (v View) abortedOf(span *Span, from, limit int64, filled bool) ([]AbortedTxn, error) {
 	_, end := v.extent(span.segment)
 	to, rowsMax := min(limit, end), v.log.dir.cfg.Limits.AbortedMax
@@ -101,9 +102,9 @@ func walkTo(r *batchReader, end int64) (last batch.Header, position int64, err e
 	}
 }
 
-// entryBefore finds an offset index entry inside a span whose batch ends before position end. It
-// uses the second-to-last entry that starts before end. If there is none, or the span is short, ok
-// is false and the caller walks the whole span.
+// entryBefore finds an offset index entry for a batch that lies inside the span and ends before the
+// file position end. It picks the second-to-last entry before that position. If there is no such
+// entry, or the span is short, ok is false and the caller walks the whole span.
 func (v View) entryBefore(span Span, end int64) (e indexEntry, ok bool) {
 	if span.Length <= 4*chunkSize {
 		return e, false

@@ -39,9 +39,9 @@ type Config struct {
 	// RefuseWhenFull (cairn.full=refuse) prevents the disk budget from deleting this log's
 	// segments.
 	RefuseWhenFull bool
-	// EpochsBelow is a leader epoch that the partition has not reached yet, or 0 if none is known.
-	// It lets Open and Salvage detect a flipped bit in the epoch of the last batch, which has no
-	// later batch to check against.
+	// EpochsBelow is an exclusive upper bound on the log's leader epochs, or 0 if no bound is
+	// known. Open and Salvage use it to detect a flipped bit in the epoch of the last batch, which
+	// cannot be compared with a later batch.
 	EpochsBelow int32
 	// Vital lets appends and compaction use the reserved disk space. It is for internal topics: a
 	// consumer group cannot make progress if its offsets cannot be committed.

@@ -40,12 +40,13 @@ type DirConfig struct {
 	// OnFull, if set, is called when the result of Full changes, that is, when appends start or
 	// stop being rejected for lack of space. It must not block.
 	OnFull func()
-	// OnSweep, if set, asks the owner to call Sweep and PlanBudget. It is called when there are
-	// files to unlink, or when disk usage exceeds the budget. It must not block.
+	// OnSweep, if set, is called when there are files to unlink, or when disk usage exceeds the
+	// budget. It should schedule calls of Sweep and PlanBudget, and must not block.
 	OnSweep func()
 	// OnCorrupt, if set, is called when a read finds corruption in a file of an open log. It must
-	// not block. Setting it also declares that the owner repairs logs (see Salvage): for a flipped
-	// bit beyond the recovery point, Open then returns ErrCorrupt instead of truncating the log.
+	// not block. Setting it also declares that the caller repairs corrupt logs (see Salvage). If
+	// Open then finds a flipped bit beyond the recovery point, it returns ErrCorrupt instead of
+	// truncating the log.
 	OnCorrupt func(TopicPartition, *CorruptionError)
 }
 
@@ -77,7 +78,7 @@ type Dir struct {
 	cfg       DirConfig
 	fs        vfs.FS
 	files     *vfs.Cache
-	own       bool // the directory created files and must close it
+	own       bool // the Dir created the file cache itself and must close it
 	syncer    *syncer.Syncer
 	lock      io.Closer
 	id        ID
@@ -92,20 +93,20 @@ type Dir struct {
 	failed atomic.Pointer[error]
 	// allowance is how many bytes may be appended before free space is checked again.
 	allowance atomic.Int64
-	leeway    atomic.Int64 // bytes of the reserve that takeLeeway has granted
+	leeway    atomic.Int64 // reserved bytes granted to records that may precede a transaction marker
 	refuses   atomic.Bool  // appends are being rejected for lack of space
 	// segmentBytesMax caps the size of each log's active segment. shareOut sets it.
 	segmentBytesMax atomic.Int64
 	// dirtyBytes counts bytes that are flushed but still beyond the recovery points. requested is
-	// set while a checkpoint that they triggered is in flight.
+	// true while a checkpoint triggered by this count is in flight.
 	dirtyBytes atomic.Int64
 	requested  atomic.Bool
 
 	// checkpointing is held briefly, while the checkpoint files are computed and written. Lock
 	// order: Log.indexing, then checkpointing, then Dir.mu or Log.mu.
 	checkpointing sync.Mutex
-	// sweeping is held while files of removed segments are unlinked by name, so that the name is
-	// not given to a new file meanwhile. mu may be taken while it is held.
+	// sweeping is held while the files of removed segments are unlinked, so that their names are
+	// not reused for new files in the meantime. mu may be taken while sweeping is held.
 	sweeping sync.Mutex
 	// mu protects the fields below. Lock order: Dir.mu before Log.mu.
 	mu      sync.Mutex
@@ -117,9 +118,10 @@ type Dir struct {
 	unclean bool                     // some log was not closed cleanly
 	doomed  []doomed                 // removed segments that must wait for a checkpoint before they are unlinked
 	ready   []doomed                 // segments that may be unlinked
-	retired []string                 // partition directories that may be unlinked
+	retired []string                 // renamed directories of deleted partitions, ready to be unlinked
 	leaving []leaving                // deleted partitions whose directories are to be renamed
-	planned map[*Log]int64           // Trim.Before of the trims in progress
+	// for each log with a trim in progress, the offset below which segments are deleted
+	planned map[*Log]int64
 
 	log *slog.Logger
 	counters
@@ -210,7 +212,8 @@ func (d *Dir) lockAndRead() error {
 		return err
 	}
 	if spare, _ := readFile(d.fs, d.cfg.Path+"/"+nameMetaCopy, metaSizeMax); !bytes.Equal(spare, d.Integrity.meta) {
-		var final *syncError // if the disk is full, the scrub writes the copy later
+		// only a failed fsync is fatal; if the disk is full, the scrub writes the copy later
+		var final *syncError
 		if err := writeFile(d.fs, d.cfg.Path+"/"+nameMetaCopy, d.Integrity.meta); errors.As(err, &final) {
 			return err
 		}
@@ -350,7 +353,8 @@ func (d *Dir) check(what string, err error) error {
 	case errors.Is(err, vfs.ErrNoSpace):
 		d.full.Inc()
 		d.allowance.Store(0)
-		// frees space for a retry, such as a new segment or an offset commit
+		// Release preallocated space (ballast), so that a retried roll or offset commit can
+		// succeed.
 		d.ballast.Release(ballastPieces / 2)
 		return fmt.Errorf("%w: %s: %w", ErrFull, what, err)
 	case errors.Is(err, ErrOutOfRange) || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrFailed) || errors.Is(err, ErrFull) ||
@@ -400,7 +404,7 @@ func (d *Dir) TopicID(tp TopicPartition) (ID, error) {
 	return readTopicID(d.fs, d.cfg.Path+"/"+tp.String()+"/"+namePartition)
 }
 
-// register adds a log to the set that checkpoints cover.
+// register adds a log to the directory's open logs, which are included in checkpoints.
 func (d *Dir) register(l *Log) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -19,8 +19,8 @@ func (e epochs) latest() int32 {
 	return e[len(e)-1].Epoch
 }
 
-// assign records that epoch starts at offset. An epoch that is not above the latest is ignored.
-// Entries that start at or beyond offset are replaced by the new epoch.
+// assign adds an entry for a leader epoch that starts at offset. An epoch that is not above the
+// latest is ignored. The new entry replaces any entries that start at or beyond offset.
 func (e epochs) assign(epoch int32, offset int64) epochs {
 	if epoch < 0 || epoch <= e.latest() {
 		return e
@@ -34,7 +34,7 @@ func (e epochs) assign(epoch int32, offset int64) epochs {
 	return append(out, EpochEntry{epoch, offset})
 }
 
-// cutEnd forgets epochs that begin at or beyond offset.
+// cutEnd drops the epochs that start at or beyond offset.
 func (e epochs) cutEnd(offset int64) epochs {
 	n := len(e)
 	for n > 0 && e[n-1].StartOffset >= offset {
@@ -55,8 +55,9 @@ func (e epochs) cutStart(offset int64) epochs {
 	return out
 }
 
-// before prepends e, the epochs found by scanning batches, to known. If e ends with the first epoch
-// of known, the earlier start offset from e is used.
+// before returns the epochs in e, which were found by scanning batches, followed by the already
+// known epochs. If both lists contain the first known epoch, its earlier start offset from e is
+// used.
 func (e epochs) before(known epochs) epochs {
 	if len(known) == 0 {
 		return e
@@ -89,7 +90,7 @@ func (e epochs) end(epoch int32, logStart, logEnd int64) (int32, int64) {
 	}
 }
 
-// at is the epoch of an offset, or -1.
+// at returns the leader epoch of an offset, or -1.
 func (e epochs) at(offset int64) int32 {
 	i := sort.Search(len(e), func(i int) bool { return e[i].StartOffset > offset }) - 1
 	if i < 0 {

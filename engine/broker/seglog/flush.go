@@ -18,11 +18,11 @@ func (j *flushJob) Flush() error {
 	return err
 }
 
-// Flush asynchronously makes everything appended before the call durable. behind is true if no
-// producer waits for the flush (syncer.Behind).
+// Flush asynchronously makes everything appended before the call durable. Set behind for a
+// background flush that no producer waits for (syncer.Behind).
 //
-// done is called once with the offset below which the log is durable, and must not block. It runs
-// on a syncer goroutine, or on the caller's if there is nothing to flush.
+// The done callback is called once with the offset below which the log is durable, and must not
+// block. It runs on a syncer goroutine, or on the calling goroutine if there is nothing to flush.
 func (l *Log) Flush(behind bool, done func(flushedEnd int64, err error)) {
 	if err := l.usable(); err != nil {
 		done(l.FlushedEnd(), err)
@@ -59,7 +59,7 @@ func (l *Log) requestFlush(sealed bool) {
 }
 
 // flush syncs the dirty segments in order, then the other dirty files, then the directories. It
-// runs on the syncer's goroutines, and on the owner's at Close.
+// runs on the syncer's goroutines, or during Close on the goroutine that writes the log.
 func (j *flushJob) flush() (int64, error) {
 	l := j.l
 	l.flushing.Lock()
@@ -142,11 +142,11 @@ func (l *Log) syncName(name string) error {
 }
 
 // syncIndexes syncs the index files written since the last call, and the leader-epoch checkpoint,
-// so that the recovery point may advance to end. The caller holds l.indexing.
+// so that the recovery point may advance to the end offset. The caller holds l.indexing.
 //
-// Epochs without records are not written, because every partition has such an epoch after each
-// restart. A write that fails for lack of space is retried by the next call; a failed sync is never
-// retried.
+// Leader epochs without records are left out of the checkpoint, because every partition has such an
+// epoch after each restart. A write that fails for lack of space is retried by the next call; a
+// failed sync is never retried.
 func (l *Log) syncIndexes(end int64) error {
 	l.mu.Lock()
 	files, known := l.unindexed, l.view.epochs.cutEnd(end)
@@ -182,7 +182,8 @@ func (l *Log) syncIndexes(end int64) error {
 		l.unindexed = append(files, l.unindexed...)
 		l.unsaved, l.unsyncedTopicID = l.unsaved || unsaved, l.unsyncedTopicID || unsyncedTopicID
 		if l.unsyncedSnapshot == "" {
-			l.unsyncedSnapshot = unsyncedSnapshot // a later snapshot, if set, covers these segments too
+			// retry later, unless a newer snapshot already covers the deleted segments
+			l.unsyncedSnapshot = unsyncedSnapshot
 		}
 		l.mu.Unlock()
 		return l.dir.check(fmt.Sprintf("sync indexes of %v", l.tp), err)

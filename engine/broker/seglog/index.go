@@ -46,7 +46,8 @@ func readTimeEntry(f vfs.File, base, i int64) (timeEntry, error) {
 	return timeEntry{int64(binary.BigEndian.Uint64(b[:])), base + int64(int32(binary.BigEndian.Uint32(b[8:])))}, nil
 }
 
-// readFull reads exactly len(b) bytes; a file that ends before is io.ErrUnexpectedEOF.
+// readFull reads exactly len(b) bytes at the given position. It returns io.ErrUnexpectedEOF if the
+// file is too short.
 func readFull(f vfs.File, b []byte, at int64) error {
 	n, err := f.ReadAt(b, at)
 	if n == len(b) {
@@ -58,10 +59,10 @@ func readFull(f vfs.File, b []byte, at int64) error {
 	return err
 }
 
-// floorIndex finds the last of n entries whose offset is below before; ok is false if there is
-// none. An all-zero entry other than the first is left over from a crash, and counts as beyond
-// every offset. The search reads the first entry of a few blocks and then one whole block, using
-// buf, which must hold at least one entry.
+// floorIndex searches n offset index entries for the last entry with an offset less than the before
+// argument; ok is false if there is none. An all-zero entry, except as the first entry, is left
+// over from a crash and sorts after every offset. The search reads the first entry of a few blocks
+// and then one whole block into buf, which must hold at least one entry.
 func floorIndex(f vfs.File, n, base, before int64, buf []byte) (e indexEntry, i int64, ok bool, err error) {
 	parse := func(b []byte) indexEntry {
 		return indexEntry{binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:])}
@@ -70,7 +71,7 @@ func floorIndex(f vfs.File, n, base, before int64, buf []byte) (e indexEntry, i 
 		return i > 0 && e == (indexEntry{}) || base+int64(e.relative) >= before
 	}
 	perBlock := int64(min(len(buf), chunkSize) / indexEntrySize)
-	// search for the first block that starts at or beyond before
+	// Binary search for the first block whose first entry is too high.
 	low, high := int64(0), (n+perBlock-1)/perBlock
 	for low < high {
 		mid := (low + high) / 2
@@ -100,7 +101,8 @@ func floorIndex(f vfs.File, n, base, before int64, buf []byte) (e indexEntry, i 
 	return parse(b[(i-1)*indexEntrySize:]), first + i - 1, true, nil
 }
 
-// floorTime finds the last of n entries for which beyond is false.
+// floorTime searches n time index entries for the last entry for which the beyond function returns
+// false.
 func floorTime(f vfs.File, n, base int64, beyond func(timeEntry) bool) (e timeEntry, i int64, ok bool, err error) {
 	i, err = search(n, func(i int64) (bool, error) {
 		e, err := readTimeEntry(f, base, i)

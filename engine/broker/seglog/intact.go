@@ -13,24 +13,24 @@ import (
 
 // Intact is a log's response to another replica's request for verified batches at an offset.
 type Intact struct {
-	// Batches are consecutive verified batches. The first is the first batch in the log that
-	// reaches the requested offset.
+	// Batches holds consecutive verified batches, starting with the first batch whose last offset
+	// is at or beyond the requested offset.
 	Batches []byte
-	// Resume is set if there are no batches because this log is also corrupt at the requested
-	// offset, or starts after it. It is the next offset worth requesting.
+	// Resume is the next offset worth requesting. It is set if no batches are returned because this
+	// log is also corrupt at the requested offset, or starts after that offset.
 	Resume int64
 	// Epoch is the leader epoch of the requested offset, or -1, and EpochEnd is that epoch's end
 	// offset. The requesting replica uses them to check that offsets removed by compaction belong
 	// to the same history as its own.
 	Epoch    int32
 	EpochEnd int64
-	// Start is the log start offset, and Cleaned is Log.Cleaned.
+	// Start is the log start offset. Cleaned is the offset below which the log is compacted.
 	Start, Cleaned int64
 }
 
 // ReadIntact reads verified batches of a partition, for the repair of another replica. It starts at
-// the batch that contains offset, and returns at least one batch and more while they fit in
-// bytesMax. The log may be open, or closed because of corruption elsewhere in it.
+// the batch that contains offset. It returns at least that batch, and further batches as long as
+// they fit in bytesMax. The log may be open, or closed because another part of it is corrupt.
 //
 // ReadIntact blocks on disk I/O. ErrNotExist and ErrFailed are permanent; after any other error a
 // retry may succeed.
@@ -145,7 +145,8 @@ func (g *Integrity) closedView(tp TopicPartition, cfg Config) (View, error) {
 	}
 	last := v.segs[len(v.segs)-1]
 	if v.settled <= v.start {
-		v.settled = min(v.settled, last.base) // everything below it was deleted and need not exist
+		// all records below the recovery point were deleted, so none count as missing
+		v.settled = min(v.settled, last.base)
 	}
 	v.end, v.tail = math.MaxInt64, tail{base: last.base, next: math.MaxInt64, size: last.size}
 	if info, err := d.fs.Stat(last.files.name(suffixIndex)); err == nil {

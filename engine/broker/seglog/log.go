@@ -15,8 +15,8 @@ import (
 // together.
 const pendingEntriesMax = 64
 
-// Log is one partition's log. Its methods must be called on its owner's goroutine, unless they are
-// documented as safe for concurrent use.
+// Log is one partition's log. Its methods must all be called from one goroutine, which owns the
+// log, unless they are documented as safe for concurrent use.
 type Log struct {
 	dir  *Dir
 	tp   TopicPartition
@@ -25,7 +25,7 @@ type Log struct {
 	cfg  Config
 	job  flushJob
 
-	// Accessed only by the owner.
+	// Accessed only by the goroutine that owns the log.
 	tail     tail
 	active   *segmentFiles
 	writer   *vfs.Handle // handle of the active .log file; nil while the log is idle
@@ -47,21 +47,21 @@ type Log struct {
 	requested     atomic.Bool  // a flush started by requestFlush is in flight
 
 	// indexing is held while the files that a checkpoint depends on are synced: indexes, leader
-	// epochs and the topic id. It protects saved, the content of the leader-epoch checkpoint, and
-	// hasEpochs, whether that file exists. mu may be taken while it is held.
+	// epochs and the topic id. It protects saved (the content of the leader-epoch checkpoint) and
+	// hasEpochs (whether that file exists). mu may be taken while indexing is held.
 	indexing  sync.Mutex
 	saved     epochs
 	hasEpochs bool
 
-	// flushing serializes flushes, so that the data which one flush has claimed is durable before
-	// the next flush starts. Only flush takes it. mu may be taken while it is held.
+	// flushing serializes flushes, so that one flush has made its data durable before the next
+	// flush starts. Only flushJob.flush takes it. mu may be taken while flushing is held.
 	flushing sync.Mutex
 
-	// mu protects the fields below, which the owner shares with readers and flushes. Only the
-	// open-file cache is called while it is held.
+	// mu protects the fields below, which the writing goroutine shares with readers and flushes.
+	// Code that holds mu calls nothing but the open-file cache.
 	mu   sync.Mutex
-	view View // only the owner changes it, and the owner may read it without mu
-	hint hint // the value for View.hint; flushes update it
+	view View // changed only by the writing goroutine, which may read it without mu
+	hint hint // offset and file position at which the last flush ended; copied into each View
 	// dirty lists the segments with unflushed data, oldest first. Each keeps a handle open, so that
 	// the kernel's report of a failed write-back is not lost.
 	dirty      []dirtySegment
@@ -92,8 +92,9 @@ type AppendInfo struct {
 	MaxTimestamp            int64 // highest timestamp of the batches, in Unix milliseconds
 	Bytes                   int
 	Rolled                  bool // a new segment was started
-	// StateDue asks the caller to call SaveProducerState at the log end offset, because much was
-	// appended since the last snapshot, or a segment was rolled without a snapshot.
+	// StateDue asks the caller to call SaveProducerState at the log end offset. It is set if a lot
+	// of data was appended since the last producer snapshot, or if a segment was rolled without a
+	// snapshot.
 	StateDue bool
 }
 
@@ -139,9 +140,9 @@ func (l *Log) SetHighWatermark(offset int64) { l.highWatermark.Store(offset) }
 // offset may be below the log start offset. It is safe for concurrent use.
 func (l *Log) Cleaned() int64 { return l.cleaned.Load() }
 
-// SetCleaned records that the log in view v is compacted below offset. The next checkpoint writes
-// the offset to cleaner-offset-checkpoint. If the log was truncated after v was taken, it may now
-// hold different records, so SetCleaned changes nothing and returns ErrOutOfRange.
+// SetCleaned marks the log in view v as compacted below offset. The next checkpoint writes the
+// offset to cleaner-offset-checkpoint. If the log was truncated after v was taken, it may now hold
+// different records, so SetCleaned changes nothing and returns ErrOutOfRange.
 func (l *Log) SetCleaned(v View, offset int64) error {
 	if v.Cut() {
 		return fmt.Errorf("mark %v as compacted below offset %d: %w", l.tp, offset, ErrOutOfRange)
@@ -234,16 +235,18 @@ func (l *Log) fitting(b []byte, now clock.Now) int {
 	return n
 }
 
-// Takes reports whether a batch fits in the active segment, given that behind bytes will be written
-// before it. If not, Append rolls a new segment for it.
+// Takes reports whether a batch fits in the active segment. The behind argument is the number of
+// bytes that will be appended ahead of the batch. If the batch does not fit, Append rolls a new
+// segment for it.
 func (l *Log) Takes(h *batch.Header, behind int, now clock.Now) bool {
 	size := l.tail.size + int64(behind)
 	return l.tail.fits(h.LastOffset()) && (size == 0 || size+int64(h.Size()) <= l.dir.share(l.cfg.SegmentBytes) &&
 		!l.tail.full(l.cfg.IndexBytes) && (behind > 0 || !l.old(h.MaxTimestamp, now)))
 }
 
-// Portion returns the length of the prefix of b that goes into a single segment: the whole batches
-// that fit in the active segment or, if none does, just the first batch, for which Append rolls.
+// Portion returns how many leading bytes of b go into a single segment. These are the whole batches
+// that fit in the active segment. If no batch fits, they are just the first batch, for which Append
+// rolls a new segment.
 func (l *Log) Portion(b []byte, now clock.Now) int {
 	n := l.fitting(b, now)
 	if s := batch.Scan(b); n == 0 && s.Next() {
@@ -334,8 +337,9 @@ func (l *Log) undoAppend(f vfs.File, cause error) error {
 	return err
 }
 
-// preallocate preallocates the next step beyond the end of the file. It ignores errors, because a
-// device without space for a whole step may still have space for the append.
+// preallocate preallocates another Config.PreallocateStep bytes beyond the end of the file. It
+// ignores errors, because a device without space for a whole step may still have space for the
+// append.
 func (l *Log) preallocate(f vfs.File, end int64) {
 	if l.cfg.PreallocateStep <= 0 || end <= l.reserved {
 		return
@@ -343,7 +347,7 @@ func (l *Log) preallocate(f vfs.File, end int64) {
 	from := max(l.reserved, l.tail.size)
 	upTo := max(end, min(end+l.cfg.PreallocateStep, max(l.dir.share(l.cfg.SegmentBytes), end)))
 	if l.dir.allowance.Add(from-upTo) < 0 {
-		return // too close to the reserve, which preallocation must not use
+		return // the disk is nearly full, and preallocation must not use the reserved space
 	}
 	l.reserved = upTo
 	_ = f.Preallocate(from, upTo-from)
@@ -361,15 +365,15 @@ func (l *Log) openWriter() error {
 	return nil
 }
 
-// publishTail makes the tail's state visible to new views. The caller holds l.mu.
+// publishTail makes the active segment's current state visible to new views. The caller holds l.mu.
 func (l *Log) publishTail() {
 	l.view.tail = l.tail
 	l.view.end = l.tail.next
 }
 
-// markDirty records that a segment has data to flush. The data is already written, so a failure
-// here fails the directory: the next flush would report the data as durable without syncing it. The
-// caller holds l.mu.
+// markDirty adds a segment to those that the next flush syncs. The data is already written, so an
+// error here fails the log directory: otherwise the next flush would report the data as durable
+// without syncing it. The caller holds l.mu.
 func (l *Log) markDirty(files *segmentFiles) error {
 	for i := range l.dirty {
 		if l.dirty[i].files == files {
@@ -400,7 +404,7 @@ func (l *Log) markUnindexed(files *segmentFiles) {
 // index is written first, so that an offset index entry on disk implies that the time entries up to
 // it are written. After ErrFull the entries stay buffered.
 func (l *Log) writeIndexes() error {
-	// the repair rebuilds a corrupt transaction index
+	// Ignore a corrupt transaction index here: the log's repair rebuilds it.
 	if err := l.writeAborted(); err != nil && !errors.Is(err, ErrCorrupt) {
 		return err
 	}
@@ -417,7 +421,7 @@ func (l *Log) writeIndexes() error {
 	return nil
 }
 
-// writeTail appends a tail's buffered entries to the index files.
+// writeTail appends a segment's buffered index entries to its index files.
 func writeTail(files *segmentFiles, t *tail) error {
 	if n := len(t.times); n > 0 {
 		if err := writeEntries(files, suffixTime, t.pendingTimes(), t.timesOnDisk*timeEntrySize); err != nil {
@@ -436,8 +440,8 @@ func writeTail(files *segmentFiles, t *tail) error {
 	return nil
 }
 
-// writeEntries writes b to an index file at position at. After an error it truncates the file to
-// at.
+// writeEntries writes b to an index file at the given position. After an error it truncates the
+// file back to that position.
 func writeEntries(files *segmentFiles, suffix string, b []byte, at int64) error {
 	h, err := files.open(suffix)
 	if err != nil {
@@ -451,8 +455,8 @@ func writeEntries(files *segmentFiles, suffix string, b []byte, at int64) error 
 	return nil
 }
 
-// AssignLeaderEpoch notes that epoch begins at offset; an epoch not above the latest is ignored.
-// Append does it by itself for the epochs of its batches.
+// AssignLeaderEpoch sets the start offset of a leader epoch. An epoch that is not above the latest
+// is ignored. Append assigns the epochs of its batches automatically.
 func (l *Log) AssignLeaderEpoch(epoch int32, offset int64) error {
 	if err := l.usable(); err != nil {
 		return err

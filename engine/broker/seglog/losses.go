@@ -10,20 +10,23 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Loss records a range of offsets of which no replica had an intact copy. It is stored in
-// <From>.lost, and the corrupt bytes in <From>.quarantine, until the log start offset passes To.
+// Loss describes a range of offsets for which no replica had an intact copy. It is stored in the
+// file <From>.lost, and the corrupt bytes in <From>.quarantine. Both files are kept until the log
+// start offset passes the range.
 type Loss struct {
 	// From and To are the offsets whose records are lost. To is exclusive.
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
-	// Aborted are transactions whose marker may have been among the lost records. They count as
-	// aborted, which hides their records before From too.
+	// Aborted lists the transactions whose marker may have been among the lost records. They count
+	// as aborted, so their records before the lost range are hidden too.
 	Aborted []LostTxn `json:"aborted,omitempty"`
-	// Incomplete is true if the .lost file is itself corrupt, so that only From is known.
+	// Incomplete is true if the .lost file is itself corrupt, so that only the first lost offset is
+	// known.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// Acknowledged says that an admin has seen the report.
+	// Acknowledged is true once an administrator has acknowledged the loss.
 	Acknowledged bool `json:"acknowledged,omitempty"`
-	// Path is the quarantine file with the corrupt bytes. Losses sets it.
+	// Path is the path of the quarantine file that holds the corrupt bytes. It is set by
+	// Integrity.Losses.
 	Path string `json:"-"`
 }
 
@@ -57,7 +60,7 @@ func (g *Integrity) Losses(tp TopicPartition) ([]Loss, error) {
 	path := d.cfg.Path + "/" + tp.String()
 	found, err := listPartition(d.fs, path)
 	if err != nil {
-		return nil, fmt.Errorf("list the losses of %v: %w", tp, err)
+		return nil, fmt.Errorf("list the data loss reports of %v: %w", tp, err)
 	}
 	slices.Sort(found.losses)
 	all := make([]Loss, len(found.losses))
@@ -76,10 +79,11 @@ func (g *Integrity) RecordLoss(tp TopicPartition, loss Loss) error {
 	if err == nil {
 		err = syncDir(d.fs, path)
 	}
-	return d.check("record a loss of "+tp.String(), err)
+	return d.check("write the data loss report of "+tp.String(), err)
 }
 
-// Quarantine copies a corrupt range (a hole) of segment i to a separate file, and records the loss.
+// Quarantine copies a corrupt byte range of segment i to a .quarantine file, and writes the .lost
+// file for the loss.
 func (s *Salvage) Quarantine(i int, hole Piece, loss Loss) error {
 	l := s.view.log
 	h, err := s.view.segs[i].files.open(suffixLog)
@@ -97,7 +101,8 @@ func (s *Salvage) Quarantine(i int, hole Piece, loss Loss) error {
 	return l.dir.Integrity.RecordLoss(l.tp, loss)
 }
 
-// verifyLosses rewrites corrupt .lost files, and removes the files of losses below start.
+// verifyLosses rewrites corrupt .lost files. It removes the .lost and .quarantine files of losses
+// that lie below the log start offset.
 func (g *Integrity) verifyLosses(path string, found foundFiles, start int64, all *Rewritten) error {
 	d := g.dir
 	for _, from := range found.losses {

@@ -15,33 +15,35 @@ import (
 //  1. The active segment keeps space preallocated for the marker of each open transaction. No other
 //     log or process can take that space. An append that would leave too little of it is rejected.
 //  2. If preallocation does not guarantee space, as on a copy-on-write file system, markers may use
-//     the reserve, and more of the ballast than vital logs may.
+//     the directory's reserved space. They may also release more of its ballast files (preallocated
+//     spare space) than internal topics may.
 
 const (
-	// markerBytes is what is preallocated for each open transaction. A marker has 78 bytes, and its
-	// coordinator may send it more than once.
+	// markerBytes is the space preallocated for each open transaction. A marker has 78 bytes, and
+	// the transaction coordinator may send it more than once.
 	markerBytes = 256
 	// blockBytes is the granularity of preallocation for markers.
 	blockBytes = 4 << 10
-	// ballastKeptFromMarkers is how many ballast pieces markers must leave for checkpoints and
-	// deletions.
+	// ballastKeptFromMarkers is how many ballast files (preallocated spare space) transaction
+	// markers must leave for checkpoints and deletions.
 	ballastKeptFromMarkers = 2
 )
 
-// markerSpace decides which appends are still accepted on a nearly full disk. Only the log's owner
-// uses it.
+// markerSpace keeps disk space for transaction markers, and decides which appends are still
+// accepted on a nearly full disk. Only the goroutine that writes the log uses it.
 type markerSpace struct {
 	log  *Log
-	open func() int // see ReserveMarkers
+	open func() int // returns the number of open transactions
 	end  int64      // position in the active .log file up to which preallocation has succeeded
 }
 
-// ReserveMarkers makes the log keep space preallocated for the markers of open transactions. open
-// returns their number, and is called on the owner's goroutine.
+// ReserveMarkers makes the log keep space preallocated for the markers of open transactions. The
+// open callback returns the number of open transactions, and is called on the goroutine that writes
+// the log.
 func (l *Log) ReserveMarkers(open func() int) {
 	l.markers.open = open
 	if l.markers.openTransactions() > 0 && l.openWriter() == nil {
-		_ = l.markers.hold(nil) // on failure, markers can still use the ballast
+		_ = l.markers.hold(nil) // if this fails, markers can still use the directory's spare space (ballast)
 		l.closeWriter()
 	}
 }
@@ -69,11 +71,11 @@ func (m *markerSpace) hold(b []byte) error {
 	}
 	need = (need + blockBytes - 1) / blockBytes * blockBytes
 	var err error
-	// Log.preallocate may have failed to reserve up to l.reserved
+	// Try l.reserved first: Log.preallocate ignores errors, so that space may not be allocated.
 	for _, end := range [...]int64{max(need, l.reserved), need} {
 		if err = l.writer.File().Preallocate(l.tail.size, end-l.tail.size); !errors.Is(err, vfs.ErrNoSpace) {
 			m.end, l.reserved = end, max(l.reserved, end)
-			return nil // any other error that matters also fails the write
+			return nil // an error other than ErrNoSpace is ignored; if it matters, the write fails too
 		}
 	}
 	return err
@@ -94,8 +96,8 @@ func (m *markerSpace) endsTransactions(b []byte) bool {
 	return l.cfg.TransactionState || leadingMarkers(b) == len(b)
 }
 
-// admit checks whether the device has space for an append. leeway is true if the append uses the
-// reserve through takeLeeway.
+// admit checks whether the device has space for an append. The leeway result is true if the append
+// was granted reserved space because a transaction marker may follow it.
 func (m *markerSpace) admit(b []byte, inSync bool) (leeway bool, err error) {
 	l := m.log
 	n := int64(len(b))
@@ -117,9 +119,10 @@ func (m *markerSpace) inTransaction(b []byte) bool {
 	return m.openTransactions() > 0 || s.Next() && s.Header().Attributes.Transactional()
 }
 
-// AppendInSync is Append for a follower that has all acknowledged records. Its leader may have
-// accepted more records after this disk filled up, and markers can only follow those records. So
-// while a transaction is open, the records may use part of the reserve.
+// AppendInSync is Append for a follower that has all acknowledged records. The leader may have
+// accepted more records after the follower's disk filled up, and the follower must append those
+// records before it can append a later marker. So while a transaction is open, records may use part
+// of the reserved space.
 func (l *Log) AppendInSync(now clock.Now, b []byte) (AppendInfo, error) {
 	return l.append(now, b, true)
 }
@@ -157,8 +160,8 @@ func (m *markerSpace) mayStay(b []byte) bool {
 	return true
 }
 
-// writeWithBallast is like write, but releases ballast and retries if a write that ends
-// transactions finds the disk full.
+// writeWithBallast is like Log.write. If b is needed to end transactions and the disk is full, it
+// releases preallocated spare space (ballast) and retries.
 func (m *markerSpace) writeWithBallast(b []byte, info *AppendInfo) error {
 	l := m.log
 	for {

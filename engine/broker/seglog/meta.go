@@ -51,7 +51,8 @@ func (d *Dir) readMeta() error {
 		switch d.Integrity.meta = text; state {
 		case trailerCorrected:
 			d.Integrity.correct(nameMeta, text)
-		// written by an older release or edited by hand; left as is if the disk is full
+		// An older release wrote the file, or it was edited by hand. Add a valid checksum line,
+		// unless the disk is full.
 		case trailerMissing, trailerWrong:
 			if writeFile(d.fs, name, meta.encode()) == nil {
 				d.Integrity.meta = meta.encode()

@@ -13,9 +13,9 @@ import (
 //
 //   - A non-empty time index without a .log file. The .log file is always unlinked last, so a power
 //     failure can cause this only for the newest segment, beyond the recovery point.
-//   - A first segment that starts above the log start offset. A new start offset is checkpointed
-//     before segments are unlinked. start is -1 if the checkpoint is not reliable enough for this
-//     check.
+//   - A first segment that starts above the log start offset. A new start offset is always
+//     checkpointed before segments are unlinked. The start argument is -1 if the checkpoint is not
+//     reliable enough for this check.
 func (f foundFiles) missingSegments(start, point int64) (bases []int64) {
 	logs := slices.Sorted(maps.Keys(f.logs))
 	for _, base := range slices.Sorted(maps.Keys(f.timed)) {

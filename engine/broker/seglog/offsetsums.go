@@ -10,13 +10,13 @@ import (
 	"cairn/platform/vfs"
 )
 
-// offsetSums protects the base offsets of a compacted segment. The batch CRC does not cover the
-// base offset, and after compaction has left gaps, the neighbouring batches do not determine it
-// either. If one base offset is off by d, then plain is off by d and weighted by d times the
-// batch's number, which identifies the batch.
+// offsetSums holds checksums of the base offsets in a compacted segment. The batch CRC does not
+// cover the base offset, and after compaction has left gaps, the neighbouring batches do not
+// determine it either. If the base offset of the nth batch is wrong by d, the plain sum is wrong by
+// d and the weighted sum by n*d, which identifies the batch.
 type offsetSums struct {
 	batches  uint64
-	crcs     uint64 // together with batches, identifies the segment contents that the sums describe
+	crcs     uint64 // sum of the batch CRCs; with the batch count, it identifies the segment's contents
 	plain    uint64
 	weighted uint64
 }
@@ -39,7 +39,8 @@ func (s offsetSums) encode() []byte {
 	return binary.BigEndian.AppendUint32(b, bitflip.Checksum(b))
 }
 
-// storedSums reads the sums of a segment; ok is false if it has none. A damaged file is ErrCorrupt.
+// storedSums reads a segment's .offsetsum file; ok is false if there is none. It returns ErrCorrupt
+// if the file is damaged.
 func (f *segmentFiles) storedSums() (s offsetSums, ok bool, err error) {
 	name := f.name(suffixOffsetSum)
 	b, err := readFile(f.dir.fs, name, offsetSumsSize)
@@ -56,14 +57,15 @@ func (f *segmentFiles) storedSums() (s offsetSums, ok bool, err error) {
 	return offsetSums{at(0), at(1), at(2), at(3)}, true, nil
 }
 
-// describes reports whether s and found cover the same batches. They may not, if a truncation, a
-// repair or an older release changed the segment after the sums file was written.
+// describes reports whether the stored sums s and the recomputed sums cover the same batches. They
+// can differ if a truncation, a repair or an older release changed the segment after the .offsetsum
+// file was written.
 func (s offsetSums) describes(found offsetSums) bool {
 	return s.batches == found.batches && s.crcs == found.crcs
 }
 
-// checkSums compares the stored sums of a sealed segment with those in q, which must have seen all
-// of the segment's batches.
+// checkSums compares the base offset checksums stored for a sealed segment with those computed by
+// q. All of the segment's batches must have passed through q.
 func (v View) checkSums(s *segment, q *sequence) error {
 	stored, ok, err := s.files.storedSums()
 	var damage *CorruptionError
@@ -80,8 +82,9 @@ func (v View) checkSums(s *segment, q *sequence) error {
 	return nil
 }
 
-// restoreBaseOffset corrects a single wrong base offset that the segment's sums identify, or
-// rewrites a corrupt sums file. It repairs nothing else. The log must be closed.
+// restoreBaseOffset uses the segment's .offsetsum file to find and correct a single wrong base
+// offset. If that file is itself corrupt, it is rewritten instead. Nothing else is repaired. The
+// log must be closed.
 func (f *segmentFiles) restoreBaseOffset(size int64) error {
 	stored, ok, err := f.storedSums()
 	damaged := errors.Is(err, ErrCorrupt)
@@ -112,7 +115,8 @@ func (f *segmentFiles) restoreBaseOffset(size int64) error {
 	if !stored.describes(found) || off == 0 {
 		return nil
 	}
-	// position and corrected base offset; an error in a high bit can match several batches
+	// Each match is a batch's position and its corrected base offset. An error in a high bit can
+	// match several batches.
 	var matches [][2]int64
 	walk(func(r *batchReader) bool {
 		number++
@@ -122,7 +126,7 @@ func (f *segmentFiles) restoreBaseOffset(size int64) error {
 		return len(matches) < 2
 	})
 	if len(matches) != 1 {
-		// the sums cannot locate the error, and would fail every later check
+		// The checksums cannot locate the error. Remove them, or every later check would fail.
 		return f.dir.fs.Remove(f.name(suffixOffsetSum))
 	}
 	if _, err := h.File().WriteAt(binary.BigEndian.AppendUint64(nil, uint64(matches[0][1])), matches[0][0]); err != nil {

@@ -91,8 +91,8 @@ func (d *Dir) newLog(tp TopicPartition, id ID, cfg Config) *Log {
 
 // Recovery describes what was found and repaired when a log was opened.
 type Recovery struct {
-	// Cut is true if the log was truncated. CutFile and CutPosition say where, CutBytes how many
-	// bytes were removed (including later segments), and CutCause why.
+	// Cut is true if recovery truncated the log. CutFile and CutPosition give the place, CutBytes
+	// the number of bytes removed (including later segments), and CutCause the reason.
 	Cut         bool
 	CutFile     string
 	CutPosition int64
@@ -103,12 +103,12 @@ type Recovery struct {
 	Rebuilt  int
 	Verified int64
 	// AbortedUnchecked is true if the transaction indexes must be rebuilt from the log before use
-	// (Salvage.RewriteAborted). Either Kafka or an older release wrote them without checksums, or a
-	// repair changed the log and was interrupted.
+	// (Salvage.RewriteAborted). This happens if Kafka or an older release wrote them without
+	// checksums, or if a repair was interrupted after it had changed the log.
 	AbortedUnchecked bool
 	// Damaged is the path of a segment whose repair was started but not finished, or empty.
 	Damaged string
-	// HasLosses is true if Integrity.Losses is not empty for this log.
+	// HasLosses is true if the log has data loss reports; see Integrity.Losses.
 	HasLosses bool
 }
 
@@ -149,7 +149,7 @@ func (d *Dir) Open(tp TopicPartition, cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// explain maps an error from run to one of this package's errors.
+// explain maps an error from recovery to one of this package's errors.
 func (o *opening) explain(err error) error {
 	if errors.Is(err, ErrCorrupt) || errors.Is(err, ErrFull) || errors.Is(err, ErrFailed) {
 		return err
@@ -172,8 +172,8 @@ type opening struct {
 	report Recovery
 
 	start, point int64 // checkpointed log start offset and recovery point
-	// no record below this offset may be missing: the recovery point, or 0 if all below it was
-	// deleted
+	// must is the offset below which no record may be missing. It is the recovery point, or 0 if
+	// all records below the recovery point were deleted.
 	must    int64
 	known   epochs
 	saved   epochs  // the epochs in the checkpoint file
@@ -219,8 +219,8 @@ func (o *opening) run() error {
 	return o.finish(files)
 }
 
-// readEpochs reads the leader-epoch checkpoint. A missing or damaged one is rebuilt from the
-// headers of all batches.
+// readEpochs reads the leader-epoch checkpoint. If the file is missing or damaged, the epochs are
+// rebuilt from the headers of all batches.
 func (o *opening) readEpochs(segments int) error {
 	known, err := o.d.Integrity.readCheckedEpochs(o.l.tp)
 	switch {
@@ -260,8 +260,8 @@ func (o *opening) readEpochs(segments int) error {
 	return nil
 }
 
-// scanEpochs collects epochs from the headers of all batches below until, which must not exceed the
-// recovery point.
+// scanEpochs collects leader epochs from the headers of all batches below the given offset, which
+// must not exceed the recovery point.
 func (o *opening) scanEpochs(until int64) error {
 	files, err := listPartition(o.d.fs, o.l.path)
 	if err != nil {
@@ -323,8 +323,9 @@ func (o *opening) readSegments(bases []int64, found foundFiles) error {
 		if err != nil {
 			return err
 		}
-		// A trusted segment that ends early was compacted. If any other segment ends early, the
-		// crash lost its end, and the later segments must be dropped.
+		// A segment below the recovery point may end before the next segment starts, because of
+		// compaction. Beyond that point, such a gap means that the crash lost the segment's end, so
+		// the later segments must be dropped.
 		if end != next && !whole && next != math.MaxInt64 && !isWideGap(base, next) {
 			return o.drop(bases[i+1:], found, next)
 		}
@@ -332,8 +333,8 @@ func (o *opening) readSegments(bases []int64, found foundFiles) error {
 	return nil
 }
 
-// readSegment loads one segment, repairs its files and appends it to the segments. It returns the
-// offset at which it ends.
+// readSegment loads one segment, repairs its files and appends it to o.segs. It returns the
+// segment's end offset.
 func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole, indexed bool) (int64, error) {
 	d, l := o.d, o.l
 	p := loadPlan{base: base, size: size, verify: o.point, durable: min(o.must, next), before: next, epochs: o.collect}
@@ -359,8 +360,9 @@ func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole
 			fmt.Errorf("the log ends at offset %d, but was durable up to offset %d", got.tail.next, p.durable)}
 	}
 	if d.clean && next == math.MaxInt64 && o.must > 0 && got.tail.next > o.must && d.cfg.OnCorrupt != nil {
-		// After a clean shutdown the log ends at the recovery point. So either one of the headers
-		// just read is wrong, or the checkpoint is older than the log. The checksums tell which.
+		// After a clean shutdown the log should end at the recovery point, but this log ends later.
+		// Either a batch header is corrupt, or the checkpoint is older than the log. Verify the
+		// CRCs to find out which.
 		p.verify = o.must
 		if got, err = d.load(files, l.cfg.IndexInterval, p); err != nil {
 			return 0, err
@@ -465,7 +467,8 @@ func (o *opening) finish(files foundFiles) error {
 		v.epochs = v.epochs.cutEnd(end)
 	}
 	if !slices.Equal(v.epochs, o.saved) {
-		// includes epochs read from batches: the next start does not scan below the recovery point
+		// Checkpoint the epochs, including those read from batches: the next start does not scan
+		// below the recovery point.
 		l.unsaved = true
 	}
 	l.jitter = d.random(l.cfg.SegmentJitter.Milliseconds())
@@ -500,9 +503,10 @@ func (o *opening) finish(files foundFiles) error {
 	l.flushedEnd.Store(end)
 	l.recoveryPoint = min(o.point, end)
 	l.hint = hint{files: l.active, offset: end, position: l.tail.size}
-	// A producer snapshot implies that the transaction index is complete below it. That index is
-	// durable only below the recovery point, and a marker just below the point may have reached the
-	// log before its entry reached the index. So later snapshots are dropped.
+	// A producer snapshot implies that the transaction index is complete up to the snapshot's
+	// offset. After a crash, that index is reliable only below the recovery point. Even a marker
+	// just below the recovery point may still lack its index entry. So snapshots at or beyond the
+	// recovery point are dropped.
 	last := end
 	switch {
 	case recreated:

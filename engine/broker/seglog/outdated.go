@@ -8,8 +8,9 @@ import (
 	"cairn/platform/vfs"
 )
 
-// suffixDirOutdated is the directory suffix of an outdated log, which is kept while its replacement
-// is being copied. Kafka and older releases treat it as a stray directory.
+// suffixDirOutdated is the directory suffix of an outdated log: a log that was set aside, and is
+// kept while its replacement is being replicated. Kafka and older releases treat it as a stray
+// directory.
 const suffixDirOutdated = ".outdated" + suffixDirStray
 
 // outdatedPath returns the path of a partition's outdated log. It includes a hash of the topic
@@ -26,9 +27,9 @@ func (d *Dir) HasOutdated(tp TopicPartition) bool {
 	return err == nil
 }
 
-// SetAsideOutdated durably renames a closed log, and keeps it until DropOutdated or KeepOutdated.
-// If the partition already has an outdated log, this log is an unfinished copy and is deleted
-// instead.
+// SetAsideOutdated durably renames the directory of a closed log to mark it as outdated. The
+// directory is kept until DropOutdated or KeepOutdated is called. If the partition already has an
+// outdated log, the current log is an unfinished replacement and is deleted instead.
 func (d *Dir) SetAsideOutdated(tp TopicPartition) error {
 	if d.HasOutdated(tp) {
 		return d.Delete(tp)

@@ -28,7 +28,7 @@ type Part struct {
 	Size      int64 // size of the .log file
 }
 
-// Parts are the sealed segments, oldest first. The active one is not among them.
+// Parts returns the sealed segments, oldest first. The active segment is not included.
 func (v View) Parts() []Part {
 	out := make([]Part, 0, len(v.segs))
 	for i, s := range v.segs[:len(v.segs)-1] {
@@ -37,11 +37,12 @@ func (v View) Parts() []Part {
 	return out
 }
 
-// PartNewest is the greatest timestamp in sealed segment i, ms since 1970, or batch.NoTimestamp.
+// PartNewest returns the highest timestamp in sealed segment i, in Unix milliseconds, or
+// batch.NoTimestamp.
 func (v View) PartNewest(i int) (int64, error) {
 	newest, err := v.newestOf(v.segs[i])
 	if err != nil {
-		return 0, fmt.Errorf("newest time in %v: %w", v.log.tp, v.readError(v.segs[i], 0, err))
+		return 0, fmt.Errorf("find the max timestamp of a segment of %v: %w", v.log.tp, v.readError(v.segs[i], 0, err))
 	}
 	return newest.timestamp, nil
 }
@@ -61,7 +62,8 @@ func (v View) PartOldest(i int) (int64, error) {
 	return h.MaxTimestamp, nil
 }
 
-// PartIndexes are the sizes of the index files of sealed segment i, in bytes.
+// PartIndexes returns the sizes in bytes of the offset index and the time index of sealed segment
+// i.
 func (v View) PartIndexes(i int) (offsets, times int64, err error) {
 	for _, x := range [...]struct {
 		suffix string

@@ -37,8 +37,8 @@ func (c checkpoints) know(tp TopicPartition) bool {
 	return slices.ContainsFunc(c[:], func(o offsets) bool { _, ok := o[tp]; return ok })
 }
 
-// checkpointJob is the syncer job that checkpoints a directory: all logs or, if starts is set, only
-// the logs whose start offset has moved.
+// checkpointJob is the syncer job that writes a log directory's checkpoint files. It covers all
+// logs or, if the starts field is true, only the logs whose start offset has moved.
 type checkpointJob struct {
 	d      *Dir
 	starts bool
@@ -54,10 +54,10 @@ func (j *checkpointJob) Flush() error {
 }
 
 // Checkpoint asynchronously advances the recovery points of all logs to their flushed offsets, and
-// writes the checkpoint files that have changed. The directory also calls it by itself once enough
-// data has been flushed.
+// writes the checkpoint files that have changed. It is also called automatically once enough data
+// has been flushed.
 //
-// done may be nil. It is called once and must not block. Errors: ErrFull, ErrFailed,
+// The done callback may be nil. It is called once and must not block. Errors: ErrFull, ErrFailed,
 // syncer.ErrClosed.
 func (d *Dir) Checkpoint(done func(error)) {
 	if done == nil {
@@ -108,13 +108,14 @@ func (d *Dir) startsMoved() []*Log {
 // For each log it reads the flushed offset, then syncs the indexes, and only then writes the
 // recovery point. So both the log and its indexes are durable below the recovery point.
 //
-// The syncs are slow if many logs were written. Truncations and deletions wait only for the final
-// writing of the files, and changes that they made during the syncs are preserved.
+// The syncs are slow if many logs were written, so truncations and deletions may run during them,
+// and their changes are preserved. They are blocked only while the checkpoint files are written.
 func (d *Dir) checkpoint(logs []*Log) error {
 	err := d.tryCheckpoint(logs)
 	if errors.Is(err, ErrFull) {
-		// Freeing space takes priority over the write order. Unlink now, oldest first, the segments
-		// that were waiting for the new start offset to be durable.
+		// There is no space for the checkpoint, so freeing space takes priority over crash safety.
+		// Unlink the removed segments now, oldest first, without waiting for the new log start
+		// offset to be durable.
 		d.release(func(doomed) bool { return true })
 	}
 	return err
@@ -168,8 +169,8 @@ func (d *Dir) tryCheckpoint(logs []*Log) error {
 	return nil
 }
 
-// durableState describes what is durable in a log's files: the records below end, with their
-// indexes and epochs. It is valid until the log is truncated.
+// durableState describes what is durable in a log's files: the records below the end offset, with
+// their indexes and epochs. It is valid until the log is truncated.
 type durableState struct {
 	log        *Log
 	cuts       int
@@ -186,7 +187,8 @@ func (l *Log) prepareCheckpoint() (v durableState, ok bool, err error) {
 	l.mu.Lock()
 	v = durableState{log: l, cuts: l.view.cuts, end: l.flushedEnd.Load(), start: l.view.start}
 	if late := l.view.late; len(late) > 0 {
-		// its index entry is unwritten, so recovery must replay this marker
+		// This abort marker is not in the transaction index yet, so keep the recovery point low
+		// enough for recovery to replay it.
 		v.end = min(v.end, max(late[0].LastOffset, v.start))
 	}
 	ok = !l.deleted && (v.end > 0 || v.start > 0)
@@ -199,9 +201,9 @@ func (l *Log) prepareCheckpoint() (v durableState, ok bool, err error) {
 	return v, true, err
 }
 
-// enter adds the durable state to the checkpoints. It respects later changes to the log: a recovery
-// point or start offset that was lowered stays low, and one that another checkpoint raised stays
-// high. The caller holds d.checkpointing.
+// enter writes a log's durable state into the checkpoint maps, without undoing changes made since
+// the state was taken. A recovery point or start offset that a truncation has lowered stays low,
+// and a value that another checkpoint has raised stays high. The caller holds d.checkpointing.
 func (v durableState) enter(now checkpoints) {
 	l := v.log
 	l.mu.Lock()
@@ -297,9 +299,9 @@ func (d *Dir) HighWatermark(tp TopicPartition) (int64, bool) {
 	return offset, ok
 }
 
-// lowerPoint prepares a truncation to end. It durably lowers the recovery point, and immediately
-// lowers the end offset that readers and flushes see. If start is not negative, it also becomes the
-// log start offset. The owner calls it before truncating any file.
+// lowerPoint prepares a truncation to the given end offset. It durably lowers the recovery point,
+// and immediately lowers the end offset that readers and flushes see. A non-negative start argument
+// becomes the new log start offset. It must be called before any file is truncated.
 func (d *Dir) lowerPoint(l *Log, end, start int64) error {
 	l.indexing.Lock() // excludes a concurrent checkpoint's write of the leader epochs
 	defer l.indexing.Unlock()
@@ -349,7 +351,7 @@ func (d *Dir) forgetPoints(tps ...TopicPartition) error {
 		known = known || stored.know(tp)
 	}
 	d.mu.Unlock()
-	if !known { // true for most new partitions
+	if !known { // most new partitions have no checkpoint entries
 		return nil
 	}
 	now := stored.clone()
@@ -362,8 +364,8 @@ func (d *Dir) forgetPoints(tps ...TopicPartition) error {
 }
 
 // doom queues removed segments, to be unlinked once a checkpoint has the new log start offset. If
-// they were unlinked earlier, a crash could leave a hole: an older segment could reappear while a
-// newer one stays deleted.
+// they were unlinked earlier, a crash could leave a gap in the log: an older segment could reappear
+// while a newer one stays deleted.
 func (d *Dir) doom(segments []doomed) {
 	d.mu.Lock()
 	d.doomed = append(d.doomed, segments...)
@@ -371,7 +373,8 @@ func (d *Dir) doom(segments []doomed) {
 	d.checkpointStarts(func(error) {})
 }
 
-// release passes the doomed segments for which may is true to Sweep, preserving their order.
+// release moves the removed segments that satisfy the predicate to the queue that Sweep unlinks,
+// preserving their order.
 func (d *Dir) release(may func(doomed) bool) {
 	d.mu.Lock()
 	var kept []doomed
@@ -428,8 +431,8 @@ func (d *Dir) unlinkDoomed(l *Log) error {
 }
 
 // Sweep unlinks up to filesMax files of removed segments and deleted partitions, and reports
-// whether more remain. Call it at startup and after DirConfig.OnSweep. It blocks on disk I/O, so a
-// mailbox owner must spawn it.
+// whether more remain. Call it at startup and after DirConfig.OnSweep. It blocks on disk I/O, so an
+// event loop must run it on a separate goroutine.
 func (d *Dir) Sweep(filesMax int) (more bool, err error) {
 	if err := d.Failed(); err != nil {
 		return false, err

@@ -77,8 +77,8 @@ func (r *batchReader) nextBaseOffset() (offset int64, ok bool) {
 	return int64(binary.BigEndian.Uint64(b[:])), true
 }
 
-// bytes returns n bytes at pos, from the buffer if they are there. n is at most the buffer's
-// length.
+// bytes returns the n bytes at r.pos, and reads the file only if they are not buffered. n must not
+// exceed the buffer's length.
 func (r *batchReader) bytes(n int) ([]byte, error) {
 	at := r.pos - r.bufAt
 	if at >= 0 && at+int64(n) <= int64(r.bufLen) {
@@ -96,13 +96,13 @@ func (r *batchReader) bytes(n int) ([]byte, error) {
 	return nil, err
 }
 
-// verify checks the current batch's CRC. It reads the batch in pieces, so that a corrupt length
+// verify checks the current batch's CRC. It reads the batch in chunks, so that a corrupt length
 // cannot cause a large allocation.
 func (r *batchReader) verify() error {
 	pos, size := r.pos, r.size
 	crc := uint32(0)
 	end := pos + size
-	// Reading the pieces advances pos, so restore it afterwards.
+	// Reading the chunks advances r.pos, so restore it afterwards.
 	defer func() { r.pos = pos }()
 	for r.pos = pos + batch.ChecksumStart; r.pos < end; {
 		b, err := r.piece(end)
@@ -118,7 +118,8 @@ func (r *batchReader) verify() error {
 	return nil
 }
 
-// piece returns the buffered bytes from pos up to at most end, refilling the buffer if it has none.
+// piece returns the buffered bytes from r.pos up to at most the position end. It refills the buffer
+// if r.pos is outside it.
 func (r *batchReader) piece(end int64) ([]byte, error) {
 	at := r.pos - r.bufAt
 	if at < 0 || at >= int64(r.bufLen) {

@@ -11,8 +11,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// loadPlan describes how to read a segment whose tail state is unknown: at startup, and before a
-// truncation.
+// loadPlan describes how to scan a segment to find its end offset and index state. Segments are
+// scanned at startup and before a truncation.
 type loadPlan struct {
 	base int64
 	size int64 // size of the .log file
@@ -21,20 +21,22 @@ type loadPlan struct {
 	// durable is the offset below which an invalid batch is ErrCorrupt. At or beyond it, an invalid
 	// batch marks the end of the log.
 	durable int64
-	// before ends the segment just before the first batch that reaches this offset.
+	// before is an offset limit: the scan stops at the first batch whose last offset is at or
+	// beyond it.
 	before int64
 	// epochs, if set, receives the leader epochs of the batches.
 	epochs *epochs
-	// opens is true when the log is being opened; before is then the base offset of the next
-	// segment, if any. point (the recovery point) and gaps (the log is compacted) help to detect a
-	// wrong base offset in the log's last batch, which has no later batch to check against.
+	// opens is true when the log is being opened. The before field is then the base offset of the
+	// next segment, if any. The fields point (the recovery point) and gaps (the log is compacted)
+	// help to detect a wrong base offset in the log's last batch, which cannot be compared with a
+	// later batch.
 	opens       bool
 	point       int64
 	gaps        bool
 	epochsBelow int32 // Config.EpochsBelow
 }
 
-// loaded is a segment whose tail is known.
+// loaded is the result of scanning a segment with Dir.load.
 type loaded struct {
 	tail tail
 	// cut is the reason why the segment ends before the end of the file, or nil.
@@ -58,7 +60,8 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 	}
 	r := newBatchReader(h.File(), t.size, p.size, buf)
 	verified, repairs := int64(0), d.cfg.OnCorrupt != nil
-	// the previous batch's epoch, and its position if its offset or epoch looks too high
+	// epoch is the previous batch's leader epoch. moved is that batch's position if its base offset
+	// or epoch looks too high, and -1 otherwise.
 	epoch, moved := int32(-1), int64(-1)
 	for {
 		ok, err := r.next()
@@ -117,11 +120,12 @@ func isFlipped(f vfs.File, position, size int64) bool {
 	return flipped
 }
 
-// trustedTail returns the state of a segment as far as its two indexes can be trusted.
+// trustedTail returns the state of a segment up to the last batch for which both of its indexes can
+// be trusted.
 //
 // Index entries are buffered, so entries for batches below the recovery point may have been written
 // after the point was set. A power failure may then keep the offset index entries but lose the time
-// index entries. The tail therefore resumes no later than the last time entry. Otherwise the
+// index entries. The scan therefore resumes no later than the last time index entry. Otherwise the
 // segment would seem older than it is.
 func (p loadPlan) trustedTail(files *segmentFiles, log vfs.File, buf []byte) (tail, error) {
 	d, all := files.dir, p.verify == math.MaxInt64 && p.before == math.MaxInt64
@@ -143,7 +147,7 @@ func (p loadPlan) trustedTail(files *segmentFiles, log vfs.File, buf []byte) (ta
 	}
 }
 
-// checkNext rejects a batch whose offsets cannot follow the tail.
+// checkNext rejects a batch whose offsets cannot follow those already in the segment.
 func checkNext(t *tail, h *batch.Header) error {
 	if h.BaseOffset < t.next || !t.fits(h.LastOffset()) {
 		return fmt.Errorf("%w: a batch at offset %d cannot follow offset %d in segment %d", errDamaged, h.BaseOffset, t.next, t.base)
@@ -151,9 +155,9 @@ func checkNext(t *tail, h *batch.Header) error {
 	return nil
 }
 
-// trustedIndex starts a tail at the last index entry in the trusted range. If that entry does not
-// match its batch, the whole index is discarded, and the tail starts at the beginning of the
-// segment.
+// trustedIndex returns the segment's state as of the last offset index entry in the trusted range.
+// If that entry does not match its batch, the whole index is discarded, and the scan must start at
+// the beginning of the segment.
 func (d *Dir) trustedIndex(files *segmentFiles, log vfs.File, p loadPlan, buf []byte) (tail, error) {
 	t := newTail(p.base)
 	index, err := files.open(suffixIndex)
@@ -188,8 +192,8 @@ func (d *Dir) trustedIndex(files *segmentFiles, log vfs.File, p loadPlan, buf []
 	return at, nil
 }
 
-// trustedTimes adds to a tail the time index entries up to its end, or all entries if all is set.
-// It returns false if the time index is missing or unusable.
+// trustedTimes updates t from the time index. It uses the entries below t's end offset, or every
+// entry if the all argument is true. It returns false if the time index is missing or unusable.
 func (d *Dir) trustedTimes(files *segmentFiles, t *tail, all bool) (bool, error) {
 	times, err := files.open(suffixTime)
 	if isGone(err) {
@@ -208,7 +212,7 @@ func (d *Dir) trustedTimes(files *segmentFiles, t *tail, all bool) (bool, error)
 		return false, err
 	}
 	if ok && e == (timeEntry{0, t.base}) {
-		return false, nil // a crash has left zeros for the first entry, which would date the segment to 1970
+		return false, nil // a crash zeroed the first entry, which would date the segment to 1970
 	}
 	if ok {
 		t.lastTime, t.newest, t.timesOnDisk = e, e, i+1
@@ -216,9 +220,9 @@ func (d *Dir) trustedTimes(files *segmentFiles, t *tail, all bool) (bool, error)
 	return true, nil
 }
 
-// commitTail makes a segment's files match its loaded tail: it truncates the log at the tail's end,
-// and removes the untrusted index entries. The rebuilt entries are written if the segment is
-// sealed, and stay buffered in the tail otherwise.
+// commitTail makes a segment's files match the scanned state t: it truncates the .log file after
+// the last valid batch, and removes the untrusted index entries. The rebuilt entries are written if
+// the segment is sealed, and otherwise stay buffered in t.
 func (d *Dir) commitTail(files *segmentFiles, t *tail, logSize int64, sealed bool) error {
 	if err := cutLog(files, t, logSize); err != nil {
 		return err
@@ -238,9 +242,9 @@ func (d *Dir) commitTail(files *segmentFiles, t *tail, logSize int64, sealed boo
 	return writeTail(files, t)
 }
 
-// commitRebuilt is commitTail for a sealed segment that lacks an index. The next start may trust a
-// segment that has both indexes without reading it, so both are made durable before the offset
-// index gets its final name.
+// commitRebuilt is commitTail for a sealed segment that lacks an index. If both index files exist,
+// the next start may trust the segment without reading it. So both are made durable before the
+// offset index gets its final name.
 func (d *Dir) commitRebuilt(files *segmentFiles, t *tail, logSize int64) error {
 	if err := cutLog(files, t, logSize); err != nil {
 		return err
@@ -304,7 +308,7 @@ type foundFiles struct {
 	losses    []int64        // offsets of .lost files
 	// Sizes of the .txnindex, .txnsum and .snapshot files, by offset.
 	rowBytes, sumBytes, snapshotBytes map[int64]int64
-	staleAborts                       bool // see Salvage.Commit
+	staleAborts                       bool // a txnindex-stale file says that a repair has not rebuilt the transaction indexes yet
 }
 
 // listPartition classifies the files in a partition's directory. It ignores unknown names.
@@ -387,7 +391,8 @@ func (f *foundFiles) sortSwapped(cleaned int64) {
 		holds = append(holds, name)
 	}
 	f.swapped = holds
-	// delete these first: without the .cleaned files they would look committed
+	// Delete the uncommitted .swap files first: once the .cleaned files are gone, they would look
+	// committed.
 	f.deletable = append(undone, f.deletable...)
 }
 

@@ -12,17 +12,16 @@ import (
 // has been renamed, so have the others.
 var swapOrder = [...]string{suffixOffsetSum, suffixTxnSum, suffixTxn, suffixTime, suffixIndex, suffixLog}
 
-// Replace swaps in a sealed Rewrite for the segments from which it was built
+// Replace replaces the source segments of a sealed Rewrite with the rewritten segment
 // (LocalLog.replaceSegments). Older views continue to work, and read from the new segment.
 //
-// ErrOutOfRange means that some of those segments are gone, or that the log was truncated after the
-// Rewrite's view was taken. Nothing was changed, and the caller discards the Rewrite. Any
-// truncation counts, however far beyond the replaced segments, because it may have removed the
-// newer records that made compaction drop older ones. After any other error the directory has
-// failed.
+// ErrOutOfRange means that some source segments are gone, or that the log was truncated after the
+// Rewrite's view was taken. Nothing was changed, and the caller discards the Rewrite. Even a
+// truncation far beyond the source segments has this effect, because it may have removed the newer
+// records that made compaction drop older ones. After any other error the log directory has failed.
 //
 // The replacement is committed once the .swap names are durable. The old files are then renamed to
-// .deleted, for Sweep.
+// .deleted, and Sweep unlinks them.
 func (l *Log) Replace(w *Rewrite) error {
 	if err := l.usable(); err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"cairn/platform/clock"
 )
 
-// Removed says what retention or a trim removed.
+// Removed describes the segments that Log.Retention or Log.TrimTo removed.
 type Removed struct {
 	Segments    int
 	Bytes       int64
@@ -18,16 +18,16 @@ type Removed struct {
 	Doubt *Doubt
 }
 
-// Retention removes the oldest segments. Segments below the log start offset are always removed.
-// With DeleteOld, so are segments older than Retention (only if goodClock is true) and segments in
-// excess of RetentionBytes.
+// Retention removes the oldest segments. Segments below the log start offset are always removed. If
+// Config.DeleteOld is set, it also removes segments in excess of Config.RetentionBytes and, if
+// goodClock is true, segments older than Config.Retention.
 //
-// Nothing at or beyond bound is removed; the caller passes the lower of the high watermark and the
-// last stable offset. The active segment is rolled before it is removed. Dir.Sweep unlinks the
-// files once the new start offset is checkpointed.
+// Nothing at or beyond the bound offset is removed; the caller passes the lower of the high
+// watermark and the last stable offset. The active segment is rolled before it is removed.
+// Dir.Sweep unlinks the files once the new start offset is checkpointed.
 //
 // classifyAge describes how a segment's age is determined. A segment whose age is uncertain is
-// returned as a Doubt.
+// returned in Removed.Doubt.
 func (l *Log) Retention(now clock.Now, goodClock bool, bound int64) (Removed, error) {
 	if err := l.usable(); err != nil {
 		return Removed{}, err
@@ -67,8 +67,8 @@ func (l *Log) Retention(now clock.Now, goodClock bool, bound int64) (Removed, er
 	return out, err
 }
 
-// TrimTo carries out a Trim from PlanBudget: it removes the whole segments that end at or below
-// both offset and bound.
+// TrimTo carries out a Trim from PlanBudget. It removes the whole segments that end at or below
+// min(offset, bound).
 func (l *Log) TrimTo(now clock.Now, offset, bound int64) (Removed, error) {
 	if err := l.usable(); err != nil {
 		return Removed{}, err
@@ -94,7 +94,8 @@ func (v *View) sizeOf(i int) int64 {
 	return v.tail.size
 }
 
-// remove removes the n oldest segments, or fewer if bound requires it.
+// remove removes up to n of the oldest segments. It keeps any segment that ends beyond the bound
+// offset.
 func (l *Log) remove(now clock.Now, n int, bound int64) (Removed, error) {
 	for n > 0 && l.view.endOf(n-1) > bound {
 		n--

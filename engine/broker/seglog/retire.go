@@ -12,7 +12,7 @@ import (
 // directoryNameMax is Kafka's longest name of a renamed partition directory.
 const directoryNameMax = 255
 
-// leaving is a deleted partition, whose directory is to be renamed.
+// leaving is a deleted partition whose directory has not been renamed yet.
 type leaving struct {
 	tp   TopicPartition
 	done func(error)
@@ -48,7 +48,8 @@ func (j *retireJob) Flush() error {
 
 // Delete closes the log and durably renames its directory to <topic>-<partition>.<id>-delete,
 // batched with other concurrent deletions. Dir.Sweep unlinks the files later. Existing spans stay
-// readable. done is called once, on a syncer goroutine or the caller's, and must not block.
+// readable. The done callback is called once, on a syncer goroutine or the calling goroutine, and
+// must not block.
 func (l *Log) Delete(done func(error)) {
 	if err := l.usable(); err != nil {
 		done(err)
@@ -90,8 +91,8 @@ func (d *Dir) refuseLeaving(tp TopicPartition, err error) {
 	}
 }
 
-// retire renames partitions' directories to <topic>-<partition>.<32 hex digits><suffix>, as Kafka
-// names them, durably. The errors are in the order of the partitions.
+// retire durably renames partition directories to <topic>-<partition>.<32 hex digits><suffix>, as
+// Kafka does. It returns one error per partition, in the same order.
 func (d *Dir) retire(suffix string, tps ...TopicPartition) []error {
 	errs := make([]error, len(tps))
 	all := func(err error) []error {
@@ -109,9 +110,9 @@ func (d *Dir) retire(suffix string, tps ...TopicPartition) []error {
 	d.sweeping.Lock()
 	defer d.sweeping.Unlock()
 	d.dropDoomed(func(x doomed) bool { return gone[x.log.tp] })
-	// Update the checkpoints before renaming. A crash in between then leaves a directory that is
-	// retired again, rather than a checkpoint entry that makes a new partition with that name look
-	// lost.
+	// Update the checkpoints before renaming. A crash in between then only means that the directory
+	// is renamed later. In the opposite order, a crash would leave a checkpoint entry that makes a
+	// new partition with the same name appear to have lost its data.
 	err := d.forgetPoints(tps...)
 	full := errors.Is(err, ErrFull) && suffix == suffixDirDelete
 	if err != nil && !full {
@@ -152,9 +153,10 @@ func (d *Dir) retire(suffix string, tps ...TopicPartition) []error {
 	return errs
 }
 
-// empty unlinks the files of deleted partitions when there is no space to update the checkpoints
-// first. Their directories must already be durably renamed: a crash could bring back some segments,
-// which would look like a valid log with a later start. The caller holds d.sweeping.
+// empty unlinks the files of deleted partitions. It is used when the disk is too full to update the
+// checkpoints first. The directories must already be durably renamed. Otherwise a crash could bring
+// back some segments, which would look like a valid log with a later start offset. The caller holds
+// d.sweeping.
 func (d *Dir) empty(retired []string) {
 	for _, path := range retired {
 		infos, err := d.fs.List(path)
@@ -169,9 +171,9 @@ func (d *Dir) empty(retired []string) {
 	}
 }
 
-// forgetRetired removes the checkpoint entries of deleted partitions that remain after a crash
-// between the rename and the checkpoint. Otherwise a new partition with the same name would look
-// lost.
+// forgetRetired removes the checkpoint entries of deleted partitions. Such entries remain if the
+// node crashed after renaming the directories but before writing the checkpoints. A new partition
+// with the same name would then appear to have lost its data.
 func (d *Dir) forgetRetired() error {
 	var tps []TopicPartition
 	for _, path := range d.retired {
@@ -196,7 +198,8 @@ func (d *Dir) forgetRetired() error {
 	return err
 }
 
-// knownAs returns the checkpointed partitions to which the name of a retired directory may belong.
+// knownAs takes the name of a renamed partition directory, and returns the partitions in the
+// checkpoints to which it may have belonged.
 func (d *Dir) knownAs(retired string) (tps []TopicPartition) {
 	dot := strings.LastIndexByte(retired, '.')
 	tp, ok := parseTopicPartition(retired[:max(dot, 0)])

@@ -10,8 +10,8 @@ import (
 )
 
 // Rewrite is a new segment being built, in files named <base>.*.cleaned, to replace some sealed
-// segments. Log.Replace swaps it in. It is built outside the owner's goroutine and is not safe for
-// concurrent use. A log has at most one Rewrite at a time.
+// segments. Log.Replace swaps it in. It is built outside the goroutine that writes the log, and is
+// not safe for concurrent use. A log has at most one Rewrite at a time.
 type Rewrite struct {
 	log      *Log
 	of       View // the view from which it is built
@@ -26,7 +26,7 @@ type Rewrite struct {
 	sealed   bool
 }
 
-// rewriteEntriesMax is how many index entries of a Rewrite wait in memory.
+// rewriteEntriesMax is how many index entries a Rewrite buffers before it writes them.
 const rewriteEntriesMax = 4096
 
 // Rewrite starts a segment that will replace the view's sealed segments [from, to). interval is
@@ -97,7 +97,8 @@ func (w *Rewrite) Append(b []byte) error {
 		err = fmt.Errorf("%w: the batch at offset %d does not fit the segment, which ends at offset %d and has size %d", ErrInvalid, h.BaseOffset, w.tail.next, w.tail.size)
 	}
 	if err == nil {
-		// a vital log may use the reserve, since without compaction it would fill the disk
+		// An internal topic may use the reserved space, since without compaction it would fill the
+		// disk.
 		err = w.log.dir.take(int64(len(b)), w.of.vital)
 	}
 	if err == nil {
@@ -130,7 +131,8 @@ func (w *Rewrite) AppendAborted(txn AbortedTxn) error {
 	return w.log.checkGone(appendRows(index, sums, txn.append(nil)))
 }
 
-// writeSums writes the sums of the base offsets, which only a segment with gaps needs.
+// writeSums writes the checksums of the base offsets (the .offsetsum file). Only a segment with
+// offset gaps needs them.
 func (w *Rewrite) writeSums() error {
 	if !w.gaps {
 		return nil

@@ -45,8 +45,8 @@ func (l *Log) rollFor(b []byte, now clock.Now) error {
 	return l.roll(now, base)
 }
 
-// isWideGap reports whether next is so far beyond base that only rollFor can have started a segment
-// there, after an offset gap.
+// isWideGap reports whether the offset next is too far beyond base for a 32-bit relative offset.
+// Only rollFor starts a segment after such a gap; a crash cannot cause it.
 func isWideGap(base, next int64) bool { return next-base > math.MaxInt32 }
 
 func (l *Log) roll(now clock.Now, base int64) error {
@@ -145,8 +145,8 @@ func (l *Log) createFiles(files *segmentFiles) error {
 	return nil
 }
 
-// createRequiredFiles is createFiles for a log that cannot continue without them. It releases
-// ballast if the disk is full.
+// createRequiredFiles creates the files of a segment without which the log cannot continue. If the
+// disk is full, it releases preallocated spare space (ballast) and retries.
 func (l *Log) createRequiredFiles(base int64) (files *segmentFiles, err error) {
 	err = l.dir.retryWithBallast(func() error {
 		files = newSegmentFiles(l.dir, l.path, base) // a failed attempt marks its segmentFiles as gone
@@ -155,8 +155,8 @@ func (l *Log) createRequiredFiles(base int64) (files *segmentFiles, err error) {
 	return files, err
 }
 
-// begin makes files the new, empty active segment. It publishes the segment list that change
-// returns, followed by the new segment.
+// begin starts a new, empty active segment with the given files. The change callback edits a copy
+// of the segment list; begin appends the new segment to the result and publishes it.
 func (l *Log) begin(files *segmentFiles, base, created int64, change func([]*segment) []*segment) {
 	l.active, l.tail = files, newTail(base)
 	l.created = created
@@ -181,7 +181,7 @@ func sealedBytes(segs []*segment) (n int64) {
 // because they hold the file open.
 func (f *segmentFiles) unlink() error { return f.unlinkAs("") }
 
-// unlinkAs is like unlink, for file names that have the extra suffix ending.
+// unlinkAs is like unlink, for file names that have an extra suffix such as .deleted.
 func (f *segmentFiles) unlinkAs(ending string) error {
 	f.gone.Store(true)
 	// Unlink the .log file last. At the next start, an index without a log is removed, and a log
@@ -233,8 +233,8 @@ func (l *Log) Close() error {
 	if err == nil {
 		err = l.release()
 	}
-	// A log that never had a record needs no flush: a power failure can neither lose nor restore
-	// anything.
+	// A log that never had a record needs no flush: a power failure cannot lose records, or bring
+	// back truncated ones.
 	if err == nil && (l.tail.next > 0 || l.view.start > 0 || l.view.cuts > 0) {
 		if _, err = l.job.flush(); err == nil {
 			_, _, err = l.prepareCheckpoint()

@@ -12,11 +12,12 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Salvage gives a repair access to the files of a closed log. It is not safe for concurrent use,
-// and all its methods block on disk I/O. FORMAT.md, "Repair", describes the order of writes.
+// Salvage provides the file operations needed to repair a closed log. It is not safe for concurrent
+// use, and all its methods block on disk I/O. The section "Repair" of FORMAT.md describes the order
+// of writes.
 type Salvage struct {
 	view    View
-	pending []pendingSegment // written by Rewrite, by base offset
+	pending []pendingSegment // rewritten segments that are not committed yet, sorted by base offset
 }
 
 type pendingSegment struct {
@@ -49,7 +50,7 @@ func (g *Integrity) Salvage(tp TopicPartition, cfg Config) (*Salvage, error) {
 	return s, nil
 }
 
-// Segments are all segments, oldest first. The End of the last one is math.MaxInt64.
+// Segments returns all segments, oldest first. The end offset of the last segment is math.MaxInt64.
 func (s *Salvage) Segments() []Part {
 	out := make([]Part, len(s.view.segs))
 	for i, seg := range s.view.segs {
@@ -90,8 +91,8 @@ func (s *Salvage) DropSnapshots(offset int64) error {
 	return l.dir.check("remove snapshots", err)
 }
 
-// Aborted lists the aborted transactions that overlap [from, to), by the transaction index. ok is
-// false if the index cannot be trusted.
+// Aborted returns the aborted transactions that overlap [from, to), according to the transaction
+// index. ok is false if the index cannot be trusted.
 func (s *Salvage) Aborted(from, to int64) (rows []AbortedTxn, ok bool) {
 	if s.view.log.recovery.AbortedUnchecked {
 		return nil, false
@@ -104,13 +105,13 @@ func (s *Salvage) Aborted(from, to int64) (rows []AbortedTxn, ok bool) {
 type Blame struct {
 	// Segment is the segment to verify, or -1.
 	Segment int
-	// Aborted says that the transaction indexes have to be rebuilt.
+	// Aborted is true if the transaction indexes must be rebuilt.
 	Aborted bool
 }
 
-// Begin takes the first repair step for a corrupt file. It removes a corrupt producer snapshot,
-// which the log's owner recreates, or restores a base offset that the segment's sums show to be
-// wrong. ok is false if this kind of file cannot be repaired.
+// Begin takes the first repair step for a corrupt file. A corrupt producer snapshot is removed, and
+// is recreated once the log is open again. In a segment, a wrong base offset is corrected if the
+// .offsetsum file identifies it. ok is false if this kind of file cannot be repaired.
 func (s *Salvage) Begin(file string) (blame Blame, ok bool, err error) {
 	l := s.view.log
 	offset, suffix, ok := parseOffsetName(path.Base(file))
@@ -125,9 +126,12 @@ func (s *Salvage) Begin(file string) (blame Blame, ok bool, err error) {
 	default:
 		blame.Segment = i
 		if f, err := l.dir.fs.Open(s.view.segs[i].files.name(suffixDamaged), vfs.Create); err == nil {
-			_ = f.Close() // without this marker, a restart forgets the corruption until it is read again
+			// without the .damaged file, a restart would forget the corruption until a read finds
+			// it again
+			_ = f.Close()
 		}
-		blame.Aborted = blame.Aborted || s.view.segs[i].size == 0 // its transaction index may be gone too
+		// an empty segment may have lost its transaction index too
+		blame.Aborted = blame.Aborted || s.view.segs[i].size == 0
 		err = s.view.segs[i].files.restoreBaseOffset(s.view.segs[i].size)
 	}
 	return blame, true, l.dir.check("repair "+file, err)
@@ -138,7 +142,8 @@ func (s *Salvage) DropIndexes(i int) error {
 	return s.view.log.dir.check("remove indexes", s.removeIndexes(s.view.segs[i].files))
 }
 
-// removeIndexes removes the offset index first: a segment without it counts as not indexed.
+// removeIndexes removes a segment's indexes and its .damaged file. The offset index goes first,
+// because Open rebuilds both indexes if that file is missing.
 func (s *Salvage) removeIndexes(files *segmentFiles) error {
 	l := s.view.log
 	return errors.Join(s.removeFile(files.name(suffixIndex)), s.removeFile(files.name(suffixTime)),
@@ -156,9 +161,10 @@ func (s *Salvage) removeFile(name string) error {
 	return err
 }
 
-// Survey calls visit for each piece of segment i in order, until visit returns an error. file reads
-// the segment and is valid only during the call. If the batches contradict the leader-epoch
-// checkpoint, Survey removes the checkpoint, and Open rebuilds it.
+// Survey calls visit for each verified batch and each corrupt range of segment i, in order, until
+// visit returns an error. The file argument of visit reads the segment, and is valid only during
+// that call. If the batches contradict the leader-epoch checkpoint, Survey removes the checkpoint,
+// and Open rebuilds it.
 func (s *Salvage) Survey(i int, visit func(p Piece, file io.ReaderAt) error) error {
 	l := s.view.log
 	h, err := s.view.segs[i].files.open(suffixLog)
@@ -216,9 +222,9 @@ func (w *segmentWriter) Write(p []byte) (int, error) {
 	return n, w.dir.check("rewrite segment", err)
 }
 
-// Commit replaces the old segments with the rewritten ones, atomically even across a crash. same is
-// true if they hold exactly the batches that the old segments had. Otherwise the caller must call
-// RewriteAborted afterwards, on a new Salvage.
+// Commit replaces the old segments with the rewritten segments, atomically even across a crash. Set
+// same if the new segments hold exactly the batches that the old segments had. Otherwise the caller
+// must call RewriteAborted afterwards, on a new Salvage.
 func (s *Salvage) Commit(same bool) error {
 	l := s.view.log
 	err := l.dir.retryWithBallast(func() error {
@@ -241,9 +247,9 @@ func (s *Salvage) swap() error {
 			return err
 		}
 	}
-	// While the lowest segment is still named .cleaned, recovery discards all of them; see
-	// sortSwapped. A single segment skips the .swap name, because the swap would delete its
-	// transaction index.
+	// Rename the lowest segment last: while it is still named .cleaned, recovery discards all
+	// rewritten segments (see sortSwapped). A single segment is renamed directly, without the .swap
+	// step, which would delete its transaction index.
 	ending := suffixSwap
 	if len(pending) == 1 {
 		ending = ""
@@ -272,7 +278,7 @@ func (s *Salvage) closePending() {
 func (s *Salvage) Close() {
 	if l := s.view.log; len(s.pending) > 0 {
 		s.closePending()
-		_, _ = l.dir.tidy(l.path) // on an error, the next start removes them
+		_, _ = l.dir.tidy(l.path) // if this fails, the next start removes the .cleaned files
 	}
 }
 
@@ -301,8 +307,9 @@ func (s *Salvage) markAbortsStale() error {
 	return syncDir(l.dir.fs, l.path)
 }
 
-// RewriteAborted replaces the transaction indexes of all segments. rows is called for each segment
-// in order, and adds the aborted transactions whose markers are in it.
+// RewriteAborted replaces the transaction indexes of all segments. It calls the rows callback for
+// each segment in order. The callback must add the aborted transactions whose markers are in that
+// segment.
 func (s *Salvage) RewriteAborted(rows func(segment int, add func(AbortedTxn) error) error) error {
 	l := s.view.log
 	if err := l.dir.retryWithBallast(s.markAbortsStale); err != nil {

@@ -27,8 +27,9 @@ type SegmentCheck struct {
 	timed   timeEntry // last entry of the time index so far
 }
 
-// A check evicts the log from the page cache evictAhead bytes ahead of its reads, in units of
-// evictUnit. The margin is needed because a single batch may be longer than a step.
+// A SegmentCheck evicts the segment from the page cache before reading it. It stays evictAhead
+// bytes ahead of the read position, and evicts in units of evictUnit. The margin is needed because
+// a single batch may be longer than what one Step call is asked to read.
 const (
 	evictAhead = 8 << 20
 	evictUnit  = 2 << 20
@@ -154,7 +155,7 @@ func (c *SegmentCheck) checkEntries() error {
 	return nil
 }
 
-// finish checks what can only be known after the last batch.
+// finish runs the checks that are possible only after the segment's last batch has been read.
 func (c *SegmentCheck) finish() (int64, error) {
 	if err := c.v.checkEnd(c.s, &c.q); err != nil {
 		return 0, c.v.readError(c.s, c.r.pos, err)
@@ -186,7 +187,7 @@ func (c *SegmentCheck) Close() {
 type entryReader struct {
 	name           string
 	size           int
-	position, left int64 // bytes
+	position, left int64 // bytes read so far, and bytes remaining
 	from           *bufio.Reader
 }
 

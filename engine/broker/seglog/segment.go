@@ -10,9 +10,9 @@ import (
 	"cairn/platform/vfs"
 )
 
-// segmentFiles represents the files of one segment on disk. A file name may be reused after a
-// truncation, but the object is not. That is how an older view detects that the name now refers to
-// different files.
+// segmentFiles represents the files of one segment on disk. After a truncation, a new segment may
+// reuse the file names, but it gets a new segmentFiles. An older view can therefore detect that the
+// names now refer to different files.
 type segmentFiles struct {
 	dir     *Dir
 	logName string // path of the .log file
@@ -20,8 +20,8 @@ type segmentFiles struct {
 	gone atomic.Bool
 	// swapping is set while a replacement segment's files may still have the .swap suffix.
 	swapping atomic.Bool
-	// successor is the segment that compaction replaced this one with, or nil. It is set before
-	// gone.
+	// successor is the segment that replaced this segment in a compaction, or nil. It is set before
+	// the gone flag.
 	successor atomic.Pointer[segment]
 	// cut is the length to which the .log file was truncated. Older views may have seen a longer
 	// file, and must not read beyond this length.
@@ -62,7 +62,7 @@ func (f *segmentFiles) open(suffix string) (*vfs.Handle, error) {
 		h, err = f.dir.files.Acquire(f.dir.fs, name, vfs.ReadWrite)
 	}
 	if f.gone.Load() {
-		// What was opened may be another segment of the same name.
+		// The file just opened may belong to a newer segment with the same name.
 		if err == nil {
 			h.Release()
 		}
@@ -80,8 +80,8 @@ type segment struct {
 	files *segmentFiles
 	// newest caches the highest timestamp and its offset. It is nil until first needed.
 	newest atomic.Pointer[timeEntry]
-	// dated is true if newest comes from the records rather than the batch headers. It is set after
-	// newest.
+	// dated is true if the cached highest timestamp comes from the records rather than the batch
+	// headers. It is set after that timestamp is stored.
 	dated atomic.Bool
 }
 

@@ -16,9 +16,9 @@ import (
 type Integrity struct {
 	dir  *Dir
 	meta []byte // the content of meta.properties
-	// startsDoubtful is true if the checkpointed log start offsets may be too low. Either the
-	// checkpoint was corrupt, or it was written by Kafka, which omits a start offset equal to a
-	// segment's base.
+	// startsDoubtful is true if the checkpointed log start offsets may be too low. That is the case
+	// if the checkpoint was corrupt, or if Kafka wrote it: Kafka omits a start offset that equals a
+	// segment's base offset.
 	startsDoubtful bool
 
 	// Dir.checkpointing protects the fields below.
@@ -39,11 +39,13 @@ func (g *Integrity) readStored(name string, bytesMax int64) []byte {
 		vfs.DropCache(f, 0, 0)
 		_ = f.Close()
 	}
-	b, _ := readFile(d.fs, name, bytesMax) // the caller then rewrites the file, which detects a failed device
+	// after an error the caller rewrites the file, and that write detects a failed device
+	b, _ := readFile(d.fs, name, bytesMax)
 	return b
 }
 
-// rewrite durably replaces a corrupt file in directory dir, and adds it to all.
+// rewrite durably replaces a corrupt file in the directory dir, and appends the file to the
+// Rewritten list.
 func (g *Integrity) rewrite(dir, name string, content []byte, all *Rewritten) error {
 	d := g.dir
 	err := d.retryWithBallast(func() error { return writeFile(d.fs, dir+"/"+name, content) })
@@ -105,9 +107,9 @@ func (g *Integrity) VerifyFiles() (Rewritten, error) {
 }
 
 // VerifyFiles verifies the log's files that belong to no segment. It rewrites partition.metadata
-// and the leader-epoch checkpoint if they are corrupt. valid checks a producer snapshot; an invalid
-// snapshot is ErrCorrupt, and is reported to DirConfig.OnCorrupt. VerifyFiles blocks on disk I/O,
-// and also returns the number of bytes read.
+// and the leader-epoch checkpoint if they are corrupt. The valid callback checks each producer
+// snapshot; an invalid snapshot is returned as ErrCorrupt, and is reported to DirConfig.OnCorrupt.
+// VerifyFiles blocks on disk I/O, and also returns the number of bytes read.
 func (v View) VerifyFiles(valid func(snapshot []byte) bool) (all Rewritten, read int64, err error) {
 	l, d := v.log, v.log.dir
 	if err := v.verifyMetadata(&all); err != nil {
@@ -119,7 +121,8 @@ func (v View) VerifyFiles(valid func(snapshot []byte) bool) (all Rewritten, read
 	}
 	for _, offset := range found.snapshots {
 		name := l.snapshotName(offset)
-		// The owner writes snapshots in place, so one that is being written looks damaged.
+		// Snapshots are written in place, so lock out the writer: a half-written snapshot would
+		// look corrupt.
 		l.saving.Lock()
 		b := d.Integrity.readStored(name, found.snapshotBytes[offset]+1<<20)
 		_, statErr := d.fs.Stat(name)
@@ -158,7 +161,7 @@ func (v View) verifyMetadata(all *Rewritten) error {
 }
 
 // flippedTopicID reports whether a partition's partition.metadata differs by exactly one bit from
-// the file for id.
+// the content expected for the topic id.
 func (g *Integrity) flippedTopicID(tp TopicPartition, id ID) bool {
 	d := g.dir
 	b, err := readFile(d.fs, d.cfg.Path+"/"+tp.String()+"/"+namePartition, topicIDSizeMax)
@@ -166,9 +169,9 @@ func (g *Integrity) flippedTopicID(tp TopicPartition, id ID) bool {
 }
 
 // RestoreTopicID rewrites the partition.metadata of a closed partition if it differs by one flipped
-// bit from the file for id. The directory would otherwise be mistaken for another topic's. If
-// certain is true, meaning that the cluster counts on this replica, an unparsable file is rewritten
-// too. It returns the corruption that it repaired, or nil.
+// bit from the content expected for the topic id. The directory would otherwise be mistaken for
+// another topic's. Set certain if the cluster relies on this replica's data; an unparsable file is
+// then rewritten too. RestoreTopicID returns the corruption that it repaired, or nil.
 func (g *Integrity) RestoreTopicID(tp TopicPartition, id ID, certain bool) (*CorruptionError, error) {
 	d := g.dir
 	_, err := d.TopicID(tp)
@@ -184,7 +187,8 @@ func (g *Integrity) RestoreTopicID(tp TopicPartition, id ID, certain bool) (*Cor
 	return all[0], nil
 }
 
-// sum is the CRC-32C of the leader-epoch checkpoint plus 1, or 0 if the file was not written.
+// sum returns 1 plus the CRC-32C of the leader-epoch checkpoint, or 0 if the file was never
+// written.
 func (e epochs) sum(written bool) int64 {
 	if !written {
 		return 0

@@ -7,16 +7,16 @@ import (
 	"cairn/platform/vfs"
 )
 
-// ballastPieces is the number of ballast files. The ballast is preallocated space that is released
-// piece by piece when the disk is full.
+// ballastPieces is the number of ballast files. They hold preallocated spare space, and are
+// released one at a time when the disk is full.
 const ballastPieces = 8
 
-// reserve returns how many bytes of the device ordinary appends must leave unused. Half of that is
-// held as ballast, which other processes cannot take either.
+// reserve returns how many bytes of the device ordinary appends must leave unused. Half of that
+// space is preallocated in ballast files, so that other processes cannot take it either.
 func (d *Dir) reserve(total uint64) int64 { return min(d.cfg.Limits.ReserveBytes, int64(total/64)) }
 
-// openBallast allocates the ballast, so that topics can still be deleted and logs closed when the
-// disk is full.
+// openBallast preallocates spare space in ballast files, so that topics can still be deleted and
+// logs closed when the disk is full.
 func (d *Dir) openBallast() {
 	u, err := d.fs.Usage(d.cfg.Path)
 	if err != nil {
@@ -28,7 +28,7 @@ func (d *Dir) openBallast() {
 	}
 }
 
-// segmentBytesLeast is the lower bound of the cap that shareOut computes.
+// segmentBytesLeast is the smallest segment size that the disk budget may impose; see shareOut.
 const segmentBytesLeast = 1 << 20
 
 // shareOut caps the segment size so that all active segments together fill at most half of the disk
@@ -41,7 +41,8 @@ func (d *Dir) shareOut() {
 // share returns the effective size limit of an active segment, given the log's segment.bytes.
 func (d *Dir) share(segmentBytes int64) int64 { return min(segmentBytes, d.segmentBytesMax.Load()) }
 
-// refill reallocates released ballast if there is space for it.
+// refill recreates the ballast files (preallocated spare space) that were released, if there is
+// space for them.
 func (d *Dir) refill() {
 	if d.ballast.Lacks() == 0 {
 		return
@@ -51,8 +52,9 @@ func (d *Dir) refill() {
 	}
 }
 
-// retryWithBallast runs an operation that must succeed even on a full disk. While do fails for lack
-// of space, it releases one piece of ballast and retries. do must be safe to repeat.
+// retryWithBallast runs an operation that must succeed even on a full disk. Each time the operation
+// fails for lack of space, it releases one ballast file (preallocated spare space) and retries. The
+// operation must be safe to repeat.
 func (d *Dir) retryWithBallast(do func() error) error {
 	for {
 		err := do()
@@ -63,8 +65,8 @@ func (d *Dir) retryWithBallast(do func() error) error {
 	}
 }
 
-// kept returns how much free space appends must leave: the half of the reserve that is not ballast,
-// plus the space needed to refill the ballast.
+// kept returns how much free space appends must leave: the half of the reserved space that is not
+// preallocated in ballast files, plus the space needed to recreate released ballast files.
 func (d *Dir) kept(total uint64) int64 {
 	if d.ballast == nil {
 		return d.reserve(total)
@@ -87,8 +89,8 @@ func (d *Dir) Full() bool {
 // allowanceMax is the most that may be appended between two checks of the free space, in bytes.
 const allowanceMax = 16 << 20
 
-// take checks that n bytes can be written without using the reserve, and returns ErrFull otherwise.
-// If vital is set, the reserve may be used.
+// take checks that n bytes can be written without using the reserved space, and returns ErrFull
+// otherwise. If vital is true, the write may use the reserved space.
 func (d *Dir) take(n int64, vital bool) error {
 	if d.allowance.Add(-n) >= 0 {
 		return nil
@@ -101,7 +103,8 @@ func (d *Dir) take(n int64, vital bool) error {
 	left := int64(min(u.Free, 1<<62)) - kept - n
 	if left < 0 && vital {
 		d.allowance.Store(0)
-		return nil // if the disk is completely full, the write fails and ballast is released for the retry
+		// if the disk is completely full, the write fails, which releases spare space for the retry
+		return nil
 	}
 	if d.refuses.CompareAndSwap(left >= 0, left < 0) && d.cfg.OnFull != nil {
 		d.cfg.OnFull()
@@ -121,8 +124,9 @@ func (d *Dir) take(n int64, vital bool) error {
 	return nil
 }
 
-// takeVital is take for an append to a vital log. It does not use the space released from the
-// second half of the ballast, which is for markers, checkpoints and deletions.
+// takeVital checks the free space for an append to an internal topic (Config.Vital). The append may
+// use the reserved space, except for the second half of the preallocated ballast, which is kept for
+// transaction markers, checkpoints and deletions.
 func (d *Dir) takeVital(n int64) error {
 	if err := d.take(n, true); err != nil || d.ballast.Lacks() == 0 || d.allowance.Load() > 0 {
 		return err
@@ -138,8 +142,9 @@ func (d *Dir) takeVital(n int64) error {
 	return nil
 }
 
-// takeLeeway grants reserve space to records that take has rejected but that may precede a
-// transaction marker. Each time the disk fills up, such records get up to an eighth of the reserve.
+// takeLeeway grants reserved space to records that would be rejected for lack of space, but that a
+// transaction marker may have to follow. Each time the disk fills up, such records get up to an
+// eighth of the reserved space.
 func (d *Dir) takeLeeway(n int64) bool {
 	u, err := d.fs.Usage(d.cfg.Path)
 	if err != nil || d.leeway.Load()+n > d.reserve(u.Total)/8 {
@@ -148,7 +153,8 @@ func (d *Dir) takeLeeway(n int64) bool {
 	return d.takeVital(n) == nil
 }
 
-// short reports whether the device is down to its reserve, whether or not an append was refused.
+// short reports whether only the reserved space is left on the device, even if no append has been
+// rejected yet.
 func (d *Dir) short() bool {
 	u, err := d.fs.Usage(d.cfg.Path)
 	return err == nil && int64(min(u.Free, 1<<62)) <= d.kept(u.Total)

@@ -9,11 +9,12 @@ import (
 	"cairn/platform/vfs"
 )
 
-// snapshotFiles tracks a Log's producer snapshots. Only the log's owner changes it.
+// snapshotFiles tracks a Log's producer snapshots. Only the goroutine that writes the log changes
+// it.
 type snapshotFiles struct {
 	snapshots []int64                // offsets of the snapshots, ascending
 	sinceSave int64                  // bytes appended since the last snapshot
-	state     func(end int64) []byte // see KeepState
+	state     func(end int64) []byte // returns the producer state to save; see KeepState
 	// saving is held while a snapshot is written, or read by the scrub on its goroutine. Log.mu may
 	// be taken while it is held.
 	saving sync.Mutex
@@ -62,9 +63,10 @@ func (l *Log) SaveProducerState(offset int64, blob []byte) error {
 // KeepState registers the function that supplies the producer state at the log end offset, as a
 // blob for SaveProducerState. The function may return nil if an append is in progress.
 //
-// The log calls it on the owner's goroutine whenever it rolls a segment (Kafka: UnifiedLog.roll).
-// Once the earlier segments are deleted, only a snapshot at the segment's base is sure to survive,
-// because a power failure or a truncation may remove everything after it.
+// The log calls the function on the writing goroutine whenever it rolls a segment (Kafka:
+// UnifiedLog.roll). Once the earlier segments are deleted, only a snapshot at the segment's base
+// offset is sure to survive, because a power failure or a truncation may remove everything after
+// that offset.
 func (l *Log) KeepState(state func(end int64) []byte) { l.state = state }
 
 // saveStateAt saves the producer state at end, the log end offset. A lack of space is logged but is
@@ -85,9 +87,10 @@ func (l *Log) saveStateAt(end int64) error {
 	return nil
 }
 
-// saveStateBefore ensures that a producer snapshot covers the segments below base, which are about
-// to be deleted. It uses the snapshot at base, or else the newest one above it, or else writes one
-// now. That snapshot is synced before the new log start offset is checkpointed.
+// saveStateBefore ensures that a producer snapshot covers the segments below the offset base, which
+// are about to be deleted. It uses the snapshot at that offset, or else the newest snapshot above
+// it. If there is neither, it writes a snapshot now. The snapshot is synced before the new log
+// start offset is checkpointed.
 func (l *Log) saveStateBefore(base int64) error {
 	i, found := slices.BinarySearch(l.snapshots, base)
 	if !found && i == len(l.snapshots) {
@@ -107,9 +110,9 @@ func (l *Log) saveStateBefore(base int64) error {
 	return nil
 }
 
-// ProducerState returns the newest snapshot at or below atMost; ok is false if there is none. The
-// caller owns the blob. It may be torn, so the caller must validate it and, if it is invalid, retry
-// below its offset.
+// ProducerState returns the newest producer snapshot at or below the offset atMost; ok is false if
+// there is none. The caller owns the blob and must validate it, because a crash may have torn it.
+// If it is invalid, call ProducerState again with a limit below the returned offset.
 func (l *Log) ProducerState(atMost int64) (offset int64, blob []byte, ok bool, err error) {
 	if err := l.usable(); err != nil {
 		return 0, nil, false, err
@@ -131,8 +134,8 @@ func (l *Log) ProducerState(atMost int64) (offset int64, blob []byte, ok bool, e
 	return 0, nil, false, nil
 }
 
-// HasProducerState reports whether no snapshot needs to be saved at an offset, because one exists
-// or the offset is 0.
+// HasProducerState reports whether a producer snapshot exists at an offset. It is always true for
+// offset 0, which needs no snapshot.
 func (l *Log) HasProducerState(offset int64) bool {
 	_, found := slices.BinarySearch(l.snapshots, offset)
 	return found || offset == 0
@@ -142,9 +145,9 @@ func (l *Log) snapshotName(offset int64) string {
 	return l.path + "/" + offsetName(offset) + suffixSnapshot
 }
 
-// keepSnapshots sets the list of snapshots to found, and durably removes those beyond offset.
-// Otherwise, after a crash, they could be mistaken for the state of new records at the same
-// offsets, which may reach the disk before any flush.
+// keepSnapshots keeps the given producer snapshots up to offset, and durably removes the later
+// snapshots. New records at the same offsets may reach the disk before any flush, so after a crash
+// an old snapshot could otherwise be mistaken for their state.
 func (l *Log) keepSnapshots(found []int64, offset int64) error {
 	slices.Sort(found)
 	n, _ := slices.BinarySearch(found, offset+1)
@@ -160,10 +163,10 @@ func (l *Log) keepSnapshots(found []int64, offset int64) error {
 	return syncDir(l.dir.fs, l.path)
 }
 
-// thinSnapshots removes the snapshots that are neither at a segment's base nor among the newest
-// two. It also removes those below the first segment, because the batches that follow them are
-// gone. It always keeps the newest snapshot below the recovery point: crash recovery would use that
-// one, and may also find the deleted segments again.
+// thinSnapshots removes the producer snapshots that are neither at a segment's base offset nor
+// among the newest two. It also removes the snapshots below the first segment, because the batches
+// that follow them are gone. It always keeps the newest snapshot below the recovery point: crash
+// recovery would start from that snapshot, and the crash may bring back the deleted segments.
 func (l *Log) thinSnapshots() {
 	l.mu.Lock()
 	trusted, _ := slices.BinarySearch(l.snapshots, l.recoveryPoint)

@@ -15,21 +15,25 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Piece is a range of a segment file: either one verified batch or a hole. A hole is all the
-// corrupt data between two verified batches.
+// Piece is a byte range of a segment file: either one verified batch, or a corrupt range (a hole)
+// that covers all the data between two verified batches.
 type Piece struct {
-	Position, Size int64 // byte range in the file; Size is 0 for a hole at the end of a truncated file
-	// From and To are the batch's offsets, or those that the hole may have held. To is exclusive.
+	// byte range in the file; Size is 0 for data missing from the end of a truncated file
+	Position, Size int64
+	// From and To are the offsets of the batch, or the offsets that the corrupt range may have
+	// held. To is exclusive.
 	From, To int64
-	// Header is that of a verified batch.
+	// Header is the batch header. It is set only for a verified batch.
 	Header batch.Header
-	// Damage is nil for a verified batch. For a hole it is the error found at its first byte.
+	// Damage is nil for a verified batch. For a corrupt range it is the error found at the first
+	// byte.
 	Damage error
-	// EpochMin and EpochMax are the leader epochs of the batches before and after a hole. If the
-	// segment has no such batch they are bounds, at worst -1 and math.MaxInt32.
+	// EpochMin and EpochMax are the leader epochs of the batches before and after a corrupt range.
+	// If the segment has no such batch, the field is only a bound, at worst -1 or math.MaxInt32.
 	EpochMin, EpochMax int32
-	// Torn marks a hole that an interrupted write explains: it is beyond the recovery point and is
-	// not a single flipped bit. It is the last piece, and recovery truncates the log there.
+	// Torn marks a corrupt range that was probably left by an interrupted write: it is beyond the
+	// recovery point and is not a single flipped bit. No Piece follows it, and recovery truncates
+	// the log there.
 	Torn bool
 }
 
@@ -41,12 +45,13 @@ type survey struct {
 	base        int64
 	end         int64 // offset after the segment; math.MaxInt64 if it is not known
 	point       int64 // recovery point
-	emptied     bool  // see View.emptied
-	endsEarly   bool  // see View.mayEndEarly
+	emptied     bool  // the segment has lost all its batches and is being repaired
+	endsEarly   bool  // the segment may validly end before the next begins, as after compaction
 	epochs      epochs
-	epochsEnd   int64 // offset up to which epochs is complete
+	epochsEnd   int64 // offset up to which the epochs field is complete
 	epochsBelow int32 // Config.EpochsBelow
-	// epochsWrong is set once two consecutive batches agree with each other but contradict epochs.
+	// epochsWrong is set once two consecutive batches agree with each other but contradict the
+	// leader-epoch checkpoint.
 	epochsWrong bool
 
 	position int64
@@ -63,7 +68,8 @@ func (v View) survey(s *segment, f vfs.File, position int64) *survey {
 	}
 }
 
-// each calls visit for the pieces in order, until it returns false.
+// each calls visit for each verified batch and each corrupt range in order, until visit returns
+// false.
 func (s *survey) each(visit func(Piece) bool) {
 	r := newBatchReader(s.file, 0, s.size, s.buf)
 	for s.position < s.size {
@@ -113,8 +119,9 @@ func (s *survey) examine(r *batchReader, position int64) Piece {
 	return Piece{Position: position, Size: r.size, From: r.h.BaseOffset, To: r.h.NextOffset(), Header: r.h}
 }
 
-// checkHeader checks the base offset and the leader epoch of a batch against its neighbours. If two
-// batches overlap, the first is blamed only if there is a gap before it.
+// checkHeader checks the base offset and the leader epoch of a batch against the neighbouring
+// batches. If two batches overlap, the first counts as corrupt only if there is an offset gap
+// before it.
 func (s *survey) checkHeader(h *batch.Header, after int64) error {
 	gap, afterHole := h.BaseOffset > s.next, after-int64(h.Size()) > s.position
 	var following batch.Header
@@ -142,8 +149,9 @@ func (s *survey) checkHeader(h *batch.Header, after int64) error {
 	return nil
 }
 
-// standsOut decides which batch is wrong when the leader epoch decreases from h to following. It
-// reports true, blaming h, unless the batch after following returns to h's epoch.
+// standsOut decides which batch is corrupt when the leader epoch decreases from batch h to the next
+// batch. It returns true if h is the corrupt batch, which is assumed unless a third batch returns
+// to h's epoch.
 func (s *survey) standsOut(h, following *batch.Header, after int64) bool {
 	if following.LeaderEpoch < max(s.epoch, 0) || following.LeaderEpoch >= h.LeaderEpoch {
 		return false
@@ -152,8 +160,9 @@ func (s *survey) standsOut(h, following *batch.Header, after int64) bool {
 	return !ok || third.LeaderEpoch < h.LeaderEpoch
 }
 
-// epochRaised reports whether a single flipped bit explains an impossible leader epoch. below is an
-// epoch that the partition has not reached yet, and before is the previous batch's epoch.
+// epochRaised reports whether a leader epoch is impossibly high because of a single flipped bit.
+// The argument before is the previous batch's epoch, and the argument below is an exclusive upper
+// bound on valid epochs.
 func epochRaised(epoch, before, below int32) bool {
 	for bit := 0; bit < 31 && below > 0 && epoch >= below; bit++ {
 		if e := epoch &^ (1 << bit); before <= e && e < below {
@@ -163,10 +172,11 @@ func epochRaised(epoch, before, below int32) bool {
 	return false
 }
 
-// movedUp reports whether the last batch of a log, which has no later batch to check against, has a
-// base offset that is too high. That is the case if the batch straddles the recovery point, which
-// always lies between batches, or if the log has no gaps and the offset differs from next by one
-// bit.
+// movedUp reports whether the base offset of a log's last batch is too high. There is no later
+// batch to compare it with, so movedUp looks for two signs:
+//
+//   - The batch straddles the recovery point, which always lies between batches.
+//   - The log has no offset gaps, and the base offset differs from the expected offset by one bit.
 func movedUp(h *batch.Header, next, point int64, gaps bool) bool {
 	return h.BaseOffset > next && (next < point && point < h.NextOffset() || !gaps && bits.OnesCount64(uint64(h.BaseOffset^next)) == 1)
 }
@@ -180,7 +190,7 @@ func (s *survey) headerAt(position int64) (batch.Header, bool) {
 	return h, err == nil
 }
 
-// hole extends the damage at p to the next verified batch.
+// hole extends the corrupt range that starts at p up to the next verified batch.
 func (s *survey) hole(r *batchReader, p Piece) Piece {
 	p.From, p.To, p.Size, p.EpochMin, p.EpochMax = s.next, s.end, s.size-p.Position, s.epoch, math.MaxInt32
 	if s.epochsBelow > max(s.epoch, 0) {
@@ -240,12 +250,12 @@ const (
 	crcPosition    = 17
 )
 
-// flippedBytesMax bounds the batches that flippedBatch recognises.
+// flippedBytesMax is the size of the largest batch in which flippedBatch looks for a flipped bit.
 const flippedBytesMax = 16 << 20
 
-// flippedBatch reports whether the bytes at a position are a complete batch whose only corruption
-// is one flipped bit, or lies outside the range that the CRC covers. A torn write changes whole
-// sectors, so it does not look like that.
+// flippedBatch reports whether the bytes at a position are a complete batch that has only one
+// flipped bit, or is corrupt only outside the range that the CRC covers. This tells bit rot from a
+// torn write, which changes whole sectors.
 //
 // In the returned header, the length and the fields covered by the CRC are corrected. The base
 // offset is 0 if it may be the corrupt field.
@@ -286,7 +296,8 @@ func flippedBatch(f vfs.File, position, size int64) (batch.Header, bool) {
 				head[at+batch.ChecksumStart] ^= mask
 			}
 		}
-		// Zeros in front of an intact CRC are a sector that was never written.
+		// If the bytes before an intact CRC are all zero, their sector was never written: this is a
+		// torn write.
 		if bytes.Equal(head[:magicPosition+1], make([]byte, magicPosition+1)) {
 			break
 		}
@@ -305,7 +316,7 @@ func flippedBatch(f vfs.File, position, size int64) (batch.Header, bool) {
 // appears as repairable corruption in one file, instead of failing the whole log directory.
 type tolerant struct{ vfs.File }
 
-// readAttempts is how often an unreadable block is tried.
+// readAttempts is how many times the read of a block is attempted before it counts as unreadable.
 const readAttempts = 3
 
 func (t tolerant) ReadAt(p []byte, at int64) (int, error) {

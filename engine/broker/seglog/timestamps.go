@@ -131,7 +131,8 @@ func (v View) timestampIn(s *segment, ts, limit int64) (TimestampOffset, bool, e
 	}
 }
 
-// timeFloor is an offset such that every batch that ends before it has only timestamps below ts.
+// timeFloor returns the offset from which to search a segment for timestamp ts. Every batch that
+// ends before that offset has only lower timestamps.
 func (v View) timeFloor(s *segment, ts int64) (int64, error) {
 	onDisk := int64(-1)
 	if s == v.segs[len(v.segs)-1] {
@@ -201,7 +202,7 @@ func (v View) recordAt(s *segment, r *batchReader, match func(timestamp, offset 
 	return out, found, nil
 }
 
-// errFound ends a walk.
+// errFound stops batch.Walk once the wanted record is found.
 var errFound = errors.New("found")
 
 // MaxTimestamp finds the first record below limit with the greatest timestamp (KIP-734).
@@ -273,7 +274,8 @@ func (v View) maxIn(s *segment, best timeEntry) (TimestampOffset, bool, error) {
 	return v.recordAt(s, &r, func(at, offset int64) bool { return at >= greatest && offset >= v.start })
 }
 
-// newestWithin is newestOf for the batches that end below limit.
+// newestWithin returns the highest timestamp among a segment's batches that end below the limit
+// offset, and the last offset of that batch.
 func (v View) newestWithin(s *segment, limit int64) (timeEntry, error) {
 	size, end := v.extent(s)
 	if limit >= end {

@@ -57,8 +57,8 @@ func (l *Log) truncate(offset int64) error {
 	end := got.tail.next
 	start := int64(-1)
 	if end < l.view.start {
-		// the start offset was inside a removed batch; left beyond the end, it would hide the next
-		// records
+		// The log start offset was inside a removed batch. Lower it to the new end offset, or it
+		// would hide the records appended next.
 		start = end
 	}
 	if err := l.dir.lowerPoint(l, end, start); err != nil {
@@ -80,8 +80,9 @@ func (l *Log) truncate(offset int64) error {
 	return l.forgetBeyond(end)
 }
 
-// hide marks data as gone for older views before it is removed, and closes the writer. Running
-// flushes cannot report that data as durable, because lowerPoint has already invalidated them.
+// hide tells older views that the truncated data is gone, before the files change, and closes the
+// writer. Running flushes cannot report that data as durable, because lowerPoint has already
+// invalidated them.
 func (l *Log) hide(cut *segmentFiles, size int64, gone []*segment) {
 	cut.cut.Store(size)
 	for _, s := range gone {
@@ -138,7 +139,8 @@ func (l *Log) replace(at *segment, i int) error {
 	at.files.gone.Store(true)
 	files := newSegmentFiles(l.dir, l.path, at.base)
 	err := l.dir.retryWithBallast(func() error {
-		// not .cleaned: compaction may be using that name for this segment
+		// Use .tmp rather than .cleaned, because compaction may be using the .cleaned name for this
+		// segment.
 		temporary := files.logName + suffixTemporary
 		f, err := l.dir.fs.Open(temporary, vfs.Create)
 		if err == nil {
@@ -169,8 +171,8 @@ func (l *Log) replace(at *segment, i int) error {
 	return l.markDirty(files)
 }
 
-// unfinished fails the directory, because a half-finished truncation leaves a log that only
-// recovery can read.
+// unfinished fails the log directory after an error in the middle of a truncation or segment
+// replacement. Only recovery can read a log in that state.
 func (l *Log) unfinished(what string, err error) error { return l.dir.fail(what, err) }
 
 // forgetBeyond removes the snapshots, epochs and pending aborted transactions beyond end.
@@ -204,13 +206,13 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	return nil
 }
 
-// StartInside removes all records, restarts the log at start and appends b. The first batch of b
-// must begin below start and contain it. A follower uses this when DeleteRecords has left the
-// leader's log start offset inside a batch.
+// StartInside removes all records, restarts the log at the given start offset and appends b. The
+// first batch of b must begin below that offset and contain it. A follower uses StartInside when
+// DeleteRecords has left the leader's log start offset inside a batch.
 //
 // The start offset is durable before the batch is written, so a power failure cannot expose the
-// records below it. After an error the log is either unchanged, or empty and starting at start. The
-// errors are those of Append.
+// records below it. After an error the log is either unchanged, or empty with the new start offset.
+// The errors are those of Append.
 func (l *Log) StartInside(now clock.Now, start int64, b []byte) (AppendInfo, error) {
 	info, err := l.startInside(now, start, b)
 	if err != nil {
@@ -238,14 +240,16 @@ func (l *Log) startInside(now clock.Now, start int64, b []byte) (AppendInfo, err
 	}
 	info, err := l.Append(now, b)
 	if l.tail.next < start && l.dir.Failed() == nil {
-		err = errors.Join(err, l.resetLog(start, start)) // the state that crash recovery would produce
+		// the append failed: leave an empty log, as crash recovery would
+		err = errors.Join(err, l.resetLog(start, start))
 	}
 	return info, err
 }
 
-// resetLog empties the log. The new segment starts at base, and the log start offset becomes start,
-// which is either base or inside the batch to be written there. The log is flushed first because it
-// may be newly created: its checkpoint entry must not become durable before the log itself.
+// resetLog empties the log, and gives it a new segment with the given base offset and a new log
+// start offset. The start offset either equals the base offset or lies inside the first batch to be
+// written. The log is flushed first because it may be newly created: its checkpoint entry must not
+// become durable before the log itself.
 func (l *Log) resetLog(base, start int64) error {
 	if _, err := l.job.flush(); err != nil {
 		return err
@@ -282,12 +286,12 @@ func (l *Log) resetLog(base, start int64) error {
 	return nil
 }
 
-// AdvanceStart raises the log start offset, for DeleteRecords or to follow the leader's. It returns
-// ErrOutOfRange if offset is beyond the log end offset. If offset is not above the current start,
-// it only waits for a checkpoint.
+// AdvanceStart raises the log start offset, for DeleteRecords or to match the leader's log start
+// offset. It returns ErrOutOfRange if offset is beyond the log end offset. If offset is not above
+// the current start offset, it only waits for a checkpoint.
 //
-// done is called once, when the new start offset is durable, and must not block. It receives
-// ErrClosed if the log was closed before the offset was checkpointed.
+// The done callback is called once, when the new start offset is durable, and must not block. It
+// receives ErrClosed if the log was closed before the offset was checkpointed.
 func (l *Log) AdvanceStart(offset int64, done func(error)) error {
 	if err := l.usable(); err != nil {
 		return err
@@ -305,8 +309,8 @@ func (l *Log) AdvanceStart(offset int64, done func(error)) error {
 	return nil
 }
 
-// startKept reports whether the checkpoint just written has a log start offset of at least offset.
-// It may not, if the log was closed in the meantime.
+// startKept reports whether the checkpoint just written has a log start offset at or beyond the
+// given offset. The result can be false only if the log was closed in the meantime.
 func (l *Log) startKept(offset int64) bool {
 	l.mu.Lock()
 	closed := l.deleted

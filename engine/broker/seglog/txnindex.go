@@ -9,9 +9,9 @@ import (
 	"cairn/platform/vfs"
 )
 
-// AppendAborted adds a row to the active segment's transaction index. Rows must be added in the
-// order of their markers, which must already be in the log. If the disk is full, the rows are kept
-// in the view, and the recovery point does not advance past them.
+// AppendAborted adds an aborted transaction to the active segment's transaction index. Transactions
+// must be added in the order of their abort markers, which must already be in the log. If the disk
+// is full, the entry is kept in memory, and the recovery point does not advance past its marker.
 func (l *Log) AppendAborted(txn AbortedTxn) error {
 	if err := l.usable(); err != nil {
 		return err
@@ -25,7 +25,8 @@ func (l *Log) AppendAborted(txn AbortedTxn) error {
 	return nil
 }
 
-// writeAborted writes the pending rows to the transaction index.
+// writeAborted writes the aborted transactions that are buffered in memory to the transaction
+// index.
 func (l *Log) writeAborted() error {
 	late := l.View().late
 	if len(late) == 0 {
@@ -52,15 +53,16 @@ func (l *Log) writeAborted() error {
 		return l.dir.check("write transaction index", err)
 	}
 	l.active.rows.Add(int64(len(late)))
-	l.markUnindexed(l.active) // before clearing view.late; see prepareCheckpoint
+	// must precede clearing view.late, or a checkpoint could pass entries that are not synced
+	l.markUnindexed(l.active)
 	l.mu.Lock()
 	l.view.late = nil
 	l.mu.Unlock()
 	return nil
 }
 
-// cutAborted removes the rows of transactions that end at or beyond offset, and any torn rows after
-// them. It reports whether the index file exists.
+// cutAborted truncates the transaction index. It removes the transactions that end at or beyond
+// offset, and any torn entries after them. It reports whether the index file exists.
 func (f *segmentFiles) cutAborted(offset int64, checked bool) (there bool, err error) {
 	h, err := f.dir.files.Acquire(f.dir.fs, f.name(suffixTxn), vfs.ReadWrite)
 	if isGone(err) {
@@ -86,9 +88,9 @@ func readAborted(f vfs.File, i int64) (AbortedTxn, error) {
 	return parseAborted(b[:])
 }
 
-// verifyBeforeReset verifies the batches between from and the recovery point, if their rows are
-// about to be rebuilt. If a marker is corrupt, its row is the only record of which transaction it
-// ended.
+// verifyBeforeReset verifies the batches from the given offset to the recovery point, before their
+// transaction index entries are removed and rebuilt. If an abort marker is corrupt, its index entry
+// is the only evidence of which transaction it ended.
 func (v View) verifyBeforeReset(from int64) error {
 	l := v.log
 	l.mu.Lock()
@@ -103,10 +105,11 @@ func (v View) verifyBeforeReset(from int64) error {
 	return nil
 }
 
-// ResetAborted removes the rows of transactions that end at or beyond from. The caller then replays
-// the batches from there and appends the rows again. This is needed after an unclean shutdown, when
-// rows beyond the recovery point may be missing or torn. The new rows go to the active segment's
-// index, where look-ups for any offset also find them.
+// ResetAborted removes the transaction index entries of transactions that end at or beyond the
+// given offset. The caller then replays the batches from that offset and appends the entries again.
+// This is needed after an unclean shutdown, when entries beyond the recovery point may be missing
+// or torn. The new entries go to the active segment's index, where look-ups for any offset also
+// find them.
 func (l *Log) ResetAborted(from int64) error {
 	if err := l.usable(); err != nil {
 		return err

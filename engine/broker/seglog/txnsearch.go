@@ -30,16 +30,17 @@ func (v View) Aborted(from, to int64) ([]AbortedTxn, error) {
 	return out, nil
 }
 
-// EachAborted calls f, until it returns false, for each aborted transaction whose records overlap
-// [from, to), in the order of their markers (TransactionIndex.collectAbortedTxns). ErrOutOfRange
-// says that a segment was deleted or truncated since the view was taken.
+// EachAborted calls f for each aborted transaction whose records overlap [from, to), in the order
+// of their markers, until f returns false (TransactionIndex.collectAbortedTxns). It returns
+// ErrOutOfRange if a segment was deleted or truncated since the view was taken.
 //
-// Rows are sorted by their markers, so the look-up has three steps:
+// The transaction index is sorted by marker offset, so the look-up has three steps:
 //
-//  1. A binary search finds the first marker at or beyond from.
-//  2. Rows are read in order until one has a last stable offset at or beyond to.
-//  3. A long transaction holds the last stable offset back. Beyond to, the look-up therefore reads
-//     only the blocks in which the segment's abortSummary shows a transaction that began before to.
+//  1. A binary search finds the first marker at or beyond the start of the range.
+//  2. Entries are read in order until an entry's last stable offset reaches the end of the range.
+//  3. A long transaction holds the last stable offset back, which would make step 2 read far. So
+//     past the end of the range, the look-up reads only the blocks in which the segment's
+//     abortSummary shows a transaction that began before that end.
 func (v View) EachAborted(from, to int64, f func(AbortedTxn) bool) error {
 	buf := v.log.dir.buffer()
 	defer v.log.dir.putBuffer(buf)
@@ -63,8 +64,9 @@ func (v View) EachAborted(from, to int64, f func(AbortedTxn) bool) error {
 
 // abortQuery is the state of one EachAborted call.
 type abortQuery struct {
-	// next is the lowest marker offset still wanted. It rises with each row, so a row that is met
-	// twice (in a file and in View.late, or in a segment that replaces several) is listed once.
+	// next is the lowest marker offset still wanted. It rises with each index entry, so no
+	// transaction is listed twice. An entry can be seen twice if it is both in a file and still
+	// buffered in memory, or if its segment has replaced several segments.
 	next  int64
 	to    int64
 	yield func(AbortedTxn) bool
@@ -102,7 +104,8 @@ func (v View) abortedIn(s *segment, sealed bool, q *abortQuery) error {
 		return v.log.dir.check("open transaction index", err)
 	}
 	defer h.Release()
-	// Get the summary before reading any row; see forgetAborted.
+	// Get the summary before reading any entry. If the index then changes, this look-up fills only
+	// a summary that forgetAborted has already dropped.
 	x := txnIndex{dir: v.log.dir, files: s.files, file: h.File(), summary: s.files.abortSummary(), sealed: sealed, buf: q.buf}
 	x.checked = !v.log.recovery.AbortedUnchecked
 	if x.rows, err = s.files.countRows(x.file, expected); err != nil {
@@ -127,7 +130,7 @@ type txnIndex struct {
 	file    vfs.File
 	summary *abortSummary
 	sealed  bool // no row will be added
-	checked bool // rows are compared with their sums
+	checked bool // rows are verified against the checksums in the .txnsum file
 	rows    int64
 	buf     []byte
 }
@@ -148,7 +151,7 @@ func (x *txnIndex) each(block int64, f func(AbortedTxn)) error {
 	return x.read(first, min(abortedPerBlock, x.rows-first), f)
 }
 
-// read calls f for n rows from row first on; n is at most abortedPerBlock.
+// read calls f for n rows, starting at the given row number. n must not exceed abortedPerBlock.
 func (x *txnIndex) read(first, n int64, f func(AbortedTxn)) error {
 	b := x.buf[:n*abortedSize]
 	if err := readFull(x.file, b, first*abortedSize); isShort(err) {

@@ -13,8 +13,8 @@ const summaryFanout = 64
 // given offset. It is kept only in memory, takes 8 bytes per 120 rows, and is filled by the first
 // look-up that encounters a long transaction.
 type abortSummary struct {
-	// first is one more than the lowest first offset of all rows. It is 0 until the segment is
-	// sealed and all rows have been read.
+	// first is 1 plus the lowest first offset of any transaction in the index. It is 0 until the
+	// segment is sealed and all rows have been read.
 	first atomic.Uint64
 
 	mu     sync.Mutex // protects blocks and groups; held while rows are read to extend them
@@ -32,18 +32,19 @@ func (f *segmentFiles) abortSummary() *abortSummary {
 	}
 }
 
-// forgetAborted drops the summary. It is called after any change to the transaction index except an
-// append to the active segment's. A running look-up keeps filling the old summary, which later
-// look-ups do not use.
+// forgetAborted drops the summary of the transaction index. It is called after any change to the
+// index, except an append in the active segment. A running look-up keeps filling the old summary,
+// which later look-ups do not use.
 func (f *segmentFiles) forgetAborted() { f.aborts.Store(nil) }
 
 func (s *abortSummary) seal(first int64) { s.first.Store(uint64(first) + 1) }
 
-// firstOfAll is the lowest first offset of all rows, or -1 if it is not known.
+// firstOfAll returns the lowest first offset of any transaction in the index, or -1 if it is not
+// known.
 func (s *abortSummary) firstOfAll() int64 { return int64(s.first.Load() - 1) }
 
-// nextBefore is the first block from block on that may have a transaction which began before
-// offset, or a number beyond the last block.
+// nextBefore returns the first block, starting at the given block, that may hold a transaction
+// which began before offset. If there is none, the result is beyond the last block.
 func (x *txnIndex) nextBefore(block, offset int64) (int64, error) {
 	s := x.summary
 	s.mu.Lock()

@@ -29,13 +29,15 @@ func (f *segmentFiles) countRows(index vfs.File, expected int64) (n int64, err e
 			return 0, f.dir.check("read transaction index", err)
 		}
 	}
-	if n < min(expected, f.rows.Load()) { // rows may have been added or truncated since expected was read
+	// take the minimum, because the index may have grown or been truncated since the caller read
+	// expected
+	if n < min(expected, f.rows.Load()) {
 		return n, &CorruptionError{f.name(suffixTxn), n * abortedSize, errRowsMissing}
 	}
 	return n, nil
 }
 
-// appendRowSums appends the sums of encoded rows.
+// appendRowSums appends the CRC-32C of each encoded transaction index row to sums.
 func appendRowSums(sums, rows []byte) []byte {
 	for ; len(rows) > 0; rows = rows[abortedSize:] {
 		sums = binary.BigEndian.AppendUint32(sums, bitflip.Checksum(rows[:abortedSize]))
@@ -60,7 +62,7 @@ func appendRows(index, sums vfs.File, rows []byte) error {
 	return err
 }
 
-// cutRows truncates a segment's open transaction index, and its sums, to n rows.
+// cutRows truncates a segment's open transaction index, and its .txnsum checksum file, to n rows.
 func (f *segmentFiles) cutRows(index vfs.File, n int64) error {
 	f.rows.Store(n)
 	if err := index.Truncate(n * abortedSize); err != nil {
@@ -80,9 +82,9 @@ func (f *segmentFiles) cutRows(index vfs.File, n int64) error {
 	return h.File().Truncate(n * txnSumSize)
 }
 
-// checkRows compares up to abortedPerBlock encoded rows, starting at row number first, with their
-// sums. It returns the number of leading rows that match, and whether a single flipped bit explains
-// the first mismatch.
+// checkRows verifies up to abortedPerBlock encoded rows against their stored checksums, starting at
+// the given row number. It returns the number of leading rows that match, and whether a single
+// flipped bit explains the first mismatch.
 func (f *segmentFiles) checkRows(first int64, rows []byte) (good int64, flipped bool, err error) {
 	h, err := f.open(suffixTxnSum)
 	if errors.Is(err, vfs.ErrNotExist) {
@@ -111,8 +113,9 @@ func (f *segmentFiles) checkRows(first int64, rows []byte) (good int64, flipped 
 	return good, flipped, nil
 }
 
-// rowsBefore counts the leading rows of a transaction index whose markers are below from. The rows
-// after them may have been torn by a crash. A bad row that a crash cannot explain is ErrCorrupt.
+// rowsBefore counts the leading rows of a transaction index whose markers are below the given
+// offset. Later rows may have been torn by a crash. It returns ErrCorrupt for a bad row that a
+// crash cannot explain.
 func (f *segmentFiles) rowsBefore(index vfs.File, from int64, checked bool) (int64, error) {
 	n, err := entries(index, abortedSize)
 	if err != nil {
@@ -152,9 +155,10 @@ func (f *segmentFiles) rowsBefore(index vfs.File, from int64, checked bool) (int
 	return keep, nil
 }
 
-// uncheckedAborts computes Recovery.AbortedUnchecked from the file sizes. It tolerates mismatched
-// sizes in segments that reach offset torn, because a crash may have left their rows incomplete;
-// ResetAborted rebuilds those.
+// uncheckedAborts reports whether the transaction indexes must be rebuilt
+// (Recovery.AbortedUnchecked), by comparing the sizes of the .txnindex and .txnsum files. The torn
+// argument is the offset from which a crash may have left rows incomplete, or -1. A mismatch is
+// tolerated in segments that reach that offset, because ResetAborted rebuilds their rows.
 func (f foundFiles) uncheckedAborts(segs []*segment, torn int64) bool {
 	for i, s := range segs {
 		rows, hasRows := f.rowBytes[s.base]
@@ -196,7 +200,7 @@ func (v View) verifyAborted(s *segment) (int64, error) {
 }
 
 // indexError classifies an error from reading a segment's index. It returns ErrOutOfRange if the
-// view is stale, and reports real corruption to the owner.
+// view is stale, and reports real corruption to DirConfig.OnCorrupt.
 func (v View) indexError(s *segment, err error) error {
 	var damage *CorruptionError
 	switch {

@@ -12,8 +12,9 @@ import (
 	"cairn/platform/vfs"
 )
 
-// sequence checks the header fields that the batch CRC does not cover. The length and the magic
-// byte need no check here, because a wrong value fails the parser or the CRC.
+// sequence checks the base offsets and leader epochs of consecutive batches, which the batch CRC
+// does not cover. The length and the magic byte need no check here, because a wrong value fails the
+// parser or the CRC.
 type sequence struct {
 	next, end int64 // end offsets of the last batch checked and of the segment
 	epochs    epochs
@@ -45,7 +46,7 @@ func (q *sequence) check(r *batchReader) error {
 	return nil
 }
 
-// nextVerified moves r to the next batch and checks all of it.
+// nextVerified advances r to the next batch, and checks its CRC, base offset and leader epoch.
 func (q *sequence) nextVerified(r *batchReader) (bool, error) {
 	ok, err := r.next()
 	if err != nil || !ok {
@@ -77,11 +78,11 @@ func (v View) checkEnd(s *segment, q *sequence) error {
 type Reader uint8
 
 const (
-	// Consumer reads verify each range of older data once per interval between calls of
-	// Log.Retention.
+	// Consumer is a read by a consumer. Each range of older data is verified once, and again after
+	// each call of Log.Retention.
 	Consumer Reader = iota
-	// Replica reads verify older data every time. A follower or coordinator that finds a bad
-	// checksum retries, and the log then detects the corruption itself.
+	// Replica is a read by a follower or a coordinator. Older data is verified every time, so if
+	// the reader finds a bad checksum and retries, the log detects the corruption too.
 	Replica
 )
 
@@ -126,8 +127,9 @@ func (v View) verifyRead(reader Reader, offset int64, span *Span) (*segment, err
 	return s, err
 }
 
-// verifyRange verifies a segment from the index entry before offset until it has passed both the
-// batch that holds offset and position end. It returns the position after the last good batch.
+// verifyRange verifies part of a segment. It starts at the index entry before offset, and stops
+// once it has passed both the batch that holds offset and the file position end. It returns the
+// position after the last valid batch.
 func (v View) verifyRange(s *segment, offset, end int64) (verified int64, err error) {
 	h, err := s.files.open(suffixLog)
 	if err != nil {
@@ -158,9 +160,9 @@ func (v View) verifyRange(s *segment, offset, end int64) (verified int64, err er
 	return verified, nil
 }
 
-// checkedFloor returns the position of a batch before the batch that contains offset, if the index
-// has a correct entry for one, and otherwise 0. Starting earlier is necessary to check the base
-// offset of the requested batch.
+// checkedFloor returns a file position from which to verify the batch that contains offset. That is
+// the position of an earlier batch if the index has a correct entry for it, and otherwise 0. An
+// earlier batch is needed to check the base offset of the requested batch.
 func (v View) checkedFloor(s *segment, f vfs.File, offset int64, buf []byte) (int64, error) {
 	position, last, err := v.floor(s, offset-1, buf)
 	if err != nil || last < 0 {
@@ -180,7 +182,8 @@ func (v View) checkedFloor(s *segment, f vfs.File, offset int64, buf []byte) (in
 
 var scanBuffers = sync.Pool{New: func() any { b := make([]byte, scanSize); return &b }}
 
-// Recent tracks the most recently appended part of a log.
+// Recent tracks which records of a log were appended recently. Reads do not verify those records,
+// because they come from the page cache.
 type Recent struct {
 	from atomic.Int64 // first recent offset
 	next int64        // the log's end at the last call of Age
@@ -192,15 +195,16 @@ func (r *Recent) From() int64 { return r.from.Load() }
 // RecentFrom returns the current Recent.From of the view's log.
 func (v View) RecentFrom() int64 { return v.log.Recent.From() }
 
-// Age ends the recent status of the records appended before the previous call. The log's owner
-// calls it periodically with the log end offset, until From reaches that offset.
+// Age marks the records that were appended before the previous call as no longer recent. The
+// goroutine that writes the log calls Age periodically with the log end offset, until Recent.From
+// reaches that offset.
 func (r *Recent) Age(end int64) {
 	r.from.Store(r.next)
 	r.next = end
 }
 
-// Verified reports whether a consumer's read skips verification at a position of the segment that
-// holds offset, because an earlier read has verified it.
+// Verified reports whether a read has already verified a file position in the segment that holds
+// offset. Consumer reads skip verification there.
 func (v View) Verified(offset, position int64) bool {
 	return v.segs[max(segmentFor(v.segs, offset), 0)].latest().files.verified.covers(position, position+1)
 }
@@ -271,7 +275,8 @@ func (v View) reportBadIndex(s *segment) {
 	}
 }
 
-// checkActiveTime checks the entry from which Open took the active segment's greatest timestamp.
+// checkActiveTime checks the last time index entry of the active segment against the log. Open
+// takes the segment's highest timestamp from that entry.
 func (v View) checkActiveTime() error {
 	if err := v.checkTime(v.segs[len(v.segs)-1], v.tail.lastTime); !errors.Is(err, ErrOutOfRange) {
 		return err

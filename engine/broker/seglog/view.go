@@ -17,8 +17,8 @@ type View struct {
 	segs       []*segment // the last is the active one
 	epochs     epochs
 	start, end int64
-	// number of truncations so far; a truncation invalidates flushes and compactions started before
-	// it
+	// cuts counts the truncations so far. A truncation invalidates the flushes and compactions that
+	// started before it.
 	cuts        int
 	sealedBytes int64
 	tail        tail         // state of the active segment
@@ -28,7 +28,7 @@ type View struct {
 	vital       bool  // Config.Vital
 	compact     bool  // Config.Compact
 	epochsBelow int32 // Config.EpochsBelow; set only for closed logs
-	settled     int64 // for repairs only: no write below this offset can be torn
+	settled     int64 // set only for repairs: the offset below which a crash cannot have left a torn write
 }
 
 func (v *View) configure(cfg Config) {
@@ -52,7 +52,7 @@ func (v View) FirstOffset() int64 { return v.segs[0].base }
 // EndOffset is the offset after the last record: the log end offset, LEO.
 func (v View) EndOffset() int64 { return v.end }
 
-// Size is the bytes in all segments.
+// Size returns the total size of all segments in bytes.
 func (v View) Size() int64 { return v.sealedBytes + v.tail.size }
 
 // Segments is the number of segments.
@@ -75,7 +75,7 @@ func (v View) Epochs() []EpochEntry { return v.epochs }
 // unlinked or replaced. Only a truncation can shorten it; reads then hit the end of the file early.
 type Span struct {
 	File     vfs.File // nil when Length is 0
-	Position int64    // byte in the file
+	Position int64    // byte position in the file
 	Length   int
 	handle   *vfs.Handle
 	segment  *segment
@@ -92,9 +92,9 @@ func (s Span) Release() {
 // Read returns a span that starts at the batch containing offset. The span lies in one segment, has
 // at most maxBytes, and excludes any batch that reaches limitOffset. It may end inside a batch.
 //
-// If the first batch is larger than maxBytes, atLeastOne returns it in full; otherwise the span is
-// empty (KIP-74). The span is also empty if offset is at the log end offset, or at or beyond
-// limitOffset.
+// If the first batch is larger than maxBytes, it is returned in full if atLeastOne is true;
+// otherwise the span is empty (KIP-74). The span is also empty if offset is at the log end offset,
+// or at or beyond limitOffset.
 func (v View) Read(offset int64, maxBytes int, limitOffset int64, atLeastOne bool) (Span, error) {
 	if offset < v.start || offset > v.end {
 		return Span{}, fmt.Errorf("read %v at offset %d, valid range %d..%d: %w", v.log.tp, offset, v.start, v.end, ErrOutOfRange)
@@ -172,8 +172,8 @@ func (v View) extent(s *segment) (size, end int64) {
 	return s.size, s.end
 }
 
-// locate finds the first batch of a segment that reaches offset: its position and header, which is
-// nil if there is none.
+// locate returns the position and header of the first batch in a segment whose last offset is at or
+// beyond offset. The header is nil if there is no such batch.
 func (v View) locate(s *segment, f vfs.File, offset int64, buf []byte) (int64, *batch.Header, error) {
 	size, _ := v.extent(s)
 	from, check, err := v.floor(s, offset, buf)
@@ -256,18 +256,20 @@ func (v View) floor(s *segment, offset int64, buf []byte) (position, lastOffset 
 	return int64(e.position), s.base + int64(e.relative), nil
 }
 
-// Scan verifies each batch and calls f for it, starting with the batch that contains from and
-// stopping before the first batch that starts at or beyond to. from must be at least FirstOffset.
+// Scan verifies the batches that overlap the offset range [from, to), and calls f for each. The
+// range must not start below FirstOffset.
 //
-// control is the whole batch for control batches, and nil otherwise. Both arguments are valid only
-// during the call. An error from f ends the scan and is returned.
+// For a control batch, f also receives the whole batch; otherwise that argument is nil. Both
+// arguments are valid only during the call. An error from f ends the scan and is returned.
 func (v View) Scan(from, to int64, f func(h *batch.Header, control []byte) error) error {
 	if from < min(v.start, v.FirstOffset()) || from > v.end {
 		return fmt.Errorf("scan %v from offset %d, valid range %d..%d: %w", v.log.tp, from, v.start, v.end, ErrOutOfRange)
 	}
 	buf := make([]byte, scanSize)
 	var whole []byte
-	next := from // a segment that replaced several is visited once for each, so skip what was already seen
+	// A segment that replaced several segments is visited once for each of them, so skip the
+	// batches already seen.
+	next := from
 	seen := func(h *batch.Header, control []byte) error {
 		next = h.NextOffset()
 		return f(h, control)
@@ -287,7 +289,8 @@ func (v View) Scan(from, to int64, f func(h *batch.Header, control []byte) error
 	return nil
 }
 
-// controlSizeMax bounds a control batch, in bytes: one marker is less than 100.
+// controlSizeMax is the maximum size of a control batch in bytes. A transaction marker needs less
+// than 100 bytes.
 const controlSizeMax = 1 << 20
 
 func (v View) scanSegment(s *segment, from, to int64, buf, whole []byte, f func(h *batch.Header, control []byte) error) ([]byte, error) {
