@@ -62,8 +62,8 @@ func (b *Builder) Count() int { return int(b.count) }
 // Size is the length in bytes that the batch would have uncompressed.
 func (b *Builder) Size() int { return HeaderSize + len(b.records) }
 
-// Append adds a record: timestamp in milliseconds since 1970, nil for a null key or value. Its
-// arguments are copied.
+// Append adds a record, copying its arguments. The timestamp is in Unix milliseconds. A nil key or
+// value is null.
 func (b *Builder) Append(timestamp int64, key, value []byte, headers ...HeaderField) {
 	if b.count == 0 {
 		b.base = timestamp

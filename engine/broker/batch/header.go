@@ -132,8 +132,8 @@ func (h *Header) LastOffset() int64 { return h.BaseOffset + int64(h.LastOffsetDe
 // NextOffset is the offset after the batch.
 func (h *Header) NextOffset() int64 { return h.LastOffset() + 1 }
 
-// LastSequence is the producer's sequence number of the last record, which wraps from the greatest
-// int32 to 0, or NoSequence.
+// LastSequence returns the sequence number of the batch's last record, or NoSequence. Sequence
+// numbers wrap from the greatest int32 to 0.
 func (h *Header) LastSequence() int32 {
 	if h.BaseSequence == NoSequence {
 		return NoSequence
@@ -231,8 +231,8 @@ func Checksum(b []byte) uint32 { return crc32.Checksum(b[atAttributes:], castagn
 // ChecksumStart is the position in a batch at which the range covered by the CRC starts.
 const ChecksumStart = atAttributes
 
-// UpdateChecksum adds p to a CRC-32C that began with 0 at ChecksumStart, for a batch that is read
-// in pieces.
+// UpdateChecksum adds p to a running CRC-32C, for a batch that is read in chunks. Start with 0, at
+// position ChecksumStart of the batch.
 func UpdateChecksum(crc uint32, p []byte) uint32 { return crc32.Update(crc, castagnoli, p) }
 
 // VerifyCRC checks the CRC of one batch. b must hold exactly Header.Size() bytes. It returns

@@ -191,7 +191,7 @@ func (o *Opener) openSnappy(compressed []byte, bytesMax int) ([]byte, error) {
 	return out, nil
 }
 
-// snappyRatioMax exceeds snappy's best possible compression ratio: a copy of 64 bytes takes 3. A
+// snappyRatioMax exceeds snappy's best possible compression ratio, which encodes 64 bytes in 3. A
 // block that claims a higher ratio is invalid, and is rejected before memory is allocated for it.
 const snappyRatioMax = 64
 

@@ -19,9 +19,9 @@ type Rebuilder struct {
 // NoHorizon leaves a batch's delete horizon as it is.
 const NoHorizon int64 = -1
 
-// Rebuild appends to dst a copy of the batch with header h that has only the records i for which
-// keep[i] is true, compressed with the same codec (MemoryRecords.buildRetainedRecordsInto). records
-// holds the batch's decompressed records.
+// Rebuild appends to dst a filtered copy of a batch, given the batch's header and its decompressed
+// records (MemoryRecords.buildRetainedRecordsInto). The copy contains record i only if keep[i] is
+// true, and is compressed with the same codec.
 //
 // A horizon other than NoHorizon, in Unix milliseconds, is stored as the delete horizon in the base
 // timestamp (KIP-534). The records' timestamps do not change. Errors: ErrInvalid if the records are
@@ -85,7 +85,8 @@ func (b *Rebuilder) encode(dst []byte, codec Codec) ([]byte, error) {
 	return b.zstd.EncodeAll(b.records, dst), nil
 }
 
-// walkRaw calls f for each record of a stored batch with the record's own bytes.
+// walkRaw calls f for each record of a stored batch, with both the parsed record and its encoded
+// bytes.
 func walkRaw(h *Header, records []byte, f func(r *Record, raw []byte)) error {
 	var r Record
 	for i := range int(h.Count) {
@@ -99,7 +100,8 @@ func walkRaw(h *Header, records []byte, f func(r *Record, raw []byte)) error {
 	return nil
 }
 
-// appendMoved appends a copy of the record raw, with by milliseconds added to its timestamp delta.
+// appendMoved appends a copy of an encoded record to dst, adding the given number of milliseconds
+// to its timestamp delta.
 func appendMoved(dst []byte, r *Record, raw []byte, by int64) []byte {
 	_, n := binary.Varint(raw)       // the length
 	_, m := binary.Varint(raw[n+1:]) // the timestamp delta, after the attributes byte

@@ -51,7 +51,7 @@ func (r *Record) Headers() []HeaderField {
 	return fields
 }
 
-// Timestamp is the record's time in milliseconds since 1970 in a batch with header h.
+// Timestamp returns the record's timestamp in Unix milliseconds, given the header of its batch.
 func (r *Record) Timestamp(h *Header) int64 {
 	if h.Attributes.LogAppendTime() {
 		return h.MaxTimestamp
@@ -73,7 +73,7 @@ func (p *parser) fail(what string) {
 }
 
 func (p *parser) varlong() int64 {
-	// A single byte is by far the most frequent.
+	// Fast path: most varints are a single byte.
 	if len(p.b) > 0 && p.b[0] < 0x80 {
 		u := p.b[0]
 		p.b = p.b[1:]
@@ -97,7 +97,7 @@ func (p *parser) varint() int32 {
 	return int32(v)
 }
 
-// bytes reads a length and as many bytes. ok is false for null.
+// bytes reads a length-prefixed byte string. ok is false if it is null.
 func (p *parser) bytes() (b []byte, ok bool) {
 	n := p.varint()
 	switch {
@@ -166,7 +166,7 @@ type RecordError struct {
 	Err   error
 }
 
-// Error names the record.
+// Error returns the record's index and the cause.
 func (e *RecordError) Error() string { return fmt.Sprintf("record %d: %v", e.Index, e.Err) }
 
 // Unwrap returns what is wrong with the record.
@@ -216,8 +216,8 @@ func (s *Summary) add(i int, r *Record, h *Header) {
 }
 
 // Walk calls f for each record of a stored batch, whose offset deltas may have gaps. The Record is
-// valid only during the call, but its slices stay valid as long as records does. An error from f
-// ends the walk and is returned.
+// valid only during the call, but its key and value stay valid as long as the input slice does. An
+// error from f ends the walk and is returned.
 func Walk(h *Header, records []byte, f func(r *Record) error) error {
 	var r Record
 	for i := range int(h.Count) {
@@ -252,7 +252,7 @@ type Txn struct {
 	Verified uint64
 }
 
-// InTxn is the transaction of a producer in an epoch.
+// InTxn returns the Txn for a producer id, producer epoch and verification token.
 func InTxn(producer int64, epoch int16, verified uint64) Txn {
 	return Txn{producer, int32(epoch) + 1, verified}
 }

@@ -6,9 +6,9 @@
 // preserves offsets, their order, and the log's producer and transaction state.
 //
 // A Pass reads the sealed segments of a View and writes new segments next to them. The caller
-// drives it in small steps, on one goroutine at a time. The pass does not modify the log: the log's
-// owner swaps in each finished segment. The package starts no goroutines, blocks only on disk I/O,
-// and reads no clock. It must not depend on topics or replicas.
+// drives it in small steps, on one goroutine at a time. The pass does not modify the log: the
+// goroutine that writes the log swaps in each finished segment. The package starts no goroutines,
+// blocks only on disk I/O, and reads no clock. It must not depend on topics or replicas.
 //
 // # When a log is due
 //

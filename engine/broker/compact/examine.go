@@ -15,8 +15,8 @@ type Settings struct {
 	// (index.interval.bytes) apply to the segments that compaction writes.
 	SegmentBytes, IndexBytes int64
 	IndexInterval            int
-	// DeleteRetention (delete.retention.ms) is how long a tombstone is kept, or a transaction
-	// marker whose records are all gone.
+	// DeleteRetention (delete.retention.ms) is how long compaction keeps a tombstone, or a
+	// transaction marker whose records are all gone.
 	DeleteRetention time.Duration
 	// LagMin (min.compaction.lag.ms) is the minimum age at which a record may be compacted. LagMax
 	// (max.compaction.lag.ms) is the age at which a record's log is compacted regardless of the
@@ -37,16 +37,16 @@ type Time struct {
 
 // Look is the result of examining a log for compaction.
 type Look struct {
-	// Dirty and Limit are the start and end offsets of the dirty (uncompacted) part. There is
-	// nothing to do unless Dirty < Limit.
+	// Dirty is the start offset of the log's dirty (uncompacted) part, and Limit is its end offset.
+	// There is nothing to compact unless Dirty < Limit.
 	Dirty, Limit int64
 	// CleanBytes is the size of the log before the dirty part, and DirtyBytes the size of that
 	// part.
 	CleanBytes, DirtyBytes int64
 	// Overdue says that the dirty part is older than max.compaction.lag.ms.
 	Overdue bool
-	// Waits is true if the passing of time alone will make the log due, or make more of it
-	// cleanable.
+	// Waits is true if the log will need compaction, or more of it will become cleanable, once
+	// enough time has passed, even without further writes.
 	Waits bool
 
 	segments int // number of the view's segments below Limit
@@ -67,8 +67,8 @@ func (l Look) Due(s Settings) bool {
 }
 
 // Examine determines the dirty part of a log (LogCleanerManager.cleanableOffsets,
-// calculateCleanableBytes, maxCompactionDelay). cleaned is the offset at which the last pass ended,
-// and stable is the last stable offset. It may read segment timestamps from disk.
+// calculateCleanableBytes, maxCompactionDelay). It takes the offset at which the last pass ended,
+// and the last stable offset. It may read segment timestamps from disk.
 func Examine(v seglog.View, cleaned, stable int64, s Settings, now Time) (Look, error) {
 	// A record must not be dropped in favour of a record that a power failure could lose.
 	stable = min(stable, v.FlushedEnd())
@@ -124,7 +124,7 @@ func tooYoung(v seglog.View, i int, s Settings, now Time) (bool, error) {
 	return !now.Good || newest > now.Ms-s.LagMin.Milliseconds(), err
 }
 
-// group is a range of segments that are merged into one.
+// group is a range of segments that compaction merges into a single segment.
 type group struct{ from, to int }
 
 // groups merges consecutive segments as long as their current sizes fit in one segment

@@ -27,7 +27,7 @@ type Work struct {
 	View     seglog.View
 	Look     Look // the result of Examine for View
 	Settings Settings
-	// Producers are the active producers, as of the time the view was taken or later.
+	// Producers holds the active producers. It must be at least as recent as the log view.
 	Producers map[int64]Last
 	Now       Time
 	Bounds    Bounds
@@ -43,19 +43,19 @@ type Done struct {
 }
 
 // Pass is one compaction of one log. Call Advance repeatedly to run it. Whenever Advance returns a
-// Rewrite, the log's owner must swap it in, and then Replaced must be called. Call Abort to end a
-// pass early.
+// rewritten segment, the caller must have it swapped into the log, and then call Replaced. Call
+// Abort to end a pass early.
 type Pass struct {
 	w      Work
 	done   Done
 	rules  rules
-	groups []group // still to be rewritten; nil while the keys are read
+	groups []group // groups of segments still to be rewritten; nil while the keys are being read
 
 	part   int // index of the view's segment being read
 	reader *seglog.Batches
 
 	out     *seglog.Rewrite
-	ready   bool          // out is sealed and waits to be swapped in
+	ready   bool          // the output segment is sealed and waits to be swapped in
 	dropped *batch.Header // the last batch read, if it was dropped entirely
 
 	opener  batch.Opener
@@ -73,15 +73,16 @@ func NewPass(w Work) *Pass {
 	return p
 }
 
-// Advance reads and writes about budget bytes. If it returns a Rewrite, that segment is sealed and
-// ready to replace the segments that were read. over is true when the pass is complete and
-// CleanedTo is valid.
+// Advance reads and writes about the given number of bytes. If it returns a Rewrite, that segment
+// is sealed and ready to replace the segments that were read. The boolean result is true when the
+// pass is complete and CleanedTo is valid.
 //
 // Errors: seglog.ErrOutOfRange if the log was truncated or lost segments after the view was taken;
 // seglog.ErrCorrupt, ErrFull, ErrFailed and ErrClosed; ErrNoProgress.
 func (p *Pass) Advance(budget int64) (ready *seglog.Rewrite, over bool, err error) {
 	if p.w.View.Cut() {
-		return nil, false, fmt.Errorf("compact: the log was truncated: %w", seglog.ErrOutOfRange) // LogCleanerManager.abortCleaning
+		// as in Kafka's LogCleanerManager.abortCleaning
+		return nil, false, fmt.Errorf("compact: the log was truncated: %w", seglog.ErrOutOfRange)
 	}
 	start := p.done.Read + p.done.Written
 	for p.done.Read+p.done.Written-start < budget {
@@ -102,8 +103,8 @@ func (p *Pass) Advance(budget int64) (ready *seglog.Rewrite, over bool, err erro
 // Replaced tells the pass that the Rewrite from Advance has been swapped in.
 func (p *Pass) Replaced() { p.out, p.ready, p.rules.purged = nil, false, 0 }
 
-// Purged returns the offset after the last expired tombstone or marker that was omitted from the
-// Rewrite that Advance returned, or 0 if there is none.
+// Purged returns the offset after the last expired tombstone or marker removed from the segment
+// that Advance just returned, or 0 if none was removed.
 func (p *Pass) Purged() int64 { return p.rules.purged }
 
 // Abort discards any segment that has not been swapped in, and closes all files.
@@ -120,7 +121,7 @@ func (p *Pass) Abort() error {
 // CleanedTo is the offset before which the log is compacted once the pass is over.
 func (p *Pass) CleanedTo() int64 { return p.rules.end }
 
-// Done is what has been done so far.
+// Done returns the bytes and records that the pass has processed so far.
 func (p *Pass) Done() Done { return p.done }
 
 func (p *Pass) close() {
@@ -283,7 +284,7 @@ func (p *Pass) seal() (*seglog.Rewrite, error) {
 	return p.out, nil
 }
 
-// take writes the retained part of a batch.
+// take writes the retained records of a batch to the new segment.
 func (p *Pass) take(h *batch.Header, whole []byte) error {
 	f := p.rules.batch(h, whole)
 	p.done.RecordsSeen += int64(h.Count)
@@ -329,8 +330,8 @@ func (p *Pass) take(h *batch.Header, whole []byte) error {
 		return p.takeEmpty(h, f)
 	}
 	horizon := batch.NoHorizon
-	// A tombstone beyond the end of the offset map gets no horizon, because the record that it
-	// deletes may still be in the log. (Kafka's Cleaner sets a horizon there too.)
+	// A tombstone beyond the end of the offset map gets no delete horizon, because the record that
+	// it deletes may still be in the log. (Kafka's Cleaner does set a horizon in this case.)
 	if tombstones && h.BaseOffset < p.rules.end && p.rules.needsHorizon(h) {
 		horizon = p.rules.horizon
 	}

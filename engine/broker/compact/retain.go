@@ -23,20 +23,20 @@ type rules struct {
 	// tombstones are then kept too, because without them a deleted key in that batch would
 	// reappear.
 	unseen bool
-	keep   bool  // Work.KeepPurgeable
-	purged int64 // Pass.Purged
+	keep   bool  // keep expired tombstones and markers; see Work.KeepPurgeable
+	purged int64 // offset after the last tombstone or marker removed; see Pass.Purged
 }
 
-// fate is the decision about a batch as a whole.
+// fate says what compaction does with a batch as a whole.
 type fate struct {
 	// drop is true if no record is retained. empty is true if the batch header must then be kept.
 	drop, empty bool
-	// marker is true for a marker whose transaction has no records left. It gets a delete horizon
-	// if it has none.
+	// marker is true if the batch is a transaction marker whose transaction has no records left.
+	// Such a batch gets a delete horizon if it has none.
 	marker bool
 }
 
-// batch decides the fate of a batch. whole holds the batch's bytes.
+// batch decides what compaction does with a batch, given its header and all its bytes.
 func (r *rules) batch(h *batch.Header, whole []byte) fate {
 	var f fate
 	if h.Attributes.Control() {
@@ -89,8 +89,8 @@ func (r *rules) record(h *batch.Header, rec *batch.Record) bool {
 	return rec.Value != nil || r.unseen || !r.purge(h, offset)
 }
 
-// needsHorizon reports whether a batch with a retained tombstone, or a marker whose transaction has
-// no records left, should get its delete horizon now.
+// needsHorizon reports whether a batch should get its delete horizon now. It is called for batches
+// with a retained tombstone, and for markers whose transaction has no records left.
 func (r *rules) needsHorizon(h *batch.Header) bool {
 	return r.now.Good && !h.Attributes.DeleteHorizon()
 }

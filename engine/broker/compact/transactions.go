@@ -6,8 +6,8 @@ import (
 )
 
 // abortWindow is the number of offsets for which aborted transactions are loaded at a time. It
-// bounds memory to one row per offset, plus one per transaction still open at the end of the
-// window.
+// bounds memory to one transaction index entry per offset, plus one per transaction still open at
+// the end of the window.
 const abortWindow = 4096
 
 // transactions tracks a log's transactions while its batches are scanned in order
@@ -15,14 +15,16 @@ const abortWindow = 4096
 // records left.
 type transactions struct {
 	view seglog.View
-	// aborted transactions that overlap the window, by producer, in order
+	// window holds the aborted transactions that overlap the offset range loaded last, by producer
+	// id, in log order.
 	window    map[int64][]seglog.AbortedTxn
 	windowEnd int64
 
-	// by producer: the current transaction, if it was aborted and still has batches
+	// aborting holds each producer's current transaction, if it was aborted and still has batches.
 	aborting  map[int64]seglog.AbortedTxn
-	committed map[int64]bool     // producers whose current transaction was not aborted and still has batches
-	row       *seglog.AbortedTxn // index row for the last marker, if its aborted transaction still has batches
+	committed map[int64]bool // producers whose current transaction was not aborted and still has batches
+	// transaction index entry for the last marker, if its aborted transaction still has batches
+	row *seglog.AbortedTxn
 }
 
 func newTransactions(v seglog.View) *transactions {
@@ -31,8 +33,8 @@ func newTransactions(v seglog.View) *transactions {
 	}
 }
 
-// load advances the window if the batch is beyond it. It must be called for each batch before
-// t.data.
+// load loads the aborted transactions for the next range of offsets, if the batch is beyond the
+// current range. It must be called for each batch before t.data.
 func (t *transactions) load(h *batch.Header) error {
 	if !h.Attributes.Transactional() || h.Attributes.Control() || h.LastOffset() < t.windowEnd {
 		return nil
@@ -45,7 +47,7 @@ func (t *transactions) load(h *batch.Header) error {
 	})
 }
 
-// data records a data batch, and reports whether its transaction was aborted.
+// data is called for each data batch, and reports whether the batch's transaction was aborted.
 func (t *transactions) data(h *batch.Header) bool {
 	if !h.Attributes.Transactional() {
 		return false
@@ -63,9 +65,9 @@ func (t *transactions) data(h *batch.Header) bool {
 	return false
 }
 
-// control records a control batch, whose bytes are in whole. It reports whether the batch is a
-// marker whose transaction has no records left, so that it can eventually be removed. Other control
-// batches are kept forever.
+// control is called for each control batch, with its header and all its bytes. It reports whether
+// the batch is a marker whose transaction has no records left, so that the marker can eventually be
+// removed. Other control batches are kept forever.
 func (t *transactions) control(h *batch.Header, whole []byte) bool {
 	t.row = nil
 	if h.Count == 0 {

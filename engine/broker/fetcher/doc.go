@@ -12,7 +12,7 @@
 // partition: the offset below which the log is flushed. Produce requests with acks=all wait for
 // these reports.
 //
-// The fetcher is a mailbox with a Step function. Package topics tells it what to follow, and the
-// Leaders interface transports its requests and reports. The package must not elect leaders, access
-// a log directly, or depend on the Kafka protocol.
+// The fetcher is a single event loop (see package mailbox). Package topics tells it which leaders
+// to follow, and the Leaders interface transports its requests and reports. The package must not
+// elect leaders, access a log directly, or depend on the Kafka protocol.
 package fetcher

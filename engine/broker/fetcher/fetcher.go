@@ -23,12 +23,12 @@ type Config struct {
 	// Default 1 MiB.
 	BytesMax int
 	// WaitMax is how long a leader with no new records may hold a fetch; default 5 s. WaitPending
-	// replaces it while a local log has records above its high watermark; default 500 ms
+	// is used instead while a local log has records above its high watermark; default 500 ms
 	// (replica.fetch.wait.max.ms).
 	WaitMax, WaitPending time.Duration
 	// Backoff is the delay after an error (replica.fetch.backoff.ms); default 200 ms. TellInterval
-	// is the delay before a durable offset that may have had no effect is reported again; default 1
-	// s.
+	// is the delay before a durable offset is reported again, if the last report may have had no
+	// effect; default 1 s.
 	Backoff, TellInterval time.Duration
 }
 
@@ -43,38 +43,39 @@ type Deps struct {
 	Throttled func(topic string, partition int32) (rate int64, ok bool)
 }
 
-// throttledBytesMin is the minimum size limit of a fetch that includes throttled partitions, so
-// that its other partitions do not starve.
+// throttledBytesMin is the lowest size limit for a fetch that includes throttled partitions, so
+// that the unthrottled partitions in the same fetch do not starve.
 const throttledBytesMin = 64 << 10
 
 // Leaders sends fetch requests and durable offsets to other brokers.
 type Leaders interface {
-	// Fetch sends a fetch request to a broker. done is called exactly once, from any goroutine, and
-	// must not block. The bytes in the response belong to the caller.
+	// Fetch sends a fetch request to a broker. The done callback is called exactly once, from any
+	// goroutine, and must not block. The bytes in the response belong to the caller.
 	//
 	// The response may omit partitions that have nothing new. A partition that the broker rejects
 	// is included, with Err set. An incremental request fails if the previous request was not
 	// delivered.
 	//
 	// At most two requests are in flight, and they complete in order. Sending the second makes the
-	// broker respond to the first immediately. Requests with and without Behind form two
-	// independent streams: these rules apply to each separately, and neither waits for the other.
+	// broker respond to the first immediately. Requests for replicas outside the ISR
+	// (Question.Behind) form a separate stream: these rules apply to each stream on its own, and
+	// neither stream waits for the other.
 	Fetch(broker int32, q Question, done func([]Answer, error))
 	// Vouch reports this node's durable offsets to a leader. It does not block, and the report may
 	// be lost.
 	Vouch(broker int32, vouchers []Voucher)
 }
 
-// Question is an incremental fetch request to one leader. It covers the partitions that are ready
-// for more records and have this node in their ISR, or, if Behind is set, those that do not. It
-// lists only the changes since the previous request with the same Behind, so that idle partitions
-// add no cost.
+// Question is an incremental fetch request to one leader, for the partitions that are ready for
+// more records. There are two streams of requests: Behind is false for the partitions that have
+// this node in their ISR, and true for the others. A request lists only the changes since the
+// previous request of its stream, so that idle partitions add no cost.
 type Question struct {
-	// Whole marks a full request: Parts lists every partition and replaces all earlier state. The
-	// first request is full, and so is the first after an error.
+	// Whole marks a full request, which lists every partition and replaces all earlier session
+	// state. The first request is full, and so is the first after an error.
 	Whole bool
 	// Gone lists the partitions to stop fetching. Parts lists the partitions to add, or to fetch
-	// from a new position. If a partition is in both, Parts wins.
+	// from a new position. A partition that is in both lists is fetched.
 	Gone     []Key
 	Parts    []Part
 	Behind   bool
@@ -103,7 +104,7 @@ type Part struct {
 	LeadStart int64
 }
 
-// Answer is the leader's response for one Part.
+// Answer is the leader's response for one partition of a fetch request.
 type Answer struct {
 	Part
 	// Err is the broker's error for this partition, or nil.
@@ -112,8 +113,8 @@ type Answer struct {
 	Batches []byte
 }
 
-// Voucher is a follower's report of its durable offset: it has flushed everything below Offset of
-// the log that the leader has in Epoch.
+// Voucher is a follower's report of its durable offset: in the given leader epoch, the follower has
+// flushed all of the leader's records below Offset.
 type Voucher struct {
 	Topic     seglog.ID
 	Partition int32
@@ -158,13 +159,14 @@ func (f *Fetcher) Registered(brokerEpoch int64) {
 }
 
 // Follow makes a replica follow a leader, or stop following if leader is NoLeader. inSync is true
-// if the catalog lists the replica in the ISR. The caller must have called Resign on the replica
-// first.
+// if the cluster metadata lists the replica in the ISR. The caller must have called Resign on the
+// replica first.
 func (f *Fetcher) Follow(r *replica.Replica, leader int32, inSync bool) {
 	f.inbox.Post(message{kind: msgFollow, replica: r, leader: leader, inSync: inSync})
 }
 
-// Vouched signals that a follower's durable offset has changed. It implements replica.Deps.Vouched.
+// Vouched is called when a follower's durable offset has changed. It implements
+// replica.Deps.Vouched.
 func (f *Fetcher) Vouched(r *replica.Replica) {
 	f.inbox.Post(message{kind: msgDurableOffset, replica: r})
 }

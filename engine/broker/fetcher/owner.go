@@ -37,7 +37,7 @@ type message struct {
 	part        *part
 }
 
-// owner holds the state of a Fetcher and processes its mailbox.
+// owner holds the state of a Fetcher. A single goroutine runs its Step method.
 type owner struct {
 	cfg         Config
 	deps        Deps
@@ -46,9 +46,10 @@ type owner struct {
 	brokerEpoch int64
 	parts       map[*replica.Replica]*part
 	sources     map[lane]*source
-	reportQueue []*part       // parts whose durable offset may have changed
-	unconfirmed []*part       // parts whose report may have had no effect; rechecked at reportAt
-	reportAt    time.Duration // 0: never
+	reportQueue []*part // partitions whose durable offset may have changed
+	// partitions whose last durable offset report may have had no effect; rechecked at reportAt
+	unconfirmed []*part
+	reportAt    time.Duration // when to recheck the unconfirmed reports; 0 for never
 	throttle    replica.Throttle
 	bytes       *observe.Counter
 	failures    observe.Seldom // rate-limits error logs: a full disk fails every partition repeatedly
@@ -91,14 +92,15 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	return wake
 }
 
-// inOrder returns the sources sorted by lane, so that simulations are deterministic.
+// inOrder returns the fetch sessions in a fixed order, so that simulations are deterministic.
 func (o *owner) inOrder() []*source {
 	return slices.SortedFunc(maps.Values(o.sources), func(a, b *source) int { return compareLanes(a.lane, b.lane) })
 }
 
 func (o *owner) follow(r *replica.Replica, leader int32, inSync bool) {
 	p, from := o.parts[r], lane{leader, !inSync}
-	// the lane changed, so responses in flight on the old lane are useless
+	// The leader or this replica's ISR membership changed, so the partition moves to another fetch
+	// session. Responses in flight in the old session no longer apply to it.
 	if p != nil && p.source.lane != from {
 		o.leave(p)
 		p = nil
@@ -128,7 +130,7 @@ func (o *owner) follow(r *replica.Replica, leader int32, inSync bool) {
 	o.queueReport(p)
 }
 
-// queueReport schedules a check of whether a part's durable offset must be reported.
+// queueReport schedules a check of whether a partition's durable offset must be reported.
 func (o *owner) queueReport(p *part) {
 	if !p.queued {
 		p.queued = true
@@ -136,7 +138,8 @@ func (o *owner) queueReport(p *part) {
 	}
 }
 
-// leave stops following a replica. Requests and copies in flight run to completion.
+// leave stops replicating a partition. Fetch requests in flight, and responses being applied, run
+// to completion.
 func (o *owner) leave(p *part) {
 	delete(o.parts, p.replica)
 	p.source.exclude(p)
@@ -146,7 +149,7 @@ func (o *owner) leave(p *part) {
 	o.drop(p.source)
 }
 
-// drop removes a source that has no partitions and nothing in flight.
+// drop removes a fetch session if it has no partitions and nothing in flight.
 func (o *owner) drop(s *source) {
 	if len(s.order) == 0 && s.sent == s.received && s.copying == 0 && o.sources[s.lane] == s {
 		delete(o.sources, s.lane)
@@ -157,8 +160,8 @@ func (o *owner) drop(s *source) {
 //
 // While this node was unregistered, DeleteRecords did not wait for it, so it may have missed a
 // change of a leader's log start offset. Each partition therefore reports again only after a new
-// fetch has completed. The new broker epoch may be the only sign of the gap, since the leader
-// epochs need not change.
+// fetch has completed. The new broker epoch may be the only sign that the node was unregistered,
+// since the leader epochs need not change.
 func (o *owner) registered(epoch int64) {
 	if epoch == o.brokerEpoch {
 		return
@@ -176,13 +179,13 @@ func (o *owner) registered(epoch int64) {
 	}
 }
 
-// retriesTogether divides Backoff to give the window within which retries are combined into one
-// request.
+// retriesTogether sets the window within which partition retries are combined into one request: the
+// window is Config.Backoff / retriesTogether.
 const retriesTogether = 8
 
-// fetch sends the next request to a source, either when the last response has been applied, or when
-// a partition is ready that the request in flight does not include. It returns the time of the next
-// retry, or 0.
+// fetch sends the next request of a fetch session if one is due. A request is due when the last
+// response has been applied, or when a partition that is not in the request in flight becomes
+// ready. fetch returns the time of the next retry, or 0.
 func (o *owner) fetch(s *source) (wake time.Duration) {
 	on := s.sent - s.received
 	switch {
@@ -216,8 +219,8 @@ func (o *owner) fetch(s *source) (wake time.Duration) {
 	return s.retryPartAt
 }
 
-// include examines the changed parts, and adds to q those that are new to the fetch session or
-// whose position has moved.
+// include examines the partitions that have changed, and adds to the request q those that are new
+// to the fetch session or whose position has moved.
 func (o *owner) include(s *source, q *Question) {
 	if s.whole {
 		for _, p := range s.order {
@@ -234,16 +237,18 @@ func (o *owner) include(s *source, q *Question) {
 	for _, p := range s.changed {
 		p.changed = false
 		if o.parts[p.replica] != p || p.source != s {
-			continue // it no longer follows this source
+			continue // the partition has left this fetch session
 		}
 		v := p.replica.View()
 		switch {
 		case p.copying && !p.moves:
-			continue // its position will not move; adding it again would trigger another response, in a loop
-		case p.copying || v.Err != nil:
-			s.exclude(p) // a copying part is added again afterwards; package topics handles a failed one
+			// The response being applied will not move the position. Adding the partition again
+			// would only trigger another response, in an endless loop.
 			continue
-		case v.Leader: // the replica has not processed Resign yet
+		case p.copying || v.Err != nil:
+			s.exclude(p) // added again once the response is applied; package topics handles a failed replica
+			continue
+		case v.Leader: // the replica has not yet processed the end of its leadership
 			p.retryAt = max(p.retryAt, o.now+o.cfg.Backoff)
 		}
 		if rate, ok := o.throttled(p); ok && p.retryAt <= o.now {
@@ -347,7 +352,8 @@ func (o *owner) copied(p *part, c *replica.CopyRequest) {
 	// package topics will call Follow with the new state
 	case errors.Is(c.Err, partition.ErrFenced), errors.Is(c.Err, replica.ErrClosed):
 		p.retryAt = o.now + o.cfg.Backoff
-	case errors.Is(c.Err, partition.ErrOutdated): // package topics replaces the replica
+	// package topics will empty the replica and have it copied again
+	case errors.Is(c.Err, partition.ErrOutdated):
 		p.retryAt = o.now + 5*o.cfg.Backoff
 	default:
 		p.retryAt = o.now + 5*o.cfg.Backoff
@@ -362,10 +368,10 @@ func (o *owner) copied(p *part, c *replica.CopyRequest) {
 	o.drop(p.source)
 }
 
-// reportsMin is the minimum number of reports in each leader epoch and broker epoch. They are sent
-// at doubling intervals, 15 s in total with the default TellInterval. If the leader has nothing new
-// to acknowledge, a lost report cannot be detected, and the leader would consider this node
-// lagging.
+// reportsMin is how many times, at least, a follower reports its durable offset in each leader
+// epoch and broker epoch. The reports are sent at doubling intervals, 15 s in total with the
+// default TellInterval. They are repeated because a lost report cannot be detected if the high
+// watermark has no reason to move, and the leader would then consider this node to be lagging.
 const reportsMin = 5
 
 // report sends the durable offsets that have changed. It also periodically repeats reports that had

@@ -17,23 +17,25 @@ type part struct {
 	source      *source
 	inSync      bool
 	copying     bool
-	missed      bool    // another response arrived during the copy and was dropped
-	moves       bool    // the copy in progress changes the log end offset, so the old position is invalid
-	reported    Voucher // the last report, sent at reportedAt
+	missed      bool    // another response arrived while the previous response was being applied, and was dropped
+	moves       bool    // the response being applied changes the log end offset, so the old position is invalid
+	reported    Voucher // the last durable offset report, sent at reportedAt
 	reportedAt  time.Duration
 	reports     int  // number of reports in the current leader epoch and broker epoch
 	queued      bool // in owner.reportQueue
 	unconfirmed bool // in owner.unconfirmed
 
-	retryAt  time.Duration    // not fetched before this time
-	changed  bool             // in source.changed
-	retries  bool             // in source.retrying
-	round    int              // number of the request whose response is being copied
-	since    int              // number of the first request on this source under the current broker epoch
-	fetched  bool             // such a request has completed, so the replica knows the leader's log start offset
+	retryAt time.Duration // not fetched before this time
+	changed bool          // in source.changed
+	retries bool          // in source.retrying
+	round   int           // number of the request whose response is being applied
+	since   int           // number of the session's first request under the current broker epoch
+	// a fetch has completed in this broker epoch, so the replica knows the leader's log start
+	// offset
+	fetched  bool
 	position replica.Position // the position in the fetch session
 	included bool             // the partition is in the fetch session
-	pending  bool             // it is in the session and has records above its high watermark
+	pending  bool             // the partition is in the session and has records above its high watermark
 }
 
 // lane identifies a stream of fetch requests: a leader, and whether the stream is for replicas
@@ -54,22 +56,23 @@ func compareLanes(a, b lane) int {
 	return 1
 }
 
-// source is the fetch session of one lane.
+// source is the fetch session with one leader, either for the replicas in the ISR or for those
+// outside it.
 type source struct {
 	lane
 	order    []*part // sorted by key, so that simulations are deterministic
 	sent     int     // number of requests sent
 	received int     // number of responses received; at least sent-2
-	copying  int     // number of parts whose response is still being applied
+	copying  int     // number of partitions whose response is still being applied
 	retryAt  time.Duration
 
 	// The session is maintained incrementally, so that idle partitions cost nothing.
 	whole             bool    // the next request must be a full request
-	changed           []*part // parts to examine for the next request
+	changed           []*part // partitions to examine for the next request
 	gone              []Key   // partitions to remove from the session in the next request
-	throttled         []*part // parts in the session that are subject to the throttle
-	included, pending int     // numbers of parts with these flags set
-	retrying          []*part // parts with a retryAt; retryPartAt is the earliest, or 0
+	throttled         []*part // partitions in the session that are subject to the throttle
+	included, pending int     // numbers of partitions that have the flags of the same names set
+	retrying          []*part // partitions that wait for a retry; retryPartAt is the earliest retry time, or 0
 	retryPartAt       time.Duration
 }
 
@@ -78,7 +81,7 @@ func (s *source) find(k Key) (int, bool) {
 	return slices.BinarySearchFunc(s.order, k, func(p *part, k Key) int { return p.key.Compare(k) })
 }
 
-// change marks a part to be examined for the next request.
+// change marks a partition to be examined for the next request.
 func (s *source) change(p *part) {
 	if !p.changed {
 		p.changed = true
@@ -86,7 +89,7 @@ func (s *source) change(p *part) {
 	}
 }
 
-// exclude removes a part from the fetch session.
+// exclude removes a partition from the fetch session.
 func (s *source) exclude(p *part) {
 	if p.included {
 		s.included--
@@ -98,7 +101,7 @@ func (s *source) exclude(p *part) {
 	p.included, p.pending = false, false
 }
 
-// include adds a part to the fetch session, or updates its position.
+// include adds a partition to the fetch session, or updates its position.
 func (s *source) include(p *part, at replica.Position, pending bool) {
 	if !p.included {
 		s.included++
@@ -111,7 +114,7 @@ func (s *source) include(p *part, at replica.Position, pending bool) {
 	p.included, p.pending, p.position = true, pending, at
 }
 
-// retry schedules a part to be examined again at the given time.
+// retry schedules a partition to be examined again at the given time.
 func (s *source) retry(p *part, at time.Duration) {
 	p.retryAt = at
 	if !p.retries {
@@ -123,8 +126,9 @@ func (s *source) retry(p *part, at time.Duration) {
 	}
 }
 
-// retryDue marks the parts whose retry time has come as changed. The next check is at least pause
-// later, which batches retries that are close together.
+// retryDue marks the partitions whose retry time has come, so that the next request examines them.
+// The next check is scheduled at least the given pause later, which batches retries that are close
+// together.
 func (s *source) retryDue(now, pause time.Duration) {
 	if s.retryPartAt == 0 || now < s.retryPartAt {
 		return

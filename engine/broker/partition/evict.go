@@ -11,8 +11,9 @@ import (
 )
 
 // Evicting a producer loses only the ability to detect its retries. An unknown producer may start
-// at any sequence (see Check), and transactional producers are fenced by the coordinator rather
-// than the partition (see Verify). So a client that returns after its eviction sees no error.
+// at any sequence (see Producers.Check), and transactional producers are fenced by the coordinator
+// rather than the partition (see Producers.Verify). So a client that returns after its eviction
+// sees no error.
 
 // ErrProducerStateFull means that the node's memory for producer state is used up by state that
 // may not be evicted. The producer should retry.
@@ -30,19 +31,21 @@ const (
 // Bound connects a partition's producer state to the node's memory budget. It limits the state that
 // does not pass through admission control, such as state replayed from the log.
 type Bound interface {
-	// Replayed is called with ReplayedBytes whenever that has grown noticeably. It returns how many
-	// of those bytes may be kept.
+	// Replayed is called whenever the producer state replayed from the log has grown noticeably,
+	// with the size of that state. It returns how many of those bytes may be kept.
 	Replayed(bytes int64) (keep int64)
-	// Exhausted reports whether the node has no memory left even for bookkeeping.
+	// Exhausted reports whether the node has no memory left for producer state, not even for a
+	// pending transaction verification.
 	Exhausted() bool
 	// Refused counts a request that was rejected because memory was exhausted.
 	Refused(now time.Duration)
-	// ManyRefusals reports whether the partitions of the node remember too many refused batches
-	// (RefusedBytes).
+	// ManyRefusals reports whether the node's partitions use too much memory to remember rejected
+	// batches (Producers.RefusedBytes).
 	ManyRefusals() bool
 }
 
-// SetBound sets the bound. Without one, replay keeps every producer.
+// SetBound connects the producer state to the node's memory budget. If it is not called, log replay
+// keeps every producer.
 func (s *Producers) SetBound(b Bound) { s.bound = b }
 
 // Bytes estimates the memory that the state uses.
@@ -51,25 +54,26 @@ func (s *Producers) Bytes() int64 {
 		s.RefusedBytes() + int64(len(s.verifying))*verificationBytes
 }
 
-// RefusedBytes is the part of Bytes that tracks rejected first batches, which producers will retry.
+// RefusedBytes returns the memory used to remember the rejected first batches of unknown producers,
+// which will retry them. It is included in Producers.Bytes.
 func (s *Producers) RefusedBytes() int64 { return int64(len(s.refused)) * refusedBytes }
 
-// ReplayedBytes is the part of Bytes for producers that are known only from the log, so that their
-// age is unknown.
+// ReplayedBytes returns the memory used by producers that are known only from log replay, so that
+// their idle time is unknown. It is included in Producers.Bytes.
 func (s *Producers) ReplayedBytes() int64 { return s.replay.bytes }
 
 // Grows reports whether one more batch of a producer makes the state larger.
 func (s *Producers) Grows(id int64) bool { return s.byID[id] == nil }
 
-// Known reports whether the partition has state of a producer.
+// Known reports whether the partition has any state for a producer id.
 func (s *Producers) Known(id int64) bool { return s.byID[id] != nil || s.single.get(id) != nil }
 
-// replay describes the producers that are known only from the log, whose lastSeen is zero.
+// replay describes the producers that are known only from log replay. Their lastSeen time is zero.
 type replay struct {
 	bytes   int64
 	checkAt int64 // call Bound.Replayed when bytes reaches this value
-	// at substitutes for the lastSeen of these producers. undated is set if a producer has been
-	// replayed since at.
+	// The field at is used as the last activity time of all replayed producers. undated is true if
+	// more producers have been replayed since that time was set.
 	at      time.Duration
 	undated bool
 }
@@ -94,7 +98,8 @@ func (s *Producers) idle(lastSeen, now time.Duration) time.Duration {
 	return now - s.replay.at
 }
 
-// boundReplay trims the replayed producers to the Bound. It is called before a producer is added.
+// boundReplay evicts replayed producers as far as the node's memory budget requires. It is called
+// before a producer is added.
 func (s *Producers) boundReplay() {
 	if s.bound == nil || s.replay.bytes < s.replay.checkAt {
 		return
@@ -130,7 +135,8 @@ func (s *Producers) candidates(f func(candidate)) {
 	}
 }
 
-// evict removes the candidates for which chosen is true, and returns their number.
+// evict removes the producers without an open transaction that the chosen callback selects, and
+// returns their number.
 func (s *Producers) evict(chosen func(candidate) bool) (n int) {
 	remove := func(c candidate) bool {
 		if !chosen(c) {
@@ -176,27 +182,28 @@ func (s *Producers) EvictChosen(now time.Duration, selector *budget.Selector) in
 	return s.evict(func(c candidate) bool { return selector.Chosen(s.entry(c, now)) })
 }
 
-// TrimReplayed evicts replayed producers, oldest last batch first, until ReplayedBytes is at most
-// keep. It returns the number evicted. The producers that may still retry wrote last, so they stay.
+// TrimReplayed evicts producers known only from log replay, until they use at most the given number
+// of bytes. It returns the number evicted. The producers that wrote least recently go first, so
+// those that may still retry are kept.
 func (s *Producers) TrimReplayed(keep int64) int {
 	return s.evictInLogOrder(s.replay.bytes-keep, func(c candidate) bool { return c.lastSeen == 0 })
 }
 
-// Trim evicts producers, oldest last batch first and regardless of idle time, until Bytes is about
-// keep. It returns the number evicted. A leader must detect retries, so it evicts only producers
-// that it knows solely from a transaction marker.
+// Trim evicts producers regardless of idle time, until the state uses about the given number of
+// bytes. The producers that wrote least recently go first. It returns the number evicted. A leader
+// must detect retries, so it evicts only producers that it knows solely from a transaction marker.
 func (s *Producers) Trim(keep int64, leader bool) int {
 	return s.evictInLogOrder(s.Bytes()-keep, func(c candidate) bool { return !leader || c.lastOffset == noOffset })
 }
 
-// evictInLogOrder evicts eligible candidates, those with the oldest last batch first, until it has
-// freed the given bytes.
+// evictInLogOrder evicts eligible producers until it has freed the given number of bytes. The
+// producers that wrote least recently go first.
 func (s *Producers) evictInLogOrder(bytes int64, eligible func(candidate) bool) int {
 	if bytes <= 0 {
 		return 0
 	}
-	// The last offset to evict is found by narrowing a histogram. Sorting would need a copy of the
-	// state just when memory is short.
+	// Find the cut-off offset by repeatedly narrowing a histogram of the producers' last offsets.
+	// Sorting would need a copy of the state just when memory is short.
 	low, high := noOffset, noOffset
 	s.candidates(func(c candidate) { high = max(high, c.lastOffset) })
 	for low < high {
@@ -215,9 +222,9 @@ func (s *Producers) evictInLogOrder(bytes int64, eligible func(candidate) bool) 
 	return s.evict(func(c candidate) bool { return c.lastOffset <= high && eligible(c) })
 }
 
-// Expire removes producers that have no open transaction and have been idle for the duration after
-// (producer.id.expiration.ms). It returns the number removed. now is a monotonic time. The idle
-// time of replayed producers starts at the first call of Expire or DateReplayed.
+// Expire removes producers that have no open transaction and have been idle for at least the given
+// duration (producer.id.expiration.ms). It returns the number removed. Times are monotonic. The
+// idle time of replayed producers starts at the first call of Expire or DateReplayed.
 func (s *Producers) Expire(now, after time.Duration) int {
 	s.DateReplayed(now)
 	s.verifying = without(s.verifying, func(v verification) bool { return now-v.at >= after })
@@ -225,14 +232,15 @@ func (s *Producers) Expire(now, after time.Duration) int {
 	return s.evict(func(c candidate) bool { return s.idle(c.lastSeen, now) >= after })
 }
 
-// expireGuards drops the refusals and verifications that no request in flight can refer to.
+// expireGuards drops the entries for rejected batches and pending transaction verifications that
+// are too old to concern any request in flight.
 func (s *Producers) expireGuards(now time.Duration) {
 	s.refused = without(s.refused, func(r refused) bool { return now-r.at >= refusedFor })
 	s.verifying = without(s.verifying, func(v verification) bool { return now-v.at >= refusedFor })
 }
 
-// EvictOldest evicts up to n producers without an open transaction, oldest last batch first and
-// regardless of idle time. It returns the number evicted.
+// EvictOldest evicts up to n producers without an open transaction, regardless of idle time. The
+// producers that wrote least recently go first. It returns the number evicted.
 func (s *Producers) EvictOldest(n int) int {
 	var idle []candidate
 	s.candidates(func(c candidate) { idle = append(idle, c) })

@@ -13,14 +13,14 @@ type Member struct {
 	Epoch  int64 // broker epoch; 0 while the broker is not registered
 }
 
-// Membership describes a partition's replicas and ISR, according to the catalog.
+// Membership describes a partition's replicas and ISR, according to the cluster metadata.
 type Membership struct {
 	// Epoch is the partition epoch. The controller increments it with each change to the
 	// partition's state (KIP-497).
 	Epoch int32
 	// Replicas lists the followers, with their current broker epochs.
 	Replicas []Member
-	// InSync are the brokers of the ISR, the leader included.
+	// InSync lists the brokers in the ISR, including the leader.
 	InSync []int32
 	// InSyncMin is min.insync.replicas, capped at the replication factor. With a smaller ISR, no
 	// acks=all append is acknowledged and the high watermark does not advance. This ensures that
@@ -43,9 +43,9 @@ const noBound = math.MaxInt64
 // join the ISR. At most one ISR change is in flight. The zero value describes a partition without
 // followers.
 type followers struct {
-	epoch    int32 // the latest partition epoch from the catalog
+	epoch    int32 // the latest partition epoch from the cluster metadata
 	list     []follower
-	inSync   int // size of the ISR in the catalog, including the leader
+	inSync   int // size of the ISR in the cluster metadata, including the leader
 	full     int // Membership.Full
 	min      int
 	proposed bool // an ISR change based on epoch is in flight
@@ -54,17 +54,18 @@ type followers struct {
 // follower is the leader's state for one follower.
 type follower struct {
 	Member
-	inSync bool // according to the catalog
+	inSync bool // according to the cluster metadata
 	// joining is set while a proposal to add the follower to the ISR is in flight. The follower
 	// already counts as in sync, because the controller may have committed the change (the maximal
 	// ISR of KIP-497).
 	joining bool
-	// durable is the offset below which the follower has flushed all of this leader's log, or -1
-	// before its first report.
+	// durable is the offset below which the follower has flushed this leader's log, or -1 before
+	// the follower's first report.
 	durable int64
-	// caughtUp is when the follower last had the leader's whole log. reportEnd is the leader's log
-	// end offset at reportAt, the time of the follower's last report. A follower that reaches
-	// reportEnd was caught up as of reportAt (Partition.updateFollowerFetchState).
+	// caughtUp is when the follower last had the leader's whole log. reportAt is the time of the
+	// follower's last report, and reportEnd was the leader's log end offset at that time. Once the
+	// follower reaches reportEnd, it counts as having been caught up at reportAt
+	// (Partition.updateFollowerFetchState).
 	caughtUp  time.Duration
 	reportEnd int64
 	reportAt  time.Duration
@@ -76,8 +77,8 @@ func (f *followers) begin(m Membership, now time.Duration) {
 	f.set(m, now)
 }
 
-// set applies a newer membership. A follower keeps its durable offset as long as its broker epoch
-// is unchanged.
+// set applies a newer list of replicas and ISR. A follower keeps its durable offset as long as its
+// broker epoch is unchanged.
 func (f *followers) set(m Membership, now time.Duration) {
 	if m.Epoch > f.epoch {
 		f.proposed = false
@@ -99,10 +100,10 @@ func (f *followers) set(m Membership, now time.Duration) {
 	}
 }
 
-// grows is called before the log grows beyond end. Followers that had the whole log count as caught
-// up until now, however old their last report is. Unlike Kafka's followers, which keep fetching,
-// these followers send no reports while the log is idle. Without this step, the first append after
-// an idle period would make all of them look lagging.
+// grows is called before an append, with the current log end offset. Followers that have the whole
+// log count as caught up until now, however old their last report is. Kafka's followers keep
+// fetching, but cairn's send no reports while the log is idle. Without this step, the first append
+// after an idle period would make all of them appear to lag.
 func (f *followers) grows(end int64, now time.Duration) {
 	for i := range f.list {
 		if w := &f.list[i]; w.durable >= end {
@@ -111,9 +112,8 @@ func (f *followers) grows(end int64, now time.Duration) {
 	}
 }
 
-// recordDurable records a follower's durable offset; end is the leader's log end offset. It returns
-// false, and ignores the report, if the member is unknown or unregistered, or if offset is beyond
-// end.
+// recordDurable stores a follower's durable offset. It returns false, and ignores the report, if
+// the follower is unknown or unregistered, or if the offset is beyond the leader's log end offset.
 func (f *followers) recordDurable(m Member, offset, end int64, now time.Duration) bool {
 	i := slices.IndexFunc(f.list, func(w follower) bool { return w.Member == m })
 	if i < 0 || m.Epoch == 0 || offset > end {
@@ -161,8 +161,8 @@ func (f *followers) enough() bool { return f.inSync >= f.min || len(f.list) == 0
 // high watermark and the start of this leader's epoch.
 //
 // It returns the new ISR without the leader. ok is false if nothing needs to change, or if a change
-// is in flight. A change stays in flight until settle is called or the catalog shows a newer
-// partition epoch.
+// is in flight. A change stays in flight until the controller rejects it or the cluster metadata
+// shows a newer partition epoch.
 func (f *followers) propose(highWatermark, epochStart, end int64, now, lagMax time.Duration) (isr []Member, ok bool) {
 	if f.proposed {
 		return nil, false
@@ -184,8 +184,8 @@ func (f *followers) propose(highWatermark, epochStart, end int64, now, lagMax ti
 	return isr, ok
 }
 
-// waits reports whether an in-sync follower's durable offset is below end while no ISR change is in
-// flight.
+// waits reports whether an in-sync follower's durable offset is below the log end offset while no
+// ISR change is in flight.
 func (f *followers) waits(end int64) bool {
 	return !f.proposed && slices.ContainsFunc(f.list, func(w follower) bool { return w.inSync && w.durable < end })
 }

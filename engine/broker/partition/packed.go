@@ -66,7 +66,7 @@ func (t *packedTable) search(id int64) (chunk, index int, found bool) {
 	return chunk, index, found
 }
 
-// get returns nil for an unknown id. The entry is borrowed until the table changes.
+// get returns the entry for a producer id, or nil. The pointer is valid until the table changes.
 func (t *packedTable) get(id int64) *packed {
 	if chunk, index, found := t.search(id); found {
 		return &t.chunks[chunk][index]
@@ -78,7 +78,8 @@ func (t *packedTable) get(id int64) *packed {
 func (t *packedTable) insert(e packed) {
 	chunk, index, _ := t.search(e.id)
 	switch {
-	case len(t.chunks) == 0 || index == chunkMax: // ids mostly ascend, which leaves the chunks full
+	// ids mostly ascend, so start a new chunk rather than split the full one
+	case len(t.chunks) == 0 || index == chunkMax:
 		t.chunks = append(t.chunks, nil)
 		chunk, index = len(t.chunks)-1, 0
 	case len(t.chunks[chunk]) == chunkMax:
@@ -122,7 +123,7 @@ func (t *packedTable) remove(id int64) {
 	}
 }
 
-// removeFunc deletes the entries for which remove is true, and compacts the rest.
+// removeFunc deletes the entries for which the callback returns true, and compacts the rest.
 func (t *packedTable) removeFunc(remove func(*packed) bool) {
 	kept := t.chunks[:0]
 	t.len, t.capacity = 0, 0

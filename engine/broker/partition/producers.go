@@ -14,7 +14,8 @@ import (
 // Errors from validating a producer's batch. The server maps them to the Kafka error codes of the
 // same names.
 var (
-	// ErrOutOfOrderSequence means that the batch does not follow the producer's last one (KIP-98).
+	// ErrOutOfOrderSequence means that the batch's sequence does not follow the producer's previous
+	// batch (KIP-98).
 	ErrOutOfOrderSequence = errors.New("out of order sequence number")
 	// ErrInvalidProducerEpoch means that the producer has been fenced by a newer producer epoch.
 	ErrInvalidProducerEpoch = errors.New("invalid producer epoch")
@@ -66,18 +67,18 @@ type Producer struct {
 	TxnFirstOffset   int64 // first offset of the open transaction; -1 if there is none
 	batches          [retainedBatches]Batch
 	count            int // number of entries used in batches, oldest first
-	// lastSeen is the monotonic time of the producer's last activity on this node, or 0 if its
-	// state was since loaded from disk. It decides expiry. Wall-clock times are not used, because
-	// retries must be detected even if the producer's clock is wrong or the node's clock was
-	// changed.
+	// lastSeen is the monotonic time of the producer's last activity on this node, or 0 if there
+	// was none since its state was loaded from disk. It determines when the producer expires.
+	// Wall-clock times are not used, because retries must be detected even if the producer's clock
+	// is wrong or the node's clock was changed.
 	lastSeen time.Duration
 }
 
-// Batches are the remembered batches, the oldest first. The slice is borrowed until the producer
+// Batches returns the remembered batches, oldest first. The slice is valid until the producer
 // changes.
 func (p *Producer) Batches() []Batch { return p.batches[:p.count] }
 
-// LastSequence is the sequence of the producer's last record here, or -1.
+// LastSequence returns the sequence of the producer's last record in this partition, or -1.
 func (p *Producer) LastSequence() int32 {
 	if p.count == 0 {
 		return batch.NoSequence
@@ -85,7 +86,7 @@ func (p *Producer) LastSequence() int32 {
 	return p.batches[p.count-1].LastSequence
 }
 
-// LastOffset is the offset of the producer's last record here, or -1.
+// LastOffset returns the offset of the producer's last record in this partition, or -1.
 func (p *Producer) LastOffset() int64 {
 	if p.count == 0 {
 		return noOffset
@@ -102,7 +103,7 @@ func (p *Producer) add(b Batch) {
 	p.count++
 }
 
-// find returns the remembered batch that h duplicates. If two match it returns the later one;
+// find returns the remembered batch that h duplicates. If two batches match, it returns the later;
 // snapshots written by older releases can contain such pairs (see AppendedAt).
 func (p *Producer) find(h *batch.Header) (Batch, bool) {
 	if h.ProducerEpoch != p.Epoch {
@@ -118,18 +119,19 @@ func (p *Producer) find(h *batch.Header) (Batch, bool) {
 
 // Producers is the producer state of one partition. The zero value is empty and ready to use.
 type Producers struct {
-	// A producer is in single while it is packable, and in byID otherwise.
+	// A producer with at most one batch and no open transaction is stored in compact form in the
+	// table named single. All other producers are in byID.
 	byID   map[int64]*Producer
 	single packedTable
 	replay replay
 	bound  Bound // may be nil
-	// refused holds the rejected first batches that will be retried, by producer id. refusals
-	// counts all such rejections. See Refused.
+	// refused holds, by producer id, the rejected first batches that producers will retry. refusals
+	// counts all such rejections. See Producers.Refused.
 	refused  map[int64]refused
 	refusals uint64
-	// open are the transactions that have no marker yet, by first offset, ascending.
+	// open lists the transactions that have no marker yet, sorted by first offset.
 	open []openTxn
-	// undecided are the transactions whose marker is in the log but not yet below the high
+	// undecided lists the transactions whose marker is in the log but not yet below the high
 	// watermark. They still hold back the last stable offset.
 	undecided []completedTxn
 	// verifying holds the transactions that are being verified with their coordinator, by producer
@@ -174,7 +176,7 @@ func (s *Producers) Get(id int64) *Producer {
 	return nil
 }
 
-// All calls f for every producer in the order of their ids. The producer is borrowed until f
+// All calls f for every producer in order of producer id. The pointer is valid only until f
 // returns.
 func (s *Producers) All(f func(*Producer)) {
 	ids := slices.Sorted(maps.Keys(s.byID))
@@ -234,18 +236,17 @@ func (s *Producers) CheckEpoch(h *batch.Header) error {
 	return nil
 }
 
-// refused records the rejected first batch of an unknown producer.
-// @744
+// refused describes the rejected first batch of an unknown producer.
 type refused struct {
 	epoch    int16
 	sequence int32
-	number   uint64 // see Producers.refusals
+	number   uint64 // value of Producers.refusals at this rejection; orders the entries by age
 	at       time.Duration
 }
 
 // precedes reports whether the rejected batch must be appended before h, another batch of the same
-// producer. A batch with sequence 0 is never blocked: the record of its own rejection may have been
-// dropped before a later batch was rejected.
+// producer. A batch with sequence 0 is never blocked, because it always comes first. Its own
+// rejection may have been forgotten before a later batch was rejected.
 func (r refused) precedes(h *batch.Header) bool {
 	return r.epoch == h.ProducerEpoch && r.sequence != h.BaseSequence && h.BaseSequence != 0
 }
@@ -255,22 +256,23 @@ const (
 	// give up on a batch after two minutes (delivery.timeout.ms) and then start a new epoch.
 	refusedMax = 1000
 	refusedFor = 5 * time.Minute
-	// refusedMin replaces refusedMax while the node remembers many refusals.
+	// refusedMin is the limit used instead of refusedMax while remembered rejections take too much
+	// of the node's memory.
 	refusedMin = 32
 )
 
-// Refused records that a batch was rejected with a retriable error, for example because the ISR is
-// too small. The producer will retry it, but its later batches may already be in flight.
+// Refused remembers that a batch was rejected with a retriable error, for example because the ISR
+// is too small. The producer will retry it, but its later batches may already be in flight.
 //
 // For a known producer, the sequence check preserves the order. An unknown producer may start at
-// any sequence, so without this record a later batch would be accepted first, and the rejected
-// batch could never be appended. (Kafka's brokers allow that to happen.)
+// any sequence. If the rejection were not remembered, a later batch would be accepted first, and
+// the rejected batch could never be appended. (Kafka's brokers allow that to happen.)
 func (s *Producers) Refused(h *batch.Header, now time.Duration) {
 	if !h.HasProducerID() || s.Known(h.ProducerID) {
 		return
 	}
 	if r, ok := s.refused[h.ProducerID]; ok && r.precedes(h) && now-r.at < refusedFor {
-		return // keep the record of the earlier batch
+		return // keep the entry for the earlier rejected batch
 	}
 	if n := len(s.refused); n >= refusedMax || n >= refusedMin && s.bound != nil && s.bound.ManyRefusals() {
 		s.dropOlderRefusals()
@@ -284,8 +286,8 @@ func (s *Producers) Refused(h *batch.Header, now time.Duration) {
 
 func (s *Producers) exhausted() bool { return s.bound != nil && s.bound.Exhausted() }
 
-// dropOlderRefusals keeps the newer half of the recorded rejections. The batches in flight after a
-// rejected batch arrive soon after it, so the newest records matter most.
+// dropOlderRefusals forgets the older half of the remembered rejections. The batches in flight
+// behind a rejected batch arrive soon after it, so the newest entries matter most.
 func (s *Producers) dropOlderRefusals() {
 	keep := uint64(len(s.refused) / 2)
 	s.refused = without(s.refused, func(r refused) bool { return s.refusals-r.number >= keep })
@@ -299,11 +301,11 @@ func (s *Producers) checkFirst(h *batch.Header) error {
 	return nil
 }
 
-// Appended records a data batch in the log whose age is unknown, because it was found during
-// recovery or fetched by a follower that is catching up.
+// Appended updates the producer state with a data batch that is in the log. It is for batches of
+// unknown age: those found during recovery, or fetched by a follower that is catching up.
 func (s *Producers) Appended(h *batch.Header) { s.AppendedAt(h, 0) }
 
-// AppendedAt is like Appended, for a batch that arrived at the monotonic time now.
+// AppendedAt is like Appended, and also takes the monotonic time at which the batch arrived.
 func (s *Producers) AppendedAt(h *batch.Header, now time.Duration) {
 	if !h.HasProducerID() || h.Attributes.Control() {
 		return
@@ -314,9 +316,9 @@ func (s *Producers) AppendedAt(h *batch.Header, now time.Duration) {
 	defer s.put(p)
 	p.reused = p.reused || known
 	if h.BaseSequence >= 0 {
-		// The sequence went backwards: a leader that had lost the producer's state, because its
-		// records were deleted, accepted a retry as new. The producer will resend its later batches
-		// too, so forget them.
+		// The sequence went backwards. This happens when a leader had lost the producer's state,
+		// because the producer's records were deleted, and accepted a retry as a new batch. The
+		// producer will resend its later batches too, so forget them.
 		if p.count > 0 && subtractSequence(p.LastSequence(), h.BaseSequence) < math.MaxInt32/2 {
 			p.count = 0
 		}
@@ -329,7 +331,7 @@ func (s *Producers) AppendedAt(h *batch.Header, now time.Duration) {
 	}
 }
 
-// Heard restarts the idle time of a known producer, as after a retry.
+// Heard resets the idle time of a known producer, for example when it retries a batch.
 func (s *Producers) Heard(id int64, now time.Duration) {
 	if known := s.Get(id); known != nil {
 		p, _ := s.take(id, known.Epoch, now)
@@ -338,7 +340,8 @@ func (s *Producers) Heard(id int64, now time.Duration) {
 }
 
 // take returns a producer for modification, creating it or moving it to the given epoch as needed.
-// lastSeen is zero during replay. The caller must pass the producer to put afterwards.
+// lastSeen is zero during log replay. The caller must store the producer afterwards with
+// Producers.put.
 func (s *Producers) take(id int64, epoch int16, lastSeen time.Duration) (p *Producer, known bool) {
 	bytes := int64(producerBytes)
 	if p = s.byID[id]; p == nil {
@@ -379,10 +382,11 @@ func (s *Producers) put(p *Producer) {
 // CheckMarker validates a transaction marker that a coordinator wants to append
 // (ProducerAppendInfo.checkProducerEpoch).
 //
-// bumps is true if the producer epoch is incremented with each transaction. A marker then has a
-// higher epoch than its transaction's records. A marker with the producer's current epoch is
-// accepted as a retry if no transaction is open. If one is open, the marker is a late marker of the
-// previous transaction and is rejected, unless the epoch is 32767, which cannot be incremented.
+// The bumps argument is true if the producer epoch is incremented with each transaction. A marker
+// then has a higher epoch than its transaction's records. A marker with the producer's current
+// epoch is accepted as a retry if no transaction is open. If a transaction is open, such a marker
+// is a late marker of the previous transaction and is rejected, unless the epoch is 32767, which
+// cannot be incremented.
 func (s *Producers) CheckMarker(h *batch.Header, coordinatorEpoch int32, bumps bool) error {
 	p := s.Get(h.ProducerID)
 	switch {
@@ -397,13 +401,13 @@ func (s *Producers) CheckMarker(h *batch.Header, coordinatorEpoch int32, bumps b
 	return nil
 }
 
-// Marked records a transaction marker that is in the log. If the marker aborts records, Marked
-// returns the entry for the transaction index.
+// Marked updates the producer state with a transaction marker that is in the log. If the marker
+// aborts a transaction that has records, Marked returns the entry for the transaction index.
 func (s *Producers) Marked(h *batch.Header, commit bool, coordinatorEpoch int32) (Aborted, bool) {
 	return s.MarkedAt(h, commit, coordinatorEpoch, 0)
 }
 
-// MarkedAt is like Marked, for a marker that arrived at the monotonic time now.
+// MarkedAt is like Marked, and also takes the monotonic time at which the marker arrived.
 func (s *Producers) MarkedAt(h *batch.Header, commit bool, coordinatorEpoch int32, now time.Duration) (Aborted, bool) {
 	p, _ := s.take(h.ProducerID, h.ProducerEpoch, now)
 	defer s.put(p)
@@ -442,7 +446,7 @@ func (s *Producers) FirstUnstable() int64 {
 }
 
 // Late reports whether any open transaction's producer has written nothing to this partition for
-// longer than after. now is a monotonic time.
+// longer than the given duration. Times are monotonic.
 func (s *Producers) Late(now, after time.Duration) bool {
 	return slices.ContainsFunc(s.open, func(t openTxn) bool {
 		p := s.byID[t.producer]

@@ -7,10 +7,10 @@ import (
 	"cairn/engine/broker/batch"
 )
 
-// ErrOutdated means that a follower cannot continue its log: it may hold records that were deleted
-// or aborted by a tombstone or marker which the leader no longer has. The log has to be copied again
-// from its start.
-var ErrOutdated = errors.New("replica is outdated by compaction and must be copied again")
+// ErrOutdated means that a follower cannot keep appending to its log. The leader has removed a
+// tombstone or abort marker that the follower never received, so the follower may hold deleted or
+// aborted records. Its log must be copied again from the start.
+var ErrOutdated = errors.New("replica missed tombstones or markers that the leader has since removed, and must be copied again")
 
 // Purges says what compaction has purged from a leader's log. To purge is to remove a tombstone or
 // a transaction marker. Removing any other record is harmless to a follower that is behind, because
@@ -18,23 +18,27 @@ var ErrOutdated = errors.New("replica is outdated by compaction and must be copi
 type Purges struct {
 	// Known is false if the leader sent no purge information, as with older releases.
 	Known bool
-	// End is an offset at and above which nothing was purged. It may be higher than necessary.
+	// End is an upper bound: no tombstone or marker was removed at or above this offset. It may be
+	// higher than necessary.
 	End int64
-	// Generation changes with each purge within a leader epoch. It is negative for records that were
-	// read during a purge.
+	// Generation changes each time compaction removes tombstones or markers within a leader epoch.
+	// It is negative for records that were read during such a removal.
 	Generation int64
 }
 
-// Lineage decides whether a follower may append the batches that its leader sent. It may if either
+// Lineage tracks where a follower's log was copied from, to decide whether the follower may append
+// fetched batches without missing a removed tombstone or marker. The follower may append them in
+// either of two cases:
 //
-//   - no record is missing from the batches below Purges.End, or
-//   - the follower's whole log was copied from this leader, in this epoch and this generation. The
-//     records that a purged tombstone or marker applied to were then removed before the copy began.
+//   - No record is missing from the batches below Purges.End.
+//   - The follower's whole log was copied from this leader, in the same leader epoch and
+//     Purges.Generation. Any records that a removed tombstone or marker applied to were then
+//     removed before the copy began.
 //
 // The zero value means that the origin of the log is unknown. A Lineage is not persisted, so a copy
 // in progress may have to start over after a restart.
 type Lineage struct {
-	copying    bool // the log was empty when the copy began, in the epoch and generation below
+	copying    bool // the log was copied from scratch, starting in this epoch and generation
 	epoch      int32
 	generation int64
 }
@@ -47,18 +51,20 @@ type Copy struct {
 	Empty bool
 	// Compacted is true if the topic is compacted.
 	Compacted bool
-	// Batches are complete batches that extend beyond End, sent by the leader of Epoch.
+	// Batches holds complete batches that extend beyond the follower's log end offset. Epoch is the
+	// leader epoch of their sender.
 	Batches []byte
 	Epoch   int32
 	Purges  Purges
 }
 
-// CaughtUp resets the lineage when the follower has caught up. Leaders running older releases do
-// not send their generation, so the lineage is trusted no longer than necessary.
+// CaughtUp forgets the origin of the log once the follower has caught up. The origin is trusted no
+// longer than necessary, because leaders that run older releases do not send Purges.Generation.
 func (l *Lineage) CaughtUp() { *l = Lineage{} }
 
 // Check returns ErrOutdated if the follower must not append the batches. Otherwise it returns the
-// offset below which the follower's log will lack purged records, or 0 if the batches have no gaps.
+// offset below which the follower's log may lack removed tombstones or markers, or 0 if the batches
+// have no gaps.
 func (l *Lineage) Check(c Copy) (purged int64, err error) {
 	source := Lineage{true, c.Epoch, c.Purges.Generation}
 	if c.Empty {

@@ -24,9 +24,9 @@ import (
 //	   coordinator epoch  int32
 //	   first offset of the open transaction  int64, -1 for none
 //
-// Kafka writes one entry for each producer and takes the last one where there are several. cairn
-// writes up to five, the oldest batch first, so that a retry is known after a restart as well;
-// Kafka and its dump tool read them as they are.
+// Kafka writes one entry per producer. cairn writes up to five, oldest batch first, so that retries
+// are still detected after a restart. Kafka and its dump tool can read such a file; Kafka uses the
+// last entry of each producer.
 const (
 	snapshotVersion    = 1
 	snapshotHeaderSize = 10

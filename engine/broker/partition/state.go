@@ -46,8 +46,8 @@ type State struct {
 	logEpoch   int32 // the greatest epoch in the log, -1 for an empty log
 	durability Durability
 
-	// start <= highWatermark <= flushed <= end (highWatermark <= end with Replicated). See
-	// CheckInvariants.
+	// The offsets satisfy start <= highWatermark <= flushed <= end. With Replicated durability,
+	// highWatermark may exceed flushed. See CheckInvariants.
 	start, highWatermark, flushed, end int64
 	// followers is the leader's view of the other replicas. epochStart is the log end offset at the
 	// time this node became leader.
@@ -57,8 +57,8 @@ type State struct {
 	// current epoch. leaderHW is the highest high watermark received from the leader.
 	matched  bool
 	leaderHW int64
-	// promised is the high watermark at the time the durability changed from Replicated to Flushed.
-	// flushed may be below it until the pending flushes complete.
+	// promised is the high watermark at the time when the durability changed from Replicated to
+	// Flushed. The flushed offset may stay below it until the pending flushes complete.
 	promised int64
 }
 
@@ -71,9 +71,9 @@ func (s *State) Open(start, end int64, logEpoch int32, highWatermark int64) {
 	s.highWatermark, s.flushed, s.promised, s.leaderHW, s.matched = hw, hw, 0, hw, false
 }
 
-// Lead makes this node the leader in epoch, with the replicas in m. If the node already leads in
-// that epoch, Lead only updates the membership. It returns ErrStaleEpoch if the log contains the
-// epoch from an earlier leadership.
+// Lead makes this node the leader in the given epoch, with the replicas and ISR in m. If the node
+// already leads in that epoch, Lead only updates the replicas and ISR. It returns ErrStaleEpoch if
+// the log contains the epoch from an earlier leadership.
 func (s *State) Lead(epoch int32, m Membership, now time.Duration) error {
 	switch {
 	case s.leader && epoch == s.epoch:
@@ -135,7 +135,8 @@ func (s *State) Stamp(b []byte, h *batch.Header, at int64) {
 	h.BaseOffset, h.LeaderEpoch = at, s.epoch
 }
 
-// Appended records that the leader has appended batches in the current epoch, up to offset end.
+// Appended is called after the leader has appended batches in the current epoch, with the new log
+// end offset.
 func (s *State) Appended(end int64, now time.Duration) {
 	s.followers.grows(s.end, now)
 	s.end = end
@@ -143,10 +144,10 @@ func (s *State) Appended(end int64, now time.Duration) {
 	s.advance()
 }
 
-// Vouch records a follower's durable offset: the follower has flushed this leader's log below
-// offset (with Replicated, it has written it to its page cache). Only these reports count towards
-// the high watermark; a follower's fetch offset does not. Vouch reports whether the high watermark
-// advanced.
+// Vouch stores a follower's durable offset: the follower has flushed this leader's log below that
+// offset, or with Replicated durability has written it to its page cache. Only these reports count
+// towards the high watermark; a follower's fetch offset does not. Vouch returns true if the high
+// watermark advanced.
 func (s *State) Vouch(m Member, epoch int32, offset int64, now time.Duration) (bool, error) {
 	if err := s.CheckEpoch(epoch); err != nil {
 		return false, err
@@ -164,12 +165,12 @@ func (s *State) ProposeInSync(now, lagMax time.Duration) (isr []Member, ok bool)
 
 // Waits reports whether this leader is waiting for an in-sync follower to report the whole log as
 // durable in this epoch. If so, the caller must keep calling ProposeInSync, because the follower
-// becomes late merely as time passes. Waits is false while an ISR change is in flight, since the
-// result of that change triggers the next check.
+// can exceed the lag limit without any further event. Waits is false while an ISR change is in
+// flight, since the result of that change triggers the next check.
 func (s *State) Waits() bool { return s.leader && s.followers.waits(s.end) }
 
-// InSyncRefused records that the controller has rejected the last ISR proposal. It must not be
-// called if the outcome is unknown; the catalog will show the result.
+// InSyncRefused is called when the controller has rejected the last ISR proposal. It must not be
+// called if the outcome is unknown; the cluster metadata will then show the result.
 func (s *State) InSyncRefused() {
 	s.followers.settle()
 	s.advance()
@@ -184,17 +185,20 @@ func (s *State) Lag() int64 {
 	return s.followers.lag(s.start, s.end)
 }
 
-// PartitionEpoch returns the partition epoch of the latest membership that this leader received.
+// PartitionEpoch returns the partition epoch of the latest replica and ISR lists that this leader
+// received.
 func (s *State) PartitionEpoch() int32 { return s.followers.epoch }
 
-// InSync returns the size of the ISR according to the catalog. It is valid only on a leader.
+// InSync returns the size of the ISR according to the cluster metadata. It is valid only on a
+// leader.
 func (s *State) InSync() int { return s.followers.inSync }
 
-// InSyncMin returns Membership.InSyncMin. It is valid only on a leader.
+// InSyncMin returns min.insync.replicas, capped at the replication factor. It is valid only on a
+// leader.
 func (s *State) InSyncMin() int { return s.followers.min }
 
-// Fetched records a fetch response, which confirms that the follower's log is a prefix of the
-// leader's log. It reports whether the high watermark advanced.
+// Fetched is called when a follower has applied a fetch response, which confirms that its log is a
+// prefix of the leader's log. It reports whether the high watermark advanced.
 func (s *State) Fetched(leaderHighWatermark int64) bool {
 	if s.leader {
 		return false
@@ -203,17 +207,17 @@ func (s *State) Fetched(leaderHighWatermark int64) bool {
 	return s.advance()
 }
 
-// Copied records that a follower has appended batches up to offset end, the last of them in
-// logEpoch.
+// Copied is called after a follower has appended batches, with the new log end offset and the
+// leader epoch of the last batch.
 func (s *State) Copied(end int64, logEpoch int32) {
 	s.end, s.logEpoch = end, max(s.logEpoch, logEpoch)
 	s.advance()
 }
 
-// Truncated records that a follower has truncated its log, which now ends at end in logEpoch.
-// Acknowledged records are truncated only after an unclean election. If end is below the log start
-// offset, the start moves back to end (UnifiedLog.truncateTo), because the leader has the records
-// that follow.
+// Truncated is called after a follower has truncated its log, with the new log end offset and the
+// log's latest epoch. Acknowledged records are truncated only after an unclean election. If the log
+// now ends below its start offset, the start offset is lowered to match (UnifiedLog.truncateTo),
+// because the leader has the records that follow.
 func (s *State) Truncated(end int64, logEpoch int32) {
 	s.end, s.logEpoch = min(s.end, end), logEpoch
 	s.start = min(s.start, s.end)
@@ -221,19 +225,19 @@ func (s *State) Truncated(end int64, logEpoch int32) {
 	s.leaderHW, s.matched = s.highWatermark, false
 }
 
-// StartedAnew records that a follower's log was emptied, and now durably starts at offset, the
-// leader's log start offset.
+// StartedAnew is called after a follower's log was emptied. The log now durably starts at the given
+// offset, which is the leader's log start offset.
 func (s *State) StartedAnew(offset int64) {
 	s.start, s.end, s.flushed, s.highWatermark, s.logEpoch = offset, offset, offset, offset, -1
 	s.leaderHW, s.matched = offset, false
 }
 
-// Vouches returns the durable offset that this follower reports to the current leader; see Own. ok
-// is false until the follower's log is known to match the leader's.
+// Vouches returns the durable offset that this follower reports to the current leader. ok is false
+// until the follower's log is known to match the leader's.
 func (s *State) Vouches() (offset int64, ok bool) { return s.Own(), s.matched && !s.leader }
 
-// Own returns the offset below which the local log counts as durable: the flushed offset, or with
-// Replicated the log end offset. Appends with acks=1 wait for it.
+// Own returns the offset below which the local log counts as durable: the flushed offset or, with
+// Replicated durability, the log end offset. Appends with acks=1 wait for this offset.
 func (s *State) Own() int64 {
 	if s.durability == Replicated {
 		return s.end
@@ -241,8 +245,8 @@ func (s *State) Own() int64 {
 	return s.flushed
 }
 
-// FlushedTo records that everything below offset is flushed. It reports whether the high watermark
-// advanced.
+// FlushedTo is called when everything below offset has been flushed. It reports whether the high
+// watermark advanced.
 func (s *State) FlushedTo(offset int64) bool {
 	s.flushed = max(s.flushed, min(offset, s.end))
 	return s.advance()
@@ -267,8 +271,8 @@ func (s *State) advance() bool {
 	return true
 }
 
-// StartMoved records that retention or DeleteRecords has removed the records below start. It moves
-// neither the log end offset nor the high watermark: a start beyond them is a bug, which
+// StartMoved is called when retention or DeleteRecords has raised the log start offset. It moves
+// neither the log end offset nor the high watermark: a start offset beyond them is a bug, which
 // CheckInvariants detects.
 func (s *State) StartMoved(start int64) {
 	s.start = max(s.start, start)
@@ -297,7 +301,7 @@ func (s *State) Start() int64 { return s.start }
 // End is the offset that the next record gets (the LEO).
 func (s *State) End() int64 { return s.end }
 
-// Flushed is the offset before which everything is on stable storage here.
+// Flushed returns the offset below which the local log is on stable storage.
 func (s *State) Flushed() int64 { return s.flushed }
 
 // HighWatermark is the offset before which everything is acknowledged.
@@ -324,9 +328,10 @@ type EpochEnd struct {
 var ErrNoCommonEpoch = errors.New("the leader cannot determine where the logs diverge")
 
 // TruncationPoint returns the offset to which a follower truncates its log, given the leader's
-// diverging epoch (KIP-279; AbstractFetcherThread.getOffsetTruncationState). end is the follower's
-// log end offset. endOf looks up the highest epoch at or below its argument in the follower's log,
-// with that epoch's end offset. The next fetch shows whether more must be truncated.
+// diverging epoch and the follower's log end offset (KIP-279;
+// AbstractFetcherThread.getOffsetTruncationState). The endOf callback searches the follower's log
+// for the highest epoch at or below its argument, and returns that epoch and its end offset. The
+// next fetch shows whether more must be truncated.
 //
 // If the leader knows no epoch, Kafka truncates to the follower's high watermark, which can lose
 // acknowledged records (KIP-101). A cairn leader always knows its own epoch, so that case is an

@@ -8,10 +8,10 @@ import (
 )
 
 // A partition accepts the first records of a transaction only if the transaction coordinator knows
-// that the partition is part of it (KIP-890). Otherwise no marker would ever be written for the
-// records, and read_committed consumers would be blocked forever.
+// that the partition is part of the transaction (KIP-890). Otherwise no marker would ever be
+// written for the records, and read_committed consumers would be blocked forever.
 //
-// The leader asks the coordinator between Verify and CheckVerified. In that interval the
+// The leader calls Verify, then asks the coordinator, then calls CheckVerified. Meanwhile the
 // transaction may end, and the next may begin without this partition. So Verify returns a token,
 // which the append must present and which a marker invalidates.
 
@@ -75,7 +75,8 @@ func (s *Producers) inTransaction(h *batch.Header) bool {
 	return p != nil && p.TxnFirstOffset != noOffset && p.Epoch == h.ProducerEpoch
 }
 
-// CheckVerified checks that a transactional batch was verified. number is the token from Verify.
+// CheckVerified checks that a transactional batch was verified with its coordinator, given the
+// token that Verify returned.
 func (s *Producers) CheckVerified(h *batch.Header, number uint64) error {
 	if s.inTransaction(h) {
 		return nil

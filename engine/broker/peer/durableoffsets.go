@@ -17,7 +17,8 @@ const (
 	vouchersMax  = 8192
 )
 
-// Vouch implements fetcher.Leaders. Delivery is not guaranteed; the fetcher repeats its reports.
+// Vouch sends durable offset reports to a leader, and implements fetcher.Leaders. Delivery is not
+// guaranteed; the fetcher repeats its reports.
 func (p *Peers) Vouch(to int32, vouchers []fetcher.Voucher) {
 	for len(vouchers) > 0 {
 		n := min(len(vouchers), vouchersMax)
@@ -55,7 +56,7 @@ func eachVoucher(from int32, b []byte, f func(fetcher.Voucher)) error {
 func (p *Peers) Message(from uint64, b []byte) {
 	h := p.serving.Load()
 	if h == nil {
-		return // the sender repeats its reports
+		return // not serving yet; the message can be dropped, because the sender repeats its reports
 	}
 	if err := eachVoucher(int32(from), b, h.Vouch); err != nil {
 		p.log.Error("cannot decode a message from another broker", "broker", from, "error", err)

@@ -32,7 +32,7 @@ type Link interface {
 
 // Handlers process what other brokers send.
 type Handlers struct {
-	// Questions maps request names to their handlers. Answer creates a handler from a function.
+	// Questions maps request names to their handlers. Use the function Answer to create a handler.
 	Questions map[string]Question
 	// Vouch receives a follower's durable offset. It must not block.
 	Vouch func(fetcher.Voucher)
@@ -41,7 +41,7 @@ type Handlers struct {
 }
 
 // Question handles one kind of request. The request body and the response are JSON. The handler
-// calls done once, from any goroutine.
+// calls the done callback once, from any goroutine.
 type Question func(from int32, body []byte, done func([]byte))
 
 // Peers sends requests to the other brokers, and serves their requests.
@@ -74,8 +74,9 @@ func (p *Peers) Pipe(from uint64, c net.Conn) {
 	}
 }
 
-// A request is a JSON object with the request's name in What, next to the request's own fields. A
-// response is a JSON object too, with a Kafka error, if any, in Code and Message.
+// A request is a JSON object that holds the request's own fields, plus its name in the field
+// "What". A response is a JSON object too; the fields "Code" and "Message" hold the Kafka error, if
+// any.
 type (
 	requestHeader struct{ What string }
 	responseError struct {
@@ -161,7 +162,8 @@ func Ask[Q, R any](p *Peers, to int32, what string, q Q, done func(R, error)) {
 		var r R
 		b, err := join(requestHeader{what}, q)
 		if err == nil {
-			// for example, the broker is down and has no successor yet
+			// This fails if, for example, the broker is down and no other broker has taken over its
+			// role yet.
 			if b, err = p.link.Ask(uint64(to), b); err != nil {
 				err = &controller.Error{Kind: kerr.RequestTimedOut, Message: err.Error()}
 			}

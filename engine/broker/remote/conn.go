@@ -18,7 +18,7 @@ type fetchConn struct {
 	conn     net.Conn
 	stop     func() bool
 	session  session
-	sent     chan call    // requests that await a response, in order; closed by close
+	sent     chan call    // requests that await a response, in order; fetchConn.close closes the channel
 	inFlight atomic.Int32 // number of requests without a response
 	failed   atomic.Bool
 	over     chan struct{} // closed when the reader has ended
@@ -53,8 +53,8 @@ func (l *fetchConn) send(c call) {
 	}
 }
 
-// read completes the requests in order, until close. After an error, all remaining requests fail
-// with that error.
+// read reads the responses and completes the requests in order, until the connection is closed.
+// After an error, all remaining requests fail with that error.
 func (l *fetchConn) read() {
 	defer close(l.over)
 	var failed error

@@ -98,9 +98,9 @@ func (b *Brokers) put(at to, q call) error {
 	}
 }
 
-// to identifies one of the two connections to a broker. Replicas outside the ISR use a separate
-// connection, because their responses are large and may come from the leader's disk, and must not
-// delay the fetches that acks=all producers wait for.
+// to is the destination of a fetch request: one of the two connections to a broker. Replicas
+// outside the ISR use a separate connection, because their responses are large and may come from
+// the leader's disk, and must not delay the fetches that acks=all producers wait for.
 type to struct {
 	broker int32
 	behind bool
@@ -110,7 +110,7 @@ type to struct {
 type caller struct {
 	b *Brokers
 	to
-	calls chan call // at most two
+	calls chan call // queued requests; at most two
 }
 
 // run sends the queued requests. It exits after Config.Idle without a request.
@@ -145,7 +145,7 @@ func (c *caller) run() {
 			}
 			idle.Reset(c.b.cfg.Idle)
 		case <-c.b.ctx.Done():
-			for len(c.calls) > 0 { // put accepts no more calls
+			for len(c.calls) > 0 { // no more requests can be queued after Close
 				(<-c.calls).done(nil, ErrClosed)
 			}
 			return

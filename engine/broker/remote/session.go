@@ -19,7 +19,8 @@ import (
 // and the last fetched epoch (since version 12).
 const fetchVersion = 13
 
-// table holds the fetch position of each partition in a session: the sum of the requests so far.
+// table holds the fetch position of each partition in a session, accumulated from the incremental
+// requests so far.
 type table map[fetcher.Key]fetcher.Part
 
 func (t table) apply(q fetcher.Question) {
@@ -50,8 +51,8 @@ type session struct {
 
 func newSession() session { return session{requested: table{}, acknowledged: table{}} }
 
-// next returns the session id and epoch for a request. Requests are full requests until a response
-// has supplied the session id. reset forces a new session.
+// next returns the session id and epoch for a request. Every request is a full request until a
+// response has supplied the session id. If reset is true, a new session is started.
 func (s *session) next(reset bool) (id, epoch int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,7 +69,7 @@ func (s *session) next(reset bool) (id, epoch int32) {
 	return s.id, epoch
 }
 
-// onResponse records the session id from a response. It returns false if the broker did not keep a
+// onResponse stores the session id from a response. It returns false if the broker did not keep a
 // session.
 func (s *session) onResponse(id int32) bool {
 	s.mu.Lock()

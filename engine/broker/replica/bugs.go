@@ -10,14 +10,16 @@ const (
 	VouchByPosition Bug = iota
 	// LeadOldEpochs lets a node lead in an epoch that its log already contains.
 	LeadOldEpochs
-	// NoteMarkersLate applies a transaction marker to the producer state only after the next write.
+	// NoteMarkersLate delays applying a transaction marker to the producer state until the next
+	// write.
 	NoteMarkersLate
-	// RecallCommits mistakes a transactional offset commit for a retry of the producer's previous
-	// commit.
+	// RecallCommits makes the leader mistake a transactional offset commit for a retry of the
+	// producer's previous commit.
 	RecallCommits
 	// RefuseMarkers rejects a retried transaction marker (KAFKA-19999).
 	RefuseMarkers
-	// IgnorePurges makes followers keep replicating even if they missed tombstones or markers.
+	// IgnorePurges makes followers keep replicating even if compaction on the leader removed
+	// tombstones or markers that they never received.
 	IgnorePurges
 )
 

@@ -34,18 +34,19 @@ type Answer struct {
 	HighWatermark, LogStart int64
 	// Diverging is set if the logs diverge. The follower then truncates its log and fetches again.
 	Diverging *partition.EpochEnd
-	// Beyond is set if the fetch offset is outside the leader's log. The follower then empties its
-	// log and restarts at LogStart.
+	// Beyond is true if the fetch offset is outside the leader's log. The follower then empties its
+	// log and restarts at the leader's log start offset.
 	Beyond bool
 	// Span holds the next bytes of the log, at most up to the log end. It may end inside a batch.
 	// The caller must release it.
 	Span seglog.Span
-	// Purges describes the tombstones and markers that compaction may have removed from the span.
+	// Purges describes the tombstones and transaction markers that compaction may have removed from
+	// the returned range.
 	Purges partition.Purges
 }
 
-// Answer serves a follower's fetch on the leader, returning at most bytesMax bytes. With
-// atLeastOne, the first batch is returned even if it is larger (KIP-74). The error is
+// Answer serves a follower's fetch on the leader, returning at most bytesMax bytes. If atLeastOne
+// is true, the first batch is returned even if it is larger (KIP-74). The error is
 // partition.ErrNotLeader, ErrFenced, ErrUnknownEpoch or ErrNoCommonEpoch, a seglog error, or v.Err.
 func (v *View) Answer(p Position, bytesMax int, atLeastOne bool) (a Answer, err error) {
 	if v.Err != nil {
@@ -79,24 +80,25 @@ func (v *View) Answer(p Position, bytesMax int, atLeastOne bool) (a Answer, err 
 }
 
 // CopyRequest asks a follower to apply its leader's fetch response. The replica owns the request
-// from Copy until Done.
+// from the call of Replica.Copy until it calls the Done callback.
 type CopyRequest struct {
 	// Asked is the position from which the follower fetched. If the log has changed since, the
 	// response is ignored.
 	Asked Position
 	Answer
-	// Batches are the fetched bytes. A partial batch at the end is ignored. The caller must not
-	// modify the bytes until Done.
+	// Batches holds the fetched bytes. A partial batch at the end is ignored. The caller must not
+	// modify the bytes until Done is called.
 	Batches []byte
-	// Behind is true if the replica is not in the ISR, so that no producer waits for its flush.
+	// Behind is true if the replica is not in the ISR. No producer then waits for its flushes.
 	Behind bool
-	// Done is called exactly once, on the shard's goroutine, and must not block. Err is nil if the
-	// response was applied or was stale. It is partition.ErrFenced if this node no longer follows
-	// in that epoch. After batch.ErrCorrupt and other errors the log is unchanged.
+	// Done is called exactly once, on the goroutine that owns the replica, and must not block. Err
+	// is nil if the response was applied or was stale. Err is partition.ErrFenced if this node is
+	// no longer a follower in the leader epoch of the fetch. After batch.ErrCorrupt and other
+	// errors the log is unchanged.
 	Done func(*CopyRequest)
 	Err  error
-	// Stale is set if the response was ignored because Asked is out of date. The leader must send
-	// its information again.
+	// Stale is true if the response was ignored because the log had changed since the fetch was
+	// sent. The leader must then send the response's information again.
 	Stale bool
 }
 
@@ -109,7 +111,7 @@ func (s *shard) onCopy(r *Replica, c *CopyRequest) {
 	s.reportDurable(r)
 	s.check(r)
 	if r.own.changed {
-		r.publish() // before Done, so that the next fetch uses the new position
+		r.publish() // publish before calling Done, so that the next fetch uses the new position
 	}
 	c.Done(c)
 }
@@ -217,7 +219,8 @@ func (s *shard) copyPortion(r *Replica, b []byte, inSync bool) error {
 		return errors.Join(err, s.reload(r))
 	}
 	end, epoch := int64(0), int32(0)
-	for scan := batch.Scan(b); scan.Next(); { // in log order: one transaction may end and the next begin
+	// apply batches and markers in log order: a transaction may end and the next begin within b
+	for scan := batch.Scan(b); scan.Next(); {
 		h := scan.Header()
 		if h.Attributes.Control() {
 			s.noteMarker(r, h, scan.Bytes())
@@ -244,8 +247,9 @@ func (s *shard) truncate(r *Replica, leader partition.EpochEnd) error {
 		return err
 	}
 	if o.behind && to > o.state.Start() && to < o.log.Cleaned() && s.deps.Outdated != nil {
-		// After an unclean election: compaction has removed records below the truncation point in
-		// favour of newer records that would now be truncated.
+		// This happens after an unclean election. Compaction has removed records below the
+		// truncation point, and the truncation would remove the newer records that superseded them.
+		// So the log must be copied again from the leader.
 		return s.outdated(r, fmt.Errorf("%w: the log is compacted beyond offset %d, where it diverges from the leader's log", partition.ErrOutdated, to))
 	}
 	if to < o.state.HighWatermark() {
@@ -277,9 +281,9 @@ func (s *shard) resetLog(r *Replica, offset int64) error {
 	return s.reload(r)
 }
 
-// startInside replaces the whole log with batches. It handles the case in which the leader's log
-// starts at this log's end offset, in the middle of the first batch. Any records in this log are
-// then below the leader's log start offset.
+// startInside replaces the whole log with the fetched batches. It is used when the leader's log
+// start offset equals this log's end offset and lies inside the first fetched batch. Any records in
+// this log are then below the leader's log start offset.
 //
 // Kafka handles this case in Partition.appendRecordsToFollowerOrFutureReplica, on
 // UnexpectedAppendOffsetException, but moves the log start offset after appending the batch.
@@ -351,9 +355,10 @@ func (s *shard) onStartFollowed(r *Replica, err error) {
 		s.fail(r, err)
 	case err != nil:
 		o.startDue = true
-		s.activate(r) // onTick retries
+		s.activate(r) // the next tick retries the checkpoint
 	case o.following == 0 && !o.startDue:
-		o.changed, o.reportedEpoch = true, noEpoch // reports were suspended in the meantime, so report again
+		// durable offset reports were suspended during the checkpoint, so report again
+		o.changed, o.reportedEpoch = true, noEpoch
 		s.reportDurable(r)
 	}
 }
@@ -374,8 +379,8 @@ func (s *shard) durableOffset(o *owned) (offset int64, ok bool) {
 	return offset, ok
 }
 
-// reportDurable notifies Deps.Vouched if the follower's durable offset or leader epoch has changed
-// since the last report.
+// reportDurable calls the Deps.Vouched callback if the follower's durable offset or leader epoch
+// has changed since the last call.
 func (s *shard) reportDurable(r *Replica) {
 	o := &r.own
 	offset, ok := s.durableOffset(o)
@@ -384,14 +389,14 @@ func (s *shard) reportDurable(r *Replica) {
 		return
 	}
 	o.reportedOffset, o.reportedEpoch, o.changed = offset, epoch, true
-	r.publish() // first, because the callback's receiver reads the view
+	r.publish() // publish first, because the fetcher reads the view when it is notified
 	if s.deps.Vouched != nil {
 		s.deps.Vouched(r)
 	}
 }
 
-// onDurableOffset processes a follower's report of its durable offset. A report that is lower than
-// an earlier one, or is for another leader epoch, has no effect.
+// onDurableOffset processes a follower's report of its durable offset. A report has no effect if
+// its offset is lower than in an earlier report, or if it is for another leader epoch.
 func (s *shard) onDurableOffset(r *Replica, m partition.Member, epoch int32, offset int64) {
 	if r.own.err != nil {
 		return
@@ -400,7 +405,8 @@ func (s *shard) onDurableOffset(r *Replica, m partition.Member, epoch int32, off
 		s.acknowledged(r)
 	}
 	r.counts.lag.Store(r.own.state.Lag())
-	s.watchInSync(r) // tick only if a follower lags; a repeated report must not wake an idle partition
+	// check periodically only if a follower lags; a repeated report must not wake an idle partition
+	s.watchInSync(r)
 	s.propose(r)
 	s.check(r)
 }
@@ -422,7 +428,7 @@ func (s *shard) propose(r *Replica) {
 }
 
 // onProposed handles the controller's response to an ISR change. Only a rejection needs handling
-// here: an accepted change arrives through the catalog.
+// here: an accepted change arrives through the cluster metadata.
 func (s *shard) onProposed(r *Replica, epoch int32, written bool) {
 	if leader, now := r.own.state.Leader(); leader && now == epoch && !written {
 		r.own.state.InSyncRefused()
@@ -437,10 +443,10 @@ func (s *shard) waits(r *Replica) bool {
 	return s.deps.Propose != nil && r.own.err == nil && r.own.state.Waits()
 }
 
-// watchInSync keeps a partition ticking while its leader waits for an in-sync follower, even
-// without writes. As in Kafka, a silent follower is then removed from the ISR in time, and blocks
-// neither the high watermark nor the requests that wait for it. The partition goes idle once all
-// followers have reported, or an ISR change is in flight.
+// watchInSync keeps the periodic ISR check running while the leader waits for an in-sync follower,
+// even if the partition has no writes. As in Kafka, a silent follower is then removed from the ISR
+// in time, so it cannot block the high watermark and the requests that wait for it. The checks stop
+// once all followers have reported their durable offsets, or an ISR change is in flight.
 func (s *shard) watchInSync(r *Replica) {
 	if s.waits(r) {
 		s.activate(r)

@@ -1,17 +1,17 @@
-// Package replica owns the partitions of a node. A shard is a mailbox with a Step function that
-// owns the state (partition.State) and the log (seglog.Log) of many partitions. There is one shard
-// per CPU rather than one per partition, so that an idle partition needs no goroutine and no timer.
-// After each change the shard publishes an immutable View, which fetches read without involving the
-// shard.
+// Package replica owns the partitions of a node. They are spread over shards. A shard is an event
+// loop (see package mailbox) that owns the state (partition.State) and the log (seglog.Log) of many
+// partitions. There is one shard per CPU rather than one per partition, so that an idle partition
+// needs no goroutine and no timer. After each change the shard publishes an immutable View, which
+// fetch requests read without involving the shard.
 //
 // An append takes these steps:
 //
-//  1. The shard validates and stamps the batch, and writes it together with other queued batches.
-//  2. It parks the request and asks the syncer for a flush.
+//  1. The shard validates the batch, assigns its offsets, and writes it with other queued batches.
+//  2. It holds the request and asks the syncer for a flush.
 //  3. It completes the request when the flush has finished and, with acks=all, when every in-sync
 //     replica has reported the batch as durable.
 //
-// A fetch that finds no records is parked as a Waiter until the View changes.
+// A fetch that finds no records registers a Waiter, which is woken when the View changes.
 //
 // A follower replicates in these steps (copy.go):
 //
@@ -33,5 +33,5 @@
 // no more ticks.
 //
 // The package starts no goroutines itself; package mailbox does. It must not depend on topic
-// settings or the catalog: package topics tells it what to open and when to lead.
+// settings or the cluster metadata: package topics tells it what to open and when to lead.
 package replica

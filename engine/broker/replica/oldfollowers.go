@@ -7,16 +7,18 @@ import (
 	"cairn/engine/broker/partition"
 )
 
-// oldFollowers is the leader's state for followers running older releases, which do not check for
-// purges themselves. See partition.Lineage.
+// oldFollowers is the leader's state for followers that run older releases. Those followers do not
+// check whether compaction has removed tombstones or markers that they never received, so the
+// leader checks for them. See partition.Lineage.
 type oldFollowers struct {
 	mu       sync.Mutex // protects lineages; no other lock is taken while it is held
 	lineages map[int32]partition.Lineage
 }
 
-// CheckOldFollower runs the purge check on behalf of a follower running an older release. It
-// returns partition.ErrOutdated if the follower must not append a.Span. Such a follower keeps its
-// log and stays out of the ISR until it is upgraded.
+// CheckOldFollower checks whether a follower that runs an older release has missed tombstones or
+// markers that compaction has since removed. If so, it returns partition.ErrOutdated, and the
+// follower must not append a.Span. Such a follower keeps its log and stays out of the ISR until it
+// is upgraded.
 func (v *View) CheckOldFollower(broker int32, at Position, a *Answer) error {
 	if !a.Purges.Known {
 		return nil

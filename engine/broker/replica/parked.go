@@ -8,7 +8,8 @@ import (
 // parked holds written appends that wait to be acknowledged, in ascending order of end offset.
 type parked []*AppendRequest
 
-// put inserts an append in order. A retry may have a lower end offset than appends already parked.
+// put inserts an append in order of end offset. A duplicate batch has its original's offsets, so it
+// may belong before appends that are already waiting.
 func (p *parked) put(a *AppendRequest) {
 	i := len(*p)
 	for i > 0 && (*p)[i-1].end > a.end {
@@ -17,8 +18,8 @@ func (p *parked) put(a *AppendRequest) {
 	*p = slices.Insert(*p, i, a)
 }
 
-// markDurable sets Kept, the time at which an append became durable on this node, for the appends
-// that end at or before offset.
+// markDurable stores the current time in AppendRequest.Kept for the appends that have just become
+// durable on this node: those that end at or before offset.
 func (p parked) markDurable(offset int64, now time.Duration) {
 	for _, a := range slices.Backward(p) {
 		switch {
@@ -51,7 +52,7 @@ func (p *parked) complete(offset, logStart int64, now time.Duration) {
 	}
 }
 
-// refuse fails all parked appends with err.
+// refuse fails all waiting appends with err.
 func (p *parked) refuse(err error) {
 	for _, a := range *p {
 		a.finish(err)

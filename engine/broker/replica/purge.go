@@ -9,14 +9,17 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// purges tracks what compaction has purged from a replica's log; see partition.Purges. The shard
-// writes it, and fetches read it. It is not persisted: when a compacted log is opened, it is
-// assumed to be purged up to its end offset.
+// purges tracks up to which offset compaction has purged (removed) tombstones and markers from a
+// replica's log; see partition.Purges. The goroutine that owns the replica writes it, and fetches
+// read it. It is not persisted: when a compacted log is opened, it is assumed to be purged up to
+// its end offset.
 type purges struct {
 	end atomic.Int64
-	// sequence is incremented before and after each purge, so it is odd during a purge.
+	// sequence is incremented before and after each segment swap that removes tombstones or
+	// markers, so it is odd during such a swap.
 	sequence atomic.Int64
-	// copied is set when a follower fetches from an offset that a purge could affect.
+	// copied is set when a follower fetches from an offset at which removing tombstones or markers
+	// could force it to start over.
 	copied atomic.Bool
 	old    oldFollowers
 }
@@ -29,8 +32,8 @@ func (p *purges) open(log *seglog.Log, cfg *Config) {
 
 func (p *purges) raise(end int64) { p.end.Store(max(p.end.Load(), end)) }
 
-// replace swaps in a compacted segment. A nonzero end means that tombstones or markers below end
-// were removed from it.
+// replace swaps in a compacted segment. If the end offset is not zero, tombstones or markers below
+// that offset were removed from the segment.
 func (p *purges) replace(log *seglog.Log, w *seglog.Rewrite, end int64) error {
 	if end > 0 {
 		p.raise(end)
@@ -40,18 +43,18 @@ func (p *purges) replace(log *seglog.Log, w *seglog.Rewrite, end int64) error {
 	return log.Replace(w)
 }
 
-// ReplacePurged is like Replace, for a segment from which tombstones or markers below offset end
-// were removed. end is 0 if none were removed.
+// ReplacePurged is like Replace, for a segment from which compaction removed tombstones or markers.
+// The end argument is the offset after the last one removed, or 0 if none were.
 func (r *Replica) ReplacePurged(w *seglog.Rewrite, end int64, done func(error)) {
 	r.shard.inbox.Post(message{kind: msgReplace, replica: r, rewrite: w, offset: end, closed: done})
 }
 
 // BeingCopied reports whether a follower has fetched from the compacted part of the log since the
-// last call. A purge would force that follower to start over.
+// last call. Removing tombstones or markers now would force that follower to start over.
 func (r *Replica) BeingCopied() bool { return r.purges.copied.Swap(false) }
 
-// readForFollower reads up to the log end offset, and returns the purge information for the records
-// read.
+// readForFollower reads up to the log end offset. It also returns which tombstones and markers
+// compaction may have removed from the records read.
 func (v *View) readForFollower(offset int64, bytesMax int, atLeastOne bool) (seglog.Span, partition.Purges, error) {
 	if v.purges == nil {
 		span, err := v.Log.ReadVerified(seglog.Replica, offset, bytesMax, v.End, atLeastOne)
@@ -67,7 +70,9 @@ func (v *View) readForFollower(offset int64, bytesMax int, atLeastOne bool) (seg
 		v.purges.copied.Store(true)
 	}
 	if span.Length == 0 || !v.Config.Compact && p == (partition.Purges{Known: true}) {
-		p = partition.Purges{} // omit the purge information
+		// no records, or the log is not compacted: the follower needs no information about removed
+		// tombstones
+		p = partition.Purges{}
 	}
 	return span, p, err
 }
@@ -76,14 +81,15 @@ func (v *View) readForFollower(offset int64, bytesMax int, atLeastOne bool) (seg
 // batch's base offset, which the CRC does not cover, is corrupt.
 //
 // Only records below the high watermark are compacted. After a restart the leader's high watermark
-// may be too low, but Purges.End is not. Older releases do not send Purges.End.
+// may be too low, so a gap below Purges.End is accepted too. Older releases do not send Purges.End,
+// so any gap from them is accepted in a compacted topic.
 func (c *CopyRequest) mayFollowGap(h *batch.Header, compacted bool) bool {
 	return h.BaseOffset <= max(c.HighWatermark, c.Purges.End) || compacted && !c.Purges.Known
 }
 
-// checkLineage rejects batches if appending them could leave the log with records whose tombstone
-// or marker it will never receive. The batches must already be verified. replaces is true if they
-// replace the whole log.
+// checkLineage rejects fetched batches if appending them could leave the log with records whose
+// tombstone or marker it will never receive. The batches must already be verified. The replaces
+// argument is true if the batches replace the whole log.
 func (s *shard) checkLineage(r *Replica, c *CopyRequest, batches []byte, replaces bool) error {
 	o := &r.own
 	if s.cfg.bugs[IgnorePurges] {

@@ -9,15 +9,16 @@ import (
 // that. Fetches do not verify the checksums of recent records (seglog.Recent).
 const ageInterval = 200 * time.Millisecond
 
-// aging tracks the replicas of a shard that have recent records. It needs no timer while there are
-// none.
+// aging tracks the replicas that have recently appended records, which fetches serve without
+// verification, and ends that status after a while. It needs no timer while there are no such
+// replicas.
 type aging struct {
 	replicas []*Replica
 	due      time.Duration
 }
 
-// watch starts tracking a replica if it has recent records. It is called after each step that
-// touched the replica.
+// watch starts tracking a replica if it has recently appended records. It is called after each
+// batch of messages that involved the replica.
 func (a *aging) watch(r *Replica, now time.Duration) {
 	o := &r.own
 	if o.aging || o.log.Recent.From() == o.state.End() {
@@ -29,8 +30,8 @@ func (a *aging) watch(r *Replica, now time.Duration) {
 	o.aging, a.replicas = true, append(a.replicas, r)
 }
 
-// step ages the tracked logs if that is due. It returns the earlier of wake and its own next
-// deadline; 0 means never.
+// step calls seglog.Recent.Age on the tracked logs if ageInterval has elapsed. It returns the next
+// wake-up time: the earlier of the wake argument and its own deadline. 0 means never.
 func (a *aging) step(now, wake time.Duration) time.Duration {
 	if now >= a.due {
 		a.due = now + ageInterval

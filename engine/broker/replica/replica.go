@@ -19,16 +19,18 @@ var (
 	// ErrTimeout means that an append is in the log but was not acknowledged within the request's
 	// timeout.
 	ErrTimeout = errors.New("timed out waiting for the append to be acknowledged")
-	// ErrBusy means that the shard's queue is full. The caller should retry later.
+	// ErrBusy means that the queue of requests for the partition is full. The caller should retry
+	// later.
 	ErrBusy = errors.New("the partition's request queue is full")
 	// ErrTooLarge means that a batch exceeds max.message.bytes.
 	ErrTooLarge = errors.New("batch exceeds max.message.bytes")
 )
 
-// Any, as an expected leader epoch, matches every epoch.
+// Any is the value of AppendRequest.ExpectedEpoch that matches every leader epoch.
 const Any int32 = -1
 
-// AppendRequest is a request to append batches. The replica owns it from Append until Done.
+// AppendRequest is a request to append batches. The replica owns it from the call of Replica.Append
+// until it calls the Done callback.
 type AppendRequest struct {
 	// Batch holds one or more complete batches in format v2, whose CRCs and records the caller has
 	// validated. The replica writes the base offset and leader epoch into them. The caller must not
@@ -38,7 +40,8 @@ type AppendRequest struct {
 	// the local flush, and with -1 after all in-sync replicas have flushed; -1 also enforces
 	// min.insync.replicas. With partition.Replicated durability, no flush is awaited.
 	Acks int16
-	// ExpectedEpoch makes the append fail unless it equals the current leader epoch, or is Any.
+	// ExpectedEpoch is the leader epoch that the caller expects, or Any. The append fails if the
+	// current epoch differs.
 	ExpectedEpoch int32
 	// Internal is set by coordinators. It allows control batches and writes to internal topics.
 	Internal bool
@@ -48,13 +51,13 @@ type AppendRequest struct {
 	Behind *batch.Header
 	// Verified is the token that partition.Producers.Verify returned for a transactional batch.
 	Verified uint64
-	// Bumps applies to markers. It is true if the producer epoch is bumped with each transaction;
-	// see partition.Producers.CheckMarker.
+	// Bumps is used only for transaction markers. It is true if the producer epoch is bumped with
+	// each transaction; see partition.Producers.CheckMarker.
 	Bumps bool
 	// Timeout is how long the append waits to be acknowledged. It then fails with ErrTimeout, but
 	// stays in the log. 0 means one minute.
 	Timeout time.Duration
-	// Done is called exactly once, on the shard's goroutine. It must not block.
+	// Done is called exactly once, on the goroutine that owns the replica. It must not block.
 	Done func(*AppendRequest)
 
 	// The remaining fields are results, set before Done is called.
@@ -63,9 +66,9 @@ type AppendRequest struct {
 	// LogAppendTime is the time that the leader stamped, in milliseconds, or -1.
 	LogAppendTime int64
 	LogStart      int64
-	// Taken is when the shard started processing the append, Kept is when the append was as durable
-	// on this node as the topic requires, and Answered is when it completed. They are monotonic
-	// times, and 0 for a stage that was not reached.
+	// These fields are the monotonic times at which the append reached each stage, or 0 if it did
+	// not. Taken: processing started. Kept: the append was as durable on this node as the topic
+	// requires. Answered: it completed.
 	Taken, Kept, Answered time.Duration
 
 	end      int64 // offset after the last record; acks=all completes when the high watermark reaches it
@@ -90,10 +93,10 @@ type Replica struct {
 	counts  counts
 	purges  purges
 
-	own owned // accessed only by the shard
+	own owned // accessed only by the shard goroutine that owns this replica
 }
 
-// owned is the part of a Replica that only its shard touches.
+// owned is the part of a Replica that only its shard goroutine accesses.
 type owned struct {
 	log            *seglog.Log
 	state          partition.State
@@ -104,7 +107,7 @@ type owned struct {
 	incoming       []*AppendRequest // appends received in this step and not yet written
 	writing        bool             // a write is in progress, so the producer state is ahead of the log
 	before         []byte           // producer snapshot from before an append that rolls a segment; see producersAt
-	unnoted        []byte           // see NoteMarkersLate
+	unnoted        []byte           // markers not yet applied; used only by the injected bug NoteMarkersLate
 	parked         parked           // acks=all appends, waiting for the high watermark
 	written        parked           // acks=1 appends, waiting for the local flush
 	waiters        []*Waiter
@@ -112,7 +115,8 @@ type owned struct {
 	reportedEpoch  int32 // leader epoch of that report; noEpoch if there was none
 	leadStart      int64 // the leader's log start offset, as last received in this epoch; -1 if unknown
 	following      int   // number of checkpoints in flight that persist a new log start offset
-	// the log start offset needs a checkpoint: the last one failed, or retention moved the start
+	// startDue is true if the log start offset needs a checkpoint, because the last checkpoint
+	// failed or retention moved the offset.
 	startDue      bool
 	starts        []*startWaiter
 	flushing      bool
@@ -137,13 +141,13 @@ type Counts struct {
 	Lag int64
 }
 
-// Counts returns the current statistics without involving the shard.
+// Counts returns the current statistics. It does not block.
 func (r *Replica) Counts() Counts {
 	c := &r.counts
 	return Counts{c.appendedBytes.Load(), c.appendedRecords.Load(), c.readBytes.Load(), c.lag.Load()}
 }
 
-// Sent counts bytes sent to a consumer.
+// Sent adds to the count of bytes sent to consumers.
 func (r *Replica) Sent(bytes int) { r.counts.readBytes.Add(int64(bytes)) }
 
 // noEpoch means no leader epoch. The first leader epoch is 0.
@@ -158,24 +162,24 @@ func (r *Replica) TopicID() seglog.ID { return r.topicID }
 // View returns the most recently published state. It is never nil.
 func (r *Replica) View() *View { return r.view.Load() }
 
-// Append submits an append. It blocks while the shard's queue is full, and is meant for connection
-// goroutines. The result, including any error, is delivered through a.Done.
+// Append submits an append. It blocks while the partition's request queue is full, and is meant for
+// connection goroutines. The result, including any error, is delivered through a.Done.
 func (r *Replica) Append(ctx context.Context, a *AppendRequest) {
 	if err := r.shard.inbox.Put(ctx, message{kind: msgAppend, replica: r, append: a}); err != nil {
 		a.finish(closedError(err))
 	}
 }
 
-// TryAppend is a non-blocking Append, for mailbox owners. If the queue is full, it calls a.Done
-// with ErrBusy on the caller's goroutine.
+// TryAppend is a non-blocking Append, for event loops that must not block. If the request queue is
+// full, it calls a.Done with ErrBusy on the caller's goroutine.
 func (r *Replica) TryAppend(a *AppendRequest) {
 	if err := r.shard.inbox.Send(message{kind: msgAppend, replica: r, append: a}); err != nil {
 		a.finish(closedError(err))
 	}
 }
 
-// Await parks w until the replica's view differs from seen. If it already differs, w is woken
-// immediately.
+// Await registers the waiter w, to be woken once the replica's view differs from the view that the
+// caller has seen. If it already differs, w is woken immediately.
 func (r *Replica) Await(ctx context.Context, seen *View, w *Waiter) {
 	if w.shouldWake(r.View(), seen) || r.shard.inbox.Put(ctx, message{kind: msgAwait, replica: r, seen: seen, waiter: w}) != nil {
 		w.fire()
@@ -183,8 +187,8 @@ func (r *Replica) Await(ctx context.Context, seen *View, w *Waiter) {
 }
 
 // DeleteRecords advances the log start offset to offset, or to the high watermark if offset is -1.
-// done is called once, on the shard's goroutine, when the new start offset is durable. Errors:
-// seglog.ErrOutOfRange, partition.ErrNotLeader, ErrClosed.
+// The done callback is called once, on the goroutine that owns the replica, when the new start
+// offset is durable. Errors: seglog.ErrOutOfRange, partition.ErrNotLeader, ErrClosed.
 func (r *Replica) DeleteRecords(ctx context.Context, offset int64, done func(logStart int64, err error)) {
 	m := message{kind: msgDeleteRecords, replica: r, offset: offset, deleted: done}
 	if err := r.shard.inbox.Put(ctx, m); err != nil {
@@ -192,44 +196,47 @@ func (r *Replica) DeleteRecords(ctx context.Context, offset int64, done func(log
 	}
 }
 
-// AwaitStart calls done once the log start offset is at least offset and is durable, or with an
-// error if that will not happen. done may run on any goroutine and must not block. If ctx ends
-// first, done may never be called.
+// AwaitStart calls the done callback once the durable log start offset has reached offset, or with
+// an error if that will not happen. The callback may run on any goroutine and must not block. If
+// ctx ends first, it may never be called.
 func (r *Replica) AwaitStart(ctx context.Context, offset int64, done func(error)) {
 	if err := r.shard.inbox.Put(ctx, message{kind: msgAwaitStart, replica: r, start: &startWaiter{ctx, offset, done}}); err != nil {
 		done(closedError(err))
 	}
 }
 
-// Producers calls f with the partition's producer state, on the shard's goroutine. f must copy what
-// it needs and must not block. If the partition is not open, f receives nil and an error.
+// Producers calls f with the partition's producer state, on the goroutine that owns the replica. f
+// must copy what it needs and must not block. If the partition is not open, f receives nil and an
+// error.
 func (r *Replica) Producers(ctx context.Context, f func(*partition.Producers, error)) {
 	if err := r.shard.inbox.Put(ctx, message{kind: msgProducers, replica: r, producers: f}); err != nil {
 		f(nil, closedError(err))
 	}
 }
 
-// PostProducers is like Producers but never blocks, for mailbox owners.
+// PostProducers is like Producers but never blocks, so event loops may call it.
 func (r *Replica) PostProducers(f func(*partition.Producers, error)) {
 	r.shard.inbox.Post(message{kind: msgProducers, replica: r, producers: f})
 }
 
-// Replace swaps in a compacted segment for the segments from which it was built. done is called
-// once, on the shard's goroutine, with nil, an error of seglog's Log.Replace, or ErrClosed.
+// Replace replaces segments with the compacted segment that was built from them. The done callback
+// is called once, on the goroutine that owns the replica, with the result of seglog's Log.Replace,
+// or ErrClosed.
 func (r *Replica) Replace(w *seglog.Rewrite, done func(error)) {
 	r.shard.inbox.Post(message{kind: msgReplace, replica: r, rewrite: w, closed: done})
 }
 
-// Compacted records, for the next checkpoint, that the log in view v is compacted below offset.
-// done is called once, on the shard's goroutine, with nil, an error of seglog's Log.SetCleaned, or
-// ErrClosed.
+// Compacted marks the log in view v as compacted below offset; the next checkpoint stores that
+// offset. The done callback is called once, on the goroutine that owns the replica, with the result
+// of seglog's Log.SetCleaned, or ErrClosed.
 func (r *Replica) Compacted(v seglog.View, offset int64, done func(error)) {
 	r.shard.inbox.Post(message{kind: msgCompacted, replica: r, compacted: &v, offset: offset, closed: done})
 }
 
-// Lead makes this node the leader in epoch, with the replicas in m. Calling it again with the same
-// epoch only updates the membership. done is called once. partition.ErrStaleEpoch means that the
-// log already contains that epoch; the controller must then choose an epoch above logEpoch.
+// Lead makes this node the leader in the given epoch, with the replicas and ISR in m. Calling it
+// again with the same epoch only updates the replicas and ISR. The done callback is called once. It
+// receives partition.ErrStaleEpoch if the log already contains that epoch; the controller must then
+// choose an epoch above logEpoch.
 func (r *Replica) Lead(epoch int32, m partition.Membership, done func(logEpoch int32, err error)) {
 	r.shard.inbox.Post(message{kind: msgLead, replica: r, epoch: epoch, membership: &m, led: done})
 }
@@ -245,8 +252,8 @@ func (r *Replica) Copy(c *CopyRequest) {
 	r.shard.inbox.Post(message{kind: msgCopy, replica: r, copy: c})
 }
 
-// Vouch records a follower's durable offset: the follower has flushed everything below offset of
-// the log that this node leads in epoch.
+// Vouch passes a follower's durable offset to this leader: in the given leader epoch, follower m
+// has flushed all records below offset.
 func (r *Replica) Vouch(m partition.Member, epoch int32, offset int64) {
 	r.shard.inbox.Post(message{kind: msgDurableOffset, replica: r, member: m, epoch: epoch, offset: offset})
 }
@@ -257,7 +264,8 @@ func (r *Replica) SetConfig(c *Config) {
 }
 
 // Retain applies retention by time and by size. Retention by time applies only if goodClock is
-// true, meaning that the wall clock is trustworthy. done receives what was removed.
+// true, meaning that the wall clock is trustworthy. The done callback receives a description of the
+// removed segments.
 func (r *Replica) Retain(goodClock bool, done func(seglog.Removed, error)) {
 	r.shard.inbox.Post(message{kind: msgRetain, replica: r, good: goodClock, removed: done})
 }
@@ -267,14 +275,15 @@ func (r *Replica) Trim(offset int64, done func(seglog.Removed, error)) {
 	r.shard.inbox.Post(message{kind: msgTrim, replica: r, offset: offset, removed: done})
 }
 
-// Close closes the replica. Parked appends fail with ErrClosed, waiters are woken, and the log is
-// closed cleanly, or deleted if remove is set. done is called once.
+// Close closes the replica. Unacknowledged appends fail with ErrClosed, and waiting fetches are
+// woken. The log is closed cleanly, or deleted if the remove argument is true. The done callback is
+// called once.
 func (r *Replica) Close(remove bool, done func(error)) {
 	r.shard.inbox.Post(message{kind: msgClose, replica: r, good: remove, closed: done})
 }
 
-// Stop is Close with a deadline, for node shutdown; until is a monotonic time. If the shard reaches
-// the replica after the deadline, it abandons the log as in a crash. Acknowledged records are
+// Stop is Close with a deadline in monotonic time, for node shutdown. If the request is processed
+// after the deadline, the log is closed without flushing, as in a crash. Acknowledged records are
 // already durable, and the next start recovers the rest.
 func (r *Replica) Stop(until time.Duration, done func(error)) {
 	r.shard.inbox.Post(message{kind: msgClose, replica: r, offset: int64(max(until, 1)), closed: done})

@@ -66,19 +66,19 @@ type message struct {
 	start      *startWaiter
 }
 
-// tickInterval is how often a shard checks its active partitions: those that were written recently,
-// or whose leader waits for an in-sync follower. A tick releases the resources of idle partitions,
-// times out parked appends, and detects lagging followers. A shard without active partitions has no
-// timer.
+// tickInterval is how often a shard goroutine checks its active partitions: those that were written
+// recently, or whose leader waits for an in-sync follower. A tick releases the resources of idle
+// partitions, times out unacknowledged appends, and detects lagging followers. A shard without
+// active partitions has no timer.
 const tickInterval = 5 * time.Second
 
 // idleTicks is the number of ticks without an append after which a partition closes its files.
 const idleTicks = 6
 
-// acksTimeoutDefault is the timeout of a parked append whose request has none.
+// acksTimeoutDefault is how long an append waits to be acknowledged if its request has no timeout.
 const acksTimeoutDefault = time.Minute
 
-// shard owns a subset of the node's partitions.
+// shard is an event loop that owns the state and logs of a subset of the node's partitions.
 type shard struct {
 	cfg   ShardsConfig
 	deps  Deps
@@ -148,7 +148,7 @@ func (s *shard) handle(m *message) {
 		r.own.incoming = append(r.own.incoming, m.append)
 		return
 	}
-	s.write(r) // markDurable the order of arrival
+	s.write(r) // write the queued appends first, to keep the order of arrival
 	switch m.kind {
 	case msgFlushed:
 		s.onFlushed(r, m.offset, m.err)
@@ -196,9 +196,9 @@ func (s *shard) touch(r *Replica) {
 	}
 }
 
-// settle finishes a step for one replica. It writes the queued appends, requests a flush, publishes
-// the view, and completes the appends that are now acknowledged. The view is published first, so
-// that a client can read its records as soon as it has the response.
+// settle finishes the work on one replica after a batch of messages. It writes the queued appends,
+// requests a flush, publishes the view, and completes the appends that are now acknowledged. The
+// view is published first, so that a client can read its records as soon as it has the response.
 func (s *shard) settle(r *Replica) {
 	r.own.touched = false
 	s.write(r)
@@ -216,8 +216,8 @@ func (s *shard) settle(r *Replica) {
 	}
 }
 
-// flush requests a flush unless one is in flight. When that flush completes, settle requests
-// another if needed.
+// flush requests a flush unless a flush is already in flight. When a flush completes, shard.settle
+// requests the next if needed.
 func (s *shard) flush(r *Replica) {
 	o := &r.own
 	if o.err != nil || o.flushing {
@@ -229,7 +229,7 @@ func (s *shard) flush(r *Replica) {
 	})
 }
 
-// publish publishes a new View and wakes the waiters that it concerns.
+// publish publishes a new View and wakes the waiting fetches that the change affects.
 func (r *Replica) publish() {
 	o := &r.own
 	o.changed = false
@@ -293,7 +293,8 @@ func (s *shard) onFlushed(r *Replica, end int64, err error) {
 	s.check(r)
 }
 
-// acknowledged records that the high watermark has advanced.
+// acknowledged is called when the high watermark has advanced. It schedules a new view and a
+// checkpoint.
 func (s *shard) acknowledged(r *Replica) {
 	o := &r.own
 	o.changed, o.checkpointDue = true, true
@@ -371,14 +372,15 @@ func (s *shard) onLead(r *Replica, epoch int32, m partition.Membership, done fun
 		return
 	}
 	o.changed, o.behind, o.leadStart = true, false, -1
-	if o.state.HighWatermark() > highWatermark { // a follower that held it back has left the ISR
+	// a follower that held back the high watermark has left the ISR
+	if o.state.HighWatermark() > highWatermark {
 		s.acknowledged(r)
 	}
 	s.watchInSync(r)
 	if err := o.log.AssignLeaderEpoch(epoch, o.state.End()); err != nil {
 		s.fail(r, err)
 	}
-	r.publish() // before done, because the coordinator reads the view immediately
+	r.publish() // publish before calling done, because a coordinator reads the view immediately
 	done(o.state.LogEpoch(), o.err)
 }
 
@@ -438,7 +440,7 @@ func (s *shard) onRemove(r *Replica, m *message) {
 	m.removed(removed, err)
 }
 
-// onCompaction swaps in a compacted segment, or records how far the log is compacted.
+// onCompaction swaps in a compacted segment, or stores the offset up to which the log is compacted.
 func (s *shard) onCompaction(r *Replica, m *message) {
 	o := &r.own
 	if o.err != nil {
@@ -452,7 +454,7 @@ func (s *shard) onCompaction(r *Replica, m *message) {
 		err = r.purges.replace(o.log, m.rewrite, m.offset)
 	}
 	if err == nil {
-		o.changed = true // older views work with the new segment, but keep the old segments in memory
+		o.changed = true // publish a new view, because older views keep the replaced segments in memory
 	}
 	if errors.Is(err, seglog.ErrFailed) {
 		s.fail(r, err)

@@ -14,11 +14,11 @@ import (
 	"cairn/platform/observe"
 )
 
-// ShardsConfig holds the limits of a node's shards.
+// ShardsConfig holds the limits of the shards, the event loops that own a node's partitions.
 type ShardsConfig struct {
 	// Count is the number of shards: one for each CPU.
 	Count int
-	// QueueMax bounds the messages that wait at one shard.
+	// QueueMax is the maximum number of messages in one shard's queue.
 	QueueMax int
 	// StageBytesMax bounds the bytes of appends that are gathered into one write.
 	StageBytesMax int
@@ -33,19 +33,20 @@ type ShardsConfig struct {
 type Deps struct {
 	Runtime  mailbox.Runtime
 	Observer *observe.Observer
-	// Moved is called when high watermarks have moved since the last checkpoint. This and the other
-	// callbacks run on a shard's goroutine and must not block.
+	// Moved is called when high watermarks have moved since the last checkpoint. Like the other
+	// callbacks, it runs on the goroutine that owns the replica, and must not block.
 	Moved func()
 	// Failed is called when a replica has become unusable. It may be nil.
 	Failed func(r *Replica)
-	// Outdated is called when a follower has to be copied again (partition.ErrOutdated). It may be nil.
+	// Outdated is called when a follower's log must be copied again from the leader
+	// (partition.ErrOutdated). It may be nil.
 	Outdated func(r *Replica)
 	// Vouched is called when a follower's durable offset (View.Vouches) has changed. It may be nil.
 	Vouched func(r *Replica)
 	// Propose asks the controller for a new ISR. isr excludes the leader, and partitionEpoch is the
-	// epoch on which the change is based. written is false if the controller rejected the change.
-	// If the outcome is unknown, done is not called and the catalog will show the result. Propose
-	// may be nil.
+	// epoch on which the change is based. The done callback receives false if the controller
+	// rejected the change. If the outcome is unknown, it is not called, and the cluster metadata
+	// will show the result. Propose may be nil.
 	Propose func(r *Replica, epoch, partitionEpoch int32, isr []partition.Member, done func(written bool))
 	// LagMax is replica.lag.time.max.ms: how long a follower may lag behind and still be in sync.
 	// Default 30 s.
@@ -54,7 +55,8 @@ type Deps struct {
 	Budget *budget.Budget
 }
 
-// Shards owns all partitions of a node.
+// Shards is the set of event loops that own a node's partitions. Each partition belongs to one
+// shard.
 type Shards struct {
 	shards []*shard
 }
@@ -83,7 +85,7 @@ func (s *Shards) Close() {
 }
 
 // Open creates a replica from an open log, and loads its producer state up to the log end offset.
-// It may block on the disk, so mailbox owners must not call it. The new replica is not a leader.
+// It may block on the disk, so event loops must not call it. The new replica is not a leader.
 func (s *Shards) Open(log *seglog.Log, highWatermark int64, cfg *Config) (*Replica, error) {
 	r := &Replica{tp: log.TopicPartition(), topicID: log.TopicID()}
 	r.shard = s.shards[s.pick(r.tp)]
@@ -98,8 +100,8 @@ func (s *Shards) Open(log *seglog.Log, highWatermark int64, cfg *Config) (*Repli
 		return nil, fmt.Errorf("open %s-%d: %w", r.tp.Topic, r.tp.Partition, err)
 	}
 	log.ReserveMarkers(r.own.state.Producers.OpenTransactions)
-	// Settle the transactions that ended below the high watermark now, since the next append may be
-	// far off.
+	// Transactions that ended below the high watermark must stop holding back the last stable
+	// offset now, since the next append may be a long time away.
 	r.own.state.Producers.PassedHighWatermark(r.own.state.HighWatermark())
 	r.publish()
 	r.shard.evictor.opened(r)
@@ -114,26 +116,28 @@ func (s *Shards) pick(tp seglog.TopicPartition) int {
 	return int((uint64(h.Sum32()) + uint64(tp.Partition)) % uint64(len(s.shards)))
 }
 
-// anyRow, passed to loadProducers, means that any entry of the transaction index may be missing.
+// anyRow tells loadProducers that any entry of the transaction index may be missing.
 const anyRow int64 = -1
 
 // loadProducers rebuilds the producer state: it reads the newest usable snapshot, then replays the
 // batches after it.
 //
 // A snapshot from before the log's first segment is unusable, because a deleted batch may have
-// continued a sequence or ended a transaction. Without it, a producer is unknown and may start at
-// any sequence (Kafka: ProducerStateManager.truncateAndReload).
+// continued a sequence or ended a transaction. Without a snapshot, a producer is unknown and may
+// start at any sequence (Kafka: ProducerStateManager.truncateAndReload).
 //
 // loadProducers also completes the transaction index, which a crash or a truncation may have left
-// incomplete. It adds only the entries from offset lacks onwards. If lacks is anyRow, it rewrites
-// all entries for the replayed range, and readers do not see them in the meantime.
+// incomplete. The lacks argument is the offset from which entries are missing and must be added. If
+// it is anyRow, all entries for the replayed range are rewritten, and readers do not see them in
+// the meantime.
 //
 // A crash or a truncation may also have removed the snapshot at the base offset of a segment. Only
 // the earlier segments can reproduce that snapshot, so loadProducers saves it again before they are
 // deleted.
 func loadProducers(p *partition.Producers, log *seglog.Log, lacks int64) error {
 	view := log.View()
-	from := view.FirstOffset() // a transaction may both begin and end below the log start offset
+	// start below the log start offset, because a transaction may both begin and end there
+	from := view.FirstOffset()
 	atMost := view.EndOffset()
 	for {
 		offset, blob, ok, err := log.ProducerState(atMost)
@@ -184,7 +188,7 @@ func note(p *partition.Producers, h *batch.Header, control []byte) (partition.Ab
 	return noteAt(p, h, control, 0)
 }
 
-// noteAt is like note, for a batch whose monotonic production time is known.
+// noteAt is like note, and also takes the monotonic time at which the batch was produced.
 func noteAt(p *partition.Producers, h *batch.Header, control []byte, producedAt time.Duration) (partition.Aborted, bool) {
 	if control == nil {
 		p.AppendedAt(h, producedAt)

@@ -53,7 +53,7 @@ func (s *shard) onStartDurable(r *Replica, offset int64, err error, done func(in
 		o.startDue = o.err == nil // the start offset has advanced in memory and still needs a checkpoint
 		s.activate(r)
 		done(-1, err) // for example, the disk is full; the client retries
-	case o.state.Start() < offset: // truncated in the meantime to match another leader
+	case o.state.Start() < offset: // the log was truncated in the meantime to match another leader's log
 		// the current leader, possibly this node again, has not deleted the records
 		done(-1, partition.ErrNotLeader)
 	default:
@@ -92,8 +92,8 @@ func (s *shard) refuseStarts(r *Replica, err error) {
 	r.own.starts = nil
 }
 
-// startMoved handles the waiters whose offset the log start has reached: each completes once a
-// checkpoint with the new start offset is durable. Canceled waiters are dropped.
+// startMoved is called when the log start offset has advanced. Each waiter whose offset has been
+// reached completes once the new start offset is checkpointed. Canceled waiters are dropped.
 func (s *shard) startMoved(r *Replica) {
 	o := &r.own
 	o.starts = slices.DeleteFunc(o.starts, func(w *startWaiter) bool {

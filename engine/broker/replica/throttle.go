@@ -10,10 +10,10 @@ import (
 // leader.replication.throttled.rate on the leader, and follower.replication.throttled.rate on the
 // follower.
 //
-// It is a token bucket that one response may overdraw; the next request then waits off the debt.
-// Kafka averages over eleven seconds, which permits bursts. This bucket is small, so that no second
-// gets much more than its share, because a burst at the start of a reassignment hurts clients. The
-// zero value is a full bucket.
+// It is a token bucket. One response may take more than the bucket holds; the next request then
+// waits until the excess is refilled. Kafka averages over eleven seconds, which permits bursts.
+// This bucket is small, so that the rate is not much exceeded in any second, because a burst at the
+// start of a reassignment hurts clients. The zero value is a full bucket.
 type Throttle struct {
 	mu    sync.Mutex // protects the fields below; no other lock is taken while it is held
 	spent float64    // bytes taken from the bucket and not yet refilled
@@ -24,21 +24,21 @@ type Throttle struct {
 const Unthrottled = math.MaxInt64
 
 const (
-	// throttleBurst is the bucket's capacity, as time at the configured rate. A caller that is late
-	// by up to this much loses no throughput.
+	// throttleBurst is the bucket's capacity: the bytes that the configured rate allows in this
+	// time. A caller that is late by up to this time loses no throughput.
 	throttleBurst = 50 * time.Millisecond
 	// throttleRefillFactor scales the refill rate. It leaves enough margin that a full bucket plus
 	// one response stay within the configured rate over five seconds.
 	throttleRefillFactor = 0.98
-	// throttleGrantMin is the smallest grant, as time at the configured rate. Tiny responses have
-	// the same overhead as large ones.
+	// throttleGrantMin sets the smallest number of bytes that Left grants: what the configured rate
+	// allows in this time. Smaller responses would waste the fixed overhead of a fetch.
 	throttleGrantMin = 20 * time.Millisecond
 	// throttleWaitMax caps the wait that Left returns, because the rate may change in the meantime.
 	throttleWaitMax = 200 * time.Millisecond
 )
 
-// Left returns how many bytes may be copied now, given a rate in bytes per second. If that is 0,
-// wait is the time after which to call again.
+// Left returns how many bytes may be replicated now, given a rate in bytes per second. If no bytes
+// may be, it also returns how long to wait before calling again.
 func (t *Throttle) Left(now time.Duration, rate int64) (bytes int, wait time.Duration) {
 	switch {
 	case rate == Unthrottled:
@@ -56,7 +56,7 @@ func (t *Throttle) Left(now time.Duration, rate int64) (bytes int, wait time.Dur
 	return 0, min(time.Duration((share-left)/(throttleRefillFactor*float64(rate))*float64(time.Second))+time.Millisecond, throttleWaitMax)
 }
 
-// Took records that bytes were copied.
+// Took takes the bytes that were just replicated out of the token bucket.
 func (t *Throttle) Took(now time.Duration, rate int64, bytes int) {
 	if rate == Unthrottled || bytes == 0 {
 		return

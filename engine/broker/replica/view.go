@@ -30,14 +30,14 @@ type Config struct {
 	// ProducerExpiration is how long an inactive producer id is remembered
 	// (producer.id.expiration.ms).
 	ProducerExpiration time.Duration
-	// ProducersMax is the number of producer ids above which the partition evicts idle ones, even
-	// if the node's budget is not used up.
+	// ProducersMax is the number of producer ids above which the partition evicts idle producers,
+	// even if the node's memory budget is not used up.
 	ProducersMax int
 	// Internal marks a topic that only coordinators write.
 	Internal bool
 }
 
-// View is an immutable snapshot of a partition's state, published by its shard.
+// View is an immutable snapshot of a partition's state. A new View is published after each change.
 type View struct {
 	// Err, when set, says why the partition cannot be used: its log directory has failed, or it was
 	// closed.
@@ -45,12 +45,13 @@ type View struct {
 	// Leader is true if this node leads. LeaderEpoch is the current epoch, or -1 before the first.
 	Leader      bool
 	LeaderEpoch int32
-	// PartitionEpoch is the partition epoch of the latest membership that this leader received.
+	// PartitionEpoch is the partition epoch of the latest replica and ISR lists that this leader
+	// received.
 	PartitionEpoch int32
 	// InSync is the number of replicas in sync, this one included.
 	InSync int
-	// Vouches is a follower's durable offset: below it, the follower has flushed every record of
-	// the leader's log in LeaderEpoch. It is -1 on a leader, and on a follower whose log is not yet
+	// Vouches is a follower's durable offset: the follower has flushed every record below it from
+	// the leader of the current epoch. It is -1 on a leader, and on a follower whose log is not yet
 	// known to match the leader's.
 	Vouches int64
 	// LeadStart is the leader's log start offset, as this follower last received it in LeaderEpoch,
@@ -83,9 +84,10 @@ func (v *View) CheckEpoch(known int32) error {
 	return partition.ErrUnknownEpoch
 }
 
-// Diverging compares this log with another log that ends at offset and whose last record has epoch
-// last. It returns the point at which they diverge, or nil if the other log is a prefix of this log
-// (KIP-595). It returns partition.ErrNoCommonEpoch if this log cannot resolve the epoch.
+// Diverging compares this log with another replica's log, given the leader epoch of that log's last
+// record and its end offset. It returns the point at which the logs diverge, or nil if the other
+// log is a prefix of this log (KIP-595). It returns partition.ErrNoCommonEpoch if this log cannot
+// resolve the epoch.
 func (v *View) Diverging(last int32, offset int64) (*partition.EpochEnd, error) {
 	epoch, end := v.Log.EpochEnd(last)
 	switch {
@@ -97,7 +99,7 @@ func (v *View) Diverging(last int32, offset int64) (*partition.EpochEnd, error) 
 	return nil, nil
 }
 
-// shouldWake reports whether the change from old to v should wake the waiter.
+// shouldWake reports whether the change from the old view to the new view v should wake the waiter.
 func (w *Waiter) shouldWake(v, old *View) bool {
 	if !w.follower {
 		return v.moved(old)
@@ -111,16 +113,17 @@ func (w *Waiter) shouldWake(v, old *View) bool {
 	return false
 }
 
-// Waiter is one long poll, parked on one or more partitions. It is woken once, by the first
-// partition that changes.
+// Waiter is a long-polling fetch that waits on one or more partitions. It is woken once, by the
+// first partition that changes.
 type Waiter struct {
 	over     atomic.Bool
 	follower bool // waits for the log end offset instead of the high watermark
 	wake     func()
-	heard    func() // see NewFollowerWatcher
+	heard    func() // called when the high watermark moves; see NewFollowerWatcher
 }
 
-// NewWaiter returns a waiter that calls wake at most once, from any goroutine; wake must not block.
+// NewWaiter returns a waiter for a consumer's fetch. The wake callback is called at most once, from
+// any goroutine, and must not block.
 func NewWaiter(wake func()) *Waiter { return &Waiter{wake: wake} }
 
 // NewFollowerWaiter returns a waiter for a follower's fetch. It is woken by any append,
@@ -128,13 +131,13 @@ func NewWaiter(wake func()) *Waiter { return &Waiter{wake: wake} }
 // request waits for the followers.
 func NewFollowerWaiter(wake func()) *Waiter { return &Waiter{wake: wake, follower: true} }
 
-// NewFollowerWatcher is like NewFollowerWaiter, but also calls heard each time the high watermark
-// moves, without waking the waiter. Neither function may block.
+// NewFollowerWatcher is like NewFollowerWaiter, but also calls the heard callback each time the
+// high watermark moves, without waking the waiter. Neither callback may block.
 func NewFollowerWatcher(wake, heard func()) *Waiter {
 	return &Waiter{wake: wake, heard: heard, follower: true}
 }
 
-// Cancel cancels the wait. It returns false if wake has been or is being called.
+// Cancel cancels the wait. It returns false if the waiter has already been woken or is being woken.
 func (w *Waiter) Cancel() bool { return w.over.CompareAndSwap(false, true) }
 
 func (w *Waiter) fire() {

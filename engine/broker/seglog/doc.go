@@ -11,7 +11,7 @@
 //
 // FORMAT.md in this directory describes the file formats, the order of writes, and recovery.
 //
-// A Log has a single writer, its owner, whose goroutine calls all methods that modify the Log.
+// A Log has a single writer: one goroutine owns it, and calls all methods that modify it.
 // Readers on any goroutine use a View, which is an immutable snapshot, and Spans, which keep a byte
 // range readable. Flushes run on the syncer's goroutines. The package starts no goroutines or
 // timers, and reads no clock.

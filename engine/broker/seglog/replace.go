@@ -32,7 +32,7 @@ func (l *Log) Replace(w *Rewrite) error {
 		return fmt.Errorf("replace segment %d of %v: %w", w.tail.base, l.tp, ErrOutOfRange)
 	}
 	if !w.sealed || w.tail.size == 0 {
-		return fmt.Errorf("replace segment %d of %v: %w: not sealed", w.tail.base, l.tp, ErrInvalid)
+		return fmt.Errorf("replace segment %d of %v: %w: the rewritten segment is empty or not sealed", w.tail.base, l.tp, ErrInvalid)
 	}
 	if err := l.swapIn(w, i); err != nil {
 		return fmt.Errorf("replace segment %d of %v: %w", w.tail.base, l.tp, l.unfinished("replace "+w.files.logName, err))

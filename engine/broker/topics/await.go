@@ -14,11 +14,11 @@ type leaderWaiter struct {
 	done func()
 }
 
-// AwaitLeader calls done once this node leads the partition. It calls done without waiting if the
-// node is not about to lead, because the catalog names another leader or the log cannot be opened.
-// If ctx ends first, done may never be called.
+// AwaitLeader calls the done callback once this node leads the partition. If the node is not about
+// to lead, because the cluster metadata names another leader or the log cannot be opened, the
+// callback is called without waiting. If ctx ends first, it may never be called.
 //
-// AwaitLeader may be called from any goroutine. done must not block.
+// AwaitLeader may be called from any goroutine. The callback must not block.
 func (t *Topics) AwaitLeader(ctx context.Context, topic string, partition int32, done func()) {
 	t.inbox.Post(message{kind: msgAwaitLeader, awaiting: &leaderWaiter{ctx, seglog.TopicPartition{Topic: topic, Partition: partition}, done}})
 }
@@ -28,7 +28,8 @@ func (o *owner) notifyLeaderWaiters() {
 	if len(o.awaiting) == 0 {
 		return
 	}
-	// A caller may have seen a newer catalog than the applied one. The next step applies it.
+	// A caller may have seen newer cluster metadata than has been applied here. If so, it must wait
+	// until the next Step has applied that metadata.
 	recent := o.started && o.deps.Catalog.Current() == o.applied
 	o.awaiting = slices.DeleteFunc(o.awaiting, func(w *leaderWaiter) bool {
 		if w.ctx.Err() != nil {
@@ -52,6 +53,6 @@ func (o *owner) willLead(tp seglog.TopicPartition) bool {
 	if cp == nil || o.applied.LeaderOf(cp) != o.cfg.BrokerID {
 		return false
 	}
-	p := o.parts[tp] // a partition being removed is then replaced by the new topic's partition
+	p := o.parts[tp] // if this partition is being removed, the new topic's partition will replace it
 	return p == nil || p.remove || p.phase != phaseOffline && !p.broken && !p.led
 }

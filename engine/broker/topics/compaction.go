@@ -14,8 +14,8 @@ import (
 	"cairn/platform/observe"
 )
 
-// compactStepBytes is how many bytes a compaction reads and writes in one step. Between steps the
-// owner checks whether the compaction may continue.
+// compactStepBytes is how many bytes a compaction reads and writes in one step. Between steps, the
+// Topics goroutine checks whether the compaction may continue.
 const compactStepBytes = 1 << 20
 
 // compactBackoffMin is the lower bound on log.cleaner.backoff.ms.
@@ -25,13 +25,13 @@ const compactBackoffMin = 100 * time.Millisecond
 // disk was full or the log changed during the pass.
 const compactRetry = time.Minute
 
-// compactor compacts the logs of one log directory, one log at a time. Only the owner accesses it:
-// blocking work is spawned, and its result returns as a message. A directory with no writes to
-// compacted topics costs nothing.
+// compactor compacts the logs of one log directory, one log at a time. Only the Topics goroutine
+// accesses it: blocking work runs on other goroutines, and its result returns as a message. A
+// directory with no writes to compacted topics costs nothing.
 type compactor struct {
 	dir    *seglog.Dir
-	scanAt time.Duration // when to scan for a log that is due; 0 for never
-	busy   bool          // spawned work or a request to a replica is in flight
+	scanAt time.Duration // when to search for a log that needs compaction; 0 for never
+	busy   bool          // background work or a request to a replica is in flight
 	job    *compaction
 	resume time.Duration // when the throttled job resumes; 0 if it is not throttled
 }
@@ -45,7 +45,7 @@ type compaction struct {
 	step  time.Duration // when the current step was spawned
 	done  compact.Done  // progress before the current step
 
-	replica *replica.Replica // part.replica when the pass began; a repair replaces part.replica
+	replica *replica.Replica // the replica when the pass began; a repair closes it and opens another
 	ready   *seglog.Rewrite
 	over    bool
 }
@@ -95,8 +95,8 @@ func (o *owner) compactSoon() {
 	}
 }
 
-// compactDue starts the scans and compaction steps that are due. It returns the time of the next
-// one, or 0 if none is scheduled.
+// compactDue starts the scans and compaction steps that are due. It returns when the next scan or
+// step is due, or 0 if none is scheduled.
 func (o *owner) compactDue() (next time.Duration) {
 	for _, c := range o.compactors {
 		switch {
@@ -168,7 +168,8 @@ func (o *owner) compactionOf(p *part, v *replica.View) *compaction {
 	}}
 }
 
-// run examines the logs. It runs outside the owner's goroutine.
+// run examines the logs and selects the one that most needs compaction. It runs outside the Topics
+// goroutine.
 func (l *scanResult) run(all []*compaction) {
 	for _, x := range all {
 		w := &x.work
@@ -186,8 +187,8 @@ func (l *scanResult) run(all []*compaction) {
 	}
 }
 
-// before reports whether y has priority over x. An overdue log comes first; otherwise the log with
-// the higher dirty ratio does.
+// before reports whether compaction y has priority over x. A log that has exceeded
+// max.compaction.lag.ms comes first; otherwise the log with the higher dirty ratio does.
 func (x *compaction) before(y *compaction) bool {
 	a, b := x.work.Look, y.work.Look
 	if a.Overdue != b.Overdue {
@@ -218,8 +219,9 @@ func (o *owner) onCompactScanned(c *compactor, l *scanResult) {
 		return
 	}
 	c.job, c.busy = l.best, true
-	// The producer state is read after the view was taken. So if it says that a batch in the view
-	// is a producer's last batch, that is true, and any other batch has a successor in the log.
+	// Read the producer state only now, after the log view was taken, so that the state is at least
+	// as new as the view. Compaction can then rely on it: any batch in the view is either its
+	// producer's last batch according to that state, or has a later batch in the log.
 	p.replica.PostProducers(func(all *partition.Producers, err error) {
 		m := message{kind: msgCompactProducers, compactor: c, err: err}
 		if err == nil {

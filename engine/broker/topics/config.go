@@ -30,7 +30,8 @@ func (o *owner) configOf(t *catalog.Topic) *replica.Config {
 	c := &replica.Config{
 		Log:        log,
 		Durability: partition.Flushed,
-		// auto counts as 1 here; the effective value comes with partition.Membership
+		// min.insync.replicas=auto counts as 1 here; the leader receives the effective value in
+		// partition.Membership.
 		InSyncMin:          s.MinInSyncReplicas(1),
 		BatchBytesMax:      int(s.MaxMessageBytes),
 		Compact:            s.Compact,

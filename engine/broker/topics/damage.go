@@ -24,20 +24,20 @@ func (s Selection) has(tp seglog.TopicPartition) bool {
 	return s.Topic == "" || s.Topic == tp.Topic && (s.Partition < 0 || s.Partition == tp.Partition)
 }
 
-// Corrupt reports that a read found corruption in an open log. It does not block.
+// Corrupt is called when a read finds corruption in an open log. It does not block.
 func (t *Topics) Corrupt(tp seglog.TopicPartition, cause *seglog.CorruptionError) {
 	t.inbox.Post(message{kind: msgCorrupt, selection: Selection{tp.Topic, tp.Partition}, err: cause})
 }
 
-// AwaitRepairs calls done once no repair of the selected partitions is due or running, and every
-// selected partition that can be opened is open. done must not block.
+// AwaitRepairs calls the done callback once no repair of the selected partitions is due or running,
+// and every selected partition that can be opened is open. The callback must not block.
 func (t *Topics) AwaitRepairs(s Selection, done func()) {
 	t.inbox.Post(message{kind: msgAwaitRepairs, selection: s, settled: done})
 }
 
 // RetryRepairs retries the failed and waiting repairs of the selected partitions, and then behaves
-// like AwaitRepairs. With acceptLoss, the repairs discard damaged records of which no reachable
-// replica has a copy.
+// like AwaitRepairs. If acceptLoss is true, the repairs discard damaged records for which no
+// reachable replica has a copy.
 func (t *Topics) RetryRepairs(s Selection, acceptLoss bool, done func()) {
 	t.inbox.Post(message{kind: msgRetryRepairs, selection: s, more: acceptLoss, settled: done})
 }
@@ -56,17 +56,18 @@ func (t *Topics) CountOffline(s Selection) (n int) {
 	return n
 }
 
-// LossesChanged updates the recorded losses of a partition after some were acknowledged or removed.
+// LossesChanged replaces a partition's list of data losses. It is called after losses were
+// acknowledged or removed.
 func (t *Topics) LossesChanged(tp seglog.TopicPartition, losses []seglog.Loss) {
 	t.reports.setLosses(tp, losses)
 }
 
-// Damage lists unrepaired corruption, losses that no admin has acknowledged, and the most recent
-// repairs. It may be called from any goroutine.
+// Damage lists unrepaired corruption, data losses that no administrator has acknowledged, and the
+// most recent repairs. It may be called from any goroutine.
 func (t *Topics) Damage() []damage.Report { return t.reports.list() }
 
-// Rewritten records that corrupt metadata files of a log have been rewritten. It may be called from
-// any goroutine.
+// Rewritten logs and counts the repair of a log's corrupt metadata files, which have been
+// rewritten. It may be called from any goroutine.
 func (t *Topics) Rewritten(tp seglog.TopicPartition, files seglog.Rewritten) {
 	t.reports.rewritten(tp, files...)
 }
@@ -107,7 +108,7 @@ func (r *reports) found(tp seglog.TopicPartition, cause *seglog.CorruptionError)
 	r.observer.Log.Error("corruption detected", "topic", tp.Topic, "partition", tp.Partition, "file", cause.File, "position", cause.Position, "cause", cause.Err)
 }
 
-// ended records the outcome of a repair attempt.
+// ended logs and counts the outcome of a repair attempt.
 func (r *reports) ended(tp seglog.TopicPartition, cause *seglog.CorruptionError, out logrepair.Outcome) {
 	log := r.observer.Log.With("topic", tp.Topic, "partition", tp.Partition, "file", cause.File, "detail", out.Detail)
 	switch out.State {
@@ -141,7 +142,7 @@ func (r *reports) setLosses(tp seglog.TopicPartition, losses []seglog.Loss) {
 	}
 }
 
-// publish makes the incidents of a partition visible to Damage.
+// publish updates the list of a partition's unrepaired corruption that Topics.Damage returns.
 func (r *repairs) publish(p *part) {
 	o := r.owner
 	var list []damage.Report

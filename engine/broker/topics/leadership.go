@@ -8,7 +8,8 @@ import (
 	"cairn/engine/broker/partition"
 )
 
-// applyLeadership makes the replica a leader or a follower, according to the current catalog.
+// applyLeadership makes the replica a leader or a follower, according to the current cluster
+// metadata.
 func (o *owner) applyLeadership(p *part) {
 	if p.phase != phaseOpen || p.topic == nil {
 		return
@@ -24,7 +25,7 @@ func (o *owner) applyLeadership(p *part) {
 			o.followLeader(p, cp)
 		} else if m := o.membership(p, cp); !m.Equal(p.members) {
 			p.members = m
-			// the first Lead call for this epoch reports the result
+			// The result is ignored: the first Lead call for this epoch has its own callback.
 			p.replica.Lead(p.epoch, m, func(int32, error) {})
 		}
 		return
@@ -73,7 +74,7 @@ func (o *owner) unfollow(p *part) {
 }
 
 // membership returns the ISR and the other replicas of a partition that this node leads, according
-// to the catalog.
+// to the cluster metadata.
 func (o *owner) membership(p *part, cp *catalog.Partition) partition.Membership {
 	m := partition.Membership{Epoch: cp.PartitionEpoch, InSync: cp.ISR, InSyncMin: p.topic.Settings.EffectiveMinISR(cp.Factor())}
 	for _, id := range cp.Replicas {
@@ -85,7 +86,8 @@ func (o *owner) membership(p *part, cp *catalog.Partition) partition.Membership 
 			member.Epoch = b.Epoch
 		}
 		m.Replicas = append(m.Replicas, member)
-		// If the leader's disk is full too, the leader's own error is more informative.
+		// Count the followers with full disks, unless the leader's disk is full too: the leader's
+		// own error is then more informative than "not enough replicas".
 		if slices.Contains(cp.ISR, id) && o.applied.ReplicaFull(cp, id) && !o.applied.ReplicaFull(cp, o.cfg.BrokerID) {
 			m.Full++
 		}
@@ -93,7 +95,8 @@ func (o *owner) membership(p *part, cp *catalog.Partition) partition.Membership 
 	return m
 }
 
-// registered reports whether the catalog has the registration of this incarnation of the broker.
+// registered reports whether the cluster metadata has the registration of this incarnation of the
+// broker.
 func (o *owner) registered() bool {
 	b := o.applied.Broker(o.cfg.BrokerID)
 	return b != nil && b.Incarnation == o.cfg.Incarnation
@@ -102,14 +105,15 @@ func (o *owner) registered() bool {
 func (o *owner) onLed(m *message) {
 	p := m.part
 	if !p.leading || m.epoch != p.epoch {
-		return // the result of an older Lead call; the result of the newest is still to come
+		return // ignore the result of an outdated Lead call; only the newest call counts
 	}
 	switch {
 	case m.err == nil:
 		p.led = true
 		o.notifyLed(p, true)
 		return
-	// unexpected: the controller learns the logs' epochs before it elects
+	// This should not happen: the controller learns each log's latest epoch before it elects a
+	// leader.
 	case errors.Is(m.err, partition.ErrStaleEpoch):
 		o.deps.Observer.Log.Error("leader epoch is not above the latest epoch in the log; the partition waits for another election",
 			"topic", p.tp.Topic, "partition", p.tp.Partition, "epoch", m.epoch, "log_epoch", m.logEpoch)

@@ -17,8 +17,8 @@ func (o *owner) onFailed(r *replica.Replica) {
 	}
 }
 
-// setServed records whether a partition is served. A partition that waits to be reopened is not
-// served.
+// setServed marks a partition as online or offline on this node, for the next report to the
+// controller. A partition that waits to be reopened is offline.
 func (o *owner) setServed(p *part, is bool) {
 	if p.unserved == is {
 		p.unserved, o.offlineChanged = !is, true
@@ -67,7 +67,7 @@ func (o *owner) recreateIfLost(p *part) {
 	}
 	o.deps.Observer.Log.Warn("replica is corrupt or lost; copying it again from the leader", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", p.err)
 	for _, x := range p.damage.incidents {
-		o.reports.ended(p.tp, x.cause, logrepair.Outcome{State: damage.Repaired, Detail: "copied whole from the leader; the old log is kept in a -stray directory, which you may delete"})
+		o.reports.ended(p.tp, x.cause, logrepair.Outcome{State: damage.Repaired, Detail: "replaced with a full copy from the leader; the old log is kept in a -stray directory, which you may delete"})
 	}
 	o.repairs.forget(p)
 	p.phase, p.err, p.recreate = phaseQueued, nil, true

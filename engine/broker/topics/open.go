@@ -71,7 +71,8 @@ func (o *owner) retryOpens() {
 	o.openNext()
 }
 
-// opening holds the inputs and results of opening one partition outside the owner's goroutine.
+// opening holds the inputs and results of opening one partition, which happens outside the Topics
+// goroutine.
 type opening struct {
 	dir      *seglog.Dir
 	shards   *replica.Shards
@@ -80,13 +81,13 @@ type opening struct {
 	config   *replica.Config
 	remove   bool // delete the partition instead of opening it
 	recreate bool // start with an empty log: the old log is corrupt or lost, and other replicas are complete
-	outdated bool // see outdated.go
+	outdated bool // set the existing log aside and copy it again; see outdated.go
 	// others are the node's other log directories. Set only if the replica is in the ISR or ELR.
 	others []*seglog.Dir
 
 	log       seglog.Config
 	countedOn bool   // the replica is in the ISR or ELR, and Config.Repair is set
-	damaged   string // result: see seglog.Recovery
+	damaged   string // result: the path of a segment whose repair did not finish, if any
 	reports   *reports
 	stop      <-chan struct{}
 }
@@ -185,8 +186,8 @@ func (w *opening) delete() error {
 	return seglog.ErrNotExist
 }
 
-// recreateLog sets the existing directory aside and creates an empty log. what describes the
-// directory in errors.
+// recreateLog renames the existing directory to a stray directory and creates an empty log. The
+// string argument describes the old directory in error messages.
 func (w *opening) recreateLog(what string) (*seglog.Log, error) {
 	if err := w.dir.SetAside(w.tp); err != nil && !(w.recreate && errors.Is(err, seglog.ErrNotExist)) {
 		return nil, fmt.Errorf("set aside %s: %w", what, err)
@@ -194,9 +195,9 @@ func (w *opening) recreateLog(what string) (*seglog.Log, error) {
 	return w.dir.Create(w.tp, w.topicID, w.log)
 }
 
-// elsewhere returns another log directory that has the replica's log, or nil. The cluster counts on
-// that log's records, so an empty log in the assigned directory would be mistaken for a complete
-// replica.
+// elsewhere returns another log directory that has the replica's log, or nil. The replica is in the
+// ISR or ELR because of that log's records, so an empty log in the assigned directory would be
+// mistaken for a complete replica.
 func (w *opening) elsewhere() *seglog.Dir {
 	for _, d := range w.others {
 		if id, err := d.TopicID(w.tp); err == nil && id == w.topicID {
@@ -213,8 +214,8 @@ func (w *opening) hasOtherTopicID() bool {
 }
 
 // topicIDFileCorrupt reports whether err is corruption of partition.metadata. That file is flushed
-// with the first records, so if no high watermark was ever checkpointed either, the log had no
-// records.
+// together with the first records. So if it is corrupt and the partition has no checkpointed high
+// watermark, the log never had records.
 func topicIDFileCorrupt(err error) bool {
 	var damage *seglog.CorruptionError
 	return errors.As(err, &damage) && path.Base(damage.File) == "partition.metadata"
@@ -314,7 +315,8 @@ func (o *owner) onClosed(p *part, err error) {
 	o.release(p)
 	if err != nil {
 		o.deps.Observer.Log.Error("partition not closed cleanly", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
-		// otherwise the replica is just moving off a failed directory
+		// A failed log directory is not a shutdown error if the replica was closed earlier, just to
+		// move it off that directory.
 		if o.stopping != nil || !errors.Is(err, seglog.ErrFailed) {
 			o.stopErr = errors.Join(o.stopErr, err)
 		}
@@ -340,8 +342,8 @@ func (o *owner) release(p *part) {
 	}
 }
 
-// forget removes a partition from the owner's state. If the catalog now assigns a partition of the
-// same name to this node, forget queues it for opening.
+// forget removes a partition from the state of Topics. If the cluster metadata now assigns a
+// partition of the same name to this node, forget queues that partition for opening.
 func (o *owner) forget(p *part) {
 	if o.parts[p.tp] != p {
 		return
@@ -364,7 +366,7 @@ func (o *owner) forget(p *part) {
 	}
 }
 
-// stop closes all partitions, and calls stopped when the last is closed.
+// stop closes all partitions, and calls the stopped callback when the last is closed.
 func (o *owner) stop(stopped func(error)) {
 	if o.stopping == nil {
 		close(o.repairs.stop)

@@ -10,17 +10,17 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// A replica is outdated when its leader has purged tombstones or markers that it never received
-// (partition.ErrOutdated). It is then copied again:
+// A replica is outdated when compaction on its leader has removed tombstones or markers that the
+// replica never received (partition.ErrOutdated). It is then copied again:
 //
 //  1. Once it is not in the ISR, it is closed, its log is set aside, and an empty log is opened.
-//  2. The empty log is copied from the leader, like that of a new replica.
+//  2. The leader's records are replicated into the empty log, as for a new replica.
 //  3. When the replica is back in the ISR, the outdated log is deleted.
 //
-// The cluster does not count on the replica in between, so a crash at any step is harmless.
+// The cluster does not rely on the replica's data in between, so a crash at any step is harmless.
 
-// recopy is a partition's state concerning outdated replicas: the local replica, and the followers
-// that copy from it.
+// recopy holds a partition's state for copying outdated replicas again. It covers both the local
+// replica and, on a leader, the followers that are copying the compacted log.
 type recopy struct {
 	outdated      bool // set the log aside the next time it is opened
 	keepsOutdated bool // an outdated log is kept next to the open log
@@ -31,20 +31,23 @@ const (
 	// copyPauses is how long a follower still counts as copying after its last fetch, in multiples
 	// of log.cleaner.backoff.ms: one minute by default.
 	copyPauses = 4
-	// purgeDelayMax is how long copying followers can delay purges. A follower that never finishes,
-	// for example because its disk is full, must not make the leader's log grow forever.
+	// purgeDelayMax is how long followers that copy the compacted log can delay the removal of
+	// tombstones and markers. A follower that never finishes, for example because its disk is full,
+	// must not make the leader's log grow forever.
 	purgeDelayMax = 7 * 24 * time.Hour
 )
 
-// copiers delays purges on a leader while followers copy its compacted log, because each purge
-// would force them to start over. Safety does not depend on it.
+// copiers makes a leader keep expired tombstones and markers while followers copy its compacted
+// log, because removing them would force those followers to start over. This is only an
+// optimization; safety does not depend on it.
 type copiers struct {
 	seen        bool
 	since, last time.Duration
 }
 
-// hold reports whether purges must wait. fetched says whether a copying follower has fetched since
-// the last call.
+// hold reports whether compaction must keep expired tombstones and markers for now. The fetched
+// argument is true if a follower has fetched from the compacted part of the log since the last
+// call.
 func (c *copiers) hold(now, backoff time.Duration, fetched bool) bool {
 	switch {
 	case fetched && !c.seen:
@@ -57,8 +60,8 @@ func (c *copiers) hold(now, backoff time.Duration, fetched bool) bool {
 	return c.seen && now-c.since < purgeDelayMax
 }
 
-// Outdated reports that a follower's log is outdated (partition.ErrOutdated). The shards call it
-// each time they reject fetched batches for that reason.
+// Outdated is called each time a follower rejects fetched batches because it has missed tombstones
+// or markers that the leader has since removed (partition.ErrOutdated).
 func (t *Topics) Outdated(r *replica.Replica) { t.inbox.Post(message{kind: msgOutdated, replica: r}) }
 
 func (o *owner) onOutdated(r *replica.Replica) {
@@ -78,15 +81,15 @@ func (o *owner) onOutdated(r *replica.Replica) {
 	o.closePart(p)
 }
 
-// takeOutdated clears p.outdated and reports whether the log should be set aside now. The log is
-// kept if an election has put the replica in the ISR since it was closed.
+// takeOutdated clears p.outdated and reports whether the log should now be replaced with an empty
+// log. The log is kept if an election has put the replica in the ISR since it was closed.
 func (o *owner) takeOutdated(p *part) bool {
 	outdated, cp := p.outdated, p.topic.Partition(p.tp.Partition)
 	p.outdated = false
 	return outdated && cp != nil && !slices.Contains(cp.ISR, o.cfg.BrokerID)
 }
 
-// replaceOutdated sets the log aside and creates an empty one.
+// replaceOutdated renames the outdated log, which is kept for now, and creates an empty log.
 func (w *opening) replaceOutdated() (*seglog.Log, error) {
 	if err := w.dir.SetAsideOutdated(w.tp); err != nil && !errors.Is(err, seglog.ErrNotExist) {
 		return nil, err

@@ -46,7 +46,7 @@ const (
 	msgCompactAborted
 )
 
-// message is an input to the owner. kind determines which fields are set.
+// message is an input to the Topics goroutine. Its kind determines which fields are set.
 type message struct {
 	kind     kind
 	more     bool
@@ -74,7 +74,7 @@ type phase uint8
 
 const (
 	phaseQueued  phase = iota // waiting in the queue to be opened
-	phaseOpening              // being opened by spawned work
+	phaseOpening              // being opened on another goroutine
 	phaseOpen
 	phaseOffline // cannot be opened; see err
 	phaseClosing
@@ -89,15 +89,15 @@ type part struct {
 	remove   bool // no longer assigned here: close it and delete its files as soon as possible
 	replica  *replica.Replica
 	err      error
-	leading  bool                 // Lead was sent for epoch and has not been rejected
-	led      bool                 // the replica has confirmed that Lead
+	leading  bool                 // Replica.Lead was called for the current epoch and has not failed
+	led      bool                 // the Replica.Lead call has succeeded
 	refused  bool                 // opening failed because the disk was full
 	broken   bool                 // the replica has failed and cannot lead
 	recreate bool                 // restart with an empty log: the old log is corrupt or lost
 	unserved bool                 // failed to open or failed later, and has not been reopened
 	held     bool                 // counted against Config.PartitionsMax
-	epoch    int32                // last epoch sent by Lead or Resign
-	members  partition.Membership // last sent by Lead
+	epoch    int32                // leader epoch last passed to Replica.Lead or Replica.Resign
+	members  partition.Membership // replicas and ISR last passed to Replica.Lead
 	follows  following
 	topic    *catalog.Topic
 	config   *replica.Config
@@ -118,7 +118,7 @@ type following struct {
 	inSync bool
 }
 
-// owner holds the state of Topics and processes its mailbox.
+// owner holds the state of Topics. A single goroutine, the Topics goroutine, runs its Step method.
 type owner struct {
 	cfg   Config
 	deps  Deps
@@ -131,9 +131,9 @@ type owner struct {
 	settling []func()
 	dropping []message
 	awaiting []*leaderWaiter
-	applied  *catalog.Snapshot // the last catalog snapshot acted on
+	applied  *catalog.Snapshot // the last snapshot of the cluster metadata that was applied
 	parts    map[seglog.TopicPartition]*part
-	// replicas found at startup for which the catalog names no log directory
+	// replicas found at startup for which the cluster metadata names no log directory
 	found    map[seglog.TopicPartition]*seglog.Dir
 	queue    []*part // to be opened
 	opening  int
@@ -151,7 +151,7 @@ type owner struct {
 	reports        *reports
 
 	retainAt, checkpointAt time.Duration
-	offlineChanged         bool          // the set of unserved partitions has changed since it was last reported
+	offlineChanged         bool          // the set of offline partitions has changed since it was last reported
 	retryOpensAt           time.Duration // when to retry opens that failed on a full disk; 0 if none did
 	removedBytes           *observe.Counter
 }
@@ -180,8 +180,8 @@ func (o *owner) checkpointInterval() time.Duration {
 	return o.cfg.CheckpointInterval
 }
 
-// Step processes a batch of messages, applies catalog changes and runs the timers that are due. It
-// returns the time of the next timer.
+// Step processes a batch of messages, applies cluster metadata changes and runs the timers that are
+// due. It returns the time of the next timer.
 func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	o.now = now
 	catalogMoved := false
@@ -270,9 +270,9 @@ func (o *owner) onCompaction(m *message) {
 	}
 }
 
-// start scans the log directories once the catalog is up to date. It sets aside partition
-// directories that the catalog does not assign to this node, and resumes topic deletions that the
-// last shutdown interrupted.
+// start scans the log directories once the cluster metadata is up to date. It sets aside partition
+// directories that the cluster metadata does not assign to this node, and resumes topic deletions
+// that the last shutdown interrupted.
 func (o *owner) start() {
 	if o.started {
 		return
@@ -319,7 +319,7 @@ func (o *owner) belongs(s *catalog.Snapshot, f seglog.Found, dir *seglog.Dir) bo
 	return p.Holds(o.cfg.BrokerID) && !o.leftBehind(p, dir) && (f.TopicID.IsZero() || seglog.ID(t.ID) == f.TopicID)
 }
 
-// follow applies the catalog changes made since the last call.
+// follow applies the cluster metadata changes made since the last call.
 func (o *owner) follow() {
 	after := o.deps.Catalog.Current()
 	before := o.applied
@@ -369,7 +369,7 @@ func (o *owner) removePart(p *part) {
 	}
 }
 
-// applyTopic adds, updates and removes a topic's partitions to match the catalog.
+// applyTopic adds, updates and removes a topic's partitions to match the cluster metadata.
 func (o *owner) applyTopic(t *catalog.Topic) {
 	var config *replica.Config
 	for i, cp := range t.Partitions {
@@ -388,7 +388,8 @@ func (o *owner) applyTopic(t *catalog.Topic) {
 		case p == nil:
 			o.add(tp, t, config)
 		case p.remove:
-			// forget adds the partition again once the old replica is gone.
+			// The old replica is still being removed. Once it is gone, owner.forget adds the
+			// partition again.
 		default:
 			o.update(p, t, config)
 		}
@@ -421,7 +422,8 @@ func (o *owner) update(p *part, t *catalog.Topic, config *replica.Config) {
 	o.applyLeadership(p)
 }
 
-// notifyOpened calls Deps.Opened once, when the initial partitions have all been opened.
+// notifyOpened calls Deps.Opened once, when all partitions that the node held at startup have been
+// opened.
 func (o *owner) notifyOpened() {
 	if o.opened || !o.started || o.stopping != nil || len(o.queue) > 0 || o.opening > 0 {
 		return
@@ -433,8 +435,8 @@ func (o *owner) notifyOpened() {
 	}
 }
 
-// notifySettled completes the Settled calls once this node leads every partition that it should
-// lead.
+// notifySettled runs the callbacks passed to Topics.Settled once this node leads every partition
+// that it should lead.
 func (o *owner) notifySettled() {
 	if len(o.settling) == 0 || !o.opened || !o.registered() {
 		return
@@ -464,9 +466,10 @@ func (o *owner) mayLead(p *part) bool {
 	return leader == o.cfg.BrokerID || leader == catalog.NoLeader && slices.Contains(cp.ISR, o.cfg.BrokerID)
 }
 
-// notifyDropped completes the Dropped calls for topics that have no partition left on this node. It
-// does nothing before Start, when the disk contents are unknown, or during shutdown, which closes
-// partitions without deleting them. The controller retries in those cases.
+// notifyDropped runs the callbacks passed to Topics.Dropped for topics that have no partition left
+// on this node. It does nothing before Start, because the disk contents are not known yet. It also
+// does nothing during shutdown, which closes partitions without deleting them. The controller
+// retries in those cases.
 func (o *owner) notifyDropped() {
 	if len(o.dropping) == 0 || !o.started || o.stopping != nil {
 		return
@@ -484,7 +487,7 @@ func (o *owner) notifyDropped() {
 	})
 }
 
-// timers runs the periodic tasks that are due and returns the time of the next one.
+// timers runs the periodic tasks that are due, and returns when the next task is due.
 func (o *owner) timers() time.Duration {
 	if !o.started || o.stopping != nil {
 		return 0

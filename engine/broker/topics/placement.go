@@ -9,8 +9,9 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// find records the directory in which a replica was found, if the catalog names no log directory
-// for it. If the replica is in several directories, the copy with the highest high watermark wins.
+// find remembers the log directory in which a replica was found, if the cluster metadata names no
+// directory for that replica. If the replica is in several directories, the copy with the highest
+// high watermark wins.
 func (o *owner) find(s *catalog.Snapshot, f seglog.Found, dir *seglog.Dir) {
 	if !s.Topic(f.Topic).Partition(f.Partition).Directory(o.cfg.BrokerID).Reserved() {
 		return
@@ -26,9 +27,9 @@ func (o *owner) find(s *catalog.Snapshot, f seglog.Found, dir *seglog.Dir) {
 
 // directoryOf chooses the log directory of a replica. In order of preference:
 //
-//  1. the directory that the catalog names;
+//  1. the directory that the cluster metadata names;
 //  2. the directory in which the replica was found at startup, or has been placed since;
-//  3. the working directory with the most free space.
+//  3. the log directory with the most free space, among those that have not failed.
 func (o *owner) directoryOf(p *part) (*seglog.Dir, error) {
 	if id := p.topic.Partition(p.tp.Partition).Directory(o.cfg.BrokerID); !id.Reserved() {
 		p.placed = id
@@ -74,13 +75,14 @@ func (o *owner) works(id catalog.UUID) bool {
 }
 
 // leftBehind reports whether the copy of a replica found in dir is obsolete: the replica is
-// assigned to another working directory, and is in neither the ISR nor the ELR.
+// assigned to another usable log directory, and is in neither the ISR nor the ELR.
 func (o *owner) leftBehind(p *catalog.Partition, dir *seglog.Dir) bool {
 	id := p.Directory(o.cfg.BrokerID)
 	return !id.Reserved() && catalog.UUID(dir.ID()) != id && !p.CountsOn(o.cfg.BrokerID) && o.works(id)
 }
 
-// misplaced reports whether the catalog assigns a partition to a log directory other than p.placed.
+// misplaced reports whether the cluster metadata assigns a partition to a different log directory
+// than the one this node chose for it.
 func (o *owner) misplaced(p *part) bool {
 	cp := p.topic.Partition(p.tp.Partition)
 	if cp == nil {
@@ -90,12 +92,12 @@ func (o *owner) misplaced(p *part) bool {
 	return !id.Reserved() && id != p.placed
 }
 
-// moveTo reopens a partition in the log directory that the catalog now names.
+// moveTo reopens a partition in the log directory that the cluster metadata now names.
 //
 // An open replica is closed before it learns the leader epoch that came with the new assignment,
 // because it must not acknowledge offsets of the old log in that epoch. The old log is deleted if
-// both directories work and the controller no longer counts on it. A partition that is being opened
-// or closed is moved afterwards, by onOpened or forget.
+// both directories work and the replica is in neither the ISR nor the ELR. A partition that is
+// being opened or closed is moved once that has finished.
 func (o *owner) moveTo(p *part) {
 	switch p.phase {
 	case phaseOffline:
@@ -113,8 +115,8 @@ func (o *owner) moveTo(p *part) {
 	}
 }
 
-// withoutDirectory reports whether the log directory that the catalog names for a partition is
-// missing or has failed.
+// withoutDirectory reports whether the log directory that the cluster metadata names for a
+// partition is missing or has failed.
 func (o *owner) withoutDirectory(p *part) bool {
 	cp := p.topic.Partition(p.tp.Partition)
 	return cp != nil && !cp.Directory(o.cfg.BrokerID).Reserved() && !o.works(cp.Directory(o.cfg.BrokerID))

@@ -16,9 +16,9 @@ import (
 
 // Corruption in a log is handled in these steps:
 //
-//  1. A read or the opening of the log finds it (seglog.DirConfig.OnCorrupt).
+//  1. A read, or opening the log, finds the corruption (seglog.DirConfig.OnCorrupt).
 //  2. The replica is closed and reported offline, so that the controller elects another leader.
-//  3. logrepair runs on its own goroutine, for one replica of the node at a time.
+//  3. Package logrepair repairs the files on a separate goroutine, one replica at a time.
 //  4. The replica is opened again, once it no longer leads in the epoch in which it was closed.
 //
 // If the repair has to wait for another replica, the log is opened as it is, and serves all but the
@@ -31,14 +31,15 @@ type incident struct {
 	due     bool              // a repair should be attempted now
 	retryAt time.Duration     // earliest retry, unless an awaited replica comes back first
 	backoff time.Duration
-	waitFor map[int32]int64 // broker epochs of the awaited replicas at the last attempt; 0 if offline
-	accept  bool            // an admin has accepted the loss
+	// replicas that the repair needs, with their broker epochs at the last attempt; 0 if offline
+	waitFor map[int32]int64
+	accept  bool // an administrator has allowed the repair to discard records
 }
 
 // repairs is the state of all repairs of the node.
 type repairs struct {
 	owner    *owner
-	damaged  []*part // partitions that have incidents or wait to be reopened, oldest first
+	damaged  []*part // partitions that have unrepaired corruption or wait to be reopened, oldest first
 	running  *part
 	stop     chan struct{}
 	settling []message // pending AwaitRepairs and RetryRepairs calls
@@ -126,7 +127,7 @@ func repairedAs(file string) string {
 	return file
 }
 
-// note opens an incident for a corruption error, unless the file already has an incident.
+// note schedules a repair for a corruption error, unless the file is already known to be corrupt.
 func (r *repairs) note(p *part, err error) {
 	o := r.owner
 	d := &p.damage
@@ -186,8 +187,8 @@ func (r *repairs) startDue() (wake time.Duration) {
 	return wake
 }
 
-// retryDue marks an incident as due if another attempt may succeed now. It returns when to check
-// again, or 0 if only a catalog change or an admin can help.
+// retryDue marks a repair as due if another attempt may succeed now. It returns when to check
+// again, or 0 if only a change of the cluster metadata or an administrator can help.
 func (r *repairs) retryDue(p *part, x *incident) time.Duration {
 	o := r.owner
 	if x.due || x.outcome.State == damage.Unrepairable {
@@ -213,8 +214,9 @@ func (r *repairs) brokerEpoch(id int32) int64 {
 	return 0
 }
 
-// leadsAsBefore reports whether the catalog still names this node as the leader in the epoch in
-// which the replica was closed. A reopened log cannot lead in an epoch that it already contains.
+// leadsAsBefore reports whether the cluster metadata still names this node as the leader in the
+// epoch in which the replica was closed. A reopened log cannot lead in an epoch that it already
+// contains.
 func (r *repairs) leadsAsBefore(p *part) bool {
 	o := r.owner
 	cp := p.topic.Partition(p.tp.Partition)
@@ -255,8 +257,8 @@ func (r *repairs) start(p *part, x *incident) {
 	}
 	p.phase, r.running = phaseRepairing, p
 	done := &repaired{incident: x}
-	// A repair waits for other nodes, which work passed to Runtime.Spawn must not do. Shutdown
-	// waits for this goroutine.
+	// Use a plain goroutine, because a repair waits for other nodes, and work passed to
+	// Runtime.Spawn must not do that. Shutdown waits for this goroutine.
 	go func() {
 		done.outcome, done.err = logrepair.Repair(req)
 		o.inbox.Post(message{kind: msgRepaired, part: p, repaired: done})
@@ -344,7 +346,7 @@ func (r *repairs) onRepaired(p *part, res *repaired) {
 	o.recreateIfLost(p)
 }
 
-// forget clears a replica's incidents and losses when its log is discarded or moved.
+// forget clears a replica's corruption and data loss reports when its log is discarded or moved.
 func (r *repairs) forget(p *part) {
 	o := r.owner
 	p.damage = partDamage{}

@@ -10,14 +10,15 @@ type Epoch struct {
 	Topic     catalog.UUID
 	Partition int32
 	Epoch     int32
-	// Directory is the id of the log's directory if the catalog names none; otherwise it is zero.
+	// Directory is the id of the log's directory if the cluster metadata names none; otherwise it
+	// is zero.
 	Directory catalog.UUID
 	Bytes     int64 // size of the log
 }
 
 // Epochs returns an entry for each open partition whose log has a leader epoch, or whose log
-// directory is not yet in the catalog. The controller elects leaders with higher epochs, and
-// records the directories in the catalog.
+// directory is not yet in the cluster metadata. The controller uses the entries to choose higher
+// leader epochs, and stores the directories in the metadata.
 func (t *Topics) Epochs() []Epoch {
 	var list []Epoch
 	s := t.catalog.Current()

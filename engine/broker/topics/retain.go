@@ -40,7 +40,8 @@ func (o *owner) budget() {
 				trim.Over()
 				continue
 			}
-			// topic names contain no slash, so the keys cannot collide
+			// Topic names contain no slash, so this rate-limit key cannot collide with a plain
+			// topic name.
 			if count, due := o.backdated.Due("budget/"+p.tp.Topic, o.now.Mono); due {
 				o.deps.Observer.Log.Warn("log directory exceeds its disk budget: oldest records deleted before their retention expired",
 					"topic", p.tp.Topic, "partition", p.tp.Partition, "before_offset", trim.Before, "bytes", trim.Bytes, "times", count)
@@ -55,9 +56,9 @@ func (o *owner) budget() {
 	}
 }
 
-// budgetRemoved returns the counter of bytes that budget deleted from dir. newOwner creates the
-// counters at zero, because monitoring shows no increase for a counter that first appears with a
-// nonzero value.
+// budgetRemoved returns the counter of bytes deleted from dir to enforce its disk budget. The
+// counters are created at startup with the value zero, because monitoring shows no increase for a
+// counter that first appears with a nonzero value.
 func (o *owner) budgetRemoved(dir *seglog.Dir) *observe.Counter {
 	return o.deps.Observer.Metrics.Counter("cairn_log_budget_removed_bytes_total", "directory", dir.Path())
 }
@@ -92,9 +93,9 @@ func (o *owner) checkpoint() {
 	o.budget()
 }
 
-// onSwept starts another sweep if files remain. Otherwise it retries the opens that failed on a
-// full disk, and checks the budgets again, since a disk that fills quickly may already exceed its
-// budget.
+// onSwept is called after a round of unlinking deleted files, and starts another round if files
+// remain. Otherwise it retries opening the partitions that failed on a full disk. It also checks
+// the disk budgets again, since a disk that fills quickly may already exceed its budget.
 func (o *owner) onSwept(more bool) {
 	o.sweeping = false
 	switch {
@@ -111,7 +112,7 @@ func (o *owner) onSwept(more bool) {
 	}
 }
 
-// sweep spawns the unlinking of the files of deleted partitions and segments.
+// sweep unlinks the files of deleted partitions and segments, on another goroutine.
 func (o *owner) sweep() {
 	if o.sweeping || o.stopping != nil {
 		return

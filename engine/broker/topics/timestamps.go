@@ -6,14 +6,15 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// timestampScan is a segment whose age retention cannot determine from the batch headers alone.
+// timestampScan is a queued scan of a segment's record timestamps. Retention needs it when the
+// batch headers do not show the segment's age reliably.
 type timestampScan struct {
 	part  *part
 	doubt *seglog.Doubt
 }
 
 // scanTimestamps queues a scan of the record timestamps in a segment. A scan may read the whole
-// segment, so scans are spawned, one at a time.
+// segment, so scans run on another goroutine, one at a time.
 func (o *owner) scanTimestamps(p *part, doubt *seglog.Doubt) {
 	if doubt == nil || o.stopping != nil {
 		return

@@ -17,7 +17,8 @@ import (
 
 // Errors returned by Lookup.
 var (
-	// ErrUnknown means that the catalog, as applied so far, assigns no such partition to this node.
+	// ErrUnknown means that the cluster metadata, as applied so far, assigns no such partition to
+	// this node.
 	ErrUnknown = errors.New("no such partition on this node")
 	// ErrOpening means that the partition is being opened and will be available shortly.
 	ErrOpening = errors.New("partition is being opened")
@@ -30,8 +31,8 @@ var (
 type Config struct {
 	BrokerID int32
 	// Incarnation identifies this run of the broker in its registration. The node leads nothing
-	// until the catalog shows this incarnation, since any earlier registration belongs to the
-	// previous run.
+	// until the cluster metadata shows this incarnation, since any earlier registration belongs to
+	// the previous run.
 	Incarnation catalog.UUID
 	// RetentionInterval is log.retention.check.interval.ms. Default 5 minutes.
 	RetentionInterval time.Duration
@@ -66,21 +67,20 @@ type Deps struct {
 	// GoodClock reports whether the wall clock is trustworthy. While it is not, time-based
 	// retention deletes nothing.
 	GoodClock func(clock.Now) bool
-	// Led is called on the owner's goroutine when this node gains or loses the leadership of a
+	// Led is called on the Topics goroutine when this node gains or loses the leadership of a
 	// partition. It must not block.
 	Led func(r *replica.Replica, leader bool, epoch int32)
-	// Follow is called on the owner's goroutine with the leader that an open partition should
-	// follow from now on (NoLeader for none), and whether this node is in the ISR. The replica has
-	// already received the leader epoch. Follow must not block. It may be nil if there are no other
+	// Follow is called on the Topics goroutine with the leader that an open partition should follow
+	// from now on (NoLeader for none), and whether this node is in the ISR. The replica has already
+	// received the leader epoch. Follow must not block. It may be nil if there are no other
 	// brokers.
 	Follow func(r *replica.Replica, leader int32, inSync bool)
-	// Offline is called on the owner's goroutine whenever the set of partitions that this node
-	// holds but cannot serve changes. The map is keyed by topic id and omits partitions in failed
-	// or missing log directories. Offline takes ownership of the map and must not block. It may be
-	// nil.
+	// Offline is called on the Topics goroutine whenever the set of this node's offline partitions
+	// changes. The map is keyed by topic id and omits partitions in failed or missing log
+	// directories. Offline takes ownership of the map and must not block. It may be nil.
 	Offline func(map[catalog.UUID][]int32)
 	// ReadIntact reads verified batches from another broker's replica, for a repair. It blocks, and
-	// is called outside the owner's goroutine. It returns the errors of logrepair.Peer. It may be
+	// is called outside the Topics goroutine. It returns the errors of logrepair.Peer. It may be
 	// nil if there are no other brokers.
 	ReadIntact func(broker int32, topic catalog.UUID, partition int32, offset int64) (seglog.Intact, error)
 	// Care throttles background work under resource pressure. It may be nil.
@@ -94,7 +94,7 @@ type Deps struct {
 // Care holds switches that throttle background work while the machine is under resource pressure.
 // Any goroutine may change them.
 type Care struct {
-	// Cool makes compaction idle three times as long as it works, to cool the CPU.
+	// Cool makes compaction pause for three times as long as it works, to let the CPU cool down.
 	Cool atomic.Bool
 	// Spare reduces flash wear by writing log checkpoints at most once a minute: each checkpoint
 	// writes several blocks, however little has changed. The cost is that recovery after a crash
@@ -159,8 +159,8 @@ func (t *table) remove(topic string, partition int32) {
 	delete(t.topics, topic)
 }
 
-// New creates a Topics. It subscribes to catalog changes immediately, but acts on them only after
-// Start.
+// New creates a Topics. It subscribes to cluster metadata changes immediately, but acts on them
+// only after Start.
 func New(cfg Config, deps Deps) *Topics {
 	if cfg.RetentionInterval <= 0 {
 		cfg.RetentionInterval = 5 * time.Minute
@@ -191,28 +191,29 @@ func New(cfg Config, deps Deps) *Topics {
 	return t
 }
 
-// Start lets the owner act on the catalog. The catalog must be up to date with a read index
-// obtained after this node started.
+// Start makes Topics begin to apply the cluster metadata. The local metadata must be up to date
+// with a raft read index that was obtained after this node started.
 func (t *Topics) Start() { t.inbox.Post(message{kind: msgStart}) }
 
-// Settled calls done once this node leads every partition that the catalog assigns it to lead,
-// except offline partitions. done must not block.
+// Settled calls the done callback once this node leads every partition that the cluster metadata
+// assigns it to lead, except offline partitions. The callback must not block.
 func (t *Topics) Settled(done func()) { t.inbox.Post(message{kind: msgSettled, settled: done}) }
 
-// Dropped calls done once no partition of the topic remains on this node. done must not block.
+// Dropped calls the done callback once no partition of the topic remains on this node. The callback
+// must not block.
 func (t *Topics) Dropped(topic catalog.UUID, done func()) {
 	t.inbox.Post(message{kind: msgDropped, topic: topic, settled: done})
 }
 
-// SweepDue reports that a log directory has files to unlink. It does not block.
+// SweepDue is called when a log directory has files to unlink. It does not block.
 func (t *Topics) SweepDue() {
 	t.inbox.Post(message{kind: msgRemoved, removed: seglog.Removed{Segments: 1}})
 }
 
-// Failed reports that a replica has become unusable. The shards call it.
+// Failed is called by package replica when a replica has become unusable.
 func (t *Topics) Failed(r *replica.Replica) { t.inbox.Post(message{kind: msgFailed, replica: r}) }
 
-// Moved reports that high watermarks have advanced. The shards call it.
+// Moved is called by package replica when high watermarks have advanced.
 func (t *Topics) Moved() { t.inbox.Post(message{kind: msgMoved}) }
 
 // Lookup returns the open replica of a partition, or ErrUnknown, ErrOpening or ErrOffline. It does
@@ -240,8 +241,8 @@ func (t *Topics) All(f func(*replica.Replica)) {
 	}
 }
 
-// Close closes every partition cleanly and then stops the owner. It returns the errors of logs that
-// could not be closed. It may be called more than once.
+// Close closes every partition cleanly and then stops the Topics goroutine. It returns the errors
+// of logs that could not be closed. It may be called more than once.
 func (t *Topics) Close() error {
 	t.closing.Do(func() {
 		result := make(chan error, 1)
@@ -254,6 +255,6 @@ func (t *Topics) Close() error {
 	return t.result
 }
 
-// stop asks the owner to close every partition. When all are closed, stopped is called once on the
-// owner's goroutine.
+// stop asks the Topics goroutine to close every partition. When all are closed, the stopped
+// callback is called once on that goroutine.
 func (t *Topics) stop(stopped func(error)) { t.inbox.Post(message{kind: msgStop, stopped: stopped}) }

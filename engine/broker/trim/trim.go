@@ -29,8 +29,8 @@ const (
 	// PartsMax limits the partitions in one request, so that it fits the peer protocol's message
 	// size limit.
 	PartsMax = 400
-	// waitMax is the longest that a broker waits for its replicas to advance before it responds. It
-	// is shorter than the response timeout of package peer.
+	// waitMax is the longest that a broker waits for its replicas' log start offsets to advance
+	// before it responds. It is shorter than the response timeout of package peer.
 	waitMax = 2 * time.Second
 	// Again is the delay before a request is retried.
 	Again = 100 * time.Millisecond
@@ -44,7 +44,8 @@ type Deps struct {
 	Self    int32 // this broker's id
 	Clock   clock.Clock
 	Catalog func() *catalog.Snapshot
-	// Recent calls done once the catalog shows everything that was committed before the call.
+	// Recent calls the done callback once the local cluster metadata includes everything that was
+	// committed before the call.
 	Recent func(done func(error))
 	// Lookup returns a local replica.
 	Lookup func(topic string, partition int32) (*replica.Replica, error)
@@ -64,17 +65,19 @@ type Trim struct{ Deps }
 type Question struct {
 	Starts struct {
 		Parts []Part
-		// WaitMs is how long the receiving broker may wait for that, in milliseconds.
+		// WaitMs is how long the receiving broker may wait for the offsets to be reached, in
+		// milliseconds.
 		WaitMs int64
 	}
 }
 
-// Answer lists the partitions that have not reached their offset, by their index in the Question.
+// Answer lists the partitions whose log start offset has not reached the required offset, by their
+// index in the request.
 type Answer struct {
 	Late []int `json:",omitempty"`
 }
 
-// Part is one partition of a Question, with the required log start offset.
+// Part is one partition in a request, with the required log start offset.
 type Part struct {
 	Topic     catalog.UUID
 	Partition int32
@@ -89,8 +92,8 @@ type await struct {
 
 	mu        sync.Mutex // protects the fields below; nothing is called while it is held
 	parts     []waiting
-	lookups   []int // partitions whose replicas are to be looked up in the catalog
-	lookingUp bool  // a look-up is waiting for an up-to-date catalog
+	lookups   []int // partitions whose replicas are to be looked up in the cluster metadata
+	lookingUp bool  // a look-up is waiting for up-to-date cluster metadata
 	open      int   // number of partitions that are not done
 	over      bool
 }
@@ -107,16 +110,16 @@ type waiting struct {
 // Await waits until every other replica has durably advanced its log start offset. It implements
 // kafkaserver.Deps.AwaitStarts.
 //
-// If a replica's broker is offline or its log directory has failed, Await waits for it only if it
-// could be elected leader when it returns, since that would bring the records back. (Kafka's
+// If a replica's broker is offline or its log directory has failed, Await waits for that replica
+// only if it could later be elected leader, since that would bring the records back. (Kafka's
 // DelayedDeleteRecords never waits for offline brokers.)
 //
 // Replicas and leaders may change in the meantime, and a new replica copies whatever its leader
-// has. So a partition is done only when a catalog newer than all responses lists no replica that
-// has not advanced.
+// has. So after all responses have arrived, Await reads up-to-date cluster metadata again. A
+// partition is finished only if every replica listed there has advanced.
 //
-// Await calls done when all partitions are done, when wait has elapsed, when ctx ends, or when the
-// broker stops. late marks the partitions that are not done.
+// The done callback is called when all partitions are finished, when the wait time has elapsed,
+// when ctx ends, or when the broker stops. Its argument marks the partitions that are not finished.
 func (b *Trim) Await(ctx context.Context, starts []kafkaserver.LogStart, wait time.Duration, done func(late []bool)) {
 	w := &await{b: b, until: b.Clock.Now().Mono + wait, parts: make([]waiting, len(starts))}
 	snapshot := b.Catalog()
@@ -145,8 +148,8 @@ func (b *Trim) Await(ctx context.Context, starts []kafkaserver.LogStart, wait ti
 	w.lookUp()
 }
 
-// lookUp waits for an up-to-date catalog, and then queries the brokers whose replicas have not yet
-// advanced.
+// lookUp waits for up-to-date cluster metadata, and then queries the brokers whose replicas have
+// not yet advanced their log start offsets.
 func (w *await) lookUp() {
 	w.mu.Lock()
 	begin := !w.lookingUp && !w.over && len(w.lookups) > 0
@@ -206,8 +209,8 @@ func (w *await) queryAll(list []int) {
 	w.lookUp() // for partitions queued in the meantime
 }
 
-// query asks one broker about its partitions, PartsMax at a time, and retries until all have
-// advanced.
+// query asks one broker about its partitions, PartsMax at a time, and retries until all their log
+// start offsets have advanced.
 func (w *await) query(broker int32, list []int) {
 	snapshot := w.b.Catalog()
 	var here, gone []int
@@ -264,8 +267,8 @@ func followsOrLeads(s *catalog.Snapshot, p *catalog.Partition, broker int32) boo
 	return p.CountsOn(broker) || s.Broker(broker) != nil && s.ReplicaOnline(p, broker)
 }
 
-// resolve records that a broker has advanced the listed partitions or, if followed is false, that
-// it no longer needs to be waited for.
+// resolve stops waiting for a broker on the listed partitions. If followed is true, the broker has
+// advanced their log start offsets; otherwise its replicas no longer matter.
 func (w *await) resolve(broker int32, list []int, followed bool) {
 	w.mu.Lock()
 	for _, i := range list {
@@ -285,7 +288,7 @@ func (w *await) ended() bool {
 	return w.over
 }
 
-// end calls done, the first time it is called.
+// end calls the done callback. Later calls do nothing.
 func (w *await) end() {
 	w.mu.Lock()
 	again := w.over
@@ -300,8 +303,9 @@ func (w *await) end() {
 	}
 }
 
-// Followed serves a Question from another broker. An unregistered broker reports all partitions as
-// late, because it does not know its start offsets until its logs are open.
+// Followed serves another broker's request to confirm that this node's replicas have advanced their
+// log start offsets. An unregistered broker reports all partitions as late, because it does not
+// know its start offsets until its logs are open.
 func (b *Trim) Followed(_ int32, q Question, done func(Answer, error)) {
 	if len(q.Starts.Parts) == 0 || len(q.Starts.Parts) > PartsMax {
 		done(Answer{}, &controller.Error{Kind: kerr.InvalidRequest})
@@ -314,8 +318,8 @@ func (b *Trim) Followed(_ int32, q Question, done func(Answer, error)) {
 	})
 }
 
-// late waits until the local replicas have advanced or ctx ends, and returns the indexes of those
-// that have not.
+// late waits until the local replicas have advanced their log start offsets or ctx ends. It returns
+// the indexes of the partitions that have not advanced.
 func (b *Trim) late(ctx context.Context, parts []Part) []int {
 	followed := make(chan int, len(parts)) // each partition sends at most once
 	late, waits := map[int]bool{}, 0
@@ -331,9 +335,9 @@ func (b *Trim) late(ctx context.Context, parts []Part) []int {
 		r, err := b.Lookup(t.Name, one.Partition)
 		switch {
 		case err != nil, r.TopicID() != seglog.ID(one.Topic):
-			// The replica is offline, not open yet, or closed. Even if it does not exist here, the
-			// sender's catalog says that it will. If that changes, the sender notices before it
-			// retries.
+			// The replica is offline, not open yet, or closed, so report it as late. Even if it
+			// does not exist here yet, the sender's cluster metadata says that it will. If that
+			// metadata changes, the sender notices before it retries.
 			late[i] = true
 			continue
 		}
