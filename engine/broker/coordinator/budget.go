@@ -8,8 +8,8 @@ import (
 	"cairn/engine/internal/budget"
 )
 
-// admits reports whether the memory use for transactional ids is below level, and counts a refusal
-// if not.
+// admits reports whether the memory used by transactional ids is below the given budget level. If
+// it is not, admits counts one rejected request in the metrics.
 func (t *transactions) admits(level budget.Level) bool {
 	account := t.kind.budget.TransactionalIDs
 	if t.holder.Set(t.Bytes()); account.Below(level) {
@@ -39,9 +39,9 @@ func (k *txnKind) evict(all iter.Seq[shard[txn.Request, txn.Answer]]) {
 	account.Evicted(now.Mono, evicted)
 }
 
-// boundReplay evicts ids while a partition is being loaded, to stay within the memory budget. It
-// runs on the loading goroutine. The retry window does not apply, because an evicted id is read
-// back when it is needed.
+// boundReplay evicts transactional ids while a partition is being loaded, to stay within the memory
+// budget. It runs on the loading goroutine. Even ids used within cairn.retry.window.ms may be
+// evicted here, because an evicted id is read back from the log when it is needed.
 func (t *transactions) boundReplay() {
 	if t.Bytes() < t.checkAt {
 		return
@@ -58,11 +58,12 @@ func (t *transactions) boundReplay() {
 	t.checkAt = t.Bytes() + max(t.Bytes()/8, account.Bytes(budget.Newcomers)/1024)
 }
 
-// spare returns how many more bytes the node's groups may use before new groups are rejected. It is
-// negative while existing groups use the reserve.
+// spare returns how many more bytes the node's groups may use before new groups are rejected. The
+// result is negative while existing groups use the reserve above that limit.
 //
-// Loading a partition cannot reject anything, and after a failover it may load several times the
-// limit. The reserve then starts at the loaded size, so that existing groups can still use it.
+// A partition is always loaded in full, so after a failover the groups may use several times the
+// limit. The reserve then starts at the loaded size instead of at the limit, so that existing
+// groups can still grow.
 func (k *groupKind) spare() int64 {
 	used := k.budget.Groups.Used()
 	if k.loading || used < k.reserveFrom {
@@ -72,8 +73,8 @@ func (k *groupKind) spare() int64 {
 }
 
 // evict removes groups that have neither members nor offsets if the memory budget for groups is
-// nearly used up. Such groups hold no user data, and otherwise expire only while the wall clock is
-// trusted.
+// nearly used up. Such groups hold no user data. Expiry alone would not free them reliably, because
+// it runs only while the wall clock is trusted.
 func (k *groupKind) evict(g *groups) {
 	account := k.budget.Groups
 	if account.Excess() > 0 && k.now.Mono >= g.evictAfter {

@@ -32,10 +32,10 @@ type Deps struct {
 	// PartitionFor returns a group's partition of __consumer_offsets, or -1 if that topic does not
 	// exist yet.
 	PartitionFor func(group string) int32
-	// Leads reports whether the catalog shows this node as the leader of a partition of
-	// __consumer_offsets in the given epoch. It reflects an election earlier than Resign does.
-	// While it is false, OffsetFetch is not served from that partition. By default it is always
-	// true.
+	// Leads reports whether the cluster metadata shows this node as the leader of a partition of
+	// __consumer_offsets in the given epoch. The metadata shows a new leader before Resign is
+	// called. While Leads returns false, OffsetFetch requests for that partition are rejected. The
+	// default always returns true.
 	Leads func(partition, epoch int32) bool
 	// GoodClock reports whether the wall clock is trusted. While it is not, no offsets expire.
 	GoodClock func(clock.Now) bool
@@ -85,11 +85,12 @@ func New(cfg Config, deps Deps) *Coordinator {
 	return c
 }
 
-// Ask submits a request to its group, and takes ownership of q. It blocks while the mailbox is
-// full, and is meant for connection goroutines.
+// Ask submits a request to its group, and takes ownership of q. It blocks while the coordinator's
+// mailbox is full, and is meant for connection goroutines.
 //
-// done is called exactly once, with the Answer type that matches q, and must not block. It runs on
-// the owner's goroutine, or on the caller's if the request cannot be queued.
+// The done callback is called exactly once, with the Answer type that matches q, and must not
+// block. It runs on the coordinator's goroutine, or on the caller's if the request cannot be
+// queued.
 //
 // In addition to the errors of package group, a request may fail with:
 //
@@ -123,8 +124,8 @@ func (c *Coordinator) TopicsDeleted(names []string) {
 }
 
 // EndTransaction applies a commit or abort marker that was written to a partition of
-// __consumer_offsets. done is called once, with whether the marker was applied to the groups in
-// memory.
+// __consumer_offsets. The done callback is called once, and receives true if the marker was applied
+// to the groups in memory.
 func (c *Coordinator) EndTransaction(partition int32, producer int64, commit bool, done func(bool)) {
 	err := c.owner.box.Send(groupMessage{what: msgDo, do: func() { done(c.endTransaction(partition, producer, commit)) }})
 	if err != nil {
@@ -132,7 +133,7 @@ func (c *Coordinator) EndTransaction(partition int32, producer int64, commit boo
 	}
 }
 
-// Drain prepares the coordinator for shutdown, without blocking. Parked joins and syncs, which
-// could otherwise wait for minutes, get COORDINATOR_NOT_AVAILABLE, as do all new requests. Commits
-// that are in flight complete normally.
+// Drain prepares the coordinator for shutdown, without blocking. Waiting JoinGroup and SyncGroup
+// requests, which could otherwise wait for minutes, get COORDINATOR_NOT_AVAILABLE, as do all new
+// requests. Offset commits that are in flight complete normally.
 func (c *Coordinator) Drain() { c.owner.box.Post(groupMessage{what: msgDrain}) }

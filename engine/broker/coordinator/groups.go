@@ -15,19 +15,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// groupKind is the kind for consumer groups. It holds the state that all their shards share.
+// groupKind implements the kind interface for the group coordinator. It holds the state shared by
+// all partitions of __consumer_offsets that this node leads.
 type groupKind struct {
 	cfg      Config
 	deps     Deps
 	budget   *budget.Budget
 	now      clock.Now
 	settings group.Settings
-	// loading is set during a step in which any partition is being loaded. See spare for its use
-	// with reserveFrom.
+	// loading is true while any partition is being loaded. reserveFrom is the groups' memory use
+	// after the last load, lowered as they shrink. The spare method uses both.
 	loading     bool
 	reserveFrom int64
-	// deletions holds the pending topic deletions by partition. They survive a reload of the
-	// partition.
+	// deletions holds, for each partition, the deleted topics whose offsets must still be removed.
+	// The entries survive a reload of the partition.
 	deletions map[int32]*deletions
 
 	expired, rebalances    *observe.Counter
@@ -51,7 +52,7 @@ func newGroupKind(cfg Config, deps Deps) *groupKind {
 // committed. Commits for a new topic of the same name come later in the log.
 type deletions struct {
 	topics []string
-	in     uint64 // the batch with the tombstones; 0 while it is not sealed
+	in     uint64 // number of the batch that holds the tombstones; 0 until that batch is sealed
 }
 
 func (k *groupKind) open(partition, _ int32, now clock.Now) shard[group.Request, group.Answer] {
@@ -65,7 +66,8 @@ func (k *groupKind) open(partition, _ int32, now clock.Now) shard[group.Request,
 
 func (k *groupKind) forget(partition int32) { delete(k.deletions, partition) }
 
-// begin passes the current settings and the remaining memory budget to every active shard.
+// begin passes the current settings and the remaining memory budget to the groups of every loaded
+// partition.
 func (k *groupKind) begin(now clock.Now, o *owner[group.Request, group.Answer]) {
 	k.now, k.settings = now, k.deps.Settings()
 	k.loading = slices.ContainsFunc(o.parts, func(p *part[group.Request, group.Answer]) bool { return p.load != nil })
@@ -105,8 +107,8 @@ func (k *groupKind) refuse(q group.Request, err *kerr.Error) group.Answer {
 	return group.Refuse(q, err)
 }
 
-// stale rejects OffsetFetch on a coordinator that has been replaced. Writes need no such check,
-// because their appends are fenced by the leader epoch.
+// stale reports whether q is an OffsetFetch that must be rejected because another node has become
+// the coordinator. Writes need no such check, because their appends are fenced by the leader epoch.
 func (k *groupKind) stale(q group.Request, partition, epoch int32) bool {
 	_, reads := q.(*group.FetchOffsets)
 	return reads && !k.deps.Leads(partition, epoch)
@@ -123,7 +125,7 @@ func (k *groupKind) waitsForMembers(q group.Request) bool {
 // groupTime converts a clock reading for package group.
 func groupTime(now clock.Now) group.Time { return group.Time{Mono: now.Mono, Wall: now.UnixMilli()} }
 
-// groups is the shard for one partition of __consumer_offsets.
+// groups holds the in-memory groups of one partition of __consumer_offsets. It implements shard.
 type groups struct {
 	*group.Groups
 	kind  *groupKind
@@ -205,7 +207,7 @@ func (g *groups) delete(names []string) {
 	}
 }
 
-// settled logs and counts the group events of this step.
+// settled logs the group events of this event loop iteration, and counts them in the metrics.
 func (g *groups) settled() {
 	log := g.kind.deps.Observer.Log
 	for _, e := range g.TakeEvents() {
@@ -232,7 +234,7 @@ func (g *groups) settled() {
 	}
 }
 
-// list implements Coordinator.List on the owner's goroutine.
+// list implements Coordinator.List. It runs on the coordinator's goroutine.
 func (c *Coordinator) list(states []string) (all []group.Listed, err *kerr.Error) {
 	for _, p := range c.owner.parts {
 		if p.phase != active {

@@ -9,11 +9,11 @@ import (
 // handle implements the methods that the group and transaction coordinators share. They may be
 // called from any goroutine.
 type handle[Q, A any] struct {
-	owner *owner[Q, A] // only the owner's goroutine may use its state
+	owner *owner[Q, A] // the event loop; only its own goroutine may access its state
 }
 
-// ask submits a request to a partition's shard. partition is -1 if the internal topic does not
-// exist.
+// ask submits a request to the state machine of a partition. The partition is -1 if the internal
+// topic does not exist.
 func (h handle[Q, A]) ask(ctx context.Context, partition int32, q Q, done func(A)) {
 	if partition < 0 {
 		done(h.owner.kind.refuse(q, kerr.NotCoordinator))
@@ -36,7 +36,8 @@ func (h handle[Q, A]) Resign(partition int32) {
 	h.owner.box.Post(message[Q, A]{what: msgResign, partition: partition})
 }
 
-// Close fails all waiting requests with COORDINATOR_NOT_AVAILABLE and stops the owner.
+// Close fails all waiting requests with COORDINATOR_NOT_AVAILABLE and stops the coordinator's event
+// loop.
 func (h handle[Q, A]) Close() {
 	h.owner.box.Post(message[Q, A]{what: msgStop})
 	h.owner.box.Close()

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// load reads a partition into a shard, on a separate goroutine. It owns that shard until it reports
-// back to the owner.
+// load replays a partition's log into a new in-memory state (a shard), on a separate goroutine.
+// Only that goroutine may use the shard until it reports its result to the coordinator.
 type load[Q, A any] struct {
 	partition   int32
 	incarnation uint64
@@ -21,7 +21,7 @@ type load[Q, A any] struct {
 	bytes       int // size of each read
 	openMax     int
 	began       time.Duration
-	stop        atomic.Bool // set by the owner to cancel the load
+	stop        atomic.Bool // set by the coordinator to cancel the load
 
 	shard   shard[Q, A]
 	end     int64 // the log end offset at the start of the load
@@ -64,8 +64,8 @@ func (o *owner[Q, A]) begin(p *part[Q, A]) {
 	o.runtime.Spawn("load "+o.name, l.run, func() { o.box.Post(message[Q, A]{what: msgLoaded, load: l}) })
 }
 
-// unload discards a partition's in-memory state. It starts a new incarnation, so that the
-// completions of pending loads and appends are ignored.
+// unload discards a partition's in-memory state. It changes the partition's incarnation number, so
+// that the results of loads and appends still in flight are ignored.
 func (o *owner[Q, A]) unload(p *part[Q, A]) {
 	if p.load != nil {
 		p.load.stop.Store(true)
@@ -91,9 +91,9 @@ func (o *owner[Q, A]) drop(partition int32, err *kerr.Error) {
 }
 
 // errStopped is the result of a canceled load.
-var errStopped = errors.New("load stopped")
+var errStopped = errors.New("loading the partition was canceled")
 
-// run reads the log and replays it into the shard. It runs on its own goroutine.
+// run reads the log and replays its records into l.shard. It runs on its own goroutine.
 func (l *load[Q, A]) run() {
 	v, err := l.log.View(l.epoch)
 	if err != nil {
@@ -114,14 +114,14 @@ func (l *load[Q, A]) run() {
 		}
 		next, err := l.replay(buf, offset, &opener)
 		if err != nil {
-			l.err = fmt.Errorf("load at offset %d: %w", next, err)
+			l.err = fmt.Errorf("replay the log at offset %d: %w", next, err)
 			return
 		}
 		if next <= offset {
 			if len(buf) == 0 {
 				return // compaction has removed all remaining records
 			}
-			l.err = fmt.Errorf("load at offset %d: %w", offset, batch.ErrTruncated)
+			l.err = fmt.Errorf("replay the log at offset %d: %w", offset, batch.ErrTruncated)
 			return
 		}
 		offset = next
@@ -129,7 +129,8 @@ func (l *load[Q, A]) run() {
 }
 
 // replay replays the complete batches in b and returns the next offset. A corrupt batch fails the
-// load, because skipping it could resurrect records that it had replaced.
+// load, because skipping the batch could bring back older values that it had overwritten or
+// deleted.
 func (l *load[Q, A]) replay(b []byte, offset int64, opener *batch.Opener) (int64, error) {
 	s := batch.Scan(b)
 	for s.Next() {

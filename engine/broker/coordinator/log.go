@@ -3,9 +3,9 @@ package coordinator
 import "errors"
 
 // ErrNotLeader is returned or wrapped by a Log's methods if this node does not lead the partition
-// in the requested epoch. Any other error means that the partition is on this node but has a
-// problem.
-var ErrNotLeader = errors.New("not the leader of the group partition")
+// in the requested epoch. Any other error means that the partition is still on this node, but the
+// read or append failed.
+var ErrNotLeader = errors.New("this node is not the leader of the coordinator's partition")
 
 // View holds a partition's current offsets.
 type View struct {
@@ -14,8 +14,8 @@ type View struct {
 }
 
 // Log is one partition of __consumer_offsets or __transaction_state. ReplicaLog implements it with
-// a replica, and tests implement it in memory. Both the owner and the loading goroutine call its
-// methods.
+// a replica, and tests implement it in memory. Its methods are called from both the coordinator's
+// goroutine and the loading goroutine.
 type Log interface {
 	// View returns the partition's offsets, provided that this node leads it in the given epoch.
 	View(epoch int32) (View, error)
@@ -24,11 +24,11 @@ type Log interface {
 	// uses buf if that is large enough, and may block on the disk.
 	Read(offset int64, bytesMax int, buf []byte) ([]byte, error)
 	// Append appends batches in order, but only in the given leader epoch. It does not block. The
-	// batches must not be modified until done is called.
+	// batches must not be modified until the done callback is called.
 	//
-	// done is called exactly once, from any goroutine or from within Append, and only posts a
-	// message. It gets nil once the high watermark has passed all batches. After an error, some of
-	// them may still be in the log.
+	// The callback is called exactly once, from any goroutine or from within Append, and only posts
+	// a message. It receives nil once the high watermark has passed all batches. If it receives an
+	// error, some of the batches may be in the log nevertheless.
 	Append(batches []Batch, epoch int32, done func(error))
 }
 

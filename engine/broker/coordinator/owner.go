@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// what is the type of a message.
+// what identifies the type of a message to the coordinator's event loop.
 type what uint8
 
 const (
@@ -29,14 +29,15 @@ const (
 	msgStop
 )
 
-// message is any message to the owner. It is passed by value, so that sending it does not allocate.
+// message is any message to the coordinator's event loop. It is passed by value, so that sending it
+// does not allocate.
 type message[Q, A any] struct {
 	what        what
 	partition   int32
 	epoch       int32
 	request     Q
 	done        func(A)
-	do          func() // runs on the owner's goroutine
+	do          func() // runs on the coordinator's goroutine
 	log         Log
 	load        *load[Q, A]
 	number      uint64
@@ -44,8 +45,8 @@ type message[Q, A any] struct {
 	err         error
 }
 
-// owner is a coordinator's event loop. Its Step drives the shards of all partitions that this node
-// leads.
+// owner is a coordinator's event loop. Its Step method drives the state machines of all partitions
+// that this node leads.
 type owner[Q, A any] struct {
 	name     string // "group" or "transaction", for the log and the metrics
 	limits   limits.Group
@@ -57,7 +58,7 @@ type owner[Q, A any] struct {
 
 	parts        []*part[Q, A] // sorted by partition
 	tickets      int           // number of waiting requests in all partitions
-	incarnations uint64        // the last part.incarnation that was assigned
+	incarnations uint64        // the incarnation number last assigned to a partition
 	draining     bool
 	builder      *batch.Builder
 
@@ -66,10 +67,10 @@ type owner[Q, A any] struct {
 	parked                          atomic.Int64
 }
 
-// metricNames holds the names of one owner's metrics.
+// metricNames holds the names of one coordinator's metrics.
 type metricNames struct{ appends, failed, records, loads, loadSeconds, parked string }
 
-// newOwner creates an owner and its mailbox.
+// newOwner creates a coordinator's event loop and its mailbox.
 func newOwner[Q, A any](name string, names metricNames, l limits.Group, runtime mailbox.Runtime, observer *observe.Observer, k kind[Q, A]) *owner[Q, A] {
 	o := &owner[Q, A]{name: name, limits: l, runtime: runtime, observer: observer, kind: k, builder: batch.NewBuilder(batch.NewOptions())}
 	m := observer.Metrics
@@ -83,7 +84,7 @@ func newOwner[Q, A any](name string, names metricNames, l limits.Group, runtime 
 	return o
 }
 
-// active yields the shards that are serving requests.
+// active yields the in-memory state of each partition that is loaded and serving requests.
 func (o *owner[Q, A]) active(yield func(shard[Q, A]) bool) {
 	for _, p := range o.parts {
 		if p.phase == active && !yield(p.shard) {
@@ -159,8 +160,8 @@ func (o *owner[Q, A]) request(m *message[Q, A]) {
 	}
 }
 
-// answer collects the shard's new responses. It sends those that depend only on committed records,
-// and holds the others.
+// answer collects a partition's new responses. It sends those that depend only on committed
+// records, and holds the others until their records are committed.
 func (o *owner[Q, A]) answer(p *part[Q, A]) {
 	for _, r := range p.shard.answers() {
 		if r.after != 0 {
@@ -191,7 +192,7 @@ func (o *owner[Q, A]) fail(p *part[Q, A], err *kerr.Error) {
 	p.held = nil
 }
 
-// refuse fails the waiting requests that choose selects, in arrival order.
+// refuse fails each waiting request for which the choose function returns true, in arrival order.
 func (o *owner[Q, A]) refuse(p *part[Q, A], err *kerr.Error, choose func(ticket, Q) bool) {
 	for _, t := range slices.Sorted(maps.Keys(p.waiting)) {
 		w := p.waiting[t]

@@ -25,12 +25,12 @@ type part[Q, A any] struct {
 	id    int32
 	log   Log
 	epoch int32
-	// incarnation changes whenever the partition is loaded or unloaded. Completions from an earlier
-	// incarnation are ignored.
+	// incarnation is a number that changes whenever the partition is loaded or unloaded. The
+	// results of loads and appends that started under an earlier number are ignored.
 	incarnation uint64
 	phase       phase
 	load        *load[Q, A]
-	shard       shard[Q, A] // nil unless active
+	shard       shard[Q, A] // the partition's in-memory state; nil unless phase is active
 
 	last     ticket
 	waiting  map[ticket]waiter[Q, A]
@@ -69,7 +69,7 @@ func (o *owner[Q, A]) settle(p *part[Q, A]) (wake time.Duration) {
 	return wake
 }
 
-// append appends the shard's new records to the log, unless an append is already in flight.
+// append appends the partition's new records to its log, unless an append is already in flight.
 func (o *owner[Q, A]) append(p *part[Q, A]) {
 	if p.inFlight != 0 {
 		return
@@ -129,7 +129,7 @@ func (o *owner[Q, A]) build(records []batch.Pair) (all []Batch, err error) {
 }
 
 // appended handles the completion of an append. On success it sends the responses that waited for
-// the append. On failure it discards the shard and schedules a reload.
+// the append. On failure it discards the partition's in-memory state and schedules a reload.
 func (o *owner[Q, A]) appended(m *message[Q, A]) {
 	p, _ := o.find(m.partition)
 	if p == nil || p.incarnation != m.incarnation || p.inFlight != m.number {

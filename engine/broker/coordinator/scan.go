@@ -13,7 +13,7 @@ import (
 // ids cannot keep the disk busy.
 type scanner struct {
 	running bool
-	after   time.Duration // the end of the pause
+	after   time.Duration // the earliest time at which the next scan may start
 	last    int32         // the partition of the last scan; partitions are scanned round-robin
 }
 
@@ -22,8 +22,9 @@ type (
 	txnPart  = part[txn.Request, txn.Answer]
 )
 
-// scanShard passes the records of a load to a scan. A load calls only replay and endTransaction, so
-// the embedded shard is nil.
+// scanShard adapts a txn.Scan to the shard interface, so that a scan can reuse the code that loads
+// a partition. That code calls only replay and endTransaction, so the embedded interface is left
+// nil.
 type scanShard struct {
 	shard[txn.Request, txn.Answer]
 	scan *txn.Scan
@@ -36,7 +37,8 @@ func (l scanShard) replay(offset, _ int64, r *batch.Record) error {
 
 func (scanShard) endTransaction(int64, bool) {}
 
-// startScan starts the next scan that is due, if the scanner is free.
+// startScan starts a log scan for the next partition that needs evicted ids read back or expired.
+// It does nothing while another scan is running, or during the pause after a scan.
 func (k *txnKind) startScan(o *txnOwner) {
 	s := &k.scanner
 	if s.running || k.now.Mono < s.after {

@@ -11,14 +11,14 @@ import (
 )
 
 // shard is the in-memory state of one partition of an internal topic. It wraps the state machine of
-// package group or txn. After a failure, the owner creates a new shard and replays the log.
+// package group or txn. After a failure, the coordinator creates a new shard and replays the log.
 type shard[Q, A any] interface {
-	// replay applies a record of the log, and endTransaction applies a marker. Until loaded is
-	// called, both run on the loading goroutine.
+	// replay applies a record of the log, and endTransaction applies a commit or abort marker.
+	// While the partition is being loaded, both run on the loading goroutine.
 	replay(offset, producer int64, r *batch.Record) error
 	endTransaction(producer int64, commit bool)
-	// loaded ends the replay, once everything that was read is committed. It returns attributes for
-	// the log line.
+	// loaded is called after the replay, once all replayed records are committed. It returns
+	// key-value attributes for the log message that reports the load.
 	loaded(now clock.Now) []any
 
 	ask(now clock.Now, to ticket, q Q)
@@ -28,49 +28,54 @@ type shard[Q, A any] interface {
 	answers() []outgoing[A]
 	// seal closes the current batch of records. ok is false if it is empty.
 	seal() (records []batch.Pair, number uint64, ok bool)
-	// committed is called when the batches up to number are committed.
+	// committed is called when all batches up to the given batch number are committed.
 	committed(now clock.Now, number uint64)
-	// settled is called at the end of each step, for side effects such as logging and sending
-	// markers.
+	// settled is called at the end of each event loop iteration, for side effects such as logging
+	// and sending transaction markers.
 	settled()
-	// release is called when the owner discards the shard. A load may still be replaying into it.
+	// release is called when the coordinator discards the shard. The loading goroutine may still be
+	// replaying records into the shard at that time.
 	release()
 }
 
 // ticket identifies a request that is waiting for its response.
 type ticket uint64
 
-// outgoing is a response that may be sent once batch number after is committed, or immediately if
-// after is 0.
+// outgoing is a response that waits to be sent. Its after field is the number of the batch that
+// must be committed first, or 0 if the response may be sent immediately.
 type outgoing[A any] struct {
 	to     ticket
 	after  uint64
 	answer A
 }
 
-// kind adapts the generic owner to one type of shard: groups or transactions.
+// kind is the part of the event loop that differs between the group coordinator and the transaction
+// coordinator.
 type kind[Q, A any] interface {
-	// open returns an empty shard for a partition that this node leads in the given epoch.
+	// open returns an empty in-memory state for a partition that this node leads in the given
+	// epoch.
 	open(partition, epoch int32, now clock.Now) shard[Q, A]
 	// forget is called when this node no longer leads a partition.
 	forget(partition int32)
-	// begin and end are called around each step of the owner. all yields the active shards. The
-	// first step may run before newOwner has returned, which is why begin receives the owner.
+	// begin and end are called before and after each iteration of the event loop. The iterator
+	// passed to end yields the loaded partitions' shards. begin receives the event loop as an
+	// argument, because the first iteration may run before newOwner has returned it.
 	begin(now clock.Now, o *owner[Q, A])
 	end(all iter.Seq[shard[Q, A]])
-	// refuse builds the error response for a request that the owner rejects.
+	// refuse builds the error response for a request that the coordinator rejects.
 	refuse(q Q, err *kerr.Error) A
-	// stale reports whether a request must not be served from a shard of that leader epoch.
+	// stale reports whether a request must be rejected because this node no longer leads the
+	// partition in the given epoch.
 	stale(q Q, partition, epoch int32) bool
 	// waitsForMembers reports whether a request can wait for other clients, possibly for minutes.
 	waitsForMembers(q Q) bool
 }
 
-// sweep schedules a shard's periodic check for expired state.
-type sweep struct{ at time.Duration } // 0 while the shard is empty
+// sweep schedules a partition's periodic check for expired offsets or transactional ids.
+type sweep struct{ at time.Duration } // 0 while there is nothing to expire
 
-// due reports whether the check should run now, and schedules the next one. count is the number of
-// entries in the shard.
+// due reports whether the expiry check should run now, and schedules the next check. count is the
+// number of groups or transactional ids in the partition.
 func (s *sweep) due(now, every time.Duration, count int) bool {
 	due := s.at != 0 && now >= s.at
 	switch {

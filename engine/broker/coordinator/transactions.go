@@ -29,12 +29,12 @@ type TransactionsDeps struct {
 	PartitionFor func(id string) int32
 	// GoodClock reports whether the wall clock is trusted. While it is not, no ids expire.
 	GoodClock func(clock.Now) bool
-	// ProducerID allocates a cluster-wide unique producer id. done is called once, from any
-	// goroutine.
+	// ProducerID allocates a producer id that is unique in the cluster. It calls the done callback
+	// once, from any goroutine.
 	ProducerID func(done func(int64, error))
-	// Mark writes commit or abort markers to a transaction's partitions. done is called once, from
-	// any goroutine, with the partitions that have stored the marker durably or no longer exist.
-	// The coordinator retries the others.
+	// Mark writes commit or abort markers to a transaction's partitions. It calls the done callback
+	// once, from any goroutine, with the partitions that have stored the marker durably or no
+	// longer exist. The coordinator retries the other partitions.
 	Mark func(m txn.Markers, coordinatorEpoch int32, done func([]txn.Partition))
 	// Budget limits the memory for transactional ids. By default there is no limit.
 	Budget *budget.Budget
@@ -79,7 +79,7 @@ func (t *Transactions) List(ctx context.Context, done func([]*txn.Described, *ke
 	t.list(ctx, (*txn.Transactions).All, done)
 }
 
-// ListOpen is List for the ids that have a transaction in progress.
+// ListOpen is like List, but returns only the ids that have a transaction in progress.
 func (t *Transactions) ListOpen(ctx context.Context, done func([]*txn.Described, *kerr.Error)) {
 	t.list(ctx, (*txn.Transactions).AllOpen, done)
 }
@@ -109,13 +109,14 @@ const (
 	// delay before retrying a marker.
 	allocatePause = time.Second
 	markPause     = 100 * time.Millisecond
-	// expirePause is the interval between checks for expired ids
-	// (transaction.remove.expired.transaction.cleanup.interval.ms). A shorter expiration time
-	// shortens it.
+	// expirePause is the interval between checks for expired transactional ids
+	// (transaction.remove.expired.transaction.cleanup.interval.ms). If
+	// transactional.id.expiration.ms is shorter, the checks run at that interval instead.
 	expirePause = time.Hour
 )
 
-// txnKind is the kind for transactions. It holds the state that all their shards share.
+// txnKind implements the kind interface for the transaction coordinator. It holds the state shared
+// by all partitions of __transaction_state that this node leads.
 type txnKind struct {
 	t        *Transactions
 	now      clock.Now
@@ -199,7 +200,8 @@ func (k *txnKind) refill() {
 	}
 }
 
-// transactions is the shard for one partition of __transaction_state.
+// transactions holds the in-memory transactional ids of one partition of __transaction_state. It
+// implements shard.
 type transactions struct {
 	*txn.Transactions
 	kind    *txnKind
@@ -209,7 +211,7 @@ type transactions struct {
 
 	holder   *budget.Holder
 	opened   txn.Time // when the load began
-	checkAt  int64    // see boundReplay
+	checkAt  int64    // memory use at which boundReplay next checks the budget
 	stopScan func()   // nil unless a scan is in progress
 }
 
@@ -289,8 +291,9 @@ func (t *transactions) settled() {
 	}
 }
 
-// mark sends markers, records which partitions have written them, and schedules a retry for the
-// others. The result is ignored if this shard has been replaced or dropped in the meantime.
+// mark sends transaction markers, notes which partitions have written them, and schedules a retry
+// for the others. The result is ignored if the coordinator has reloaded or dropped t's partition in
+// the meantime.
 func (t *transactions) mark(m txn.Markers) {
 	k := t.kind
 	k.t.deps.Mark(m, t.epoch, func(marked []txn.Partition) {

@@ -35,14 +35,14 @@ type progress int8
 const (
 	settled  progress = iota
 	revoking          // the member must revoke partitions
-	waiting           // other members must first revoke partitions of its target
+	waiting           // the member waits for others to revoke partitions in its target assignment
 )
 
 // staticLeaveEpoch is the epoch of a static member that has left temporarily.
 const staticLeaveEpoch = -2
 
-// partitionBytes estimates the memory per assigned partition, across the member, the owners map and
-// the target assignment.
+// partitionBytes estimates the memory per assigned partition. It covers the partition's entries in
+// the member, in the group's owners map and in the target assignment.
 const partitionBytes = 128
 
 // size estimates the member's memory use.
@@ -91,9 +91,10 @@ func (m *consumer) hasAll(partitions []assign.Partition) bool {
 	return !slices.ContainsFunc(partitions, func(p assign.Partition) bool { _, ok := m.has[p]; return !ok })
 }
 
-// reconcile moves a member one step towards its target assignment (CurrentAssignmentBuilder). If
-// known is set, owned lists the partitions that the member reports owning. The member receives a
-// partition only after its previous owner has revoked it.
+// reconcile moves a member one step towards its target assignment (Kafka's
+// CurrentAssignmentBuilder). The member receives a partition only after the previous owner has
+// revoked it. The owned argument lists the partitions that the member reports owning, and is valid
+// only if known is true.
 func (s serving) reconcile(g *group, m *consumer, owned []assign.Partition, known bool) {
 	v := g.served
 	if m.state == settled && m.epoch == v.assigned {

@@ -12,12 +12,12 @@
 // OffsetMetadataManager.
 //
 // A Groups value holds all groups of one partition of __consumer_offsets. Step takes a request and
-// the current time, updates the state immediately, and returns the effects as data. The owner
+// the current time, updates the state immediately, and returns the effects as data. The caller
 // (package coordinator) appends the resulting records to the log in numbered batches. Each Reply
 // names the batch that must be committed before it is sent, so that no client sees state that a
 // power cut could undo. Waiting joins and syncs are stored as data, not as blocked goroutines.
 //
-// If an append fails, the owner discards the Groups and rebuilds it from the log.
+// If an append fails, the coordinator discards the Groups value and rebuilds it from the log.
 //
 // The package is pure: it must not start goroutines, do I/O, read a clock, generate random numbers
 // or take locks. It treats all bytes of requests and records as untrusted. In a classic group it

@@ -7,14 +7,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// group is one group: its offsets, and its members under the classic protocol (ClassicGroup).
+// group holds one group's offsets and, under the classic protocol, its members (Kafka's
+// ClassicGroup).
 //
 // Invariants:
 //
 //   - The leader is a member.
-//   - awaitingJoin is the number of members with a parked JoinGroup.
+//   - awaitingJoin is the number of members whose JoinGroup request is waiting for a response.
 //   - supported maps each protocol name to the number of members that support it.
-//   - member and members hold the same members.
+//   - The member map and the members slice hold the same members.
 //   - static holds the members that have an instance id.
 //   - Every id in pendingSync is a member.
 //   - An Empty group has no members.
@@ -49,15 +50,17 @@ type group struct {
 	// joinAt and syncAt are the deadlines of the join phase and the sync phase. Each is 0 outside
 	// its phase.
 	joinAt, syncAt time.Duration
-	// initial is set during the initial rebalance delay of an empty group. delay is the current
-	// delay, and remaining is how much longer it may be extended. joiners is set if members have
-	// joined since the delay was last extended.
+	// State of the initial rebalance delay of an empty group. The initial field is true while the
+	// delay runs, and joiners is true if members have joined since it was last extended. The delay
+	// field is the length of the current wait, and remaining is how much longer the wait may be
+	// extended.
 	joiners          bool
 	initial          bool
 	delay, remaining time.Duration
 
-	// served is set if the group uses the consumer protocol (KIP-848). The classic fields above are
-	// then unused, except for state, protocolType and topics.
+	// served holds the state of a group that uses the consumer protocol (KIP-848), and is nil for a
+	// classic group. If it is set, the fields above are unused, except for state, protocolType and
+	// topics.
 	served *served
 
 	offsets     map[string]map[int32]*offset
@@ -71,10 +74,10 @@ type group struct {
 	// tombstone.
 	persisted bool
 	written   uint64 // the batch that holds the newest record of the group
-	// bytes estimates the group's memory use. offsetBytes is the share of its offsets.
+	// bytes estimates the group's memory use. offsetBytes is the part of that used by its offsets.
 	bytes, offsetBytes int64
 
-	wake time.Duration // the group's time in the timer heap
+	wake time.Duration // when Tick next visits the group; its key in the timer heap
 	at   int           // index in the timer heap, or -1
 }
 
@@ -86,8 +89,8 @@ func (g *group) transition(now Time, to State) {
 	g.state, g.since = to, now.Wall
 }
 
-// addMember adds a member whose protocols have passed supports. The first member sets the group's
-// protocol type.
+// addMember adds a member to the group. The caller has checked the member's protocols with
+// group.supports. The first member sets the group's protocol type.
 func (s *Groups) addMember(g *group, m *member, protocolType string) {
 	if len(g.members) == 0 {
 		g.protocolType = protocolType
@@ -175,9 +178,9 @@ func (g *group) supports(protocolType string, protocols []Protocol) bool {
 	return false
 }
 
-// selectProtocol returns the protocol that most members prefer, among those that all support.
-// supports guarantees that there is one. A tie goes to the protocol that reached the count first;
-// in Kafka, hash map order decides.
+// selectProtocol returns the protocol that most members prefer, among those that all support. Such
+// a protocol always exists, because a join is rejected otherwise. A tie goes to the protocol that
+// first reached the winning number of votes; in Kafka, hash map order decides.
 func (g *group) selectProtocol() string {
 	votes := map[string]int{}
 	best, most := "", 0
@@ -222,8 +225,8 @@ func (g *group) rebalanceTimeout() time.Duration {
 	return t
 }
 
-// electJoined ensures that the leader is a member with a parked JoinGroup. It returns false if
-// there is no such member.
+// electJoined ensures that the group leader is a member that has rejoined, that is, whose JoinGroup
+// request is waiting. It returns false if there is no such member.
 func (g *group) electJoined() bool {
 	if m := g.member[g.leader]; m != nil && m.join != 0 {
 		return true

@@ -23,20 +23,22 @@ type Groups struct {
 	replies []Reply
 	events  []Event
 	records []Record
-	// batch is the number of the batch that is collecting records, and committed is the last batch
-	// known to be committed. removed is the batch with the most recent group removal; responses
-	// about a missing group wait for it.
+	// These are batch numbers. The batch field is the batch that is collecting records, and
+	// committed is the last batch known to be committed. The removed field is the batch with the
+	// most recent group removal; a response saying that a group does not exist waits until that
+	// batch is committed.
 	batch, committed, removed uint64
 	// position stands in for the log offset of the latest record. It increases in log order, and so
 	// decides whether a plain or a transactional commit of a partition is the newer.
 	position int64
 	// bytes estimates the memory use of all groups. spare is how much more they may use.
 	bytes, spare int64
-	refused      bool // see Memory.Refused
+	refused      bool // the last Step rejected something for lack of memory
 	// offsets counts the committed offsets of all groups.
 	offsets int
-	// unknownSince is when expiry first ran with a trusted clock. It replaces timestamps that were
-	// taken while the clock was not set.
+	// unknownSince is when offset expiry first ran with a trusted clock, in Unix milliseconds.
+	// Expiry uses this time in place of timestamps that were taken while a node's clock was not
+	// set.
 	unknownSince int64
 }
 
@@ -52,8 +54,8 @@ func New(settings Settings, l limits.Group) *Groups {
 // call.
 func (s *Groups) Configure(settings Settings, spare int64) { s.settings, s.spare = settings, spare }
 
-// Step handles one request at the time now. TakeReplies returns the response, possibly only after
-// later steps.
+// Step handles one request. TakeReplies returns the response, though possibly only after later
+// steps.
 func (s *Groups) Step(now Time, q Request) {
 	s.now, s.refused = now, false
 	if err := s.check(q); err != nil {
@@ -130,8 +132,8 @@ func (s *Groups) Seal() (records []Record, number uint64, ok bool) {
 	return records, number, true
 }
 
-// Committed records that the batches up to number are committed. The owner then sends the replies
-// that were waiting for them.
+// Committed is called when all batches up to the given batch number are committed. The coordinator
+// then sends the replies that were waiting for those batches.
 func (s *Groups) Committed(number uint64) { s.committed = number }
 
 // TakeReplies returns the replies produced since the last call, in order.
@@ -141,7 +143,7 @@ func (s *Groups) TakeReplies() []Reply {
 	return r
 }
 
-// TakeEvents returns the events to log since the last call.
+// TakeEvents returns the group events since the last call, for logging.
 func (s *Groups) TakeEvents() []Event {
 	e := s.events
 	s.events = nil
@@ -170,8 +172,9 @@ func (s *Groups) reply(to Ticket, after uint64, a Answer) {
 	}
 }
 
-// after returns the batch that must be committed before a response may reveal g's state, or 0 if
-// there is none. g is nil for a missing group, whose removal may not be committed yet.
+// after returns the number of the batch that must be committed before a response may reveal g's
+// state, or 0 if the response need not wait. If the group does not exist, g is nil, and the
+// response waits for the most recent group removal.
 func (s *Groups) after(g *group) uint64 {
 	w := s.removed
 	if g != nil {

@@ -86,9 +86,9 @@ func (s *Groups) checkJoin(q *Join) *kerr.Error {
 	return nil
 }
 
-// accepts applies group.max.size. During the join phase it counts only the members that have
-// rejoined, so that the last to arrive are rejected. In other states it counts all members
-// (acceptJoiningMember).
+// accepts reports whether group.max.size allows the member to join (Kafka's acceptJoiningMember).
+// During the join phase it counts only the members that have rejoined, so that the last to arrive
+// are rejected. In other states it counts all members.
 func (s *Groups) accepts(g *group, memberID string) bool {
 	m := g.member[memberID]
 	if m == nil && len(g.members)+len(g.pendingJoin) >= s.limits.MembersMax {
@@ -159,7 +159,7 @@ func (s *Groups) joinKnown(g *group, q *Join) {
 	case g.state == PreparingRebalance:
 		s.rejoin(g, m, q, "member rejoined")
 	case g.state == CompletingRebalance && m.matches(q.Protocols):
-		// The response to its previous join was lost.
+		// The member is retrying because the response to its previous join was lost.
 		s.answerJoin(g, m, q.Ticket, 0)
 	case g.state == CompletingRebalance:
 		s.rejoin(g, m, q, "member metadata changed")
@@ -199,15 +199,16 @@ func (s *Groups) admit(g *group, id string, q *Join) {
 	s.rebalanceOrComplete(g, "new member "+id+reason(q.Reason))
 }
 
-// rejoin parks an existing member's join and rebalances (updateMemberThenRebalanceOrCompleteJoin).
+// rejoin handles a JoinGroup from an existing member: it holds the response and rebalances the
+// group (Kafka's updateMemberThenRebalanceOrCompleteJoin).
 func (s *Groups) rejoin(g *group, m *member, q *Join, why string) {
 	s.update(g, m, q)
 	s.rebalanceOrComplete(g, why+": "+m.id+reason(q.Reason))
 }
 
-// update applies a join to an existing member and parks it. If an earlier join is still parked, the
-// client has given up on it. That join gets an error response, because it may be blocking its
-// connection.
+// update applies a JoinGroup to an existing member, and holds the response until the join phase
+// ends. If an earlier JoinGroup of the member is still waiting, the client has given up on it. The
+// earlier request gets an error response, because it may be blocking the client's connection.
 func (s *Groups) update(g *group, m *member, q *Join) {
 	if m.join != 0 {
 		s.reply(m.join, 0, &JoinAnswer{Outcome: Outcome{kerr.RebalanceInProgress}, MemberID: m.id, Generation: -1})
@@ -220,8 +221,9 @@ func (s *Groups) update(g *group, m *member, q *Join) {
 	s.resize(g, m)
 }
 
-// replaceStatic replaces a static member with its new incarnation, which has a new member id, and
-// fences the old one (KIP-345; updateStaticMemberThenRebalanceOrCompleteJoin).
+// replaceStatic handles a static member that rejoins without its member id, as after a restart. It
+// assigns the new member id and fences the old id (KIP-345; Kafka's
+// updateStaticMemberThenRebalanceOrCompleteJoin).
 func (s *Groups) replaceStatic(g *group, m *member, id string, q *Join) {
 	oldID, oldLeader := m.id, g.leader
 	if m.join != 0 {
@@ -258,10 +260,10 @@ func (s *Groups) replaceStatic(g *group, m *member, id string, q *Join) {
 	}
 }
 
-// keepGeneration lets a static member rejoin without a rebalance. The group is written with the new
-// member id, and the response waits for that record. Before version 9, a rejoining leader is not
-// told that it is the leader, because it would compute a new assignment. From version 9 on, it is
-// told to skip the assignment (KIP-814).
+// keepGeneration lets a static member rejoin without a rebalance. It writes a group record with the
+// new member id, and the response waits for that record. Before JoinGroup version 9, a rejoining
+// leader is not told that it is the leader, because it would compute a new assignment. From version
+// 9 on, the leader is told to skip the assignment (KIP-814).
 func (s *Groups) keepGeneration(g *group, m *member, oldLeader string, version int16) {
 	ticket := m.join
 	m.join = 0

@@ -14,18 +14,20 @@ type member struct {
 	session, rebalance   time.Duration
 	protocols            []Protocol // without duplicate names
 	assignment           []byte
-	// isNew is set until the member's first join phase completes. A new member cannot send
-	// heartbeats, because it does not know its id yet, so its parked join keeps it alive only for
-	// newMemberJoinTimeout.
+	// isNew is true until the member's first join phase completes. A new member cannot send
+	// heartbeats, because it does not know its id yet. It is removed if its JoinGroup request waits
+	// longer than newMemberJoinTimeout.
 	isNew bool
-	// join and sync are the member's parked requests, or 0.
+	// join and sync identify the member's JoinGroup and SyncGroup requests that are waiting for a
+	// response. Each is 0 if there is no such request.
 	join, sync Ticket
 	// deadline is when the member's session expires, or 0 if no timer is running.
 	deadline time.Duration
 	bytes    int
 }
 
-// waits reports whether the member has a parked request, which keeps its session alive.
+// waits reports whether the member has a JoinGroup or SyncGroup request waiting for a response.
+// Such a request keeps the member's session alive.
 func (m *member) waits() bool { return m.join != 0 || m.sync != 0 }
 
 // metadata returns the member's metadata for a protocol, or nil if the member does not support it.

@@ -9,7 +9,8 @@ import (
 // Committed offsets are user data and are never evicted. When the node's memory for groups is used
 // up, new groups are rejected, and existing groups may use a reserve above the limit.
 
-// claim is the priority of an allocation. Each level may exceed the limit by another quarter of
+// claim is the priority of a request for memory. The lowest priority must stay within the memory
+// limit for groups. Each higher priority may exceed the limit by a further quarter of
 // limits.Group.BytesMax.
 type claim int64
 
@@ -20,14 +21,15 @@ const (
 	replacement              // longer metadata or a transactional commit for a stored offset
 )
 
-// memoryFull explains GROUP_MAX_SIZE_REACHED in the one response that has an error message.
+// memoryFull is the error message for GROUP_MAX_SIZE_REACHED when memory is the cause. Only
+// ConsumerGroupHeartbeat responses have a field for it.
 const memoryFull = "The node's memory for consumer groups is full. Delete unused groups with `cairn group delete --idle 24h`."
 
 // Memory provides the memory accounting and cleanup operations of a Groups.
 type Memory struct{ s *Groups }
 
-// admits reports whether the groups may grow by the given number of bytes, and records a refusal if
-// not.
+// admits reports whether the groups may grow by the given number of bytes at priority c. If they
+// may not, it sets the flag that Refused returns.
 func (m Memory) admits(c claim, bytes int64) bool {
 	if bytes <= 0 || bytes <= m.s.spare+int64(c)*(m.s.limits.BytesMax/4) {
 		return true
@@ -36,7 +38,8 @@ func (m Memory) admits(c claim, bytes int64) bool {
 	return false
 }
 
-// admitsMember is admits for members and their assignments. g is nil for a new group.
+// admitsMember reports whether there is memory for a member or its assignment. g is nil for a new
+// group.
 func (m Memory) admitsMember(g *group, bytes int64) bool {
 	if g != nil && g.offsetCount > 0 {
 		return m.admits(established, bytes)
@@ -44,13 +47,14 @@ func (m Memory) admitsMember(g *group, bytes int64) bool {
 	return m.admits(newcomer, bytes)
 }
 
-// admitsOffset is admits for a committed offset. old is the stored offset, or nil. A commit that
-// needs no more memory than the offset that it replaces always succeeds.
+// admitsOffset reports whether there is memory to commit offset o. The old argument is the offset
+// stored so far, or nil. A commit that needs no more memory than the offset it replaces always
+// succeeds.
 func (m Memory) admitsOffset(old, o *offset, transactional bool) bool {
 	switch {
 	case old == nil:
 		return m.admits(growth, int64(o.size()+topicBytes))
-	case transactional: // both are kept until the transaction ends
+	case transactional: // the old and the new offset are both kept until the transaction ends
 		return m.admits(replacement, int64(o.size()))
 	}
 	return m.admits(replacement, int64(o.size()-old.size()))
@@ -75,7 +79,7 @@ func (m Memory) RemoveUnused(now Time) int {
 	return len(unused)
 }
 
-// MemoryOf returns the Memory of s.
+// MemoryOf returns the memory accounting and cleanup operations for s.
 func MemoryOf(s *Groups) Memory { return Memory{s} }
 
 func (g *group) unused() bool {
@@ -92,7 +96,8 @@ func IdleFilter(least time.Duration) string {
 	return idlePrefix + strconv.FormatInt(least.Milliseconds(), 10)
 }
 
-// List is Groups.List with the current time, which an IdleFilter needs.
+// List is like Groups.List, but also takes the current time, which is needed to evaluate an
+// IdleFilter.
 func (m Memory) List(now Time, list []Listed, states []string) []Listed {
 	m.s.now = now
 	return m.s.List(list, states)
@@ -112,8 +117,9 @@ func (m Memory) matchesIdle(g *group, filters []string) bool {
 	return false
 }
 
-// idleMillis returns the time since an empty group was last used. As for expiry, a timestamp that
-// was taken while the clock was not set is replaced by unknownSince.
+// idleMillis returns the milliseconds since an empty group was last used. If that use was
+// timestamped while the clock was not set, it counts from when offset expiry first ran with a
+// trusted clock, as expiry itself does.
 func (m Memory) idleMillis(g *group) int64 {
 	last := max(g.since, g.lastCommit)
 	for _, partitions := range g.offsets {

@@ -43,8 +43,8 @@ func (s serving) upgrade(g *group) *kerr.Error {
 			return kerr.GroupIDNotFound
 		}
 		m.topics = inOrder(read)
-		// a rebalance in progress has cleared the assignment, but a cooperative member still owns
-		// partitions
+		// A rebalance in progress clears the assignment, but a cooperative member still owns its
+		// partitions. Read them from its subscription metadata.
 		if len(assigned) == 0 {
 			assigned, _ = ownedIn(old.metadata(protocol))
 		}
@@ -70,8 +70,8 @@ func (s serving) upgrade(g *group) *kerr.Error {
 	s.serve(g)
 	v := g.served
 	v.epoch, v.assigned, g.persisted = epoch, epoch, true
-	// Write the epochs first, so that they do not restart if a power cut loses the remaining
-	// records.
+	// Write the epoch records first, so that the group's epoch is not reset if a power cut loses
+	// the remaining records.
 	s.write(g, Record{Key: memberKey(epochRecord, g.id), Value: marshalEpoch(epoch, 0)})
 	s.write(g, Record{Key: memberKey(assignedRecord, g.id), Value: marshalAssigned(epoch, s.now.Wall)})
 	for _, m := range members {
@@ -91,8 +91,8 @@ func (s serving) upgrade(g *group) *kerr.Error {
 }
 
 // downgrade converts a consumer-protocol group to a classic group if all its members use the
-// classic protocol, and starts a rebalance (ClassicGroup.fromConsumerGroup). It reports whether it
-// did.
+// classic protocol, and starts a rebalance (Kafka's ClassicGroup.fromConsumerGroup). It reports
+// whether it converted the group.
 func (s serving) downgrade(g *group) bool {
 	v := g.served
 	if len(v.members) == 0 || !s.settings.Migrates.Down || len(v.members) > s.settings.MembersMax || g.bytes-g.offsetBytes > s.limits.GroupBytesMax {
@@ -119,9 +119,9 @@ func (s serving) downgrade(g *group) bool {
 	g.protocol = &protocol
 	g.transition(s.now, Stable)
 	g.subscribe()
-	// This assignment omits the partitions of the members that left. Write it with a generation
-	// that no member has or will get from the coming rebalance, so that all members rejoin after a
-	// restart.
+	// The current assignment omits the partitions of the members that left, so it must not stay in
+	// use after a coordinator restart. Store it under a generation that no member has or will get
+	// from the coming rebalance. After a restart, all members then have to rejoin.
 	g.generation = epoch + 1<<10
 	s.writeGroup(g)
 	g.generation = epoch
@@ -261,8 +261,8 @@ func (s serving) syncServed(g *group, q *Sync) {
 	s.reply(q.Ticket, s.after(g), &SyncAnswer{ProtocolType: &kind, Protocol: &m.classic.protocols[0].Name, Assignment: s.assignmentOf(m.has)})
 }
 
-// heartbeatServed handles Heartbeat for a consumer-protocol group. It tells the member to rejoin if
-// it has partitions to revoke or to receive.
+// heartbeatServed handles a classic Heartbeat request for a consumer-protocol group. If the member
+// has partitions to revoke or to receive, the response tells it to rejoin.
 func (s serving) heartbeatServed(g *group, q *Heartbeat) {
 	m, err := g.classicMember(q.MemberID, q.InstanceID)
 	if err == nil && q.Generation != m.epoch {
@@ -283,7 +283,7 @@ func (s serving) heartbeatServed(g *group, q *Heartbeat) {
 }
 
 // leaveServed handles LeaveGroup for a consumer-protocol group. It accepts members of either
-// protocol, because operators use it to remove members.
+// protocol, because admin tools also send LeaveGroup to remove members.
 func (s serving) leaveServed(g *group, q *Leave) {
 	a := &LeaveAnswer{Members: make([]LeftMember, len(q.Members))}
 	var gone []*consumer
@@ -331,8 +331,8 @@ func (s serving) assignmentOf(parts ...map[assign.Partition]int32) []byte {
 	return append(b, 0xff, 0xff, 0xff, 0xff)
 }
 
-// parseAssignment decodes the format of assignmentOf. It returns false if b is malformed or has
-// user data from a custom assignor.
+// parseAssignment decodes a classic member's assignment (ConsumerProtocolAssignment). It returns
+// false if b is malformed or has user data from a custom assignor.
 func parseAssignment(b []byte) ([]NamedPartition, bool) {
 	if len(b) == 0 {
 		return nil, true // the member has joined but not synced
@@ -363,8 +363,8 @@ func ownedIn(metadata []byte) ([]NamedPartition, bool) {
 	return all, !r.bad
 }
 
-// count reads an array length. It fails if the length exceeds the remaining bytes, because every
-// element takes at least one.
+// count reads an array length. Every element takes at least one byte, so a length greater than the
+// number of remaining bytes is an error.
 func (r *reader) count() int {
 	n := r.int32()
 	if r.bad || int(n) > len(r.b) {

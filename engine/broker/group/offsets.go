@@ -19,7 +19,7 @@ type offset struct {
 	metadata    string
 	committed   int64 // Unix milliseconds
 	expire      int64 // Unix milliseconds; negative if the broker's retention applies
-	position    int64 // see Groups.position
+	position    int64 // order of its record in the log; see Groups.position
 }
 
 func (o *offset) size() int { return offsetBytes + len(o.metadata) }
@@ -49,7 +49,7 @@ func (s *Groups) commit(q *Commit) {
 	for _, t := range q.Topics {
 		for _, p := range t.Partitions {
 			if len(a.Partitions) >= s.limits.OffsetsMax {
-				// also bounds a request that repeats one partition
+				// This limit also applies to a request that lists one partition many times.
 				a.Partitions = append(a.Partitions, kerr.PolicyViolation)
 				continue
 			}
@@ -128,8 +128,9 @@ func (s *Groups) commitOne(g *group, topic string, partition int32, o *offset, o
 	return nil
 }
 
-// txnCommitter is committer for transactional commits, which are also accepted during a rebalance
-// (ClassicGroup.validateOffsetCommit, OffsetMetadataManager.validateTransactionalOffsetCommit).
+// txnCommitter validates the sender of a transactional offset commit and returns its group. Unlike
+// a plain commit, such a commit is also accepted during a rebalance (Kafka's
+// ClassicGroup.validateOffsetCommit and OffsetMetadataManager.validateTransactionalOffsetCommit).
 func (s *Groups) txnCommitter(q *Commit) (*group, *kerr.Error) {
 	g := s.groups[q.Group]
 	switch {
@@ -153,10 +154,10 @@ func (s *Groups) txnCommitter(q *Commit) (*group, *kerr.Error) {
 	return g, nil
 }
 
-// An unchanged offset is rewritten only once its record is older than the retention divided by
-// unchangedShare. Otherwise an idle consumer that commits every five seconds would keep writing to
-// flash, as it does in Kafka. The cost is that the stored commit time can be too old by that much:
-// one hour with a retention of seven days.
+// unchangedShare limits how often a repeated commit of the same offset is written to the log: at
+// most once per retention/unchangedShare, which is one hour with a retention of seven days.
+// Otherwise an idle consumer that commits every five seconds would keep writing to flash, as it
+// does in Kafka. The cost is that the stored commit time can be out of date by that interval.
 const unchangedShare = 7 * 24
 
 // unchanged reports whether a commit repeats a recently stored offset, and so need not be written.
@@ -302,8 +303,8 @@ func (s *Groups) deleteOffsets(q *DeleteOffsets) {
 	s.reply(q.Ticket, s.after(g), a)
 }
 
-// utf16Len returns the length of v in UTF-16 code units, as Java counts it. If len(v) <= most, it
-// returns len(v) without counting.
+// utf16Len returns the length of v in UTF-16 code units, as Java counts it. As a shortcut, if v has
+// no more bytes than the limit in the second argument, it returns len(v) without counting.
 func utf16Len(v string, most int) int {
 	if len(v) <= most {
 		return len(v) // an upper bound on the number of code units

@@ -33,11 +33,12 @@ func (s serving) setPattern(g *group, text string, p *pattern) {
 	}
 }
 
-// patternTopicBytes estimates the memory per matched topic. The name itself is shared with the
-// catalog.
+// patternTopicBytes estimates the memory per topic that a regular expression matches. It excludes
+// the topic name, whose bytes are shared with the cluster metadata.
 const patternTopicBytes = 48
 
-// patternPause is the minimum interval between two resolutions of an expression, as in Kafka.
+// patternPause is the minimum interval between two evaluations of a subscription's regular
+// expression against the cluster's topics, as in Kafka.
 const patternPause = 10 * time.Second
 
 // reads returns the topics that a member subscribes to, by name or by pattern. The caller must not
@@ -56,8 +57,9 @@ func (v *served) reads(m *consumer) map[string]struct{} {
 	return all
 }
 
-// match resolves a member's regular expression, unless the stored result is current. sees reports
-// whether the member may describe a topic; nil allows all topics.
+// match finds the topics that match a member's regular expression, unless the stored result is up
+// to date. The sees function reports whether the member is authorized to describe a topic; nil
+// allows all topics.
 func (s serving) match(g *group, m *consumer, sees func(string) bool) {
 	v, topics := g.served, s.settings.topics()
 	if m.pattern == "" {
@@ -70,8 +72,8 @@ func (s serving) match(g *group, m *consumer, sees func(string) bool) {
 	if p == nil {
 		p = &pattern{}
 	}
-	// validated on arrival; one that other software wrote to the log may fail, and then matches
-	// nothing
+	// Expressions from clients were validated on arrival. An expression that other software wrote
+	// to the log may fail to compile, and then matches no topic.
 	expression, _ := compile(m.pattern)
 	found := map[string]struct{}{}
 	for name := range topics.Names() {
@@ -85,7 +87,7 @@ func (s serving) match(g *group, m *consumer, sees func(string) bool) {
 		return
 	}
 	s.setPattern(g, m.pattern, p)
-	v.version = 0 // force advance to recompute the group's topics
+	v.version = 0 // makes the advance method recompute the subscribed topics
 	s.write(g, Record{Key: memberKey(patternRecord, g.id, m.pattern), Value: marshalPattern(p, s.now.Wall)})
 }
 

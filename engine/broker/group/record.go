@@ -118,9 +118,9 @@ func (s *Groups) writeGroup(g *group) {
 
 func milliseconds(d time.Duration) uint32 { return uint32(min(d/time.Millisecond, 1<<31-1)) }
 
-// key is a decoded record key. kind is 0 for an offset, 1 for a classic group, and -1 for a kind
-// that this release does not know. Any other kind is a record of a consumer-protocol group, and
-// topic then holds the member id or the regular expression.
+// key is a decoded record key. Its kind field is 0 for an offset, 1 for a classic group, and -1 for
+// a record type that this release does not know. Any other value denotes a record of a
+// consumer-protocol group, for which the topic field holds the member id or the regular expression.
 type key struct {
 	kind         int
 	group, topic string
@@ -133,7 +133,7 @@ func parseKey(b []byte) (key, error) {
 	var k key
 	switch {
 	case r.bad || version < 0:
-		return k, fmt.Errorf("%w: key of %d bytes", ErrRecord, len(b))
+		return k, fmt.Errorf("%w: cannot decode a key of %d bytes", ErrRecord, len(b))
 	case version <= offsetKeyVersion:
 		k.group, k.topic, k.partition = r.string(), r.string(), r.int32()
 	case version == groupKeyVersion:
@@ -147,7 +147,7 @@ func parseKey(b []byte) (key, error) {
 		return key{kind: -1}, nil
 	}
 	if r.bad || k.partition < 0 {
-		return k, fmt.Errorf("%w: key version %d of %d bytes", ErrRecord, version, len(b))
+		return k, fmt.Errorf("%w: cannot decode a key (version %d, %d bytes)", ErrRecord, version, len(b))
 	}
 	return k, nil
 }
@@ -156,7 +156,7 @@ func parseOffset(b []byte) (*offset, error) {
 	r := reader{b: b}
 	version := r.int16()
 	if r.bad || version < 0 || version > valueVersionMax {
-		return nil, fmt.Errorf("%w: offset version %d of %d bytes", ErrRecord, version, len(b))
+		return nil, fmt.Errorf("%w: cannot decode a committed offset (version %d, %d bytes)", ErrRecord, version, len(b))
 	}
 	o := &offset{leaderEpoch: -1, expire: -1}
 	o.offset = r.int64()
@@ -176,7 +176,7 @@ func parseOffset(b []byte) (*offset, error) {
 		r.tags()
 	}
 	if r.bad {
-		return nil, fmt.Errorf("%w: offset version %d of %d bytes", ErrRecord, version, len(b))
+		return nil, fmt.Errorf("%w: cannot decode a committed offset (version %d, %d bytes)", ErrRecord, version, len(b))
 	}
 	return o, nil
 }
@@ -197,7 +197,7 @@ func parseGroup(b []byte) (*stored, error) {
 	r := reader{b: b}
 	version := r.int16()
 	if r.bad || version < 0 || version > valueVersionMax {
-		return nil, fmt.Errorf("%w: group version %d of %d bytes", ErrRecord, version, len(b))
+		return nil, fmt.Errorf("%w: cannot decode group metadata (version %d, %d bytes)", ErrRecord, version, len(b))
 	}
 	text, nullable, count := r.string, r.nullableString, func() int { return int(r.int32()) }
 	if version >= 4 {
@@ -210,7 +210,7 @@ func parseGroup(b []byte) (*stored, error) {
 	}
 	n := count()
 	if r.bad || n < 0 || int64(n)*memberBytesMin > int64(len(r.b)) {
-		return nil, fmt.Errorf("%w: group version %d of %d bytes with member count %d", ErrRecord, version, len(b), n)
+		return nil, fmt.Errorf("%w: cannot decode group metadata (version %d, %d bytes, member count %d)", ErrRecord, version, len(b), n)
 	}
 	for range n {
 		m := &member{}
@@ -235,7 +235,7 @@ func parseGroup(b []byte) (*stored, error) {
 			r.tags()
 		}
 		if r.bad {
-			return nil, fmt.Errorf("%w: group version %d of %d bytes", ErrRecord, version, len(b))
+			return nil, fmt.Errorf("%w: cannot decode group metadata (version %d, %d bytes)", ErrRecord, version, len(b))
 		}
 		g.members = append(g.members, m)
 	}
@@ -243,7 +243,7 @@ func parseGroup(b []byte) (*stored, error) {
 		r.tags()
 	}
 	if r.bad {
-		return nil, fmt.Errorf("%w: group version %d of %d bytes", ErrRecord, version, len(b))
+		return nil, fmt.Errorf("%w: cannot decode group metadata (version %d, %d bytes)", ErrRecord, version, len(b))
 	}
 	return g, nil
 }

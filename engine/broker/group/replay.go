@@ -170,8 +170,9 @@ func (s *Groups) Expire(now Time) {
 	}
 }
 
-// wallMin is the start of 2020 in Unix milliseconds. An earlier timestamp was taken on a node whose
-// clock was not set, and is treated as Groups.unknownSince.
+// wallMin is the start of 2020 in Unix milliseconds. An earlier timestamp must come from a node
+// whose clock was not set. For such a timestamp, retention counts from when expiry first ran with a
+// trusted clock (Groups.unknownSince).
 const wallMin = 1_577_836_800_000
 
 func (s *Groups) expireOffsets(g *group) (expired int) {

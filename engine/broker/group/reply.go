@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Reply is a response to be sent. It may be sent once batch number After and all earlier batches
-// are committed, or immediately if After is 0.
+// Reply is a response that waits to be sent. Its After field is the number of the last batch that
+// must be committed first, or 0 if the response may be sent immediately.
 type Reply struct {
 	To     Ticket
 	After  uint64
@@ -38,8 +38,8 @@ type JoinAnswer struct {
 	Protocol     *string
 	Leader       string
 	MemberID     string
-	// Members lists the members for the leader to assign partitions to. It is empty for all other
-	// members.
+	// Members is set only in the response to the group leader, and lists the members to assign
+	// partitions to.
 	Members []JoinMember
 	// SkipAssignment tells a rejoining static leader that the current assignment remains valid
 	// (KIP-814).

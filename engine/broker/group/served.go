@@ -15,14 +15,14 @@ import (
 // responses carry their new assignments. There is no group-wide synchronization barrier.
 //
 // The group epoch increases whenever members, subscriptions or topics change. The assignor then
-// computes a new target assignment, and each member converges on it independently (reconcile).
+// computes a new target assignment, and each member converges on it independently (see reconcile).
 //
-// Invariants: owners maps every partition that a member owns or is revoking to that member. static
-// holds the members that have an instance id.
+// Invariants: the owners map gives the member for every partition that is assigned or being
+// revoked. The static map holds the members that have an instance id.
 type served struct {
 	epoch    int32 // the group epoch
 	assigned int32 // the epoch for which target was computed
-	hash     int64 // of the subscribed topics
+	hash     int64 // hash of the subscribed topics' ids and partition counts
 	version  int64 // the Topics.Version at which hash was computed
 
 	members map[string]*consumer
@@ -33,7 +33,7 @@ type served struct {
 	patterns map[string]*pattern
 }
 
-// serving groups the methods of Groups that handle consumer-protocol groups.
+// serving is a wrapper of Groups that holds the methods for consumer-protocol groups (KIP-848).
 type serving struct{ *Groups }
 
 func newServed() *served {
@@ -43,8 +43,9 @@ func newServed() *served {
 	}
 }
 
-// serve converts a new or empty group to the consumer protocol. It drops the pending member ids,
-// because such a group accepts any id with which a client joins.
+// serve converts a new or empty group to the consumer protocol. It drops the member ids that were
+// issued but not yet used (KIP-394), because a consumer-protocol group accepts any id with which a
+// client joins.
 func (s serving) serve(g *group) {
 	for id := range g.pendingJoin {
 		s.dropPending(g, id)
@@ -202,8 +203,8 @@ func (s serving) addConsumer(g *group, m *consumer) *consumer {
 	return m
 }
 
-// replaceConsumer replaces a static member with its new incarnation, which has a new member id and
-// inherits the assignment.
+// replaceConsumer replaces a static member that has rejoined under a new member id. The new member
+// inherits the old member's assignment.
 func (s serving) replaceConsumer(g *group, old *consumer, id string) *consumer {
 	v := g.served
 	m := *old
@@ -303,8 +304,8 @@ func (s serving) removeAndReassign(g *group, gone ...*consumer) {
 	s.advance(g, true)
 }
 
-// advance bumps the group epoch if changed is set or the subscribed topics have changed, and
-// computes the target assignment for the new epoch.
+// advance bumps the group epoch if the caller reports a change or if the subscribed topics have
+// changed. It then computes the target assignment for the new epoch.
 func (s serving) advance(g *group, changed bool) {
 	v := g.served
 	topics := s.settings.topics()
@@ -353,7 +354,8 @@ func (s serving) computeTarget(g *group, topics Topics) {
 		if m.instance != nil {
 			one.Instance = *m.instance
 		}
-		// usually all members have the same subscription
+		// Reuse the previous member's topic list if possible: usually all members have the same
+		// subscription.
 		if last != nil && last.pattern == m.pattern && slices.Equal(last.topics, m.topics) {
 			one.Topics = members[len(members)-1].Topics
 		} else {

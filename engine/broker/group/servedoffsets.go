@@ -7,8 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// servedCommitter is committer for a consumer-protocol group (ConsumerGroup.validateOffsetCommit).
-// A commit with an older member epoch passes here, and stale then checks each of its partitions.
+// servedCommitter validates the sender of an offset commit to a consumer-protocol group, and
+// returns the group (Kafka's ConsumerGroup.validateOffsetCommit). A commit with an older member
+// epoch is accepted here; the stale method then checks each of its partitions.
 func (s serving) servedCommitter(q *Commit) (*group, *kerr.Error) {
 	g := s.groups[q.Group]
 	m := g.served.members[q.MemberID]

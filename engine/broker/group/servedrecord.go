@@ -45,7 +45,7 @@ func memberKey(kind int16, names ...string) []byte {
 
 var noTags = []byte{0}
 
-// tagged ends a value with a single tagged field, with tag 0.
+// tagged appends a tagged-fields section to b that holds only the given field, under tag 0.
 func tagged(b, field []byte) []byte {
 	b = append(b, 1, 0)
 	return append(kbin.AppendUvarint(b, uint32(len(field))), field...)
@@ -143,8 +143,8 @@ type servedReader struct{ kbin.Reader }
 
 func (r *servedReader) fail() { r.Span(-1) }
 
-// count reads an array length. It fails if the length exceeds the remaining bytes, because every
-// element takes at least one.
+// count reads an array length. Every element takes at least one byte, so a length greater than the
+// number of remaining bytes is an error.
 func (r *servedReader) count() int {
 	n := r.CompactArrayLen()
 	if int(n) > len(r.Src) {
@@ -154,7 +154,8 @@ func (r *servedReader) count() int {
 	return int(max(n, 0))
 }
 
-// tags reads the tagged fields. It passes tag 0 to first, if that is not nil, and skips the others.
+// tags reads the tagged fields. It passes the field with tag 0 to the callback, unless the callback
+// is nil, and skips all other fields.
 func (r *servedReader) tags(first func(*servedReader)) {
 	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
 		tag := r.Uvarint()
@@ -246,7 +247,7 @@ func (s serving) replayServed(k key, value []byte) error {
 	}
 	r := servedReader{kbin.Reader{Src: value}}
 	if version := r.Int16(); !r.Ok() || version != servedValueFirst {
-		return fmt.Errorf("%w: kind %d, version %d", ErrRecord, k.kind, version)
+		return fmt.Errorf("%w: record type %d has unsupported version %d", ErrRecord, k.kind, version)
 	}
 	var apply func(v *served)
 	switch int16(k.kind) {
@@ -297,7 +298,7 @@ func (s serving) replayServed(k key, value []byte) error {
 		return nil
 	}
 	if !r.Ok() {
-		return fmt.Errorf("%w: kind %d of %d bytes", ErrRecord, k.kind, len(value))
+		return fmt.Errorf("%w: cannot decode a value of record type %d (%d bytes)", ErrRecord, k.kind, len(value))
 	}
 	if g == nil {
 		g = s.add(k.group)

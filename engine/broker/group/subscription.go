@@ -2,10 +2,11 @@ package group
 
 import "encoding/binary"
 
-// subscription adds the topics in a consumer's metadata to topics. The metadata starts with an
-// int16 version and an array of topic names. The fields that later versions append are ignored
-// (ConsumerProtocol.deserializeConsumerProtocolSubscription at version 0). It returns false if the
-// metadata is malformed, in which case some topics may already have been added.
+// subscription parses a consumer's subscription metadata and adds its topic names to the topics
+// set. The metadata starts with an int16 version and an array of topic names. Fields added by later
+// versions are ignored (Kafka's ConsumerProtocol.deserializeConsumerProtocolSubscription at version
+// 0). It returns false if the metadata is malformed, in which case some topics may already have
+// been added.
 func subscription(metadata []byte, topics map[string]struct{}) bool {
 	r := reader{b: metadata}
 	if r.int16() < 0 {

@@ -2,9 +2,9 @@ package group
 
 import "github.com/twmb/franz-go/pkg/kerr"
 
-// sync handles SyncGroup (classicGroupSyncToClassicGroup). The other members wait for the group
-// leader. The leader's assignment is written in the group record, and all responses wait until that
-// record is committed.
+// sync handles SyncGroup (Kafka's classicGroupSyncToClassicGroup). The followers' requests wait
+// until the group leader sends the assignment. The assignment is written in the group record, and
+// all responses wait until that record is committed.
 func (s *Groups) sync(q *Sync) {
 	refuse := func(err *kerr.Error) { s.reply(q.Ticket, 0, &SyncAnswer{Outcome: Outcome{err}}) }
 	g := s.groups[q.Group]
@@ -42,7 +42,7 @@ func (s *Groups) sync(q *Sync) {
 	}
 	m.sync = q.Ticket
 	assignments := q.Assignments
-	q.Assignments = nil // free the memory: the owner keeps q while it is parked
+	q.Assignments = nil // free the memory: the coordinator keeps q until it responds
 	if g.leader == m.id {
 		s.assign(g, assignments)
 	}

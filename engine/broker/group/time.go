@@ -2,7 +2,7 @@ package group
 
 import "time"
 
-// Time is one reading of the owner's clocks.
+// Time is one reading of the monotonic clock and the wall clock, supplied by the coordinator.
 type Time struct {
 	// Mono is the monotonic time, used for session and rebalance timeouts. It is never zero.
 	Mono time.Duration

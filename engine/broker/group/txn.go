@@ -59,10 +59,10 @@ func (s *Groups) dropPendingTxn(g *group, topic string, partition int32) {
 	}
 }
 
-// endTxn commits or aborts a producer's pending offsets
-// (OffsetMetadataManager.replayEndTransactionMarker). Between a plain and a transactional commit of
-// one partition, the one whose record is later in the log wins, regardless of when the transaction
-// ended.
+// endTxn commits or aborts a producer's pending offsets (Kafka's
+// OffsetMetadataManager.replayEndTransactionMarker). If a partition has both a plain and a
+// transactional commit, the commit whose record is later in the log wins, regardless of when the
+// transaction ended.
 func (s *Groups) endTxn(producer int64, commit bool) {
 	t := s.txns[producer]
 	if t == nil {

@@ -53,7 +53,7 @@ type produce struct {
 	used    int
 	putBack func()
 
-	recent     bool            // snap has been refreshed by catchUp
+	recent     bool            // the metadata snapshot was already refreshed for this request
 	waitCtx    context.Context //nolint:containedctx // bounds the waits of produce_wait.go; nil before the first
 	cancelWait context.CancelFunc
 }
@@ -79,7 +79,8 @@ func (s *Server) takeProduce(r *request) *produce {
 	return p
 }
 
-// produceKeepMax is the largest number of partitions for which a produce is returned to the pool.
+// produceKeepMax is the largest number of partitions that a Produce request may have for its state
+// to be returned to the pool.
 const produceKeepMax = 64
 
 // release returns p to the pool after its response has been sent.
@@ -193,7 +194,7 @@ func (p *produce) prepare() {
 			if err != nil {
 				a.fail(produceCode(p.s, err), err)
 			} else if transactional && p.req.TransactionID == nil {
-				a.fail(kerr.TransactionalIDAuthorizationFailed.Code, nil) // as in Kafka
+				a.fail(kerr.TransactionalIDAuthorizationFailed.Code, nil) // Kafka returns the same error
 			}
 		}
 	}
@@ -207,7 +208,7 @@ func grow[T any](s []T, n int) []T {
 	return append(s[:cap(s)], make([]T, n-cap(s))...)
 }
 
-// done completes one append. It runs on the goroutine of the partition's owner.
+// done completes one append. It runs on the goroutine that owns the partition's replica.
 func (a *produceAppend) done(*replica.AppendRequest) {
 	a.out.LogStartOffset = a.LogStart
 	if a.Err != nil {
@@ -221,8 +222,8 @@ func (a *produceAppend) done(*replica.AppendRequest) {
 // errDiskFull is the message that a producer receives. The details are in the node's log.
 var errDiskFull = errors.New("the disk of the node is full: delete topics or records, or free disk space, and then retry")
 
-// fail records an error in the response. It adds a message if the producer can act on the error,
-// and lists the invalid records, which the producer need not resend (KIP-467).
+// fail sets the partition's error code in the response. It adds a message if the producer can act
+// on the error. It also lists the invalid records, which the producer need not resend (KIP-467).
 func (a *produceAppend) fail(code int16, err error) {
 	a.p.failed.Store(true)
 	a.out.ErrorCode = code

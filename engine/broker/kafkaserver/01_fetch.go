@@ -71,11 +71,11 @@ type fetchPart struct {
 	highWatermark, lastStable, logStart int64
 	span                                seglog.Span
 	aborted                             []wire.FetchAborted
-	purges                              partition.Purges // for the span, if it goes to a follower
+	purges                              partition.Purges // the leader's compaction state, sent to a follower with the records
 	diverging                           *wire.FetchEpochEnd
 	preferred                           int32 // the replica to read from instead, or -1
-	// an earlier poll found this node to be the leader, so the request fails if it becomes a
-	// follower
+	// led is true if an earlier poll found this node to be the leader. The request then fails if
+	// the node becomes a follower.
 	led        bool
 	tell       bool  // the partition is included in the response
 	follows    bool  // the partition belongs to a follower's session
@@ -95,12 +95,12 @@ type fetch struct {
 
 	maxBytes, minBytes int
 	committed          bool
-	checksPurges       bool          // see checkOldFollower
+	checksPurges       bool          // the follower declared support for wire.FetchPurges
 	rack               string        // the client's rack; empty unless rack-aware selection applies
 	deadline           time.Duration // monotonic time; 0 means do not wait
 
-	// protects the fields below, because partitions, timers and the closing connection all wake a
-	// parked fetch
+	// mu protects the fields below. A waiting fetch can be woken concurrently by a partition, a
+	// timer or the closing connection.
 	mu      sync.Mutex
 	parts   []fetchPart
 	snap    *catalog.Snapshot
@@ -109,7 +109,7 @@ type fetch struct {
 	timer   *time.Timer
 	again   *time.Timer   // polls again when the replication throttle allows more data
 	held    time.Duration // delay until the throttle allows more data; 0 if no data is withheld
-	over    bool          // responded to or abandoned
+	over    bool          // the fetch has been answered or abandoned
 	sent    func()
 }
 
@@ -193,8 +193,8 @@ func (f *fetch) open(req *kmsg.FetchRequest) int16 {
 }
 
 // beginSession creates a fetch session. A follower's session ends when its connection closes or
-// starts another session. The old session is removed first, so that the two never count against the
-// cache limits together.
+// starts another session. In the latter case the old session is removed first, so that the two
+// never count against the cache limits together.
 func (f *fetch) beginSession(req *kmsg.FetchRequest) {
 	c := f.r.conn
 	if c.session != 0 {
@@ -220,14 +220,15 @@ func (p *fetchPart) upToDate() bool {
 	return p.code == codeNone && p.diverging == nil && p.view != nil && p.offset == p.view.End && p.cached.told
 }
 
-// newToFollower reports whether the follower lacks the current log start offset, because it has had
-// no response in this leader epoch or the offset has moved. The response must not be delayed then:
-// joining the ISR and DeleteRecords both wait for it.
+// newToFollower reports whether the follower has not been told the current log start offset, either
+// because it has had no response in this leader epoch or because the offset has moved. The response
+// must then be sent at once: the follower needs it to join the ISR, and DeleteRecords waits for it.
 func (p *fetchPart) newToFollower() bool {
 	return p.follows && p.code == codeNone && p.logStart != p.knownStart
 }
 
-// poll reads all partitions, and then responds or parks the request. last forces a response.
+// poll reads all partitions, and then either responds or makes the request wait for more data. If
+// last is true, it always responds.
 func (f *fetch) poll(last bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -253,8 +254,8 @@ func (f *fetch) poll(last bool) {
 	f.park()
 }
 
-// readAll reads the partitions in order. ready reports that the response must be sent at once, for
-// example because of an error or a diverging log.
+// readAll reads the partitions in order. The boolean result is true if the response must be sent at
+// once, for example because of an error or a diverging log.
 func (f *fetch) readAll() (bytes int, ready bool) {
 	left := f.maxBytes
 	for i := range f.parts {
@@ -269,8 +270,8 @@ func (f *fetch) readAll() (bytes int, ready bool) {
 	return bytes, ready
 }
 
-// read reads one partition. If atLeastOne is set, the first batch is returned even if it is larger
-// than left.
+// read reads one partition, up to the response's remaining size in bytes (left). If atLeastOne is
+// set, the first batch is returned even if it is larger than that.
 func (f *fetch) read(p *fetchPart, left int, atLeastOne bool) {
 	p.highWatermark, p.lastStable, p.logStart, p.preferred = -1, -1, -1, -1
 	p.span, p.aborted, p.diverging, p.replica, p.view = seglog.Span{}, nil, nil, nil, nil
@@ -295,7 +296,8 @@ func (f *fetch) read(p *fetchPart, left int, atLeastOne bool) {
 	}
 	err := f.readView(p, left, atLeastOne)
 	if errors.Is(err, seglog.ErrOutOfRange) {
-		// the records were deleted after the view was taken: retry with the newer view
+		// The records were deleted after p.view, the snapshot of the replica's state, was taken.
+		// Retry with the newer snapshot.
 		if newer := p.replica.View(); newer != p.view {
 			p.view = newer
 			err = f.readView(p, left, atLeastOne)
@@ -544,5 +546,6 @@ func (f *fetch) release() {
 	}
 }
 
-// fetchKeepMax is the largest number of partitions for which a fetch is returned to the pool.
+// fetchKeepMax is the largest number of partitions that a Fetch request may have for its state to
+// be returned to the pool.
 const fetchKeepMax = 256

@@ -70,8 +70,9 @@ func refusedCommit(req *kmsg.OffsetCommitRequest) []kmsg.OffsetCommitResponseTop
 	return topics
 }
 
-// committable builds the response skeleton and adds the existing partitions to q. For each
-// partition of q, in order, it returns the topic and partition index in the response.
+// committable builds the response skeleton, and adds the requested partitions that exist to the
+// commit q. For each partition added, in order, it returns the topic index and partition index in
+// the response.
 func (s *Server) committable(r *request, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, q *group.Commit) (where [][2]int) {
 	snap, version := s.deps.Catalog.Current(), r.version
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))

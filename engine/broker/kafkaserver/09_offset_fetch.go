@@ -140,8 +140,9 @@ func (s *Server) fetchOffsetsOfGroups(r *request, req *kmsg.OffsetFetchRequest) 
 	g.one()
 }
 
-// fetchedTopics splits the requested topics into those to look up in the group, by name, and error
-// responses for unknown topic ids and unauthorized topics.
+// fetchedTopics splits the requested topics in two. The first result lists, by name, the topics to
+// look up in the group. The second holds error responses for unknown topic ids and unauthorized
+// topics.
 func (r *request) fetchedTopics(snap *catalog.Snapshot, in *kmsg.OffsetFetchRequestGroup) (ask []group.TopicPartitions, missing []kmsg.OffsetFetchResponseGroupTopic) {
 	names := named[partitionKey]{}
 	for _, t := range in.Topics {
@@ -173,7 +174,8 @@ func (r *request) fetchedTopics(snap *catalog.Snapshot, in *kmsg.OffsetFetchRequ
 	return ask, missing
 }
 
-// appendNamed appends a topic's partitions, skipping those that are already in names.
+// appendNamed appends a topic and its partitions to the list. It skips duplicate partitions, which
+// it tracks in the names set.
 func appendNamed(to []group.TopicPartitions, names named[partitionKey], topic string, partitions []int32) []group.TopicPartitions {
 	t := group.TopicPartitions{Topic: topic}
 	for _, p := range partitions {
@@ -211,8 +213,8 @@ func offsetFetchTopics(snap *catalog.Snapshot, byID, all bool, topics []group.Fe
 	return list
 }
 
-// gather counts outstanding results, which may arrive on any goroutine, and calls done once after
-// the last.
+// gather counts outstanding results, which may arrive on any goroutine. It calls its done callback
+// once, after the last result.
 type gather struct {
 	mu   sync.Mutex // protects left; nothing is called while it is held
 	left int

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ApiVersions (18), versions 0 to 4: lists the APIs and versions in the API table.
+// ApiVersions (18), versions 0 to 4: lists the supported APIs and versions.
 //
 // The response header is always version 0. A request with an unknown version gets a version 0
 // response with UNSUPPORTED_VERSION and the full list (conn.unknownApiVersions). From version 3 on,
@@ -20,8 +20,9 @@ import (
 //
 // The response also lists the cluster's features and their levels, from which clients choose a
 // transaction protocol. The Java client accepts new levels only with a new features epoch, so the
-// epoch is the catalog's zxid, which increases with every change. Features with a minimum level of
-// 0 are listed only from version 4 on, because older clients cannot parse them (KAFKA-17011).
+// epoch is the zxid of the cluster metadata, which increases with every change. Features with a
+// minimum level of 0 are listed only from version 4 on, because older clients cannot parse them
+// (KAFKA-17011).
 
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 

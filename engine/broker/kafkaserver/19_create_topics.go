@@ -12,9 +12,10 @@ import (
 // CreateTopics (19), versions 2 to 7: creates topics.
 //
 // The controller validates each topic separately. The response is sent once the topics are in this
-// node's catalog, so the client's next Metadata request finds them. From version 4 on, a partition
-// count or replication factor of -1 selects the broker's default. From version 5 on, the response
-// includes the topic's settings if the client may describe them, and from version 7 on its id.
+// node's copy of the cluster metadata, so the client's next Metadata request finds them. From
+// version 4 on, a partition count or replication factor of -1 selects the broker's default. From
+// version 5 on, the response includes the topic's settings if the client may describe them. From
+// version 7 on, it also includes the topic's id.
 
 func (s *Server) handle19CreateTopics(r *request) {
 	req := r.body.(*kmsg.CreateTopicsRequest)

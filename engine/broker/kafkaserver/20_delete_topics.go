@@ -11,9 +11,9 @@ import (
 
 // DeleteTopics (20), versions 1 to 6: deletes topics by name or, from version 6 on, by id.
 //
-// The response is sent once the topics are gone from the catalog, so a topic of the same name can
-// be created immediately. With delete.topic.enable=false, versions below 3 get INVALID_REQUEST,
-// because they do not know TOPIC_DELETION_DISABLED.
+// The response is sent once the topics are gone from the cluster metadata, so a topic of the same
+// name can be created immediately. With delete.topic.enable=false, versions below 3 get
+// INVALID_REQUEST, because they do not know TOPIC_DELETION_DISABLED.
 
 func (s *Server) handle20DeleteTopics(r *request) {
 	req := r.body.(*kmsg.DeleteTopicsRequest)
@@ -43,10 +43,10 @@ func (s *Server) handle20DeleteTopics(r *request) {
 	})
 }
 
-// deletable splits topics into those that the client may delete and error results for the rest. A
-// missing topic that the client may describe is reported as unknown. Missing topics are not
-// forwarded to the controller, because it may know topics that this node has not seen yet and so
-// could not authorize.
+// deletable returns the topics that the client may delete, and error results for the rest. A topic
+// that does not exist is reported as unknown if the client may describe it. Such a topic is not
+// forwarded to the controller: the controller might already know the topic, and would delete it
+// without this node having authorized that.
 func (r *request) deletable(topics []controller.TopicRef) (may []controller.TopicRef, denied []controller.DeletedTopic) {
 	snap := r.conn.server.deps.Catalog.Current()
 	for _, t := range topics {

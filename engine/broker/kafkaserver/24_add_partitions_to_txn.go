@@ -10,8 +10,9 @@ import (
 )
 
 // AddPartitionsToTxn (24), versions 0 to 3: adds partitions to a transaction before the producer
-// writes to them. Higher versions are for brokers, and cairn nodes use the link instead. With
-// transaction protocol version 2 (KIP-890), Produce adds the partitions implicitly.
+// writes to them. Higher versions are for requests between brokers, for which cairn uses its own
+// inter-node protocol. With transaction protocol version 2 (KIP-890), Produce adds the partitions
+// implicitly.
 //
 // If any partition cannot be added, none is, and the others get OPERATION_NOT_ATTEMPTED. Internal
 // topics are rejected, because only coordinators write to them.

@@ -10,7 +10,8 @@ import (
 
 // WriteTxnMarkers (27), versions 1 and 2: writes commit or abort markers to partitions that this
 // node leads. Administrators use it to abort a hanging transaction (kafka-transactions.sh abort).
-// cairn's coordinators send their markers over the link instead.
+// cairn's transaction coordinators do not use this API; they send their markers over cairn's own
+// inter-node protocol.
 
 func (s *Server) handle27WriteTxnMarkers(r *request) {
 	req := r.body.(*kmsg.WriteTxnMarkersRequest)

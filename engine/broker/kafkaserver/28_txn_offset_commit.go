@@ -45,7 +45,8 @@ func (s *Server) handle28TxnOffsetCommit(r *request) {
 		for i, out := range where {
 			c := code(i)
 			if c == kerr.CoordinatorLoadInProgress.Code && r.version < 2 {
-				c = kerr.CoordinatorNotAvailable.Code // older clients crash (KAFKA-7296)
+				// older clients crash on COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296)
+				c = kerr.CoordinatorNotAvailable.Code
 			}
 			resp.Topics[out[0]].Partitions[out[1]].ErrorCode = c
 		}
@@ -69,8 +70,8 @@ func (s *Server) handle28TxnOffsetCommit(r *request) {
 	})
 }
 
-// committableInTxn is committable for TxnOffsetCommit: it builds the response skeleton and adds the
-// existing partitions to q.
+// committableInTxn builds the skeleton of a TxnOffsetCommit response, and adds the requested
+// partitions that exist to the commit q.
 func (s *Server) committableInTxn(r *request, resp *kmsg.TxnOffsetCommitResponse, q *group.Commit, refused int16) (where [][2]int) {
 	snap := s.deps.Catalog.Current()
 	for i, t := range r.body.(*kmsg.TxnOffsetCommitRequest).Topics {
@@ -131,10 +132,12 @@ func (s *Server) joinOffsets(r *request, req *kmsg.TxnOffsetCommitRequest, done 
 			done(0, kerr.InvalidTxnState.Code)
 		case code == kerr.ProducerFenced.Code:
 			done(0, kerr.InvalidProducerEpoch.Code)
-		// refers to the transaction coordinator; this node is still the group's coordinator
+		// This error is about the transaction coordinator. Passing it on would wrongly tell the
+		// client that this node is not the group's coordinator.
 		case code == kerr.NotCoordinator.Code:
 			done(0, kerr.CoordinatorLoadInProgress.Code)
-		// producer state is full; not all clients retry NOT_ENOUGH_REPLICAS for this API
+		// The memory for producer state is full. Use another code, because not all clients retry
+		// NOT_ENOUGH_REPLICAS for this API.
 		case code == kerr.NotEnoughReplicas.Code:
 			done(0, kerr.CoordinatorLoadInProgress.Code)
 		default:

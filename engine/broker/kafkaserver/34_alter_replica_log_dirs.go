@@ -8,9 +8,10 @@ import (
 )
 
 // AlterReplicaLogDirs (34), versions 1 and 2: assigns replicas on this node to log directories.
-// Kafka's reassignment tool sends it for each replica if the plan names directories, as the plans
-// that it generates do. A replica that is already in the requested directory succeeds. A replica
-// that has not arrived on this node yet gets REPLICA_NOT_AVAILABLE, which makes the tool retry.
+// Kafka's reassignment tool sends this request if the reassignment plan names log directories,
+// which the tool's generated plans do. The request succeeds for a replica that is already in the
+// requested directory. A replica that has not arrived on this node yet gets REPLICA_NOT_AVAILABLE,
+// which makes the tool retry.
 //
 // Moving a replica between two log directories of one node is not supported, and gets
 // KAFKA_STORAGE_ERROR.

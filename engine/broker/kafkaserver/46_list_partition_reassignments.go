@@ -14,12 +14,14 @@ import (
 // ListPartitionReassignments (46), version 0: lists the reassignments in progress. A null list
 // selects all partitions. kafka-topics --describe sends this request before it prints anything.
 //
-// Kafka forwards it to the controller. In cairn, any node responds, after its catalog has caught up
-// with the ensemble. Without that wait, a client that had just started a reassignment through
-// another node would find none and assume that it had finished. If the ensemble has no leader, the
-// node responds with what it knows, so that operators can still inspect an unhealthy cluster.
+// Kafka forwards the request to the controller. In cairn, any node responds, once its copy of the
+// cluster metadata is up to date. Without that wait, a client that had just started a reassignment
+// through another node would find none and assume that it had finished. If the ensemble has no
+// leader, the node responds with what it knows, so that operators can still inspect an unhealthy
+// cluster.
 
-// recentWait is how long a request waits for the catalog to catch up.
+// recentWait is how long a request waits for this node's copy of the cluster metadata to become up
+// to date.
 const recentWait = 2 * time.Second
 
 func (s *Server) handle46ListPartitionReassignments(r *request) {
@@ -32,8 +34,8 @@ func (s *Server) handle46ListPartitionReassignments(r *request) {
 	s.whenRecent(func() { s.answerReassignments(r) })
 }
 
-// whenRecent calls f once, on any goroutine, when the catalog reflects everything committed before
-// the call, or after recentWait at the latest.
+// whenRecent calls f once this node's cluster metadata includes every change committed before the
+// call, or after recentWait at the latest. f is called once, on any goroutine.
 func (s *Server) whenRecent(f func()) {
 	if s.deps.Recent == nil {
 		f()

@@ -73,8 +73,8 @@ func (s *Server) answerQuorum(r *request, req *kmsg.DescribeQuorumRequest, q Quo
 			case t.Topic != metadataTopic || p.Partition != 0:
 				partition.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case described:
-				// a duplicate: describing it again would let a small request produce a huge
-				// response
+				// The request lists the partition twice. Describing it again would let a small
+				// request produce a huge response.
 				partition.ErrorCode = kerr.InvalidRequest.Code
 			case q.Leader < 0:
 				partition.ErrorCode = kerr.NotLeaderForPartition.Code // clients retry

@@ -79,8 +79,8 @@ type topicPage struct {
 	resp *kmsg.DescribeTopicPartitionsResponse
 }
 
-// topic adds t to the page, starting at partition from. If t is nil, it adds the error code
-// instead. It returns false when the page is full.
+// topic adds t to the page, starting at the given partition number. If t is nil, it adds the error
+// code instead. It returns false when the page is full.
 func (g *topicPage) topic(name string, t *catalog.Topic, code int16, from int) bool {
 	if g.left == 0 {
 		g.cursor(name, from)

@@ -5,13 +5,15 @@ import (
 	"net/netip"
 )
 
-// advertisedHost returns the host to advertise to a client that connected to the address local.
+// advertisedHost returns the host to advertise to a client, given the local address that the client
+// connected to.
 //
-// A link-local IPv6 address is useless to the client. It needs a zone that names one of the
-// client's own network interfaces, which the node cannot know, and connecting without a zone fails
-// (librdkafka passes the text to getaddrinfo; Java requires the scope since JDK 13). Clients arrive
-// on such addresses because a name like raspberrypi.local resolves to all addresses of a machine.
-// They are given another address of the same interface, preferably IPv4, which most clients have.
+// A link-local IPv6 address cannot be advertised. It needs a zone that names one of the client's
+// own network interfaces, which the node cannot know, and connecting without a zone fails
+// (librdkafka passes the text to getaddrinfo; Java requires the scope since JDK 13). Clients
+// connect to such addresses because a name like raspberrypi.local resolves to all addresses of a
+// machine. These clients are given another address of the same interface, preferably IPv4, which
+// most clients have.
 func advertisedHost(local netip.Addr, onInterface func(zone string) []netip.Addr) string {
 	local = local.Unmap()
 	if !local.Is6() || !local.IsLinkLocalUnicast() {

@@ -11,10 +11,10 @@ import (
 
 // named is the set of resources that a request lists. The value is true for duplicates.
 //
-// One frame can repeat a resource hundreds of thousands of times, and each repetition would cost as
-// much as the first: all partitions of a topic, or a call to a partition's leader. So describe APIs
-// report each resource once, and APIs that query or change partitions return INVALID_REQUEST for
-// duplicates, as Kafka's ListOffsets does.
+// One request can repeat a resource hundreds of thousands of times. Each repetition would cost as
+// much as the first, such as listing all partitions of a topic or calling a partition's leader. So
+// describe APIs report each resource once, and APIs that query or change partitions return
+// INVALID_REQUEST for duplicates, as Kafka's ListOffsets does.
 type named[K comparable] map[K]bool
 
 // first adds key to the set and reports whether it is new.
@@ -41,12 +41,14 @@ type namedTopic struct {
 	needs acl.Operation
 	// refuse returns an error code if the topic does not support the request. It may be nil.
 	refuse func(*catalog.Topic) int16
-	// ask sends the request for the i-th partition to its leader, and calls done on any goroutine.
+	// ask sends the request for the i-th partition to its leader. When that has completed, it calls
+	// the done callback, on any goroutine.
 	ask func(i int, leader Replica, done func())
 }
 
-// askLeaders calls ask for every requested partition that this node leads, and sets error codes for
-// the others. It calls done once, on any goroutine, when all calls have completed.
+// askLeaders calls namedTopic.ask for every requested partition that this node leads, and sets
+// error codes for the others. When all those calls have completed, it calls the done callback once,
+// on any goroutine.
 func (r *request) askLeaders(topics int, topic func(i int) namedTopic, done func()) {
 	names := named[partitionKey]{}
 	for i := range topics {

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Authorization checks for the handlers. Without an authorizer, every client has full access, and
-// connections from other nodes always do. With an authorizer, the ACLs in the current catalog
-// snapshot decide (package acl).
+// Authorization checks for the handlers. Without an authorizer, every client has full access. With
+// an authorizer, the ACLs in the current cluster metadata decide (package acl). Connections from
+// other nodes always have full access.
 //
 // As in Kafka, a response must not reveal whether a resource exists to a client that may not
 // describe it. So a name is authorized before it is looked up.
@@ -74,9 +74,9 @@ func (r *request) isAdmin() bool {
 }
 
 // permits returns a function that reports whether the client is authorized for operation o on a
-// named resource of type t. Unlike may, it does not log denials. It is meant for filtering lists,
-// and for checks where another permission can grant access instead. The function may be called from
-// any goroutine.
+// named resource of type t. Unlike request.may, it does not log denials. It is meant for filtering
+// lists, and for checks where another permission can grant access instead. The function may be
+// called from any goroutine.
 func (r *request) permits(o acl.Operation, t acl.ResourceType) func(name string) bool {
 	a := r.activeAuthorizer()
 	if a == nil {
@@ -146,13 +146,14 @@ const (
 	groupOperations   int32 = 1<<acl.Read | 1<<acl.Delete | 1<<acl.Describe
 	notAsked          int32 = -1 << 31
 
-	// settingsOperations also apply to groups. They are not in groupOperations because the first
-	// release did not report them, and are added only if there is an authorizer.
+	// settingsOperations are further operations on groups, which are reported only if there is an
+	// authorizer. They are separate from groupOperations because cairn's first release did not
+	// report them.
 	settingsOperations int32 = 1<<acl.DescribeConfigs | 1<<acl.AlterConfigs
 )
 
-// operations returns the subset of the operations in all that the client is authorized for, or
-// notAsked if the client did not request it.
+// operations returns the bit mask of the given operations that the client is authorized for on a
+// resource. It returns notAsked if the request did not ask for authorized operations.
 func (r *request) operations(asked bool, all int32, t acl.ResourceType, name string) int32 {
 	if !asked {
 		return notAsked

@@ -7,18 +7,18 @@ import (
 )
 
 // budget limits the memory of in-flight requests and unsent responses across all connections. A
-// reader waits in a FIFO queue before it reads a frame. Memory that must be allocated regardless,
-// such as a response, is charged without waiting, and delays the queue. Requests that hold memory
-// and need more are served before new requests, because the new requests may be waiting for exactly
-// that memory.
+// connection waits in a FIFO queue for memory before it reads a request. Memory that must be
+// allocated regardless, such as a response, is charged without waiting, which makes the queue wait
+// longer. Requests that hold memory and need more go ahead of new requests, because the new
+// requests may be waiting for the memory that they hold.
 type budget struct {
-	now func() time.Duration // times the waits
+	now func() time.Duration // the clock that measures waiting times
 
 	mu    sync.Mutex // protects the fields below; nothing is called while it is held
 	max   int64
 	used  int64
 	line  []*reservation
-	more  []*reservation // requests that already hold memory; served before line
+	more  []*reservation // waiting requests that already hold memory; they go first
 	waits int64          // number of waits, for the metrics
 }
 
@@ -28,14 +28,14 @@ type reservation struct {
 	granted chan struct{}
 }
 
-// take acquires n bytes, waiting in arrival order until they are available. It returns false if
-// done is closed first, or if n exceeds the whole budget. waited is the time spent waiting.
+// take acquires n bytes, waiting in arrival order until they are available, and returns the time
+// spent waiting. It fails if the done channel is closed first, or if n exceeds the whole budget.
 func (b *budget) take(n int64, done <-chan struct{}) (waited time.Duration, ok bool) {
 	return b.queue(&b.line, n, done)
 }
 
-// takeMore is take for a caller that already holds memory. Such callers can deadlock with each
-// other, so done must have a timeout.
+// takeMore acquires n more bytes for a caller that already holds memory. Such callers can deadlock
+// with each other, so the done channel must be closed after a timeout.
 func (b *budget) takeMore(n int64, done <-chan struct{}) (waited time.Duration, ok bool) {
 	return b.queue(&b.more, n, done)
 }
@@ -53,7 +53,7 @@ func (b *budget) queue(line *[]*reservation, n int64, done <-chan struct{}) (wai
 	}
 	p := &reservation{n: n, granted: make(chan struct{})}
 	*line = append(*line, p)
-	b.admit() // a takeMore may fit even though the head of line does not
+	b.admit() // a request for more memory may fit even if the first new request does not
 	b.waits++
 	b.mu.Unlock()
 	began := b.now()
@@ -69,7 +69,7 @@ func (b *budget) queue(line *[]*reservation, n int64, done <-chan struct{}) (wai
 		b.admit()
 		return 0, false
 	}
-	b.used -= n // granted just as done was closed: give it back
+	b.used -= n // the memory was granted just as the wait was canceled: give it back
 	b.admit()
 	return 0, false
 }

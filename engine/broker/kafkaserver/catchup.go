@@ -16,8 +16,9 @@ import (
 // connections wait until the node has caught up for the first time.
 
 const (
-	// catchUpMax is the longest that a new connection waits. It is then closed so that the client
-	// tries another broker, because this node may be cut off from the majority.
+	// catchUpMax is the longest that a new connection waits for the node's metadata to become up to
+	// date. The connection is then closed so that the client tries another broker, because this
+	// node may be cut off from the majority.
 	catchUpMax   = 5 * time.Second
 	catchUpPause = 100 * time.Millisecond // delay before retrying a failed sync with the ensemble
 )
@@ -27,8 +28,8 @@ var errNotCaughtUp = errors.New("this node has just started and has not yet rece
 // catchUp signals that the node's topics, users and ACLs are current.
 type catchUp chan struct{} // closed once the node has caught up
 
-// follow retries recent until the catalog and the users reflect everything committed earlier, and
-// then closes u.
+// follow waits until this node's cluster metadata and users are up to date, and then closes u. It
+// calls the recent function (Deps.Recent) repeatedly until that succeeds.
 func (u catchUp) follow(ctx context.Context, recent func(done func(error))) {
 	for {
 		done := make(chan error, 1)
@@ -50,7 +51,8 @@ func (u catchUp) follow(ctx context.Context, recent func(done func(error))) {
 	}
 }
 
-// before wraps a handshake so that it first waits for the node to catch up.
+// before wraps a connection handshake so that it first waits until the node's metadata is up to
+// date.
 func (u catchUp) before(next door.Handshake) door.Handshake {
 	return func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
 		select {

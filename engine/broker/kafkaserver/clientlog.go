@@ -57,7 +57,7 @@ func (s *Server) logRejected(c *conn, what string, reason error) {
 // not support transactions.
 func (s *Server) logTransactionsUnavailable(r *request, id string) {
 	if times, due := s.logLimit.Due("transactions", s.deps.Clock.Now().Mono); due {
-		s.log.Warn("transactional producer waits because a node runs an older cairn without transactions; upgrade that node",
+		s.log.Warn("a transactional producer must wait because a node runs an older cairn that does not support transactions; upgrade that node",
 			"transactional_id", *shown(id), "client", r.conn.net.RemoteAddr(), "client_id", *shown(r.clientID),
 			"software", shownOr(r.conn.software.Load()), "times", times)
 	}

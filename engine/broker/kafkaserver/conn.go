@@ -19,11 +19,11 @@ import (
 
 // conn is one client connection. Its reader goroutine reads requests, runs their handlers, and
 // sends the responses that are ready immediately. Its responder goroutine sends later responses and
-// runs continuations.
+// resumes waiting requests, such as fetches.
 //
-// A request stays in queue from before its handler runs until its response has been sent. Requests
-// are handled one at a time, except that up to limits.PipelineMax consecutive requests of a
-// pipelined API may be in flight.
+// A request is in the queue field from before its handler runs until its response has been sent.
+// Requests are handled one at a time, except that up to limits.PipelineMax consecutive requests of
+// a pipelined API may be in flight.
 type conn struct {
 	server     *Server
 	listener   *listener
@@ -37,9 +37,10 @@ type conn struct {
 	session    int32 // the peer's fetch session id, or 0; reader goroutine only
 	ctx        context.Context
 	cancel     context.CancelFunc
-	refused    refusedFirst // reader goroutine only
+	refused    refusedFirst // batches rejected on this connection; reader goroutine only
 	clientID   string       // of the last request; reader goroutine only
-	// the client id for the log, nil until known; software is the client's name and version
+	// shownID is the client id to log, and software is the client software's name and version. Each
+	// is nil until it is known.
 	shownID   atomic.Pointer[string]
 	software  atomic.Pointer[string]
 	login     login
@@ -49,8 +50,8 @@ type conn struct {
 	work  chan struct{} // wakes the responder; capacity 1
 	moved chan struct{} // wakes the reader when the queue shrinks; capacity 1
 
-	// protects the fields below and the responses of queued requests; nothing is called while it is
-	// held
+	// mu protects the fields below and the responses of queued requests. No other code is called
+	// while it is held.
 	mu       sync.Mutex
 	queue    []*request // in order of arrival
 	bytes    int64      // total frame size of the queued requests
@@ -210,7 +211,8 @@ func (c *conn) await() (wire.Header, int, error) {
 	return route, n, err
 }
 
-// setReadDeadline sets the read deadline, unless stop has already set one in the past.
+// setReadDeadline sets the read deadline, unless the connection is stopping. In that case the
+// deadline is already in the past, to interrupt the reader.
 func (c *conn) setReadDeadline(t time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -231,8 +233,9 @@ func (c *conn) inFlight() int {
 	return len(c.queue)
 }
 
-// waitTurn waits until a request of API a may be read. That is when no request is in flight, or
-// when a is pipelined and the in-flight requests of a are within the pipeline limits.
+// waitTurn waits until the connection may read the next request, which is for the given API.
+// Reading is allowed when no request is in flight. For a pipelined API it is also allowed while the
+// in-flight requests are for the same API and within the pipeline limits.
 func (c *conn) waitTurn(a *api, cost int64) error {
 	for {
 		c.mu.Lock()
@@ -256,14 +259,14 @@ func (c *conn) waitTurn(a *api, cost int64) error {
 	}
 }
 
-// bulkyBytes is the memory that a bulky request reserves before it builds its response, whose size
-// is not known yet.
+// bulkyBytes is the memory that a request with a potentially large response (api.bulky) reserves
+// before it builds the response, whose size is not known yet.
 const bulkyBytes = 64 << 10
 
-// reserveBulky waits for one of the slots for bulky requests, and then for bulkyBytes of the
-// budget, which responses built since the request was read may have used up. It gives up after
-// StallTimeout. By then, responses that clients do not read have been dropped, so the missing
-// memory is held by other waiting requests.
+// reserveBulky admits a request with a potentially large response. It waits for one of the limited
+// slots for such requests, and then for bulkyBytes of the memory budget, which other responses may
+// have used up since the request was read. It gives up after StallTimeout. By then, responses that
+// clients do not read have been dropped, so the memory can only be held by other waiting requests.
 func (c *conn) reserveBulky(r *request) bool {
 	s := c.server
 	select {
@@ -362,7 +365,7 @@ func signal(ch chan struct{}) {
 	}
 }
 
-// later queues a continuation for the responder.
+// later queues f to run on the connection's responder goroutine.
 func (c *conn) later(f func()) {
 	c.mu.Lock()
 	if c.closed {
@@ -422,8 +425,9 @@ func (c *conn) shut(reason error) {
 	c.closed = true
 	onClose := c.onClose
 	c.onClose, c.onNext, c.tasks = nil, nil, nil
-	// Ready responses that will never be sent. The sender finishes the requests that it has taken,
-	// and complete finishes those that are not ready yet.
+	// Collect the responses that are ready but will never be sent, to release them below. Responses
+	// that are being sent are released by the sending goroutine, and those not ready yet by
+	// conn.complete.
 	var unsent []*request
 	for _, r := range c.queue {
 		if r.ready && !r.taken {

@@ -5,7 +5,7 @@ import "cairn/engine/broker/batch"
 // ConnectedProducers protects the state of one connection's producers from eviction while the
 // connection is open. Its methods may be called from any goroutine.
 type ConnectedProducers interface {
-	// Use records that the connection carries requests of a producer. Negative ids are ignored.
+	// Use marks a producer id as in use on this connection. Negative ids are ignored.
 	Use(producer int64)
 	Close()
 }
@@ -23,7 +23,8 @@ func (d *Deps) trackProducers() ConnectedProducers {
 	return d.TrackProducers()
 }
 
-// useProducerOf records the producer of a batch.
+// useProducerOf marks the producer of batch b as in use on this connection, which protects its
+// state from eviction.
 func (c *conn) useProducerOf(b []byte) {
 	if h, err := batch.Parse(b); err == nil {
 		c.producers.Use(h.ProducerID)

@@ -35,7 +35,8 @@ func tokensOf(s *Server, r *request) (*access.Delegations, access.Client, int16)
 	return s.deps.Users.Tokens, *who, 0
 }
 
-// changeToken runs change with a timeout, and returns the error code for its result.
+// changeToken runs a function that changes a delegation token, with a timeout, and returns the
+// Kafka error code for its result.
 func (r *request) changeToken(change func(ctx context.Context, now time.Time) error) int16 {
 	ctx, cancel := context.WithTimeout(r.context(), tokenTime)
 	defer cancel()

@@ -42,24 +42,26 @@ type Deps struct {
 	// GoodClock reports whether the wall clock is trusted. While it is not, no record is rejected
 	// for its timestamp. If GoodClock is nil, the clock is always trusted.
 	GoodClock func(clock.Now) bool
-	// Recent calls done, on any goroutine, once the catalog reflects everything committed before
-	// the call. That may never happen while the ensemble has no leader. Recent is nil if the
-	// catalog is always current.
+	// Recent calls the done callback, on any goroutine, once this node's cluster metadata includes
+	// every change committed before the call. That may never happen while the ensemble has no
+	// leader. Recent is nil if the metadata is always up to date.
 	Recent func(done func(error))
-	// AwaitLeader calls done once this node has become the leader of a partition that the catalog
-	// assigns to it, or once it is clear that it will not. done may never be called after ctx has
-	// ended. AwaitLeader is nil if leadership takes effect immediately.
+	// AwaitLeader waits for this node to take over a partition that the cluster metadata says it
+	// leads. It calls the done callback once the node is the leader, or once it is clear that it
+	// will not be. If ctx ends first, the callback might never be called. AwaitLeader is nil if
+	// leadership takes effect immediately.
 	AwaitLeader func(ctx context.Context, topic string, partition int32, done func())
-	// Quorum calls done once, on any goroutine, with the state of the ensemble as its leader sees
-	// it. Quorum is nil if there is no ensemble.
+	// Quorum calls the done callback once, on any goroutine, with the state of the ensemble as its
+	// leader sees it. Quorum is nil if there is no ensemble.
 	Quorum func(done func(Quorum, error))
 	// Serving reports whether this node can reach a majority of the ensemble. If it cannot, it may
 	// have lost leaderships without knowing it. A nil Serving counts as true.
 	Serving func() bool
 	// AwaitStarts waits until the given log start offsets are durable on every other replica that
-	// is online or could become leader when it returns. It calls done once, on any goroutine, when
-	// that is so or when wait or ctx has expired. late marks the partitions that did not finish in
-	// time. AwaitStarts is nil if there are no other nodes.
+	// is online, or that could become leader when it is online again. It then calls the done
+	// callback once, on any goroutine. It also calls it when the wait duration or ctx expires; the
+	// late argument then marks the unfinished partitions. AwaitStarts is nil if there are no other
+	// nodes.
 	AwaitStarts func(ctx context.Context, starts []LogStart, wait time.Duration, done func(late []bool))
 	// SessionID generates the id of a new fetch session: any positive number that does not repeat
 	// soon.
@@ -129,8 +131,8 @@ func (f localReplicas) Lookup(topic string, partition int32) (Replica, error) {
 // ProducerIDs allocates cluster-wide unique producer ids, from blocks that the controller assigns
 // to this node.
 type ProducerIDs interface {
-	// Next calls done once with a new id. If the current block is used up, that takes a round of
-	// consensus.
+	// Next calls the done callback once with a new producer id. If the current block of ids is used
+	// up, it first obtains a new block, which requires a write to the ensemble.
 	Next(done func(id int64, err error))
 }
 
@@ -152,8 +154,8 @@ type LogDir struct {
 	Path       string
 	Err        error // why the directory failed; nil if it is healthy
 	Replicas   []LogDirReplica
-	TotalBytes int64 // of the device; -1 if unknown
-	FreeBytes  int64 // of the device; -1 if unknown
+	TotalBytes int64 // for the whole device; -1 if unknown
+	FreeBytes  int64 // for the whole device; -1 if unknown
 }
 
 // LogDirReplica is the size of one partition's log.

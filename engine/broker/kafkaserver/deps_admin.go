@@ -9,7 +9,8 @@ import (
 )
 
 // Controller applies the changes that the admin APIs request. *controller.Controller implements it.
-// Each method calls done once, on any goroutine, when this node's catalog reflects the result.
+// Each method calls its done callback once, on any goroutine, when this node's copy of the cluster
+// metadata reflects the result.
 type Controller interface {
 	CreateTopics(req controller.CreateTopics, done func([]controller.CreatedTopic))
 	DeleteTopics(req controller.DeleteTopics, done func([]controller.DeletedTopic))
@@ -20,14 +21,15 @@ type Controller interface {
 	AlterReassignments(req controller.AlterReassignments, done func([]controller.PartitionResult))
 }
 
-// ACLs changes the cluster's ACLs. *controller.Controller implements it. done is called as for
-// Controller.
+// ACLs changes the cluster's ACLs. *controller.Controller implements it. Each method calls its done
+// callback once, on any goroutine, as the methods of Controller do.
 type ACLs interface {
 	CreateACLs(acls []acl.Binding, done func([]controller.ACLResult))
 	DeleteACLs(filters []acl.Filter, done func([]controller.DeletedACLs))
 }
 
-// Configs provides the snapshot that DescribeConfigs reads. *catalog.Catalog implements it.
+// Configs provides the snapshot of the cluster metadata that DescribeConfigs reads.
+// *catalog.Catalog implements it.
 type Configs interface {
 	Current() *catalog.Snapshot
 }

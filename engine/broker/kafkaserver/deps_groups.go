@@ -10,7 +10,7 @@ import (
 )
 
 // Groups is the group coordinator. *coordinator.Coordinator implements it and documents the
-// methods. done is called once, on the coordinator's goroutine, and must not block.
+// methods. Each done callback is called once, on the coordinator's goroutine, and must not block.
 type Groups interface {
 	Ask(ctx context.Context, q group.Request, done func(group.Answer))
 	List(ctx context.Context, states []string, done func([]group.Listed, *kerr.Error))
@@ -57,8 +57,8 @@ const (
 	offsetsPerRequestMax = 100_000
 )
 
-// tooMany closes the connection if the request lists more than most items, and reports whether it
-// did.
+// tooMany reports whether n, the number of items that the request lists, exceeds the given limit.
+// If so, it closes the connection.
 func (r *request) tooMany(what string, n, most int) bool {
 	if n <= most {
 		return false

@@ -22,7 +22,8 @@ var errorCodes = []struct {
 	code int16
 }{
 	{topics.ErrUnknown, kerr.UnknownTopicOrPartition.Code},
-	// clients retry; LEADER_NOT_AVAILABLE in a Fetch is fatal to a Java consumer
+	// Clients retry this code. LEADER_NOT_AVAILABLE would be fatal to a Java consumer in a Fetch
+	// response.
 	{topics.ErrOpening, kerr.NotLeaderForPartition.Code},
 	{topics.ErrOffline, kerr.KafkaStorageError.Code},
 
@@ -31,7 +32,7 @@ var errorCodes = []struct {
 	{partition.ErrUnknownEpoch, kerr.UnknownLeaderEpoch.Code},
 	{partition.ErrStaleEpoch, kerr.NotLeaderForPartition.Code},
 	{partition.ErrNotEnoughReplicas, kerr.NotEnoughReplicas.Code},
-	// all clients retry this code, on the same leader
+	// All clients retry NOT_ENOUGH_REPLICAS, and on the same leader.
 	{partition.ErrProducerStateFull, kerr.NotEnoughReplicas.Code},
 	{partition.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber.Code},
 	{partition.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch.Code},
@@ -39,14 +40,15 @@ var errorCodes = []struct {
 	{partition.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced.Code},
 
 	{replica.ErrTimeout, kerr.RequestTimedOut.Code},
-	// retriable, and does not trigger a search for another leader
+	// Clients retry REQUEST_TIMED_OUT without looking for another leader.
 	{replica.ErrBusy, kerr.RequestTimedOut.Code},
 	{replica.ErrClosed, kerr.NotLeaderForPartition.Code},
 	{replica.ErrTooLarge, kerr.MessageTooLarge.Code},
 
 	{seglog.ErrOutOfRange, kerr.OffsetOutOfRange.Code},
 	{partition.ErrNoCommonEpoch, kerr.OffsetOutOfRange.Code},
-	// as in Kafka; but the directory stays online, so a retry may succeed
+	// A full disk gets the same code as in Kafka. Unlike in Kafka, the log directory stays online,
+	// so a retry may succeed.
 	{seglog.ErrFull, kerr.KafkaStorageError.Code},
 	{seglog.ErrFailed, kerr.KafkaStorageError.Code},
 	{seglog.ErrCorrupt, kerr.KafkaStorageError.Code},

@@ -18,8 +18,8 @@ func checksPurges(req *kmsg.FetchRequest) (checks bool) {
 }
 
 // checkOldFollower withholds records from a follower that runs an older release and has missed
-// tombstones or markers that compaction has since purged. As leader, that follower would serve
-// deleted or aborted records.
+// tombstones or markers that compaction has since purged. If that follower caught up and became
+// leader, it would serve deleted or aborted records.
 func (f *fetch) checkOldFollower(p *fetchPart, at replica.Position, a *replica.Answer) error {
 	if f.checksPurges {
 		return nil

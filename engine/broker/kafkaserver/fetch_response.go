@@ -47,8 +47,8 @@ func (f *fetch) encode() ([]sockio.Part, error) {
 	return f.encoder.End(f.nodesNamed(named))
 }
 
-// eachTopic calls do for each run of adjacent partitions of one topic, unless none of them is
-// included in the response. told is the number of included partitions.
+// eachTopic calls the callback for each run of adjacent partitions of one topic, and passes the
+// number of those partitions that the response includes. It skips a run if that number is 0.
 func (f *fetch) eachTopic(do func(run []fetchPart, told int)) {
 	for i := 0; i < len(f.parts); {
 		j, told := i, 0

@@ -49,7 +49,9 @@ type sessionPartition struct {
 	told                                bool  // if false, the next response includes the partition even if nothing has changed
 	knownStart                          int64 // the log start offset that the follower knows, or -1
 
-	// For follower sessions only; protected by followed.mu.
+	// These fields are used only in follower sessions, and followed.mu protects them. They say
+	// whether the partition is queued for polling (noted), in use by the in-flight request (held),
+	// or removed from the session (gone).
 	noted, held, gone bool
 	watcher           *replica.Waiter // registered with the replica; nil if there is none or it has fired
 }
@@ -57,19 +59,19 @@ type sessionPartition struct {
 // fetchSession is one fetch session. fetchSessions.mu protects its partitions.
 type fetchSession struct {
 	id         int32
-	epoch      int32 // of the next request
+	epoch      int32 // the session epoch that the next request must have
 	byID       bool
-	partitions map[partitionKey]*list.Element // elements of order
+	partitions map[partitionKey]*list.Element // each partition's element in the order list
 	order      *list.List                     // *sessionPartition; the front is served first
 	used       time.Duration
-	ageEntry   *list.Element // in fetchSessions.age
+	ageEntry   *list.Element // the session's element in the LRU list, fetchSessions.age
 	followed   *followed     // set for a follower's session, nil for a client's
 }
 
 // fetchSessions is a bounded cache of fetch sessions. Clients and followers have separate caches,
-// for two reasons. A follower cannot replicate without a session, so clients must not be able to
-// crowd it out (Kafka lets privileged sessions evict others, FetchSession.scala). And a client must
-// not reach a follower's session by guessing its id.
+// for two reasons. First, a follower cannot replicate without a session, so clients must not be
+// able to fill its cache (Kafka instead lets privileged sessions evict others, FetchSession.scala).
+// Second, a client must not reach a follower's session by guessing its id.
 type fetchSessions struct {
 	max, partitionsMax int
 	peers              bool // this is the cache of follower sessions
@@ -251,7 +253,8 @@ func (f *fetchSessions) update(s *fetchSession, req *kmsg.FetchRequest) bool {
 	return true
 }
 
-// take appends the partitions of a follower's session that have changed and must be polled.
+// take appends to the given slice those partitions of a follower's session that have changed and
+// must be polled.
 func (f *fetchSessions) take(s *fetchSession, to []fetchPart) []fetchPart {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -263,7 +266,7 @@ func (f *fetchSessions) take(s *fetchSession, to []fetchPart) []fetchPart {
 	return to
 }
 
-// list appends all partitions of a session, in the order in which they are served.
+// list appends all partitions of a session to the given slice, in the order in which they are read.
 func (f *fetchSessions) list(s *fetchSession, to []fetchPart) []fetchPart {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -280,9 +283,9 @@ func partOf(p *sessionPartition) fetchPart {
 	}
 }
 
-// settle selects the partitions that an incremental response includes
-// (FetchSession.CachedPartition), and records the offsets sent. It moves partitions that returned
-// records to the back, so that none starves (KIP-74).
+// settle selects the partitions that an incremental response includes (Kafka's
+// FetchSession.CachedPartition), and remembers the offsets sent. Partitions that returned records
+// move to the end of the session's order, so that no partition starves (KIP-74).
 func (f *fetchSessions) settle(s *fetchSession, parts []fetchPart, incremental bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -14,16 +14,16 @@ import (
 // Each partition of the session is in one of three states:
 //
 //   - noted: queued for the next poll;
-//   - held: owned by the in-flight request;
-//   - idle: a watcher on its replica notes it when the replica changes.
+//   - held: in use by the in-flight request;
+//   - idle: a watcher on its replica queues it when the replica changes.
 //
-// A held partition is also noted if it has changed since its request last polled it.
+// A held partition is also marked as noted if it has changed since the request last polled it.
 type followed struct {
-	// protects the fields below and the follower fields of sessionPartition; no lock is taken while
-	// it is held
+	// mu protects the fields below and the follower fields of sessionPartition. No other lock is
+	// taken while it is held.
 	mu     sync.Mutex
-	noted  []*sessionPartition // the partitions that are noted and not held
-	urgent bool                // a partition was noted as urgent since the last poll
+	noted  []*sessionPartition // partitions queued for the next poll, except those in use by the request
+	urgent bool                // since the last poll, a partition has had a change that must wake the request
 	wake   func()              // wakes the parked request; nil if there is none
 	over   bool                // the session has ended
 }
@@ -51,8 +51,8 @@ func (f *followed) note(c *sessionPartition, urgent bool) {
 	}
 }
 
-// take hands the noted partitions to a request, which then polls them together with those that it
-// already holds.
+// take hands the queued partitions to the in-flight request, by calling the callback for each. The
+// request then polls them together with the partitions that it already holds.
 func (f *followed) take(held []fetchPart, each func(*sessionPartition)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -69,12 +69,13 @@ func (f *followed) take(held []fetchPart, each func(*sessionPartition)) {
 		each(c)
 	}
 	if f.noted = f.noted[:0]; cap(f.noted) > fetchKeepMax {
-		f.noted = nil // release the large slice from the session's first request, which noted every partition
+		// release the large slice from the session's first request, which queued every partition
+		f.noted = nil
 	}
 }
 
-// park arranges for wake to be called when a partition is noted as urgent, or calls it now if one
-// already is.
+// park registers the wake function, to be called when a partition has an urgent change. If there
+// has been such a change since the last poll, it calls the function immediately.
 func (f *followed) park(wake func()) {
 	f.mu.Lock()
 	now := f.urgent
@@ -87,14 +88,15 @@ func (f *followed) park(wake func()) {
 	}
 }
 
-// unpark cancels park.
+// unpark removes the wake function that park registered.
 func (f *followed) unpark() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.wake = nil
 }
 
-// watch arranges for a partition to be noted when its replica publishes a newer view than seen.
+// watch arranges for a partition to be queued for polling when its replica's state changes from the
+// given snapshot.
 func (f *followed) watch(ctx context.Context, c *sessionPartition, r Replica, seen *replica.View) {
 	f.mu.Lock()
 	if c.watcher != nil || c.gone || f.over {
@@ -115,8 +117,9 @@ func (f *followed) watch(ctx context.Context, c *sessionPartition, r Replica, se
 	r.Await(ctx, seen, w)
 }
 
-// giveBack releases the partitions that a request held. Unchanged, up-to-date partitions are left
-// to their watchers, and the others are noted for the next request.
+// giveBack releases the partitions that a request was polling. Partitions that are unchanged and
+// fully replicated become idle until their replica changes. The others are queued for the next
+// request.
 func (f *followed) giveBack(parts []fetchPart, upToDate func(*fetchPart) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A request without records that is longer than workFree reserves workFactor times its length as
-// working memory. For example, a partition takes 16 bytes in a Fetch request and about 250 in its
-// handler.
+// Working memory for large requests other than Produce. A request longer than workFree bytes
+// reserves workFactor times its length from the memory budget. For example, a partition takes 16
+// bytes in a Fetch request but about 250 bytes in the handler.
 const (
 	workFactor = 16
 	workFree   = 64 << 10
@@ -42,7 +42,7 @@ func (c *conn) readRequest(a *api, route wire.Header, length int) (*request, err
 		return giveUp(err)
 	}
 	if err := frame.Fill(c.reader); err != nil {
-		return giveUp(fmt.Errorf("read %s of %d bytes: %w", a.name, length, err))
+		return giveUp(fmt.Errorf("read %s request of %d bytes: %w", a.name, length, err))
 	}
 	body, decoded, r, err := c.parse(a, frame)
 	if err != nil {
@@ -96,13 +96,13 @@ func (c *conn) parse(a *api, frame *wire.Frame) (body []byte, decoded int64, r *
 	return body, decoded, r, nil
 }
 
-// decodeWait is how long a request waits for the memory to decode into. It holds its frame
-// meanwhile, so waiting requests could deadlock. After this timeout, the request is rejected and
-// its frame is released.
+// decodeWait is how long a request waits for the memory needed to decode it. The request keeps its
+// frame's memory while it waits, so waiting requests could deadlock. After this timeout, the
+// request is rejected and its frame is released.
 const decodeWait = 5 * time.Second
 
-// decodedFree is the decoded size up to which a request does not wait for the budget. Handlers
-// themselves allocate more than that.
+// decodedFree is the largest decoded size, in bytes, for which a request does not wait for the
+// memory budget. Waiting would be pointless, because handlers allocate more than that anyway.
 const decodedFree = 64 << 10
 
 func (c *conn) takeDecoded(n int64) (waited time.Duration, ok bool) {

@@ -90,7 +90,8 @@ func (s *Server) serveAccepted(l *listener, g *door.Guest) {
 		c.login.known = g.Known
 	} else if t, ok := g.Conn.(*tls.Conn); ok {
 		who, err := l.config.TLS.Client(t.ConnectionState())
-		// the user was deleted after the handshake, or the connection limit is reached
+		// Drop the connection if the user was deleted after the handshake, or if the limit of
+		// authenticated connections is reached.
 		if err != nil || !g.Known() {
 			c.cancel()
 			return

@@ -74,8 +74,8 @@ func (c *conn) idle() time.Duration {
 	return idle
 }
 
-// step processes one SASL message from the client. An error closes the connection, and is delayed
-// to slow down password guessing.
+// step processes one SASL message from the client. A failure is reported only after a delay, to
+// slow down password guessing, and closes the connection.
 func (c *conn) step(message []byte) (answer []byte, err error) {
 	s, l := c.server, &c.login
 	answer, who, err := l.attempt.Step(message)

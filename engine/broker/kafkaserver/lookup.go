@@ -34,8 +34,8 @@ func findTopic(snap *catalog.Snapshot, name string, id [16]byte, byID bool) (*ca
 	return nil, kerr.UnknownTopicOrPartition.Code
 }
 
-// findLeader returns the local replica of a partition and its current view, or an error code if
-// that replica is not the leader.
+// findLeader returns the local replica of a partition and a snapshot of its state, or an error code
+// if that replica is not the leader.
 func (s *Server) findLeader(t *catalog.Topic, p int32) (Replica, *replica.View, int16) {
 	rep, v, code := s.findReplica(t, p)
 	if code == codeNone && !v.Leader {
@@ -44,7 +44,8 @@ func (s *Server) findLeader(t *catalog.Topic, p int32) (Replica, *replica.View, 
 	return rep, v, code
 }
 
-// findReplica returns the local replica of a partition, leader or follower, and its current view.
+// findReplica returns the local replica of a partition, leader or follower, and a snapshot of its
+// state.
 func (s *Server) findReplica(t *catalog.Topic, p int32) (Replica, *replica.View, int16) {
 	if t.Partition(p) == nil {
 		return nil, nil, kerr.UnknownTopicOrPartition.Code
@@ -65,9 +66,10 @@ func (s *Server) findReplica(t *catalog.Topic, p int32) (Replica, *replica.View,
 	return rep, v, codeNone
 }
 
-// preferredReplica returns an in-sync replica in the client's rack to fetch from instead of this
-// leader (KIP-392, RackAwareReplicaSelector). ok is false if there is none, or if this node is in
-// that rack. Every in-sync replica has all records below the high watermark.
+// preferredReplica returns an in-sync replica in the client's rack, which the client should fetch
+// from instead of this leader (KIP-392, RackAwareReplicaSelector). ok is false if there is none, or
+// if this node is in that rack. Any in-sync replica will do, because each has all records below the
+// high watermark.
 func (s *Server) preferredReplica(snap *catalog.Snapshot, t *catalog.Topic, partition int32, rack string) (id int32, ok bool) {
 	own := snap.Broker(s.cfg.BrokerID)
 	p := t.Partition(partition)
@@ -91,8 +93,8 @@ type node struct {
 }
 
 // nodes returns the live brokers with their addresses for the listener that the client connected
-// to. This node is included even before its registration reaches the catalog, so that an early
-// client has a broker to retry with.
+// to. This node is included even before its registration appears in the cluster metadata, so that
+// an early client has a broker to retry with.
 func (s *Server) nodes(c *conn, snap *catalog.Snapshot) []node {
 	list := make([]node, 0, snap.BrokerCount()+1)
 	self := false

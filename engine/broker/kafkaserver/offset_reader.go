@@ -9,24 +9,26 @@ import (
 	"cairn/engine/broker/group"
 )
 
-// confirmWaitMax is how long a read waits for the catalog to catch up. It is longer than an
-// election in the ensemble. After it, the client gets NOT_COORDINATOR and looks for another node.
+// confirmWaitMax is how long OffsetFetch waits for this node's cluster metadata to become up to
+// date. It is longer than a leader election in the ensemble takes. After this timeout, the client
+// gets NOT_COORDINATOR and looks for another node.
 const confirmWaitMax = 2 * time.Second
 
 // offsetReader reads committed offsets for one request.
 //
 // A coordinator that is cut off or paused does not know that it was replaced. It cannot acknowledge
-// a commit, because its followers have left. A read writes nothing, however, and would return
-// offsets older than those that its successor has acknowledged. So the catalog is first brought up
-// to date, and the coordinator then compares its leader epoch with the catalog's.
+// a commit, because its followers no longer replicate from it. A read involves no followers,
+// however, and would return offsets older than those that the new coordinator has acknowledged. So
+// offsetReader first brings the cluster metadata up to date, and the coordinator then checks its
+// leader epoch against that metadata.
 type offsetReader struct {
 	s                *Server
 	r                *request
 	checked, current bool
 }
 
-// fetch reads the offsets and calls done once. It may block the connection's reader goroutine for
-// up to confirmWaitMax per request.
+// fetch reads the offsets and calls the done callback once. It may block the connection's reader
+// goroutine for up to confirmWaitMax per request.
 func (o *offsetReader) fetch(q *group.FetchOffsets, done func(group.Answer)) {
 	if !o.checked {
 		o.checked, o.current = true, o.awaitCatalog()
@@ -38,8 +40,8 @@ func (o *offsetReader) fetch(q *group.FetchOffsets, done func(group.Answer)) {
 	o.s.deps.Groups.Ask(o.r.context(), q, done)
 }
 
-// awaitCatalog waits until the catalog reflects every election that preceded the request, and
-// reports whether it succeeded.
+// awaitCatalog waits until this node's cluster metadata reflects every leader election that
+// preceded the request, and reports whether it succeeded.
 func (o *offsetReader) awaitCatalog() bool {
 	deps := &o.s.deps
 	if deps.Serving != nil && !deps.Serving() {

@@ -122,15 +122,16 @@ func (s *Server) checkRecords(h *batch.Header, b []byte, set *settings.Topic, no
 	return nil
 }
 
-// surveyRecords is checkRecords for a batch that is too large to decompress into memory on this
-// node. It must still be checked, because a replica on a node with more memory may compact it.
+// surveyRecords validates a batch that is too large to decompress into memory on this node. The
+// batch must still be checked, because a replica on a node with more memory may compact it.
 func (s *Server) surveyRecords(h *batch.Header, b []byte, set *settings.Topic, now clock.Now) error {
 	own := h.OwnTimestamps()
 	sum, err := batch.Survey(&own, b)
 	allowed := timestampsOf(set, now.UnixMilli())
 	switch {
 	case errors.Is(err, batch.ErrTooLarge) && !set.Compact:
-		// use this node's time, so that retention does not delete the batch early
+		// The records could not be read. Stamp the batch with this node's time, so that retention
+		// does not delete it early.
 		correct(h, b, set, now.UnixMilli())
 		return nil
 	case err != nil:

@@ -54,8 +54,8 @@ type skipper struct {
 }
 
 // produce reads a Produce request, starting at its header, and builds the response. A batch larger
-// than half of allowed gets MESSAGE_TOO_LARGE, and the others get a retriable error. resp is nil if
-// no batch is that large.
+// than half of the allowed request size gets MESSAGE_TOO_LARGE, and the other batches get a
+// retriable error. resp is nil if no batch is that large.
 func (p *skipper) produce(version int16, allowed int) (resp *kmsg.ProduceResponse, acks int16) {
 	p.skip(wire.HeaderMin)
 	p.skip(max(int(int16(p.uint(2))), 0)) // the client id is never compact

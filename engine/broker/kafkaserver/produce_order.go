@@ -21,7 +21,7 @@ const (
 	refusedMax = 1000
 	// refusedFor is how long a rejected batch is remembered. By then, all batches that were in
 	// flight with it have been handled. An older entry could be wrong: the producer may have
-	// continued on another leader, whose records were then deleted, and returned.
+	// written to another leader in the meantime, and returned after those records were deleted.
 	refusedFor = time.Minute
 )
 
@@ -32,8 +32,8 @@ type sequenceOf struct {
 	producer  int64
 }
 
-// refusedFirst holds the first rejected batch of each sequence, which the producer will retry. Only
-// the reader goroutine uses it.
+// refusedFirst holds the first rejected batch for each producer and partition. The producer will
+// retry that batch. Only the connection's reader goroutine uses the map.
 type refusedFirst map[sequenceOf]refusedHeader
 
 type refusedHeader struct {
@@ -41,8 +41,8 @@ type refusedHeader struct {
 	at time.Duration
 }
 
-// note remembers a batch that got a retriable error, unless an earlier batch of its sequence is
-// already remembered.
+// note remembers a batch that got a retriable error, unless an earlier batch of the same producer
+// and partition is already remembered.
 func (f *refusedFirst) note(a *produceAppend) {
 	if e := kerr.TypedErrorForCode(a.out.ErrorCode); e == nil || !e.Retriable {
 		return
@@ -62,7 +62,8 @@ func (f *refusedFirst) note(a *produceAppend) {
 	(*f)[at] = refusedHeader{&h, now}
 }
 
-// before returns the header of a rejected batch that must precede this append. It is usually nil.
+// before returns the header of an earlier, rejected batch that the producer must retry before this
+// append may succeed. Usually there is none, and the result is nil.
 func (f refusedFirst) before(a *produceAppend) *batch.Header {
 	if len(f) == 0 {
 		return nil

@@ -64,9 +64,10 @@ const (
 
 const keyless = "record has no key, but a topic with cleanup.policy=compact requires one"
 
-// refuse returns an error that lists the records that the topic rejects: those without a key if it
-// is compacted, and those with a timestamp out of range. As in Kafka, a timestamp error determines
-// the error code (LogValidator.processRecordErrors). It returns nil if all records are valid.
+// refuse returns an error that lists the records that the topic rejects: records with a timestamp
+// out of range and, in a compacted topic, records without a key. If there are both kinds, the
+// timestamp error determines the error code, as in Kafka (LogValidator.processRecordErrors). It
+// returns nil if all records are valid.
 func refuse(h *batch.Header, records []byte, compact bool, allowed timestamps) error {
 	out := &refusedBatch{}
 	noKey := keyless

@@ -9,19 +9,22 @@ import (
 
 // A client produces as soon as it learns of a topic and its leader. This node may not be ready yet:
 //
-//   - It has not applied the metadata that the client saw on another node (see catchUp).
-//   - The catalog names it as leader, but it is still opening the log or taking over (see leader).
+//   - It has not applied the metadata that the client saw on another node (see produce.catchUp).
+//   - The metadata names it as leader, but it is still opening the log or taking over (see
+//     produce.leader).
 //
 // Both take milliseconds, so the request waits. Most clients would retry an error, but with acks=0
 // the records would be lost.
 //
 // The wait blocks the connection's reader goroutine, so that later requests keep their order.
 
-// leaderWaitMax limits the total time that one Produce request spends in such waits.
+// leaderWaitMax limits the total time that one Produce request waits for this node to get current
+// metadata or to become the leader.
 const leaderWaitMax = 5 * time.Second
 
-// wait calls begin and waits for it to call done. It returns false if the request's leaderWaitMax
-// runs out first.
+// wait starts an asynchronous operation by calling the begin function, and blocks until the
+// operation calls its done callback. It returns false if the request's total waiting time reaches
+// leaderWaitMax first.
 func (p *produce) wait(begin func(ctx context.Context, done func())) bool {
 	if p.waitCtx == nil {
 		p.waitCtx, p.cancelWait = context.WithTimeout(p.r.context(), leaderWaitMax)

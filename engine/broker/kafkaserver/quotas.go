@@ -87,7 +87,7 @@ func (c *conn) throttleTime(k quota.Kind, clientID string) time.Duration {
 	return wait
 }
 
-// awaitThrottle blocks until the client's quotas allow another request of API a.
+// awaitThrottle blocks until the client's quotas allow another request for the given API.
 func (c *conn) awaitThrottle(a *api) error {
 	wait := c.throttleTime(quota.Request, c.clientID)
 	switch a.key {
@@ -172,9 +172,10 @@ func (c *conn) begin(clientID string) cpuTimer {
 	return cpuTimer{limit: l, began: c.server.deps.Clock.Now().Mono, thread: clock.Thread()}
 }
 
-// took returns the CPU time used since begin, and the current time. On a busy machine, the CPU time
-// is less than the elapsed time. If the goroutine has moved to another thread, the CPU time is not
-// known, and the elapsed time is used instead, capped at unknown.
+// took returns the CPU time used since the timer was started, and the current time. On a busy
+// machine, the CPU time is less than the elapsed time. If the goroutine has moved to another
+// thread, the CPU time cannot be measured. The elapsed time is then used instead, capped at the
+// duration argument.
 func (s *cpuTimer) took(c clock.Clock, unknown time.Duration) (worked, now time.Duration) {
 	worked = clock.Thread() - s.thread
 	now = c.Now().Mono
@@ -204,12 +205,14 @@ func (c *conn) chargeIO(s cpuTimer, bytes int64) {
 }
 
 const (
-	// The typical CPU time to send a response, and per byte sent. A measurement above ten times
-	// this estimate means that the thread did other work while it waited for a slow client.
+	// Estimates of the CPU time to send a response: a fixed cost, and a cost per byte. A
+	// measurement above ten times the estimate means that the thread did other work while it waited
+	// for a slow client.
 	sendUsual     = 100 * time.Microsecond
 	sendUsualByte = time.Nanosecond
-	// ioTenths is the CPU time to wake up, read a request and send its response, in tenths of the
-	// send time alone. It is calibrated against the whole process's CPU usage in test/access.
+	// ioTenths scales the measured CPU time of sending a response to the cost of the whole
+	// exchange: waking up, reading the request and sending the response. The factor is ioTenths/10.
+	// It is calibrated against the whole process's CPU usage in test/access.
 	ioTenths = 28
 )
 

@@ -13,8 +13,8 @@ import (
 
 // request is an in-flight request. A handler receives it on the connection's reader goroutine and
 // may keep it. The handler must call exactly one of the respond methods or closeConn, immediately
-// or later, from any goroutine. After that call it must not use body or any byte slice in it,
-// because they point into a pooled frame.
+// or later, from any goroutine. After that call the handler must not use the body field or any byte
+// slice in it, because they point into a pooled frame.
 type request struct {
 	conn        *conn
 	api         *api
@@ -23,8 +23,8 @@ type request struct {
 	// clientID is the client id from the request header. It is empty if that was null.
 	clientID string
 	// body is the decoded request, of the type that the API table's constructor returns. Its byte
-	// slices are valid only until the request is responded to, and must be cloned to outlive that.
-	// Strings are copies, except for APIs marked borrows in the table.
+	// slices point into the frame, and must be cloned if they are needed after responding. Strings
+	// are copies, unless api.borrows is set.
 	body kmsg.Request
 	// arrived is when the frame had been read, on the server's monotonic clock.
 	arrived time.Duration
@@ -33,21 +33,21 @@ type request struct {
 	frame     *wire.Frame
 	frameCost int64
 	cost      int64         // bytes charged to the server's budget for the frame and the decoded body
-	bulky     bool          // holds one of the slots for bulky requests
+	bulky     bool          // holds one of the limited slots for requests with large responses
 	throttle  time.Duration // the throttle time for the response
 	answered  atomic.Bool
 	abandoned atomic.Bool
 
-	// The response; protected by conn.mu.
-	// the handler is still running on the reader goroutine, which sends ready responses when it
-	// returns
+	// The fields from here on hold the response, and conn.mu protects them. The inline field is
+	// true while the handler is still running on the reader goroutine, which sends the ready
+	// responses when the handler returns.
 	inline  bool
 	ready   bool
 	taken   bool          // claimed by the sending goroutine
 	message kmsg.Response // to be encoded when it is sent
 	encoded *[]byte       // pooled
 	parts   []sockio.Part
-	sent    func() // releases the resources that parts refer to
+	sent    func() // releases the buffers and files that the parts field refers to
 	bytes   int64  // size of the response, charged to the budget
 	close   string // if set, the connection is closed for this reason instead of responding
 }
@@ -95,9 +95,9 @@ func (r *request) tellThrottle(resp kmsg.Response) {
 	}
 }
 
-// respondOwned is respond for callbacks that run on another component's goroutine. It takes
-// ownership of resp, which is encoded later on one of the connection's goroutines. resp must not
-// point into the request.
+// respondOwned sends resp as the response, and is meant for callbacks that run on another
+// component's goroutine. It takes ownership of resp, which is encoded later on one of the
+// connection's goroutines. resp must not point into the request.
 func (r *request) respondOwned(resp kmsg.Response) {
 	if !r.answer() {
 		return
@@ -108,8 +108,8 @@ func (r *request) respondOwned(resp kmsg.Response) {
 	r.conn.complete(r)
 }
 
-// respondParts sends a complete frame made of byte slices and file ranges. sent is called once they
-// have been sent or discarded.
+// respondParts sends a complete frame made of byte slices and file ranges. The sent callback is
+// called once they have been sent or discarded.
 func (r *request) respondParts(parts []sockio.Part, sent func()) {
 	if !r.answer() {
 		sent()

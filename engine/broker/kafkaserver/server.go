@@ -28,8 +28,9 @@ type Config struct {
 	// Limits bounds the server's connections, requests and memory.
 	Limits limits.Kafka
 	// PeerHost returns the host at which this node reaches another broker, or "" if that is
-	// unknown. It is advertised to clients if that broker registered an empty host or 0.0.0.0. came
-	// is the local host that the client connected to. PeerHost is nil if there are no other nodes.
+	// unknown. That host is advertised to clients if the broker registered an empty host or
+	// 0.0.0.0. The second argument is the local host that the client connected to. PeerHost is nil
+	// if there are no other nodes.
 	PeerHost func(broker int32, came string) string
 	// LoginAgain is the time after which SASL clients must re-authenticate; 0 means never
 	// (connections.max.reauth.ms). LoginFailedDelay is the delay of the response to a failed
@@ -54,7 +55,7 @@ type Server struct {
 	frames        wire.FramePool
 	buffers       bufferPool
 	budget        budget
-	bulky         chan struct{} // semaphore that limits concurrent bulky requests
+	bulky         chan struct{} // semaphore that limits concurrent requests with large responses
 	sent          sockio.Counters
 	sessions      *fetchSessions // fetch sessions of clients
 	follows       *fetchSessions // fetch sessions of followers
@@ -88,7 +89,7 @@ type Server struct {
 type apiMetrics struct {
 	count   *observe.Counter
 	seconds *observe.Histogram
-	stages  *[stages]*observe.Histogram // nil unless the API is staged
+	stages  *[stages]*observe.Histogram // nil unless the API has per-stage latency metrics
 }
 
 // New returns a server that is not listening yet. It fails if the API table or the configuration is
@@ -158,8 +159,8 @@ func (s *Server) measure() {
 }
 
 // Start opens all listeners. If one fails, it closes the others and returns an error that names the
-// address. If Deps.Recent is set, accepted connections wait until Begin has been called and the
-// catalog has caught up.
+// address. If Deps.Recent is set, accepted connections wait until Begin has been called and this
+// node's cluster metadata is up to date.
 func (s *Server) Start() error {
 	for _, l := range s.listeners {
 		if err := l.door.Open(); err != nil {
@@ -182,8 +183,8 @@ func (s *Server) Start() error {
 	return nil
 }
 
-// Begin starts serving clients as soon as the catalog has caught up. The catalog must already be
-// following the replicated tree.
+// Begin starts serving clients as soon as this node's cluster metadata is up to date. The metadata
+// catalog must already be receiving updates from the ensemble.
 func (s *Server) Begin() { go s.caughtUp.follow(s.ctx, s.deps.Recent) }
 
 // Stop closes the listeners, waits for in-flight requests until ctx is done, and closes all
@@ -245,7 +246,7 @@ func (s *Server) serve(c *conn) {
 	}
 	s.conns[c] = struct{}{}
 	s.open.Add(1)
-	s.group.Add(1) // under the lock, so that Stop is not waiting for the group yet
+	s.group.Add(1) // done under the lock, so that it cannot race with Stop's call to Wait
 	s.mu.Unlock()
 	defer s.group.Done()
 	s.group.Go(c.respond)

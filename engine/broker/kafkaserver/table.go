@@ -35,22 +35,22 @@ type api struct {
 	// pipelined marks APIs for which consecutive requests on one connection may be in flight
 	// together.
 	pipelined bool
-	// records marks the API whose requests carry records, and may be up to
-	// limits.Kafka.FrameBytesMax long. Other APIs have a lower limit.
+	// records is true for the API whose requests carry record batches (Produce). Its requests may
+	// be up to limits.Kafka.FrameBytesMax long; other APIs have a lower limit.
 	records bool
-	// borrows decodes strings without copying. They point into the frame like byte slices, and must
-	// be cloned to outlive the response.
+	// borrows is true if the API's strings are decoded without copying. Like byte slices, they then
+	// point into the frame, and must be cloned if they are needed after responding.
 	borrows bool
 
-	// reused decodes requests into pooled structs. The handler must keep no reference to a request
-	// after responding, and kmsg must overwrite every field when it decodes the message. See
-	// recycle.
+	// reused is true if the API's requests are decoded into pooled structs (see Server.recycle).
+	// The handler must keep no reference to a request after responding, and kmsg must overwrite
+	// every field when it decodes the message.
 	reused bool
 
 	// staged enables per-stage latency metrics for the API.
 	staged bool
-	// waits marks APIs whose requests may wait by design. That wait does not count towards the slow
-	// request threshold.
+	// waits is true for APIs whose requests may wait by design, such as Fetch. That wait does not
+	// count towards the slow request threshold.
 	waits bool
 
 	pool    *sync.Pool   // of *request, filled in by newTable

@@ -3,7 +3,7 @@ package kafkaserver
 import "github.com/twmb/franz-go/pkg/kmsg"
 
 // apisTransactions lists the transaction APIs. AddPartitionsToTxn stops at version 3, because later
-// versions are for brokers, and cairn nodes use the link instead.
+// versions are for requests between brokers, for which cairn uses its own inter-node protocol.
 func apisTransactions() []api {
 	return []api{
 		{key: 24, name: "AddPartitionsToTxn", minAdvertised: 0, min: 0, max: 3,

@@ -12,9 +12,9 @@ type stage int
 
 const (
 	stageMemory        stage = iota // waiting for memory before the request is read
-	stageRequestQueue               // waiting for the partition's owner, or for memory for a large response
+	stageRequestQueue               // waiting for the partition's goroutine, or for memory for a large response
 	stageLocal                      // writing and flushing locally; for Fetch, reading
-	stageRemote                     // waiting for followers; for Fetch, for records
+	stageRemote                     // waiting for followers; for Fetch, waiting for records
 	stageResponseQueue              // waiting for earlier responses to be sent
 	stageResponseSend               // encoding the response and writing it to the socket
 	stages
@@ -28,15 +28,16 @@ type moments struct {
 	taken, kept, ready, sending time.Duration
 }
 
-// of sets the moments of a Produce request from its appends. A stage ends when it has ended for all
-// appends.
+// of sets the stage end times of a Produce request from those of its appends. A stage ends when it
+// has ended for all appends.
 func (m *moments) of(appends []*produceAppend) {
 	for _, a := range appends {
 		m.taken, m.kept, m.ready = max(m.taken, a.Taken), max(m.kept, a.Kept), max(m.ready, a.Answered)
 	}
 }
 
-// spent returns the duration of each stage of a request that finished at now.
+// spent returns the duration of each stage of a request, given the time at which the request
+// finished.
 func (r *request) spent(now time.Duration) (all [stages]time.Duration) {
 	m := &r.moments
 	all[stageMemory] = m.waited

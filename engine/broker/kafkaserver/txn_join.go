@@ -15,16 +15,17 @@ import (
 type txnJoin struct {
 	leader    Replica
 	partition txn.Partition
-	header    batch.Header // of the batch to be written
+	header    batch.Header // the header of the batch to be written
 	// The result: the verification token that the append must present, or the error that prevents
 	// the append.
 	verified uint64
 	err      error
 }
 
-// join ensures that partitions are part of a transaction before any records are written to them. It
-// calls the transaction coordinator for those partitions on which the transaction is not open yet.
-// q is the request to send, without its partitions. done is called once, on any goroutine.
+// join ensures that the given partitions are part of a transaction before any records are written
+// to them. It calls the transaction coordinator for those partitions on which the transaction is
+// not open yet. q is the request to send, without its partitions. The done callback is called once,
+// on any goroutine.
 func (s *Server) join(ctx context.Context, q *txn.Add, all []*txnJoin, done func()) {
 	now, bumps := s.deps.Clock.Now().Mono, q.Version >= txn.BumpsEpoch
 	g := &gather{left: 1, done: func() { s.joinAtCoordinator(ctx, q, all, done) }}
@@ -100,7 +101,7 @@ func (p *produce) joinTransaction() {
 	}
 	inTime := p.wait(func(ctx context.Context, done func()) { p.s.join(ctx, q, all, done) })
 	for i, a := range appends {
-		if !inTime { // join may still be writing to all, so do not read it
+		if !inTime { // the timed-out join may still be writing its results, so do not read them
 			a.fail(kerr.NotEnoughReplicas.Code, nil)
 			continue
 		}

@@ -21,8 +21,9 @@ func Appendable(name string, topic bool) bool {
 	return d != nil && d.Type == List
 }
 
-// AppendTo adds the missing values to a comma-separated list. current is the setting's present
-// value, or its default if it is unset (ConfigurationControlManager.getParts).
+// AppendTo implements APPEND: it adds values to the comma-separated list in current, skipping those
+// already present (Kafka's ConfigurationControlManager.getParts). For an unset setting, the caller
+// passes the default as current.
 func AppendTo(current, values string) string {
 	list := split(current)
 	for _, v := range strings.Split(values, ",") {

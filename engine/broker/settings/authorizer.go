@@ -28,7 +28,7 @@ func authorizerOf(values map[string]string) (*acl.Config, error) {
 		return nil, fmt.Errorf("authorizer.class.name: unknown class %q; use %s to enforce ACLs", class, authorizers[0])
 	}
 	c := &acl.Config{AllowIfNone: strings.EqualFold(strings.TrimSpace(values["allow.everyone.if.no.acl.found"]), "true")}
-	// not commas, which occur in certificate subjects
+	// Principals are separated by semicolons, because certificate subjects contain commas.
 	for who := range strings.SplitSeq(values["super.users"], ";") {
 		if who = strings.TrimSpace(who); who == "" {
 			continue

@@ -9,8 +9,8 @@ import (
 )
 
 // Static holds the settings that are fixed while the node runs: the operator's configuration, and
-// the defaults in which cairn differs from Kafka (segments sized to the disk, 16 partitions for
-// internal topics, auto).
+// the defaults in which cairn differs from Kafka. Examples of such defaults are segments sized to
+// the disk, 16 partitions for internal topics, and the replication factor "auto".
 type Static struct {
 	defaults map[string]string
 	operator map[string]string
@@ -27,10 +27,10 @@ var builtIn = map[string]string{
 	"transaction.state.log.min.isr":            Auto,
 }
 
-// NewStatic returns the static broker settings, keyed by Kafka's names. defaults are derived from
-// the hardware, and DescribeConfigs reports them as defaults. operator comes from the configuration
-// and is reported as static. Both maps are copied. Values should have passed CheckStatic; a value
-// that does not parse is ignored.
+// NewStatic returns the static broker settings. Both maps are keyed by Kafka's names, and are
+// copied. The defaults map holds values derived from the hardware, which DescribeConfigs reports as
+// defaults. The operator map holds the node's configuration, which DescribeConfigs reports as
+// static. Values should have passed CheckStatic; a value that does not parse is ignored.
 func NewStatic(defaults, operator map[string]string) *Static {
 	s := &Static{defaults: maps.Clone(builtIn), operator: map[string]string{}}
 	maps.Copy(s.defaults, defaults)
@@ -84,8 +84,9 @@ type Broker struct {
 	defaults *Topic // the settings of a topic without overrides
 }
 
-// NewBroker combines static and dynamic settings. all holds the cluster-wide dynamic settings, and
-// own those of this broker. The maps are retained and must not be modified afterwards.
+// NewBroker combines static and dynamic settings. The map named all holds the cluster-wide dynamic
+// settings, and the map named own holds this broker's. Both are retained and must not be modified
+// afterwards.
 func NewBroker(static *Static, all, own map[string]string) *Broker {
 	b := &Broker{static: static, all: all, own: own}
 	b.defaults = b.topic(nil)
@@ -161,8 +162,9 @@ func (b *Broker) ReplicationFactor(brokers int) (factor int, auto bool) {
 // AutoReplication resolves a replication factor of auto: the number of brokers, clamped to 1..3.
 func AutoReplication(brokers int) int { return max(min(brokers, 3), 1) }
 
-// autoMinISR resolves min.insync.replicas=auto. With three replicas, a write survives the loss of
-// one. With two replicas, the topic stays writable when one is lost.
+// autoMinISR resolves min.insync.replicas=auto. With three or more replicas it returns 2, so that a
+// write survives the loss of a replica. With fewer it returns 1, so that a topic with two replicas
+// stays writable when a replica is lost.
 func autoMinISR(replicas int) int {
 	if replicas >= 3 {
 		return 2
@@ -196,7 +198,8 @@ func (b *Broker) InternalTopic(kind string, brokers int) (partitions, replicas i
 			overrides["min.insync.replicas"] = strconv.FormatInt(minimum, 10)
 		}
 	}
-	if minimum > int64(replicas) { // Kafka would serve no groups or transactions in this case
+	// with this minimum, every group or transaction write would fail, as in Kafka
+	if minimum > int64(replicas) {
 		overrides["min.insync.replicas"] = Auto
 	}
 	return partitions, replicas, auto, overrides

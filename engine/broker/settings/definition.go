@@ -57,7 +57,7 @@ type Effect int8
 const (
 	NoEffect    Effect = iota // accepted and described, but ignored
 	Effective                 // works as Kafka documents it, unless Doc says otherwise
-	Conditional               // concerns durability; rejected where cairn would not honour it
+	Conditional               // a durability setting; values that cairn would not honour are rejected
 )
 
 // Definition describes one setting.
@@ -113,8 +113,9 @@ func TopicNames() []string { return topicNames }
 // slice.
 func BrokerNames() []string { return brokerNames }
 
-// load parses Kafka's table and cairn's, and attaches cairn's notes to the definitions. It panics
-// on a malformed table, so any test that imports the package catches the mistake.
+// load parses Kafka's and cairn's tables of settings, and adds each setting's effect and
+// documentation from notes. It panics on a malformed table, so any test that imports the package
+// catches the mistake.
 func load(kafka, ours string, notes map[string]note, topic bool) map[string]*Definition {
 	m := map[string]*Definition{}
 	for line := range strings.Lines(kafka + ours) {
@@ -124,7 +125,7 @@ func load(kafka, ours string, notes map[string]note, topic bool) map[string]*Def
 		}
 		f := strings.Split(line, "\t")
 		if len(f) != 5 || typeNames[f[1]] == Unknown {
-			panic(fmt.Sprintf("settings: table line %q", line))
+			panic(fmt.Sprintf("settings: malformed line in a settings table: %q", line))
 		}
 		d := &Definition{Name: f[0], Type: typeNames[f[1]], Default: f[2], check: parseValidator(f[3])}
 		if f[2] == "<null>" {

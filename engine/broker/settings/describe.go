@@ -34,8 +34,9 @@ type Entry struct {
 	Effect    Effect
 }
 
-// DescribeTopic describes the topic settings, sorted by name. If only is not empty, it selects the
-// settings. replicas is the topic's replication factor, which is needed to resolve auto.
+// DescribeTopic describes the topic settings, sorted by name. A non-empty list of names in the last
+// argument limits the result to those settings. replicas is the topic's replication factor, which
+// is needed to resolve the value "auto".
 func (b *Broker) DescribeTopic(overrides map[string]string, replicas int, only []string) []Entry {
 	var entries []Entry
 	for _, name := range filter(topicNames, only) {
@@ -128,7 +129,8 @@ func (b *Broker) DescribeBrokerDefault(brokers int, only []string) []Entry {
 
 // synonyms lists the values of a broker setting and of its synonyms, ordered by source and then by
 // the precedence of the names. The list starts at the first entry with the setting's own name
-// (ConfigHelper.configSynonyms). size is passed to resolveAuto.
+// (Kafka's ConfigHelper.configSynonyms). size is the number of replicas or brokers, which is needed
+// to resolve the value "auto".
 func (b *Broker) synonyms(name string, size int) []Synonym {
 	names := brokerSynonyms(name)
 	var found []Synonym
@@ -157,9 +159,9 @@ func (b *Broker) synonyms(name string, size int) []Synonym {
 	return nil
 }
 
-// resolveAuto replaces auto with the number it stands for, because several Kafka tools fail on a
-// value that is not numeric. size is the number of replicas for min.insync.replicas, and the number
-// of brokers for replication factors.
+// resolveAuto replaces the value "auto" with the number it stands for, because several Kafka tools
+// fail on a value that is not numeric. The size argument is the number of replicas for
+// min.insync.replicas, and the number of brokers for replication factors.
 func resolveAuto(name, value string, size int) string {
 	if !mayBeAuto(name) || (value != Auto && value != "0") {
 		return value

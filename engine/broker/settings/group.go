@@ -23,8 +23,8 @@ var (
 	groupNames       = slices.Sorted(maps.Keys(groupDefinitions))
 )
 
-// DescribeGroup describes the group settings, sorted by name. If only is not empty, it selects the
-// settings.
+// DescribeGroup describes the group settings, sorted by name. A non-empty list of names in the last
+// argument limits the result to those settings.
 func (b *Broker) DescribeGroup(overrides map[string]string, only []string) []Entry {
 	var entries []Entry
 	for _, name := range filter(groupNames, only) {

@@ -45,8 +45,8 @@ func UnkeptOf(values map[string]string) (list []Unkept) {
 	return list
 }
 
-// saslSettings are the settings that apply to SASL listeners. If there is no such listener, an
-// operator who set them wrongly believes that clients are authenticated.
+// saslSettings are the settings that apply only to SASL listeners. Setting them without such a
+// listener is reported, because the operator may wrongly believe that clients are authenticated.
 var saslSettings = []string{"connections.max.reauth.ms", "delegation.token.secret.key", "sasl.enabled.mechanisms"}
 
 // TopicUnkept returns the sorted names of the topic's overrides that cairn ignores.

@@ -13,7 +13,7 @@ import (
 // Listener is a client listener and its advertised address.
 type Listener struct {
 	Name     string // in upper case
-	Protocol string // one of protocols
+	Protocol string // the security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	// Listen is the host:port to bind. An empty host means all network interfaces.
 	Listen string
 	// AdvertisedHost and AdvertisedPort are the address given to clients. If they are empty and 0,

@@ -16,11 +16,13 @@ import (
 // Startup holds the settings that a broker is started with. Node startup, `cairn start --check` and
 // the check of an image's settings all validate it with Resolve.
 type Startup struct {
-	// Listen is the address of kafka-listen. The listeners in Settings take precedence over it,
-	// unless ListenChosen says that the operator set it explicitly.
+	// Listen is the address from the kafka-listen setting. Kafka's listeners setting takes
+	// precedence over it, unless ListenChosen is true, which means that the operator set
+	// kafka-listen explicitly.
 	Listen       string
 	ListenChosen bool
-	// Secure requires TLS and SASL on Listen, unless Settings defines listeners.
+	// Secure makes the listener at the Listen address require TLS and SASL. It has no effect if
+	// Settings defines listeners.
 	Secure bool
 	// AdvertisedHost and AdvertisedPort come from kafka-advertise. They are empty and 0 if it is
 	// unset.
@@ -30,9 +32,9 @@ type Startup struct {
 	Settings map[string]string
 	// NodeID is the broker's id, or 0 if it is not assigned yet.
 	NodeID int32
-	// Strict rejects durability and security settings that cannot be honoured. It is false for a
-	// data directory of the first release, which ignored such settings, because an upgrade must not
-	// keep a node from starting.
+	// Strict makes validation reject durability and security settings that cannot be honoured. It
+	// is false for a data directory created by cairn's first release, which ignored such settings,
+	// so that the node still starts after an upgrade.
 	Strict bool
 }
 

@@ -12,8 +12,9 @@ import (
 	"cairn/engine/access"
 )
 
-// refuse returns an error that lists the durability and security settings that cannot be honoured,
-// together with the error from parsing the listeners. It returns nil if there are none.
+// refuse returns an error that lists the durability and security settings that cannot be honoured.
+// Its argument is the error from parsing the listeners, if any, and is included. The result is nil
+// if there is nothing to report.
 func (k *resolver) refuse(listeners error) error {
 	errs := []error{listeners}
 	for _, u := range k.ignored {
@@ -143,12 +144,13 @@ func (k *resolver) add(name, why string) {
 	k.ignored = append(k.ignored, Unkept{Name: name, Why: why})
 }
 
-const notEnforced = "it is ignored because this data directory was created by an older cairn that ignored it, so any client that reaches the node can read and write: set heed-settings = true to enforce it"
+const notEnforced = "the setting is ignored, as it was by the older cairn that created this data directory, so any client that reaches the node can read and write: set heed-settings = true to enforce it"
 
-// listenersWithoutEffect records the listener settings as ignored where they differ from the
-// default listener that the node opens instead.
+// listenersWithoutEffect selects only the default listener, for a data directory whose cairn
+// release ignored the listener settings. It reports those settings as ignored where they differ
+// from the default listener.
 func (k *resolver) listenersWithoutEffect(asked []Listener, err error) {
-	const older = "it is ignored because this data directory was created by an older cairn that ignored it: set "
+	const older = "the setting is ignored, as it was by the older cairn that created this data directory: set "
 	_ = k.listen(nil) // the default listener cannot fail validation
 	invalid := (*Invalid)(nil)
 	if errors.As(err, &invalid) {

@@ -14,7 +14,7 @@ var tlsSettings = []string{
 }
 
 // keyStoreSettings are the per-listener settings that can change at run time. Passwords are
-// excluded, because other programs can read the dynamic settings that the cluster stores.
+// excluded, because dynamic settings are stored in the cluster, where other programs can read them.
 var keyStoreSettings = []string{"ssl.keystore.location", "ssl.keystore.type", "ssl.truststore.location", "ssl.truststore.type"}
 
 // NamesKeys reports whether name is a per-listener setting for the location or type of a key store

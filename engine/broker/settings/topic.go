@@ -60,8 +60,9 @@ func (t *Topic) MinInSyncReplicas(replicas int) int {
 }
 
 // EffectiveMinISR returns MinInSyncReplicas capped at the number of replicas (Kafka's effective min
-// ISR). The high watermark advances only while the ISR is at least this large. Replicas that leave
-// a smaller ISR remain eligible leaders. The leader and the controller must agree on this value.
+// ISR). The high watermark advances only while the ISR is at least this large. A replica that
+// leaves the ISR while it is below this size remains eligible to become leader. The leader and the
+// controller must agree on this value.
 func (t *Topic) EffectiveMinISR(replicas int) int {
 	return min(t.MinInSyncReplicas(replicas), replicas)
 }
@@ -103,8 +104,8 @@ func (b *Broker) topic(overrides map[string]string) *Topic {
 	return t
 }
 
-// topicValue returns the value of a topic setting: the override if there is one, else the first of
-// its synonyms that the broker has a value for, else the default.
+// topicValue returns the value of a topic setting. In order of precedence, that is the topic's
+// override, the first equivalent broker setting (synonym) that has a value, or the default.
 func (b *Broker) topicValue(overrides map[string]string, name string) parsed {
 	d := topicDefinitions[name]
 	if v, ok := overrides[name]; ok {

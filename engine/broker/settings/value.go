@@ -21,9 +21,9 @@ type Invalid struct {
 	config              bool
 }
 
-// Config reports whether the error code for this broker setting is INVALID_CONFIG, as for errors
-// that Kafka's controller detects. Otherwise it is INVALID_REQUEST, as for errors that Kafka's
-// broker detects.
+// Config reports whether a rejected broker setting gets the error code INVALID_CONFIG rather than
+// INVALID_REQUEST. Kafka uses the first for errors that its controller detects, and the second for
+// errors that its broker detects.
 func (e *Invalid) Config() bool { return e.config }
 
 // Error returns the message in Kafka's format.
@@ -156,7 +156,8 @@ func parseValidator(text string) validator {
 			return nil
 		}
 	case text == "non-empty list":
-		// not checked: Kafka's default is empty, and none of these settings can be changed in cairn
+		// This rule is not enforced: Kafka's own default is an empty list, and cairn does not allow
+		// these settings to be changed.
 		return nil
 	case text == "offset reset":
 		return offsetReset
@@ -173,7 +174,7 @@ func parseValidator(text string) validator {
 	if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
 		return oneOf(text, func(a, b string) bool { return a == b }, "")
 	}
-	panic("settings: validator " + text)
+	panic("settings: unknown validator in a settings table: " + text)
 }
 
 func inRange(minText, maxText string) validator {
@@ -183,7 +184,7 @@ func inRange(minText, maxText string) validator {
 		high, err = strconv.ParseFloat(maxText, 64)
 	}
 	if err != nil {
-		panic("settings: range " + minText + " to " + maxText)
+		panic("settings: invalid range in a settings table: " + minText + " to " + maxText)
 	}
 	return func(d *Definition, p parsed) error {
 		v := p.real

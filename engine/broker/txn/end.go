@@ -26,8 +26,8 @@ func (s *Transactions) end(t *transaction, q *End) *kerr.Error {
 	return kerr.InvalidTxnState
 }
 
-// endAndBump is end for transaction version 2 (KIP-890), in which every transaction bumps the
-// epoch. A request whose epoch is one too low is therefore a retry. A client may abort a
+// endAndBump handles EndTxn in transaction version 2 (KIP-890), in which every transaction bumps
+// the producer epoch. A request with the previous epoch is therefore a retry. A client may abort a
 // transaction that has not begun, because it cannot know whether its first records arrived.
 func (s *Transactions) endAndBump(t *transaction, q *End) *kerr.Error {
 	overflowed := t.previous == q.Producer && q.Epoch == epochLast && t.epoch == 0 && t.producer != q.Producer
@@ -67,12 +67,12 @@ func (s *Transactions) endAndBump(t *transaction, q *End) *kerr.Error {
 }
 
 // early handles a commit that arrives before the transaction's first records. Java producers
-// occasionally send one, because of a race between their checks for unsent records and for a
-// pending commit (Sender.maybeSendAndPollTransactionalRequest in 4.3.1).
+// occasionally send such a commit, because of a race between their checks for unsent records and
+// for a pending commit (Sender.maybeSendAndPollTransactionalRequest in 4.3.1).
 //
 // Kafka's coordinator responds with INVALID_TXN_STATE, which is fatal to the producer. cairn first
 // returns a retriable error, and the producer then sends its records before it retries. A second
-// commit without records gets Kafka's error.
+// commit without records gets INVALID_TXN_STATE.
 func (s *Transactions) early(t *transaction, q *End) *kerr.Error {
 	if t.early != nil && t.early.Producer == q.Producer && t.early.Epoch == q.Epoch {
 		return kerr.InvalidTxnState

@@ -21,12 +21,13 @@ const (
 	partitionBytes   = 32
 )
 
-// SetAdmission sets the function that is called before the state grows. It reports whether the
-// node's memory use for transactional ids is below the given level. By default, all growth is
-// admitted.
+// SetAdmission sets a function that is consulted before more memory is used. The function reports
+// whether the node's memory use for transactional ids is below the given budget level. By default,
+// there is no limit.
 func (s *Transactions) SetAdmission(admits func(budget.Level) bool) { s.admits = admits }
 
-// admit returns a retriable error if the memory use for transactional ids has reached the level.
+// admit returns a retriable error if the memory use for transactional ids has reached the given
+// budget level.
 func (s *Transactions) admit(level budget.Level) *kerr.Error {
 	if s.admits != nil && !s.admits(level) {
 		return kerr.CoordinatorNotAvailable
@@ -75,8 +76,9 @@ func (s *Transactions) replayed(id string, m metadata) *transaction {
 	return &transaction{id: id, metadata: m, used: s.now.Mono - time.Duration(idle)*time.Millisecond, reused: m.epoch > 1}
 }
 
-// evictable reports whether an id's whole state can be restored from the log. An id that changed
-// during a scan stays in memory until that scan ends, because the scan may have missed the change.
+// evictable reports whether a transactional id may be evicted from memory, which requires that its
+// whole state can be restored from the log. An id that changed during a log scan stays in memory
+// until that scan ends, because the scan may have missed the change.
 func (s *Transactions) evictable(t *transaction) bool {
 	changedDuringScan := s.cold.scan != nil && t.changedIn == s.cold.scans
 	return !t.state.open() && t.pending == nil && len(t.delayed) == 0 && !changedDuringScan

@@ -24,8 +24,8 @@ func (s *Transactions) init(t *transaction, q *Init) *kerr.Error {
 	case q.Producer != noProducer && !t.knows(q.Producer, q.Epoch):
 		return kerr.ProducerFenced
 	case t.state == Ongoing:
-		// Abort the previous producer's transaction first. With the retry, the epoch increases by
-		// two.
+		// Abort the previous producer's transaction first. The abort bumps the epoch, and the
+		// retried InitProducerId bumps it again.
 		if err := s.fence(t); err != nil {
 			return err
 		}
@@ -77,8 +77,9 @@ func (s *Transactions) initNew(q *Init) *kerr.Error {
 	return nil
 }
 
-// knows reports whether a producer id belongs to this transactional id. It must be the current id,
-// or the previous id of a producer that has not yet learned that its epoch was exhausted.
+// knows reports whether a producer id belongs to this transactional id. The current producer id
+// does. The previous producer id is also accepted if the request's epoch is exhausted, because that
+// producer has not yet learned its new id.
 func (t *transaction) knows(producer int64, epoch int16) bool {
 	return producer == t.producer || producer == t.previous && epoch >= epochLast
 }

@@ -18,7 +18,7 @@ func (s *Transactions) mark(t *transaction) {
 	s.markers = append(s.markers, Markers{t.id, t.producer, t.epoch, t.state == PrepareCommit, t.version, t.left})
 }
 
-// Marked records that the given partitions have written the marker m, or no longer exist. It
+// Marked is called when the given partitions have written the marker m, or no longer exist. It
 // ignores markers of an earlier transaction.
 func (s *Transactions) Marked(now Time, m *Markers, partitions []Partition) {
 	s.now = now

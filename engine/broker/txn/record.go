@@ -154,7 +154,7 @@ func parseKey(key []byte) ([]byte, error) {
 	}
 	id := r.Span(int(r.Int16()))
 	if !r.Ok() || len(id) == 0 {
-		return nil, fmt.Errorf("%w: key of %d bytes", ErrRecord, len(key))
+		return nil, fmt.Errorf("%w: cannot decode a key of %d bytes", ErrRecord, len(key))
 	}
 	return id, nil
 }
@@ -207,7 +207,7 @@ func parse(value []byte) (m metadata, known bool, err error) {
 		})
 	}
 	if !r.Ok() || version < 0 || m.state < Empty || m.state >= Dead || m.producer < 0 || m.epoch < 0 {
-		return m, false, fmt.Errorf("%w: version %d, state %d, %d bytes", ErrRecord, version, m.state, len(value))
+		return m, false, fmt.Errorf("%w: cannot decode a value (version %d, state %d, %d bytes)", ErrRecord, version, m.state, len(value))
 	}
 	return m, true, nil
 }
@@ -242,7 +242,8 @@ func topics(r *kbin.Reader, flexible bool) (all []Partition) {
 	return slices.Compact(all)
 }
 
-// tags passes each tagged field to take. A truncated field invalidates the whole record.
+// tags calls the take function for each tagged field. A truncated field invalidates the whole
+// record.
 func tags(r *kbin.Reader, take func(tag uint32, value *kbin.Reader)) {
 	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
 		tag := r.Uvarint()

@@ -19,7 +19,7 @@ type Request interface {
 
 // Target is embedded in every Request.
 type Target struct {
-	Ticket Ticket // assigned by the owner
+	Ticket Ticket // assigned by the coordinator
 	ID     string // the transactional id
 }
 
@@ -40,8 +40,8 @@ type Init struct {
 	Epoch    int16
 }
 
-// Add is AddPartitionsToTxn (24) for one transaction, or AddOffsetsToTxn (25). A partition's leader
-// also sends it when it receives transactional records.
+// Add is AddPartitionsToTxn (24) for one transaction, or AddOffsetsToTxn (25). Besides producers, a
+// partition leader sends this request when it receives transactional records.
 type Add struct {
 	Target
 	Producer   int64
@@ -101,8 +101,8 @@ func refusal(err *kerr.Error) Answer { return Answer{Err: err, Producer: noProdu
 func Refuse(err *kerr.Error) Answer { return refusal(err) }
 
 // Markers describes the commit or abort markers to write to a transaction's partitions, once the
-// decision is committed. The owner keeps sending them until it has reported all partitions to
-// Marked, or is no longer the coordinator.
+// decision is committed. The coordinator resends them until it has reported all partitions to
+// Transactions.Marked, or until it loses the leadership of its partition.
 type Markers struct {
 	ID         string
 	Producer   int64

@@ -12,11 +12,12 @@ import (
 type cold struct {
 	any    bool
 	oldest int64 // lower bound on the last update of any evicted id, in Unix milliseconds
-	// waiting holds the requests that wait for a scan to restore their id, keyed by that id.
+	// waiting holds the requests that wait for a log scan to restore their transactional id, keyed
+	// by that id.
 	waiting map[string][]delayed
 	absent  string // the id that a scan has just failed to find
-	// expireBefore is nonzero during an expiry pass, which deletes the evicted ids last updated
-	// before that time. The pass has already handled the records before the offset expireFrom.
+	// expireBefore is nonzero during an expiry pass, which deletes the evicted ids that were last
+	// updated before that time. expireFrom is the log offset at which the pass continues.
 	expireBefore, expireFrom int64
 
 	scan  *Scan  // in progress, or nil
@@ -30,9 +31,9 @@ func (c *cold) add(updated int64) {
 	c.oldest = min(c.oldest, updated)
 }
 
-// awaitsScan parks a request whose id is not in memory but may be in the log, and reports whether
-// it did. A new producer does not wait: it gets a new producer id, which fences any earlier
-// producer.
+// awaitsScan queues a request for the next log scan if its transactional id may have been evicted
+// from memory, and reports whether it queued the request. A new producer does not wait: it gets a
+// new producer id, which fences any earlier producer.
 func (s *Transactions) awaitsScan(q Request) bool {
 	c, id := &s.cold, q.TransactionalID()
 	if !c.any || id == c.absent {
@@ -53,8 +54,9 @@ func (s *Transactions) awaitsScan(q Request) bool {
 	return true
 }
 
-// expireEvicted requests an expiry scan once evicted ids are overdue by an eighth of the expiration
-// time. The log is therefore read at most eight times per expiration period.
+// expireEvicted requests a log scan to delete expired ids that are not in memory. It waits until
+// the oldest such id is overdue by an eighth of the expiration time, so that the log is read at
+// most eight times per expiration period.
 func (s *Transactions) expireEvicted() {
 	c, expiration := &s.cold, s.settings.Expiration.Milliseconds()
 	if c.any && c.expireBefore == 0 && c.oldest <= s.now.Wall-expiration-expiration/8 {
@@ -69,21 +71,21 @@ const (
 )
 
 // Scan is one pass over the partition's log. It finds the last records of evicted ids whose
-// producers have returned, and evicted ids that have expired. It shares nothing with the
-// Transactions, so the owner may feed it on another goroutine.
+// producers have returned, and the evicted ids that have expired. It shares no memory with
+// Transactions, so the coordinator may run it on another goroutine.
 type Scan struct {
 	found map[string]*metadata // the ids that requests wait for; a nil value means not found in the log
 
 	expireBefore, expireFrom int64
 	expired                  map[string]struct{}
 	expiredBytes             int
-	resumeAt                 int64 // offset of the first record that did not fit into expired, or -1
-	oldest                   int64 // the oldest update that has not expired
+	resumeAt                 int64 // where the next scan continues because the expired set was full, or -1
+	oldest                   int64 // oldest update time among the records that have not expired
 }
 
-// BeginScan returns a new scan, or nil if none is needed or one is in progress. The owner passes
-// every record from the log's start to its current end to Scan.Replay, and then calls EndScan. If
-// the log cannot be read, the owner discards the Transactions.
+// BeginScan returns a new log scan, or nil if none is needed or a scan is already in progress. The
+// coordinator passes every record from the log's start to its current end to Scan.Replay, and then
+// calls EndScan. If the log cannot be read, the coordinator discards s and reloads the partition.
 func (s *Transactions) BeginScan() *Scan {
 	c := &s.cold
 	if c.scan != nil || len(c.waiting) == 0 && c.expireBefore == 0 {
@@ -125,7 +127,8 @@ func (c *Scan) Replay(offset int64, key, value []byte) {
 	}
 }
 
-// collect maintains the set of ids whose latest record so far has expired.
+// collect updates the set of expired ids for one record. An id is in the set if the latest record
+// seen for it has expired.
 func (c *Scan) collect(offset int64, id []byte, last *metadata) {
 	idle := last != nil && !last.state.open()
 	expired := idle && last.updated <= c.expireBefore
@@ -171,8 +174,8 @@ func (s *Transactions) EndScan(now Time, scan *Scan) (restored int) {
 	return restored
 }
 
-// restore loads an id from its last record, if it has one, and handles the requests that waited for
-// it.
+// restore loads an evicted id from its last record, if the scan found a record. It then handles the
+// requests that waited for the id.
 func (s *Transactions) restore(id string, last *metadata) (restored bool) {
 	c := &s.cold
 	waiting := c.waiting[id]

@@ -40,8 +40,8 @@ const (
 	noProducer = int64(-1)
 	noEpoch    = int16(-1)
 	noTime     = int64(-1)
-	// epochLast is the highest epoch that a client may have. The one above it is reserved for
-	// fencing that client (TransactionMetadata.isEpochExhausted).
+	// epochLast is the highest producer epoch that a client may have. The next higher epoch is
+	// reserved for fencing that client (Kafka's TransactionMetadata.isEpochExhausted).
 	epochLast = int16(1<<15 - 2)
 )
 
@@ -62,16 +62,16 @@ func comparePartitions(a, b Partition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// metadata is the state of a transactional id that its log record stores. Once a value has been
-// passed to decide, neither it nor its slices may be modified.
+// metadata is the part of a transactional id's state that is stored in its log record. Once a value
+// has been passed to Transactions.decide, neither it nor its slices may be modified.
 type metadata struct {
 	producer int64
 	epoch    int16
-	// last is the previous epoch, which identifies retries. As in Kafka, it is not stored in the
-	// log.
+	// last is the producer's previous epoch, by which retried requests are recognized. As in Kafka,
+	// it is not stored in the log.
 	last int16
-	// previous is the previous producer id. If the epoch is exhausted, next is the producer id that
-	// takes over when the transaction completes.
+	// previous and next are producer ids. The first is the id used before the last change. The
+	// second is set if the epoch is exhausted, and takes over when the transaction completes.
 	previous, next   int64
 	timeout          time.Duration
 	state            State
@@ -109,20 +109,22 @@ type transaction struct {
 	delayed []delayed
 	// since is the monotonic time at which the transaction began, or at which this node loaded it.
 	since time.Duration
-	// early is the last commit that arrived before its transaction's records and was told to retry.
+	// early is the last EndTxn commit request that arrived before its transaction's records, and
+	// was told to retry.
 	early *End
 
 	used      time.Duration // monotonic time of the last request or change
-	bytes     int32         // counted in Transactions.bytes
-	changedIn uint32        // cold.scans at the last change
+	bytes     int32         // this id's share of Transactions.bytes
+	changedIn uint32        // number of log scans that had started when the id last changed
 	reused    bool          // the id has had more than one transaction
 }
 
-// busy reports whether a state change is in progress, so that other requests must wait. That
-// includes the time between the commit of a Prepare state and the transaction's completion.
+// busy reports whether a state change is in progress, so that other requests must wait. A
+// transaction is also busy in PrepareCommit and PrepareAbort, while its markers are being written.
 func (t *transaction) busy() bool { return t.pending != nil || t.state.preparing() }
 
-// change is a state change whose record is not committed yet, with the response to send once it is.
+// change is a state change whose record is not committed yet. It includes the response to send
+// after the commit.
 type change struct {
 	metadata
 	after  uint64 // the batch that holds the record

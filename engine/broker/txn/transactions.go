@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Time is one reading of the owner's clocks.
+// Time is one reading of the monotonic clock and the wall clock, supplied by the coordinator.
 type Time struct {
 	// Mono is the monotonic time, used for transaction timeouts. It is never zero.
 	Mono time.Duration
@@ -68,8 +68,8 @@ func (s *Transactions) fresh() (int64, *kerr.Error) {
 // Configure changes the settings.
 func (s *Transactions) Configure(settings Settings) { s.settings = settings }
 
-// Step handles one request at the time now. TakeReplies returns the response, possibly only after
-// later steps.
+// Step handles one request. TakeReplies returns the response, though possibly only after later
+// steps.
 func (s *Transactions) Step(now Time, q Request) {
 	s.now = now
 	s.handle(q, now.Mono+delayMax)
@@ -77,8 +77,8 @@ func (s *Transactions) Step(now Time, q Request) {
 
 // delayMax is how long a request waits for a concurrent change of its transaction before it gets
 // CONCURRENT_TRANSACTIONS. Kafka's coordinator returns that error immediately, and clients then
-// back off for 20 to 100 ms. This mostly happens at the start of a transaction, while the markers
-// of the previous one are being written.
+// back off for 20 to 100 ms. Such conflicts mostly occur at the start of a transaction, while the
+// previous transaction's markers are being written.
 const delayMax = time.Second
 
 // delayed is a request that waits until its transaction is no longer busy, or until its deadline.
@@ -160,10 +160,11 @@ func (s *Transactions) reply(to Ticket, a Answer) {
 }
 
 // decide writes the record for a state change. Once that record is committed, the change takes
-// effect, and the result of answer is sent to the request with ticket to.
+// effect, and the answer function builds the response to the request that the ticket identifies.
 func (s *Transactions) decide(t *transaction, to Ticket, m metadata, answer func(*transaction) Answer) {
 	m.updated = s.now.Wall
-	// even if the producer id does not change (TransactionMetadata.prepareTransitionTo)
+	// Set the previous producer id even if the id does not change, as Kafka's
+	// TransactionMetadata.prepareTransitionTo does.
 	m.previous = t.producer
 	t.pending = &change{metadata: m, after: s.batch, to: to, answer: answer}
 	s.resize(t)
@@ -183,7 +184,8 @@ func (s *Transactions) Seal() (records []Record, number uint64, ok bool) {
 	return records, number, true
 }
 
-// Committed applies the changes in the batches up to number, which are now committed.
+// Committed is called when all batches up to the given batch number are committed. It applies the
+// state changes in those batches.
 func (s *Transactions) Committed(now Time, number uint64) {
 	s.now = now
 	for len(s.waiting) > 0 && s.waiting[0].pending.after <= number {
@@ -218,8 +220,8 @@ func (s *Transactions) take(t *transaction) {
 	}
 }
 
-// count updates the number of transactions in progress. was says whether t had one before its
-// change.
+// count updates the number of transactions in progress after t has changed. The boolean argument is
+// true if t had a transaction in progress before the change.
 func (s *Transactions) count(t *transaction, was bool) {
 	switch is := t.state.open(); {
 	case is && !was:

@@ -19,14 +19,15 @@ type FetchPartition struct {
 	// PreferredReplica is the replica that the consumer should read from, -1 for none, v11+
 	// (KIP-392).
 	PreferredReplica int32
-	// Records is a byte slice or a file range. The zero Part is an empty record set.
+	// Records is a byte slice or a file range. The zero value means no records.
 	Records sockio.Part
 
 	// Tagged fields, v12+. They follow the records.
 	Diverging     *FetchEpochEnd // where the fetcher's log diverges from this log (KIP-595)
 	CurrentLeader *FetchLeader   // the current leader, if it is another node (KIP-951)
 	SnapshotID    *FetchEpochEnd // the snapshot to fetch instead; used only by Kafka's metadata topic
-	// Purges is a cairn-specific tagged field for followers: see FetchPurgesTag.
+	// Purges tells a follower which tombstones and markers compaction has removed. It is a tagged
+	// field specific to cairn (FetchPurgesTag).
 	Purges *FetchPurges
 }
 
@@ -68,9 +69,9 @@ type FetchNode struct {
 	Rack *string
 }
 
-// FetchEncoder encodes Fetch responses of versions 4 to 18 as a list of parts that refers to the
-// records, which kmsg's encoder would copy. The encoder may be reused once the parts have been
-// sent. Call its methods in this order:
+// FetchEncoder encodes Fetch responses of versions 4 to 18. Unlike kmsg's encoder, it does not copy
+// the records: its output is a list of byte slices and file ranges (sockio.Part). The encoder may
+// be reused once that output has been sent. Call its methods in this order:
 //
 //  1. Begin.
 //  2. For each topic: Topic, then Partition for each of its partitions, then EndTopic.
@@ -168,7 +169,7 @@ func (e *FetchEncoder) partitionTags(p *FetchPartition) {
 	}
 	e.buf = append(e.buf, n)
 	if d := p.Diverging; d != nil {
-		e.buf = append(e.buf, 0, 4+8+1) // key, size
+		e.buf = append(e.buf, 0, 4+8+1) // the tagged field's tag and size
 		e.int32(d.Epoch)
 		e.int64(d.EndOffset)
 		e.noTags()
@@ -195,9 +196,10 @@ func (e *FetchEncoder) partitionTags(p *FetchPartition) {
 // EndTopic ends a topic.
 func (e *FetchEncoder) EndTopic() { e.noTags() }
 
-// End finishes the response and returns the whole frame. nodes is written from version 16 on. The
-// parts refer to the encoder's buffer and to the records, so both must stay unchanged until the
-// parts have been sent. End fails if the response exceeds the maximum frame length.
+// End finishes the response and returns the whole frame as a list of byte slices and file ranges.
+// They refer to the encoder's buffer and to the records, so both must stay unchanged until the
+// frame has been sent. The leader addresses in nodes are written from version 16 on. End fails if
+// the response exceeds the maximum frame length.
 func (e *FetchEncoder) End(nodes []FetchNode) ([]sockio.Part, error) {
 	switch {
 	case !e.flexible():

@@ -55,7 +55,7 @@ func otherProtocol(b [4]byte) string {
 type Frame struct {
 	// B is the frame: request header and body.
 	B     []byte
-	class int8 // index of the pool, -1 for memory that is not pooled
+	class int8 // index of the frame's size class in FramePool, or -1 if it is not pooled
 }
 
 // frameClasses are the sizes in bytes of pooled frames. Larger frames are allocated on demand and
@@ -67,8 +67,8 @@ type FramePool struct {
 	pools [len(frameClasses)]sync.Pool
 }
 
-// FrameCost returns the number of bytes that Get(n) occupies on the heap, which the caller charges
-// to its budget.
+// FrameCost returns the heap size of a frame of n bytes from FramePool.Get. The caller charges that
+// size to its memory budget.
 func FrameCost(n int) int {
 	if c := frameClass(n); c >= 0 {
 		return frameClasses[c]

@@ -32,10 +32,10 @@ func ParseRoute(b []byte) Header {
 	}
 }
 
-// ParseHeader decodes the header of a request with a supported API and version, and returns the
-// body. Header version 1 ends with the client id, a nullable string that is never compact. Header
-// version 2 adds tagged fields, which are skipped. flexible says whether the request's version is
-// flexible, and so has header version 2 (KIP-482).
+// ParseHeader decodes the header of a request with a supported API and version, and also returns
+// the body. Header version 1 ends with the client id, a nullable string that is never compact.
+// Header version 2 adds tagged fields, which are skipped. The flexible argument is true for request
+// versions that use header version 2 (KIP-482).
 func ParseHeader(b []byte, flexible bool) (Header, []byte, error) {
 	if len(b) < HeaderMin {
 		return Header{}, nil, fmt.Errorf("%w: %d bytes", ErrHeader, len(b))

@@ -20,7 +20,7 @@ const (
 // Prescan validates a request body against its API's schema, without allocating. Every length must
 // fit in the body, every count must fit in the remaining bytes, and tags must be in ascending
 // order. It returns the number of bytes that decoding will allocate, or an error that wraps
-// ErrBody. borrowed says that strings will be decoded without copying.
+// ErrBody. Set borrowed if strings will be decoded without copying.
 //
 // kmsg's ReadFrom decodes every body that Prescan accepts. Trailing bytes are allowed, as in Kafka.
 func Prescan(s *Schema, version int16, body []byte, borrowed bool) (decoded int64, err error) {
@@ -34,8 +34,8 @@ func Prescan(s *Schema, version int16, body []byte, borrowed bool) (decoded int6
 	return sc.decoded, nil
 }
 
-// scanner walks a request body. After the first error, bad describes it and all methods return
-// immediately.
+// scanner walks a request body. After the first error, the bad field describes that error and all
+// methods return immediately.
 type scanner struct {
 	b        []byte
 	version  int16
@@ -61,8 +61,8 @@ func (s *scanner) skip(n int) {
 	s.b = s.b[n:]
 }
 
-// spend accounts for n decoded elements of size bytes each. n is at most the length of the body, so
-// the product cannot overflow.
+// spend adds n elements of the given size to the memory that decoding will need. n is at most the
+// length of the body, so the product cannot overflow.
 func (s *scanner) spend(n, size int) {
 	s.decoded += int64(n) * int64(size)
 	if s.decoded > s.limit {
@@ -200,7 +200,8 @@ func (s *scanner) array(f *field) {
 	}
 }
 
-// tags walks the tagged fields that end a record, and validates the values of known tags.
+// tags walks the tagged fields that end a struct in the request, and validates the values of known
+// tags.
 func (s *scanner) tags(known []tag) {
 	count := s.uvarint()
 	if int64(count)*2 > int64(len(s.b)) {

@@ -67,7 +67,7 @@ func (e *encoder) producePartition(p *kmsg.ProduceResponseTopicPartition) {
 		e.noTags()
 		return
 	}
-	e.buf = append(e.buf, 1, 0, 4+4+1) // one tag: key, size
+	e.buf = append(e.buf, 1, 0, 4+4+1) // number of tagged fields, then the field's tag and size
 	e.int32(p.CurrentLeader.LeaderID)
 	e.int32(p.CurrentLeader.LeaderEpoch)
 	e.noTags()

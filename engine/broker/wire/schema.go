@@ -28,7 +28,7 @@ func SchemaOf(key int16) *Schema {
 type kind uint8
 
 const (
-	kindFixed          kind = iota // size bytes
+	kindFixed          kind = iota // a fixed number of bytes, given by field.size
 	kindString                     // int16 or compact length
 	kindBytes                      // int32 or compact length
 	kindArray                      // int32 or compact count of elements
@@ -36,7 +36,8 @@ const (
 	kindNullableRecord             // an int8 that is -1 for null, then fields, then tags
 )
 
-// record is a sequence of fields, followed by tags in flexible versions.
+// record is the layout of a struct in a request: its fields, followed by tagged fields in flexible
+// versions.
 type record struct {
 	fields []field
 	tags   []tag
@@ -48,7 +49,7 @@ type tag struct {
 	field field
 }
 
-// field is one field and the versions that have it.
+// field describes one field of a request, and the range of versions in which it is present.
 type field struct {
 	kind     kind
 	min, max int8

@@ -112,7 +112,8 @@ func number(e ast.Expr) int {
 	return n
 }
 
-// structure writes a record: its fields in order and its tags. stmts are a decoder's body.
+// structure writes the layout of one struct: its fields in order, and its tagged fields. stmts is
+// the body of the struct's decoder.
 func (g *generator) structure(stmts []ast.Stmt, t reflect.Type) {
 	fmt.Fprintf(&g.out, "record{")
 	var fields, tags bytes.Buffer

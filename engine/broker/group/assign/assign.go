@@ -48,8 +48,8 @@ type Member struct {
 	Had      []Partition // its partitions in the previous assignment
 }
 
-// Assignor returns the sorted partitions of each member. count returns a topic's number of
-// partitions.
+// Assignor computes the sorted partitions of each member. The count function returns a topic's
+// number of partitions.
 type Assignor func(members []Member, count func(Topic) int32) [][]Partition
 
 // Names lists the assignors by Kafka's names. The first is the default.

@@ -8,9 +8,9 @@ import (
 // roundsMax limits the balancing rounds for members with different subscriptions.
 const roundsMax = 16
 
-// Uniform balances the members' partition counts to within one, and moves as few partitions as
-// possible (UniformAssignor). If subscriptions differ, the counts are as balanced as the
-// subscriptions allow.
+// Uniform assigns partitions so that the members' partition counts differ by at most one, and moves
+// as few partitions as possible (Kafka's UniformAssignor). If subscriptions differ, the counts are
+// as balanced as the subscriptions allow.
 func Uniform(members []Member, count func(Topic) int32) [][]Partition {
 	u := &uniform{readers: map[Topic][]int{}, owner: map[Partition]int{}, loads: make([]int, len(members))}
 	order := inOrder(members, func(a, b *Member) int { return cmp.Compare(a.ID, b.ID) })
