@@ -32,7 +32,6 @@ type logDir struct {
 const TopicsDir = "topics"
 
 // logDirPaths returns the log directories from log.dirs, or else log.dir, or else the default.
-// @750
 func (b *Broker) logDirPaths() ([]string, error) {
 	paths, err := settings.LogDirsOf(b.cfg.Asked.Settings)
 	if paths == nil && err == nil {
