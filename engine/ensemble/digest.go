@@ -66,7 +66,7 @@ func (o *owner) compareDigests() {
 			o.markDiverged(found.Index, found.Right)
 			return
 		}
-		o.e.deps.Observer.Log.Error("a member's tree has diverged; telling it to fetch a snapshot from this node", "box", found.Server, "index", found.Index)
+		o.e.deps.Observer.Log.Error("a member's tree has diverged; telling that member to fetch a snapshot from this node", "box", found.Server, "index", found.Index)
 		o.e.deps.Transport.Send(found.Server, words(frameDiffers, found.Index, found.Right), false)
 	}
 }

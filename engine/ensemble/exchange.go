@@ -16,7 +16,7 @@ import (
 )
 
 // errUnwanted rejects a replacement tree that this node did not request or no longer needs.
-var errUnwanted = errors.New("not requested")
+var errUnwanted = errors.New("this node has not requested a replacement snapshot")
 
 // askTreeTicks is the number of heartbeats after which a node with a diverged tree asks the leader
 // for a snapshot again. The request is repeated because the leader may not have a usable snapshot
@@ -54,7 +54,7 @@ func (o *owner) takeAsk(nodeID uint64, f *peerFrame) {
 		return
 	}
 	if o.trees.Differs(f.index, f.digest) {
-		o.e.deps.Observer.Log.Error("cannot send a replacement tree: the member expects a different digest than this node has", "box", nodeID, "index", f.index)
+		o.e.deps.Observer.Log.Error("cannot send a replacement tree: this node's tree digest differs from the digest that the requesting member expects", "box", nodeID, "index", f.index)
 		return
 	}
 	if latest := o.disk.latest; latest.Index > 0 && latest.Index >= f.least {
@@ -115,7 +115,7 @@ func (o *owner) exchange() {
 		return
 	}
 	if err := o.catchUpTree(in); err != nil {
-		o.e.deps.Observer.Log.Error("received snapshot is too old for the log; requesting a newer one", "index", in.Meta.Index, "error", err)
+		o.e.deps.Observer.Log.Error("the received snapshot is too old to be brought up to date from the log; requesting a newer snapshot", "index", in.Meta.Index, "error", err)
 		o.trees.Useless(o.applied)
 		o.disk.held = o.applied
 		return
@@ -198,7 +198,7 @@ func (o *owner) trusted(id raftlog.SnapshotID, err error) {
 // trustAlone accepts the diverged tree as correct. This node is the only voter, so no other node's
 // tree can take precedence.
 func (o *owner) trustAlone() {
-	o.e.deps.Observer.Log.Error("this node's tree had diverged, but it is now the only voter; keeping its tree")
+	o.e.deps.Observer.Log.Error("this node's tree had diverged, but this node is now the only voter, so its tree is accepted as correct")
 	var newest raftlog.SnapshotID
 	if kept := o.log.Snapshots(); len(kept) > 0 {
 		newest = kept[len(kept)-1]
@@ -214,7 +214,7 @@ func (e *Ensemble) restoreFrom(h snapshotHead, size int64, r io.Reader) (in *rep
 		return err
 	})
 	if err == nil && in.Meta.Term != h.id.Term {
-		err = errors.New("the file has a different term")
+		err = errors.New("the term in the snapshot file differs from the term in the accompanying message")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("snapshot %d of term %d: %w", h.id.Index, h.id.Term, err)

@@ -12,7 +12,7 @@ func (o *owner) changeRole(s *raft.SoftState) {
 	led, before := o.raft.Leads(), o.raft.Lead
 	o.elections.role, o.raft.Lead = s.RaftState, s.Lead
 	leads := o.raft.Leads()
-	o.e.deps.Observer.Log.Info("raft role", "role", s.RaftState.String(), "leader", quorum.ServerOf(s.Lead))
+	o.e.deps.Observer.Log.Info("raft role or leader changed", "role", s.RaftState.String(), "leader", quorum.ServerOf(s.Lead))
 	if led && !leads {
 		o.raft.Ready, o.elections.leaderHeard = false, o.now.Mono-o.elections.quorumSilence()
 		o.writes.dropParkedForwards()
@@ -114,7 +114,7 @@ func (o *owner) serve() {
 	o.leaveReadOnly()
 	o.e.serving.Store(true)
 	o.elections.synced()
-	o.e.deps.Observer.Log.Info("ensemble serves", "applied", o.applied, "zxid", o.e.tree.Zxid(), "leader", o.raft.Ready)
+	o.e.deps.Observer.Log.Info("the ensemble has started serving clients", "applied", o.applied, "zxid", o.e.tree.Zxid(), "leader", o.raft.Ready)
 	o.sessions.registerWaiting()
 }
 

@@ -36,6 +36,6 @@ func (o *owner) raiseRules() {
 		return
 	}
 	o.raising = true
-	o.e.deps.Observer.Log.Info("raising the rules version, which all members now support", "from", now, "to", rules)
+	o.e.deps.Observer.Log.Info("raising the replicated tree's rules version, because all members now support the newer version", "from", now, "to", rules)
 	o.writes.internal(znode.Entry{Kind: znode.KindSetRules, Rules: rules}, func(Applied, error) { o.raising = false })
 }

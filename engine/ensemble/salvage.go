@@ -160,7 +160,7 @@ func (s *salvager) commit() membership.Action {
 		return membership.Action{}
 	}
 	if len(reports) == 0 { // only a snapshot was corrupt, and the log itself had no gap
-		reports = append(reports, s.describe(damage.Repaired, "the log was extended with "+source))
+		reports = append(reports, s.describe(damage.Repaired, "a snapshot was corrupt, so the log was extended backwards with "+source))
 	}
 	s.leaveReports(reports...)
 	return membership.Action{End: fmt.Errorf("%w: its log was rebuilt from %s", ErrRejoin, source)}

@@ -30,7 +30,7 @@ log.message.format.version	STRING	3.0-IV1		read-only
 
 var topicNotes = map[string]note{
 	"cairn.durability":                        {Effective, "The durability of an acknowledged record. flushed: the record is on stable storage on the leader and, with acks=all, on every in-sync replica. replicated: the record may be only in the page cache, as in Kafka, so a power cut can lose acknowledged records."},
-	"cairn.full":                              {Effective, "What happens when the log directory's disk budget is used up. trim: the oldest segments of topics with cleanup.policy=delete are deleted; cairn counts these deletions and raises an alarm. refuse: writes to this topic are rejected."},
+	"cairn.full":                              {Effective, "What happens when the logs have used up the disk space that they may take. trim: the oldest segments of topics with cleanup.policy=delete are deleted; cairn counts these deletions and raises an alarm. refuse: writes to this topic are rejected."},
 	"cairn.validate.compressed":               {Effective, "Whether compressed batches are always decompressed to validate every record. By default this is done only for compacted topics, and for batches whose header has a maximum timestamp that could mislead retention."},
 	"cleanup.policy":                          {Effective, "delete removes old segments by time and size. compact keeps the latest record of each key and rejects records without a key; retention time, retention size and the disk budget do not apply. With both values, both policies apply."},
 	"compression.type":                        {NoEffect, "cairn always stores a batch as its producer compressed it, like compression.type=producer. Other values are accepted and ignored."},
@@ -145,7 +145,7 @@ var brokerNotes = map[string]note{
 	"log.dirs":                                                    {Effective, "The directories in which partitions are stored."},
 	"log.flush.interval.messages":                                 {Conditional, "The default for the topic setting flush.messages. A topic cannot use cairn.durability=replicated if it inherits a value other than Kafka's default."},
 	"log.flush.interval.ms":                                       {Conditional, "The default for the topic setting flush.ms. A topic cannot use cairn.durability=replicated if it inherits a value other than Kafka's default."},
-	"log.flush.scheduler.interval.ms":                             {Conditional, "The default for the topic setting log.flush.interval.ms. A topic cannot use cairn.durability=replicated if it inherits a value other than Kafka's default."},
+	"log.flush.scheduler.interval.ms":                             {Conditional, "The default for log.flush.interval.ms. A topic cannot use cairn.durability=replicated if it inherits a value other than Kafka's default."},
 	"log.index.interval.bytes":                                    {Effective, "The default for the topic setting index.interval.bytes."},
 	"log.index.size.max.bytes":                                    {Effective, "The default for the topic setting segment.index.bytes."},
 	"log.message.timestamp.after.max.ms":                          {Effective, "The default for the topic setting message.timestamp.after.max.ms."},

@@ -50,19 +50,19 @@ func Default() Config {
 func (c Config) Validate() error {
 	switch {
 	case c.Tick < time.Millisecond:
-		return fmt.Errorf("tick is %v, but must be at least 1 ms", c.Tick)
+		return fmt.Errorf("the session expiry tick (tickTime) is %v, but must be at least 1 ms", c.Tick)
 	case c.ContainerCheckInterval < time.Millisecond:
 		return fmt.Errorf("container check interval is %v, but must be at least 1 ms", c.ContainerCheckInterval)
 	case c.ContainersPerMinute < 1:
-		return fmt.Errorf("containers per minute is %d, but must be at least 1", c.ContainersPerMinute)
+		return fmt.Errorf("the limit on znode deletions per minute (znode.container.maxPerMinute) is %d, but must be at least 1", c.ContainersPerMinute)
 	case c.ContainerNeverUsed < 0:
-		return fmt.Errorf("container never-used interval %v is negative", c.ContainerNeverUsed)
+		return fmt.Errorf("the expiry age for unused containers (znode.container.maxNeverUsedIntervalMs) is %v, but must not be negative", c.ContainerNeverUsed)
 	case c.BoxLease < time.Millisecond:
 		return fmt.Errorf("node lease is %v, but must be at least 1 ms", c.BoxLease)
 	case c.BoxSilence < time.Millisecond || c.BoxAnswers < 0:
 		return fmt.Errorf("BoxSilence (%v) must be at least 1 ms, and BoxAnswers (%v) must not be negative", c.BoxSilence, c.BoxAnswers)
 	case c.ProposalsMax < 1:
-		return fmt.Errorf("proposals per step is %d, but must be at least 1", c.ProposalsMax)
+		return fmt.Errorf("the limit on expiry proposals per step (ProposalsMax) is %d, but must be at least 1", c.ProposalsMax)
 	}
 	return nil
 }

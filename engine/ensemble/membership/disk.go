@@ -106,7 +106,7 @@ func ReadDisk(in Directory) (Disk, error) {
 	}
 	in.Log.Warn("setting the raft log aside and rejoining the ensemble", "reason", d.Rejoin, "aside", path.Join(in.Path, AsideDir))
 	if err := in.setAside(); err != nil {
-		return d, fmt.Errorf("set the log aside: %w", err)
+		return d, fmt.Errorf("move the raft log aside in order to rejoin: %w", err)
 	}
 	if d.Corrupt {
 		return newDisk(in, Disk{Corrupt: true, Servers: d.Servers, Changed: d.Changed, Keys: d.Keys})
@@ -119,7 +119,7 @@ func ReadDisk(in Directory) (Disk, error) {
 func newDisk(in Directory, d Disk) (Disk, error) {
 	var name [16]byte
 	if _, err := io.ReadFull(in.Random, name[:]); err != nil {
-		return Disk{}, fmt.Errorf("generate a disk name: %w", err)
+		return Disk{}, fmt.Errorf("generate a random name for the ensemble's directory: %w", err)
 	}
 	d.Name, d.in = hex.EncodeToString(name[:]), in
 	if err := in.FS.MkdirAll(in.Path); err != nil {

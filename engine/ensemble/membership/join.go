@@ -233,7 +233,7 @@ func (m *Members) Waits() string {
 func (m *Members) why() string {
 	switch said := m.joining.said; {
 	case said == StandingStranger && m.cfg.Admit:
-		return "it has asked to join; see the leader's log for why it was not admitted"
+		return "this server has asked to join; the leader's log output says why it was not admitted"
 	case said == StandingStranger:
 		return "add it with reconfig, or with `cairn cluster add`"
 	case said == StandingOccupied:

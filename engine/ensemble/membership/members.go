@@ -288,7 +288,7 @@ func (m *Members) proposeInitial() Action {
 // proposeRoster proposes a change to the servers' raft ids or disk names, and leaves the server
 // configuration unchanged.
 func (m *Members) proposeRoster(r quorum.Roster, why string) Action {
-	m.deps.Log.Info("changing the roster", "reason", why)
+	m.deps.Log.Info("updating the servers' raft ids and disk names", "reason", why)
 	return m.propose(RosterOps(r), nil)
 }
 
@@ -362,7 +362,7 @@ func (m *Members) Claimed(id uint64, disk string) Action {
 	if !ok || !m.raft.Ready || m.changes.proposing {
 		return Action{}
 	}
-	return m.proposeRoster(next, fmt.Sprintf("server %d reported its disk name", quorum.ServerOf(id)))
+	return m.proposeRoster(next, fmt.Sprintf("server %d reported which data directory uses its raft id", quorum.ServerOf(id)))
 }
 
 // Disk returns the random name that identifies this node's data directory.

@@ -185,14 +185,14 @@ func (c Config) incremental(joining, leaving string) (Config, error) {
 	for _, text := range fields(leaving) {
 		id, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
-			return c, fmt.Errorf("leaving: %q is not a server id: %w", text, err)
+			return c, fmt.Errorf("%q in the list of leaving servers is not a server id: %w", text, err)
 		}
 		drop(id)
 	}
 	for _, text := range fields(joining) {
 		key, value, ok := strings.Cut(text, "=")
 		if !ok {
-			return c, fmt.Errorf("joining: %q is not of the form server.N=host:port:port:role;port", text)
+			return c, fmt.Errorf("%q in the list of joining servers is not of the form server.N=host:port:port:role;port", text)
 		}
 		s, err := parseLine(key, value)
 		if err != nil {

@@ -73,7 +73,7 @@ func Found(voters, learners []uint64, disks map[uint64]string) Roster {
 func ParseRoster(data []byte) (Roster, error) {
 	var r Roster
 	if err := json.Unmarshal(data, &r); err != nil {
-		return r, fmt.Errorf("parse the roster in %s: %w", PathRoster, err)
+		return r, fmt.Errorf("parse the member list in %s: %w", PathRoster, err)
 	}
 	return r, nil
 }

@@ -22,8 +22,8 @@ import (
 // a block of n bits looks like a single flip with a probability of n / 2^32.
 
 const (
-	// snapshotFlipsMax limits the corrections in one snapshot, because each costs a pass over the
-	// file.
+	// snapshotFlipsMax limits how many flipped bits are corrected in one snapshot, because each
+	// correction costs a pass over the file.
 	snapshotFlipsMax = 64
 	// sectorBytes is the unit that a device writes atomically.
 	sectorBytes = 512
@@ -52,14 +52,15 @@ func (l layout) syndrome(b []byte) uint32 {
 	return sum ^ binary.BigEndian.Uint32(b[l.sumAt:])
 }
 
-// locate returns the single-bit error that produces syndrome, if there is one.
+// locate returns the single flipped bit that explains the syndrome (the XOR of the stored and the
+// computed checksum), if there is such a bit.
 func (l layout) locate(syndrome uint32) (flip, bool) {
 	if bits.OnesCount32(syndrome) == 1 {
 		bit := bits.TrailingZeros32(syndrome)
 		return flip{int64(l.sumAt + 3 - bit/8), 1 << (bit % 8)}, true
 	}
-	// The syndrome of the last bit is the CRC polynomial. Each earlier bit's syndrome is one CRC
-	// shift further.
+	// Search backwards. Flipping the last bit changes the checksum by the CRC polynomial, and the
+	// change for each earlier bit follows by one more CRC shift.
 	candidate := uint32(crc32.Castagnoli)
 	for i := len(l.covered) - 1; i >= 0; i-- {
 		for position := l.covered[i][1] - 1; position >= l.covered[i][0]; position-- {
@@ -74,9 +75,10 @@ func (l layout) locate(syndrome uint32) (flip, bool) {
 	return flip{}, false
 }
 
-// findFlip returns the bit whose inversion makes the checksum of the block at the start of b match.
-// The first lengthBytes bytes hold the lengths from which parse derives the layout. A flip there
-// moves the block's end, so each of those bits is tried in turn. b is unchanged on return.
+// findFlip returns the bit whose inversion repairs the checksum of the block at the start of b. The
+// block's first lengthBytes bytes hold length fields, from which the parse function derives the
+// layout. A flipped bit in those fields moves the block's end, so each of their bits is tried in
+// turn. The buffer is unchanged on return.
 func findFlip(b []byte, lengthBytes int, parse func([]byte) (layout, bool)) (flip, bool) {
 	for bit := range 8 * min(lengthBytes, len(b)) {
 		f := flip{int64(bit / 8), 1 << (bit % 8)}
@@ -122,9 +124,9 @@ func chunkLayout(b []byte) (layout, bool) {
 	return layout{sumAt: 4, covered: [][2]int{{8, end}}}, end+snapshotTrailBytes <= len(b)
 }
 
-// correctRecord corrects a single flipped bit in the record at position in segment, provided that
-// the result is a valid record with sequence number seq. last marks the last segment, where a bad
-// record may be a torn write instead.
+// correctRecord corrects a single flipped bit in the record at the given position of a segment,
+// provided that the result is a valid record with sequence number seq. The last argument is true
+// for the log's last segment, where a bad record may be a torn write instead.
 func correctRecord(segment []byte, position int, seq uint64, last bool) (flip, bool) {
 	b := segment[position:]
 	f, ok := findFlip(b, varintBytesMax+12, recordLayout)
@@ -142,8 +144,8 @@ func correctRecord(segment []byte, position int, seq uint64, last bool) (flip, b
 }
 
 // looksTorn reports whether a long record contains a sector of zeros, which is typical of an
-// interrupted write. Torn writes are frequent, so they are excluded before one can be mistaken for
-// a flipped bit.
+// interrupted write. Torn writes are frequent, so such records are ruled out to avoid mistaking a
+// torn write for a flipped bit.
 func looksTorn(segment []byte, from, to int) bool {
 	if to-from <= shortRecordBytes {
 		return false
@@ -173,8 +175,9 @@ func (c *correctedFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// snapshotFlips returns the bits whose inversion makes a snapshot valid, at most one per chunk.
-// valid is false if the snapshot cannot be corrected. flips is empty if it is already valid.
+// snapshotFlips returns the bits whose inversion makes a snapshot valid, at most one per chunk. The
+// list is empty if the snapshot is already valid. The valid result is false if the snapshot cannot
+// be corrected.
 func snapshotFlips(fs vfs.FS, dir string, index uint64) (flips []flip, valid bool, err error) {
 	f, err := fs.Open(path.Join(dir, snapshotName(index)), vfs.ReadOnly)
 	if err != nil {
@@ -207,8 +210,9 @@ func snapshotFlips(fs vfs.FS, dir string, index uint64) (flips []flip, valid boo
 	return nil, false, nil
 }
 
-// correctSnapshots corrects the newest snapshot that can be corrected, unless a newer one is valid.
-// It returns that snapshot's index, or 0 if no snapshot is valid afterwards.
+// correctSnapshots finds the newest snapshot that is valid or can be made valid by correcting
+// flipped bits, and corrects it. It returns that snapshot's index, or 0 if there is no such
+// snapshot.
 func (l *Log) correctSnapshots() (uint64, error) {
 	indexes, err := l.snapshotFiles()
 	if err != nil {
@@ -252,7 +256,7 @@ func (l *Log) writeCorrections(name string, flips []flip) (err error) {
 	}
 	l.repairs = append(l.repairs, damage.Report{
 		Path: name, Position: flips[0].position, Cause: "the checksum does not match", State: damage.Repaired,
-		Detail: fmt.Sprintf("flipped bits located by the checksum and corrected: %d; %s", len(flips), kept),
+		Detail: fmt.Sprintf("number of flipped bits located by the checksum and corrected: %d; %s", len(flips), kept),
 	})
 	return nil
 }

@@ -13,9 +13,9 @@ import (
 // tree that has diverged from the result of applying the log.
 const distrustedName = "distrusted"
 
-// Distrust durably records that this node's tree, and therefore its snapshots, have diverged. Every
-// later Open reports this in Recovered.Distrusted, until Trust is called. The log itself remains
-// valid.
+// Distrust durably marks this node's snapshots as invalid, because its tree has diverged from the
+// other nodes' trees. Until Trust is called, every later Open reports the mark in
+// Recovered.Distrusted. The log itself remains valid.
 func (l *Log) Distrust() error {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
@@ -39,7 +39,7 @@ func (l *Log) makeDistrusted() error {
 	return l.deps.FS.SyncDir(l.snapDir)
 }
 
-// distrusted reports whether the marker file exists.
+// distrusted reports whether the marker file exists that flags the snapshots as diverged.
 func (l *Log) distrusted() (bool, error) {
 	_, err := l.deps.FS.Stat(path.Join(l.snapDir, distrustedName))
 	if errors.Is(err, vfs.ErrNotExist) {
@@ -48,9 +48,9 @@ func (l *Log) distrusted() (bool, error) {
 	return err == nil, err
 }
 
-// Trust undoes Distrust by declaring that the snapshot at index, which must be in Snapshots, is
-// correct. All other snapshots are first set aside like corrupt ones, so that Open cannot fall back
-// to them. After an error, the next Open may still report Distrusted.
+// Trust undoes Distrust by declaring the snapshot with the given index correct. That snapshot must
+// be listed by Log.Snapshots. All other snapshots are first renamed as if they were corrupt, so
+// that Open cannot fall back to them. After an error, the next Open may still report Distrusted.
 func (l *Log) Trust(index uint64) error {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
@@ -58,7 +58,7 @@ func (l *Log) Trust(index uint64) error {
 		return ErrClosed
 	}
 	if err := l.removeDamaged(); err != nil {
-		return fmt.Errorf("remove previously set-aside snapshots: %w", err)
+		return fmt.Errorf("remove old snapshots with the suffix .damaged: %w", err)
 	}
 	for _, s := range l.Snapshots() {
 		if s.Index == index {

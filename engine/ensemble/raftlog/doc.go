@@ -1,6 +1,6 @@
 // Package raftlog stores the ensemble's raft log and snapshots on a disk that may lose power at any
 // moment. It wraps github.com/tidwall/wal (the WAL library), whose records have no checksum, and
-// whose Open mistakes a zero-filled tail for records and fails on a torn one. This package adds:
+// whose Open mistakes a zero-filled tail for records and fails on a torn tail. This package adds:
 //
 //   - a typed frame with a checksum and a sequence number for every record
 //   - validation and repair of the segments before the library opens them

@@ -11,10 +11,10 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Flush writes everything appended before the call as one batch, and makes it durable. The device's
-// syncer runs it (class Raft). ErrNoRoom means that the device is full: nothing is lost, and a
-// later Flush retries. Any other error is permanent and is returned by every later Flush and
-// Append, because the kernel may have dropped the dirty pages.
+// Flush writes everything appended before the call as one batch, and makes it durable. It is called
+// by the device's flush scheduler (package syncer, class Raft). ErrNoRoom means that the device is
+// full: nothing is lost, and a later Flush retries. Any other error is permanent and is returned by
+// every later Flush and Append, because the kernel may have dropped the dirty pages.
 func (l *Log) Flush() error {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
@@ -44,7 +44,7 @@ func (l *Log) Flush() error {
 	}
 	l.spare, l.spareEnd = frames[:0], ends[:0]
 	if cap(l.spare) > 4<<20 {
-		l.spare, l.batch = nil, wal.Batch{} // free the buffers after a burst, including the library's
+		l.spare, l.batch = nil, wal.Batch{} // free the buffers after a burst, including the WAL library's
 	}
 	if drop > 0 {
 		if err := l.dropSegments(drop); err != nil {
@@ -68,8 +68,9 @@ func (l *Log) take() (taken frames, drop uint64, r *rewrite, err error) {
 	return taken, drop, r, nil
 }
 
-// write seals the frames, passes them to the WAL library as one batch, and flushes them. It also
-// flushes the directory if the library started a new segment. The caller holds fileMu.
+// write fills in the frames' sequence numbers and checksums, passes the frames to the WAL library
+// as one batch, and flushes them. It also flushes the directory if the library started a new
+// segment. The caller holds fileMu.
 func (l *Log) write(frames []byte, ends []int) error {
 	synced := l.Synced()
 	if err := l.preallocate(len(frames) + len(ends)*varintBytesMax); err != nil {
@@ -106,9 +107,9 @@ func (l *Log) write(frames []byte, ends []int) error {
 	return nil
 }
 
-// follow mirrors the WAL library's segment rolling, and returns the first sequence number of each
-// segment that the batch started. The library does not report new segments, but their directory
-// entries must be flushed. syncNewSegments verifies the prediction.
+// follow predicts where the WAL library has rolled to a new segment while writing the batch, and
+// returns the first sequence number of each new segment. The library does not report new segments,
+// but their directory entries must be flushed. The prediction is verified by syncNewSegments.
 func (l *Log) follow(frames []byte, ends []int) (added []uint64) {
 	start := func(first uint64) *segment {
 		l.segments = append(l.segments, segment{first: first})
@@ -141,7 +142,7 @@ func (l *Log) follow(frames []byte, ends []int) (added []uint64) {
 }
 
 // syncNewSegments makes the directory entries of new segments durable, and opens the last segment.
-// The library has already flushed the earlier ones.
+// The WAL library has already flushed the contents of the earlier segments.
 func (l *Log) syncNewSegments(added []uint64) error {
 	for _, first := range added {
 		if _, err := l.deps.FS.Stat(path.Join(l.walDir, segmentName(first))); err != nil {
@@ -154,14 +155,16 @@ func (l *Log) syncNewSegments(added []uint64) error {
 	if err := l.openTail(); err != nil {
 		return err
 	}
-	// Otherwise the library caches the previous segment in memory, although nothing reads it.
+	// Clear the WAL library's cache, which would otherwise keep the previous segment in memory
+	// although nothing reads it.
 	return l.wal.ClearCache()
 }
 
-// dropSegments deletes, oldest first, the segments that hold only entries up to index and state
-// that has been written again since. The log is valid after any prefix of these deletions. The
-// library's TruncateFront is not used because it rewrites a segment, which is safe only if the file
-// system orders renames and deletions. The caller holds fileMu.
+// dropSegments deletes obsolete segments, oldest first, so the log stays valid if the deletion is
+// interrupted. A segment is obsolete if it has no entry above index, and if its other state has
+// been written again in a later segment. The WAL library's TruncateFront is not used because it
+// rewrites a segment, which is safe only if the file system orders renames and deletions. The
+// caller holds fileMu.
 func (l *Log) dropSegments(index uint64) error {
 	n := 0
 	for n < len(l.segments)-1 {
@@ -181,16 +184,17 @@ func (l *Log) dropSegments(index uint64) error {
 	return nil
 }
 
-// MarkSnapshot records that a snapshot's file has been committed. The next Flush writes a marker
-// and the last appended hard state, and deletes the segments that all retained snapshots cover.
+// MarkSnapshot tells the log that a snapshot's file has been committed. The next Flush writes a
+// snapshot marker record and the last appended hard state. It then deletes the segments whose
+// entries are covered by every retained snapshot.
 func (l *Log) MarkSnapshot(m SnapshotID) error {
 	l.pendingMu.Lock()
 	defer l.pendingMu.Unlock()
 	if err := l.refuse(); err != nil {
 		return err
 	}
-	// The marker goes first, so the hard state is never in a segment before the marker's.
-	// dropSegments relies on that.
+	// Write the marker first, so that the hard state is never in an earlier segment than the
+	// marker. Otherwise dropSegments could delete the hard state.
 	l.push(frame{kind: kindMarker, index: m.Index, term: m.Term})
 	l.push(hardStateFrame(l.hardState))
 	if len(l.good) == snapshotsKept || len(l.good) > 0 && l.lowOnSpace() {

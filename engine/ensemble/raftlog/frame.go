@@ -13,7 +13,8 @@ type Entry struct {
 	Index, Term uint64
 	// Type is the raft library's entry type. This package does not interpret it.
 	Type uint8
-	// Data is borrowed by Append until it returns. In a recovered entry, the caller owns it.
+	// Data is the entry's payload. Append does not retain it. In an entry that Open has recovered,
+	// the caller owns it.
 	Data []byte
 }
 
@@ -38,9 +39,9 @@ func (c ConfState) Clone() ConfState {
 type kind uint8
 
 const (
-	kindEntry     kind = 1 // index, term; payload: the entry's data; sub: the entry's type
-	kindHardState kind = 2 // index: commit, term; payload: vote, 8 bytes
-	kindMarker    kind = 3 // index and term of a durable snapshot; no payload
+	kindEntry     kind = 1 // a raft entry; the payload is its data, and frame.sub is its type
+	kindHardState kind = 2 // raft's hard state; index is the commit index, payload the 8-byte vote
+	kindMarker    kind = 3 // marks a durable snapshot with its index and term; no payload
 	kindConfState kind = 4 // the log's initial membership; payload: an encoded ConfState
 )
 
@@ -57,11 +58,11 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// frame is one decoded record. payload aliases the input buffer.
+// frame is one decoded record. Its payload aliases the input buffer.
 type frame struct {
 	kind    kind
 	sub     uint8
-	delta   uint32 // seq minus the first seq of the same batch
+	delta   uint32 // position of the record within its batch, starting at 0
 	seq     uint64 // the record's sequence number, starting at 1
 	term    uint64
 	index   uint64
@@ -72,7 +73,8 @@ type frame struct {
 // records were durable before the batch was written.
 func (f *frame) batchFirst() uint64 { return f.seq - uint64(f.delta) }
 
-// appendFrame appends the frame with a zero delta and checksum, which seal fills in later.
+// appendFrame appends the encoded frame to dst. The delta and checksum fields are left zero, and
+// the seal function fills them in later.
 func appendFrame(dst []byte, f *frame) []byte {
 	var h [headerBytes]byte
 	h[0], h[1], h[2], h[3] = frameMagic, byte(f.kind), f.sub, frameVersion
@@ -83,7 +85,7 @@ func appendFrame(dst []byte, f *frame) []byte {
 	return append(append(dst, h[:]...), f.payload...)
 }
 
-// seal writes delta and checksum into an appended frame.
+// seal completes an encoded frame by writing its position in the batch (delta) and its checksum.
 func seal(b []byte, delta uint32) {
 	binary.BigEndian.PutUint32(b[12:], delta)
 	binary.BigEndian.PutUint32(b[4:], checksum(b))

@@ -19,24 +19,25 @@ import (
 
 // Config gives the log's location and size limits.
 type Config struct {
-	// Dir is the ensemble's directory, in which wal, snap and lock are created. The WAL library
-	// accesses the operating system's files directly, so Deps.FS must refer to the same files.
+	// Dir is the ensemble's directory, in which the wal and snap subdirectories and the lock file
+	// are created. The WAL library accesses the operating system's files directly, so Deps.FS must
+	// refer to the same files.
 	Dir string
 	// SegmentBytes is the size at which a new segment is started. The active segment is also held
 	// in memory. Default 2 MiB.
 	SegmentBytes int
 	// PayloadBytesMax is the largest entry payload that Append accepts. Default 16 MiB.
 	PayloadBytesMax int
-	// PromisedSeq is a sequence number that is known, from a source outside this directory, to have
-	// been durable. If the log ends before it, Open sets Recovered.ShorterThanPromised. Zero
-	// disables the check.
+	// PromisedSeq is the sequence number of a record that was durable, according to a source
+	// outside this directory. If the log ends before that record, Open sets
+	// Recovered.ShorterThanPromised. Zero disables the check.
 	PromisedSeq uint64
 	// BallastBytes is how much disk space is reserved (the ballast) so that the log can keep
 	// writing on a full device. 0 reserves none.
 	BallastBytes int64
-	// Correct makes Open use checksums to correct single flipped bits in records and snapshots.
-	// Otherwise they are treated like any other corruption. It also makes Close append a record
-	// that proves that the last write was flushed.
+	// Correct enables error correction: Open uses checksums to correct single flipped bits in
+	// records and snapshots, instead of treating them like any other corruption. In addition, Close
+	// appends a final record as proof that the last write was flushed.
 	Correct bool
 }
 
@@ -46,7 +47,8 @@ var Directories = [...]string{"wal", "snap"}
 // Deps holds the log's dependencies.
 type Deps struct {
 	FS vfs.FS
-	// Clock times flushes and paces the refilling of the ballast.
+	// Clock measures flush durations, and limits how often the log tries to reserve its emergency
+	// disk space (the ballast) again.
 	Clock    clock.Clock
 	Observer *observe.Observer
 }
@@ -66,8 +68,8 @@ type Recovered struct {
 	Cut Cut
 	// LastSeq is the sequence number of the last record.
 	LastSeq uint64
-	// ShorterThanPromised is true if the log ends before Config.PromisedSeq. The node must then not
-	// vote.
+	// ShorterThanPromised is true if the log ends before record Config.PromisedSeq, so durable
+	// records were lost. In that case the node must not vote.
 	ShorterThanPromised bool
 	// Distrusted is true if an earlier call to Distrust marked the restored tree as diverged.
 	Distrusted bool
@@ -105,13 +107,13 @@ type Log struct {
 
 	pendingMu sync.Mutex // protects the fields below; no I/O is done while it is held
 	pending   []byte     // concatenated frames waiting for the next Flush
-	ends      []int      // end position of each frame in pending
+	ends      []int      // end offset of each frame in the pending buffer
 	drop      uint64     // all retained snapshots cover the entries up to this index
 	rewrite   *rewrite   // rewrite requested for the next Flush
 	hardState HardState  // last appended hard state
 	synced    Position
 	good      []SnapshotID // retained snapshots, ascending; at most snapshotsKept
-	corrupt   []uint64     // indexes of the snapshots in good that failed verification
+	corrupt   []uint64     // indexes of the retained snapshots that failed verification
 	commits   uint64       // number of snapshots committed
 	failed    error
 	closed    bool
@@ -124,10 +126,11 @@ type Log struct {
 	batch    wal.Batch
 	spare    []byte
 	spareEnd []int
-	segments []segment // the last one is the active segment
+	segments []segment // the last element is the active segment
 	markSeq  uint64    // sequence number of the last written snapshot marker
-	// durableHardState is the last hard state written. unproven is set once this process has
-	// written records (see proveLastWrite).
+	// durableHardState is the last hard state written to disk. The unproven flag is set once this
+	// process has written records, so that Close appends proof that they were flushed (see
+	// proveLastWrite).
 	durableHardState HardState
 	unproven         bool
 
@@ -139,11 +142,13 @@ type Log struct {
 	refillAt time.Duration // protected by fileMu
 }
 
-// Open locks the directory, and validates and repairs the log. It passes the newest valid snapshot
-// that the log continues to restore, and returns the entries after that snapshot.
+// Open locks the directory, and validates and repairs the log. It calls the restore function with
+// the newest valid snapshot from which the log continues, and returns the entries after that
+// snapshot.
 //
-// If a snapshot turns out to be corrupt while it is being read, restore is called again and must
-// discard what it has read. If restore fails on a valid snapshot, Open returns that error.
+// If a snapshot turns out to be corrupt while it is being read, the function is called again and
+// must discard what it has read. If the function fails on a valid snapshot, Open returns that
+// error.
 func Open(cfg Config, deps Deps, restore func(SnapshotMeta, io.Reader) error) (*Log, *Recovered, error) {
 	l := newLog(cfg, deps)
 	l.appended = l.deps.Observer.Metrics.Counter("cairn_raftlog_appended_bytes_total")
@@ -186,7 +191,8 @@ func newLog(cfg Config, deps Deps) *Log {
 
 func walDirOf(dir string) string { return path.Join(dir, Directories[0]) }
 
-// recover performs Open's recovery. The directory is already locked.
+// recover validates and repairs the log and loads the newest snapshot, on behalf of Open. The
+// directory is already locked.
 func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, error) {
 	if err := tidy(l.deps.FS, l.walDir, l.cfg.Correct); err != nil {
 		return nil, err
@@ -199,8 +205,8 @@ func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, 
 	r := &Recovered{Cut: cut, HardState: log.hardState, ConfState: log.confState}
 	err = l.restoreNewest(&log, r, restore)
 	if errors.Is(err, ErrCorrupt) && l.cfg.Correct {
-		// Correct a snapshot only if no older one is usable, because a correction has a small
-		// chance of being wrong.
+		// Try to correct flipped bits in a snapshot only if no older snapshot is usable, because a
+		// correction has a small chance of being wrong.
 		if _, err = l.correctSnapshots(); err == nil {
 			err = l.restoreNewest(&log, r, restore)
 		}
@@ -225,8 +231,9 @@ func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, 
 	r.LastSeq = l.nextSeq - 1
 	r.ShorterThanPromised = r.LastSeq < l.cfg.PromisedSeq
 	if log.unmarked {
-		// Write the missing marker before any new entries. Otherwise the next Open would treat
-		// those entries as part of the old log that the snapshot replaced.
+		// The restored snapshot has no marker record in the log yet, so write the marker before any
+		// new entries. Otherwise the next Open would treat those entries as part of the old log
+		// that the snapshot replaced.
 		if err := l.MarkSnapshot(r.Snapshot); err != nil {
 			return nil, err
 		}
@@ -235,8 +242,8 @@ func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, 
 }
 
 // validateAll reads and validates every segment in order, and detects missing segments from gaps in
-// their names. loose reports that the last segment has extra bytes after its records: preallocated
-// zeros, or the torn tail that cut describes.
+// their names. The loose result is true if the last segment has extra bytes after its records:
+// either preallocated zeros, or a torn tail, which the returned Cut describes.
 func (l *Log) validateAll(log *replay) (cut Cut, loose bool, err error) {
 	found, err := list(l.deps.FS, l.walDir)
 	if err != nil {
@@ -277,8 +284,8 @@ func (l *Log) openLibrary() error {
 	if err := l.openTail(); err != nil {
 		return err
 	}
-	// Recovery may have read records that the previous process wrote but never flushed, and that
-	// are only in the page cache.
+	// Flush the last segment. Recovery may have read records that the previous process wrote but
+	// never flushed, and that exist only in the page cache.
 	if err := l.tail.file.Sync(); err != nil {
 		return fmt.Errorf("flush the raft log %s: %w", l.walDir, err)
 	}
@@ -333,7 +340,7 @@ func (l *Log) refuse() error {
 	return nil
 }
 
-// push queues one frame, whose sequence number is assigned later by write. The caller holds
+// push queues one frame for the next Flush, which assigns its sequence number. The caller holds
 // pendingMu.
 func (l *Log) push(f frame) {
 	l.pending = appendFrame(l.pending, &f)
@@ -360,7 +367,7 @@ func (l *Log) Synced() Position {
 	return l.synced
 }
 
-// fail records err as the log's permanent error, unless there already is one. The caller holds
+// fail makes err the log's permanent error, unless the log has already failed. The caller holds
 // fileMu.
 func (l *Log) fail(err error) error {
 	l.pendingMu.Lock()
@@ -388,9 +395,9 @@ func (l *Log) Close() error {
 	return l.release()
 }
 
-// proveLastWrite writes the durable hard state again as a separate batch. That lets recovery
-// distinguish corruption of the last acknowledged records from a torn write. The caller holds
-// fileMu.
+// proveLastWrite writes the durable hard state again as a separate batch, which proves that the
+// previous batch was flushed. Recovery can then distinguish corruption of the last acknowledged
+// records from a torn write. The caller holds fileMu.
 func (l *Log) proveLastWrite() {
 	if !l.cfg.Correct || !l.unproven || l.Failed() != nil {
 		return

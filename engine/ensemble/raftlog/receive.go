@@ -21,7 +21,8 @@ type SnapshotSource struct {
 	at   int64
 }
 
-// OpenSnapshot opens the snapshot at index, which must be in Snapshots, for sending.
+// OpenSnapshot opens the snapshot with the given index for sending to another node. The snapshot
+// must be listed by Log.Snapshots.
 func (l *Log) OpenSnapshot(index uint64) (*SnapshotSource, error) {
 	f, err := l.deps.FS.Open(path.Join(l.snapDir, snapshotName(index)), vfs.ReadOnly)
 	if err != nil {
@@ -54,11 +55,13 @@ func (s *SnapshotSource) Close() error { return s.file.Close() }
 // files, like other temporary snapshots.
 const receivedSuffix = ".received" + snapshotTemp
 
-// ReceiveSnapshot stores another node's snapshot file for index, reading size bytes. It verifies
-// the file while passing its contents to restore, and keeps nothing after an error.
+// ReceiveSnapshot reads size bytes of another node's snapshot file, and stores them as the snapshot
+// with the given index. It verifies the file while passing the contents to the restore function,
+// and keeps nothing after an error.
 //
 // The log continues from the snapshot once MarkSnapshot is called; a restart before then may or may
-// not use it. ReceiveSnapshot may run concurrently with any other method, but not with itself.
+// not use the snapshot. ReceiveSnapshot may run concurrently with any other method, but not with
+// itself.
 func (l *Log) ReceiveSnapshot(index uint64, size int64, from io.Reader, restore func(SnapshotMeta, io.Reader) error) (SnapshotMeta, error) {
 	temp := path.Join(l.snapDir, fmt.Sprintf("%0*d%s", segmentDigits, index, receivedSuffix))
 	m, err := l.receive(temp, index, size, from, restore)
@@ -105,7 +108,7 @@ func (l *Log) receive(temp string, index uint64, size int64, from io.Reader, res
 	if err := restore(m, r); err != nil {
 		return m, errors.Join(r.damage, err)
 	}
-	if _, err := io.Copy(io.Discard, r); err != nil { // verify whatever restore did not read, and the trailer
+	if _, err := io.Copy(io.Discard, r); err != nil { // verify the unread rest of the file and the trailer
 		return m, err
 	}
 	return m, f.Sync()

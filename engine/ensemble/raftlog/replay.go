@@ -8,18 +8,20 @@ import (
 // replay rebuilds raft's state from log records. An entry replaces all earlier entries with the
 // same or a higher index. For other record types, the newest record wins.
 type replay struct {
-	entries   []Entry // contiguous
+	entries   []Entry // the entries so far, without gaps
 	base      uint64  // index preceding entries[0]; 0 if unknown
 	hardState HardState
 	confState ConfState // the log's initial membership
 	marker    SnapshotID
 	records   uint64
-	// floating means that base is provisional: the first segments were deleted, and base comes from
-	// a marker that no entry precedes. The deleted segments may have held entries after that
-	// marker's snapshot, so the next entry determines where the log starts.
+	// floating is true while the base index is provisional. That happens if the log's first
+	// segments were deleted, and base was taken from a snapshot marker with no entry before it. The
+	// deleted segments may have held entries after that snapshot, so the next entry determines
+	// where the log really starts.
 	floating bool
 	fronted  bool // the log starts with record 1
-	// unmarked means that the restored snapshot replaces the log, but its marker was never written.
+	// unmarked is true if the restored snapshot replaces the log, but the log has no marker record
+	// for that snapshot.
 	unmarked bool
 }
 
@@ -94,8 +96,8 @@ func (r *replay) replacedBy(s SnapshotID) bool {
 	return s.Index > r.base && (at >= uint64(len(r.entries)) || r.entries[at].Term != s.Term)
 }
 
-// after returns the entries after index, and reports whether the log has all of them, at least up
-// to the commit index.
+// after returns the entries that follow index, and reports whether they are complete: they must
+// start directly after index, and reach at least the commit index.
 func (r *replay) after(index uint64) ([]Entry, bool) {
 	last := r.base + uint64(len(r.entries))
 	switch {

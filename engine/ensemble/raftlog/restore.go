@@ -12,8 +12,9 @@ import (
 	"cairn/platform/vfs"
 )
 
-// restoreNewest passes the newest valid snapshot that the log continues to restore. A corrupt
-// snapshot is set aside if older data can replace it, and is reported in the error otherwise.
+// restoreNewest calls the restore function with the newest valid snapshot from which the log
+// continues. A corrupt snapshot is set aside if older data can replace it. Otherwise the returned
+// error reports the corruption.
 func (l *Log) restoreNewest(log *replay, r *Recovered, restore func(SnapshotMeta, io.Reader) error) error {
 	indexes, err := l.snapshotFiles()
 	if err != nil {
@@ -28,7 +29,7 @@ func (l *Log) restoreNewest(log *replay, r *Recovered, restore func(SnapshotMeta
 		entries, covered := log.after(index)
 		if !covered {
 			damages = append(damages, &CorruptError{Dir: l.walDir, File: ".", Position: -1,
-				Reason: fmt.Sprintf("the log starts after entry %d, ends at entry %d and has commit index %d, so it does not continue snapshot %s",
+				Reason: fmt.Sprintf("the log starts after entry %d, ends at entry %d and has commit index %d, so it cannot be replayed on top of snapshot %s",
 					log.base, log.base+uint64(len(log.entries)), log.hardState.Commit, snapshotName(index))})
 			break
 		}
@@ -41,7 +42,8 @@ func (l *Log) restoreNewest(log *replay, r *Recovered, restore func(SnapshotMeta
 			continue
 		}
 		if log.unmarked = log.replacedBy(meta.SnapshotID); log.unmarked {
-			// The snapshot came from the leader, and the node crashed before writing its marker.
+			// The snapshot came from the leader and replaces the log, but the node crashed before
+			// writing the snapshot's marker record. Discard the old entries.
 			entries = nil
 		}
 		r.Snapshot, r.Entries = meta.SnapshotID, entries
@@ -64,11 +66,12 @@ func (l *Log) restoreNewest(log *replay, r *Recovered, restore func(SnapshotMeta
 		Reason: fmt.Sprintf("the snapshot is missing, and the log starts after entry %d", log.base)}
 }
 
-// adopt sets the corrupt snapshots aside, records the retained ones, and deletes any excess.
+// adopt finishes the choice of a snapshot at startup. It sets the corrupt snapshots aside, lists
+// the newest of the others as retained, and deletes the rest.
 func (l *Log) adopt(damaged, kept []uint64, newest SnapshotID, r *Recovered, causes []error) error {
 	if len(damaged) > 0 {
 		if err := l.removeDamaged(); err != nil {
-			return fmt.Errorf("remove previously set-aside snapshots: %w", err)
+			return fmt.Errorf("remove old snapshots with the suffix .damaged: %w", err)
 		}
 	}
 	for _, cause := range causes {
@@ -100,8 +103,8 @@ func (l *Log) adopt(damaged, kept []uint64, newest SnapshotID, r *Recovered, cau
 	return nil
 }
 
-// readSnapshot passes one snapshot file to restore. damage is set if the file is corrupt, and err
-// for any other failure.
+// readSnapshot passes one snapshot file to the restore function. Corruption of the file is returned
+// in the damage result, and any other failure in err.
 func (l *Log) readSnapshot(index uint64, restore func(SnapshotMeta, io.Reader) error) (m SnapshotMeta, damage, err error) {
 	name := snapshotName(index)
 	f, err := l.deps.FS.Open(path.Join(l.snapDir, name), vfs.ReadOnly)
@@ -122,7 +125,7 @@ func (l *Log) readSnapshot(index uint64, restore func(SnapshotMeta, io.Reader) e
 	}
 	err = restore(m, r)
 	if r.damage == nil && err == nil {
-		_, err = io.Copy(io.Discard, r) // verify whatever restore did not read, and the trailer
+		_, err = io.Copy(io.Discard, r) // verify the unread rest of the file and the trailer
 	}
 	return m, r.damage, r.other(err)
 }
@@ -141,7 +144,8 @@ type snapshotReader struct {
 	damage    error
 }
 
-// other returns err, or nil if corruption was found and explains the error.
+// other returns err only if no corruption was found. Otherwise it returns nil, because the
+// corruption explains the error and is reported separately.
 func (r *snapshotReader) other(err error) error {
 	if r.damage != nil {
 		return nil //nolint:nilerr // the corruption is reported instead

@@ -10,7 +10,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// frames is a buffer of concatenated, unsealed frames.
+// frames is a buffer of concatenated frames whose sequence numbers and checksums are not filled in
+// yet.
 type frames struct {
 	bytes []byte
 	ends  []int
@@ -28,9 +29,9 @@ func (fs *frames) addEntries(entries []Entry) {
 	}
 }
 
-// each seals the frames with sequence numbers starting at first, and calls visit with each record.
-// Every frame is marked as its own batch: the file appears atomically, so a bad record in it is
-// corruption and never a torn write.
+// each numbers the frames from the given first sequence number, fills in their checksums, and calls
+// visit with each record. Every frame is marked as its own batch. The file appears atomically, so
+// recovery must treat a bad record in it as corruption and never as a torn write.
 func (fs *frames) each(first uint64, visit func(length, frame []byte)) {
 	var length []byte
 	began := 0
@@ -47,18 +48,21 @@ func (fs *frames) each(first uint64, visit func(length, frame []byte)) {
 // rewrite is a request to replace all segments.
 type rewrite struct {
 	frames
-	// covers is how many of the pending frames were appended before the request.
+	// covers is the number of pending frames that were appended before the request, and that the
+	// rewrite therefore already contains.
 	covers int
 	done   func(error)
 }
 
 // Rewrite repairs corrupt segments from memory. It makes the next Flush atomically replace all
-// segments with a single one that holds entries. snapshot must be committed, and entries must be
-// all entries appended after it. Simply appending the entries again would be unsafe: after a torn
-// write, the first of them would truncate the acknowledged entries that follow it.
+// segments with a single segment that holds the given entries. The snapshot must be committed, and
+// the entries must be all those appended after it. Simply appending the entries again would be
+// unsafe: after a torn write, the first repeated entry would truncate the acknowledged entries that
+// follow it.
 //
-// Flush calls done, which must not block. After an error the old segments remain in use, unless the
-// log has failed. A new request replaces a waiting one, whose done is then never called.
+// Flush calls the done callback, which must not block. After an error the old segments remain in
+// use, unless the log has failed. A new request replaces a waiting request, whose callback is then
+// never called.
 func (l *Log) Rewrite(snapshot SnapshotID, entries []Entry, done func(error)) {
 	r := &rewrite{done: done}
 	r.add(frame{kind: kindMarker, index: snapshot.Index, term: snapshot.Term})
@@ -69,8 +73,9 @@ func (l *Log) Rewrite(snapshot SnapshotID, entries []Entry, done func(error)) {
 	r.covers, l.rewrite = len(l.ends), r
 }
 
-// replaceSegments performs a rewrite after the frames in taken have been flushed. An error that it
-// returns is permanent. The caller holds fileMu.
+// replaceSegments carries out a requested rewrite of all segments. The taken argument holds the
+// frames that the current Flush has just written. Any returned error is permanent. The caller holds
+// fileMu.
 func (l *Log) replaceSegments(r *rewrite, taken frames) error {
 	for i := r.covers; i < len(taken.ends); i++ {
 		began := 0
@@ -90,7 +95,8 @@ func (l *Log) replaceSegments(r *rewrite, taken frames) error {
 	return err
 }
 
-// switchTo makes the written replacement the only segment, and reopens the library on it.
+// switchTo makes the newly written replacement segment the log's only segment, and reopens the WAL
+// library on it.
 func (l *Log) switchTo(first uint64) error {
 	err := l.wal.Close()
 	l.wal = nil
@@ -114,8 +120,8 @@ func (l *Log) switchTo(first uint64) error {
 	return nil
 }
 
-// writeReplacement writes and flushes a replacement segment under a temporary name, which recovery
-// deletes.
+// writeReplacement writes and flushes a replacement segment under a temporary name. After a crash,
+// recovery deletes files with such names.
 func writeReplacement(fs vfs.FS, dir string, first uint64, records *frames) error {
 	name := path.Join(dir, segmentName(first)+tempSuffix)
 	if size := len(records.bytes) + len(records.ends)*varintBytesMax; size > segmentBytesMax/2 {
@@ -128,7 +134,7 @@ func writeReplacement(fs vfs.FS, dir string, first uint64, records *frames) erro
 	if err = f.Truncate(0); err == nil {
 		out := bufio.NewWriterSize(vfs.Appender(f), 64<<10)
 		records.each(first, func(length, frame []byte) {
-			_, _ = out.Write(length) // Flush returns the first error
+			_, _ = out.Write(length) // out.Flush below reports any write error
 			_, _ = out.Write(frame)
 		})
 		err = errors.Join(out.Flush(), f.Sync())
@@ -140,8 +146,8 @@ func writeReplacement(fs vfs.FS, dir string, first uint64, records *frames) erro
 	return nil
 }
 
-// commitReplacement renames the replacement segment to a START file, which supersedes all earlier
-// segments. After a crash, recovery completes the replacement; older releases do so too.
+// commitReplacement gives the replacement segment the suffix .START, which makes it supersede all
+// earlier segments. After a crash, recovery completes the replacement, also in older releases.
 func commitReplacement(fs vfs.FS, dir string, first uint64) error {
 	name := path.Join(dir, segmentName(first))
 	if err := fs.Rename(name+tempSuffix, name+startSuffix); err != nil {

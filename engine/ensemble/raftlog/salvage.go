@@ -28,7 +28,7 @@ type Salvage struct {
 	gaps     []*CorruptError
 	nextSeq  uint64
 	snapshot uint64          // index of the newest valid snapshot; 0 if there is none
-	marked   map[uint64]bool // the indexes of the intact markers
+	marked   map[uint64]bool // snapshot indexes that have an intact marker record
 	conf     *ConfState      // the initial membership, if its record is intact
 	hard     HardState
 	entries  []Entry // contiguous up to the end of the log; never empty
@@ -82,11 +82,11 @@ func (s *Salvage) read() (err error) {
 	case invalid != nil:
 		return fmt.Errorf("%w: %w", ErrUnsalvageable, invalid)
 	case s.snapshot == 0 && s.conf == nil:
-		return fmt.Errorf("%w: it has neither a valid snapshot nor its first record", ErrUnsalvageable)
+		return fmt.Errorf("%w: there is no valid snapshot, and the log's first record is lost", ErrUnsalvageable)
 	case !hasHardState || len(s.entries) == 0:
-		return fmt.Errorf("%w: its latest vote or its last entry may be among the lost records", ErrUnsalvageable)
+		return fmt.Errorf("%w: this node's latest vote or last log entry may be among the lost records", ErrUnsalvageable)
 	case s.hard.Commit > max(s.snapshot, s.entries[len(s.entries)-1].Index):
-		return fmt.Errorf("%w: it ends before its commit index %d", ErrUnsalvageable, s.hard.Commit)
+		return fmt.Errorf("%w: the log ends before its commit index %d", ErrUnsalvageable, s.hard.Commit)
 	}
 	return s.extend()
 }
@@ -103,20 +103,20 @@ func (s *Salvage) extend() error {
 	return nil
 }
 
-// Missing returns the entry whose predecessors are needed next. missing is false if the log is
-// complete.
+// Missing returns the earliest known entry, whose predecessors are needed next. The missing result
+// is false if the log is complete.
 //
-// A snapshot without a marker may have come from the leader just before a crash, and may conflict
-// with the log. The log must then include the snapshot's last entry, so that Open can compare the
-// two.
+// If the snapshot has no marker record in the log, it may have come from the leader just before a
+// crash, and may conflict with the log. The log must then include the snapshot's last entry, so
+// that Open can compare the two.
 func (s *Salvage) Missing() (before EntryID, missing bool) {
 	first := &s.entries[0]
 	complete := first.Index <= max(s.snapshot, 1) || s.marked[s.snapshot] && first.Index == s.snapshot+1
 	return EntryID{first.Index, first.Term}, !complete
 }
 
-// Supply adds entries from another node of the same ensemble. b is the result of that node's
-// Predecessors for the entry that Missing returned.
+// Supply adds entries from another node of the same ensemble. The argument is what Predecessors
+// returned on that node for the entry that Salvage.Missing named.
 func (s *Salvage) Supply(b []byte) error {
 	before, err := decodeEntries(b)
 	if err != nil {
@@ -145,8 +145,9 @@ func decodeEntries(b []byte) (entries []Entry, err error) {
 	return entries, nil
 }
 
-// Commit quarantines the corrupt segments and atomically replaces the log. No entries may be
-// missing. source describes the origin of the entries in the returned reports.
+// Commit quarantines the corrupt segments and atomically replaces the log. It fails if entries are
+// still missing. The source argument says where the entries came from, and appears in the returned
+// reports.
 func (s *Salvage) Commit(source string) (reports []damage.Report, err error) {
 	if first, missing := s.Missing(); missing {
 		return nil, fmt.Errorf("entries %d to %d are missing", s.snapshot+1, first.Index-1)

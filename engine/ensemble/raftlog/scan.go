@@ -15,8 +15,9 @@ import (
 type scanner struct {
 	fs  vfs.FS
 	dir string
-	// visit is called with each valid record in order, and returns false to stop the scan. The
-	// payload is valid only during the call. gap is called wherever records are missing.
+	// The visit function is called with each valid record in order, and returns false to stop the
+	// scan. The record's payload is valid only during the call. The gap function is called wherever
+	// records are missing.
 	visit func(frame) bool
 	gap   func(*CorruptError)
 
@@ -87,14 +88,15 @@ func (s *scanner) segment(name string, b []byte, last bool) error {
 				continue
 			}
 			if last && position >= s.unreadableEnd && provenAfter(b[position:], s.next) < 0 {
-				return nil // a torn tail, by the same rule as in validate
+				return nil // a torn write at the end of the log, not corruption
 			}
 			s.gap(&CorruptError{Dir: s.dir, File: name, Position: int64(position), Reason: err.Error()})
 			position += 1 + nextRecord(b[position+1:])
 			continue
 		}
 		if f.seq < s.next {
-			// These are stale bytes, or the search found a frame embedded in a client's payload.
+			// The sequence number went backwards. Either these are stale bytes, or the search for
+			// the next record found a frame embedded in a client's payload.
 			return &CorruptError{Dir: s.dir, File: name, Position: int64(position), Reason: fmt.Sprintf("found sequence number %d, expected %d", f.seq, s.next)}
 		}
 		if f.seq > s.next {
@@ -122,15 +124,15 @@ func nextRecord(b []byte) int {
 	return len(b)
 }
 
-// EntryID identifies an entry. By raft's Log Matching Property, all logs that contain it are
-// identical up to it.
+// EntryID identifies a raft entry. By raft's Log Matching Property, all logs that contain the entry
+// are identical up to that entry.
 type EntryID struct{ Index, Term uint64 }
 
-// predecessors returns the entries directly before the entry of, as far as the log in dir can prove
-// them. It returns about bytesMax bytes, but at least one entry if any is known. The log may be
-// corrupt or in use.
+// predecessors returns the entries that directly precede the given entry, as far as they can be
+// determined from the log in dir. It returns about bytesMax bytes, but at least one entry if any is
+// known. The log may be corrupt or in use.
 func predecessors(fs vfs.FS, dir string, of EntryID, bytesMax int) ([]Entry, error) {
-	var run replay // the records since the last gap; its entries are a contiguous part of a raft log
+	var run replay // the records since the last gap, whose entries are contiguous
 	var found []Entry
 	held := 0
 	s := scanner{fs: fs, dir: dir, gap: func(*CorruptError) { run, held = replay{}, 0 }}
@@ -148,7 +150,9 @@ func predecessors(fs vfs.FS, dir string, of EntryID, bytesMax int) ([]Entry, err
 		case f.kind != kindEntry || f.term != of.Term:
 		case f.index == of.Index:
 			found = run.entries[:len(run.entries)-1]
-		case f.index == of.Index-1: // same term, so the same leader created both in sequence
+		// The previous index in the same term: the same leader created both entries, so this entry
+		// is the predecessor.
+		case f.index == of.Index-1:
 			found = run.entries
 		}
 		return len(found) == 0
@@ -159,7 +163,7 @@ func predecessors(fs vfs.FS, dir string, of EntryID, bytesMax int) ([]Entry, err
 	return lastBytes(found, bytesMax), nil
 }
 
-// lastBytes returns the last entries that fit into bytesMax, and at least one.
+// lastBytes returns the longest suffix of entries that fits into bytesMax, but at least one entry.
 func lastBytes(entries []Entry, bytesMax int) []Entry {
 	for i := len(entries) - 1; i >= 0; i-- {
 		if bytesMax -= headerBytes + len(entries[i].Data); bytesMax < 0 {
@@ -172,9 +176,9 @@ func lastBytes(entries []Entry, bytesMax int) []Entry {
 // predecessorsBytes is the approximate maximum size of Predecessors' result.
 const predecessorsBytes = 256 << 10
 
-// Predecessors reads the entries directly before an entry from the log in the ensemble directory
-// dir, and encodes them for another node's Salvage.Supply. The result is empty if this log cannot
-// prove which entries those are. The log may be corrupt or in use.
+// Predecessors reads the entries that directly precede the given entry from the log in an ensemble
+// directory. It encodes them for another node's Salvage.Supply. The result is empty if those
+// entries cannot be determined from this log. The log may be corrupt or in use.
 func Predecessors(fs vfs.FS, dir string, of EntryID) ([]byte, error) {
 	entries, err := predecessors(fs, walDirOf(dir), of, predecessorsBytes)
 	if err != nil {

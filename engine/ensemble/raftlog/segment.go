@@ -64,7 +64,7 @@ func list(fs vfs.FS, dir string) (listing, error) {
 		l.sizes[info.Name], l.firstOfName[info.Name] = info.Size, first
 		switch rest := info.Name[segmentDigits:]; {
 		case rest == "":
-			l.segments = append(l.segments, first) // List sorts by name, and all names have the same length.
+			l.segments = append(l.segments, first) // already ascending: List sorts the fixed-width names
 		case rest == startSuffix:
 			l.starts = append(l.starts, info.Name)
 		case rest == endSuffix:
@@ -77,9 +77,10 @@ func list(fs vfs.FS, dir string) (listing, error) {
 }
 
 // tidy completes an interrupted rewrite or truncation. This package never truncates through the WAL
-// library, but another tool may have. A START file supersedes all earlier segments, and an END file
-// all later ones. Such a file is used only if all its records are valid, and finding more than one
-// is corruption. With correct set, a single flipped bit is tolerated; recovery then corrects it.
+// library, but another tool may have. A .START file supersedes all earlier segments, and an .END
+// file supersedes all later segments. Such a file is used only if all its records are valid, and
+// finding more than one such file is corruption. If the correct argument is true, a single flipped
+// bit is tolerated, and recovery corrects it afterwards.
 func tidy(fs vfs.FS, dir string, correct bool) error {
 	l, err := list(fs, dir)
 	if err != nil {
@@ -88,7 +89,7 @@ func tidy(fs vfs.FS, dir string, correct bool) error {
 	if len(l.starts)+len(l.ends) > 1 {
 		names := append(append([]string{}, l.starts...), l.ends...)
 		return &CorruptError{Dir: dir, File: names[0], Position: -1,
-			Reason: "conflicts with other files left by an interrupted truncation: " + strings.Join(names[1:], ", ")}
+			Reason: "the file conflicts with other files left by an interrupted truncation: " + strings.Join(names[1:], ", ")}
 	}
 	changed := false
 	remove := func(name string) error {
@@ -145,19 +146,20 @@ type Cut struct {
 type scanned struct {
 	segment
 	cut Cut
-	// loose means that the file has extra bytes after its records: preallocated zeros, or the torn
-	// tail that cut describes.
+	// loose is true if the file has extra bytes after its records: either preallocated zeros, or a
+	// torn tail, which the cut field describes.
 	loose bool
-	// flips are the bits that must be inverted in the file.
+	// flips lists the corrupt bits that must be inverted to repair the file.
 	flips []flip
 }
 
-// validate reads one segment, checks every record, and passes it to visit. Payloads alias the read
-// buffer. The file is not modified.
+// validate reads one segment, checks every record, and passes each record to the visit function.
+// Payloads alias the read buffer. The file is not modified.
 //
 // In the last segment, trailing zeros are preallocated space. A bad record there is reported as a
-// torn tail in scanned.cut, unless a later record proves that it had been flushed. If correct is
-// set, records with a single flipped bit are corrected in memory and reported in scanned.flips.
+// torn tail in scanned.cut, unless a later record proves that the bad record had been flushed. If
+// the correct argument is true, records with a single flipped bit are corrected in memory and
+// reported in scanned.flips.
 func validate(fs vfs.FS, dir, name string, first uint64, last, correct bool, visit func(frame) error) (scanned, error) {
 	b, err := readFile(fs, dir, name)
 	if err != nil {
@@ -187,7 +189,7 @@ func validate(fs vfs.FS, dir, name string, first uint64, last, correct bool, vis
 				return scanned{}, bad
 			}
 			if at := provenAfter(b[position:], s.next()); at >= 0 {
-				bad.Reason += fmt.Sprintf("; the record at byte %d proves that this one had been flushed", position+at)
+				bad.Reason += fmt.Sprintf("; the record at byte %d proves that the invalid record had been flushed", position+at)
 				return scanned{}, bad
 			}
 			s.cut = Cut{File: name, At: int64(position), Bytes: int64(size - position), Reason: err.Error()}
@@ -224,12 +226,13 @@ func decodeRecord(b []byte) (frame, int, error) {
 	return f, n + int(size), err
 }
 
-// provenAfter searches b for proof that the bad record at its start, with sequence number bad, had
-// been flushed. It returns the position of the proving frame, or -1.
+// provenAfter searches b for proof that the invalid record at its start had been flushed, and is
+// therefore corrupt rather than torn. The bad argument is that record's sequence number. It returns
+// the position of the frame that gives the proof, or -1.
 //
-// A batch is written only after the previous one was flushed, so any valid frame of a later batch
+// A batch is written only after the previous batch was flushed, so any valid frame of a later batch
 // is proof. A frame of the same batch is not, because the device may have persisted a later page
-// and lost an earlier one. The sequence number is checked before the checksum, which keeps the
+// and lost an earlier page. The sequence number is checked before the checksum, which keeps the
 // search linear in practice.
 func provenAfter(b []byte, bad uint64) int {
 	for i := range b {

@@ -51,8 +51,8 @@ type SnapshotWriter struct {
 	file  vfs.File
 	at    int64
 	chunk []byte
-	bytes uint64 // of the contents written so far
-	sum   uint32 // of the contents written so far
+	bytes uint64 // length of the contents written so far
+	sum   uint32 // checksum of the contents written so far
 	err   error
 }
 
@@ -154,8 +154,9 @@ func (w *SnapshotWriter) Commit() (int64, error) {
 	return w.at, nil
 }
 
-// admit renames a complete snapshot into place, flushes the directory, and records the snapshot. It
-// holds fileMu and does nothing after Close, because another Log may own the directory by then.
+// admit renames a complete snapshot into place, flushes the directory, and adds the snapshot to the
+// retained list. It acquires fileMu. After Close it does nothing, because another Log may own the
+// directory by then.
 func (l *Log) admit(temp string, id SnapshotID) error {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
@@ -181,8 +182,8 @@ func (w *SnapshotWriter) Abort() {
 	w.log.discard(w.temp)
 }
 
-// discard deletes a temporary snapshot file. After Close it leaves that to the next Open, which may
-// already be running.
+// discard deletes a temporary snapshot file. After Close it does nothing, because the next Open may
+// already be running and removes such files itself.
 func (l *Log) discard(temp string) {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
@@ -191,15 +192,15 @@ func (l *Log) discard(temp string) {
 	}
 }
 
-// keep records a committed snapshot and deletes those that are no longer retained. id is not
-// necessarily the newest, because a newer snapshot may have been received while this one was
-// written.
+// keep adds a committed snapshot to the retained list, and deletes the snapshots that are no longer
+// needed. The snapshot is not necessarily the newest, because a newer snapshot may have been
+// received while it was being written.
 func (l *Log) keep(id SnapshotID) error {
 	l.pendingMu.Lock()
 	var drop []SnapshotID
 	l.commits++
 	l.corrupt = slices.DeleteFunc(l.corrupt, func(index uint64) bool {
-		if index < id.Index { // delete a corrupt snapshot before any valid one
+		if index < id.Index { // delete corrupt snapshots in preference to valid ones
 			l.good = slices.DeleteFunc(l.good, func(s SnapshotID) bool { return s.Index == index })
 			drop = append(drop, SnapshotID{Index: index})
 		}

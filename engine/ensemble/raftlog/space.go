@@ -12,10 +12,12 @@ import (
 	"cairn/platform/vfs"
 )
 
-// ballastPieces is the number of files into which the ballast is split.
+// ballastPieces is the number of files into which the log's reserved disk space (the ballast) is
+// split, so that it can be released gradually.
 const ballastPieces = 8
 
-// refillInterval is how often the log tries to reserve released ballast again.
+// refillInterval is how often the log tries to restore its disk space reserve (the ballast) after
+// using some of it.
 const refillInterval = time.Second
 
 // openBallast reserves disk space for the log to use when the device is full. It reserves at most
@@ -32,15 +34,18 @@ func (l *Log) openBallast() {
 	l.ballast.Refill(l.ballastSpare())
 }
 
-// ballastSpare returns how much space must remain free when the ballast is refilled.
+// ballastSpare returns how much disk space must remain free when the log restores its space reserve
+// (the ballast).
 func (l *Log) ballastSpare() int64 { return 2 * int64(l.cfg.SegmentBytes) }
 
-// BallastLacks returns how many bytes of the ballast were released and are not yet reserved again.
+// BallastLacks returns how many bytes of the log's disk space reserve (the ballast) were released
+// and are not yet reserved again.
 func (l *Log) BallastLacks() int64 { return l.ballast.Lacks() }
 
 // writeOrWait writes the frames. If the device is full, it rolls back the partial write, which was
-// never acknowledged, releases ballast or the older snapshot, and retries. It returns ErrNoRoom if
-// there is nothing left to release. The caller holds fileMu.
+// never acknowledged. It then frees space, by releasing reserved space (ballast) or deleting the
+// older snapshot, and retries. It returns ErrNoRoom if there is nothing left to free. The caller
+// holds fileMu.
 func (l *Log) writeOrWait(frames []byte, ends []int) error {
 	for {
 		err := l.write(frames, ends)
@@ -71,7 +76,7 @@ func (l *Log) takeDrop() uint64 {
 	return drop
 }
 
-// putBack requeues unwritten frames ahead of those appended since.
+// putBack requeues frames that could not be written, ahead of any frames appended in the meantime.
 func (l *Log) putBack(frames []byte, ends []int, drop uint64, r *rewrite) {
 	l.pendingMu.Lock()
 	defer l.pendingMu.Unlock()
@@ -122,8 +127,8 @@ func (l *Log) rewind() error {
 	return l.openWAL(tail.next() - 1)
 }
 
-// openWAL opens the WAL library on validated files, and checks that its last sequence number is
-// last.
+// openWAL opens the WAL library on validated files, and checks that the library reports the
+// expected last sequence number.
 func (l *Log) openWAL(last uint64) error {
 	w, err := wal.Open(l.walDir, &wal.Options{
 		NoSync: true, SegmentSize: l.cfg.SegmentBytes, SegmentCacheSize: 1, NoCopy: true, AllowEmpty: true,
@@ -139,14 +144,14 @@ func (l *Log) openWAL(last uint64) error {
 	}
 	if sees != last {
 		return &CorruptError{Dir: l.walDir, File: ".", Position: -1,
-			Reason: fmt.Sprintf("the WAL library reports last record %d, but validation found %d", sees, last)}
+			Reason: fmt.Sprintf("the WAL library says that the log ends at record %d, but validation says record %d", sees, last)}
 	}
 	return nil
 }
 
-// dropOlderSnapshot deletes the older snapshot, which is kept as a fallback for a corrupt newer
-// one. The segments that only it needed are deleted by the next flush. It reports whether a
-// snapshot was deleted.
+// dropOlderSnapshot frees space by deleting the older snapshot, which is normally kept in case the
+// newer snapshot is corrupt. The next flush deletes the segments that only the older snapshot
+// needed. The result reports whether a snapshot was deleted.
 func (l *Log) dropOlderSnapshot() bool {
 	l.pendingMu.Lock()
 	if len(l.good) < 2 {
@@ -161,12 +166,13 @@ func (l *Log) dropOlderSnapshot() bool {
 	return l.deps.FS.Remove(path.Join(l.snapDir, snapshotName(old.Index))) == nil
 }
 
-// lowOnSpace reports whether some ballast has been released. In that state only one snapshot is
-// kept, with the part of the log that it needs.
+// lowOnSpace reports whether the log has had to release some of its reserved disk space. In that
+// state only one snapshot is kept, along with the log entries after it.
 func (l *Log) lowOnSpace() bool { return l.ballast.Lacks() > 0 }
 
-// writeSnapshotAt writes part of a snapshot file. On a full device it may release the older
-// snapshot and half of the ballast, because a new snapshot lets much of the log be deleted.
+// writeSnapshotAt writes part of a snapshot file. On a full device it may delete the older snapshot
+// and release half of the reserved space (ballast), because a new snapshot allows much of the log
+// to be deleted.
 func (l *Log) writeSnapshotAt(f vfs.File, b []byte, at int64) error {
 	for {
 		_, err := f.WriteAt(b, at)
@@ -176,7 +182,8 @@ func (l *Log) writeSnapshotAt(f vfs.File, b []byte, at int64) error {
 	}
 }
 
-// refill reserves released ballast again if there is space for it. The caller holds fileMu.
+// refill restores the log's disk space reserve (the ballast) if some of it was released and there
+// is enough free space. The caller holds fileMu.
 func (l *Log) refill(now time.Duration) {
 	if now >= l.refillAt && l.lowOnSpace() {
 		l.refillAt = now + refillInterval

@@ -14,20 +14,20 @@ const preallocBytes = 128 << 10
 // zeros is the buffer that preallocate writes repeatedly.
 var zeros [16 << 10]byte
 
-// tail is the log's own handle on the active segment, in addition to the WAL library's. It is used
-// to flush with fdatasync, where the library offers only fsync, and to preallocate the segment with
-// zeros. A flush within preallocated blocks changes no metadata, which saves writes to the file
-// system's journal and to the SD card.
+// tail is this package's own file handle for the active segment, separate from the WAL library's
+// handle. It is used to flush with fdatasync, because the library offers only fsync, and to
+// preallocate the segment with zeros. A flush within preallocated blocks changes no metadata, which
+// saves writes to the file system's journal and to the SD card.
 type tail struct {
 	file vfs.File
-	// zeroedTo is the end position of the preallocated zeros. There are none if it is not beyond
-	// the last record.
+	// zeroedTo is the file position at which the preallocated zeros end. If it is at or before the
+	// end of the last record, no space is preallocated.
 	zeroedTo int64
 }
 
-// openTail opens the active segment, which the library has created, and closes the previous one.
-// The previous segment needs no truncation, because records have overwritten all its zeros. The
-// caller holds fileMu, unless the log is not shared yet.
+// openTail opens the active segment, which the WAL library has created, and closes the previous
+// segment. The previous segment needs no truncation, because records have overwritten all its
+// preallocated zeros. The caller holds fileMu, unless the log is not shared yet.
 func (l *Log) openTail() (err error) {
 	left := l.tail.file
 	l.tail = tail{}

@@ -17,8 +17,8 @@ import (
 type Verified struct {
 	Files int
 	Bytes int64
-	// Segments and Snapshots list the corrupt files. Rewrite repairs the segments, and the next
-	// committed snapshot replaces the snapshots.
+	// Segments and Snapshots list the corrupt files. Corrupt segments are repaired by Log.Rewrite,
+	// and corrupt snapshots are replaced by the next committed snapshot.
 	Segments, Snapshots []*CorruptError
 }
 
@@ -83,8 +83,8 @@ func (l *Log) flushedSegments() []segment {
 	return slices.Clone(l.segments)
 }
 
-// verifyFile runs check on a file, bypassing the page cache. A missing or unreadable file also
-// counts as corrupt.
+// verifyFile runs the check function on a file, bypassing the page cache. A missing or unreadable
+// file also counts as corrupt.
 func (l *Log) verifyFile(dir, name string, check func(vfs.File) error) *CorruptError {
 	if l.isClosed() {
 		return nil
@@ -93,8 +93,8 @@ func (l *Log) verifyFile(dir, name string, check func(vfs.File) error) *CorruptE
 	if err == nil {
 		vfs.DropCache(f, 0, 0)
 		err = check(f)
-		vfs.DropCache(f, 0, 0) // nothing reads these files while the node runs
-		_ = f.Close()          // opened read-only
+		vfs.DropCache(f, 0, 0) // free the page cache: nothing else reads these files
+		_ = f.Close()          // read-only, so a close error does not matter
 	}
 	var bad *CorruptError
 	if err == nil || errors.As(err, &bad) {

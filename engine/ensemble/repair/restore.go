@@ -84,7 +84,7 @@ func (r *Restore) Read(frame []byte, err error) Next {
 	case err == io.EOF:
 		r.frame = nil
 	case err != nil:
-		return r.end(fmt.Errorf("read part %d: %w", r.part, err))
+		return r.end(fmt.Errorf("read backup frame %d: %w", r.part, err))
 	default:
 		r.frame = append([]byte{}, frame...) // non-nil even if empty, because nil marks the end of the backup
 	}
@@ -123,14 +123,14 @@ func (r *Restore) Proposed(now time.Duration, t *znode.Tree, out znode.Outcome, 
 	case r.state != restoreAwaits:
 		return Wait // the restore has already ended
 	case err != nil && final:
-		return r.end(fmt.Errorf("part %d: %w", r.part, err))
+		return r.end(fmt.Errorf("backup frame %d: %w", r.part, err))
 	case err != nil:
 		return r.again(now, err)
 	case out.Err == jute.OK && r.frame == nil:
 		r.zxid = out.Zxid
 		return r.end(nil)
 	case out.Err == jute.BadArguments:
-		return r.end(fmt.Errorf("part %d: %w", r.part, ErrNoBackup))
+		return r.end(fmt.Errorf("backup frame %d: %w", r.part, ErrNoBackup))
 	}
 	return r.Looked(now, t, nil) // the entry succeeded, or had already been applied
 }

@@ -25,7 +25,7 @@ func (s *Spool) create(name string) (*spooled, error) {
 		err = f.Truncate(0)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("spool %s: %w", name, err)
+		return nil, fmt.Errorf("temporary backup file %s: %w", name, err)
 	}
 	return &spooled{fs: s.cfg.FS, name: name, f: f}, nil
 }
@@ -33,7 +33,7 @@ func (s *Spool) create(name string) (*spooled, error) {
 func (s *spooled) reader() (*io.SectionReader, error) {
 	size, err := s.f.Size()
 	if err != nil {
-		return nil, fmt.Errorf("spool %s: %w", s.name, err)
+		return nil, fmt.Errorf("temporary backup file %s: %w", s.name, err)
 	}
 	return io.NewSectionReader(s.f, 0, size), nil
 }

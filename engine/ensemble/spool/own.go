@@ -135,7 +135,7 @@ func (s *Spool) fill(subtree Room, want map[string][]byte) (err error) {
 var openACL = []jute.ACL{{Perms: jute.PermAll, ID: jute.ID{Scheme: "world", ID: "anyone"}}}
 
 // errConflict means that the subtree was modified concurrently.
-var errConflict = errors.New("modified concurrently")
+var errConflict = errors.New("the znodes were modified concurrently")
 
 // change applies ops in batches that fit in one log entry.
 func (s *Spool) change(ops []jute.Op) error {

@@ -50,9 +50,10 @@ func matches(scheme, id, expression string) bool {
 	return false
 }
 
-// permits checks a znode's ACL for this entry, caching the results for long lists. That is safe
-// because all ops of an entry have the same credentials, and no list is freed during an entry.
-// Without the cache, a multi would cost its number of ops times the list's length.
+// permits checks a znode's ACL against the credentials of the current entry, and caches the results
+// for long ACL lists. Caching is safe because all ops of an entry have the same credentials, and no
+// list is freed during an entry. Without the cache, a multi would take time proportional to its
+// number of ops times the list's length.
 func (x *txn) permits(id nodeID, perm int32) bool {
 	if x.acc.asked == nil && len(x.e.Ops) > 1 {
 		x.acc = x.acc.Remembering()
@@ -87,8 +88,8 @@ type aclCheck struct {
 }
 
 // fixACL validates and normalizes an ACL list like PrepRequestProcessor.fixupACL: it removes
-// duplicates, and expands the scheme auth to the connection's authenticated ids. An internal write
-// without a list gets a world-readable one.
+// duplicates, and expands the "auth" scheme to the connection's authenticated ids. An internal
+// write without an ACL list gets a world-readable list.
 func (x *txn) fixACL(acls []jute.ACL) ([]jute.ACL, jute.Code) {
 	if x.acc.Internal && len(acls) == 0 {
 		return jute.ReadACL(), jute.OK
@@ -144,16 +145,17 @@ func firsts(acls []jute.ACL) func(i int) bool {
 	}
 }
 
-// aclExpandedMax limits the encoded size to which the scheme auth may expand. Each auth ACL expands
-// to all ids of the connection, and the result must still fit in a snapshot and in a response.
-// ZooKeeper has the same limit, because its transaction must fit in jute.maxbuffer.
+// aclExpandedMax limits the encoded size of an ACL list after the "auth" scheme has been expanded.
+// Each "auth" ACL expands to all ids of the connection, and the result must still fit in a snapshot
+// and in a response. ZooKeeper has the same limit, because its transaction must fit in
+// jute.maxbuffer.
 const aclExpandedMax = jute.MaxBufferDefault
 
 // aclSize returns the encoded size of an ACL with this id.
 func aclSize(id *jute.ID) int { return 12 + len(id.Scheme) + len(id.ID) }
 
-// authenticates reports whether a scheme proves a client's identity (isAuthenticated). The scheme
-// ip does not.
+// authenticates reports whether a scheme proves a client's identity (ZooKeeper's isAuthenticated).
+// The "ip" scheme does not.
 func (x *txn) authenticates(scheme string) bool {
 	switch scheme {
 	case jute.SchemeDigest:
@@ -166,7 +168,8 @@ func (x *txn) authenticates(scheme string) bool {
 	return false
 }
 
-// validID implements isValid for the configured authentication providers.
+// validID reports whether an ACL id is well-formed and its scheme is enabled, like isValid in
+// ZooKeeper's authentication providers.
 func (x *txn) validID(id jute.ID) bool {
 	switch id.Scheme {
 	case jute.SchemeWorld:
@@ -197,9 +200,9 @@ func digestParts(id string) int {
 	return strings.Count(id, ":") + 1
 }
 
-// matchIP reports whether the address id is in the network that expression gives
-// (IPAuthenticationProvider.matches). IPv4 and IPv6 never match each other. The server passes IPv4
-// clients as IPv4 addresses, even if they connected through an IPv6 socket.
+// matchIP reports whether a client's IP address (id) is in the network that the expression
+// describes (IPAuthenticationProvider.matches). IPv4 and IPv6 never match each other. The server
+// passes IPv4 clients as IPv4 addresses, even if they connected through an IPv6 socket.
 func matchIP(id, expression string) bool {
 	network, bits, ok := parseIPExpression(expression)
 	if !ok {

@@ -12,8 +12,9 @@ type aclTable struct {
 	entries []aclEntry
 	ids     map[string]aclID // encoded list → id
 	free    []aclID
-	// unused lists the ids that may have no references left. sweep frees them only between entries
-	// and while no Cut is open, because a rollback or a snapshot may still need them.
+	// unused lists the ids that may have no references left. The sweep method frees them, but only
+	// between entries and while no snapshot or backup is being read, because a rollback or a
+	// snapshot may still need them.
 	unused []aclID
 	bytes  int64
 }
@@ -51,7 +52,7 @@ func (x *aclTable) intern(list []jute.ACL) aclID {
 		x.entries = append(x.entries, e)
 	}
 	x.ids[e.key] = id
-	x.unused = append(x.unused, id) // until a znode references it
+	x.unused = append(x.unused, id) // the new list is unused until a znode references it
 	return id
 }
 

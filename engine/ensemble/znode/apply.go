@@ -6,8 +6,8 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// zxidMax is the limit for KindAdvanceZxid. Clients assume that a zxid is a positive 63-bit number
-// that never overflows.
+// zxidMax is the upper limit for the zxid in a KindAdvanceZxid entry. Clients assume that a zxid is
+// a positive 63-bit number that never overflows.
 const zxidMax = 1 << 62
 
 // txn is the state of one entry while it is being applied.
@@ -16,12 +16,12 @@ type txn struct {
 	e     *Entry
 	zxid  int64
 	time  int64
-	owner int64 // session that owns the ephemerals created
+	owner int64 // session that owns any ephemeral znodes that the entry creates
 	acc   Access
 	out   *Outcome
-	// counted caches the usage of subtrees counted for quotas during this entry, and is updated as
-	// they change. It keeps a multi that repeatedly creates a stats znode from walking the subtree
-	// each time.
+	// counted caches the quota usage of each subtree that was counted during this entry, and is
+	// updated as the subtree changes. Without it, a multi that repeatedly creates a quota stats
+	// znode would walk the subtree each time.
 	counted map[string]quotaTrack
 }
 
@@ -121,7 +121,8 @@ func (x *txn) multi() jute.Code {
 func (x *txn) all() jute.Code {
 	ops := x.e.Ops
 	x.out.Results = make([]Result, len(ops))
-	// keep the deletions that register has already recorded
+	// Keep any existing changes: a node registration has already recorded the deletion of its old
+	// ephemerals.
 	x.out.Changes = slices.Grow(x.out.Changes, 2*len(ops))
 	for i := range ops {
 		r := x.do(&ops[i])
@@ -187,8 +188,8 @@ func (x *txn) setRules() jute.Code {
 	if !x.acc.Internal || x.e.Rules <= x.t.rules {
 		return jute.BadArguments
 	}
-	// Accept even a version that this build does not support, so that every server has the same
-	// value. The ensemble then stops this server.
+	// Accept even a rules version that this build does not support, so that every server's tree has
+	// the same value. Package ensemble then stops this server.
 	x.t.rules = x.e.Rules
 	return jute.OK
 }
@@ -207,7 +208,7 @@ func (x *txn) setSecret() jute.Code {
 	return jute.OK
 }
 
-// changed records a change event with the znode's current state.
+// changed adds a change event, with the znode's current state, to the entry's outcome.
 func (x *txn) changed(kind jute.EventType, path string, id nodeID) {
 	if path == "" {
 		path = "/"

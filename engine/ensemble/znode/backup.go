@@ -23,9 +23,9 @@ import (
 //	7 end      nodes uvarint, left uvarint, recount 1 byte, sum 8 bytes LE
 //
 // Record 6 comes first, then the root, then the other znodes in order of id; a parent may follow
-// its child. Record 7 is alone in the last frame. left is the number of omitted ephemerals. recount
-// means that quota stats must be recomputed, as ZooKeeper does on load. sum is a hash of all
-// earlier payloads, which detects missing, duplicated and reordered frames.
+// its child. Record 7 is alone in the last frame. In that record, "left" is the number of omitted
+// ephemerals, "recount" means that quota stats must be recomputed, as ZooKeeper does on load, and
+// "sum" is a hash of all earlier payloads, which detects missing, duplicated and reordered frames.
 
 const backupMagic = "cairnbk1"
 
@@ -37,8 +37,9 @@ const (
 	recordBackupEnd = 7
 )
 
-// BackupZxidMax is the limit for a backup's zxid. Above it, the zxid would soon overflow its part
-// of a session id. ZooKeeper reaches this value after four million leader elections.
+// BackupZxidMax is the upper limit for a backup's zxid. Session ids are derived from zxids, and a
+// higher zxid would soon overflow the bits that a session id has for it. ZooKeeper reaches this
+// value only after four million leader elections.
 const BackupZxidMax = 1 << 54
 
 // ErrTooLarge is wrapped by ReadBackup's error if the backup exceeds the memory limit.
@@ -51,7 +52,8 @@ type backupFacts struct {
 	recount bool   // quota stats must be recomputed
 }
 
-// backupCut is the additional state of a Cut that produces a backup.
+// backupCut is the extra state that a point-in-time view of the tree (Cut) needs to produce a
+// backup rather than a snapshot.
 type backupCut struct {
 	backupFacts
 	cairn, config nodeID // ids of the omitted paths; 0 if they did not exist
@@ -59,8 +61,8 @@ type backupCut struct {
 	listed        map[aclID]bool
 }
 
-// CutBackup is like Cut, but produces a backup of the users' znodes. Only one Cut of either kind
-// can be open at a time.
+// CutBackup opens a point-in-time view of the tree like Tree.Cut, but the view produces a backup of
+// the users' znodes. Only one view of either kind can be open at a time.
 func (t *Tree) CutBackup() (*Cut, error) {
 	if t.cut != nil {
 		return nil, ErrBusy
@@ -75,12 +77,12 @@ func (t *Tree) CutBackup() (*Cut, error) {
 	return c, nil
 }
 
-// Left returns the number of ephemerals omitted from a backup. It is valid after the Cut has been
-// read to its end.
+// Left returns the number of ephemeral znodes omitted from a backup. It is valid once the whole
+// backup has been read with Next.
 func (c *Cut) Left() int64 { return int64(c.backup.left) }
 
-// Nodes returns the number of znodes in a backup. It is valid after the Cut has been read to its
-// end.
+// Nodes returns the number of znodes in a backup. It is valid once the whole backup has been read
+// with Next.
 func (c *Cut) Nodes() int64 { return int64(c.backup.nodes) }
 
 // leavesOut reports whether a znode is omitted from the backup, and counts the omitted ephemerals.
@@ -125,7 +127,8 @@ func (s *restorer) backupEnd(d *decoder) {
 	s.ended = d.err == nil
 }
 
-// finishBackup calls finish, and then does the checks that apply only to backups.
+// finishBackup completes the tree with restorer.finish, and then runs the checks that apply only to
+// backups.
 func (s *restorer) finishBackup() error {
 	if err := s.finish(); err != nil {
 		return err
@@ -252,12 +255,14 @@ func (b *Backup) fill(id nodeID, n Node, name string) {
 	t.acls.hold(t.node(id).acl)
 }
 
-// LeftOut records how many ephemerals the source had, and marks the quota stats for recomputation.
+// LeftOut sets the number of ephemeral znodes that the source had and the backup omits. It also
+// marks the quota stats for recomputation.
 func (b *Backup) LeftOut(ephemerals int64) {
 	b.facts.left, b.facts.recount = uint64(ephemerals), true
 }
 
-// Cut returns a Cut that encodes the backup as a stream. Only one can be open at a time.
+// Cut returns a view from which the backup can be read as an encoded stream. Only one view can be
+// open at a time.
 func (b *Backup) Cut() (*Cut, error) {
 	c, err := b.t.CutBackup()
 	if err != nil {

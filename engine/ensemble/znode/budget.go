@@ -6,18 +6,18 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// Bytes estimates the tree's memory use: the tables up to the highest id ever used, names and data,
-// ACLs, and sessions with their ephemerals. Identical trees on different servers can have different
-// values, depending on their history.
+// Bytes estimates the tree's memory use. It counts the znode tables up to the highest id ever used,
+// names and data, ACLs, and sessions with their ephemerals. Identical trees on different servers
+// can have different values, depending on their history.
 func (t *Tree) Bytes() int64 {
 	return int64(t.high)*nodeBytes + t.blobBytes + t.acls.bytes +
 		int64(len(t.sessions))*sessionBytes + int64(t.ephemerals)*ephemeralBytes
 }
 
-// WouldGrow returns an estimated upper bound on how much an entry adds to Bytes if it succeeds. The
-// leader uses it to reject a write before proposing it; Apply itself enforces no memory limit.
-// Deletes, session closes and writes of smaller data return 0, so they are never rejected for
-// memory.
+// WouldGrow returns an estimated upper bound on how much an entry adds to the tree's memory use
+// (Tree.Bytes) if it succeeds. The leader uses it to reject a write before proposing it; Apply
+// itself enforces no memory limit. The result is 0 for deletes, session closes and writes that
+// shrink data, so they are never rejected for lack of memory.
 func (t *Tree) WouldGrow(e *Entry) int64 {
 	switch e.Kind {
 	case KindCreateSession:
@@ -35,7 +35,7 @@ func (t *Tree) WouldGrow(e *Entry) int64 {
 	if e.Kind == KindReconfig {
 		grow = int64(len(e.Data))
 	}
-	auth := 0 // size to which an ACL with the scheme auth may expand
+	auth := 0 // size to which one ACL with the "auth" scheme may expand
 	for i := range e.Auth {
 		auth += aclSize(&e.Auth[i])
 	}
@@ -66,8 +66,8 @@ func (t *Tree) WouldGrow(e *Entry) int64 {
 
 func lastName(path string) string { return path[strings.LastIndexByte(path, '/')+1:] }
 
-// growACL estimates the memory for an ACL list that is not interned yet. auth is the size to which
-// one ACL with the scheme auth expands.
+// growACL estimates the memory for an ACL list that is not interned yet. The auth argument is the
+// size to which one ACL with the "auth" scheme expands.
 func growACL(acls []jute.ACL, auth int) int64 {
 	if len(acls) <= 1 && (len(acls) == 0 || acls[0].ID == jute.AnyoneID()) {
 		return 0

@@ -50,21 +50,22 @@ const (
 	recordStagedNode = 10
 )
 
-// ErrBusy is returned by Cut while another Cut is open.
+// ErrBusy is returned by Tree.Cut and Tree.CutBackup while another point-in-time view of the tree
+// is open.
 var ErrBusy = errors.New("another snapshot or backup is in progress")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Cut is a copy-on-write view of the tree at one applied entry, from which a snapshot or a backup
-// is encoded while writes continue. One goroutine reads it, holding the tree's read lock during
-// each call. Until it is read to its end or closed, modified znodes are held in memory twice.
+// Cut is a copy-on-write view of the tree at one applied entry. A snapshot or a backup is encoded
+// from it while writes continue. One goroutine reads the view, holding the tree's read lock during
+// each call. Until the view is read to its end or closed, modified znodes are held in memory twice.
 type Cut struct {
 	t        *Tree
 	header   []byte
 	sessions []session
 	stage    int
 	next     nodeID // znodes with lower ids are already written
-	limit    nodeID // ids from here on were unused when the Cut was made
+	limit    nodeID // first znode id that was unused when the view was opened
 	acl      int
 	aclLimit int
 	session  int
@@ -73,7 +74,7 @@ type Cut struct {
 	zxid   int64
 	digest uint64
 
-	staged *stagedCut // the staged backup to include, or nil
+	staged *stagedCut // data of a restore in progress to include, or nil
 	backup *backupCut // nil for a snapshot
 }
 
@@ -106,14 +107,14 @@ func (t *Tree) Cut() (*Cut, error) {
 	return c, nil
 }
 
-// Zxid returns the zxid of the last entry included in the Cut.
+// Zxid returns the zxid of the last entry included in this view of the tree.
 func (c *Cut) Zxid() int64 { return c.zxid }
 
-// Digest returns the tree's digest at the time of the Cut.
+// Digest returns the digest that the tree had when this view was opened.
 func (c *Cut) Digest() uint64 { return c.digest }
 
-// Close releases a Cut that was not read to its end. It is idempotent, and needs only the same lock
-// as Next.
+// Close releases a view that was not read to its end. It is idempotent. As with Next, the tree's
+// read lock is sufficient.
 func (c *Cut) Close() {
 	if c.t.cut == c {
 		c.t.cut = nil
@@ -122,7 +123,7 @@ func (c *Cut) Close() {
 	c.stage = stageDone
 }
 
-// save copies a znode's state before its first change since the Cut was made.
+// save copies a znode's state before its first change since this view was opened.
 func (c *Cut) save(t *Tree, id nodeID) {
 	if id < c.next || id >= c.limit {
 		return
@@ -132,8 +133,8 @@ func (c *Cut) save(t *Tree, id nodeID) {
 	}
 }
 
-// CopyTo writes the rest of the Cut to w in chunks of about chunkBytes. The tree must not change
-// during the call.
+// CopyTo writes the rest of the encoded snapshot or backup to w, in chunks of about chunkBytes. The
+// tree must not change during the call.
 func (c *Cut) CopyTo(w io.Writer, chunkBytes int) error {
 	buffer := make([]byte, 0, chunkBytes+64<<10)
 	for more := true; more; {
@@ -145,9 +146,9 @@ func (c *Cut) CopyTo(w io.Writer, chunkBytes int) error {
 	return nil
 }
 
-// image returns the state of a znode that is unchanged since the Cut was made, or an empty image if
-// a backup omits the znode. The znode's ancestors are also still the same, because a parent cannot
-// be deleted before its child.
+// image returns the state of a znode that has not changed since this view was opened. It returns an
+// empty state if a backup omits the znode. That decision can use the znode's current ancestors:
+// they are still the same, because a parent cannot be deleted before its child.
 func (c *Cut) image(t *Tree, id nodeID) preimage {
 	if c.backup != nil && c.backup.leavesOut(t, id) {
 		return preimage{}
@@ -168,8 +169,9 @@ const (
 // scanMax limits how many ids, including free ones, one call to Next examines.
 const scanMax = 16 << 10
 
-// Next appends the next frame to dst. The frame has about size bytes, or more if a single record is
-// larger. more is false at the end of the stream, and the Cut is then closed.
+// Next appends the next frame of the snapshot or backup to dst. The frame has about size bytes, or
+// more if a single record is larger. At the end of the stream, Next returns false and closes the
+// view.
 func (c *Cut) Next(dst []byte, size int) (out []byte, more bool) {
 	if c.stage == stageDone {
 		return dst, false
@@ -200,7 +202,7 @@ func (c *Cut) Next(dst []byte, size int) (out []byte, more bool) {
 
 const frameHeader = 8
 
-// record advances by one step, and appends at most one record.
+// record advances the encoding by one step, and appends at most one record to dst.
 func (c *Cut) record(dst []byte) []byte {
 	switch c.stage {
 	case stageHeader:
@@ -211,8 +213,8 @@ func (c *Cut) record(dst []byte) []byte {
 			c.stage++
 			break
 		}
-		// ACL lists are not freed while the Cut is open. At worst, a list that was unused when the
-		// Cut was made is written unnecessarily.
+		// ACL lists are not freed while this view is open, so they need no copy-on-write. At worst,
+		// a list that was unused when the view was opened is written unnecessarily.
 		if e := &c.t.acls.entries[c.acl]; e.list != nil {
 			dst = binary.AppendUvarint(append(dst, recordACLs), uint64(c.acl))
 			dst = appendACLs(dst, e.list)
@@ -276,8 +278,8 @@ func (c *Cut) nodeRecord(dst []byte, id nodeID) []byte {
 	return appendNode(append(dst, recordNode), id, pre, uint64(pre.node.acl))
 }
 
-// appendNode appends the body of a znode record. acl is the number of the znode's ACL list in the
-// stream.
+// appendNode appends the body of a znode record. The acl argument is the number that identifies the
+// znode's ACL list in the stream.
 func appendNode(dst []byte, id nodeID, pre preimage, acl uint64) []byte {
 	n := &pre.node
 	dst = binary.AppendUvarint(dst, uint64(id))

@@ -6,7 +6,7 @@ import (
 
 // RulesVersion is the highest rules version that this build supports. The rules version identifies
 // the semantics with which entries are applied. The tree stores the version in effect, and a
-// committed entry raises it once every member supports the new one.
+// committed entry raises it once every member supports the new version.
 const RulesVersion = 1
 
 // Kind is the type of an Entry.
@@ -14,58 +14,68 @@ type Kind uint8
 
 // The entry kinds. Their values are stored on disk, so only append new ones.
 const (
-	// KindOp is a single write, Ops[0].
+	// KindOp is a single write operation, given in Entry.Ops[0].
 	KindOp Kind = 1
-	// KindMulti applies Ops atomically.
+	// KindMulti applies all of Entry.Ops atomically.
 	KindMulti Kind = 2
-	// KindCreateSession opens a session with the timeout TimeoutMs, attached to the server Box. The
-	// outcome has the session id. If Session is set, the entry instead upgrades that local session
-	// (see LocalBit) to a global one, and succeeds if it is already global.
+	// KindCreateSession opens a session with the timeout Entry.TimeoutMs, attached to the server
+	// whose id is in Entry.Box. The outcome has the session id. If Entry.Session is set, the entry
+	// instead upgrades that local session (see LocalBit) to a global session, and succeeds if it is
+	// already global.
 	KindCreateSession Kind = 3
-	// KindCloseSession closes Session and deletes its ephemerals. An unknown session is not an
-	// error.
+	// KindCloseSession closes the session in Entry.Session and deletes its ephemerals. An unknown
+	// session is not an error.
 	KindCloseSession Kind = 4
-	// KindMoveSession attaches Session to the server Box, and sets its timeout unless TimeoutMs is
-	// 0. Later writes through other servers fail with SessionMoved.
+	// KindMoveSession attaches Entry.Session to the server whose id is in Entry.Box. It also sets
+	// the session's timeout, unless Entry.TimeoutMs is 0. Later writes through other servers fail
+	// with SessionMoved.
 	KindMoveSession Kind = 5
-	// KindExpireSession closes Session if it is still attached to the server Box. A session that
-	// has moved since the expiry was proposed is evidently alive.
+	// KindExpireSession closes Entry.Session if it is still attached to the server whose id is in
+	// Entry.Box. A session that has moved since the expiry was proposed is evidently alive, and
+	// stays open.
 	KindExpireSession Kind = 6
-	// KindReap deletes expired container and TTL znodes. Ops have the type deleteContainer, and
-	// each znode is deleted only if it is still expired. NeverUsedMs is the age at which a
-	// container that never had a child expires (0 for never).
+	// KindReap deletes expired container and TTL znodes. Entry.Ops has one deleteContainer op per
+	// znode, and a znode is deleted only if it is still expired. Entry.NeverUsedMs is the age at
+	// which a container that never had a child expires (0 for never).
 	KindReap Kind = 7
-	// KindRegister registers the server Box, and applies Ops atomically under the server's own
-	// session. A new Incarnation first closes the previous session, deletes its ephemerals, and
-	// opens a new session. An Incarnation lower than the registered one fails with BadVersion.
+	// KindRegister registers the server whose id is in Entry.Box, and applies Entry.Ops atomically
+	// under that server's own session. If Entry.Incarnation is new (the server has restarted), the
+	// entry first closes the previous session, deletes its ephemerals, and opens a new session. An
+	// incarnation lower than the registered incarnation fails with BadVersion.
 	KindRegister Kind = 8
-	// KindExpireBox closes the session of the server Box, if that session still has Incarnation.
+	// KindExpireBox ends the registration of the server whose id is in Entry.Box by closing that
+	// server's session. It does so only if the session's incarnation still equals
+	// Entry.Incarnation.
 	KindExpireBox Kind = 9
-	// KindSetRules raises the rules version to Rules. The version is never lowered.
+	// KindSetRules raises the version of the tree's apply semantics (see RulesVersion) to
+	// Entry.Rules. The version is never lowered.
 	KindSetRules Kind = 10
-	// KindSetSecret sets the cluster's session secret to Data. It fails with NodeExists if the
-	// secret is already set.
+	// KindSetSecret sets the secret from which session passwords are derived to Entry.Data. It
+	// fails with NodeExists if the secret is already set.
 	KindSetSecret Kind = 11
-	// KindReconfig sets /zookeeper/config to Data plus a final line "version=<zxid in hex>", unless
-	// Data is nil, and applies Ops as internal writes. It comes from a client's reconfig or from
-	// the leader itself. The leader computes Data and Ops from the client's request. If it rejects
-	// the request, Ops is a single OpError whose Version holds the error code.
+	// KindReconfig changes the ensemble's membership. Unless Entry.Data is nil, it sets
+	// /zookeeper/config to that data plus a final line "version=<zxid in hex>". It also applies
+	// Entry.Ops as internal writes.
+	//
+	// The entry comes from the leader itself or from a client's reconfig request, from which the
+	// leader computes Data and Ops. If the leader rejects the request, Ops is a single OpError
+	// whose Version holds the error code.
 	KindReconfig Kind = 12
-	// KindAdvanceZxid raises the tree's zxid to at least Zxid before the entry takes its own. It is
-	// used after an import, a restore or a recovery.
+	// KindAdvanceZxid raises the tree's zxid to at least Entry.Zxid; the entry itself then gets the
+	// next zxid. It is used after an import, a restore or a recovery.
 	KindAdvanceZxid Kind = 13
 	// KindNoop consumes a zxid and changes nothing else.
 	KindNoop Kind = 14
-	// KindStage stages the next part of a backup alongside the tree; Data is built by StageData.
-	// Part 0 discards any previously staged backup. A part that is out of order fails with
-	// BadVersion, and a malformed part with BadArguments.
+	// KindStage adds the next part of a backup to a staging area, leaving the tree unchanged.
+	// StageData builds its Entry.Data. Part 0 discards any previously staged backup. A part that is
+	// out of order fails with BadVersion, and a malformed part with BadArguments.
 	KindStage Kind = 15
-	// KindSwap replaces the users' znodes with the staged backup that Data identifies, and closes
-	// all client sessions. Its zxid is at least 2^32 above those of the tree and the backup. An
-	// incomplete backup fails with BadVersion, and one that is not a valid tree with BadArguments;
-	// the znodes are then unchanged.
+	// KindSwap completes a restore: it replaces the users' znodes with the staged backup that
+	// Entry.Data identifies, and closes all client sessions. The entry's zxid is at least 2^32
+	// above the zxids of both the tree and the backup. An incomplete backup fails with BadVersion,
+	// and a backup that is not a valid tree fails with BadArguments; the znodes are then unchanged.
 	KindSwap Kind = 16
-	// KindUnstage discards the staged backup that Data identifies.
+	// KindUnstage aborts a restore: it discards the staged backup that Entry.Data identifies.
 	KindUnstage Kind = 17
 	kindEnd     Kind = 18
 )
@@ -84,7 +94,7 @@ const (
 	FlagExtendedTypes
 	// FlagEnforceQuota is enforceQuota: a write that exceeds a hard limit fails with QuotaExceeded.
 	FlagEnforceQuota
-	// FlagSkipACL is zookeeper.skipACL. /cairn stays protected.
+	// FlagSkipACL is zookeeper.skipACL: ACLs are not checked, but /cairn stays protected.
 	FlagSkipACL
 	// FlagSASL and FlagX509 mean that the corresponding authentication provider is configured.
 	// Otherwise an ACL with that scheme fails with InvalidACL, as in ZooKeeper.
@@ -104,8 +114,8 @@ const OpEnsure jute.OpCode = -100
 type Entry struct {
 	Kind  Kind
 	Flags Flags
-	// Rules is the rules version that the entry requires. If the tree's version is lower, the entry
-	// fails with Unimplemented.
+	// Rules is the version of the apply semantics (see RulesVersion) that the entry requires. If
+	// the tree's version is lower, the entry fails with Unimplemented.
 	Rules uint32
 	// TimeMs is the leader's time in Unix milliseconds. The tree's time never decreases, so an
 	// earlier value is treated as the tree's current time.
@@ -114,8 +124,8 @@ type Entry struct {
 	// KindExpireSession it is the session to expire, and for KindCreateSession the session to
 	// upgrade.
 	Session int64
-	// Box is the id of the server that the session is attached to, or that sent the request. 0
-	// skips the check for a moved session.
+	// Box is the id of the server that the session is attached to, or that sent the request. If it
+	// is 0, the check for a moved session is skipped.
 	Box uint64
 	// Auth holds the connection's ids: its IP address, its authenticated identities, and
 	// ("super","") for the superuser.
@@ -123,10 +133,10 @@ type Entry struct {
 	// Ops is used by KindOp, KindMulti, KindReap, KindRegister and KindReconfig.
 	Ops []jute.Op
 
-	TimeoutMs   int32  // KindCreateSession, KindMoveSession; for KindRegister, display only
+	TimeoutMs   int32  // KindCreateSession, KindMoveSession; informational for KindRegister
 	Incarnation uint64 // KindRegister, KindExpireBox; increases with every restart
-	NeverUsedMs int64  // KindReap
-	Zxid        int64  // KindAdvanceZxid
+	NeverUsedMs int64  // used by KindReap
+	Zxid        int64  // used by KindAdvanceZxid
 	Data        []byte // KindSetSecret, KindReconfig, KindStage, KindSwap, KindUnstage
 }
 
@@ -161,17 +171,19 @@ type Access struct {
 	IDs      []jute.ID
 	Internal bool // cairn itself, which may access everything
 	SkipACL  bool // zookeeper.skipACL: ACLs are ignored, but /cairn stays protected
-	Barred   bool // unauthenticated in a cluster with users: /cairn/kafka is hidden
+	// Barred marks an unauthenticated client in a cluster that has user accounts. Such a client
+	// cannot read /cairn/kafka.
+	Barred bool
 
 	asked map[aclCheck]bool // cached results for long ACL lists; nil disables caching
 }
 
-// Remembering returns a copy of a that caches the results of checks against long ACL lists. The
-// copy is valid only until the tree's lock is released.
+// Remembering returns a copy of the credentials that caches the results of checks against long ACL
+// lists. The copy is valid only until the tree's lock is released.
 func (a Access) Remembering() Access {
 	a.asked = make(map[aclCheck]bool)
 	return a
 }
 
-// Box returns the internal Access, which bypasses all checks.
+// Box returns the credentials of cairn itself, which bypass all access checks.
 func Box() Access { return Access{Internal: true} }

@@ -3,9 +3,10 @@ package znode
 import "hash/maphash"
 
 // index finds a znode by its parent and name. It is an open-addressing hash table of {hash, id},
-// split into shards so that growth rehashes only a small part at a time. Names are not stored in
-// the table: on a hash match, the znode's own name is compared. The hash is seeded randomly in each
-// process so that clients cannot choose colliding names, and no visible result depends on the seed.
+// split into 256 sub-tables (shards) so that growth rehashes only one of them at a time. Names are
+// not stored in the table: on a hash match, the znode's own name is compared. The hash is seeded
+// randomly in each process so that clients cannot choose colliding names, and no visible result
+// depends on the seed.
 type index struct {
 	seed   maphash.Seed
 	shards [indexShards]indexShard

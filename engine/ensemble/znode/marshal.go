@@ -198,7 +198,8 @@ func (d *decoder) int32() int32 {
 	return int32(v)
 }
 
-// count reads a list's element count. least is the minimum encoded size of an element.
+// count reads a list's element count, and checks it against the remaining input. The least argument
+// is the minimum encoded size of an element.
 func (d *decoder) count(least int) int { return d.checkCount(d.uvarint(), least) }
 
 func (d *decoder) checkCount(n uint64, least int) int {

@@ -16,8 +16,8 @@ type Outcome struct {
 	// Err is OK, or the reason why nothing was changed. For a multi, it is the code of the op that
 	// failed. KindReap reports failed ops only in Results.
 	Err jute.Code
-	// Results has one element per op; for KindOp it has one even after an error. In a failed multi,
-	// all elements have the type OpError.
+	// Results has one element per op. For KindOp that element is present even after an error. In a
+	// failed multi, all elements have the type OpError.
 	Results []Result
 	// Changes lists the changes in the order in which they happened. It is empty after an error.
 	Changes []Change
@@ -27,8 +27,8 @@ type Outcome struct {
 	Config []byte
 	// Closed lists the sessions that the entry closed. The caller must close their connections.
 	Closed []int64
-	// Replaced means that KindSwap replaced all znodes outside /cairn. The replacement is not
-	// listed in Changes.
+	// Replaced is true if the entry restored a backup (KindSwap), which replaces all znodes outside
+	// /cairn. The replacement is not listed in Changes.
 	Replaced bool
 	// OverQuota is the last quota that the entry exceeded. It is nil if there is none or quotas are
 	// not enforced. An entry that exceeds only a soft limit is still applied.
@@ -41,7 +41,7 @@ type OverQuota struct {
 	Path       string // the subtree that the quota applies to
 	Limit      string // countLimit, countHardLimit, byteLimit or byteHardLimit
 	Hard       bool   // a hard limit, so the entry was rejected
-	Want, Most int64  // resulting usage and limit, in znodes or bytes
+	Want, Most int64  // the usage after the write, and the limit, in znodes or bytes
 }
 
 // Result is the result of one op.
@@ -59,17 +59,18 @@ type Change struct {
 	Kind jute.EventType
 	Path string
 	Zxid int64
-	// ACL determines which connections may be notified (see MayRead). It is the znode's ACL, which
-	// for a deleted znode is its last one, and for NodeChildrenChanged the parent's. It must not be
-	// modified.
+	// ACL determines which connections may be notified (see MayRead). It is normally the znode's
+	// own ACL: for a deletion, the ACL that the znode had last. For NodeChildrenChanged it is the
+	// parent's ACL. It must not be modified.
 	ACL []jute.ACL
 	// Data and Stat are the znode's state after the change or, for a deletion, before it.
 	Data []byte
 	Stat jute.Stat
 }
 
-// ReplyErr returns the error code for the response header. A failed multi has OK there and reports
-// its errors in the body, except after SessionMoved or MarshallingError (FinalRequestProcessor).
+// ReplyErr returns the error code for the response header. For a failed multi the code is OK and
+// the errors are in the body, unless the error is SessionMoved or MarshallingError
+// (FinalRequestProcessor).
 func (o *Outcome) ReplyErr() jute.Code {
 	if o.Op == jute.OpMulti && len(o.Results) > 0 && o.Err != jute.SessionMoved && o.Err != jute.MarshallingError {
 		return jute.OK

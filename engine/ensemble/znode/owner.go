@@ -7,7 +7,7 @@ package znode
 // OwnerKind is the znode type encoded in a packed ephemeralOwner (ZooKeeper's EphemeralType).
 type OwnerKind int
 
-// The kinds of packed owners.
+// The znode types that ZooKeeper's ephemeralOwner field can encode.
 const (
 	OwnerVoid      OwnerKind = iota // a persistent znode
 	OwnerSession                    // an ephemeral; the value is its session id
@@ -17,17 +17,17 @@ const (
 )
 
 const (
-	// ContainerOwner is the packed owner of a container.
+	// ContainerOwner is the ephemeralOwner value with which ZooKeeper marks a container.
 	ContainerOwner = -1 << 63
 
 	extendedMask = uint64(0xff) << 56
 	extendedType = uint64(0xffff) << 40
 )
 
-// DecodeOwner decodes a packed owner as ZooKeeper does with the given values of
-// zookeeper.extendedTypesEnabled and zookeeper.emulate353TTLNodes. ttlMs is set for OwnerTTL.
-// ZooKeeper 3.5.3 marked TTL znodes only by the sign bit, so with emulate353 every negative owner
-// other than ContainerOwner is a TTL znode, with the TTL in the low 40 bits.
+// DecodeOwner decodes an ephemeralOwner value as ZooKeeper does with the given values of
+// zookeeper.extendedTypesEnabled and zookeeper.emulate353TTLNodes. The ttlMs result is set only for
+// OwnerTTL. ZooKeeper 3.5.3 marked TTL znodes only by the sign bit, so with emulate353 every
+// negative value other than ContainerOwner is a TTL znode, with the TTL in the low 40 bits.
 func DecodeOwner(owner int64, extended, emulate353 bool) (kind OwnerKind, ttlMs int64) {
 	switch {
 	case owner == 0:
@@ -46,6 +46,6 @@ func DecodeOwner(owner int64, extended, emulate353 bool) (kind OwnerKind, ttlMs 
 	return OwnerTTL, owner & ttlMax
 }
 
-// EncodeTTL packs a TTL as ZooKeeper has since 3.5.4, even when it emulates 3.5.3. ttlMs must be
-// positive and fit in 40 bits.
+// EncodeTTL encodes a TTL as an ephemeralOwner value, in the format that ZooKeeper has written
+// since 3.5.4, even when it emulates 3.5.3. The TTL must be positive and fit in 40 bits.
 func EncodeTTL(ttlMs int64) int64 { return int64(extendedMask | uint64(ttlMs)) }

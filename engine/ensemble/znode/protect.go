@@ -7,7 +7,8 @@ import (
 )
 
 // The subtree that holds cairn's own metadata. No client may write to it, regardless of its
-// credentials. No client may read /cairn/secret, and a Barred client may not read /cairn/kafka.
+// credentials. No client may read /cairn/secret. If the cluster has user accounts, an
+// unauthenticated client may not read /cairn/kafka either (Access.Barred).
 const (
 	PathCairn  = "/cairn"
 	PathSecret = "/cairn/secret"

@@ -186,8 +186,8 @@ func (x *txn) quotaDeleted(parentPath, name string) {
 }
 
 // countQuota applies a change at path to the stats of the nearest quota. The stats znode is updated
-// in place, without changing its version or mzxid or firing watches. Stats that a client has made
-// unparsable restart from the unset value.
+// in place, without changing its version or mzxid or firing watches. If a client has overwritten
+// the stats with unparsable text, counting restarts from -1 (unset).
 func (x *txn) countQuota(path string, bytes, count int64) {
 	prefix := x.t.quotas.nearest(path)
 	if prefix == "" {
@@ -256,8 +256,9 @@ func (x *txn) checkQuota(path string, bytes, count int64) jute.Code {
 	return jute.OK
 }
 
-// exceeds records in the outcome whether want exceeds the limit, which is the hard limit if one is
-// set and the soft limit otherwise. It reports whether the write must be rejected.
+// exceeds checks the usage that a write would cause (want) against a quota: against the hard limit
+// if that is set, and otherwise against the soft limit. It notes any violation in the outcome, and
+// reports whether the write must be rejected.
 func (x *txn) exceeds(path, limit string, want, soft, hard int64) bool {
 	switch {
 	case hard > -1 && want > hard:
@@ -351,8 +352,8 @@ const (
 	quotaTextMax  = 1 << 10
 )
 
-// String formats the quota as ZooKeeper does: count and bytes first, then an "=" at which old
-// parsers stop, then the other keys.
+// String formats the quota as ZooKeeper does: count and bytes first, then an "=" that makes older
+// ZooKeeper parsers ignore the rest, then the other keys.
 func (q *quotaTrack) String() string {
 	b := strconv.AppendInt([]byte("count="), q.count, 10)
 	b = strconv.AppendInt(append(b, ",bytes="...), q.bytes, 10)

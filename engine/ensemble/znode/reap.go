@@ -2,8 +2,8 @@ package znode
 
 import "cairn/engine/ensemble/jute"
 
-// reap applies KindReap. Each znode is handled independently, so one that is in use again does not
-// prevent deleting the others.
+// reap deletes expired container and TTL znodes (KindReap). Each znode is handled independently, so
+// a znode that is in use again does not prevent deleting the others.
 func (x *txn) reap() jute.Code {
 	if !x.acc.Internal {
 		return jute.BadArguments
@@ -43,10 +43,11 @@ func (t *Tree) reapable(id nodeID, nowMs, neverUsedMs int64) jute.Code {
 	return jute.BadVersion
 }
 
-// Reapable scans for expired znodes, starting at cursor (0 for the beginning). It examines up to
-// scan znodes, and returns up to most ops for KindReap. next is the cursor for the next call, or 0
-// if the scan is complete. The caller holds the read lock; the cursor stays valid after the lock is
-// released.
+// Reapable scans for expired container and TTL znodes, starting at the cursor (0 for the
+// beginning), and returns the KindReap ops that delete them. The scan argument limits how many
+// znodes are examined, and the most argument limits how many ops are returned. The second result is
+// the cursor for the next call, or 0 if the scan is complete. The caller holds the read lock; the
+// cursor stays valid after the lock is released.
 func (t *Tree) Reapable(cursor uint32, scan, most int, nowMs, neverUsedMs int64) (ops []jute.Op, next uint32) {
 	if t.containers == 0 && t.ttls == 0 {
 		return nil, 0

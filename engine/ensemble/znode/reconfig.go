@@ -35,8 +35,9 @@ func (x *txn) reconfig() jute.Code {
 	return jute.OK
 }
 
-// configData returns lines followed by a version line for zxid (QuorumMaj.toString). The znode's
-// own version is always -1 (PrepRequestProcessor).
+// configData returns the data of /zookeeper/config: the server lines, followed by a version line
+// that holds the zxid (QuorumMaj.toString). The znode's own data version is always -1
+// (PrepRequestProcessor).
 func configData(lines []byte, zxid int64) []byte {
 	data := slices.Clone(lines)
 	if len(data) > 0 && data[len(data)-1] != '\n' {

@@ -41,22 +41,23 @@ type restorer struct {
 	t      *Tree
 	buf    bytes.Buffer
 	acls   map[uint64]aclID
-	olds   []nodeID // olds[i] is the stream's id for znode i+1; ascending
+	olds   []nodeID // olds[i] is the id that znode i+1 has in the stream; ascending
 	nodes  uint64   // znode count from the header, or from a backup's end record
 	digest uint64
 	headed bool
 	ended  bool
 	backup *backupFacts // nil for a snapshot
 
-	// A backup's znodes are linked as they arrive, so that little work remains when the backup
-	// replaces the tree. paths has one element per znode. orphans are the znodes that arrived
-	// before their parents.
+	// A backup's znodes are linked into the tree as they arrive, so that little work remains when
+	// the backup replaces the live tree. The paths slice has one element per znode. The orphans
+	// slice lists the znodes that arrived before their parents.
 	paths   []pathInfo
 	orphans []nodeID
 }
 
-// pathInfo holds what the digest and the size counters need to know about a znode's path. A size of
-// 0 means that the path is not known yet, because the znode or an ancestor is an orphan.
+// pathInfo holds the hash and the length of a znode's path, for the digest and the size counters. A
+// size of 0 means that the path is not known yet, because the znode or one of its ancestors arrived
+// before its parent.
 type pathInfo struct {
 	hash uint64
 	size uint32
@@ -68,8 +69,8 @@ func newRestorer() *restorer {
 	return s
 }
 
-// stream reads all frames up to the end of r. It fails if the tree exceeds bytesMax, unless that is
-// 0.
+// stream reads all frames up to the end of r. If bytesMax is not 0, it fails when the tree needs
+// more memory than that.
 func (s *restorer) stream(r io.Reader, magic string, bytesMax int64) error {
 	begin := make([]byte, len(magic))
 	if _, err := io.ReadFull(r, begin); err != nil {
@@ -184,10 +185,11 @@ func (s *restorer) list(d *decoder) {
 	s.acls[id] = s.t.acls.intern(list)
 }
 
-// staged returns the restorer for the records of a staged backup.
+// staged returns the nested restorer that decodes the backup data of a restore in progress, which a
+// snapshot can contain.
 func (s *restorer) staged(d *decoder) *restorer {
 	if s.t.staging == nil {
-		d.fail("staged record without a preceding staging record")
+		d.fail("a record of a restore in progress appears before that restore's header record")
 		return nil
 	}
 	return s.t.staging.build
@@ -203,8 +205,8 @@ func (s *restorer) session(d *decoder) {
 	s.t.openSession(v)
 }
 
-// node decodes a znode record into the next free id. Until the znode is linked, its parent field
-// holds the stream's id.
+// node decodes a znode record and stores the znode under the next free id. Until the znode is
+// linked into the tree, its parent field holds the id that the parent has in the stream.
 func (s *restorer) node(d *decoder) {
 	t := s.t
 	old, parent := d.uint32(), d.uint32()
@@ -323,7 +325,7 @@ func (s *restorer) linkRest() error {
 	t := s.t
 	for id := rootID + 1; id < t.high; id++ {
 		if t.node(id).prev != 0 {
-			continue // already linked: prev is set, to the znode itself for an only child
+			continue // already linked: every linked znode has a non-zero prev link
 		}
 		i, found := slices.BinarySearch(s.olds, t.node(id).parent)
 		parent := nodeID(i) + rootID
@@ -344,9 +346,10 @@ func (s *restorer) measure() error {
 	type step struct {
 		id   nodeID
 		hash uint64
-		size int // of the path
+		size int // length of the path
 	}
-	// Reset the counts from linkEarly, which missed the orphans and their descendants.
+	// Discard the counts that linkEarly made while decoding. They miss the znodes that arrived
+	// before their parents, and those znodes' descendants.
 	t.totals = totals{high: t.high, free: t.free, freeCount: t.freeCount, blobBytes: t.blobBytes, sessionSum: t.sessionSum}
 	way := []step{{rootID, sumRoot, 0}} // stack from the root to the current znode
 	t.walk(rootID, func(id nodeID) bool {

@@ -11,7 +11,7 @@ import (
 type session struct {
 	id          int64
 	timeoutMs   int32
-	serverID    uint64 // the server that the session is attached to or registers
+	serverID    uint64 // the client's current server, or the registered server
 	incarnation uint64 // set for a server's session; 0 for a client's
 	ephemerals  map[nodeID]struct{}
 }
@@ -99,9 +99,9 @@ func SessionIDOf(zxid int64, serverID uint64) int64 {
 	return zxid&(1<<56-1) | int64(serverID&0x7f)<<56
 }
 
-// LocalBit is set in the id of a session that was created as a local session, known to only one
-// server until it needs to own an ephemeral. It is clear in the ids that the tree generates,
-// because no zxid gets that large.
+// LocalBit is set in the id of a session that was created as a local session. Such a session is
+// known to only one server until it needs to own an ephemeral. The bit is clear in the session ids
+// that the tree derives from zxids, because no zxid gets that large.
 const LocalBit = 1 << 55
 
 func (t *Tree) openSession(s *session) {
@@ -134,7 +134,7 @@ func (x *txn) createSession() jute.Code {
 		}
 		s.id, x.out.Session = e.Session, e.Session
 		if old := t.sessions[s.id]; old != nil {
-			return jute.OK // a repeated upgrade
+			return jute.OK // the local session was already upgraded
 		}
 	}
 	if t.sessions[s.id] != nil {
@@ -146,7 +146,8 @@ func (x *txn) createSession() jute.Code {
 }
 
 // moveSession applies KindMoveSession. The session takes the timeout that the client requested when
-// it reconnected. ZooKeeper does the same, and passes it to its leader with the next touch.
+// it reconnected. ZooKeeper does the same: a follower passes the new timeout to the leader with its
+// next report of active sessions.
 func (x *txn) moveSession() jute.Code {
 	s := x.t.sessions[x.e.Session]
 	if s == nil || s.incarnation != 0 {
@@ -183,7 +184,7 @@ func (x *txn) endSession(s *session) {
 	x.out.Closed = append(x.out.Closed, s.id)
 }
 
-// expireBox applies KindExpireBox.
+// expireBox ends a server's registration by closing its session (KindExpireBox).
 func (x *txn) expireBox() jute.Code {
 	s := x.t.sessions[x.t.registrations[x.e.Box]]
 	if s == nil || s.incarnation != x.e.Incarnation {

@@ -16,37 +16,39 @@ import (
 //
 // The tree's size limit applies to the live tree and to the staged backup separately.
 
-// swapZxids is what a swap adds to the higher of the tree's and the backup's zxids. Clients may
-// have seen zxids that were issued after the backup, and those must never be reused.
+// swapZxids is how far a completed restore advances the zxid beyond both the tree's zxid and the
+// backup's zxid. Clients may have seen zxids that were issued after the backup, and those zxids
+// must never be reused.
 const swapZxids = 1 << 32
 
-// stagingIdleMs is how long a staged backup is kept without receiving another part.
+// stagingIdleMs is how long a partly restored backup is kept if no further frame arrives.
 const stagingIdleMs = 10 * 60 * 1000
 
-// stageGrowth is roughly the most memory that one byte of a frame can need. The smallest znode
-// record has 18 bytes and needs nodeBytes, and a short ACL list needs about ten times its encoded
-// size.
+// stageGrowth is roughly the most bytes of memory that one byte of a backup frame can need once
+// decoded. The smallest znode record has 18 bytes and needs nodeBytes of memory, and a short ACL
+// list needs about ten times its encoded size.
 const stageGrowth = 12
 
 type staging struct {
 	id        uint64 // random id of the restore
-	next      uint64 // number of the next expected part
+	next      uint64 // number of the next expected backup frame
 	touchedMs int64
 	build     *restorer
 }
 
-// StageData encodes the Data of KindStage: the restore's id, the part number, and the payload of
-// one backup frame.
+// StageData encodes the Entry.Data of a KindStage entry: the restore's id, the frame's sequence
+// number (part), and the payload of that backup frame.
 func StageData(id, part uint64, payload []byte) []byte {
 	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 18+len(payload)), id)
 	return append(binary.AppendUvarint(b, part), payload...)
 }
 
-// StageID encodes the Data of KindSwap and KindUnstage, which is only the restore's id.
+// StageID encodes the Entry.Data of a KindSwap or KindUnstage entry, which consists only of the
+// restore's id.
 func StageID(id uint64) []byte { return binary.LittleEndian.AppendUint64(nil, id) }
 
-// Staged returns the id of the staged restore and its number of parts, or zeros if nothing is
-// staged.
+// Staged returns the id of the restore in progress and the number of backup frames staged so far,
+// or zeros if nothing is staged.
 func (t *Tree) Staged() (id, parts uint64) {
 	if t.staging == nil {
 		return 0, 0
@@ -57,7 +59,8 @@ func (t *Tree) Staged() (id, parts uint64) {
 // Restored returns the id of the last completed restore, or 0 if there was none.
 func (t *Tree) Restored() uint64 { return t.restored }
 
-// StagedBytes estimates the memory used by the staged backup, which Bytes does not include.
+// StagedBytes estimates the memory used by the backup that is being restored. Tree.Bytes does not
+// include that memory.
 func (t *Tree) StagedBytes() int64 {
 	if t.staging == nil {
 		return 0
@@ -79,7 +82,7 @@ func (s *staging) mixInto(h uint64) uint64 {
 	return mix(h, s.build.backup.sum)
 }
 
-// stage applies KindStage.
+// stage adds one backup frame to the restore in progress (KindStage).
 func (x *txn) stage() jute.Code {
 	t := x.t
 	d := decoder{b: x.e.Data}
@@ -104,7 +107,7 @@ func (x *txn) stage() jute.Code {
 	return jute.OK
 }
 
-// unstage applies KindUnstage.
+// unstage discards the staged data of an aborted restore (KindUnstage).
 func (x *txn) unstage() jute.Code {
 	if !x.acc.Internal {
 		return jute.BadArguments
@@ -116,7 +119,7 @@ func (x *txn) unstage() jute.Code {
 	return jute.BadVersion
 }
 
-// swap applies KindSwap.
+// swap completes a restore by replacing the users' znodes with the staged backup (KindSwap).
 func (x *txn) swap() jute.Code {
 	t, s := x.t, x.t.staging
 	if !x.acc.Internal {
@@ -126,7 +129,9 @@ func (x *txn) swap() jute.Code {
 		return jute.BadVersion
 	}
 	if t.cut != nil {
-		t.cut.staged.drain() // the code below modifies the staged znodes
+		// An open snapshot view must encode the staged znodes now, because the code below modifies
+		// them.
+		t.cut.staged.drain()
 	}
 	t.staging = nil
 	if s.build.finishBackup() != nil {
@@ -152,8 +157,8 @@ func (x *txn) swap() jute.Code {
 	return jute.OK
 }
 
-// closeClients closes all client sessions. Their view of the tree is now invalid, and an expired
-// session is the only signal that also reaches disconnected clients.
+// closeClients closes all client sessions after a restore. The clients' view of the tree is now
+// invalid, and an expired session is the only signal that also reaches disconnected clients.
 func (x *txn) closeClients() {
 	for _, id := range sortedKeys(x.t.sessions) {
 		if s := x.t.sessions[id]; s.incarnation == 0 {
@@ -176,8 +181,8 @@ func (t *Tree) makeSpecial() {
 	}
 }
 
-// graft copies the subtree at path from another tree to the same path in t. Names and data are
-// shared, not copied.
+// graft copies the subtree at path from another tree to the same path in t. The two trees share the
+// memory of the znodes' names and data.
 func (t *Tree) graft(from *Tree, path string) {
 	top := from.find(path)
 	if top == 0 {
@@ -186,7 +191,7 @@ func (t *Tree) graft(from *Tree, path string) {
 	type pathInfo struct {
 		id   nodeID
 		hash uint64
-		size int // of the path
+		size int // length of the path
 	}
 	parentPath, _, _ := jute.SplitPath(path)
 	parent, hash := t.lookup(parentPath)
@@ -211,8 +216,8 @@ func (t *Tree) graft(from *Tree, path string) {
 	})
 }
 
-// become replaces t's znodes with those of into, which must not be used afterwards. An open Cut
-// continues with the old znodes, which no longer change.
+// become replaces t's znodes with the znodes of another tree, which must not be used afterwards. An
+// open snapshot or backup view (Cut) keeps reading the old znodes, which no longer change.
 func (t *Tree) become(into *Tree) {
 	if c := t.cut; c != nil {
 		left := *t
@@ -273,8 +278,8 @@ func (t *Tree) recountQuotas() {
 	}
 }
 
-// rewriteStats writes track to a quota's stats znode, if that znode exists, without changing its
-// version.
+// rewriteStats writes the given usage to a quota's stats znode, if that znode exists, without
+// changing the znode's version.
 func (t *Tree) rewriteStats(prefix string, track quotaTrack) {
 	if id, hash := t.lookup(pathQuota + prefix + "/" + quotaStats); id != 0 {
 		t.unsum(id, hash)
@@ -283,8 +288,8 @@ func (t *Tree) rewriteStats(prefix string, track quotaTrack) {
 	}
 }
 
-// stagedCut is the part of a Cut that encodes the staged backup. It needs no copy-on-write, because
-// staged data is append-only until the swap.
+// stagedCut writes the staged data of a restore in progress into a snapshot. It needs no
+// copy-on-write, because staged data is append-only until the restore completes.
 type stagedCut struct {
 	build  *restorer
 	header []byte
@@ -292,7 +297,7 @@ type stagedCut struct {
 	number map[aclID]uint64 // each ACL list's number in the stream
 	node   int
 	nodes  int
-	rest   [][]byte // remaining records, encoded early by drain
+	rest   [][]byte // remaining records, if the drain method has encoded them early
 }
 
 type stagedList struct {
@@ -342,7 +347,7 @@ func (c *stagedCut) record(dst []byte) ([]byte, bool) {
 	case c.build != nil && c.node < c.nodes:
 		id := rootID + nodeID(c.node)
 		pre := preimage{node: *c.build.t.node(id), blob: c.build.t.blob(id)}
-		if pre.node.prev != 0 { // already linked, so map the parent's id back to the stream's
+		if pre.node.prev != 0 { // already linked: convert the parent's id back to its id in the backup
 			pre.node.parent = c.build.olds[pre.node.parent-rootID]
 		}
 		dst = appendNode(append(dst, recordStagedNode), c.build.olds[c.node], pre, c.number[pre.node.acl])
@@ -368,7 +373,7 @@ func (c *stagedCut) drain() {
 	c.rest, c.build = rest, nil
 }
 
-var errStaging = errors.New("staging record has no id or no parts")
+var errStaging = errors.New("the header record of a restore in progress has no id or no backup frames")
 
 // readStaging decodes a snapshot's staging record. The staged ACL lists and znodes follow in later
 // records.

@@ -17,20 +17,22 @@ type nodeKind uint8
 const (
 	kindFree       nodeKind = 0
 	kindPersistent nodeKind = 1
-	kindEphemeral  nodeKind = 2 // owner: session id
+	kindEphemeral  nodeKind = 2 // node.owner holds the session id
 	kindContainer  nodeKind = 3
-	kindTTL        nodeKind = 4 // owner: TTL in milliseconds
+	kindTTL        nodeKind = 4 // node.owner holds the TTL in milliseconds
 )
 
-// node is a znode's fixed-size record, which contains no pointers. Its name and data are stored
-// separately, in its blob.
+// node is a znode's fixed-size record, which contains no pointers. The znode's name and data are
+// stored separately, in one string (see Tree.blob).
 type node struct {
-	czxid, mzxid, pzxid         int64
-	ctime, mtime                int64
-	owner                       int64
-	version, cversion, aversion int32 // cversion counts only creates; clients see 2*cversion - children.
-	// first is the first child, and next and prev link siblings. The first sibling's prev is the
-	// last sibling, and the last sibling's next is 0. In a free record, next links the free list.
+	czxid, mzxid, pzxid int64
+	ctime, mtime        int64
+	owner               int64
+	// cversion counts only child creations; clients see 2*cversion - children
+	version, cversion, aversion int32
+	// The first field is the first child, and the next and prev fields link siblings. The prev link
+	// of the first sibling points to the last sibling, and the next link of the last sibling is 0.
+	// In a free record, the next field links the free list.
 	parent, first, next, prev nodeID
 	children                  uint32
 	acl                       aclID
@@ -104,7 +106,8 @@ func (t *Tree) alloc() nodeID {
 	return id
 }
 
-// release returns an id to the free list. The caller must have called touch.
+// release returns an id to the free list. The caller must already have saved the znode's state with
+// Tree.touch.
 func (t *Tree) release(id nodeID) {
 	t.setBlob(id, "")
 	*t.node(id) = node{next: t.free}
@@ -176,7 +179,8 @@ func (t *Tree) lookup(path string) (id nodeID, hash uint64) {
 	}
 }
 
-// find is lookup without the hash, for reads.
+// find returns the id of the znode at path, or 0. Unlike lookup, it does not compute the path's
+// hash, which reads do not need.
 func (t *Tree) find(path string) nodeID {
 	if path == "" || path == "/" {
 		return rootID

@@ -46,8 +46,10 @@ type Tree struct {
 
 // totals holds the counters that are restored when a multi is rolled back.
 type totals struct {
-	live       int    // number of znodes
-	high, free nodeID // high is the first id never used; free heads the free list
+	live int // number of znodes
+	// The high field is the lowest znode id that was never used, and the free field is the head of
+	// the free list.
+	high, free nodeID
 	freeCount  int
 	ephemerals int
 	containers int
@@ -110,8 +112,9 @@ func (t *Tree) Zxid() int64 { return t.zxid }
 // TimeMs returns the time of the last applied entry. A leader never uses an earlier timestamp.
 func (t *Tree) TimeMs() int64 { return t.timeMs }
 
-// Rules returns the rules version in effect. If it exceeds RulesVersion, this build must not apply
-// further entries: the server stops and has to be upgraded.
+// Rules returns the version of the apply semantics that is in effect (the rules version). If it
+// exceeds RulesVersion, this build must not apply further entries: the server stops and has to be
+// upgraded.
 func (t *Tree) Rules() uint32 { return t.rules }
 
 // HasSecret reports whether the cluster's session secret is set.
@@ -150,8 +153,8 @@ func (t *Tree) CheckPassword(session int64, passwd []byte) bool {
 	return hmac.Equal(want[:], passwd)
 }
 
-// touch must be called before every change to a znode. It saves the znode's state for an open Cut
-// and for the multi in progress.
+// touch must be called before every change to a znode. It saves the znode's old state for any
+// snapshot or backup in progress, and for rolling back a multi.
 func (t *Tree) touch(id nodeID) {
 	if t.cut != nil {
 		t.cut.save(t, id)
@@ -159,8 +162,8 @@ func (t *Tree) touch(id nodeID) {
 	t.touchLinks(id)
 }
 
-// touchLinks is like touch for a change that affects only child and sibling links, which snapshots
-// do not store.
+// touchLinks saves a znode's old state for rolling back a multi. It is enough for a change that
+// affects only child and sibling links, because snapshots do not store links.
 func (t *Tree) touchLinks(id nodeID) {
 	if !t.journals {
 		return
@@ -179,7 +182,7 @@ func (t *Tree) begin() {
 	t.journals = true
 }
 
-// commit closes the journal.
+// commit keeps the changes made since Tree.begin, and closes the undo journal.
 func (t *Tree) commit() {
 	t.journals = false
 	t.quotas.commit()
@@ -246,8 +249,8 @@ func (t *Tree) disown(id nodeID) {
 	}
 }
 
-// sum adds a znode to the digest, and unsum removes it. Call unsum before a change and sum after
-// it.
+// sum adds a znode's hash to the tree's digest, and unsum removes it. Call unsum before changing
+// the znode, and sum afterwards.
 func (t *Tree) sum(id nodeID, path uint64)   { t.nodeSum += t.metaSum(id, path) + t.dataSum(id, path) }
 func (t *Tree) unsum(id nodeID, path uint64) { t.nodeSum -= t.metaSum(id, path) + t.dataSum(id, path) }
 

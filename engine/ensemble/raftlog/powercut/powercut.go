@@ -17,19 +17,20 @@ type Kind int
 
 // The kinds of damage. Damage.At is a position between the flushed length and the end of the file.
 const (
-	// Truncate ends the file at At.
+	// Truncate ends the file at position Damage.At.
 	Truncate Kind = iota
-	// Zero zeroes everything from At on, as if the file's length was journaled but its data was
-	// not.
+	// Zero zeroes everything from position Damage.At onwards, as if the file's length was journaled
+	// but its data was not.
 	Zero
-	// ZeroBeyond truncates the file at At, and appends zeros beyond its original length.
+	// ZeroBeyond truncates the file at position Damage.At, and then extends it with zeros beyond
+	// its original length.
 	ZeroBeyond
-	// Garble overwrites everything from At on with random bytes.
+	// Garble overwrites everything from position Damage.At onwards with random bytes.
 	Garble
-	// Hole zeroes up to 64 bytes at At and keeps what follows, as if a later page was persisted and
-	// an earlier one lost.
+	// Hole zeroes up to 64 bytes at position Damage.At and keeps what follows, as if a later page
+	// was persisted and an earlier page lost.
 	Hole
-	// Flip changes one bit of the byte at At.
+	// Flip changes one bit of the byte at position Damage.At.
 	Flip
 	Kinds
 )
@@ -55,8 +56,8 @@ type Tail struct {
 	Flushed int64
 }
 
-// Copy copies the ensemble directory from into the new directory to, and applies the damage to the
-// copy's last flushed segment. Later segments, which were never flushed, are omitted.
+// Copy copies an ensemble directory to a new directory, and applies the damage to the copy's last
+// flushed segment. Later segments, which were never flushed, are omitted.
 func Copy(from, to string, tail Tail, d Damage) error {
 	err := filepath.WalkDir(from, func(name string, entry os.DirEntry, err error) error {
 		if err != nil {
@@ -90,7 +91,8 @@ func Copy(from, to string, tail Tail, d Damage) error {
 	return nil
 }
 
-// Apply returns a damaged copy of a file's bytes. d.At is clamped to the unflushed range.
+// Apply returns a damaged copy of a file's bytes. The position d.At is clamped to the unflushed
+// range.
 func Apply(b []byte, flushed int64, d Damage) []byte {
 	at := min(max(d.At, flushed), int64(len(b)))
 	random := rand.New(rand.NewPCG(d.Seed, uint64(at)))
