@@ -13,15 +13,16 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// Own is a znode under /cairn that is included in a backup although the rest of /cairn is not. It
-// holds configuration that operators created through other APIs, such as Kafka ACLs, quotas and
-// users.
+// Own is one of cairn's internal znodes (under /cairn) that a backup includes. These znodes hold
+// configuration that operators created through other APIs, such as Kafka ACLs, quotas and users.
+// The rest of /cairn is not backed up.
 type Own struct {
 	Path string `json:"path"`
 	Data []byte `json:"data,omitempty"`
 }
 
-// The optional trailer that follows a backup and holds its Own znodes (see FORMAT.md).
+// The magic number and maximum size of a backup's optional trailer, which holds the internal znodes
+// for ACLs, quotas and users (see FORMAT.md).
 const (
 	ownMagic    = "cairnow1"
 	ownBytesMax = 64 << 20
@@ -29,8 +30,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// WriteOwn writes the trailer after a backup. If own is empty it writes nothing, so that older
-// releases can read the file.
+// WriteOwn appends the trailer with the given internal znodes to a backup. If there are none, it
+// writes nothing, so that older releases can read the file.
 func WriteOwn(w io.Writer, own []Own) error {
 	if len(own) == 0 {
 		return nil

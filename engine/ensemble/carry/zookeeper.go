@@ -35,7 +35,7 @@ type Report struct {
 	Sessions int
 	// Reserved counts the znodes skipped because they are at or under /cairn, which cairn reserves.
 	Reserved int
-	// Own holds the znodes from the backup's trailer.
+	// Own holds cairn's internal znodes (ACLs, quotas and users) from the backup's trailer.
 	Own []Own
 	// Notes holds further remarks for the user.
 	Notes []string
@@ -44,10 +44,10 @@ type Report struct {
 // snapshotsTried is the maximum number of snapshots to try, newest first.
 const snapshotsTried = 100
 
-// FromZooKeeper reads the data of a stopped ZooKeeper server. dir is its dataDir, or the version-2
-// directory in it. logs is its dataLogDir, or empty if that is the same directory. The newest
-// intact snapshot is loaded, and the transaction logs are replayed onto it. Ephemeral znodes,
-// sessions, /zookeeper/config and /cairn are skipped.
+// FromZooKeeper reads the data of a stopped ZooKeeper server. The argument dir is the server's
+// dataDir, or the version-2 directory inside that. The argument logs is its dataLogDir, or empty if
+// the logs are in dataDir too. The newest intact snapshot is loaded, and the transaction logs are
+// replayed onto it. Ephemeral znodes, sessions, /zookeeper/config and /cairn are skipped.
 func FromZooKeeper(fs vfs.FS, dir, logs string, bytesMax int64) (*znode.Backup, Report, error) {
 	dir = versioned(fs, dir)
 	if logs == "" {
@@ -168,8 +168,8 @@ func (u *gzipErrorReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// replay applies every log that starts at or after the zxid from, and the last log that starts
-// before it.
+// replay applies the logged transactions from the given zxid onward. It reads every log file that
+// starts at or after that zxid, and also the last file that starts before it.
 func replay(fs vfs.FS, dir string, files []file, from int64, t *zkdata.Tree, report *Report) error {
 	first := 0
 	for i, f := range files {
@@ -181,7 +181,7 @@ func replay(fs vfs.FS, dir string, files []file, from int64, t *zkdata.Tree, rep
 		last := first+i == len(files)-1
 		end, err := replayFile(fs, dir, l, from, t)
 		if err != nil {
-			return fmt.Errorf("%s: %w; ZooKeeper would not start from this log either: truncate it there with ZooKeeper's TxnLogToolkit", l.name, err)
+			return fmt.Errorf("%s: %w; ZooKeeper would not start from this log either: truncate the log at that point with ZooKeeper's TxnLogToolkit", l.name, err)
 		}
 		if end.Torn && end.Last == 0 && !last {
 			return fmt.Errorf("%s: %w: the header is incomplete, although later logs exist", l.name, zkdata.ErrDamaged)

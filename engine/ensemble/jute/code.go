@@ -2,8 +2,8 @@ package jute
 
 import "strconv"
 
-// Code is a protocol error code (KeeperException.Code). It implements error, but OK is not a nil
-// error: test for success with == OK.
+// Code is a protocol error code (KeeperException.Code). It implements error, but the code OK is not
+// a nil error, so test for success by comparing with OK.
 type Code int32
 
 // The error codes of ZooKeeper 3.9.

@@ -1,8 +1,8 @@
 package jute
 
 // Op is one operation, either a request of its own or part of a multi. Its fields are the union of
-// the request records of all writes. In a multiRead it can also be a getData or getChildren, whose
-// watch flag ZooKeeper ignores there.
+// the fields of all write requests. In a multiRead, an Op can also be a getData or getChildren; it
+// has no watch flag, because ZooKeeper ignores that flag in a multiRead.
 type Op struct {
 	Type OpCode
 	// Version is the expected version for delete, setData, setACL and check; -1 matches any.
@@ -124,7 +124,8 @@ func ReadMulti(r *Reader, kind OpCode, opsMax int) []Op {
 }
 
 // readPart reads one operation of a multi. It returns false at the end of the list or on an error.
-// With skip, it skips the body without allocating, which ReadMulti uses to count the operations.
+// If skip is true, it skips the operation's body without allocating; ReadMulti does that to count
+// the operations.
 func readPart(r *Reader, kind OpCode, op *Op, skip bool) bool {
 	var h MultiHeader
 	h.Read(r)

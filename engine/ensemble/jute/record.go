@@ -1,7 +1,7 @@
 package jute
 
-// Record is one record of zookeeper.jute. Read leaves the receiver unspecified when the reader has
-// an error.
+// Record is one record of zookeeper.jute. If Read fails, which the Reader's Err reports, the
+// record's content is unspecified.
 type Record interface {
 	Append(dst []byte) []byte
 	Read(r *Reader)

@@ -61,8 +61,9 @@ func (q *PathWatchRequest) Append(dst []byte) []byte {
 // Read decodes the record.
 func (q *PathWatchRequest) Read(r *Reader) { q.Path, q.Watch = r.String(), r.Bool() }
 
-// PathRequest is the body of getACL, sync, getAllChildrenNumber, deleteContainer and, as a prefix,
-// of getEphemerals; it is also the body of the responses to create and sync.
+// PathRequest is a record that holds only a path. It is the body of the getACL, sync,
+// getAllChildrenNumber and deleteContainer requests, and of getEphemerals, where the path is a
+// prefix. It is also the body of the responses to create and sync.
 type PathRequest struct{ Path string }
 
 // Append encodes the record.
@@ -103,7 +104,8 @@ func (q *SetDataRequest) Read(r *Reader) {
 	q.Path, q.Data, q.Version = r.String(), r.Buffer(), r.Int32()
 }
 
-// SetACLRequest is the body of setACL; Version is compared with the node's Aversion.
+// SetACLRequest is the body of setACL. Version is compared with the znode's ACL version
+// (Stat.Aversion).
 type SetACLRequest struct {
 	Path    string
 	ACL     []ACL

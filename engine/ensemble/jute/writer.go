@@ -50,7 +50,8 @@ func AppendFrame(dst []byte) (out []byte, start int) {
 	return append(dst, 0, 0, 0, 0), len(dst)
 }
 
-// EndFrame fills in the length of the packet that AppendFrame began at start.
+// EndFrame fills in the length of a packet. The argument start is the position that AppendFrame
+// returned.
 func EndFrame(dst []byte, start int) {
 	binary.BigEndian.PutUint32(dst[start:], uint32(length(len(dst)-start-4)))
 }

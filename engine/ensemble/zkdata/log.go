@@ -21,8 +21,8 @@ import (
 // record that depends on the type, and since 3.6 a digest of the tree, which this package ignores.
 //
 // As in ZooKeeper, the log ends at a length of 0, at a terminator other than 'B', or at the end of
-// the file, even within a transaction. A crash of the writer leaves such an end. A checksum
-// mismatch is corruption, and ZooKeeper refuses to start with it too.
+// the file, even within a transaction. That is what a log looks like after ZooKeeper has crashed. A
+// checksum mismatch, however, is corruption, and ZooKeeper refuses to start from such a log too.
 
 const logMagic = "ZKLG"
 
@@ -51,8 +51,8 @@ type createTxn struct {
 	ttl            int64
 }
 
-// Replay applies a log's transactions, starting at the zxid from. An error wraps ErrDamaged,
-// ErrTooLarge or the reader's error, and leaves the tree unusable.
+// Replay applies a log's transactions to the tree, skipping those before the given zxid. An error
+// wraps ErrDamaged, ErrTooLarge or the reader's error, and leaves the tree unusable.
 func (t *Tree) Replay(r io.Reader, from int64) (LogEnd, error) {
 	s := newSource(r, t.left)
 	var end LogEnd
@@ -88,7 +88,7 @@ func (t *Tree) Replay(r io.Reader, from int64) (LogEnd, error) {
 	}
 }
 
-// other returns the source's error, or nil at the end of the log.
+// other returns the source's error, or nil if the source has merely reached the end of the log.
 func (s *source) other() error {
 	if s.err == nil || errors.Is(s.err, errEnd) {
 		return nil
@@ -112,7 +112,7 @@ func (s *source) transaction(end *LogEnd) ([]byte, bool) {
 		return nil, false
 	}
 	if length == 0 {
-		return nil, false // the preallocated zeros
+		return nil, false // reached the preallocated zeros at the end of the log
 	}
 	if length < 0 || length > bufferBytesMax {
 		s.fail("invalid transaction length %d", length)
@@ -127,7 +127,7 @@ func (s *source) transaction(end *LogEnd) ([]byte, bool) {
 		end.Torn, s.err = true, errEnd
 		return nil, false
 	case err != nil:
-		s.err = fmt.Errorf("read byte %d: %w", s.at, err)
+		s.err = fmt.Errorf("read error at byte %d: %w", s.at, err)
 		return nil, false
 	}
 	b = b[:length]
@@ -138,8 +138,8 @@ func (s *source) transaction(end *LogEnd) ([]byte, bool) {
 	return b, true
 }
 
-// apply decodes and applies one transaction. If its zxid is less than from, only the header is
-// decoded.
+// apply decodes and applies one transaction. A transaction that precedes the given zxid is not
+// applied, and only its header is decoded.
 func (t *Tree) apply(b []byte, from int64) (header, error) {
 	r := jute.NewReader(b)
 	h := header{session: r.Int64()}
@@ -175,8 +175,8 @@ func (t *Tree) process(r *jute.Reader, h *header) {
 }
 
 // closed reads the ephemeral paths listed in a closeSession transaction. ZooKeeper omits the list
-// before 3.6, or if configured to. The record may then hold a digest instead, which does not parse
-// as a list of paths.
+// before 3.6, or if configured to. The tree's digest may then follow in place of the list; it does
+// not parse as a list of paths, so closed returns nil.
 func closed(r *jute.Reader) []string {
 	list := jute.NewReader(r.Rest())
 	named := list.Strings()
@@ -267,9 +267,9 @@ func (t *Tree) applyCreate(c *createTxn, h *header) {
 	case c.ephemeral:
 		owner = h.session
 	}
-	// A plain create of an existing znode still updates the parent's cversion. The znode may have
-	// been deleted with its session and recreated while the fuzzy snapshot was being written. See
-	// the comment in DataTree.processTxn.
+	// If the znode already exists, a create (but not create2 or the other variants) still updates
+	// the parent's cversion. The znode may have been deleted with its session and recreated while
+	// the fuzzy snapshot was being written. See the comment in ZooKeeper's DataTree.processTxn.
 	if exists := t.create(c, owner, h); exists && h.kind == jute.OpCreate {
 		if parent := t.nodes[parentOf(c.path)]; parent != nil {
 			t.moveParent(parent, c.parentCversion, h.zxid)

@@ -38,10 +38,10 @@ const (
 // SnapshotMagic is the first four bytes of a snapshot.
 const SnapshotMagic = snapshotMagic
 
-// ReadSnapshot reads a snapshot up to the end of r. The tree's Zxid is the one that ZooKeeper 3.9
-// writes at the end, or else the highest zxid of any znode. Prefer the zxid in the file's name if
-// there is one. A tree that needs more than roughly bytesMax of memory fails with ErrTooLarge; 0
-// means unlimited.
+// ReadSnapshot reads a snapshot up to the end of r. It sets the tree's Zxid to the last zxid that
+// ZooKeeper 3.9 stores at the end of the file, or else to the highest zxid of any znode. A caller
+// that knows the file's name should use the zxid in that name instead. If the tree needs more than
+// roughly bytesMax of memory, the error is ErrTooLarge; a bytesMax of 0 means unlimited.
 func ReadSnapshot(r io.Reader, bytesMax int64) (*Tree, error) {
 	if bytesMax == 0 {
 		bytesMax = math.MaxInt64
@@ -110,7 +110,7 @@ func (t *Tree) readNodes(s *source, lists map[int64][]jute.ACL) {
 	}
 }
 
-// readEnd reads the rest of the file after the znodes, and verifies the last seal.
+// readEnd reads the rest of the file after the znodes, and verifies the final checksum.
 func (t *Tree) readEnd(s *source) {
 	if s.err != nil {
 		return
@@ -147,11 +147,11 @@ func lastZxid(tail []byte) int64 {
 	return 0
 }
 
-// WriteSnapshot writes a snapshot without sessions. ZooKeeper 3.8 or 3.9 can start from it if it is
-// placed in the data directory as snapshot.<zxid in hex>.
+// WriteSnapshot writes a snapshot without sessions. ZooKeeper 3.8 or 3.9 can start from the
+// snapshot if it is placed in the data directory as snapshot.<zxid in hex>.
 //
-// nodes is called twice. It must call visit for every znode, parents first and starting with the
-// root (path "/"), and must stop when visit returns false.
+// The nodes function is called twice. It must call visit for every znode, parents first and
+// starting with the root (path "/"), and must stop when visit returns false.
 func WriteSnapshot(w io.Writer, zxid int64, nodes func(visit func(path string, n *Node) bool)) error {
 	d := &checksumWriter{w: w, sum: newSource(nil, 0).sum}
 	d.b = append(d.b, snapshotMagic...)

@@ -78,7 +78,7 @@ func (s *source) cut(err error) {
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		s.fail("unexpected end of file")
 	} else if s.err == nil {
-		s.err = fmt.Errorf("read byte %d: %w", s.at, err)
+		s.err = fmt.Errorf("read error at byte %d: %w", s.at, err)
 	}
 }
 

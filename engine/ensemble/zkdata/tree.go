@@ -78,9 +78,9 @@ func (t *Tree) create(c *createTxn, owner int64, h *header) (exists bool) {
 	return false
 }
 
-// moveParent updates the parent's cversion and pzxid for a creation, unless the snapshot already
-// reflects this or a later creation. Transactions from old ZooKeeper versions have no cversion
-// (-1).
+// moveParent updates a parent's cversion and pzxid for the creation of a child, unless the snapshot
+// already reflects this creation or a later one. The cversion argument is -1 for transactions from
+// old ZooKeeper versions, which did not log it.
 func (t *Tree) moveParent(parent *Node, cversion int32, zxid int64) {
 	if cversion == -1 && parent.Cversion < math.MaxInt32 {
 		cversion = parent.Cversion + 1
@@ -119,7 +119,7 @@ func (t *Tree) closeSession(session int64, named []string, zxid int64) {
 		t.delete(path, zxid)
 		delete(owned, path)
 	}
-	for path := range owned { // all share one zxid, so the order does not matter
+	for path := range owned { // all these deletions have the same zxid, so their order does not matter
 		t.delete(path, zxid)
 	}
 }

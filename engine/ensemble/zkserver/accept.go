@@ -17,8 +17,9 @@ import (
 // requestHeaderBytes is the size of a request header: xid and opcode.
 const requestHeaderBytes = 8
 
-// accept dispatches the request in c.frame. If last is true, no more requests are read, and the
-// connection closes after this response. An error closes the connection immediately.
+// accept dispatches the request in c.frame. If it returns last as true, the caller must read no
+// more requests, and the connection closes after this request's response. An error closes the
+// connection immediately.
 func (c *conn) accept() (last bool, err error) {
 	if len(c.frame) < requestHeaderBytes {
 		return false, fmt.Errorf("request of length %d is too short for a header", len(c.frame))
@@ -90,8 +91,9 @@ func (c *conn) accept() (last bool, err error) {
 	case jute.OpMultiRead:
 		q.ops = jute.ReadMulti(r, jute.OpMultiRead, c.s.cfg.Limits.MultiOpsMax)
 	default:
-		// Like ZooKeeper's UnimplementedRequestProcessor, respond to an unknown opcode and close
-		// the connection. This includes a check outside a multi.
+		// Like ZooKeeper's UnimplementedRequestProcessor, respond to an unknown opcode with
+		// Unimplemented and close the connection. A check operation outside a multi counts as
+		// unknown too.
 		c.park(&slot{request: *q, state: slotDone, outcome: failure(jute.Unimplemented), last: true})
 		return true, nil
 	}
@@ -99,8 +101,8 @@ func (c *conn) accept() (last bool, err error) {
 		q.failed = jute.MarshallingError
 	}
 	if cap(c.frame) > 4*pooledBytes {
-		// The decoded read does not refer to the frame. Release a large frame now, so that it and
-		// the response are not in memory together.
+		// A decoded read request no longer refers to its frame. Release a large frame now, so that
+		// the frame and the response are not in memory at the same time.
 		c.frame = nil
 		r.Reset(nil)
 	}
@@ -155,10 +157,10 @@ func (c *conn) countRequest(h jute.RequestHeader, now time.Duration) {
 // failure returns the outcome of a request that is completed locally, without a proposal.
 func failure(code jute.Code) znode.Outcome { return znode.Outcome{Err: code} }
 
-// park appends a request to the pipeline.
+// park appends a request to the connection's pipeline, the FIFO queue of its pending requests.
 func (c *conn) park(s *slot) {
 	s.c = c
-	c.request.large = 0 // the slot now owns this reservation
+	c.request.large = 0 // from now on, the slot releases the bytes reserved in Server.largeRequests
 	if s.state == slotParked {
 		s.held = int64(s.size)
 	}
@@ -172,8 +174,9 @@ func (c *conn) park(s *slot) {
 	}
 }
 
-// read executes a read immediately if no earlier request is pending, and otherwise parks it in the
-// pipeline. With LinearizableReads, the read also waits for a read index.
+// read executes a read request immediately if the connection has no earlier request pending.
+// Otherwise it queues the request behind the pending ones. With LinearizableReads, the request also
+// waits for a raft read index.
 func (c *conn) read() error {
 	if c.s.cfg.LinearizableReads && !c.readOnly && c.request.failed == jute.OK && readsTree(c.request.op) {
 		s := &slot{request: c.request, state: slotSubmitted, fresh: true, held: int64(c.request.size)}
@@ -188,7 +191,7 @@ func (c *conn) read() error {
 	if !direct && c.s.cfg.earlyReads && c.request.failed == jute.OK {
 		return c.readEarly()
 	}
-	if direct { // only the reader appends, so the pipeline stays empty
+	if direct { // only this goroutine appends to the pipeline, so it stays empty
 		return c.view(c.runDirect)
 	}
 	c.park(&slot{request: c.request, state: slotParked})
@@ -238,7 +241,7 @@ func (c *conn) acceptWrite(r *jute.Reader, kind znode.Kind) error {
 		return c.read()
 	}
 	s := &slot{request: *q, state: slotSubmitted, frame: c.frame, weight: weight(&entry, len(c.frame)), auditRecord: auditRecord}
-	c.frame = nil // the entry refers to the frame
+	c.frame = nil // the proposed entry points into this buffer, so it must not be reused
 	if asks, err := c.admit(s); !asks {
 		return err
 	}
@@ -252,16 +255,16 @@ func (c *conn) acceptWrite(r *jute.Reader, kind znode.Kind) error {
 	return nil
 }
 
-// admit waits for capacity in the ensemble and then appends the request to the pipeline. It returns
-// false if the request must not be submitted, because it waited too long or the connection is
-// closing.
+// admit waits until the request fits under the limit on in-flight writes and syncs, and then
+// appends it to the connection's pipeline. It returns false if the request must not be submitted to
+// the ensemble, because it waited too long or the connection is closing.
 func (c *conn) admit(s *slot) (bool, error) {
 	c.mu.Lock()
 	c.sendBefore()
 	c.mu.Unlock()
 	waited, ok := c.s.inflight.enter(s.weight)
 	if waited {
-		c.deadlineSet = 0 // time spent paused does not count as client silence
+		c.deadlineSet = 0 // reset the idle timer: the pause was not the client's fault
 	}
 	if !ok {
 		return false, ErrClosed
@@ -316,9 +319,10 @@ func weight(e *znode.Entry, frame int) int64 {
 	return int64(2*frame + 256*(1+len(e.Ops)) + 64*len(e.Auth) + idBytes(e.Auth))
 }
 
-// done receives the outcome of a write. While the lock under which the write was applied is still
-// held, it queues the response and executes the reads that waited for the write. Those reads
-// therefore see this write and no later one, as in ZooKeeper's CommitProcessor.
+// done is the callback that receives the outcome of a write. It runs under the ensemble's lock,
+// right after the write is applied. It queues the response and executes the reads that were waiting
+// for the write. Those reads therefore see this write but no later write, as in ZooKeeper's
+// CommitProcessor.
 func (s *slot) done(a ensemble.Applied, err error) {
 	c := s.c
 	c.s.inflight.leave(s.weight)
@@ -338,7 +342,8 @@ func (s *slot) done(a ensemble.Applied, err error) {
 	c.advance(a.Tree, a.Watches)
 }
 
-// fail records that a write ended without an outcome. The writer goroutine handles the rest.
+// fail marks a write as finished when the ensemble returned an error instead of an outcome. The
+// writer goroutine then sends an error response or closes the connection.
 func (s *slot) fail(err error) {
 	c := s.c
 	c.mu.Lock()
@@ -347,8 +352,9 @@ func (s *slot) fail(err error) {
 	if errors.Is(err, ensemble.ErrTreeFull) {
 		s.outcome = failure(jute.QuotaExceeded)
 	} else {
-		// Either the outcome is unknown, or later writes would overtake this one. Close the
-		// connection, so that the client sees a connection loss and retries.
+		// Either the write's outcome is unknown, or the write was not applied and the session's
+		// later writes would overtake it. Close the connection, so that the client sees a
+		// connection loss and retries.
 		s.err = err
 	}
 	if c.queue.ready() {
@@ -356,7 +362,8 @@ func (s *slot) fail(err error) {
 	}
 }
 
-// acceptAuth authenticates immediately, so that all later requests carry the new identities.
+// acceptAuth handles an auth request immediately, without waiting for pending requests, so that all
+// later requests carry the new identities.
 func (c *conn) acceptAuth(r *jute.Reader) (last bool, err error) {
 	var p jute.AuthPacket
 	p.Read(r)
@@ -377,8 +384,8 @@ func (c *conn) acceptAuth(r *jute.Reader) (last bool, err error) {
 	return result.close, nil
 }
 
-// acceptSync requests a read index. The sync and all later reads then see every write that was
-// committed before the sync arrived.
+// acceptSync handles a sync request by asking for a raft read index. The sync and all later reads
+// then see every write that was committed before the sync arrived.
 func (c *conn) acceptSync(r *jute.Reader) error {
 	c.request.path = r.String()
 	if r.Err() != nil {

@@ -14,7 +14,7 @@ import (
 // The audit log has one line for each write from a client of this server, with the same fields in
 // the same order as ZooKeeper's Slf4jAuditLogger. The line is logged before the response is sent.
 
-// auditRecord is a write that is waiting to be logged.
+// auditRecord describes a pending write for the audit log. It is logged once the outcome is known.
 type auditRecord struct {
 	user string
 	ops  []auditOp
@@ -106,7 +106,7 @@ func (d *auditRecord) done(c *conn, o *znode.Outcome) {
 		return
 	}
 	for i, a := range d.ops {
-		// AuditHelper.logMultiOperation skips these
+		// ZooKeeper does not audit check or setACL inside a multi (AuditHelper.logMultiOperation).
 		if multi && (a.operation == "" || a.operation == "setAcl") {
 			continue
 		}
@@ -158,7 +158,8 @@ const (
 )
 
 // auditOwn starts auditing the server's own actions: its start, its stop, and the deletion of
-// ephemeral znodes when a session ends (DataTree.deleteNodes). The returned function stops it.
+// ephemeral znodes when a session ends (DataTree.deleteNodes). The returned function ends the
+// auditing and logs the server's stop.
 func (s *Server) auditOwn() (stop func(), err error) {
 	if s.cfg.Audit == "" {
 		return func() {}, nil

@@ -89,7 +89,8 @@ func (c *conn) addID(id jute.ID) bool {
 	if len(now.IDs) >= c.s.cfg.Limits.AuthIDsMax || idBytes(now.IDs)+len(id.ID) > authBytesMax {
 		return false
 	}
-	c.alter(func(a *znode.Access) { a.IDs = append(slices.Clone(now.IDs), id) }) // only the reader adds ids
+	// no race: only the reader goroutine adds ids
+	c.alter(func(a *znode.Access) { a.IDs = append(slices.Clone(now.IDs), id) })
 	return true
 }
 
@@ -105,7 +106,8 @@ func idBytes(ids []jute.ID) int {
 	return n
 }
 
-// digestIDs returns the identities for "user:password", including the super user's if it matches.
+// digestIDs returns the digest identities for "user:password". If these are the super user's
+// credentials, the result also includes the super identity.
 func (s *Server) digestIDs(userPassword string) (ids []jute.ID) {
 	for _, algorithm := range []crypto.Hash{s.cfg.Digest, s.cfg.DigestOlder} {
 		if algorithm == 0 {
@@ -129,9 +131,10 @@ func Digest(algorithm crypto.Hash, userPassword string) string {
 	return user + ":" + base64.StdEncoding.EncodeToString(h.Sum(nil))
 }
 
-// Authorize implements zkadmin.Source, following Commands.handleAuthentication and
-// handleAuthorization. header is "digest user:password" or "ip". As on client connections, any user
-// and password are accepted, and the ACL of the root znode decides.
+// Authorize implements zkadmin.Source, following ZooKeeper's Commands.handleAuthentication and
+// handleAuthorization. The Authorization header must be "digest user:password" or "ip". As on
+// client connections, any user and password are accepted; the ACL of the root znode then decides
+// whether the command is allowed.
 func (s *Server) Authorize(header string, remote netip.Addr) (status int, reason string) {
 	if header == "" {
 		return http.StatusUnauthorized, "Auth info is missing for the command"
@@ -178,7 +181,7 @@ func clientInfos(ids []jute.ID) []jute.ClientInfo {
 		case jute.SchemeDigest:
 			user, _, _ = strings.Cut(user, ":")
 		case jute.SchemeSuper:
-			user = "" // as in ZooKeeper, where this scheme has no provider
+			user = "" // ZooKeeper reports no user name for the super scheme, which has no provider
 		}
 		infos[i] = jute.ClientInfo{AuthScheme: id.Scheme, User: user}
 	}

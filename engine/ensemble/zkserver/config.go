@@ -18,13 +18,15 @@ import (
 
 // Config configures the server. Unless stated otherwise, a zero field selects ZooKeeper's default.
 type Config struct {
-	// Limits bounds the request size (jute.maxbuffer), connections, pipelines and outboxes. The
-	// zero value selects the limits for the smallest supported memory.
+	// Limits bounds the request size (jute.maxbuffer), the number of connections, and each
+	// connection's pending requests and unsent bytes. The zero value selects the limits for the
+	// smallest supported memory size.
 	Limits limits.ZooKeeper
 	// HandshakeTimeout is how long a new connection may take to request a session or send a
 	// four-letter word (zookeeper.nio.sessionlessCnxnTimeout). The default is 10 s.
 	HandshakeTimeout time.Duration
-	// TickTime is added to a session's timeout before a silent connection is closed. Default 2 s.
+	// TickTime is ZooKeeper's tickTime. A connection is closed when its client has sent nothing for
+	// the session timeout plus TickTime. The default is 2 s.
 	TickTime time.Duration
 	// SlowRequests is the latency at which a request is logged as slow. 0 disables that logging.
 	SlowRequests time.Duration
@@ -46,18 +48,20 @@ type Config struct {
 	// scheme, so that clients that use it are rejected.
 	Digest         crypto.Hash
 	DigestDisabled bool
-	// DigestOlder is a second hash, for a tree whose ACLs were written with that hash. Each user
-	// and password then yields two ids. 0 means none.
+	// DigestOlder is a second hash algorithm for the "digest" scheme, so that ACLs written with a
+	// previous algorithm keep working. Each login then yields two ids, one per algorithm. 0 means
+	// none.
 	DigestOlder crypto.Hash
 	// SuperDigest identifies the super user, as user:base64(hash(user:password)). Empty means none.
 	SuperDigest string
-	// EnsembleNames lists the names that the "ensemble" scheme accepts. If it is nil, the scheme is
-	// unknown, as in a ZooKeeper that has not configured it.
+	// EnsembleNames lists the ensemble names that the "ensemble" auth scheme accepts. If it is nil,
+	// that scheme is rejected as unknown, as ZooKeeper does when the scheme is not configured.
 	EnsembleNames []string
 	// EnforceAuthSchemes requires a client to authenticate with one of these schemes before it is
 	// served. nil means that authentication is optional.
 	EnforceAuthSchemes []string
-	// SkipACL disables ACL checks for reads. For writes, the ensemble's flags control the checks.
+	// SkipACL disables ACL checks for reads. Writes are checked by the ensemble, which has its own
+	// setting.
 	SkipACL bool
 	// ReconfigEnabled allows reconfig requests. If it is false, they fail with ReconfigDisabled.
 	ReconfigEnabled bool
@@ -101,7 +105,8 @@ type Deps struct {
 	Ensemble *ensemble.Ensemble
 	Clock    clock.Clock
 	Observer *observe.Observer
-	// Random drives ConnectionThrottle's random drops. It may be nil if those are disabled.
+	// Random is the source of randomness for ConnectionThrottle. It may be nil if the throttle does
+	// not drop connections at random.
 	Random io.Reader
 	// TLS configures TLS and client certificate authentication. nil disables TLS.
 	TLS *authority.Policy
@@ -124,9 +129,11 @@ const (
 	// handshakeBytesMax is the maximum size of a ConnectRequest, and so bounds the memory of a
 	// client without a session. A normal request with a 16-byte password has at most 45 bytes.
 	handshakeBytesMax = 1024
-	// outboxSoft is the number of unsent bytes above which a connection is not read.
+	// outboxSoft is the backpressure threshold: while a connection has more unsent bytes than this,
+	// the server stops reading its requests.
 	outboxSoft = 256 << 10
-	// closeTimeout is how long a closing connection has to receive its queued responses.
+	// closeTimeout is how long the client of a closing connection has to receive the responses that
+	// are still queued.
 	closeTimeout = 2 * time.Second
 	// sendTimeoutMin is the minimum write timeout. The write timeout is normally the session
 	// timeout.

@@ -24,7 +24,7 @@ const inputBytes = 4 << 10
 // origin describes where a client connects from.
 type origin struct {
 	remote  netip.AddrPort
-	trusted bool // see ServeLocal
+	trusted bool // connected through the node's unix socket; needs no login
 }
 
 // conn is a client connection. The goroutine that runs serve is its reader, and a second goroutine
@@ -42,7 +42,7 @@ type conn struct {
 	request     request
 	decoder     jute.Reader
 	deadlineSet time.Duration // when the read deadline was last set; 0 forces a reset
-	touched     time.Duration // when the session was last touched
+	touched     time.Duration // when the ensemble was last told that the session is alive
 
 	access atomic.Pointer[znode.Access]
 	identified
@@ -53,16 +53,17 @@ type conn struct {
 	// readOnly means that the server was in read-only mode when the client connected. The
 	// connection is closed when the server leaves that mode.
 	readOnly bool
-	// local means that the session was a local session when last checked. leaving means that the
-	// client has closed its local session.
+	// local means that the session was a local session (one that only this server knows) when last
+	// checked. leaving means that the client has sent closeSession for its local session.
 	local   atomic.Bool
 	leaving bool
 
-	// respondMu serializes the execution of reads, so that responses are in request order. It is
-	// acquired after the ensemble's lock (inside Ensemble.View or a write's completion), and before
-	// the watch lock and mu.
+	// respondMu serializes the execution of reads, so that responses are in request order. Lock
+	// order: first the ensemble's lock (held inside Ensemble.View and in a write's callback), then
+	// respondMu, then the ensemble's watch lock, then mu.
 	respondMu sync.Mutex
-	// runDirect, runQueue and before cache method values, to avoid an allocation per request.
+	// These fields cache the method values respondDirect, respondQueued and respondBeforeWrite, to
+	// avoid an allocation per request.
 	runDirect, runQueue, before func(*znode.Tree, *ensemble.Watches)
 
 	mu       sync.Mutex // protects the fields below; never held during blocking I/O
@@ -71,17 +72,17 @@ type conn struct {
 	queue    queue
 	out      []byte // the outbox: unsent responses and watch events
 	spare    []byte
-	sending  int // bytes in the write that is in progress
+	sending  int // size of the socket write in progress, in bytes
 	sender   bool
-	wrote    bool // out contains the response to a write
-	// closing means that nothing more is queued, and the connection closes once the outbox is sent.
-	// dead means that it closes immediately.
+	wrote    bool // the outbox contains the response to a write request
+	// closing means that no more responses are queued, and the connection closes once the unsent
+	// bytes have been sent. dead means that the connection closes immediately.
 	closing, dead bool
 	reason        error
 	lastZxid      int64
 	paused        bool // the reader has stopped reading the socket
 
-	audits           []auditLine // audit lines for the responses in out
+	audits           []auditLine // audit lines to log before the outbox is sent
 	writeDeadlineSet time.Time
 	tally            tally
 }
@@ -185,9 +186,9 @@ func (c *conn) buffered() bool {
 	return err == nil && int64(n) >= int64(len(c.header))+int64(binary.BigEndian.Uint32(head))
 }
 
-// waitForCapacity blocks while the connection's pipeline or outbox is full. It also blocks while
-// the server is over its limit of pending requests and this connection has any pending. It returns
-// false if the connection is closing.
+// waitForCapacity blocks while the connection has too many pending requests or unsent bytes. It
+// also blocks while the whole server is over its limit on pending requests, unless this connection
+// has none. It returns false if the connection is closing.
 func (c *conn) waitForCapacity() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -195,7 +196,7 @@ func (c *conn) waitForCapacity() bool {
 		c.paused = true
 		c.sendBefore()
 		c.readable.Wait()
-		c.deadlineSet = 0 // time spent paused does not count as client silence
+		c.deadlineSet = 0 // reset the idle timer: the pause was not the client's fault
 	}
 	c.paused = false
 	return !c.dead && !c.closing
@@ -224,7 +225,7 @@ func (c *conn) receive(length int) (last bool, err error) {
 			return false, ErrClosed
 		}
 		if waited {
-			c.deadlineSet = 0 // time spent paused does not count as client silence
+			c.deadlineSet = 0 // reset the idle timer: the pause was not the client's fault
 			c.extendDeadline()
 		}
 		defer c.s.large.leave(int64(length))
@@ -240,7 +241,7 @@ func (c *conn) receive(length int) (last bool, err error) {
 	if last, err = c.accept(); cap(c.frame) > 4*pooledBytes {
 		c.frame = nil // do not retain a large buffer
 	}
-	c.s.largeRequests.leave(c.request.large) // nonzero if the request never entered the pipeline
+	c.s.largeRequests.leave(c.request.large) // releases the reservation if the request was never queued
 	c.request.large = 0
 	return last, err
 }
@@ -253,10 +254,10 @@ func (c *conn) readLength() (int32, error) {
 	return int32(binary.BigEndian.Uint32(c.header[:])), nil
 }
 
-// extendDeadline moves the read deadline, so that a connection closes after the session timeout
-// plus one tick of silence, as in ZooKeeper. Reading the clock and setting a deadline cost more
-// than many requests do. So it uses the arrival time of the last request, and updates the deadline
-// at most once per 1/16 of the timeout.
+// extendDeadline moves the read deadline forward. As in ZooKeeper, a connection is closed when its
+// client has sent nothing for the session timeout plus one tick. Reading the clock and setting a
+// deadline can cost more than serving a request, so extendDeadline reuses the arrival time of the
+// last request, and updates the deadline at most once per 1/16 of the timeout.
 func (c *conn) extendDeadline() {
 	timeout := time.Duration(c.timeout.Load())
 	if c.deadlineSet != 0 && c.request.began-c.deadlineSet < timeout/16 {
@@ -265,7 +266,7 @@ func (c *conn) extendDeadline() {
 	c.deadlineSet = max(c.request.began, 1)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.dead && !c.closing { // keep the expired deadline that closing has set
+	if !c.dead && !c.closing { // closing sets an expired deadline, which must not be overwritten
 		_ = c.nc.SetReadDeadline(time.Now().Add(timeout + timeout/16 + c.s.cfg.TickTime)) // an error resurfaces at the next read
 	}
 }
@@ -314,7 +315,7 @@ func (c *conn) log(reason error) {
 	}
 	c.s.stats.dropped.Inc()
 	said := []any{"remote", c.remote.String(), "session", sessionName(c.session.Load()), "reason", reason}
-	if c.session.Load() == 0 { // rate-limit: any host can cause these lines
+	if c.session.Load() == 0 { // no session: any host can trigger this log line, so rate-limit it
 		times, due := c.s.failed.Due("closed "+c.remote.Addr().String(), c.s.deps.Clock.Now().Mono)
 		if !due {
 			return

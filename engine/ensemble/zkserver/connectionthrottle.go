@@ -15,8 +15,8 @@ import (
 type ConnectionThrottle struct {
 	// TokensMax is the capacity of the bucket, which starts full. 0 disables the throttle.
 	TokensMax int
-	// FillCount tokens are added every FillTime, which is counted in whole milliseconds. The
-	// minimums are 1 token and 1 ms.
+	// FillCount is the number of tokens added to the bucket every FillTime. FillTime is truncated
+	// to whole milliseconds. The minimums are 1 token and 1 ms.
 	FillTime  time.Duration
 	FillCount int
 	// FreezeTime is the interval between adjustments of the drop probability, in whole
@@ -47,8 +47,9 @@ func newBlueThrottle(c ConnectionThrottle, now time.Duration) blueThrottle {
 	return blueThrottle{ConnectionThrottle: c, tokens: c.TokensMax, filled: now.Milliseconds(), frozen: now.Milliseconds()}
 }
 
-// take removes need tokens, or removes none and returns false. now is monotonic time, and chance is
-// a uniform random number in [0, 1).
+// take removes the given number of tokens from the bucket. If the request is throttled, it removes
+// none and returns false. The argument now is monotonic time, and chance is a uniform random number
+// in [0, 1).
 func (b *blueThrottle) take(now time.Duration, need int, chance float64) bool {
 	if b.TokensMax == 0 {
 		return true
@@ -126,8 +127,8 @@ func (s *Server) dropProbability() float64 {
 	return s.blue.drop
 }
 
-// randomFloat returns a random number in [0, 1). If random fails it returns 1, which drops no
-// connection.
+// randomFloat returns a random number in [0, 1). If the random source fails, it returns 1, so that
+// no connection is dropped.
 func randomFloat(random io.Reader) float64 {
 	var b [8]byte
 	if _, err := io.ReadFull(random, b[:]); err != nil {

@@ -5,8 +5,9 @@ import (
 	"net/netip"
 )
 
-// ServeConn serves one connection from the given client address in the background, and closes it at
-// the end. It returns ErrClosed after Close; the caller then closes the connection.
+// ServeConn serves one connection from the given client address in the background, and closes the
+// connection when it ends. If the server is closed, ServeConn returns ErrClosed, and the caller
+// must close the connection.
 //
 // Deprecated: use [Server.Serve] with a listener of package door, which enforces connection limits.
 func (s *Server) ServeConn(nc net.Conn, remote netip.AddrPort) error {

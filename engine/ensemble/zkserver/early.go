@@ -6,8 +6,8 @@ import (
 )
 
 // WithEarlyReads injects a bug, to check that the simulation detects it: the server executes a read
-// on arrival, before earlier writes of the same session have been applied. It takes a test as its
-// argument so that production code cannot enable it.
+// on arrival, before earlier writes of the same session have been applied. It requires a testing.TB
+// as its argument so that production code cannot enable the bug.
 func (c Config) WithEarlyReads(t interface{ Helper() }) Config {
 	t.Helper()
 	c.earlyReads = true

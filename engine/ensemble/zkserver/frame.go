@@ -14,7 +14,7 @@ var frames = sync.Pool{New: func() any { b := make([]byte, 0, pooledBytes); retu
 
 func takeFrame() []byte { return (*frames.Get().(*[]byte))[:0] }
 
-// giveFrame returns a buffer to the pool. No reference to it may remain.
+// giveFrame returns a buffer to the pool. The caller must not use the buffer afterwards.
 func giveFrame(b []byte) {
 	if cap(b) < pooledBytes || cap(b) > 4*pooledBytes {
 		return

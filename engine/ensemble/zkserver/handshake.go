@@ -129,9 +129,9 @@ const catchUpMax = time.Second
 // catchUp waits until this server has applied all committed entries, and returns the resulting
 // zxid. ok is false if that fails or takes longer than catchUpMax.
 //
-// A client that has seen a still later zxid got it from an earlier tree, for example before a disk
-// was replaced. ZooKeeper would reject that client forever. cairn reports its session as expired,
-// so that the client starts a new one.
+// If a client has seen an even later zxid, the ensemble's data must have been reset since then, for
+// example because a disk was replaced. ZooKeeper would reject that client forever. cairn reports
+// the session as expired, so that the client starts a new session.
 func (c *conn) catchUp() (zxid int64, ok bool) {
 	recent := make(chan error, 1)
 	c.s.deps.Ensemble.ReadIndex(func(_ uint64, err error) { recent <- err })
@@ -153,8 +153,8 @@ var errWantsWrites = errors.New("refusing session request for not-read-only clie
 
 // open asks the ensemble to create or resume a session, and waits for the result.
 func (c *conn) open(q *jute.ConnectRequest) error {
-	// The grant arrives on the ensemble's goroutine, and watch events may follow immediately. So
-	// the ConnectResponse is queued on that goroutine, ahead of any event.
+	// The callback runs on the ensemble's goroutine, and watch events may follow immediately. So
+	// the callback itself queues the ConnectResponse, which puts it ahead of any event.
 	granted := make(chan error, 1)
 	done := func(g ensemble.Grant, err error) {
 		if err == nil {
@@ -206,7 +206,7 @@ func (c *conn) rejectSession() error {
 	b = p.Append(b)
 	jute.EndFrame(b, start)
 	if _, err := c.nc.Write(b); err != nil {
-		return fmt.Errorf("reject a session: %w", err)
+		return fmt.Errorf("tell the client that its session has expired: %w", err)
 	}
 	c.s.stats.sent.Add(1)
 	c.linger()

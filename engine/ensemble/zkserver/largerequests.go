@@ -8,10 +8,10 @@ import (
 // errLargeRequest closes a connection whose request would exceed LargeRequestBytesMax.
 var errLargeRequest = errors.New("rejecting a large request: pending large requests would exceed zookeeper.largeRequestMaxBytes")
 
-// largeRequests limits the total size of pending requests above a threshold, from receipt to
-// response (ZooKeeperServer.checkRequestSizeWhenReceivingMessage). A request that does not fit
-// closes its connection. This limit is an operator setting and is off by default. The node's memory
-// is protected independently by the semaphores, which delay requests instead.
+// largeRequests limits the total size of the pending requests that are larger than a threshold
+// (ZooKeeperServer.checkRequestSizeWhenReceivingMessage). If a request would exceed the limit, its
+// connection is closed. The limit is off unless the operator sets it. The node's memory does not
+// depend on it: Server.inflight and Server.large protect that, by delaying requests.
 type largeRequests struct {
 	threshold int // frame size in bytes; 0 disables the limit
 	bytesMax  int64
@@ -20,13 +20,15 @@ type largeRequests struct {
 
 func (l *largeRequests) large(length int) bool { return l.threshold > 0 && length > l.threshold }
 
-// fits reports whether a request would currently fit. It reserves nothing, so enter may still fail.
+// fits reports whether a request of this length would currently stay within the limit. It reserves
+// nothing, so a later call to enter may still fail.
 func (l *largeRequests) fits(length int) bool {
 	return !l.large(length) || l.bytes.Load()+int64(length) <= l.bytesMax
 }
 
-// enter reserves space for a received request, or returns false if it does not fit. Pass the
-// returned bytes, which are 0 for a small request, to leave.
+// enter reserves space for a received request, or returns false if the request would exceed the
+// limit. It returns the number of bytes reserved (0 for a small request), which the caller must
+// later release by calling leave.
 func (l *largeRequests) enter(length int) (bytes int, ok bool) {
 	if !l.large(length) {
 		return 0, true

@@ -16,13 +16,13 @@ func (c *conn) isLocal() bool {
 	if c.s.deps.Ensemble.KnowsAlone(c.session.Load()) {
 		return true
 	}
-	c.local.Store(false) // upgraded, perhaps through an earlier connection
+	c.local.Store(false) // the session was upgraded to a global one, perhaps on an earlier connection
 	return false
 }
 
 // owner decides under which session a write is proposed. A write from a local session is proposed
-// without a session. If the write creates an ephemeral znode, the session is first upgraded to a
-// global session with the same id, or the write is rejected if upgrades are disabled. The result is
+// without a session id. If the write creates an ephemeral znode, the session is first upgraded to a
+// global session with the same id, or the write is rejected if upgrades are disabled. It returns
 // the session id if the session stays local, and otherwise 0.
 func (c *conn) owner(entry *znode.Entry) (local int64) {
 	if !c.isLocal() {

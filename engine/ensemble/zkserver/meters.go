@@ -9,8 +9,8 @@ import (
 	"cairn/platform/observe"
 )
 
-// meterNames and summaryNames list the metrics that cairn records under the names of ZooKeeper's
-// ServerMetrics, for mntr.
+// meterNames and summaryNames list the counters and summaries that mntr reports. cairn records them
+// under the same names as ZooKeeper's ServerMetrics.
 var (
 	meterNames = []string{
 		"commit_count", "proposal_count", "learner_proposal_received_count", "learner_commit_received_count", "looking_count",
@@ -57,8 +57,8 @@ func (m *meters) summaries() []zkadmin.Summary {
 	return all
 }
 
-// reset resets the summaries, for srst. Counters keep running, because monitoring systems compute
-// their differences.
+// reset resets the summaries, for the srst command. Counters are not reset, because monitoring
+// systems compute rates from them.
 func (m *meters) reset() {
 	for _, s := range m.summed {
 		s.Reset()
@@ -88,7 +88,9 @@ func (s *Server) servers() quorum.Config {
 	})
 	c, err := quorum.ParseConfig(text)
 	if err != nil {
-		return quorum.Config{} // unreachable: the ensemble would not have started
+		// ignoring the error is safe: with an invalid configuration, the ensemble would not have
+		// started
+		return quorum.Config{}
 	}
 	return c
 }

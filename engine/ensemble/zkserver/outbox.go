@@ -15,8 +15,8 @@ import (
 // errOutboxFull closes a connection whose client is not reading its responses and events.
 var errOutboxFull = errors.New("the client is not reading its responses fast enough")
 
-// outboxShare is the number of unsent bytes that a connection may hold while the total of all
-// connections exceeds OutboxesBytesMax.
+// outboxShare is the reduced limit on a connection's unsent bytes. It applies while the unsent
+// bytes of all connections together exceed OutboxesBytesMax.
 const outboxShare = 64 << 10
 
 // Event queues a watch notification. It returns false if the outbox is full, and the ensemble then
@@ -68,7 +68,7 @@ func (c *conn) finishLocked(reason error) {
 	}
 	c.closing, c.reason = true, reason
 	now := time.Now()
-	_ = c.nc.SetReadDeadline(past) // these fail only if the socket is already closed
+	_ = c.nc.SetReadDeadline(past) // setting a deadline fails only if the socket is already closed
 	_ = c.nc.SetWriteDeadline(now.Add(closeTimeout))
 	c.writable.Broadcast()
 	c.readable.Broadcast()
@@ -97,7 +97,8 @@ func (c *conn) abortLocked(reason error) {
 // past is an expired deadline. Setting it interrupts blocked reads and writes.
 var past = time.Unix(1, 0)
 
-// queued accounts for n bytes added to out, and wakes the writer. The caller holds c.mu.
+// queued counts n bytes that were added to the outbox, and wakes the writer goroutine. The caller
+// holds c.mu.
 func (c *conn) queued(n int) {
 	c.s.outboxes.Add(int64(n))
 	if !c.sender {
@@ -105,13 +106,14 @@ func (c *conn) queued(n int) {
 	}
 }
 
-// queuedDirect accounts for n bytes that the reader added to out. The reader sends them itself
-// before it blocks, because waking the writer for each response would cost more than the response.
+// queuedDirect counts n bytes that the reader goroutine added to the outbox. The reader sends them
+// itself before it blocks, because waking the writer goroutine would cost more than producing the
+// response.
 func (c *conn) queuedDirect(n int) { c.s.outboxes.Add(int64(n)) }
 
-// overflows reports whether the outbox exceeds its limits. The size of the latest response is
-// exempt from the per-connection limit, because a single list of children can be arbitrarily large.
-// The caller holds c.mu.
+// overflows reports whether the connection has too many unsent bytes. The argument is the size of
+// the latest response. That response does not count against the per-connection limit, because a
+// list of children can be arbitrarily large. The caller holds c.mu.
 func (c *conn) overflows(answer int) bool {
 	waits := len(c.out) + c.sending
 	return waits-answer > c.s.cfg.Limits.OutboxBytesMax || waits > outboxShare && c.s.outboxes.Load() > c.s.cfg.Limits.OutboxesBytesMax
@@ -127,15 +129,16 @@ func (c *conn) sendDirect() {
 	}
 }
 
-// sendBefore wakes the writer if the outbox has data. The reader calls it before it blocks. The
-// caller holds c.mu.
+// sendBefore wakes the writer goroutine if there are unsent bytes. The reader goroutine calls it
+// before blocking, so that queued responses are not delayed. The caller holds c.mu.
 func (c *conn) sendBefore() {
 	if len(c.out) > 0 && !c.sender {
 		c.writable.Signal()
 	}
 }
 
-// writeLoop sends the outbox and executes parked reads until the connection closes.
+// writeLoop is the writer goroutine. It sends queued bytes and executes queued reads until the
+// connection closes.
 func (c *conn) writeLoop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -162,7 +165,8 @@ func (c *conn) writeLoop() {
 	}
 }
 
-// send writes all of out. The caller holds c.mu, which is released during the write.
+// send writes the whole outbox to the socket. The caller holds c.mu, which is released during the
+// write.
 func (c *conn) send() {
 	b := c.out
 	c.out, c.spare = c.spare[:0], nil
@@ -191,8 +195,9 @@ func (c *conn) send() {
 	}
 }
 
-// extendWriteDeadline sets the write deadline to the session timeout, since a slower client would
-// lose its session anyway. It leaves a recently set deadline unchanged. The caller holds c.mu.
+// extendWriteDeadline allows the next socket write to take as long as the session timeout: a client
+// that is slower than that would lose its session anyway. A recently set deadline is left
+// unchanged. The caller holds c.mu.
 func (c *conn) extendWriteDeadline() {
 	allowed := max(time.Duration(c.timeout.Load()), sendTimeoutMin)
 	now := time.Now()

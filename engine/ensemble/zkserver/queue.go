@@ -25,7 +25,7 @@ type request struct {
 	failed jute.Code // if set, respond with this error without reading the tree
 }
 
-// slotState is what a slot is waiting for.
+// slotState says what a pending request is waiting for.
 type slotState uint8
 
 const (
@@ -37,18 +37,19 @@ const (
 	slotDone
 )
 
-// slot is one request in a connection's pipeline.
+// slot is one pending request in a connection's pipeline (its FIFO request queue).
 type slot struct {
 	request
 	c       *conn
 	state   slotState
 	frame   []byte // referenced by the raft entry until the ensemble is done with it
 	weight  int64  // bytes reserved in Server.inflight
-	held    int64  // a parked read's frame size, counted in Server.parked
+	held    int64  // frame size of a waiting read, counted in Server.parked
 	outcome znode.Outcome
-	// err closes the connection instead of sending a response.
+	// If err is set, the connection is closed instead of sending a response.
 	err error
-	// body and noZxid are for responses that do not involve the tree (auth, sasl).
+	// body is a response body that is already encoded, and noZxid sends 0 as the response's zxid.
+	// They are used for requests that do not involve the tree (auth, sasl).
 	body        []byte
 	noZxid      bool
 	last        bool // close the connection after this response
@@ -62,7 +63,7 @@ type slot struct {
 type queue struct {
 	slots []*slot
 	head  int
-	fresh int // number of slots whose fresh is set
+	fresh int // number of queued requests that need a read index
 }
 
 func (q *queue) len() int { return len(q.slots) - q.head }
@@ -103,8 +104,8 @@ func (q *queue) ready() bool {
 	return s != nil && s.state != slotSubmitted
 }
 
-// releaseReads unblocks the requests before the first pending write that are waiting for a read
-// index.
+// releaseReads lets the reads that are queued ahead of the first pending write proceed without
+// waiting for their read index.
 func (q *queue) releaseReads() {
 	for _, s := range q.slots[q.head:] {
 		if s.state == slotSubmitted && !s.fresh {

@@ -27,8 +27,8 @@ func refusedReadOnly(op jute.OpCode) bool {
 	return false
 }
 
-// acceptReadOnly handles the requests that behave differently in read-only mode. taken is false for
-// all other requests.
+// acceptReadOnly handles the requests that behave differently in read-only mode. For any other
+// request, it does nothing and returns taken as false.
 func (c *conn) acceptReadOnly(op jute.OpCode) (taken, last bool, err error) {
 	switch {
 	case refusedReadOnly(op):

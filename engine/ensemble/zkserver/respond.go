@@ -28,11 +28,11 @@ func (c *conn) respondQueued(t *znode.Tree, w *ensemble.Watches) {
 	c.advance(t, w)
 }
 
-// advance responds to requests from the front of the pipeline until one has to wait for the
-// ensemble or for space in the outbox.
+// advance responds to requests from the front of the pipeline, until it reaches a request that must
+// wait for the ensemble or for space in the outbox.
 //
-// If a client lets its outbox fill up, a delayed read may see writes that the client sent after it.
-// There is no other way to keep both memory bounded and responses in order.
+// If a client reads so slowly that its outbox fills up, a delayed read may see writes that the
+// client sent after that read. This is the price of keeping memory bounded and responses in order.
 func (c *conn) advance(t *znode.Tree, w *ensemble.Watches) {
 	for {
 		c.mu.Lock()
@@ -92,7 +92,7 @@ func (c *conn) conclude(t *znode.Tree, s *slot) {
 	switch {
 	case s.noZxid:
 		zxid = 0
-	case zxid == 0: // not proposed
+	case zxid == 0: // the request was never proposed, so report the tree's latest zxid
 		zxid = t.Zxid()
 	}
 	start := c.begin(&s.request, zxid, code)
@@ -110,8 +110,8 @@ func (c *conn) conclude(t *znode.Tree, s *slot) {
 	}
 }
 
-// begin appends a response's length placeholder and header. The zxid in the headers of a connection
-// never decreases. The caller holds c.mu.
+// begin appends a response's length placeholder and header to the outbox. It ensures that the zxids
+// in a connection's responses never decrease. The caller holds c.mu.
 func (c *conn) begin(q *request, zxid int64, code jute.Code) (start int) {
 	if zxid != 0 {
 		c.lastZxid = max(c.lastZxid, zxid)
@@ -193,7 +193,7 @@ func (c *conn) lookUp(t *znode.Tree, w *ensemble.Watches, q *request, r *result)
 		return nil
 	case jute.OpExists:
 		r.stat, r.code = t.Exists(q.path, who)
-		if r.code == jute.NoNode && q.watch { // the only watch that is set despite an error
+		if r.code == jute.NoNode && q.watch { // exists sets its watch even if the znode is missing
 			return w.Add(c, q.path, watch)
 		}
 	case jute.OpGetData:

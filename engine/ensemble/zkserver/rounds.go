@@ -8,9 +8,10 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// rounds batches the read-index requests of linearizable reads. One request is in flight at a time.
-// Reads that arrive meanwhile share the next request, because the index of the current one may
-// predate them. The pipeline limits bound the number of waiting reads.
+// rounds batches the raft read-index requests of linearizable reads, with one request in flight at
+// a time. Reads that arrive meanwhile wait for the next request, because the request in flight may
+// return an index from before they arrived. The per-connection limits on pending requests bound the
+// number of waiting reads.
 type rounds struct {
 	ensemble *ensemble.Ensemble
 
@@ -19,7 +20,7 @@ type rounds struct {
 	running bool
 }
 
-// join makes a slot wait for the next read-index request.
+// join adds a pending read to the batch for the next read-index request.
 func (r *rounds) join(s *slot) {
 	r.mu.Lock()
 	r.waiting = append(r.waiting, s)
@@ -57,14 +58,14 @@ func readsTree(op jute.OpCode) bool {
 	return true
 }
 
-// readIndexDone receives the result of a read-index request, after which the slot may read the
-// tree.
+// readIndexDone receives the result of a read-index request, after which the waiting read may
+// execute.
 func (s *slot) readIndexDone(err error) {
 	c := s.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.state != slotSubmitted {
-		return // a later write has already released it
+		return // a later write has already unblocked this read
 	}
 	s.state, s.err = slotParked, err
 	if c.queue.ready() {
@@ -75,8 +76,8 @@ func (s *slot) readIndexDone(err error) {
 // respondBeforeWrite is called just before one of this connection's writes is applied. It executes
 // the earlier reads that still wait for a read index, because they must not see the write.
 //
-// They remain linearizable. The write was proposed after they arrived, so every write acknowledged
-// before their arrival precedes it in the log and has already been applied.
+// Those reads are still linearizable. This write was proposed after they arrived. So every write
+// that was acknowledged before they arrived is earlier in the log, and has already been applied.
 func (c *conn) respondBeforeWrite(t *znode.Tree, w *ensemble.Watches) {
 	c.respondMu.Lock()
 	defer c.respondMu.Unlock()

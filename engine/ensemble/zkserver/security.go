@@ -22,13 +22,14 @@ import (
 
 // Security configures SASL and client certificate authentication.
 type Security struct {
-	// SASL and X509 allow these schemes in ACLs. Both are also allowed whenever the cluster has
-	// users.
+	// SASL and X509 allow the sasl and x509 schemes in ACLs. Both are also allowed whenever the
+	// cluster has users.
 	SASL, X509 bool
 	// SuperSubject is the certificate subject of the super user, in Java's format. Empty means
 	// none.
 	SuperSubject string
-	// Passwords maps names to SASL passwords, for clients that are not users of the cluster.
+	// Passwords maps user names to SASL passwords. These users come from the JAAS file, and are
+	// separate from the users that the cluster stores.
 	Passwords map[string]string
 	// SuperUsers lists the SASL user names that may do everything.
 	SuperUsers []string
@@ -42,9 +43,9 @@ type Security struct {
 	FromAddress bool
 }
 
-// unidentifiedShare sets the limit on connections that are still silent or in their TLS handshake:
-// ConnectionsMax divided by this number. The limit is generous because all clients of a server may
-// reconnect at once.
+// unidentifiedShare limits the connections that have sent nothing yet or are still in their TLS
+// handshake: there may be at most ConnectionsMax/unidentifiedShare of them. The limit is generous
+// because all clients of a server may reconnect at once.
 const unidentifiedShare = 2
 
 // NewPlaces returns connection limits that several listeners can share.
@@ -54,8 +55,9 @@ func NewPlaces(bounds limits.ZooKeeper) *door.Places {
 	}
 }
 
-// NewDoor creates the plaintext client listener. It can be opened before the Server exists, so that
-// a port conflict is reported early. server is not called until the listener is started.
+// NewDoor creates the plaintext client listener. The listener can be opened before the Server
+// exists, so that a port conflict is reported early. The server function is not called until the
+// listener is started.
 func NewDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server) *door.Door {
 	return newDoor(cfg, bounds, o, server, func(ctx context.Context, s *Server, c net.Conn) (net.Conn, error) {
 		if s.deps.TLS == nil || !s.cfg.Unified {
@@ -156,8 +158,8 @@ func (c *conn) identify() error {
 	return nil
 }
 
-// addUser records that the client is authenticated as a cluster user, and applies the user's role.
-// A client can be one user by certificate and another by password.
+// addUser notes that the client has authenticated as a cluster user, and applies the user's role. A
+// client can be logged in as two users at once: one by certificate and another by password.
 func (c *conn) addUser(who access.Client) error {
 	now := append(slices.Clone(c.members()), member{who, c.s.deps.Users.RoleOf(who)})
 	c.who.Store(&now)
@@ -166,7 +168,7 @@ func (c *conn) addUser(who access.Client) error {
 		c.addID(jute.ID{Scheme: jute.SchemeSuper})
 	}
 	c.restrict()
-	if c.outdated() { // followUsers may have run before this user was recorded
+	if c.outdated() { // the user may have been deleted or changed during the login
 		return errUserGone
 	}
 	return nil
@@ -179,8 +181,9 @@ type identified struct {
 	// unauthenticated means that the client must authenticate and has not yet. Its session is
 	// local, and ends with the connection. The reader goroutine owns this field.
 	unauthenticated bool
-	// belongs moves the connection into the limit for established connections, and reports whether
-	// it fits. Until then, the listener may close it to make space for newer connections.
+	// belongs asks the listener to count the connection as established, and returns false if the
+	// connection limit is reached. Until it is called, the listener may close the connection to
+	// make space for newer ones.
 	belongs func() bool
 }
 
@@ -195,8 +198,9 @@ func (c *conn) takeSlot() error {
 	return nil
 }
 
-// promote runs at the first request after a required login. It turns the provisional local session
-// into the kind of session that the client would otherwise have had from the start.
+// promote runs at the first request after a required login. Until the login, the client has only a
+// provisional local session. promote upgrades that to a global session, unless local sessions are
+// enabled anyway.
 func (c *conn) promote() {
 	if !c.unauthenticated {
 		return
@@ -230,14 +234,15 @@ func (c *conn) members() []member {
 	return nil
 }
 
-// outdated reports whether one of the client's users has been deleted or has a different role.
+// outdated reports whether a user that the client is logged in as has since been deleted or given a
+// different role.
 func (c *conn) outdated() bool {
 	users := c.s.deps.Users
 	return slices.ContainsFunc(c.members(), func(m member) bool { return !users.Is(m.Client) || users.RoleOf(m.Client) != m.role })
 }
 
-// restrict hides the znodes that hold Kafka's metadata if the cluster has users and the client has
-// no role.
+// restrict hides the znodes that hold Kafka's metadata from a client that has no role. This applies
+// only if the cluster has users.
 func (c *conn) restrict() {
 	if c.s.deps.Users == nil || c.trusted {
 		return
@@ -341,7 +346,8 @@ func (s *Server) servesSASL() bool {
 	return s.deps.Users != nil && (s.cfg.SASL || s.cfg.Passwords != nil || s.deps.Users.Any())
 }
 
-// schemes returns the entry flags that determine which schemes a write's ACLs may use.
+// schemes returns the flags for a write's raft entry that say whether its ACLs may use the sasl and
+// x509 schemes.
 func (s *Server) schemes() (f znode.Flags) {
 	users := s.members.Load()
 	if s.cfg.SASL || users {

@@ -22,8 +22,9 @@ func newSemaphore(countMax int, bytesMax int64) *semaphore {
 	return g
 }
 
-// enter blocks until the operation fits. A sole operation always fits. waited reports whether enter
-// blocked, and ok is false if the server is closing.
+// enter blocks until the operation fits within the limits. An operation of any size is admitted if
+// no other is in progress. The result waited reports whether enter blocked, and ok is false if the
+// server is closing.
 func (g *semaphore) enter(bytes int64) (waited, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -27,8 +27,8 @@ type Server struct {
 	large    *semaphore // limits large frames that are being received
 	stats    stats
 	slow     observe.Slow
-	// failed rate-limits, per client address, the logging of failed logins and of connections that
-	// never had a session.
+	// failed rate-limits two kinds of log line per client address: failed logins, and connections
+	// that closed without a session.
 	failed observe.Seldom
 	// rounds batches the read-index requests of linearizable reads.
 	rounds rounds
@@ -37,7 +37,7 @@ type Server struct {
 
 	// outstanding is the number of pending requests across all connections.
 	outstanding atomic.Int64
-	// parked is the total frame size of the reads waiting in pipelines.
+	// parked is the total size in bytes of the read requests that are queued on all connections.
 	parked atomic.Int64
 	// outboxes is the number of unsent bytes across all connections.
 	outboxes atomic.Int64

@@ -111,7 +111,8 @@ func (s *stats) answered(q *request, now time.Duration, size int) {
 func (s *Server) Stats() zkadmin.Stats {
 	e := s.deps.Ensemble
 	status := e.Status()
-	status.Serving, status.ReadOnly = e.Serving(), e.ReadOnly() // the published status may be slightly stale
+	// the values in e.Status() may be slightly stale
+	status.Serving, status.ReadOnly = e.Serving(), e.ReadOnly()
 	st := &s.stats
 	out := zkadmin.Stats{
 		Serving: status.Serving || status.ReadOnly, ReadOnly: status.ReadOnly, Mode: mode(&status),
@@ -130,8 +131,9 @@ func (s *Server) Stats() zkadmin.Stats {
 			{Name: "watch_bytes", Value: int64(st.watchBytes.Get())},
 		},
 	}
-	// The published status may be older than a response that the caller has already seen, so take
-	// these values from the tree. While the node is not serving, the status values remain.
+	// The ensemble's Status may be older than a response that the client has already seen, so read
+	// these values from the tree itself. If the node is not serving, the values from Status are
+	// kept.
 	_ = s.view(func(t *znode.Tree, _ *ensemble.Watches) {
 		out.Zxid, out.Nodes, out.Ephemerals = t.Zxid(), t.NodeCount(), t.EphemeralsCount()
 		out.DataBytes, out.Sessions = t.DataSize(), t.SessionCount()

@@ -21,8 +21,9 @@ const (
 
 var stageNames = [stages]string{"memory", "request_queue", "local", "remote", "response_queue"}
 
-// times records the stages of a write. waited is the duration of the first stage. The other fields
-// are the monotonic times at which the next stages ended, or 0 for a skipped stage.
+// times holds the timing of a write. The field waited is how long the write was throttled. The
+// fields handed, kept and applied are the monotonic times at which it was proposed, became durable
+// on this server, and was applied; 0 means that the stage was skipped.
 type times struct{ waited, handed, kept, applied time.Duration }
 
 // spent returns the duration of each stage of a request that completes at time now.
@@ -52,7 +53,8 @@ func (s *Server) logIfSlow(c *conn, q *request, now time.Duration) {
 	go s.slow.Say(took, skipped, args)
 }
 
-// sendTimed writes b, and records the duration if b contains the response to a write.
+// sendTimed writes b to the socket. If b contains the response to a write request, it also measures
+// how long that takes.
 func (c *conn) sendTimed(b []byte, wrote bool) error {
 	if !wrote {
 		_, err := c.nc.Write(b)

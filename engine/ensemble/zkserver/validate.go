@@ -11,9 +11,10 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// screenOps applies this server's extra checks to a write before it is proposed. The tree's own
-// rules must be the same in every release, so they cannot include these checks. Instead, screenOps
-// rewrites each forbidden operation into one that the tree rejects with the right error.
+// screenOps applies this server's extra checks to a write before it is proposed. The checks cannot
+// run when the write is applied, because every release must apply a raft entry in the same way.
+// Instead, screenOps rewrites each forbidden operation into an operation that the tree rejects with
+// the right error.
 func (c *conn) screenOps(ops []jute.Op) {
 	barred := c.request.access.Barred
 	for i := range ops {

@@ -80,8 +80,8 @@ func (s *Sizes) Add(n int) {
 
 // Stats holds a server's counters. Durations are measured by this process's clock.
 type Stats struct {
-	// Serving is false while the node is starting or has no quorum. Most words then report only
-	// that the server is not serving.
+	// Serving is false while the node is starting or has no quorum. Most four-letter words then
+	// report only that the server is not serving.
 	Serving  bool
 	ReadOnly bool
 	// Mode is standalone, leader, follower, observer or read-only.
@@ -113,9 +113,9 @@ type Stats struct {
 	// number of open files and its limit. Both access the file system, so they are called only when
 	// their values are shown. A nil DirSizes is shown as 0, and a nil OpenFiles as -1.
 	DirSizes, OpenFiles func() (int64, int64)
-	// Counters, Metered and Summaries hold further metrics, under their names in ZooKeeper's
-	// ServerMetrics. The node's own metrics already export Metered and Summaries under those names,
-	// but not Counters.
+	// Counters, Metered and Summaries hold further metrics, named as in ZooKeeper's ServerMetrics.
+	// mntr shows all three. WriteMetrics writes only Counters, because the node's Prometheus
+	// endpoint already exports the other two under the same names.
 	Counters, Metered []Counter
 	Summaries         []Summary
 	// LastSnapshotZxid and LastSnapshotTime describe the newest snapshot. A zero time means that
@@ -222,7 +222,7 @@ type Session struct {
 	Ephemerals []string
 }
 
-// Watch is one session's watch on one path. Connections without a session have none.
+// Watch is one session's watch on one path. A connection without a session has no watches.
 type Watch struct {
 	SessionID int64
 	Path      string
@@ -238,7 +238,7 @@ type Config struct {
 	Built time.Time
 	// Words lists the enabled four-letter words. "*" enables all, and srvr is always enabled.
 	Words []string
-	// The settings that conf shows. A port of -1 is not open.
+	// The settings that the conf command shows. A port of -1 means that there is no such listener.
 	ClientPort, SecureClientPort         int
 	DataDir, DataLogDir                  string
 	TickTime                             time.Duration
@@ -246,8 +246,8 @@ type Config struct {
 	MinSessionTimeout, MaxSessionTimeout time.Duration
 	ListenBacklog                        int
 	ServerID                             int64
-	// ClientAddress is this server's client address as host:port. It is used if the server's line
-	// in the configuration has none.
+	// ClientAddress is this server's client address as host:port. It is used if this server's
+	// server.N line has no client address.
 	ClientAddress string
 	// InitLimit and SyncLimit, in ticks, are shown by conf in a multi-server ensemble.
 	// LocalSessions means that new sessions are local, and makes dump list them separately.
@@ -259,7 +259,8 @@ type Config struct {
 	Properties map[string]string
 	// Environment holds the lines that envi prints after zookeeper.version, in order.
 	Environment []Pair
-	// CommandURL is the path under which the handler is mounted, for its links.
+	// CommandURL is the URL path under which the admin commands are served. The index page uses it
+	// for its links.
 	CommandURL string
 	// Carrier implements the snapshot and restore commands. nil disables them.
 	Carrier Carrier

@@ -40,9 +40,9 @@ func (o object) MarshalJSON() ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// monitor returns the fields of mntr and monitor: the version, the state, the gauges, and those
-// metrics of ServerMetrics that have a true equivalent in cairn. The percentiles of the summaries
-// appear only in the node's own metrics.
+// monitor returns the fields of the mntr and monitor commands: the version, the state, the gauges,
+// and the metrics of ZooKeeper's ServerMetrics that have an equivalent in cairn. It omits the
+// percentiles of summaries, which only the node's Prometheus endpoint exports.
 func (a *Admin) monitor() object {
 	s := a.source.Stats()
 	o := object{{"version", a.cfg.fullVersion()}, {"server_state", s.Mode}}
@@ -63,8 +63,8 @@ func (a *Admin) monitor() object {
 	return o
 }
 
-// WriteMetrics writes, in the Prometheus text format, those of ZooKeeper's gauges and counters that
-// the node's own metrics do not already export.
+// WriteMetrics writes ZooKeeper's gauges and counters in the Prometheus text format. It omits the
+// metrics that the node already exports itself.
 func (a *Admin) WriteMetrics(w io.Writer) {
 	s := a.source.Stats()
 	for _, g := range s.gauges() {
@@ -95,8 +95,8 @@ func peerState(s *Stats) string {
 	return "following - broadcast"
 }
 
-// gauges returns the gauges that ZooKeeperServer.registerMetrics and its subclass for this server's
-// role register.
+// gauges returns the gauges that ZooKeeper reports for a server in this role
+// (ZooKeeperServer.registerMetrics and its overrides).
 func (s *Stats) gauges() object {
 	openFiles, maxFiles := s.openFiles()
 	o := object{

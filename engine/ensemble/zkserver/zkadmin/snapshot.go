@@ -14,8 +14,8 @@ import (
 type Carrier interface {
 	// Snapshot exports the current tree in the given format. The caller must close the result.
 	Snapshot(ctx context.Context, format string) (*Snapshot, error)
-	// Restore replaces the tree with the content of r, which may be in any of the formats. A failed
-	// restore changes nothing.
+	// Restore replaces the tree with the content of r, which may be in any format that Snapshot
+	// writes. A failed restore changes nothing.
 	Restore(r io.Reader) (Restored, error)
 }
 

@@ -32,11 +32,11 @@ func New(cfg Config, source Source) *Admin {
 const notServing = "This ZooKeeper instance is not currently serving requests"
 
 // telnetClose is the sequence that a telnet client sends on an interrupt. ZooKeeper's
-// FourLetterCommands treats it as a word.
+// FourLetterCommands treats it as a four-letter word.
 const telnetClose = 0xfff4fffd
 
-// words maps each four-letter word to its renderer. While the server is not serving, only words
-// with whenDown work, and the others respond with notServing.
+// words maps each four-letter word to the function that writes its response. While the server is
+// not serving, only the words that have whenDown set work; the others respond with notServing.
 var words = map[string]struct {
 	whenDown bool
 	render   func(a *Admin, b *strings.Builder)
@@ -77,8 +77,8 @@ func Word(first [4]byte) (name string, ok bool) {
 	return string(first[:]), ok
 }
 
-// WordArgument returns the size of a word's argument: 8 bytes for stmk if it is enabled, and
-// otherwise 0.
+// WordArgument returns the size of the argument that follows a four-letter word: 8 bytes for stmk
+// if it is enabled, and otherwise 0.
 func (a *Admin) WordArgument(name string) int {
 	if name == "stmk" && a.allowed(name) {
 		return 8
@@ -342,7 +342,8 @@ func javaNumber(v any) any {
 	return s
 }
 
-// stat renders srvr, or stat if clients is true.
+// stat writes the response to srvr. If clients is true, it adds the list of connections, which
+// makes it the response to stat.
 func (a *Admin) stat(b *strings.Builder, clients bool) {
 	s := a.source.Stats()
 	fmt.Fprintf(b, "Zookeeper version: %s\n", a.cfg.fullVersion())

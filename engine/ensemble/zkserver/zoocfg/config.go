@@ -8,8 +8,8 @@ import (
 )
 
 // Config is the combined content of a zoo.cfg, its myid file and the JVM flags. Fields that are not
-// configured have ZooKeeper 3.9.5's defaults. Config is plain data, and depends on no other engine
-// package except for the type of a server line.
+// configured have ZooKeeper 3.9.5's defaults. Config is plain data. The only type that it uses from
+// another engine package is quorum.Server.
 type Config struct {
 	// File is the name of the configuration file. Text is its content with passwords masked, which
 	// the initial_configuration command shows.
@@ -119,8 +119,8 @@ type Access struct {
 
 // Requests holds the settings for request features, sizes and throttling.
 type Requests struct {
-	// ExtendedTypes allows TTL znodes. Emulate353TTL asks for the ephemeralOwner encoding that
-	// ZooKeeper 3.5.3 used for them.
+	// ExtendedTypes allows TTL znodes. Emulate353TTL requests ZooKeeper 3.5.3's encoding of a TTL
+	// in the ephemeralOwner field.
 	ExtendedTypes bool
 	Emulate353TTL bool
 	// EnforceQuota rejects writes that exceed a hard quota.
@@ -152,8 +152,8 @@ type Requests struct {
 type Upkeep struct {
 	// SnapshotEvery is zookeeper.snapCount: entries between snapshots.
 	SnapshotEvery int
-	// SnapshotsRetained is autopurge.snapRetainCount, at least 3; PurgeInterval is in hours, 0 for
-	// never.
+	// SnapshotsRetained is autopurge.snapRetainCount, which is at least 3. PurgeInterval is
+	// autopurge.purgeInterval, in hours; 0 means never.
 	SnapshotsRetained int
 	PurgeInterval     int
 	// ContainerCheckInterval, ContainerPerMinuteMax and ContainerNeverUsed are the

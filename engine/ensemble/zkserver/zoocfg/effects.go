@@ -14,14 +14,14 @@ type Unkept struct {
 	Grave bool
 }
 
-// ignored describes a ZooKeeper key that has no effect in cairn. Every key of fileKeys or effective
-// that is not in ignoredKeys does have an effect, and a test verifies that for each.
+// ignored describes a ZooKeeper key that has no effect in cairn. A test verifies that every other
+// known key, meaning every key that is not in ignoredKeys, does have an effect.
 type ignored struct {
 	why string
-	// same is a value that matches cairn's behavior anyway, and so is not reported. "*" matches any
-	// value.
+	// same is the value of the key that matches cairn's behavior anyway. If the key has this value,
+	// no warning is reported. "*" matches any value.
 	same string
-	// fatal sets Unkept.Grave.
+	// fatal means that the server refuses to start rather than ignore the key (Unkept.Grave).
 	fatal bool
 }
 
@@ -66,7 +66,7 @@ var ignoredKeys = map[string]ignored{
 	"metricsProvider.exportJvmInfo":           {why: noJVM, same: "*"},
 	"metricsProvider.":                        {why: noMetrics},
 	"forceSync":                               {why: "every acknowledged write is flushed to the disk", same: "yes"},
-	"jute.maxbuffer":                          {why: "ZooKeeper reads it only from -Djute.maxbuffer"},
+	"jute.maxbuffer":                          {why: "this setting works only as the JVM flag -Djute.maxbuffer, not in zoo.cfg"},
 	"ssl.crl":                                 {why: noRevoked, same: "false", fatal: true},
 	"ssl.ocsp":                                {why: noRevoked, same: "false", fatal: true},
 	"ssl.context.supplier.class":              {why: noJVM, fatal: true},
@@ -154,8 +154,8 @@ func lookupIgnored(key string) (ignored, bool) {
 	return ignoredKeys[best], best != ""
 }
 
-// works reports whether cairn supports a property. For authProvider.* and superUser.*, which take
-// any suffix, effective lists only one example.
+// works reports whether cairn supports a property. authProvider.* and superUser.* are matched by
+// prefix, because they take any suffix.
 func works(name string) bool {
 	for _, beginning := range []string{"authProvider.", "superUser."} {
 		if strings.HasPrefix(name, beginning) {
@@ -165,7 +165,8 @@ func works(name string) bool {
 	return slices.Contains(effective, name)
 }
 
-// noteFile records a key of zoo.cfg as ignored, if it is.
+// noteFile adds a key of zoo.cfg to the list of ignored settings if cairn ignores it or does not
+// know it.
 func (l *loader) noteFile(key, value string) {
 	e, ok := lookupIgnored(key)
 	switch {
@@ -176,8 +177,8 @@ func (l *loader) noteFile(key, value string) {
 	}
 }
 
-// noteFlags records the -D flags that are ignored. Apart from flagsOnly, flags without the
-// "zookeeper." prefix are taken to be JVM options.
+// noteFlags adds the -D flags that have no effect to the list of ignored settings. A flag without
+// the "zookeeper." prefix is taken to be a JVM option, unless flagsOnly lists it.
 func (l *loader) noteFlags(flags Properties) {
 	for _, key := range sortedKeys(flags) {
 		name, ours := strings.CutPrefix(key, propertyPrefix)
@@ -188,7 +189,7 @@ func (l *loader) noteFlags(flags Properties) {
 		case !ours:
 			e = ignored{why: noJVM}
 		case fileKeys[name] != nil:
-			e = ignored{why: "ZooKeeper reads it only from zoo.cfg"}
+			e = ignored{why: "this setting works only in zoo.cfg, not as a -D flag"}
 		case !ok:
 			e = ignored{why: "cairn does not know this setting"}
 		}

@@ -116,8 +116,8 @@ func (t *jaasText) skip(n int) string {
 	return text
 }
 
-// until returns the number of bytes up to and including the next end, or all remaining bytes if
-// there is none.
+// until returns the number of bytes up to and including the next occurrence of the given delimiter.
+// If the delimiter does not occur, it returns the number of remaining bytes.
 func (t *jaasText) until(end string) int {
 	if i := strings.Index(t.rest, end); i >= 0 {
 		return i + len(end)

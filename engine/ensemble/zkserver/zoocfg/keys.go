@@ -106,7 +106,7 @@ func (l *loader) fromProperties() {
 		return time.Duration(max(p.Int(key, fallback), 0)) * time.Millisecond
 	}
 	c.LinearizableReads = c.LinearizableReads || p.Bool("cairn.linearizableReads", false)
-	// ZooKeeper reads this only as a -D flag. cairn also accepts it in zoo.cfg.
+	// ZooKeeper reads readonlymode.enabled only as a -D flag. cairn also accepts it in zoo.cfg.
 	c.ReadOnlyMode = p.Bool("readonlymode.enabled", false) || p.Bool(prop("readonlymode.enabled"), false)
 	if c.LocalSessions && c.Standalone() {
 		l.warn("localSessionsEnabled has no effect: a standalone server does not replicate sessions")

@@ -12,8 +12,8 @@ import (
 // Security holds the TLS, SASL and audit settings.
 type Security struct {
 	TLS TLS
-	// SASL and X509 allow these schemes in ACLs (authProvider.*). X509 is also set whenever TLS is
-	// enabled for clients.
+	// SASL and X509 allow the sasl and x509 schemes in ACLs (authProvider.*). X509 is also set
+	// whenever TLS is enabled for clients.
 	SASL, X509 bool
 	// Required is sessionRequireClientSASLAuth or requireClientAuthScheme=sasl: clients must
 	// authenticate with SASL.
@@ -63,8 +63,7 @@ var securityProperties = []string{
 // providerPackage is the Java package of ZooKeeper's built-in authentication providers.
 const providerPackage = "org.apache.zookeeper.server.auth."
 
-// fatal records a security setting that cairn cannot apply, which prevents the server from
-// starting.
+// fatal notes a security setting that cairn cannot apply. The server then refuses to start.
 func (l *loader) fatal(name, format string, args ...any) {
 	l.c.Unkept = append(l.c.Unkept, Unkept{Name: name, Why: fmt.Sprintf(format, args...), Grave: true})
 }
@@ -132,7 +131,7 @@ func (l *loader) enforce(on func(string) bool) {
 	}
 	if on("enforce.auth.enabled") {
 		if c.EnforceAuthSchemes = list(c.Properties.String(propertyPrefix+name, "")); c.EnforceAuthSchemes == nil {
-			l.fatal("enforce.auth.enabled", "it requires enforce.auth.schemes to be set")
+			l.fatal("enforce.auth.enabled", "enforce.auth.schemes must also be set, to the schemes that clients must authenticate with")
 		}
 	}
 	there := map[string]bool{

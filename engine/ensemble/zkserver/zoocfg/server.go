@@ -32,8 +32,8 @@ func (l *loader) setServers(p Properties) error {
 	return nil
 }
 
-// checkServers validates the server list by QuorumPeerConfig's rules, and takes this server's
-// client address from it.
+// checkServers validates the server list as ZooKeeper's QuorumPeerConfig does, and takes this
+// server's client address from the list.
 func (l *loader) checkServers() error {
 	c := l.c
 	voters, observers := 0, 0
