@@ -39,7 +39,7 @@ const (
 const keysMax = 1024
 
 // Credential is the SCRAM credential that is stored in place of a password (RFC 5802, section 3).
-// It is not enough to log in, but it allows offline password guessing.
+// An attacker who steals it cannot log in with it, but can try to guess the password offline.
 type Credential struct {
 	Salt, StoredKey, ServerKey []byte
 	Iterations                 int
@@ -136,7 +136,7 @@ func parseCredential(text string) (c Credential, err error) {
 			c.Iterations, ferr = strconv.Atoi(value)
 		}
 		if ferr != nil {
-			return Credential{}, errCredential // omit the value: it is a secret
+			return Credential{}, errCredential // the error must not quote the value, which is a secret
 		}
 	}
 	if len(c.Salt) == 0 || len(c.StoredKey) == 0 || len(c.ServerKey) == 0 || c.Iterations < IterationsMin {

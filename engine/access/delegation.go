@@ -18,10 +18,11 @@ import (
 // limited time, without the owner's password. The token's secret is not stored. The replicated tree
 // holds only a seed, which is useless without the cluster's key (DelegationRules.Key).
 type Delegation struct {
-	ID        string    `json:"-"`
-	Seed      string    `json:"seed"`           // the secret is the HMAC of Seed
-	Owner     string    `json:"owner"`          // a principal, such as User:anna
-	User      int64     `json:"user,omitempty"` // the owner's Client.created; 0 if external (see Vouched)
+	ID    string `json:"-"`
+	Seed  string `json:"seed"`  // the secret is the HMAC of Seed
+	Owner string `json:"owner"` // a principal, such as User:anna
+	// identifies the owner's account (Client.created); 0 if the owner is not a cluster user
+	User      int64     `json:"user,omitempty"`
 	Requester string    `json:"requester"`
 	Renewers  []string  `json:"renewers,omitempty"`
 	Issued    time.Time `json:"issued"`
@@ -83,7 +84,7 @@ type Delegations struct {
 	rules DelegationRules
 }
 
-// NewDelegations returns a token store backed by tree. It returns nil if rules has no key, which
+// NewDelegations returns a token store backed by tree. It returns nil if rules.Key is empty, which
 // means that delegation tokens are disabled.
 func NewDelegations(tree Tree, rules DelegationRules) *Delegations {
 	if rules.Key == "" {
@@ -139,10 +140,11 @@ func (d *Delegations) put(ctx context.Context, t Delegation, was *Entry) error {
 	return d.tree.Put(ctx, t.ID, data, was)
 }
 
-// Create creates a token whose maximum lifetime is last. If the number of tokens is near a limit,
-// it first deletes the expired tokens.
+// Create creates a token. The duration argument is the token's maximum lifetime. If the number of
+// tokens is near a limit, Create first deletes the expired tokens.
 func (d *Delegations) Create(ctx context.Context, t Delegation, last time.Duration, now time.Time) (Delegation, error) {
-	if ids := d.tree.Keys(); len(ids) >= delegationsEachMax { // with fewer, no limit can be reached
+	// with fewer tokens, neither limit can be reached
+	if ids := d.tree.Keys(); len(ids) >= delegationsEachMax {
 		all, own := 0, 0
 		for _, id := range ids {
 			other, e, ok := d.get(id)
@@ -179,9 +181,9 @@ func (d *Delegations) Sweep(ctx context.Context, now time.Time) {
 	}
 }
 
-// Renew sets the expiry time of the token with the given secret to now plus period, and returns the
-// new expiry time. It serves RenewDelegationToken and, if ends is true, ExpireDelegationToken. If
-// ends is true and period is negative, the token is deleted immediately.
+// Renew sets the expiry time of the token with the given secret to the current time plus period,
+// and returns the new expiry time. It implements RenewDelegationToken or, if the ends flag is set,
+// ExpireDelegationToken. With that flag, a negative period deletes the token immediately.
 func (d *Delegations) Renew(ctx context.Context, secret []byte, who Client, period time.Duration, ends bool, now time.Time) (time.Time, error) {
 	for {
 		t, was, found := d.get(idOf(secret))

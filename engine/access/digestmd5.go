@@ -13,9 +13,9 @@ import (
 	"time"
 )
 
-// DigestMD5 is the SASL mechanism that ZooKeeper clients use (RFC 2831). Its stored hash is enough
-// to log in, and passwords are cheap to guess from it. The hash is therefore stored only for users
-// who are explicitly enabled for ZooKeeper.
+// DigestMD5 is the SASL mechanism that ZooKeeper clients use (RFC 2831). Anyone who steals its
+// stored hash can log in, and can cheaply guess the password. The hash is therefore stored only for
+// users who are explicitly enabled for ZooKeeper.
 const DigestMD5 = "DIGEST-MD5"
 
 // The realm and digest URI that ZooKeeper servers use (ZooKeeperSaslServer).
@@ -61,16 +61,17 @@ type DigestLogin struct {
 	over      bool
 }
 
-// BeginDigestMD5 starts a login for a client at the address from; now is monotonic time. passwords
-// maps the names of externally configured users to their passwords. These users take precedence
-// over the cluster's own users.
+// BeginDigestMD5 starts a login for a client at the given address. The argument now is monotonic
+// time. The passwords map holds externally configured users, such as those in a JAAS file. These
+// users take precedence over the cluster's own users.
 func (u *Users) BeginDigestMD5(from netip.Addr, now time.Duration, passwords map[string]string) *DigestLogin {
 	return &DigestLogin{users: u, passwords: passwords, from: from, now: now}
 }
 
 var errUnexpectedMessage = refuse("unexpected DIGEST-MD5 message at this step of the login")
 
-// Step works like Login.Step. A user from the passwords map is returned as an external client (see
+// Step processes one message from the client, like Login.Step. A user from the externally
+// configured passwords is returned as an external client, not as a user of the cluster (see
 // Vouched).
 func (l *DigestLogin) Step(message []byte) (answer []byte, who *Client, err error) {
 	switch {

@@ -27,9 +27,9 @@ type Login struct {
 	Mechanism string
 	// Ends is the time at which a completed login expires. Zero means never.
 	Ends time.Time
-	// ByToken reports that the client logs in with a delegation token. Now is the wall-clock time
-	// against which the token's expiry is checked. A server that accepts delegation tokens sets Now
-	// before the first Step.
+	// ByToken reports that the client logs in with a delegation token. The field Now is the
+	// wall-clock time against which the token's expiry is checked. A server that accepts delegation
+	// tokens must set that field before the first call to Step.
 	ByToken bool
 	Now     time.Time
 
@@ -45,8 +45,8 @@ type Login struct {
 	refused error      // why the OAUTHBEARER token was rejected
 }
 
-// Begin starts a login for a client at the address from; now is monotonic time. mechanism must be
-// one of Mechanisms.
+// Begin starts a login for a client at the given address. The mechanism must be listed in
+// Mechanisms. The argument now is monotonic time.
 func (u *Users) Begin(mechanism string, from netip.Addr, now time.Duration) (*Login, error) {
 	if !slices.Contains(Mechanisms, mechanism) {
 		return nil, refuse("SASL mechanism %q is not supported", mechanism)
@@ -79,8 +79,9 @@ func (l *Login) credential(mechanism, name string) Credential {
 	return l.users.decoyFor(mechanism, name)
 }
 
-// Step processes one message from the client and returns the response. The login has succeeded when
-// who is not nil. It has failed when err is not nil; err is then a *Refusal.
+// Step processes one message from the client and returns the response. If it returns a Client, the
+// login has succeeded. If it returns an error, which is always a *Refusal, the login has failed.
+// Otherwise the client must send another message.
 func (l *Login) Step(message []byte) (answer []byte, who *Client, err error) {
 	answer, who, err = l.step(message)
 	if l.asked != "" && (who != nil || err != nil) && !errors.Is(err, errRateLimited) {

@@ -19,7 +19,7 @@ type loginLimiter struct {
 	key       [32]byte // HMAC key for password fingerprints; random per process
 }
 
-// success records a user's last successful login from an address.
+// success describes a user's last successful login from an address.
 type success struct {
 	last        time.Duration
 	fingerprint [32]byte // password fingerprint; set only by PLAIN logins
@@ -37,14 +37,16 @@ type userAt struct {
 }
 
 const (
-	// burst size; high enough that a device retrying an old password does not quickly lock out
-	// others at its address
+	// failuresMax is the number of recent failures at which an address is blocked. It is high
+	// enough that a device retrying an old password does not quickly lock out other clients at the
+	// same address.
 	failuresMax       = 20
 	failureDecay      = 3 * time.Second // time until one failure is forgotten
 	limiterEntriesMax = 8192            // maximum entries in each map of loginLimiter
 )
 
-// admits reports whether the named user may attempt a login from an address. now is monotonic time.
+// admits reports whether the named user may attempt a login from an address. The argument now is
+// monotonic time.
 func (g *loginLimiter) admits(name string, from netip.Addr, now time.Duration) bool {
 	from = sourceOf(from)
 	g.mu.Lock()
@@ -55,9 +57,9 @@ func (g *loginLimiter) admits(name string, from netip.Addr, now time.Duration) b
 	return g.failures[from].at(now).count < failuresMax
 }
 
-// admitsPassword is like admits, but for a plaintext password, which is expensive to check. From an
-// address with too many failures, it admits a user only with the password that last succeeded from
-// that address.
+// admitsPassword is like admits, but for a plaintext password, which is expensive to check. If the
+// address has too many failures, the attempt is allowed only if it uses the password with which the
+// user last logged in from that address.
 func (g *loginLimiter) admitsPassword(name, password string, from netip.Addr, now time.Duration) bool {
 	from = sourceOf(from)
 	g.mu.Lock()
@@ -83,7 +85,7 @@ func (g *loginLimiter) fingerprintOf(password string) [32]byte {
 	return [32]byte(mac(sha256.New, g.key[:], password))
 }
 
-// at returns the failures that have not yet decayed at time now.
+// at returns the failure count that remains at the given time, after decay.
 func (w failures) at(now time.Duration) failures {
 	forgotten := int((now - w.since) / failureDecay)
 	if forgotten >= w.count {
@@ -92,7 +94,7 @@ func (w failures) at(now time.Duration) failures {
 	return failures{w.count - forgotten, w.since + time.Duration(forgotten)*failureDecay}
 }
 
-// record records the outcome of a login attempt.
+// record counts a failed login attempt, or remembers a successful one.
 func (g *loginLimiter) record(name string, from netip.Addr, ok bool, now time.Duration) {
 	from = sourceOf(from)
 	g.mu.Lock()

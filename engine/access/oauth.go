@@ -22,7 +22,10 @@ func (u *Users) BeginToken(check TokenCheck) *Login {
 // message, and only then does the login fail (RFC 7628, section 3.2.3).
 const invalidToken = `{"status":"invalid_token"}`
 
-// token checks the client's first message: n,[a=name],^Aauth=Bearer token^A[key=value^A…]^A.
+// token validates the first message of an OAUTHBEARER login. The message has this form, where ^A is
+// the byte 0x01:
+//
+//	n,[a=name],^Aauth=Bearer token^A[key=value^A…]^A
 func (l *Login) token(message string) (answer []byte, who *Client, err error) {
 	if l.refused != nil {
 		return nil, nil, l.refused

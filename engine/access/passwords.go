@@ -35,8 +35,8 @@ const (
 // ErrGuessed is the Refusal that Check returns after too many failed logins from an address.
 var ErrGuessed = errRateLimited
 
-// NewPasswords returns a password checker for users. now must be the monotonic clock that all other
-// logins use.
+// NewPasswords returns a password checker for the given users. The now function must read the same
+// monotonic clock that all other logins use.
 func NewPasswords(users *Users, now func() time.Duration) *Passwords {
 	p := &Passwords{users: users, now: now, known: map[[32]byte]knownPassword{}}
 	_, _ = rand.Read(p.key[:]) // never fails

@@ -13,10 +13,10 @@ import (
 // exchange is the server side of one SCRAM login (RFC 5802, sections 3, 5 and 7), without channel
 // binding. The client sends two messages.
 //
-// A library such as github.com/xdg-go/scram follows the RFC strictly and would reject older
-// librdkafka clients. Before confluentinc/librdkafka#4895 (November 2024), librdkafka repeated the
-// client nonce in its final message. Kafka accepts that, because it compares only the end of the
-// nonce (ScramSaslServer.java), and so does this code.
+// cairn does not use a library such as github.com/xdg-go/scram, because a strict implementation of
+// the RFC would reject older librdkafka clients. Before confluentinc/librdkafka#4895 (November
+// 2024), librdkafka repeated the client nonce in its final message. Kafka accepts that because it
+// compares only the end of the nonce (ScramSaslServer.java). This code does the same.
 type exchange struct {
 	header     string // GS2 header of the client's first message: flag and authorization id
 	clientBare string // the client's first message without the header

@@ -76,7 +76,7 @@ func (u User) Without(mechanism string) User {
 // do not count, because Kafka's tools delete a user by deleting the SCRAM credentials only.
 func (u User) Exists() bool { return len(u.Mechanisms()) > 0 }
 
-// Role determines what a user may do where ACLs do not apply.
+// Role determines a user's rights for operations that ACLs do not cover, such as reading metrics.
 type Role string
 
 // The roles. A user without a role may do only what ACLs allow.
@@ -184,7 +184,8 @@ func CheckPassword(password string) error {
 }
 
 // isSASLprepSafe reports whether r is printable ASCII or a Latin-1 letter, which SASLprep leaves
-// unchanged. Other characters are safe too, but recognizing them needs half a megabyte of tables.
+// unchanged. Many other characters would be safe too, but recognizing them would need half a
+// megabyte of Unicode tables.
 func isSASLprepSafe(r rune) bool { return ' ' <= r && r <= '~' || '\u00c0' <= r && r <= '\u00ff' }
 
 // key returns the name of a user's znode: the user name, escaped as Kafka's Sanitizer does.

@@ -28,9 +28,10 @@ type Tree interface {
 	// Any reports whether the tree has any keys. It must be cheap: it is called for every
 	// unauthenticated request.
 	Any() bool
-	// Put is a compare-and-set. It writes data, or deletes the entry if data is nil, provided that
-	// the current entry is still was. A nil was means that the entry must not exist. Put returns
-	// ErrAgain if the entry has changed or if the outcome of the write is unknown.
+	// Put is a compare-and-set. It writes data, or deletes the entry if data is nil. The last
+	// argument is the entry that the caller expects to replace; nil means that the entry must not
+	// exist. Put returns ErrAgain if the current entry differs from the expected one, or if the
+	// outcome of the write is unknown.
 	Put(ctx context.Context, key string, data []byte, was *Entry) error
 }
 
@@ -51,8 +52,8 @@ type Client struct {
 	foreign bool // authenticated externally; see Vouched
 }
 
-// Vouched returns an external client: one authenticated by the operator's own CA, token issuer or
-// password list. It need not be a user of the cluster.
+// Vouched returns an external client, meaning a client that was authenticated by the operator's own
+// CA, token issuer or password list. Its name need not be a user of the cluster.
 func Vouched(name string) Client { return Client{Name: name, foreign: true} }
 
 // Called returns the Client of the named user, or an external client if there is no such user.
@@ -75,8 +76,9 @@ func (u *Users) Shows(name, id string) (*Client, error) {
 	return &Client{Name: name, created: e.Created}, nil
 }
 
-// NewCertificates returns the id to put into a user's new certificate. It generates an id if the
-// user has none yet, or if others is true. A new id revokes all certificates issued earlier.
+// NewCertificates returns the id to put into a user's new certificate. It generates a new id if the
+// user has none yet, or if the others flag asks to revoke the user's other certificates. Changing
+// the id revokes all certificates issued earlier.
 func (u *Users) NewCertificates(ctx context.Context, name string, others bool) (id string, err error) {
 	err = u.Alter(ctx, name, func(now User) (User, error) {
 		if !now.Exists() {
@@ -99,11 +101,11 @@ type Users struct {
 	Max int
 
 	tree  Tree
-	decoy [32]byte // see decoyKey
+	decoy [32]byte // the decoy key to use until the tree holds one; see decoyKey
 
 	limiter loginLimiter
-	// held while hashing a password or checking a token, so that a flood of logins uses at most one
-	// CPU
+	// hashing is held while a password is hashed or a token is checked, so that a flood of logins
+	// uses at most one CPU.
 	hashing sync.Mutex
 
 	mu       sync.Mutex // protects watchers; no other lock is taken while it is held
@@ -175,8 +177,9 @@ func (u *Users) Any() bool { return u.tree.Any() }
 // Count is the number of users.
 func (u *Users) Count() int { return len(u.tree.Keys()) }
 
-// Alter creates, updates or deletes a user. change receives the current user, which may not exist
-// yet, and may be called more than once. Alter returns once the change is visible on this node.
+// Alter creates, updates or deletes a user. The change function receives the current user, who may
+// not exist yet, and returns the new state; it may be called more than once. Alter returns once the
+// change is visible on this node.
 func (u *Users) Alter(ctx context.Context, name string, change func(User) (User, error)) error {
 	if err := CheckName(name); err != nil {
 		return err
@@ -210,8 +213,8 @@ func (u *Users) Alter(ctx context.Context, name string, change func(User) (User,
 		if err = u.tree.Put(ctx, key(name), data, was); !errors.Is(err, ErrAgain) || ctx.Err() != nil {
 			return err
 		}
-		// The write may have succeeded after all. Each credential has a unique salt, so equal data
-		// means that this write was applied.
+		// ErrAgain can also mean an unknown outcome, so the write may have succeeded. Each
+		// credential has a unique salt, so if the stored data equals ours, this write was applied.
 		if e, ok := u.tree.Get(key(name)); ok == (data != nil) && bytes.Equal(e.Data, data) {
 			return nil
 		}
@@ -252,7 +255,8 @@ func (u *Users) Delete(ctx context.Context, name string) error {
 	})
 }
 
-// keepDecoy stores the decoy key (see decoyKey) in the tree, unless the cluster already has one.
+// keepDecoy stores the key from which fake salts for nonexistent users are derived (see decoyKey),
+// unless the tree already holds such a key.
 func (u *Users) keepDecoy(ctx context.Context) error {
 	e, ok := u.tree.Get("")
 	if ok && len(e.Data) > 0 {
@@ -265,7 +269,7 @@ func (u *Users) keepDecoy(ctx context.Context) error {
 	if err := u.tree.Put(ctx, "", u.decoy[:], was); !errors.Is(err, ErrAgain) {
 		return err
 	}
-	return nil // another node wrote it first, or the next change retries
+	return nil // either another node stored a key first, or the next Alter will try again
 }
 
 // decoyKey returns the key from which salts for nonexistent users are derived. These salts are the
@@ -277,7 +281,7 @@ func (u *Users) decoyKey() []byte {
 	return u.decoy[:]
 }
 
-// decoyFor returns a credential that matches no password.
+// decoyFor returns a fake credential for a nonexistent user. It matches no password.
 func (u *Users) decoyFor(mechanism, name string) Credential {
 	k := u.decoyKey()
 	random := mac(sha256.New, k, "salt "+mechanism+" "+name)

@@ -27,7 +27,7 @@ type Client struct {
 	Super bool
 
 	allowIfNone bool
-	keys        [4]string // principal and host, each exact or wildcard; see keyOf
+	keys        [4]string // the four combinations of exact or wildcard principal and exact or wildcard host
 }
 
 // Client returns the Client for a principal that connects from addr.
@@ -106,8 +106,8 @@ func (s *Set) Judge(c *Client, o Operation, t ResourceType, name string) Verdict
 	return DeniedByDefault
 }
 
-// Operations filters the bit set all down to the operations that the client may perform on the
-// named resource.
+// Operations takes a bit set of operations and returns the subset that the client may perform on
+// the named resource.
 func (s *Set) Operations(c *Client, all int32, t ResourceType, name string) int32 {
 	for o := All; o <= TwoPhaseCommit; o++ {
 		if all&(1<<o) != 0 && !s.Judge(c, o, t, name).Allowed() {
@@ -117,8 +117,8 @@ func (s *Set) Operations(c *Client, all int32, t ResourceType, name string) int3
 	return all
 }
 
-// allowing returns the bit set of operations whose ALLOW ACLs also allow o (IMPLIES_DESCRIBE,
-// IMPLIES_DESCRIBE_CONFIGS). DENY ACLs have no such implications.
+// allowing returns the bit set of operations that imply o: an ALLOW ACL for any of them also allows
+// o (Kafka's IMPLIES_DESCRIBE and IMPLIES_DESCRIBE_CONFIGS). DENY ACLs have no such implications.
 func allowing(o Operation) uint32 {
 	switch o {
 	case Describe:
@@ -161,9 +161,9 @@ func (s *Set) patternsFor(t ResourceType, name string) iter.Seq[ordered.Map[righ
 
 // prefixesOf yields the prefixed patterns that match name, longest first.
 //
-// It repeatedly finds the greatest pattern name that is <= name. Either that pattern is a prefix of
-// name, or every remaining match is a prefix of the part that the two have in common. In both cases
-// the search continues with a shorter name.
+// Each step finds the greatest pattern name that sorts at or before name. If that pattern is a
+// prefix of name, it is a match. If not, any remaining match must be a prefix of what the pattern
+// and name have in common. In both cases the search continues with a shorter name.
 func (s *Set) prefixesOf(t ResourceType, name string) iter.Seq[ordered.Map[rights]] {
 	return func(yield func(ordered.Map[rights]) bool) {
 		for {
@@ -187,9 +187,11 @@ func (s *Set) prefixesOf(t ResourceType, name string) iter.Seq[ordered.Map[right
 }
 
 // JudgeAny reports whether the client may perform an operation on at least one resource of a type
-// (Authorizer.authorizeByResourceType). If it may not, the call scans all ACLs of that type.
+// (Authorizer.authorizeByResourceType). A negative result can require a scan of all ACLs of that
+// type.
 func (s *Set) JudgeAny(c *Client, o Operation, t ResourceType) bool {
-	if s.Judge(c, o, t, "hardcode").Allowed() { // Kafka detects super users the same way
+	// like Kafka, detect super users by authorizing a dummy resource name
+	if s.Judge(c, o, t, "hardcode").Allowed() {
 		return true
 	}
 	mask := uint32(1<<o | 1<<All)

@@ -119,8 +119,8 @@ type Binding struct {
 }
 
 // Fault returns the reason why the ACL is invalid, or "" if it is valid. The checks and messages
-// follow Kafka (AclApis.handleCreateAcls, AclControlManager.validateNewAcl), except for the last
-// two, which are cairn's own.
+// follow Kafka (AclApis.handleCreateAcls, AclControlManager.validateNewAcl). cairn adds two checks:
+// the names must be UTF-8, and must not be too long.
 func (b Binding) Fault() string {
 	switch {
 	case b.Type == Cluster && b.Name != ClusterName:

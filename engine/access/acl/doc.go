@@ -2,7 +2,7 @@
 // rules are those of Kafka's StandardAuthorizer, and test/conformance/kafka/acls compares the two.
 //
 // The package keeps the rules separate from ACL storage and from request handling. The broker's
-// catalog holds a Set in each of its snapshots.
+// snapshots of the cluster metadata each hold a Set.
 //
 // The package is pure and starts no goroutine.
 package acl

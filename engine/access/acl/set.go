@@ -9,10 +9,11 @@ import (
 )
 
 // Set is an immutable set of ACLs. Each change returns a new Set that shares its unchanged parts
-// with the old one. The zero Set is empty.
+// with the old Set. The zero Set is empty.
 //
-// For each pattern, the rights of a principal and host are two bit sets, looked up by key. An
-// authorization therefore costs a few lookups, whether a topic has one ACL or ten thousand.
+// Each resource pattern maps a principal and host to two bit sets: the allowed and the denied
+// operations. An authorization therefore costs a few lookups, whether a topic has one ACL or ten
+// thousand.
 type Set struct {
 	types [UserResource + 1]ordered.Map[pattern] // keyed by resource name
 	len   int
@@ -32,7 +33,7 @@ func keyOf(principal, host string) string {
 }
 
 func ofKey(key string) (principal, host string) {
-	// 2 bytes suffice: the length is at most textMax
+	// the varint takes at most 2 bytes, because the host's length is at most textMax
 	n, head := binary.Uvarint([]byte(key[:min(len(key), 2)]))
 	return key[head+int(n):], key[head : head+int(n)]
 }
@@ -113,8 +114,8 @@ func (s *Set) Matching(f Filter) iter.Seq[Binding] {
 	}
 }
 
-// each yields the ACLs that match f within the pattern that b identifies. It returns false if yield
-// stops the iteration.
+// each yields the ACLs that match the filter f and have the resource type, pattern type and name
+// given in b. It returns false if yield stops the iteration.
 func (p *pattern) each(b Binding, f Filter, yield func(Binding) bool) bool {
 	for key, r := range p.of(b.Pattern).All("") {
 		if b.Principal, b.Host = ofKey(key); !f.matchesClient(b.Principal, b.Host) {

@@ -17,10 +17,10 @@ import (
 	"time"
 )
 
-// The validity period of certificates covers any time that a clock may show: a machine without a
-// clock battery boots in 1970, and no operator is on site to renew certificates. The end date is
-// RFC 5280's value for "no expiration" (section 4.1.2.5). A client certificate is revoked through
-// its user instead.
+// Certificates are valid at any time that a clock may show, because a machine without a clock
+// battery boots in 1970, and no operator is on site to renew certificates. The end date is RFC
+// 5280's value for "no expiration" (section 4.1.2.5). To revoke a client certificate, delete its
+// user or change the user's certificate id.
 var (
 	always  = time.Unix(0, 0)
 	forever = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)

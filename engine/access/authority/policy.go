@@ -15,8 +15,8 @@ import (
 type Policy struct {
 	// Own returns the node's certificate.
 	Own func(*tls.ClientHelloInfo) (*tls.Certificate, error)
-	// Authority returns the cluster CA, or nil while there is none. A certificate signed by that CA
-	// authenticates one of Users.
+	// Authority returns the cluster CA, or nil if there is none yet. A client certificate signed by
+	// that CA identifies a cluster user, who is looked up in Users.
 	Authority func() *Authority
 	Users     *access.Users
 	// Trusted returns the operator's own CAs. If the function or its result is nil, there are none.
@@ -40,7 +40,8 @@ type Policy struct {
 func (p *Policy) Config() *tls.Config {
 	c := &tls.Config{
 		MinVersion: max(p.VersionMin, tls.VersionTLS12), MaxVersion: p.VersionMax, CipherSuites: p.Suites,
-		GetCertificate: p.Own, ClientAuth: p.Clients, DynamicRecordSizingDisabled: true, // small records only help web pages load
+		// dynamic sizing sends small records, which only helps web pages load faster
+		GetCertificate: p.Own, ClientAuth: p.Clients, DynamicRecordSizingDisabled: true,
 	}
 	if p.Clients != tls.NoClientCert {
 		// VerifyConnection also runs for resumed sessions, whose user may have been deleted since.

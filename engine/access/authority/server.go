@@ -22,8 +22,9 @@ type Server struct {
 	made map[string]*tls.Certificate
 }
 
-// Server generates a private key for a node and returns its certificate issuer. names returns the
-// node's current addresses and host names, the most commonly used first.
+// Server generates a private key for a node and returns the issuer of that node's certificates. The
+// names function must return the node's current addresses and host names, the most commonly used
+// first.
 func (a *Authority) Server(names func() []string) (*Server, error) {
 	key, err := newKey()
 	return &Server{authority: a, key: key, names: names}, err

@@ -27,8 +27,8 @@ type Rules struct {
 // TokenBytesMax is the maximum size of a token.
 const TokenBytesMax = 16 << 10
 
-// Errors of Check. After ErrKey, reloading the key set may help: the issuer may have rotated its
-// keys.
+// Errors of Check. If Check returns ErrKey, reloading the key set may help, because the issuer may
+// have rotated its keys.
 var (
 	ErrKey       = errors.New("no key in the issuer's JWKS verifies the token's signature")
 	errMalformed = errors.New("token is not a well-formed signed JWT")

@@ -31,8 +31,8 @@ func KindOf(name string) (Kind, bool) {
 	return Kind(max(i, 0)), i >= 0
 }
 
-// Part is one component of an Entity: its user, client id or IP address. Is reports whether the
-// entity has that component.
+// Part is one component of an Entity: its user, client id or IP address. The field Is reports
+// whether the entity has that component.
 type Part struct {
 	Is      bool
 	Default bool // Kafka's <default>: applies to names without a quota of their own

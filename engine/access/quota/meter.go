@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Burst is the usage allowed before throttling starts, expressed as time at the quota's rate.
+// Burst is how far a client may get ahead of its quota before it is throttled: the usage that the
+// quota allows in this much time.
 const Burst = 500 * time.Millisecond
 
 // Meter tracks usage against quotas. The zero value is ready to use, and it is safe for concurrent
@@ -13,13 +14,14 @@ const Burst = 500 * time.Millisecond
 type Meter struct {
 	mu    sync.Mutex // protects the fields below; no other lock is taken while it is held
 	debts map[string]debt
-	due   int // size of debts that triggers the next cleanup
+	due   int // number of entries in debts at which the next cleanup runs
 }
 
-// debt is a leaky bucket: amount is the usage that had not yet drained at time at.
+// debt is a leaky bucket. It holds the usage that had not yet drained when the bucket was last
+// updated, and the time of that update.
 type debt struct {
 	amount float64
-	rate   float64 // the last drain rate, which forget needs to find empty buckets
+	rate   float64 // drain rate at the last update; the cleanup needs it to find empty buckets
 	at     time.Duration
 }
 
@@ -31,7 +33,8 @@ const (
 	debtsMax = 32 << 10
 )
 
-// Charge records usage and returns the client's throttle time. now is monotonic time.
+// Charge adds amount to a client's usage and returns the client's throttle time. The argument now
+// is monotonic time.
 func (m *Meter) Charge(l Limit, amount float64, now time.Duration) time.Duration {
 	if l.Rate <= 0 {
 		return 0
@@ -61,8 +64,8 @@ func (m *Meter) Wait(l Limit, now time.Duration) time.Duration {
 	return m.debts[l.Key].paid(l.Rate, now).wait()
 }
 
-// paid returns the debt that remains at time now. It never drops below zero, so an idle client
-// saves up at most one Burst.
+// paid returns the bucket as it is at the given time, after draining. Its level never drops below
+// zero, so an idle client cannot save up more than one Burst.
 func (d debt) paid(rate float64, now time.Duration) debt {
 	left := d.amount - rate*(now-d.at).Seconds()
 	if d.rate == 0 {
@@ -71,7 +74,8 @@ func (d debt) paid(rate float64, now time.Duration) debt {
 	return debt{amount: max(left, 0), rate: rate, at: now}
 }
 
-// wait returns the time until the debt has drained to the allowed burst, at most one hour.
+// wait returns the throttle time: how long the bucket needs to drain down to the allowed burst. The
+// result is at most one hour.
 func (d debt) wait() time.Duration {
 	over := d.amount - d.rate*Burst.Seconds()
 	if over <= 0 {
@@ -80,8 +84,8 @@ func (d debt) wait() time.Duration {
 	return time.Duration(min(over/d.rate, 3600) * float64(time.Second))
 }
 
-// forget removes the entries without debt, and then arbitrary entries if too many remain. The
-// caller holds mu.
+// forget removes the buckets that have drained completely. If too many remain, it also removes
+// arbitrary ones. The caller holds mu.
 func (m *Meter) forget(now time.Duration) {
 	for key, d := range m.debts {
 		if d.paid(d.rate, now).amount == 0 {

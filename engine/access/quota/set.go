@@ -49,7 +49,8 @@ type Limit struct {
 	Key  string
 }
 
-// keyMax is the maximum size of Limit.Key, in bytes. Clients choose their client ids freely.
+// keyMax is the maximum size of Limit.Key, in bytes. The limit is needed because the key contains
+// the client id, which a client can make very long.
 const keyMax = 256
 
 // For returns the quota for a user and client id. The first entity in Kafka's order of precedence
