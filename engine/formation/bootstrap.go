@@ -12,13 +12,14 @@ import (
 // the expected number of machines is present. The protocol never creates two clusters, even if
 // machines crash, are partitioned or never return, or if messages are lost.
 //
-// Each machine sends its status (Standing) to the others, and first persists the part that it must
-// remember (Kept). A machine is free if it has not promised any set.
+// The machines must agree on a set: the list of the cluster's initial members. Each machine
+// repeatedly sends its status (Standing) to the others, after persisting the part that must survive
+// a crash (Kept). A machine is free if it has not promised to join any set.
 //
-//  1. When enough free machines are present, the one with the lowest key proposes a set of machines
-//     and promises that set. The other machines in the set learn of it and promise it too.
-//  2. A machine commits to the set (Kept.Begun) when it learns that all machines have promised it,
-//     or that one has committed.
+//  1. When enough free machines are present, the one with the lowest key proposes a set and
+//     promises to join it. The other machines in the set learn of it and make the same promise.
+//  2. A machine commits to the set (Kept.Begun) when it learns that all machines in the set have
+//     promised, or that another machine has committed.
 //  3. Once a majority of the set's voters has committed, the cluster exists and its nodes start.
 //  4. A machine that times out refuses the set permanently. When so many voters have refused that
 //     the rest is not a majority, the set is dead. All its machines are then free again, including
@@ -26,18 +27,20 @@ import (
 //
 // A machine never both commits to and refuses a set, so a dead set never has a committed majority.
 // A machine promises another set only after its first set is dead. Any two sets have a machine in
-// common, so at most one set is alive. That overlap is the reason why expect must count all
-// machines that are present at the start.
+// common, so at most one set is alive. To guarantee that overlap, the expected number (--expect)
+// must include all machines that are present at the start.
 //
-// A machine also implicitly refuses every set whose round is not above a round that it has finished
-// (Kept.Floor). This keeps the persisted state bounded.
+// Every set has a round number. A machine remembers only the highest round that it is done with
+// (Kept.Floor), and implicitly refuses every set up to that round. This keeps the persisted state
+// bounded.
 
 // Timing of the bootstrap protocol.
 const (
-	// gatherTime is how long enough machines must be present before one proposes a set. The delay
-	// lets more machines appear.
+	// gatherTime is how long the expected number of machines must have been present before one of
+	// them proposes the initial members. The delay lets more machines appear.
 	gatherTime = 5 * time.Second
-	// beginMax is how long a machine waits for the rest of a promised set before refusing the set.
+	// beginMax is how long a machine that has accepted a proposed set of initial members waits for
+	// the other members. It then refuses the set.
 	beginMax = 60 * time.Second
 	// freshMax is how long a machine counts as present after its last message.
 	freshMax = 5 * time.Second
@@ -48,12 +51,12 @@ const (
 type Founding struct {
 	expect int
 	own    Machine
-	at     string // configured address; empty means the address that other machines see
+	at     string // this machine's configured address; if empty, the address that other machines report is used
 	port   int
 	kept   Kept
 	seen   map[string]peerStatus // by machine key
-	since  time.Duration         // when the set was promised, or when Founding was created
-	enough time.Duration         // since when enough free machines have been present
+	since  time.Duration         // when this machine promised its set, or else when the protocol started
+	enough time.Duration         // when the number of free machines last reached the expected number
 	there  bool                  // enough free machines are present
 }
 
@@ -62,12 +65,13 @@ type peerStatus struct {
 	Standing
 	at      time.Duration
 	address string
-	there   time.Duration // when the machine last responded from address
+	there   time.Duration // when the machine last responded from the address in this struct
 }
 
-// NewFounding resumes the protocol from the persisted state kept. With expect 0, the machine never
-// bootstraps a cluster and only waits for one to join. own describes this machine. Its address is
-// authoritative only if told is true; otherwise the address that other machines see replaces it.
+// NewFounding starts the bootstrap protocol, or resumes it from the persisted state. If expect is
+// 0, the machine never bootstraps a cluster and only waits to join an existing one. The Machine
+// argument describes this machine. The told flag means that its address was configured explicitly;
+// without the flag, the address that other machines report replaces it.
 func NewFounding(expect int, own Machine, told bool, port int, kept Kept, now time.Duration) *Founding {
 	f := &Founding{expect: expect, own: own, port: port, kept: kept, seen: map[string]peerStatus{}, since: now}
 	if told {
@@ -76,16 +80,17 @@ func NewFounding(expect int, own Machine, told bool, port int, kept Kept, now ti
 	return f
 }
 
-// Reached calls address to detect this machine's own address if it has no valid one yet. Normally
-// other machines report the address. But a machine that bootstraps alone has no peers, and its
-// network may come up after it starts.
+// Reached detects this machine's own address by calling the given function, unless the machine
+// already has a valid address. Normally other machines report the address. But a machine that
+// bootstraps alone has no peers, and its network may come up only after it starts.
 func (f *Founding) Reached(address func() string) {
 	if _, err := server(1, f.own.Address, false); err != nil {
 		f.own.Address = address()
 	}
 }
 
-// Kept returns the state that must be durable before Standing is sent to any machine.
+// Kept returns the state to persist. It must be on disk before this machine sends its status (see
+// Standing) to any other machine.
 func (f *Founding) Kept() Kept {
 	k := f.kept
 	k.Dead = slices.Clone(k.Dead)
@@ -103,8 +108,8 @@ func (f *Founding) Standing(now time.Duration) Standing {
 	return s
 }
 
-// Hear records the status of another machine. address is where that machine was dialed, or where
-// its request came from.
+// Hear stores the status received from another machine. The address is the one at which that
+// machine was dialed, or from which its request came.
 func (f *Founding) Hear(now time.Duration, address string, s Standing) {
 	if s.Key == f.own.Key || s.Check() != nil || len(f.seen) >= machinesMax && f.seen[s.Key].Key == "" {
 		return
@@ -112,7 +117,8 @@ func (f *Founding) Hear(now time.Duration, address string, s Standing) {
 	address = cmp.Or(s.At, address)
 	h := peerStatus{s, now, address, now}
 	if old := f.seen[s.Key]; old.Key != "" && old.address != address && now-old.there <= freshMax {
-		h.address, h.there = old.address, old.there // it has several addresses; keep using the same one
+		// the machine has several addresses; keep using the same one
+		h.address, h.there = old.address, old.there
 	}
 	f.seen[s.Key] = h
 	if _, err := server(1, s.You, false); err == nil && f.at == "" {
@@ -121,13 +127,14 @@ func (f *Founding) Hear(now time.Duration, address string, s Standing) {
 	for _, id := range s.Dead {
 		f.markDead(id)
 	}
-	// another machine has refused an unrelated set; refuse it too, so that it dies sooner
+	// The other machine has refused a set that this machine has not promised. Refuse that set too,
+	// so that it fails sooner and frees its members.
 	if s.Refused && !s.Promised.is(f.kept.Promised) {
 		f.kept.Floor = max(f.kept.Floor, s.Promised.Round)
 	}
 }
 
-// fresh returns the machines that are present, sorted by key.
+// fresh returns the machines that have been heard from recently, sorted by key.
 func (f *Founding) fresh(now time.Duration) []peerStatus {
 	var all []peerStatus
 	for _, h := range f.seen {
@@ -141,12 +148,12 @@ func (f *Founding) fresh(now time.Duration) []peerStatus {
 
 // Outcome is the result of the bootstrap protocol. No field is set while it is still running.
 type Outcome struct {
-	Founded *Set     // this machine has bootstrapped a cluster with this set
+	Founded *Set     // the initial members, if this machine has bootstrapped a cluster
 	Join    []string // a cluster already exists: ask to join at one of these addresses
 }
 
-// Step advances the protocol from the statuses received so far. id is the id to use if this machine
-// proposes a set.
+// Step advances the protocol using the statuses received so far. If this machine proposes a set of
+// initial members, the set gets the given id.
 func (f *Founding) Step(now time.Duration, id string) Outcome {
 	if s := f.kept.Promised; s != nil {
 		f.evaluate(now, s)
@@ -155,7 +162,8 @@ func (f *Founding) Step(now time.Duration, id string) Outcome {
 		if s.majority(f.count(s, func(k *Kept) bool { return k.begun(s) })) {
 			return Outcome{Founded: s}
 		}
-		return Outcome{} // a committed machine joins no other cluster until the set is dead
+		// a machine that has committed to a set must not join another cluster unless that set fails
+		return Outcome{}
 	}
 	if at := f.clusters(now); len(at) > 0 {
 		f.kept.Refused = f.kept.Promised != nil
@@ -172,8 +180,8 @@ func (f *Founding) Step(now time.Duration, id string) Outcome {
 	return Outcome{}
 }
 
-// evaluate decides whether this machine commits to its promised set, refuses it, or is released
-// because the set is dead.
+// evaluate decides what to do about the set of initial members that this machine has promised to
+// join: commit to it, refuse it, or drop it because it can no longer reach a majority.
 func (f *Founding) evaluate(now time.Duration, s *Set) {
 	k := &f.kept
 	refused := func(k *Kept) bool { return k.refuses(s) }
@@ -219,7 +227,7 @@ func (f *Founding) of(key string) *Kept {
 	return nil
 }
 
-// count returns the number of a set's voters whose last known state satisfies is.
+// count returns the number of a set's voters whose last known state satisfies the predicate.
 func (f *Founding) count(s *Set, is func(*Kept) bool) (n int) {
 	for _, m := range s.voters() {
 		if k := f.of(m.Key); k != nil && is(k) {
@@ -229,7 +237,7 @@ func (f *Founding) count(s *Set, is func(*Kept) bool) (n int) {
 	return n
 }
 
-// markDead records that a set can never form a cluster.
+// markDead notes that the proposed set with the given id can never form a cluster.
 func (f *Founding) markDead(id string) {
 	if slices.Contains(f.kept.Dead, id) || len(id) != 2*idBytes {
 		return
@@ -238,9 +246,9 @@ func (f *Founding) markDead(id string) {
 	f.kept.Dead = dead[max(len(dead)-deadMax, 0):]
 }
 
-// clusters returns the addresses of machines that are in a cluster that this machine can join. It
-// skips members of this machine's own set that have no leader yet, because they are waiting for
-// this machine to start with them.
+// clusters returns the addresses of machines in an existing cluster that this machine can join. It
+// skips machines that are bootstrapping together with this machine and have no leader yet, because
+// they are waiting for this machine to start as an initial member.
 func (f *Founding) clusters(now time.Duration) (at []string) {
 	for _, h := range f.fresh(now) {
 		if h.Member && (h.Serves || !h.Promised.is(f.kept.Promised)) {
@@ -250,7 +258,9 @@ func (f *Founding) clusters(now time.Duration) (at []string) {
 	return at
 }
 
-// offered returns the best set that includes this machine and that another machine has promised.
+// offered returns a proposed set of initial members that this machine can promise to join, or nil.
+// The set must include this machine, and another machine must have promised it. If there are
+// several, Set.beats picks the winner.
 func (f *Founding) offered(now time.Duration) (best *Set) {
 	for _, h := range f.fresh(now) {
 		s := h.Promised
@@ -268,8 +278,8 @@ func (f *Founding) promise(now time.Duration, s *Set) {
 	f.kept.Promised, f.since = s, now
 }
 
-// proposal returns a new set of the machines that are present, or nil if this machine should not
-// propose one now.
+// proposal returns a new set of initial members, chosen from the machines that are present. It
+// returns nil if this machine should not propose a set now.
 func (f *Founding) proposal(now time.Duration, id string) *Set {
 	var free []peerStatus
 	round := f.kept.Floor

@@ -15,7 +15,8 @@ import (
 
 // Ensemble describes the nodes of an ensemble. A node without an Ensemble runs standalone.
 type Ensemble struct {
-	// Box is this node's id. Voters and Learners are the initial members of a new ensemble.
+	// Box is this node's id. Voters and Learners (non-voting members) are the ids of the initial
+	// members of a new ensemble.
 	Box              uint64
 	Voters, Learners []uint64
 	// Listen is this node's inter-node listen address. Peers holds the other nodes' addresses.
@@ -25,7 +26,8 @@ type Ensemble struct {
 	Cluster string
 	// Servers is the initial configuration (the server lines) of a new ensemble.
 	Servers quorum.Config
-	// Admit adds servers automatically when they ask to join (ensemble.Config.Admit).
+	// Admit makes the ensemble add servers automatically when they ask to join
+	// (ensemble.Config.Admit).
 	Admit bool
 	// Static makes the addresses in Peers override those in the ensemble's configuration. It is set
 	// when reconfig is disabled.
@@ -61,9 +63,10 @@ func FromFile(f *zoocfg.Config) *Ensemble {
 // joined is the cluster name of every cluster that is not configured by a zoo.cfg.
 const joined = "join"
 
-// Joined returns the ensemble of the nodes at the given host:port addresses. Node ids are positions
-// in addresses, starting at 1. box is this node's id, and listen its listen address. The first 1, 3
-// or 5 nodes are voters, and they bootstrap the ensemble if it does not exist yet.
+// Joined returns the ensemble of the nodes at the given host:port addresses. A node's id is its
+// position in that list, starting at 1. The other two arguments are this node's id and its listen
+// address. The first 1, 3 or 5 nodes are voters, and they bootstrap the ensemble if it does not
+// exist yet.
 func Joined(addresses []string, box int, listen string) (*Ensemble, error) {
 	e := &Ensemble{Box: uint64(box), Listen: listen, Peers: map[uint64][]string{}, Cluster: joined, Admit: true}
 	voters := votersOf(len(addresses))
@@ -104,10 +107,10 @@ func votersOf(nodes int) int {
 // line. ZooKeeper's syntax requires an election port, but cairn does not listen on it.
 const electionShift = 10000
 
-// Addresses returns the addresses of the other servers in configuration c. This node's local
-// configuration takes precedence until c has been changed by a reconfig, and always if Static is
-// set. The reason is that c may hold an address that is useless to peers, such as the 0.0.0.0 that
-// a server has in its own line.
+// Addresses returns the addresses of the other servers in the ensemble's configuration c. The
+// addresses that are configured locally on this node take precedence, because c may hold an address
+// that is useless to peers, such as the 0.0.0.0 in a server's own server.N line. Once a reconfig
+// has changed c, its addresses come first, unless Static is set.
 func (e *Ensemble) Addresses(c quorum.Config, changed bool) map[uint64][]string {
 	peers := map[uint64][]string{}
 	for _, s := range c.Servers {
@@ -121,16 +124,18 @@ func (e *Ensemble) Addresses(c quorum.Config, changed bool) map[uint64][]string 
 			peers[id] = []string{at}
 		case e.Static || !changed:
 			peers[id] = own
-		default: // keep the old address: a server that was offline has not moved yet
+		// keep the old address as a fallback: a server that was offline during the reconfig has not
+		// moved yet
+		default:
 			peers[id] = append([]string{at}, own...)
 		}
 	}
 	return peers
 }
 
-// Moved returns the listen address of a server after the address in its server line has changed
-// from was to is. own is its locally configured listen address, which applies as long as the line
-// is unchanged.
+// Moved returns the address on which a server should listen after the address in its server.N line
+// has changed. The arguments are the locally configured listen address, the line's old address, and
+// the line's new address. If the line is unchanged, the configured listen address applies.
 func Moved(own, was, is string) string {
 	if was == is || is == "" {
 		return own

@@ -24,13 +24,14 @@ type Place struct {
 	Listen string `json:"listen,omitempty"`
 	// Keys holds the public keys of the machines, by node id.
 	Keys map[uint64]string `json:"keys,omitempty"`
-	// Copy marks this machine as a clone: another machine with the same key connected first. This
-	// machine contacts no peer until it has rejoined.
+	// Copy marks this machine as a clone: another machine with the same key connected to the
+	// cluster first. A clone contacts no peer until it has rejoined.
 	Copy bool `json:"copy,omitempty"`
-	// Founding means that the replicated tree may not hold the cluster's join secret and keys yet.
+	// Founding means that the cluster was just bootstrapped, so the replicated tree may not hold
+	// the join secret and the machines' keys yet.
 	Founding bool `json:"founding,omitempty"`
-	// Anew makes the next start delete the data in the directory. It is set when an unused
-	// standalone node joins a cluster.
+	// Anew tells the node to delete the data in its data directory at the next start. It is set
+	// when an unused standalone node joins a cluster.
 	Anew bool `json:"anew,omitempty"`
 }
 
@@ -54,8 +55,8 @@ func server(id uint64, address string, observer bool) (quorum.Server, error) {
 	return quorum.Server{ID: int64(id), Host: host, PeerPort: int(port), ElectionPort: election, Observer: observer}, nil
 }
 
-// Next returns the membership record of a machine at host:port that joins the cluster with
-// configuration c under the id node.
+// Next returns the membership record for a machine that joins the cluster whose configuration is c.
+// The machine gets the given node id and host:port address.
 func Next(c quorum.Config, node uint64, address string, keys map[uint64]string) (Place, error) {
 	s, err := server(node, address, true)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	deadMax     = 16  // dead sets remembered, for machines that missed their end
+	deadMax     = 16  // failed proposals to remember, for machines that have not learned of the failure
 	machinesMax = 254 // maximum number of machines in a cluster
 	roundMax    = 1 << 50
 	idBytes     = 16
@@ -43,12 +43,13 @@ func (s *Set) has(key string) bool {
 
 func (s *Set) is(other *Set) bool { return s != nil && other != nil && s.ID == other.ID }
 
-// beats reports whether s wins over other when the two sets share a machine.
+// beats reports whether proposal s takes precedence over a competing proposal that includes some of
+// the same machines. The higher round wins, and then the higher id.
 func (s *Set) beats(other *Set) bool {
 	return cmp.Or(cmp.Compare(s.Round, other.Round), cmp.Compare(s.ID, other.ID)) > 0
 }
 
-// check validates a set received from another machine.
+// check validates a bootstrap proposal received from another machine.
 func (s *Set) check() error {
 	id, err := hex.DecodeString(s.ID)
 	if err != nil || len(id) != idBytes || s.Round == 0 || s.Round > roundMax || len(s.Machines) == 0 || len(s.Machines) > machinesMax {
@@ -64,8 +65,8 @@ func (s *Set) check() error {
 	return nil
 }
 
-// Place returns the membership record of the machine with the given key in the cluster that the set
-// bootstraps.
+// Place returns the membership record (cluster.json) that the machine with the given key has in the
+// cluster formed from this set.
 func (s *Set) Place(key string) (Place, error) {
 	p := Place{Keys: map[uint64]string{}, Founding: true}
 	var c quorum.Config
@@ -88,12 +89,12 @@ func (s *Set) Place(key string) (Place, error) {
 // on it is sent.
 type Kept struct {
 	Promised *Set `json:"promised,omitempty"`
-	// Begun (committed) and Refused refer to the promised set. They are mutually exclusive, and
-	// neither is cleared until the set is dead.
+	// Begun means that the machine has committed to the promised set, and Refused that it never
+	// will. They are mutually exclusive, and neither is cleared until the set has failed.
 	Begun   bool `json:"begun,omitempty"`
 	Refused bool `json:"refused,omitempty"`
-	// Floor is the highest round that this machine has finished. It promises only sets of higher
-	// rounds.
+	// Floor is the highest proposal round that this machine is done with. The machine accepts only
+	// proposals of higher rounds.
 	Floor uint64   `json:"floor,omitempty"`
 	Dead  []string `json:"dead,omitempty"`
 }
@@ -115,7 +116,7 @@ type Standing struct {
 	Port   int    `json:"port"`             // the sender's inter-node port
 	Expect int    `json:"expect,omitempty"` // expected cluster size; 0 if the sender only joins
 	Member bool   `json:"member,omitempty"` // the sender is in a cluster
-	Serves bool   `json:"serves,omitempty"` // that cluster has a leader
+	Serves bool   `json:"serves,omitempty"` // the sender's cluster has a leader
 	// At is the sender's configured address. If it is empty, receivers use the address that they
 	// see.
 	At string `json:"at,omitempty"`

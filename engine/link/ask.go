@@ -9,7 +9,7 @@ import (
 )
 
 // QuestionBytesMax is the maximum size of a request or response of Ask and Join. It is small
-// because nodes that are not peers may send requests too.
+// because nodes outside the cluster may send requests too.
 const QuestionBytesMax = 64 << 10
 
 // askTimeout limits one request and its response.

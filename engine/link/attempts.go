@@ -12,7 +12,7 @@ import (
 const (
 	attemptsPerSecond, attemptsAtOnce         = 5, 32
 	attemptsPerSecondEach, attemptsAtOnceEach = 1, 8
-	attemptsRemembered                        = 1024 // addresses
+	attemptsRemembered                        = 1024 // maximum number of addresses tracked
 	subscriberBits                            = 64
 )
 
@@ -65,7 +65,8 @@ func (a *attempts) take(from netip.Addr, now time.Duration) bool {
 	return ok
 }
 
-// exempt records that a handshake from an address has succeeded.
+// exempt frees an address from the rate limits. It is called when a handshake from that address has
+// succeeded.
 func (a *attempts) exempt(from netip.Addr) {
 	if a.seen == nil || len(a.seen) >= attemptsRemembered {
 		a.seen = map[netip.Addr]struct{}{}

@@ -15,44 +15,49 @@ const (
 	// out and dial again. The timeouts grow in three steps:
 	//
 	//  1. The first attempts are short, because a flapping network may be up for only 100 ms.
-	//  2. Later attempts suit a slow node or network.
-	//  3. The last step suits a CPU that needs seconds for a TLS handshake.
+	//  2. Later attempts allow enough time for a slow node or network.
+	//  3. The last step allows enough time for a CPU that needs seconds for a TLS handshake.
 	//
-	// Short attempts would make a slow node repeat the handshake every time. So an attempt that
-	// connects and then times out moves to the next step immediately.
+	// A slow node would never finish its handshake within the short timeouts. So if an attempt
+	// connects and then times out, the next attempt uses the next step.
 	fastAttempts   = 8
 	fastConnect    = 125 * time.Millisecond
-	fastDial       = 2 * fastConnect // includes the hello and its response
+	fastDial       = 2 * fastConnect // timeout for the whole attempt, including the handshake
 	connectTimeout = 600 * time.Millisecond
 	dialTimeout    = 1500 * time.Millisecond
 
 	helloTimeout = 5 * time.Second
-	idleMax      = 5 * time.Second // closes a connection on which nothing arrives, not even a probe
+	idleMax      = 5 * time.Second // a connection is closed if nothing arrives for this long, not even a heartbeat
 	redialMin    = 20 * time.Millisecond
 	redialMax    = 250 * time.Millisecond
-	// maximum backoff when dialing a node's new address while the old address still works
-	moveMax         = 5 * time.Second
-	streamStallMax  = 10 * time.Second
-	incomingMax     = 256 // incoming connections from peers
-	unidentifiedMax = 128 // incoming connections before their hello, and raft requests, which any node may send
+	// moveMax is the maximum backoff for dialing a node's new address while its old address still
+	// works.
+	moveMax        = 5 * time.Second
+	streamStallMax = 10 * time.Second
+	incomingMax    = 256 // incoming connections from peers
+	// incoming connections not known to be from a peer: those in their handshake, and raft requests
+	unidentifiedMax = 128
 )
 
-// probeInterval is the time between two probes on a lane. The urgent lane is probed often enough to
-// detect a silent network partition, in either direction, within an election timeout.
+// probeInterval is the time between two heartbeats (probes) on a message connection, by kind. The
+// urgent connection sends them often enough to detect a silent network partition, in either
+// direction, within an election timeout.
 var probeInterval = [kinds]time.Duration{kindBulk: 500 * time.Millisecond, kindUrgent: urgentProbe}
 
 const urgentProbe = 125 * time.Millisecond
 
-// adoptPause is how long a ready spare connection waits for a late probe response on the connection
-// that it would replace. A peer that was only paused briefly accepts the spare and responds on the
-// old connection at the same moment.
+// adoptPause is how long to wait before switching to a replacement connection, in case the old
+// connection still delivers a late heartbeat response. That happens when the peer was only paused
+// briefly: on resuming, it accepts the new connection and responds on the old one at the same
+// moment.
 const adoptPause = 20 * time.Millisecond
 
 // timeoutStep selects the dial timeouts. It grows with consecutive failed attempts.
 type timeoutStep int
 
-// stepAfter returns the step to use after failed attempts, of which slow connected and then timed
-// out.
+// stepAfter selects the dial timeouts from the number of failed attempts so far, and from the
+// number of those attempts that were slow, meaning that they connected but timed out in the
+// handshake.
 func stepAfter(failed, slow int) timeoutStep { return timeoutStep(max(failed/fastAttempts, slow)) }
 
 // times returns the timeouts for the TCP connect and for the whole attempt.
@@ -69,7 +74,7 @@ func (p timeoutStep) times() (connectMax, dialMax time.Duration) {
 // errSlow means that the TCP connection was established, but the handshake timed out.
 var errSlow = errors.New("connected, but the handshake timed out")
 
-// dial opens a connection and sends this node's hello.
+// dial opens a connection and sends this node's hello (the handshake message).
 func (l *Link) dial(ctx context.Context, id laneID, address string, p timeoutStep) (net.Conn, error) {
 	connectMax, dialMax := p.times()
 	ctx, cancel := context.WithTimeout(ctx, dialMax)
@@ -89,19 +94,19 @@ func (l *Link) dial(ctx context.Context, id laneID, address string, p timeoutSte
 			l.doubledBy[id.to] = time.Now()
 		}
 		l.mu.Unlock()
-	// the peer already requires TLS; this node does not know yet
+	// The peer already requires TLS, but this node has not learned that yet. Retry with TLS.
 	case errors.Is(err, verdictKey) && !secure && l.machine != nil:
 		c, err = l.greet(ctx, connecting, address, h, true)
 	}
-	// not the TCP connect, which has a shorter timeout
+	// If ctx expired, the handshake was slow: the TCP connect has its own, shorter timeout.
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = errSlow
 	}
 	return c, err
 }
 
-// greet connects, sends the hello and reads the verdict. The context connecting limits only the TCP
-// connect.
+// greet connects, sends the hello and reads the peer's one-byte response. The first context limits
+// the whole attempt, and the second limits only the TCP connect.
 func (l *Link) greet(ctx, connecting context.Context, address string, h hello, secure bool) (net.Conn, error) {
 	c, err := l.connect(ctx, connecting, h.to, address, secure)
 	if err != nil {
@@ -146,8 +151,8 @@ func (l *Link) dialDedicated(id laneID) (net.Conn, error) {
 	return nil, failed
 }
 
-// reach dials until the lane is connected, and reports dropped messages between attempts. It
-// returns nil if the lane is closed.
+// reach dials the peer until it has a connection. Between attempts, it reports dropped messages to
+// the handler. It returns nil if the lane (the send queue to the peer) is closed.
 func (w *lane) reach() net.Conn {
 	wait, slow, said := redialMin, 0, map[string]bool{}
 	for failed := 0; w.ctx.Err() == nil; failed++ {
@@ -165,7 +170,8 @@ func (w *lane) reach() net.Conn {
 		if errors.Is(err, errSlow) {
 			slow++
 		}
-		// Only one lane per peer logs, because all lanes fail for the same reason.
+		// Log only for the urgent raft connection: all other connections to the peer fail for the
+		// same reason.
 		speaks := w.id.protocol == Raft && w.id.kind == kindUrgent
 		if what := addresses[turn] + reason(err); speaks && !said[what] && w.ctx.Err() == nil && !errors.Is(err, verdictUnnamed) {
 			said[what] = true
@@ -205,8 +211,8 @@ func (w *lane) pause(wait time.Duration) {
 	}
 }
 
-// spare is a replacement connection. A lane dials it when its probes go unanswered or when the
-// peer's address has changed. The zero value means that no spare is being dialed.
+// spare dials a replacement for a connection to a peer. It is started when heartbeats go unanswered
+// or when the peer's address has changed. The zero value means that no replacement is being dialed.
 type spare struct {
 	connected chan net.Conn // nil while no spare is being dialed
 	cancel    context.CancelFunc
@@ -240,7 +246,7 @@ func (s *spare) start(w *lane, pauseMax time.Duration) {
 			select {
 			case connected <- c:
 			case <-ctx.Done():
-				_ = c.Close() // no message was sent, so the peer never took it for the lane
+				_ = c.Close() // nothing was sent, so the peer has not switched to this connection
 			}
 			return
 		}
@@ -254,7 +260,8 @@ func (s *spare) stop() {
 	s.connected, s.cancel = nil, nil
 }
 
-// suspect makes the other lanes of the same peer and protocol probe their connections now.
+// suspect is called when heartbeats on one connection go unanswered. It makes the other connections
+// to the same peer for the same protocol send a heartbeat now.
 func (l *Link) suspect(of *lane) {
 	for _, w := range l.lanesOf(of.id.to, of.id.protocol) {
 		if w != of {
@@ -266,8 +273,9 @@ func (l *Link) suspect(of *lane) {
 	}
 }
 
-// abandon resets the sibling lanes that have not reacted to suspect. Those lanes are blocked in a
-// write on a full socket buffer.
+// abandon resets the other connections to the same peer for the same protocol, if they have not
+// sent the heartbeat that Link.suspect asked for. Such a connection is stuck in a write because its
+// socket buffer is full.
 func (l *Link) abandon(of *lane) {
 	for _, w := range l.lanesOf(of.id.to, of.id.protocol) {
 		if w != of && len(w.suspected) > 0 {
@@ -276,8 +284,8 @@ func (l *Link) abandon(of *lane) {
 	}
 }
 
-// abort resets all of a protocol's lanes to a peer after one of them has timed out. The other lanes
-// would otherwise wait for TCP retransmissions, which back off exponentially.
+// abort resets all of a protocol's message connections to a peer after one of them has timed out.
+// The others would otherwise wait for TCP retransmissions, which back off exponentially.
 func (l *Link) abort(to uint64, p Protocol) {
 	for _, w := range l.lanesOf(to, p) {
 		w.abort()

@@ -61,7 +61,7 @@ type hello struct {
 	process  uint64 // random id that the sender's process generated at startup
 	cluster  string
 	ensemble string // id of the sender's ensemble; empty if not known yet
-	unnamed  bool   // the hello uses version helloUnnamed
+	unnamed  bool   // the hello uses the older version 3, which has no ensemble id
 }
 
 func (h hello) append(b []byte) []byte {
@@ -122,7 +122,7 @@ func readText(r io.Reader, length byte) (string, error) {
 	return string(b), err
 }
 
-// verdict is the response to a hello.
+// verdict is the one-byte response that accepts or rejects a connection's hello.
 type verdict uint8
 
 const (
@@ -134,7 +134,7 @@ const (
 	verdictUnknown
 	verdictEnsemble // the two nodes have different ensemble ids
 	verdictUnnamed  // one of the two nodes does not know its ensemble id yet
-	verdictKey      // the sender did not authenticate with its listed key
+	verdictKey      // the sender did not authenticate with the key that the cluster lists for it
 	verdictDouble   // another live process uses the same node id and key
 )
 
@@ -152,11 +152,11 @@ func (v verdict) Error() string {
 	case verdictEnsemble:
 		return "the other node belongs to another ensemble: one of the two data directories comes from a different cluster"
 	case verdictUnnamed:
-		return "one of the two nodes does not know its ensemble yet"
+		return "one of the two nodes does not know its ensemble's id yet"
 	case verdictDouble:
 		return "another machine with the same key is already connected: one machine's disk is a copy of the other's"
 	case verdictKey:
-		return "the cluster authenticates its nodes by key, and the connecting node's key is not on its list"
+		return "the cluster authenticates its nodes by key, and the connecting node did not present a key that the cluster knows"
 	}
 	return "the connecting node is not in the other node's list of servers"
 }

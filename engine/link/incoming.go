@@ -21,21 +21,24 @@ type incoming struct {
 	guest *door.Guest
 	done  chan struct{} // closed when the connection's reader has returned
 	// key is the key with which the node authenticated; nil without TLS.
-	key   *identity.Public
-	joins bool // authenticated by the join secret; may send one request
+	key *identity.Public
+	// the other end is a joining machine, authenticated by the join secret; it may send one request
+	joins bool
 	// Set when a peer's hello is accepted. Protected by Link.mu.
 	greeted  bool
 	from     uint64
 	by       uint64 // the process id from the hello
 	ensemble string
-	// lastRead is the time of the last message or probe, as a duration since Link.began.
+	// lastRead is when the last message or heartbeat arrived, measured from the link's creation.
 	lastRead atomic.Int64
 
-	// Protected by Link.mu. These fields stay empty until the first message or probe arrives; only
-	// then does the connection belong to a lane.
-	id       laneID // id.to is the sending node
-	process  uint64 // the sending node's process id
-	replaced bool   // the same process has opened a newer connection, so it is alive
+	// Protected by Link.mu. These fields are set when the first message or heartbeat arrives. Only
+	// then does this connection count as the peer's current connection for its protocol and kind.
+	id      laneID // despite its name, the field id.to holds the sending node's id
+	process uint64 // the sending node's process id
+	// the same process has opened a newer connection, so this one's end does not mean that the peer
+	// died
+	replaced bool
 }
 
 // take serves an accepted connection until it ends.
@@ -104,8 +107,8 @@ func (l *Link) serve(in *incoming) {
 	}
 }
 
-// refuse logs why a connection ended before its hello. It ignores connections that close without
-// sending anything, such as port checks.
+// refuse logs why a connection ended before it sent its hello (the handshake message). It ignores
+// connections that close without sending anything, such as port checks.
 func (l *Link) refuse(in *incoming, err error) {
 	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || l.ctx.Err() != nil {
 		return
@@ -140,16 +143,18 @@ func (l *Link) shouldLog(from uint64, why verdict) bool {
 	return true
 }
 
-// ends reports whether the end of a connection means that its lane is down: the connection carried
-// a message or probe, and the same process has not replaced it.
+// ends reports whether the end of an incoming connection means that the peer is gone. That is the
+// case if the connection carried a message or heartbeat, and the peer's process has not replaced it
+// with a newer connection.
 func (l *Link) ends(in *incoming) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return in.id.to != 0 && !in.replaced
 }
 
-// admit validates a hello. If the hello is from a peer and valid, admit moves the connection from
-// the limit for unauthenticated connections to the limit for peers.
+// admit validates a connection's hello (the handshake message). If it is a valid hello from a peer,
+// the connection from now on counts against the limit for peers instead of the limit for
+// unidentified connections.
 func (l *Link) admit(in *incoming, h hello, err error) verdict {
 	var v verdict
 	if errors.As(err, &v) {
@@ -169,12 +174,14 @@ func (l *Link) admit(in *incoming, h hello, err error) verdict {
 	return v
 }
 
-// isPublic reports whether nodes that are not peers, even those of another ensemble, may open this
-// connection. That holds only for raft requests, where the ensemble checks membership itself.
-// Broker requests are restricted to peers because they can create and delete topics.
+// isPublic reports whether any node may open this kind of connection, even a node that is not a
+// peer or belongs to another ensemble. Only raft requests are public, because the ensemble checks
+// membership itself. Broker requests are restricted to peers because they can create and delete
+// topics.
 func (h hello) isPublic() bool { return h.kind == kindAsk && h.protocol == Raft }
 
-// checkHello returns the verdict on a hello. The caller holds mu.
+// checkHello decides whether to accept a connection, given its hello (the handshake message). The
+// caller holds mu.
 func (l *Link) checkHello(in *incoming, h hello, err error) verdict {
 	switch {
 	case err != nil:
@@ -201,9 +208,9 @@ func (l *Link) checkHello(in *incoming, h hello, err error) verdict {
 	return verdictEnsemble
 }
 
-// liveMax is how recently a process must have sent data to count as alive. A live process probes
-// much more often. A dead process does not block its successor for long, because its connections
-// close or fall silent.
+// liveMax is how recently a peer's process must have sent data to count as alive when checking for
+// a duplicate node id. A live process sends heartbeats much more often. The time is short so that a
+// restarted node is not long mistaken for a duplicate of its previous process.
 const liveMax = 4 * urgentProbe
 
 // hasDuplicate reports whether a different live process is connected under the same node id. If so,
@@ -218,9 +225,10 @@ func (l *Link) hasDuplicate(box, process uint64) bool {
 	return false
 }
 
-// supersede closes older connections of the same lane and waits for their readers. This keeps
-// messages in order across a reconnect or a restart of the peer. It returns false if in is itself
-// an older connection, or if the node is no longer a peer.
+// supersede closes the peer's older connections of the same protocol and kind, and waits for their
+// reader goroutines. This keeps messages in order when the peer reconnects or restarts. It returns
+// false if a newer connection has already superseded the given one, or if the node is no longer a
+// peer.
 func (l *Link) supersede(in *incoming, h hello) bool {
 	var older []*incoming
 	l.mu.Lock()
@@ -271,8 +279,8 @@ func (l *Link) serveMessages(in *incoming, h hello, handler Handler) error {
 	}
 }
 
-// readMessage reads a message, or returns nil for a probe. It allocates as the bytes arrive, so a
-// false length cannot force a large allocation.
+// readMessage reads a message, or returns nil for a heartbeat. It allocates as the bytes arrive, so
+// a false length cannot force a large allocation.
 func readMessage(r io.Reader, bytesMax int) ([]byte, error) {
 	var length [4]byte
 	if _, err := io.ReadFull(r, length[:]); err != nil {

@@ -11,27 +11,27 @@ import (
 	"cairn/platform/door"
 )
 
-// lane sends one protocol's urgent or bulk messages to one peer. It has a bounded queue and a
-// goroutine that dials and writes.
+// lane is a send queue with its own connection: it carries one protocol's urgent or bulk messages
+// to one peer. The queue is bounded, and one goroutine dials and writes.
 type lane struct {
 	l      *Link
 	id     laneID
 	ctx    context.Context // canceled when the lane or the link closes
 	cancel context.CancelFunc
 	probes probes        // owned by the writing goroutine
-	moved  chan struct{} // capacity 1; signaled when the lane should switch connections
+	moved  chan struct{} // capacity 1; signaled to switch to a new connection
 
 	mu     sync.Mutex // protects the fields below; acquired after Link.mu
 	at     []string   // the peer's addresses; the slice is replaced, never modified
 	queue  [][]byte
 	bytes  int
-	up     bool // connected; put queues messages only while up
+	up     bool // connected; while this is false, messages are dropped
 	lost   bool // a message was lost and Handler.Lost has not been called yet
 	conn   net.Conn
 	closed bool
 	wake   chan struct{} // capacity 1; signaled when the writer has work
 
-	suspected chan struct{} // capacity 1; signaled when a sibling lane's probes are unanswered
+	suspected chan struct{} // capacity 1; signaled when another connection to the peer misses heartbeats
 }
 
 func newLane(l *Link, id laneID, at []string) *lane {
@@ -55,8 +55,9 @@ func (w *lane) candidates() []string {
 	return w.l.candidates(w.id.to, w.at)
 }
 
-// candidates returns the addresses at which to dial a node: its configured addresses at, plus the
-// host from which it last connected with a valid key, in case it has moved. The caller holds mu.
+// candidates returns the addresses to try when dialing a node. These are the given addresses and,
+// in case the node has moved, the host from which it last connected with a valid key. The caller
+// holds mu.
 func (l *Link) candidates(box uint64, at []string) []string {
 	host := l.lastHost[box]
 	if host == "" || len(at) == 0 {
@@ -69,8 +70,8 @@ func (l *Link) candidates(box uint64, at []string) []string {
 	return at
 }
 
-// move makes the lane dial the first of the peer's addresses. The current connection stays in use
-// until that succeeds.
+// move asks for a new connection to the peer's first address. The current connection stays in use
+// until the new one is established.
 func (w *lane) move() {
 	select {
 	case w.moved <- struct{}{}:
@@ -89,10 +90,10 @@ func (w *lane) readdress(at []string) {
 	}
 }
 
-// put queues a message, or records that it was dropped.
+// put queues a message. If it has to drop the message, it arranges a call of Handler.Lost.
 func (w *lane) put(b []byte) {
 	w.mu.Lock()
-	// A disconnected lane drops messages, because they would be stale by the time the peer is back.
+	// Drop messages while disconnected, because they would be stale by the time the peer is back.
 	if !w.up || len(w.queue) >= w.l.cfg.QueueMax || w.bytes+len(b) > w.l.cfg.QueueBytesMax || len(b) > w.l.cfg.MessageBytesMax {
 		w.lost = true
 	} else {
@@ -112,7 +113,7 @@ func (w *lane) take() (queue [][]byte, lost bool) {
 	return queue, lost
 }
 
-// run dials and writes until the lane is closed.
+// run dials the peer and sends queued messages, reconnecting as needed, until the lane is closed.
 func (w *lane) run() {
 	for w.ctx.Err() == nil {
 		var old net.Conn
@@ -127,15 +128,15 @@ func (w *lane) run() {
 	}
 }
 
-// reportLost calls Handler.Lost if lost is true.
+// reportLost tells the handler that messages were lost, if the argument is true.
 func (w *lane) reportLost(lost bool) {
 	if lost {
 		w.l.handlers[w.id.protocol].Lost(w.id.to, w.id.kind == kindUrgent)
 	}
 }
 
-// connected makes c the lane's connection. It closes c and returns false if the lane was closed or
-// the peer's key was revoked during the dial.
+// connected starts using c for the queue's messages. It closes c and returns false if, during the
+// dial, the lane was closed or the peer's key was revoked.
 func (w *lane) connected(c net.Conn) bool {
 	w.l.mu.Lock()
 	defer w.l.mu.Unlock()
@@ -159,15 +160,16 @@ func (w *lane) disconnected() {
 	w.reportLost(lost)
 }
 
-// write sends queued messages and periodic probes on c until c fails or is replaced. It returns the
-// replacement connection, if one is ready.
+// write sends queued messages and periodic heartbeats (probes) on c until c fails or is replaced.
+// It returns the replacement connection, if one is ready.
 //
-// After short repeated network outages, TCP may have backed off so far that c is useless although
-// the network works again. So when probes go unanswered, write dials a spare connection. The spare
-// replaces c if the peer accepts it and still does not respond on c.
+// After repeated short network outages, TCP may have backed off so far that c is useless although
+// the network works again. So when heartbeats go unanswered, write dials a spare connection. The
+// spare replaces c if the peer accepts the spare and still does not respond on c.
 //
-// old is the connection that c replaced. It is closed only once c has had a response or has failed.
-// If it were closed earlier, the peer would conclude that this node had died.
+// The second argument is the previous connection, which c has replaced. It is closed only after the
+// peer has responded on c, or c has failed. If it were closed earlier, the peer would conclude that
+// this node had died.
 func (w *lane) write(c, old net.Conn) (next net.Conn) {
 	answers := make(chan struct{}, 1)
 	failed := make(chan struct{})
@@ -192,15 +194,16 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 	defer ticker.Stop()
 	var spare spare
 	defer spare.stop()
-	moving := false    // the spare is for a move, not for unanswered probes
-	var ready net.Conn // the spare, once the peer has accepted it
+	moving := false    // the spare connection was requested by move, not caused by missed heartbeats
+	var ready net.Conn // the spare connection, once the peer has accepted it
 	defer func() {
 		if ready != next {
 			closeOne(ready)
 		}
 	}()
 	var adopt <-chan time.Time
-	// initial probe: the peer assigns a connection to the lane at its first message
+	// Send a heartbeat first: the peer switches to a new connection only when something arrives on
+	// it.
 	buffers := net.Buffers{make([]byte, 4)}
 	for {
 		if len(buffers) > 0 {
@@ -291,7 +294,7 @@ func (w *lane) wakeUp() {
 	}
 }
 
-// readAnswers reads probe responses until the connection ends.
+// readAnswers reads heartbeat responses until the connection ends.
 func readAnswers(c net.Conn, answers chan<- struct{}) {
 	var b [16]byte
 	for {
@@ -308,8 +311,8 @@ func readAnswers(c net.Conn, answers chan<- struct{}) {
 	}
 }
 
-// abort closes the lane's connection with a TCP reset. In a one-way partition, this tells the peer
-// that its packets are not arriving.
+// abort closes the connection with a TCP reset. In a one-way partition, the reset tells the peer
+// that the peer's packets are not reaching this node.
 func (w *lane) abort() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -318,7 +321,7 @@ func (w *lane) abort() {
 	}
 }
 
-// close stops the lane and closes its connection.
+// close stops sending to the peer and closes the connection.
 func (w *lane) close() {
 	w.cancel()
 	w.mu.Lock()

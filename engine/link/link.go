@@ -30,21 +30,21 @@ const (
 // Handler receives one protocol's traffic from other nodes.
 type Handler interface {
 	// Message handles one message and takes ownership of b. It must not block for long, because
-	// later messages on the lane wait for it.
+	// later messages on the same connection wait for it.
 	Message(from uint64, b []byte)
 	// Stream handles a large payload by reading size bytes from r. It may block.
 	Stream(from uint64, head []byte, size int64, r io.Reader) error
 	// Pipe serves a connection that another node has opened with Link.Open. The connection is
 	// closed when Pipe returns.
 	Pipe(from uint64, c net.Conn)
-	// Lost reports that messages to a node were or may have been lost, on the urgent lane or on the
-	// bulk lane.
+	// Lost is called when messages to a node were or may have been lost. The urgent flag tells
+	// whether they were urgent or bulk messages.
 	Lost(to uint64, urgent bool)
 	// Ask handles a request and returns the response, or nil for none. It may block briefly. A Raft
 	// request may come from a node that is not a peer, such as one that wants to join.
 	Ask(from uint64, request []byte) []byte
-	// Gone reports that a node's urgent connection has closed, which happens immediately when that
-	// node's process dies.
+	// Gone is called when a node's connection for urgent messages has closed, which happens
+	// immediately when that node's process dies.
 	Gone(box uint64)
 }
 
@@ -62,15 +62,16 @@ type Config struct {
 	// Key is this machine's private key, whose public half the other nodes learn through SetKeys.
 	// If Key is nil, the link uses only plaintext.
 	Key *identity.Key
-	// MessageBytesMax limits a message or a stream's header, and StreamBytesMax a stream's payload.
-	// QueueBytesMax and QueueMax limit the bytes and the messages queued on one lane.
+	// MessageBytesMax is the maximum size of a message or of a stream's header. StreamBytesMax is
+	// the maximum size of a stream's payload. QueueBytesMax and QueueMax limit the bytes and the
+	// number of messages in each send queue.
 	MessageBytesMax         int
 	StreamBytesMax          int64
 	QueueBytesMax, QueueMax int
 }
 
-// Peers maps node ids to host:port addresses. The first is the node's current address, and the rest
-// are fallbacks at which it may still be listening.
+// Peers maps each node id to a list of host:port addresses. The first address is the node's current
+// one, and the rest are fallbacks at which the node may still be listening.
 type Peers map[uint64][]string
 
 // Deps holds the link's external dependencies.
@@ -81,7 +82,7 @@ type Deps struct {
 }
 
 // ErrClosed is returned if the link is closed or the node is not a peer.
-var ErrClosed = errors.New("the node is not a peer, or the link is closed")
+var ErrClosed = errors.New("the target node is not a known peer, or the inter-node link is closed")
 
 // Link is this node's end of the inter-node transport. It is safe for concurrent use.
 type Link struct {
@@ -97,16 +98,17 @@ type Link struct {
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
 
-	mu         sync.Mutex // protects the fields below; acquired before lane.mu
-	peers      Peers
-	lanes      map[laneID]*lane
-	incoming   map[net.Conn]*incoming
-	lastHost   map[uint64]string     // the host from which each node last connected with a valid key
-	newestTurn map[laneID]uint64     // per lane, the accept order of the newest incoming connection in use
+	mu       sync.Mutex // protects the fields below; acquired before lane.mu
+	peers    Peers
+	lanes    map[laneID]*lane
+	incoming map[net.Conn]*incoming
+	lastHost map[uint64]string // the host from which each node last connected with a valid key
+	// sequence number of the newest incoming connection in use, per peer, protocol and kind
+	newestTurn map[laneID]uint64
 	refusals   map[refusal]time.Time // when each rejection was last logged
 	keys       Keys
 	attempts   attempts
-	wrongNode  map[target]time.Time // when the wrong machine last responded at an address
+	wrongNode  map[target]time.Time // when a machine with the wrong key last responded at an address
 	rejectedBy map[uint64]bool      // nodes that have rejected this node's key
 	doubledBy  map[uint64]time.Time // when each node last reported another machine with this node's key
 	ensemble   string               // id of this node's ensemble
@@ -144,15 +146,15 @@ func New(cfg Config, deps Deps) (*Link, error) {
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.listener = door.New(door.Config{
 		What: "peer connection", Address: cfg.Listen, Listen: deps.Listen, Log: deps.Observer.Log,
-		// Unidentified connections have a separate limit, so they cannot crowd out peers. A real
-		// node sends its hello immediately.
+		// Connections that have not identified themselves have a separate limit, so that they
+		// cannot crowd out peers. A real node identifies itself immediately.
 		Places: &door.Places{Max: incomingMax, StrangersMax: unidentifiedMax},
 	}, l.take)
 	return l, nil
 }
 
-// Door returns the listener for other nodes. The link's creator opens it and changes its address.
-// The link starts and closes it.
+// Door returns the listener for connections from other nodes. The caller opens the listener and may
+// change its address. Link.Start starts it, and Link.Close closes it.
 func (l *Link) Door() *door.Door { return l.listener }
 
 // Handle registers the handler for a protocol. Call it before Start.
@@ -167,8 +169,8 @@ func (l *Link) Start() {
 	l.lanesToAll()
 }
 
-// lane returns the lane with the given id, and starts it if necessary. It returns nil if the link
-// is closed or the node is not a peer. The caller holds mu.
+// lane returns the send queue for the given peer, protocol and kind, and starts the queue if
+// necessary. It returns nil if the link is closed or the node is not a peer. The caller holds mu.
 func (l *Link) lane(id laneID) *lane {
 	w := l.lanes[id]
 	if w == nil && !l.closed && len(l.peers[id.to]) > 0 && id.to != l.cfg.Box {

@@ -51,11 +51,12 @@ func (l *Link) SetEnsemble(id string) {
 			_ = c.Close()
 		}
 	}
-	// rejected lanes retry now instead of after their backoff
+	// Connections that peers rejected may succeed now, so redial without waiting for the backoff.
 	l.redial(func(w *lane) bool { return !w.isUp() })
 }
 
-// redial restarts the lanes that which selects. The caller holds mu.
+// redial closes and restarts every send queue (lane) for which the given predicate is true. The
+// caller holds mu.
 func (l *Link) redial(which func(*lane) bool) {
 	for at, w := range l.lanes {
 		if which(w) {
@@ -74,7 +75,8 @@ func (l *Link) ensembleNow() string {
 	return l.ensemble
 }
 
-// lanesToAll starts any missing lanes to all peers. The caller holds mu.
+// lanesToAll ensures that every peer has an urgent and a bulk send queue for each registered
+// protocol. The caller holds mu.
 func (l *Link) lanesToAll() {
 	for to := range l.peers {
 		for p, h := range l.handlers {

@@ -7,7 +7,7 @@ import (
 
 // Open opens a dedicated connection to the handler of protocol p on another node. It can block for
 // a second or two, so call it on a separate goroutine. The caller owns the connection and must
-// close it. The link does not probe it and does not report its end.
+// close it. The link sends no heartbeats on the connection and does not report when it ends.
 func (l *Link) Open(p Protocol, to uint64) (net.Conn, error) {
 	c, err := l.dialDedicated(laneID{to, p, kindPipe})
 	if err != nil {

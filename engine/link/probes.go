@@ -2,25 +2,25 @@ package link
 
 import "time"
 
-// A connection is suspect after suspectProbes unanswered probes, and is reset after silentProbes.
-// The link counts probes rather than time, so that a pause of this process does not look like a
-// failure of the peer.
+// A probe is a heartbeat. After suspectProbes unanswered probes, the link dials a replacement
+// connection; after silentProbes, it resets the connection. It counts probes rather than time, so
+// that a pause of this process does not look like a failure of the peer.
 const (
 	suspectProbes = 2
 	silentProbes  = 4
 )
 
-// probes tracks a lane's probes. It carries over to a spare connection, and is reset when the lane
-// reconnects.
+// probes tracks the heartbeats sent to a peer on one connection. The state is kept when a spare
+// connection takes over, and reset after a disconnect.
 type probes struct {
 	unanswered int
 	asked      time.Time // when the oldest unanswered probe was sent
 	pace       time.Duration
 }
 
-// pacesMax is the extra time that a probe response may take, as a multiple of the recent round-trip
-// time (probes.pace). Without it, an overloaded CPU would reconnect forever: each handshake would
-// delay the next response enough to cause another reset.
+// pacesMax is the extra time that a heartbeat response may take, as a multiple of the recent
+// round-trip time. Without this allowance, a node with an overloaded CPU would reconnect forever:
+// each handshake would delay the next response enough to cause another reset.
 const pacesMax = 4
 
 func (p *probes) sent() {
@@ -36,7 +36,8 @@ func (p *probes) answered() {
 	p.unanswered = 0
 }
 
-// more returns how many unanswered probes are tolerated in addition to silentProbes.
+// more returns how many unanswered heartbeats are tolerated in addition to silentProbes. The slower
+// the recent round trips, the higher the result.
 func (p *probes) more(interval time.Duration) int {
 	return int(max(min(pacesMax*p.pace, idleMax-silentProbes*interval), 0) / interval)
 }

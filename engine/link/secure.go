@@ -19,8 +19,8 @@ import (
 // Keys lists the public key with which each node authenticates.
 type Keys struct {
 	Of map[uint64]identity.Public
-	// Only requires mutual TLS between nodes and ends plaintext connections. Until it is set, nodes
-	// without a key and nodes of older releases can still connect.
+	// Only, if true, requires mutual TLS between nodes, and causes plaintext connections to be
+	// closed. While it is false, nodes without a key and nodes of older releases can still connect.
 	Only bool
 }
 
@@ -32,9 +32,9 @@ func (k Keys) holds(box uint64, key identity.Public) bool {
 	return ok && listed == key || len(k.Of) == 0 && !k.Only
 }
 
-// plaintextMax is how long plaintext connections may remain once TLS is required. Each is normally
-// closed after a TLS connection has replaced it, so that the peer does not mistake the close for
-// this node's death.
+// plaintextMax is how long plaintext connections may stay open once TLS is required. They are not
+// closed at once, because a peer would conclude that this node had died. Normally each is closed
+// sooner, when a TLS connection has replaced it.
 const plaintextMax = 30 * time.Second
 
 // SetKeys replaces the list of trusted keys. It closes the connections of nodes whose key has
@@ -81,8 +81,8 @@ func (l *Link) closePlaintext() {
 	})
 }
 
-// authenticated reports whether an incoming connection may act as the node from. The caller holds
-// mu.
+// authenticated reports whether an incoming connection may claim the given node id. The caller
+// holds mu.
 func (l *Link) authenticated(in *incoming, from uint64) bool {
 	if in.key == nil {
 		return !l.keys.Only
@@ -90,7 +90,7 @@ func (l *Link) authenticated(in *incoming, from uint64) bool {
 	return l.keys.holds(from, *in.key)
 }
 
-// tlsState reports whether the lane's connection uses TLS, and whether the peer's key is still
+// tlsState reports whether the connection to the peer uses TLS, and whether the peer's key is still
 // listed in k.
 func (w *lane) tlsState(k Keys) (secure, holds bool) {
 	w.mu.Lock()
@@ -117,8 +117,9 @@ func (l *Link) onlyKeys() bool {
 	return l.keys.Only && l.machine != nil
 }
 
-// tlsConn is an outgoing TLS connection. Its Close skips the close_notify alert, which would block
-// if the peer is not reading. Length prefixes already reveal truncation.
+// tlsConn is an outgoing TLS connection. Its Close does not send the close_notify alert, because
+// that would block if the peer is not reading. The alert is not needed: the messages' length
+// prefixes already reveal truncation.
 type tlsConn struct {
 	*tls.Conn
 	key identity.Public // the peer's key
@@ -156,9 +157,9 @@ type target struct {
 }
 
 const (
-	// wrongNodePause is how long to avoid an address at which the wrong machine responded. Each
-	// attempt uses up that machine's handshake rate limit, which this node may need in order to
-	// connect to that machine under its real id.
+	// wrongNodePause is how long to avoid an address at which a machine with the wrong key
+	// responded. Each attempt counts against that machine's rate limit on handshakes. That machine
+	// may be another peer, so exhausting its limit could keep this node from connecting to it.
 	wrongNodePause = 5 * time.Second
 	wrongNodeMax   = 1024 // entries in Link.wrongNode
 )
@@ -181,7 +182,8 @@ func (l *Link) connect(ctx, connecting context.Context, to uint64, address strin
 	return c, err
 }
 
-// isWrongNode reports whether the wrong machine has recently responded at a target.
+// isWrongNode reports whether a machine with the wrong key has recently responded at the target's
+// address.
 func (l *Link) isWrongNode(at target) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -207,8 +209,9 @@ func (l *Link) secured(ctx, connecting context.Context, to uint64, address strin
 	return nil, fmt.Errorf("TLS: %w", l.noteRejection(to, err))
 }
 
-// noteRejection records whether err means that a node has rejected this machine's key. If so, it
-// adds an explanation to the error.
+// noteRejection checks whether err means that the given node has rejected this machine's key, and
+// remembers the result for Shunned. It returns err, with an explanation added in case of a
+// rejection.
 func (l *Link) noteRejection(to uint64, err error) error {
 	cause := remoteAlert(err)
 	l.mu.Lock()
@@ -235,8 +238,9 @@ func (l *Link) Shunned() bool {
 	return len(l.peers) > 0
 }
 
-// doubledMax is how long a peer's report of a duplicate key stays valid. This node redials more
-// often than that, so a lasting duplicate keeps the report fresh.
+// doubledMax is how long this node believes a peer's report that another machine is using the same
+// key. This node redials more often than that, so the report is renewed for as long as the
+// duplicate exists.
 const doubledMax = 2 * time.Second
 
 // Doubled reports whether a clone of this machine is connected in its place: some peer has reported
@@ -263,9 +267,9 @@ func remoteAlert(err error) error {
 	return nil
 }
 
-// listen reads the first byte of a connection to tell TLS from a plaintext hello, which starts with
-// a letter. For TLS it performs the handshake, which authenticates the other end. It returns the
-// reader for the hello.
+// listen reads the first byte of an incoming connection to tell TLS from plaintext, which starts
+// with a letter. For TLS, it performs the handshake, which authenticates the other end. It returns
+// the reader from which to read the other node's hello message.
 func (l *Link) listen(in *incoming) (io.Reader, error) {
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(in.conn, first); err != nil {

@@ -41,7 +41,7 @@ func (l *Link) stream(p Protocol, to uint64, head []byte, size int64, r io.Reade
 		return err
 	}
 	if n < size {
-		return fmt.Errorf("the source ended after %d bytes: %w", n, io.ErrUnexpectedEOF)
+		return fmt.Errorf("the data to send ended early, after %d bytes: %w", n, io.ErrUnexpectedEOF)
 	}
 	_ = c.SetReadDeadline(time.Now().Add(takenMax))
 	var answer [1]byte

@@ -1,10 +1,11 @@
 // Package lobby runs the bootstrap phase of a machine that is not in a cluster yet. It exchanges
-// status with other machines that have the same join secret and drives the protocol of package
-// formation, until the machine has joined an existing cluster or bootstrapped a new one.
+// status with other machines that have the same join secret, and drives the protocol of package
+// formation until the machine has joined an existing cluster or bootstrapped a new one.
 //
-// A mailbox goroutine owns the state. A machine's promises are durable on disk before any other
-// machine learns of them. The package must not know how machines are discovered or dialed: the
-// caller supplies both.
+// One goroutine owns the state and receives all input through a mailbox. When a machine promises to
+// join a proposed cluster, the promise is on disk before any other machine learns of it. The
+// package must not know how machines are discovered or dialed: the caller supplies functions for
+// both.
 package lobby
 
 import (
@@ -35,9 +36,10 @@ const (
 	File         = "formation.json"
 	fileBytesMax = 1 << 20
 
-	pollInterval     = time.Second       // interval between two requests to the same machine
-	slowPollInterval = 10 * pollInterval // interval for this machine's own or duplicate addresses
-	findPause        = 4 * time.Second   // initial interval between searches; doubles up to findMax
+	pollInterval = time.Second // interval between two requests to the same machine
+	// poll interval for an address of this machine, or for another machine's second address
+	slowPollInterval = 10 * pollInterval
+	findPause        = 4 * time.Second // initial interval between searches; doubles up to findMax
 	findMax          = 10 * time.Second
 	addressMax       = 254         // maximum number of addresses polled
 	forgetMax        = time.Minute // a discovered address is dropped after this long without a response
@@ -50,7 +52,8 @@ type Config struct {
 	// Expect is the number of machines that bootstrap a cluster. With 0, this machine only waits
 	// for an existing cluster.
 	Expect int
-	// Own describes this machine. Its address is authoritative only if Told is set.
+	// Own describes this machine. Told means that its address was configured explicitly; otherwise
+	// the address that other machines report replaces it.
 	Own  formation.Machine
 	Told bool
 	// Port is this machine's inter-node port.
@@ -65,13 +68,14 @@ type Deps struct {
 	FS      vfs.FS
 	Random  io.Reader
 	Log     *slog.Logger
-	// Ask sends a request to the machine at an address. done is called once, from any goroutine.
+	// Ask sends a request to the machine at an address. It must call the done callback exactly
+	// once, from any goroutine.
 	Ask func(address string, request []byte, done func(answer []byte, err error))
-	// Find starts one search for machines, and may call found until the next search. If Find is
-	// nil, there is no discovery.
+	// Find starts one search for other machines. It may report addresses to its callback until the
+	// next search starts. If Find is nil, there is no discovery.
 	Find func(found func(address string))
-	// Own detects this machine's address, for use until another machine reports it. If Own is nil,
-	// Config.Own is used.
+	// Own detects this machine's address, which is used until another machine reports the address
+	// that it sees. If this function is nil, the address in Config.Own is used.
 	Own func() string
 	// Done is called once, on the lobby's goroutine, with the outcome or a fatal error. It must not
 	// block.
@@ -83,12 +87,12 @@ type Lobby struct {
 	box *mailbox.Mailbox[message]
 }
 
-// message is an input to the owner: a request, a response, a discovered address, or a call of Waits
-// or Again.
+// message is an input to the lobby's goroutine: a request, a response, a discovered address, or a
+// call of Lobby.Waits or Lobby.Again.
 type message struct {
 	status  *formation.Standing
 	address string
-	asked   bool // status is the response from address; nil if there was none
+	asked   bool // this is the result of polling the address; status is nil if there was no response
 	reply   func([]byte)
 	waits   func(string)
 	again   bool // joining the discovered cluster failed; resume waiting
@@ -99,7 +103,7 @@ type owner struct {
 	deps       Deps
 	l          *Lobby
 	rules      *formation.Founding
-	kept       []byte // the current content of File
+	kept       []byte // the current content of formation.json
 	candidates map[string]*candidate
 	first      map[string]answered // by machine key
 	nextFind   time.Duration
@@ -108,7 +112,7 @@ type owner struct {
 	told       string
 }
 
-// answered records where and when a machine last responded.
+// answered holds the address and time of a machine's last response.
 type answered struct {
 	address string
 	at      time.Duration
@@ -122,7 +126,7 @@ type candidate struct {
 	answered time.Duration // time of the last response, or of discovery
 }
 
-// Protected describes File for its verification and repair.
+// Protected describes formation.json to package smallfile, which verifies and repairs the file.
 var Protected = smallfile.File{
 	Name: File, BytesMax: fileBytesMax,
 	Validate: func(b []byte) error { return json.Unmarshal(b, new(formation.Kept)) },
@@ -165,8 +169,9 @@ func Open(cfg Config, deps Deps) (*Lobby, error) {
 	return o.l, nil
 }
 
-// Answer handles a status request from the machine at host. reply is called once, from any
-// goroutine, unless the lobby closes first. A nil reply means that there is no response.
+// Answer handles a status request from the machine at the given host. It calls the reply callback
+// once, from any goroutine, unless the lobby closes first. The callback receives nil if there is no
+// response.
 func (l *Lobby) Answer(host string, request []byte, reply func([]byte)) {
 	var s formation.Standing
 	if err := json.Unmarshal(request, &s); err != nil {
@@ -179,7 +184,7 @@ func (l *Lobby) Answer(host string, request []byte, reply func([]byte)) {
 	}
 }
 
-// Waits calls done with a description of what the machine is waiting for.
+// Waits passes a description of what the machine is waiting for to the done callback.
 func (l *Lobby) Waits(done func(string)) {
 	if l.box.Send(message{waits: done}) != nil {
 		done("")
@@ -204,7 +209,7 @@ func (o *owner) Step(now clock.Now, batch []message) (wake time.Duration) {
 		o.end(formation.Outcome{}, err)
 		return 0
 	}
-	for _, m := range batch { // reply only now that the state is durable
+	for _, m := range batch { // reply only after the state is on disk
 		if m.reply != nil {
 			m.reply(o.standing(now.Mono, m.address))
 		}
@@ -238,7 +243,8 @@ func (o *owner) take(now time.Duration, m message) {
 	pause := pollInterval
 	first, known := o.first[m.status.Key]
 	if m.status.Key == o.cfg.Own.Key || known && first.address != m.address && now-first.at < 2*pollInterval {
-		pause = slowPollInterval // this machine itself, or a machine's second address
+		// the address belongs to this machine, or is another machine's second address
+		pause = slowPollInterval
 	} else {
 		o.first[m.status.Key] = answered{m.address, now}
 	}
@@ -249,8 +255,8 @@ func (o *owner) take(now time.Duration, m message) {
 	}
 }
 
-// candidateAt returns the state of an address, or a throwaway value if the address has been
-// dropped.
+// candidateAt returns the polling state of an address, or a throwaway value if the address is no
+// longer polled.
 func (o *owner) candidateAt(address string) *candidate {
 	if p := o.candidates[address]; p != nil {
 		return p
@@ -258,8 +264,8 @@ func (o *owner) candidateAt(address string) *candidate {
 	return &candidate{}
 }
 
-// recordContact records a status from the address. A status in a request counts the same as a
-// status in a response.
+// recordContact notes that a status has arrived from the address, in either a request or a
+// response, and schedules the next poll.
 func (p *candidate) recordContact(now, pause time.Duration, asked bool) {
 	p.next, p.asking = now+pause, p.asking && !asked
 	p.answered = now
@@ -272,7 +278,7 @@ func (o *owner) addCandidate(now time.Duration, address string) {
 	}
 }
 
-// decide steps the protocol and persists any change of state.
+// decide advances the bootstrap protocol and persists any change of state.
 func (o *owner) decide(now time.Duration) error {
 	var out formation.Outcome
 	if !o.done {
@@ -305,7 +311,7 @@ func (o *owner) end(out formation.Outcome, err error) {
 	}
 }
 
-// standing returns the encoded status to send to the machine at address to.
+// standing returns this machine's encoded status, for sending to the machine at the given address.
 func (o *owner) standing(now time.Duration, to string) []byte {
 	s := o.rules.Standing(now)
 	s.You = to

@@ -45,15 +45,17 @@ type Outside struct {
 	Observer *observe.Observer
 	// Enter asks the node at an address to admit this machine to its cluster.
 	Enter func(ctx context.Context, address string) error
-	// Waits receives a function that describes what the machine is currently waiting for.
+	// Waits is called once, with a function that the caller can use at any time to ask what the
+	// machine is waiting for.
 	Waits func(func() string)
 }
 
 // enterPause is the delay between two attempts to join an existing cluster.
 const enterPause = time.Second
 
-// Wait listens on the inter-node port and runs the bootstrap phase. It returns the set with which
-// this machine has bootstrapped a cluster, or nil if the machine has joined an existing one.
+// Wait listens on the inter-node port and runs the bootstrap phase. If this machine bootstraps a
+// new cluster, Wait returns the cluster's initial members. If it joins an existing cluster, Wait
+// returns nil.
 func Wait(ctx context.Context, w Waiting, out Outside) (*formation.Set, error) {
 	type outcome struct {
 		formation.Outcome
@@ -82,7 +84,7 @@ func Wait(ctx context.Context, w Waiting, out Outside) (*formation.Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = port.Close() }() // the node listens on this port next, and reports any problem
+	defer func() { _ = port.Close() }() // the node opens this port next, and will report any problem with it
 	port.HandleJoining(statusHandler{l, w.Secret})
 	port.SetKeys(link.Keys{Only: true})
 	if err := port.Door().Open(); err != nil {
@@ -150,7 +152,7 @@ func (v statusHandler) Join(from net.Addr, b []byte) []byte {
 	select {
 	case b := <-answer:
 		return b
-	case <-time.After(answerMax): // the lobby is closing
+	case <-time.After(answerMax): // no reply: the lobby is probably closing
 		return nil
 	}
 }
@@ -158,4 +160,4 @@ func (v statusHandler) Join(from net.Addr, b []byte) []byte {
 // answerMax is how long to wait for the lobby to produce this machine's status.
 const answerMax = 5 * time.Second
 
-var refusal = fmt.Appendf(nil, `{"error": %q}`, "this machine is not in a cluster yet: send the request to a machine that is")
+var refusal = fmt.Appendf(nil, `{"error": %q}`, "this machine is not in a cluster yet: send the request to a node of the cluster")
