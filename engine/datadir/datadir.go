@@ -18,8 +18,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// Format is the version of the data directory's layout that this binary writes. A binary
-// refuses a directory with a newer one.
+// Format is the version of the data directory's layout that this binary writes. The binary refuses
+// to use a directory with a higher version.
 const Format = 1
 
 // ErrNewer means that the data was written by a newer cairn.
@@ -36,9 +36,9 @@ type Identity struct {
 	Cluster string
 	// Strict means that the node refuses to start with a setting that it does not support.
 	//
-	// Older releases accepted some settings and ignored them. Strict is false in the data
-	// directories that they created: the node starts and lists the ignored settings, so that an
-	// upgrade never prevents a node from starting.
+	// Older releases accepted some settings and ignored them. In a data directory created by such a
+	// release, Strict is false: the node starts anyway and lists the ignored settings. An upgrade
+	// therefore never prevents a node from starting.
 	Strict bool
 }
 
@@ -49,7 +49,7 @@ const (
 	fileBytesMax = 4096
 )
 
-// Protected describes the file for its verification and repair.
+// Protected describes box.toml to package smallfile, which verifies and repairs the file.
 var Protected = smallfile.File{
 	Name: File, BytesMax: fileBytesMax,
 	Validate: func(b []byte) error {
@@ -88,7 +88,8 @@ func ReadOrMake(fs vfs.FS, dir string, number int32) (Identity, error) {
 	return makeIdentity(fs, dir, number)
 }
 
-// parse reads the lines that makeIdentity writes. It ignores unknown keys of the same format.
+// parse parses the content of box.toml. It ignores unknown keys, but rejects a newer format
+// version.
 func parse(text string) (Identity, error) {
 	var id Identity
 	for line := range strings.Lines(text) {

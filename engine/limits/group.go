@@ -14,8 +14,8 @@ type Group struct {
 	ProtocolsMax int
 	// OffsetsMax is the maximum number of committed offsets per group.
 	OffsetsMax int
-	// GroupBytesMax is the maximum size of one group's members, including their metadata and
-	// assignments. They are stored as a single record.
+	// GroupBytesMax is the maximum total size of one group's members, including their metadata and
+	// assignments. All members of a group are stored in a single record.
 	GroupBytesMax int64
 	// BytesMax is the maximum memory for all groups on a node. It limits growth only: groups that
 	// are already in the log are always loaded.
@@ -25,8 +25,8 @@ type Group struct {
 	ParkedMax int
 	// MailboxMax is the capacity of the coordinator's mailbox, in messages.
 	MailboxMax int
-	// AppendBytesMax is the batch size at which the records of one append are split into several
-	// batches.
+	// AppendBytesMax is the maximum size of a batch that the group coordinator writes. A larger
+	// append is split into several batches.
 	AppendBytesMax int
 	// LoadBytes is the size of each log read while groups are being loaded.
 	LoadBytes int

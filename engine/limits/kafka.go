@@ -25,9 +25,9 @@ type Kafka struct {
 	// ConnectionsPerAddressMax is the maximum number of connections from one client address
 	// (max.connections.per.ip).
 	ConnectionsPerAddressMax int
-	// RequestBytesMax limits the memory for in-flight requests across all connections: raw frames,
-	// decoded requests and unsent responses. While it is exhausted, no connection is read
-	// (queued.max.request.bytes).
+	// RequestBytesMax limits the memory for in-flight requests across all connections
+	// (queued.max.request.bytes). It covers raw frames, decoded requests and unsent responses.
+	// While this memory is exhausted, the node reads no new requests.
 	RequestBytesMax int64
 	// RequestBytesPerConnectionMax limits the total size of one connection's pipelined requests. A
 	// single request is always admitted.
@@ -35,8 +35,8 @@ type Kafka struct {
 	// PipelineMax is the maximum number of in-flight Produce requests per connection. Clients
 	// normally send up to five.
 	PipelineMax int
-	// BulkyMax is the maximum number of concurrent requests whose responses can be as large as the
-	// node's entire state.
+	// BulkyMax limits how many requests with potentially huge responses are served at once. Such a
+	// response can be as large as the node's entire state.
 	BulkyMax int
 	// FetchSessionsMax is the maximum number of incremental fetch sessions for clients
 	// (max.incremental.fetch.session.cache.slots). Further clients fetch without a session.
@@ -44,13 +44,14 @@ type Kafka struct {
 	// FetchSessionPartitionsMax limits the total partitions in all client fetch sessions.
 	FetchSessionPartitionsMax int
 	// FollowSessionsMax is the maximum number of fetch sessions for followers, which are counted
-	// separately from clients. Each node uses two, and briefly two more after it reconnects. A node
-	// that gets no session cannot replicate.
+	// separately from clients' sessions. Each following node uses two sessions, and briefly two
+	// more after it reconnects. A node that gets no session cannot replicate.
 	FollowSessionsMax int
 	// FollowSessionPartitionsMax limits the total partitions in all follower fetch sessions.
 	FollowSessionPartitionsMax int
-	// FetchPartitionsMax is the maximum number of partitions on which one client Fetch waits for
-	// new records. Further partitions are read only when the response is built.
+	// FetchPartitionsMax is the maximum number of partitions that one client Fetch watches for new
+	// records while it waits. Any further partitions in the request are read only when the response
+	// is built.
 	FetchPartitionsMax int
 	// OpenBatchBytesMax is the maximum decompressed size of a produced batch, for topics whose
 	// records must be validated.

@@ -7,9 +7,9 @@ type Limits struct {
 	// Memory is the total number of bytes that the process may use. The other limits are derived
 	// from it.
 	Memory uint64
-	// GarbageBytesMax is roughly how much garbage may accumulate between two garbage collections. A
-	// fifth of the live heap applies instead if that is larger. A higher value costs memory, and a
-	// lower value costs CPU time.
+	// GarbageBytesMax is roughly how much garbage may accumulate between two garbage collections.
+	// If a fifth of the live heap is larger, that amount applies instead. A higher value costs
+	// memory, and a lower value costs CPU time.
 	GarbageBytesMax uint64
 
 	Kafka     Kafka
@@ -24,7 +24,7 @@ type Limits struct {
 // gets these limits and risks being killed by the kernel. It warns about that at startup.
 const MemoryMin = 64 << 20
 
-// Derive computes the limits for a process that may use memory bytes.
+// Derive computes the limits for a process that may use the given number of bytes of memory.
 func Derive(memory uint64) Limits {
 	memory = max(memory, MemoryMin)
 	return Limits{
@@ -40,8 +40,8 @@ func Derive(memory uint64) Limits {
 	}
 }
 
-// Check returns an error for the first inconsistency between the limits. It catches a change to one
-// limit that would break another, before that causes a crash.
+// Check returns an error for the first inconsistency between the limits. It exists so that changing
+// one limit in a way that breaks another is caught early, instead of causing a crash.
 func (l Limits) Check() error {
 	if l.GarbageBytesMax < 4<<20 || l.GarbageBytesMax > l.Memory/4 {
 		return fmt.Errorf("limits for %d MiB of memory: the garbage limit (%d bytes) must be between 4 MiB and a quarter of the memory", l.Memory>>20, l.GarbageBytesMax)

@@ -22,8 +22,9 @@ func deriveClientState(memory uint64) ClientState {
 	}
 }
 
-// producerSnapshotBytesMax returns the size of a snapshot that holds all producer state of a node.
-// On a follower that state may reach twice its budget. It is no larger on disk than in memory.
+// producerSnapshotBytesMax returns the maximum size of a producer state snapshot. One snapshot may
+// have to hold all producer state of the node, which on a follower can reach twice
+// ProducerBytesMax. The state takes no more space on disk than in memory.
 func (c ClientState) producerSnapshotBytesMax() int { return int(c.ProducerBytesMax / 4 * 9) }
 
 func (c ClientState) check(memory uint64) error {

@@ -7,8 +7,9 @@ type Storage struct {
 	// OpenFilesMax is the maximum number of open segment and index files. The least recently used
 	// files are closed first.
 	OpenFilesMax int
-	// DirtyBytesMax is the amount of data past the recovery points at which a log directory
-	// requests a checkpoint. It bounds how much must be reread after a crash.
+	// DirtyBytesMax is how much data may be written to a log directory beyond its partitions'
+	// recovery points before a checkpoint is requested. It bounds how much must be reread after a
+	// crash.
 	DirtyBytesMax int64
 	// ReserveBytes is the space on a device that appends may not use, so that checkpoints and
 	// segment deletion still work on a full disk. It is capped at 1/64 of the device.
@@ -22,15 +23,18 @@ type Storage struct {
 	AbortedMax int
 	// ProducerStateBytesMax is the maximum size of one producer state snapshot.
 	ProducerStateBytesMax int
-	// PartitionsMax is the maximum number of partitions on this node. It also limits the whole
-	// cluster as long as one node might have to hold every partition.
+	// PartitionsMax is the maximum number of partitions on this node. It is also the limit for the
+	// whole cluster while the cluster is so small that one node might have to hold every partition.
 	PartitionsMax int
-	// ProducersMax is the number of producer ids above which a partition evicts idle ones even if
-	// the node's budget (ClientState) is not used up. It keeps the partition's snapshots small.
+	// ProducersMax is the number of producer ids above which a partition evicts idle producers,
+	// even if the node still has memory for producer state (ClientState). It keeps the partition's
+	// producer state snapshots small.
 	ProducersMax int
-	// ShardQueueMax is the capacity of each partition shard's mailbox, in messages.
+	// ShardQueueMax is the mailbox capacity, in messages, of each of the goroutines (shards) among
+	// which the node's partitions are divided.
 	ShardQueueMax int
-	// StageBytesMax is the maximum size of consecutive appends that are combined into one write.
+	// StageBytesMax is the maximum total size of consecutive appends that are combined into one
+	// disk write.
 	StageBytesMax int
 	// CompactMapBytesMax is the maximum size of a compaction's key map, at 24 bytes per key. Each
 	// log directory runs one compaction at a time. A smaller map needs more passes for the same

@@ -59,8 +59,9 @@ type ZooKeeper struct {
 	// LogSegmentBytes is the size at which the raft log rolls to a new segment. The newest segment
 	// is also kept in memory.
 	LogSegmentBytes int
-	// SnapshotEntries and SnapshotLogBytes are the number of raft entries and log bytes after which
-	// the tree is snapshotted. The log before the previous snapshot is then deleted.
+	// SnapshotEntries and SnapshotLogBytes are the number of raft entries and of log bytes after
+	// which a new snapshot of the tree is taken. The part of the log that precedes the previous
+	// snapshot is then deleted.
 	SnapshotEntries  uint64
 	SnapshotLogBytes int64
 	// BallastBytes is disk space reserved for the raft log, so that deletes and elections still
@@ -74,8 +75,8 @@ type ZooKeeper struct {
 	RaftInflightMax int
 }
 
-// proposalOverhead is the most that origin, timestamp, identities and framing add to a client's
-// request.
+// proposalOverhead is the maximum number of bytes that a raft proposal adds to a client's request,
+// for the originating node, the timestamp, the client's identities and framing.
 const proposalOverhead = 64 << 10
 
 func deriveZooKeeper(memory uint64) ZooKeeper {

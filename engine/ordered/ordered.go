@@ -10,9 +10,11 @@ import (
 	"iter"
 )
 
-// Map is one version of a map. The zero Map is empty. It is a treap whose priorities are hashes of
-// the keys, so its shape depends only on its keys. Put and Without copy only the path to the key. A
-// sorted slice of 10,000 entries would copy all of them on every change, and a Go map has no order.
+// Map is one version of an immutable sorted map. The zero Map is empty.
+//
+// It is a treap whose priorities are hashes of the keys, so its shape depends only on its keys. Put
+// and Without copy only the tree nodes on the path to the key. By contrast, a sorted slice would
+// have to be copied in full on every change, and a Go map has no order.
 type Map[V any] struct {
 	root *node[V]
 	len  int
@@ -25,7 +27,8 @@ type node[V any] struct {
 	left, right *node[V]
 }
 
-// prioritySeed may differ between nodes, because neither order nor content depends on it.
+// prioritySeed seeds the hash for the treap's priorities. It may differ between processes, because
+// neither a map's order nor its content depends on it.
 var prioritySeed = maphash.MakeSeed()
 
 // Len is the number of entries.
@@ -85,7 +88,8 @@ func (m Map[V]) Without(key string) Map[V] {
 	return Map[V]{root: merge(less, more), len: m.len - 1}
 }
 
-// All yields the entries whose keys are greater than or equal to from, in key order.
+// All yields the entries in key order, starting at the first key that is greater than or equal to
+// the given key.
 func (m Map[V]) All(from string) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) { walk(m.root, from, yield) }
 }
@@ -100,8 +104,8 @@ func walk[V any](n *node[V], from string, yield func(string, V) bool) bool {
 	return walk(n.left, from, yield) && yield(n.key, n.value) && walk(n.right, from, yield)
 }
 
-// split divides the tree n into the keys less than key, the node of key itself (or nil), and the
-// keys greater than key.
+// split divides the tree n at the given key. It returns the tree of all smaller keys, the node with
+// that key (or nil), and the tree of all greater keys.
 func split[V any](n *node[V], key string) (less, found, more *node[V]) {
 	switch {
 	case n == nil:
@@ -142,9 +146,9 @@ func merge[V any](a, b *node[V]) *node[V] {
 	return &c
 }
 
-// Diff calls f, in key order, for every key that was added, removed or set between a and b. It may
-// also call f for unchanged keys on the paths to those keys. The cost is the number of changes
-// times the depth of the tree.
+// Diff calls f, in key order, for every key that was added, removed or set between versions a and
+// b. It may also call f for some unchanged keys, namely the ancestors of changed keys in the tree.
+// The cost is the number of changes times the depth of the tree.
 func Diff[V any](a, b Map[V], f func(key string, before, after *V)) { diff(a.root, b.root, f) }
 
 func diff[V any](a, b *node[V], f func(key string, before, after *V)) {

@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// BackMax is how long the update of one node may take. It allows for three failed boots, or for one
-// trial period that ends in a rollback.
+// BackMax is how long the update of one node may take. It is long enough for three failed boots, or
+// for a trial run of the new version that ends in a rollback.
 const BackMax = 25 * time.Minute
 
 // Node is the current state of one node.
@@ -30,7 +30,7 @@ type Node struct {
 	Votes   bool   // the node is a voter
 	Leads   bool   // the node is the ensemble's leader
 	Needed  string // a partition that would have too few in-sync replicas without the node
-	Failure string // why the node rolled back from the target version
+	Failure string // why the node rolled back from the new version; empty if it did not
 }
 
 // Rollout is the state of a rolling upgrade in progress.
@@ -52,8 +52,8 @@ const (
 	Done                 // all nodes run the version
 )
 
-// Step is the result of Next. Node is the node to update for Update, and Why is the reason for Wait
-// and Stop.
+// Step is the result of Next. If the action is Update, Node is the node to update. If the action is
+// Wait or Stop, Why gives the reason.
 type Step struct {
 	Action Action
 	Node   int32
@@ -80,7 +80,7 @@ func (r Rollout) Next(nodes []Node) Step {
 		return Step{Wait, nodes[i].Number, fmt.Sprintf("node %d is still in its trial period for version %s", nodes[i].Number, r.Version)}
 	}
 	order := slices.Clone(nodes)
-	// observers, then voters, then the leader, to minimize elections
+	// Update observers first, then voters, and the leader last, to minimize elections.
 	slices.SortFunc(order, func(a, b Node) int {
 		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Number, b.Number))
 	})
@@ -92,7 +92,8 @@ func (r Rollout) Next(nodes []Node) Step {
 			offline = cmp.Or(offline, fmt.Sprintf("node %d is offline: start or remove it, then run the update again", n.Number))
 		default:
 			why := needed(n, nodes)
-			if why == "" && waits == "" { // keep the order, even if a later node could be updated now
+			// if an earlier node must wait, later nodes wait too, to keep the order
+			if why == "" && waits == "" {
 				return Step{Update, n.Number, ""}
 			}
 			waits = cmp.Or(waits, why)
@@ -120,8 +121,8 @@ func rank(n Node) int {
 	return 0
 }
 
-// needed returns the reason why a node cannot be restarted now, or "" if it can. It ignores an
-// outage that no order of restarts could avoid: an ensemble of two voters always loses its quorum.
+// needed returns the reason why a node cannot be restarted now, or "" if it can. An unavoidable
+// outage is not a reason: an ensemble of two voters loses its quorum whichever voter restarts.
 func needed(n Node, nodes []Node) string {
 	voters, others := 0, 0
 	for _, m := range nodes {

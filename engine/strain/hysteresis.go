@@ -10,8 +10,8 @@ type Nerve struct {
 	lowSamples int // consecutive samples below Level
 }
 
-// Feel records a sample and reports whether Level has changed. The level rises immediately, but
-// drops only after recoverySamples lower samples.
+// Feel takes a new sample and reports whether Level has changed. The level rises immediately, but
+// drops only after recoverySamples consecutive lower samples.
 func (n *Nerve) Feel(found Level) (changed bool) {
 	if found < n.Level {
 		if n.lowSamples++; n.lowSamples < recoverySamples {

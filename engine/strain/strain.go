@@ -1,5 +1,5 @@
 // Package strain classifies resource pressure on a machine: disk space, disk latency, memory,
-// temperature, flash wear and supply voltage. A resource under pressure is at one of two levels.
+// temperature, flash wear and supply voltage. A resource under pressure is at level Low or Failing.
 // Each finding has a text that says how cairn reacts and what an operator can do.
 //
 // The package is pure: the caller supplies the measurements and the time.
@@ -16,8 +16,8 @@ type Machine struct {
 	// Total is the machine's memory, and Available the part that programs can still allocate, in
 	// bytes.
 	Total, Available uint64
-	// Own is the memory of this process that is not backed by files, and Limit is its cgroup memory
-	// limit, in bytes.
+	// Own is this process's anonymous memory (not backed by files), and Limit is the process's
+	// cgroup memory limit. Both are in bytes.
 	Own, Limit uint64
 	Heat       []Heat
 	Flash      []Flash
@@ -32,8 +32,8 @@ type Disk struct {
 	Flush       time.Duration // recent mean fsync latency
 }
 
-// Heat is a sensor's temperature and the threshold (Slower) at which thermal throttling starts,
-// both in degrees Celsius.
+// Heat holds a sensor's temperature. The field Slower is the temperature at which thermal
+// throttling starts. Both are in degrees Celsius.
 type Heat struct {
 	Sensor          string
 	Celsius, Slower float64
@@ -76,14 +76,14 @@ const (
 	Failing       // an operator must act to prevent an outage or data loss
 )
 
-// Finding is the state of one resource. Text is empty at level Enough.
+// Finding is the state of one resource. Text is empty if the resource is not under pressure.
 type Finding struct {
 	Level Level
 	Text  string
 }
 
-// Thresholds for the levels Low and Failing. From FullPercentLow on, the oldest records may be
-// deleted before their retention time ends.
+// Thresholds for the pressure levels Low and Failing. Once a disk is FullPercentLow percent full,
+// the oldest records may be deleted before their retention time ends.
 const (
 	FullPercentLow, FullPercentFailing = 80, 95
 	availablePercentLow                = 10
@@ -97,7 +97,8 @@ const (
 )
 
 // Judge returns a finding for each resource. A resource that is missing from the map is under no
-// pressure. The mitigations that the texts describe apply from level Low on.
+// pressure. The mitigations that a finding's text describes apply at both level Low and level
+// Failing.
 func (m *Machine) Judge() map[Need]Finding {
 	found := map[Need]Finding{Memory: m.memory()}
 	worst := func(n Need, f Finding) {
@@ -142,7 +143,8 @@ func (d Disk) speed() Finding {
 		"check for other programs that write to this disk, or use a faster one", d.Path, d.Flush.Milliseconds())}
 }
 
-// memory classifies the machine's memory or the cgroup's, whichever has the smaller share free.
+// memory classifies memory pressure. It looks at the machine's memory or at the cgroup's limit,
+// whichever has the smaller percentage free.
 func (m *Machine) memory() Finding {
 	percent := func(left, of uint64) int { return int(left * 100 / max(of, 1)) }
 	left, of, whose := m.Available, m.Total, "on this machine"

@@ -7,8 +7,8 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// sampleInterval is the minimum time between two stored samples. samplesMax of them cover one
-	// day.
+	// sampleInterval is the minimum time between two stored samples. At this interval, samplesMax
+	// samples span one day.
 	sampleInterval = time.Hour
 	samplesMax     = 25
 	// rewritesMax is the assumed number of times that a flash device can be written in full. It
@@ -29,8 +29,8 @@ type sample struct {
 	written uint64
 }
 
-// Count records the kernel's counter of bytes written. If the counter has decreased, the disk was
-// reattached, and tracking starts over.
+// Count takes a sample of the kernel's counter of bytes written to the disk. If the counter has
+// decreased, the disk was reattached, and tracking starts over.
 func (w *Writes) Count(now time.Duration, written uint64) {
 	if len(w.samples) == 0 || written < w.last.written {
 		*w = Writes{first: written, samples: []sample{{now, written}}}
@@ -54,9 +54,9 @@ func (w *Writes) PerDay() float64 {
 	return float64(w.last.written-w.samples[0].written) * float64(day) / float64(w.last.at-w.samples[0].at)
 }
 
-// Left estimates the remaining life of a flash device of size bytes, at the write rate of the last
-// 24 hours. It returns 0 during the first 24 hours, because a startup or a partition reassignment
-// would distort a shorter average.
+// Left estimates the remaining life of a flash device of the given size in bytes, at the write rate
+// of the last 24 hours. It returns 0 during the first 24 hours, because a startup or a partition
+// reassignment would distort a shorter average.
 func (w *Writes) Left(size uint64, usedPercent int) time.Duration {
 	left, perDay := float64(size)*rewritesMax*float64(max(100-usedPercent, 0))/100, w.PerDay()
 	if len(w.samples) < samplesMax || perDay == 0 {

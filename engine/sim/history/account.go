@@ -68,7 +68,7 @@ func (o *Op) asked() string {
 	return text
 }
 
-// String formats the part for the text of a violation.
+// String formats one operation of a multi, for the text of a violation.
 func (p Part) String() string {
 	if p.Check {
 		return fmt.Sprintf("[check %s v%d]", p.Path, p.Version)

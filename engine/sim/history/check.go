@@ -7,19 +7,21 @@ import (
 
 // Options holds the time limit and the tolerance of Check.
 type Options struct {
-	// Patience is the time limit for the linearizability check of one register; 0 means 20 s. A
-	// check that times out is reported as a Violation too, because the test would otherwise prove
-	// nothing.
+	// Patience is the time limit for the linearizability check of one znode, or of one group of
+	// znodes that multis connect. 0 means 20 s. A check that times out is reported as a Violation
+	// too, because the test would otherwise prove nothing.
 	Patience time.Duration
-	// ExpirySlack is how much earlier than its timeout a session may expire, counted from its last
-	// completed request. It covers the time for which a node keeps responding after it has lost its
-	// leader, plus the interval at which nodes report session activity.
+	// ExpirySlack is how much too early a session may expire without counting as a violation. A
+	// session is expected to last for its timeout after its last completed request. The slack
+	// covers the time for which a node keeps responding after it has lost its leader, plus the
+	// interval at which nodes report session activity.
 	ExpirySlack time.Duration
 }
 
-// Violation is a rule that was broken.
+// Violation reports that a history breaks one of ZooKeeper's consistency guarantees.
 type Violation struct {
-	// Rule is its name: linearizability, zxids, reads, fifo, sequence, lock, watch, session, final.
+	// Rule names the broken guarantee: linearizability, zxids, reads, fifo, sequence, lock, watch,
+	// session or final.
 	Rule string
 	// Text describes the violation, followed by the operations and events involved, one per line.
 	Text string
@@ -28,7 +30,8 @@ type Violation struct {
 // String returns the rule's name and the text.
 func (v Violation) String() string { return v.Rule + ": " + v.Text }
 
-// Check verifies a history against every rule except the one that Final checks.
+// Check verifies a history against ZooKeeper's consistency guarantees. The final content of the
+// tree is checked separately, by Final.
 func Check(h *History, o Options) []Violation {
 	if o.Patience <= 0 {
 		o.Patience = 20 * time.Second

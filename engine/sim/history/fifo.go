@@ -29,8 +29,8 @@ func pipelines(h *History) (order []connection, requests map[connection][]*Op) {
 	return order, requests
 }
 
-// overtaken finds the unacknowledged writes that precede, on their connection, a write that some
-// read has observed. It maps each of them to that read.
+// overtaken finds each unacknowledged write that was followed, on the same connection, by a write
+// whose value some read has returned. The result maps the earlier write to that read.
 func overtaken(x *index) map[*Op]*Op {
 	found := map[*Op]*Op{}
 	order, requests := pipelines(x.h)
@@ -62,7 +62,7 @@ func checkFIFO(x *index) []Violation {
 	return violations
 }
 
-// inOrder checks one connection.
+// inOrder checks the order of the responses on one connection.
 func inOrder(ops []*Op) []Violation {
 	var last, wrote *Op // the last completed request, and the last completed write
 	var zxid int64

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Node is the final state of a znode on one node.
+// Node is the final state of a znode on one server.
 type Node struct {
 	Value   string
 	Version int32
@@ -13,8 +13,9 @@ type Node struct {
 	Mzxid   int64
 }
 
-// Final checks one node's tree, given by path, after all clients have stopped and the node has
-// caught up. Every acknowledged write must be present, unless a later write has replaced it.
+// Final checks one server's tree, given as a map from path to znode. Call it after all clients have
+// stopped and the server has caught up. Every acknowledged write must be present, unless a later
+// write has replaced it.
 func Final(h *History, tree map[string]Node) []Violation {
 	x := newIndex(h)
 	var violations []Violation

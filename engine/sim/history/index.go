@@ -13,13 +13,13 @@ type change struct {
 	there   bool
 	value   string
 	version int32
-	// by is the write that caused the state, or a read that observed it. exact means that both
-	// value and version are known.
+	// The field by is the write that caused this state, or a read that observed it. The field exact
+	// means that both the value and the version are known.
 	by    *Op
 	exact bool
 }
 
-// index holds a history, indexed in the ways that the rules need.
+// index holds a history together with the lookup tables that the checks need.
 type index struct {
 	h *History
 	// data holds the known states of each path, sorted by zxid. children holds, for each parent
@@ -28,8 +28,8 @@ type index struct {
 	children map[string][]change
 	// unknown holds the writes that got no response, by path.
 	unknown map[string][]*Op
-	// writers counts the operations that write a value to a path. readers holds the first read that
-	// returned that value.
+	// For each pair of path and value, writers counts the operations that write it, and readers
+	// holds the first read that returned it.
 	writers map[written]int
 	readers map[written]*Op
 	// overtaken maps an unacknowledged write to a read that observed a later write from the same
@@ -39,7 +39,7 @@ type index struct {
 	seen map[int64][]any
 }
 
-// written is a value at a path.
+// written is a pair of a znode's path and a value written to it.
 type written struct{ path, value string }
 
 func newIndex(h *History) *index {
@@ -124,7 +124,7 @@ func (x *index) note(o *Op) {
 	}
 }
 
-// parts returns a write as a list of multi parts.
+// parts returns the individual operations of a write: those of a multi, or else the write itself.
 func (o *Op) parts() []Part {
 	switch o.Kind {
 	case Create, Set, Delete:

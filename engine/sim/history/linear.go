@@ -18,13 +18,14 @@ type node struct {
 	mzxid   int64
 }
 
-// state is the model's state for a group of registers.
+// state is the state of a group of znodes in the linearizability model.
 type state struct {
 	nodes []node
 	// zxid is the newest transaction that any response has revealed. Writes take effect in zxid
 	// order, and a read reflects all writes up to its own zxid.
 	zxid int64
-	// used counts, per class, the unacknowledged writes that have taken effect.
+	// used counts the unacknowledged writes that have taken effect, for each class of such writes
+	// (see group.unanswered).
 	used []int
 }
 
@@ -32,13 +33,14 @@ func (s state) equal(t state) bool {
 	return s.zxid == t.zxid && slices.Equal(s.nodes, t.nodes) && slices.Equal(s.used, t.used)
 }
 
-// call is an operation in the model. Its parts refer to registers by index. result is nil if there
-// was no response and no read observed the write.
+// call is an operation in the linearizability model. Its parts refer to znodes by index. The result
+// field is nil if there was no response and no read observed the write.
 type call struct {
 	op     *Op
 	parts  []modelPart
 	result *Result
-	// class and rank: see unanswered and chain.
+	// An unacknowledged write belongs to a class of writes that must take effect in order, and rank
+	// is its position in that class. For other operations, class is -1.
 	class, rank int
 }
 
@@ -49,7 +51,7 @@ type modelPart struct {
 }
 
 // checkLinearizable searches for an order of the writes and synced reads that explains every
-// response. Registers that share a multi are checked together, and all others separately.
+// response. Znodes that appear in the same multi are checked together, and all others separately.
 func checkLinearizable(x *index, patience time.Duration) []Violation {
 	var violations []Violation
 	for _, g := range groups(x) {
@@ -69,7 +71,7 @@ func checkLinearizable(x *index, patience time.Duration) []Violation {
 	return violations
 }
 
-// group is a set of registers that are checked together.
+// group is a set of znodes whose linearizability is checked together.
 type group struct {
 	paths      []string
 	operations []porcupine.Operation
@@ -81,7 +83,7 @@ func (g *group) init() state {
 	return state{nodes: make([]node, len(g.paths)), used: make([]int, len(g.ranks))}
 }
 
-// groups splits the history into independent groups of registers.
+// groups splits the history into groups of znodes that can be checked independently.
 func groups(x *index) []*group {
 	h := x.h
 	root := map[string]string{} // union-find: each path's parent
@@ -129,7 +131,8 @@ func groups(x *index) []*group {
 			c.result, end = &Result{Zxid: read.Result.Mzxid, Version: read.Result.Version}, int64(read.returned)
 			g.chain(&c)
 		} else if next := x.overtaken[o]; next != nil {
-			// A later request on its connection took effect, so this write precedes it.
+			// A later request on the same connection took effect, so this write cannot take effect
+			// after that.
 			end = int64(next.returned)
 			g.chain(&c)
 		} else {
@@ -140,8 +143,9 @@ func groups(x *index) []*group {
 	return all
 }
 
-// witness returns the first read that observed an unacknowledged write's value, provided that no
-// other write has the same value.
+// witness returns the first read that returned the value of an unacknowledged write, which proves
+// that the write took effect. It returns nil if there is no such read, or if another write has the
+// same value.
 func (x *index) witness(o *Op) *Op {
 	for _, p := range o.parts() {
 		if p.Check || p.Kind == Delete || x.writers[written{p.Path, p.Value}] != 1 {
@@ -154,11 +158,11 @@ func (x *index) witness(o *Op) *Op {
 	return nil
 }
 
-// unanswered assigns a class to a write whose outcome is unknown. Writes that are identical, apart
-// from values that were never read, share a class. Within a class, writes take effect in the order
-// of invocation or not at all. No other order could explain more, because an earlier write can
-// always stand in for a later one. Without classes, the search would try every subset of these
-// writes.
+// unanswered assigns a write whose outcome is unknown to a class of interchangeable writes. Writes
+// share a class if they are identical apart from values that were never read. Within a class,
+// writes take effect in the order of invocation or not at all. This loses no valid linearization,
+// because an earlier write can always stand in for a later one. Without classes, the search would
+// try every subset of these writes.
 func (g *group) unanswered(x *index, c *call) {
 	key := ""
 	for _, p := range c.parts {
@@ -171,13 +175,14 @@ func (g *group) unanswered(x *index, c *call) {
 	g.join(c, key)
 }
 
-// chain puts the unacknowledged writes of one connection into one class, so that they take effect
-// in order.
+// chain puts the unacknowledged writes of one connection into one class, which makes the model
+// apply them in the order of sending.
 func (g *group) chain(c *call) {
 	g.join(c, fmt.Sprint("connection ", connection{c.op.Client, c.op.Session, c.op.Conn}))
 }
 
-// join appends a call to the class with the given key.
+// join appends a write to the ordered class of writes with the given key, creating the class if
+// necessary.
 func (g *group) join(c *call, key string) {
 	class, ok := g.classes[key]
 	if !ok {
@@ -204,8 +209,8 @@ func (o *Op) registers() []Part {
 	return nil
 }
 
-// counts reports whether an operation matters to the model. A read without a response does not, nor
-// does an operation that failed for a reason outside the model.
+// counts reports whether an operation matters for linearizability. Reads without a response do not
+// matter, and neither do operations that failed with an error that the model does not cover.
 func (o *Op) counts() bool {
 	if !o.Known() {
 		return o.Kind != SyncRead
@@ -246,8 +251,8 @@ func step(before, input, _ any) (bool, any) {
 	return true, s
 }
 
-// readStep checks a read's result against the state. It also learns the mzxid of an unacknowledged
-// write.
+// readStep checks a read's result against the model's state. If the znode was last changed by an
+// unacknowledged write, its mzxid is taken from the read.
 func readStep(s state, c call) (bool, any) {
 	n, r := s.nodes[c.parts[0].register], c.result
 	switch {
@@ -266,7 +271,8 @@ func readStep(s state, c call) (bool, any) {
 	return true, s
 }
 
-// apply applies all parts or none, as the server would, and returns the first error.
+// apply applies a write to the model's znodes atomically, as the server would. If any part of it
+// fails, nothing changes and that part's error code is returned.
 func apply(nodes []node, c call) ([]node, Code) {
 	next := slices.Clone(nodes)
 	var zxid int64
@@ -317,7 +323,8 @@ func (g *group) explain(info porcupine.LinearizationInfo) Violation {
 	for _, id := range best[max(0, len(best)-6):] {
 		items = append(items, g.operations[id].Input.(call).op)
 	}
-	first := int64(math.MaxInt64) // the next operation must start before any remaining one returns
+	// earliest return of a remaining operation; only those invoked by then can come next
+	first := int64(math.MaxInt64)
 	for id := range g.operations {
 		if !taken[id] {
 			first = min(first, g.operations[id].Return)
@@ -362,7 +369,7 @@ func checkZxids(h *History) []Violation {
 	}
 	ended := slices.Clone(writes)
 	slices.SortFunc(ended, func(a, b *Op) int { return a.returned - b.returned })
-	var newest *Op // highest zxid among the writes completed before o was invoked
+	var newest *Op // the write with the highest zxid among those that completed before o was invoked
 	next := 0
 	for _, o := range writes { // in order of invocation
 		for ; next < len(ended) && ended[next].before(o); next++ {
@@ -377,8 +384,8 @@ func checkZxids(h *History) []Violation {
 	return violations
 }
 
-// numbered reports whether the response's zxid is the write's own, which is so if the write was
-// applied, successfully or not.
+// numbered reports whether the zxid in a write's response is that write's own zxid. This is the
+// case if the write was committed, even if it then failed with an error such as BadVersion.
 func (o *Op) numbered() bool {
 	switch o.Result.Code {
 	case OK, NoNode, BadVersion, NodeExists, NotEmpty:

@@ -8,7 +8,8 @@ type hold struct {
 	releases []*Op // every attempt to release
 }
 
-// released returns the zxid of the hold's acknowledged release, or 0 if there is none.
+// released returns the zxid at which the client released the lock, or 0 if no release was
+// acknowledged.
 func (l *hold) released() int64 {
 	for _, o := range l.releases {
 		if o.done() {
@@ -18,16 +19,18 @@ func (l *hold) released() int64 {
 	return 0
 }
 
-// mayBeOver reports whether the hold may have ended before o returned: either an unacknowledged
-// release was sent by then, or a release found the znode already gone.
+// mayBeOver reports whether the client may have lost the lock before operation o returned. That is
+// possible if it had sent an unacknowledged release by then, or if a release found the lock's znode
+// already gone.
 func (l *hold) mayBeOver(o *Op) bool {
 	return slices.ContainsFunc(l.releases, func(try *Op) bool {
 		return !try.Known() && try.invoked < o.returned || try.Known() && try.Result.Code == NoNode
 	})
 }
 
-// checkLocks verifies each lock. The holders' znodes (the fencing tokens) must increase, and no
-// client may hold the lock until the previous holder has released it or lost its session.
+// checkLocks verifies each distributed lock. Each holder's znode must be newer than the previous
+// holder's, so that it can serve as a fencing token. No client may hold the lock until the previous
+// holder has released it or lost its session.
 func checkLocks(x *index) []Violation {
 	locks := map[string][]hold{}
 	releases := map[string][]*Op{}
@@ -56,7 +59,8 @@ func checkLocks(x *index) []Violation {
 	return violations
 }
 
-// exclusive checks two holds that are consecutive by the zxids at which they were acquired.
+// exclusive checks that two consecutive holders of a lock, ordered by the zxid of acquisition, did
+// not hold it at the same time.
 func (x *index) exclusive(a, b *hold) []Violation {
 	items := []any{a.acquire, b.acquire}
 	for _, o := range a.releases {
@@ -75,8 +79,8 @@ func (x *index) exclusive(a, b *hold) []Violation {
 	if a.mayBeOver(b.acquire) {
 		return nil
 	}
-	// The first holder's session must have ended. A successful response to that session at a later
-	// zxid proves that it had not.
+	// The first holder never released the lock, so its session must have ended. A successful
+	// response to that session at a later zxid would prove that the session was still alive.
 	for _, item := range x.seen[a.acquire.Session] {
 		if o, ok := item.(*Op); ok && o.done() && o.Result.Zxid > held {
 			return []Violation{violation("lock", append(items, o), "two clients held the lock: the first had not released it, and its session was still alive after zxid %d:", held)}

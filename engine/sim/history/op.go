@@ -27,11 +27,12 @@ const (
 	CreateSequential
 	// Multi applies all of its Parts or none.
 	Multi
-	// Acquire records that a client has found its znode (Result.Name, Result.Czxid) to be the first
-	// child of the lock znode Path, at the zxid of the response that showed this. The underlying
-	// requests may also be recorded as operations of their own.
+	// Acquire means that a client has obtained a lock: it has found that its own znode is the first
+	// child of the lock znode at Path. Result.Name and Result.Czxid identify the client's znode,
+	// and Result.Zxid comes from the response that showed this. The underlying requests may also be
+	// recorded as operations of their own.
 	Acquire
-	// Release is the delete of the znode Path that held a lock.
+	// Release releases a lock by deleting the holder's znode at Path.
 	Release
 	// Other is a request, such as a ping or a close, to which only the ordering rules apply.
 	Other
@@ -65,7 +66,8 @@ type Watch uint8
 // The watches.
 const (
 	NoWatch Watch = iota
-	// DataWatch is set by getData and exists. exists sets it even if the znode does not exist.
+	// DataWatch is set by getData and exists requests. An exists request sets it even if the znode
+	// is missing.
 	DataWatch
 	// ChildWatch is set by getChildren.
 	ChildWatch
@@ -75,7 +77,7 @@ const (
 // had no effect.
 type Code int32
 
-// The codes that the rules distinguish.
+// The error codes that the checks distinguish.
 const (
 	OK         Code = 0
 	NoNode     Code = -101
@@ -88,7 +90,8 @@ const (
 // Code and Value, whose zero values are meaningful.
 type Result struct {
 	Code Code
-	// Zxid is the zxid in the response header: the write's own, or the tree's for a read.
+	// Zxid is the zxid in the response header. For a write it is the write's own zxid, and for a
+	// read the last zxid applied to the tree.
 	Zxid int64
 	// Name is the path of a created sequential znode or, for Acquire, of the znode that holds the
 	// lock.
@@ -149,9 +152,9 @@ const (
 	// Connected means that a connection has created or resumed the session. Timeout is the
 	// negotiated session timeout.
 	Connected EventKind = iota
-	// Rearmed means that the client has restored its watches (setWatches) as the first request on
-	// this connection, as of the last zxid that it saw. Otherwise, watches end with their
-	// connection.
+	// Rearmed means that the client has restored its watches by sending setWatches, with the last
+	// zxid that it saw, as the first request on this connection. Without that, watches end with
+	// their connection.
 	Rearmed
 	// Disconnected means that the connection was lost.
 	Disconnected

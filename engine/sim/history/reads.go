@@ -32,12 +32,13 @@ func checkReads(x *index) []Violation {
 	return violations
 }
 
-// stamped reports whether the result's zxid does not describe the current tree, as for a composite
-// operation.
+// stamped reports whether the operation's zxid says nothing about the tree at the time of the
+// response. That is the case for lock acquisitions, which span several requests, and for requests
+// such as pings.
 func (o *Op) stamped() bool { return o.Kind == Acquire || o.Kind == Other }
 
-// stale checks one read against the known state of its path at the zxid seen, which the session had
-// seen by the time of this response.
+// stale checks that a read did not return outdated data. The result must be at least as new as the
+// known state of the path at the highest zxid that the session had seen so far.
 func (x *index) stale(o, from *Op, seen int64) []Violation {
 	known, ok := latest(x.data[o.Path], seen)
 	r := &o.Result

@@ -16,22 +16,24 @@ const opsMax = 1 << 20
 type Recorder struct {
 	now func() time.Duration
 
-	mu     sync.Mutex // protects the fields below; now is called while it is held
+	mu     sync.Mutex // protects the fields below; held while the clock function is called
 	seq    int
 	ops    []*Op
 	events []*Event
 }
 
-// NewRecorder returns an empty Recorder. now is a monotonic clock that all clients share.
+// NewRecorder returns an empty Recorder. Its argument must read a monotonic clock that all clients
+// share.
 func NewRecorder(now func() time.Duration) *Recorder { return &Recorder{now: now} }
 
-// Token is a handle for recording an operation's response. Return on the zero Token does nothing.
+// Token is a handle for recording an operation's response. Calling Return on the zero Token does
+// nothing.
 type Token struct {
 	r *Recorder
 	o *Op
 }
 
-// Invoke records that an operation is about to be sent.
+// Invoke adds an operation to the history. Call it just before sending the request.
 func (r *Recorder) Invoke(o Op) Token {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -45,7 +47,7 @@ func (r *Recorder) Invoke(o Op) Token {
 	return Token{r, &o}
 }
 
-// Return records the response. Do not call it if no response arrives.
+// Return adds the operation's response to the history. Do not call it if no response arrives.
 func (t Token) Return(result Result) {
 	if t.o == nil {
 		return

@@ -2,9 +2,9 @@ package history
 
 import "time"
 
-// checkSessions verifies how sessions end. After a request that got a response, the session must
-// live for its timeout minus slack, counted from when the request was sent. No request may succeed
-// on a session that has ended.
+// checkSessions verifies how sessions end. If a request got a response, its session must not expire
+// until the session timeout, minus slack, has passed since the request was sent. No request may
+// succeed on a session that has ended.
 func checkSessions(x *index, slack time.Duration) []Violation {
 	var violations []Violation
 	for _, session := range x.sessions() {

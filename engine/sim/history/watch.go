@@ -5,18 +5,19 @@ import "slices"
 // armed is a watch that a client has set and that has not fired yet.
 type armed struct {
 	op *Op
-	// zxid is the state of the tree when the watch was set. Any later change must fire it.
+	// zxid is the tree's zxid when the watch was set. Any later change to the znode must fire the
+	// watch.
 	zxid  int64
 	child bool
 	path  string
-	// absent means that the watch was set on a znode that did not exist. again means that it was
-	// restored on a new connection.
+	// The field absent means that the watch was set on a znode that did not exist. The field again
+	// means that the watch was restored on a new connection.
 	absent, again bool
 }
 
 // checkWatches verifies each session's watch events. A watch must fire exactly once, before any
-// response that could reveal the change. A client that does not restore its watches on a new
-// connection has none there.
+// response that could reveal the change. After a reconnect, a client has only the watches that it
+// restores.
 func checkWatches(x *index) []Violation {
 	var violations []Violation
 	for _, session := range x.sessions() {
@@ -42,7 +43,8 @@ type watching struct {
 	seen         int64
 }
 
-// answer checks that all due events arrived before o's response, and records the watch that o sets.
+// answer checks that every watch event that had to precede o's response has arrived. It then starts
+// tracking the watch that o sets, if any.
 func (w *watching) answer(o *Op) []Violation {
 	r := &o.Result
 	var violations []Violation
@@ -63,8 +65,8 @@ func (w *watching) answer(o *Op) []Violation {
 	return violations
 }
 
-// due returns a known change for which the watch must have fired before the session sees the zxid
-// shown.
+// due returns a change that must have fired the watch by the time the session sees the given zxid.
+// It returns false if no such change is known.
 func (w *watching) due(a armed, shown int64) (change, bool) {
 	list := w.x.data[a.path]
 	if a.child {
