@@ -30,8 +30,9 @@ type (
 	}
 	intactResponse struct {
 		seglog.Intact
-		Size   int  // total size of the batches, which may span several responses
-		NoCopy bool `json:",omitempty"`
+		Size     int  // total size of the batches, which may span several responses
+		NoCopy   bool `json:",omitempty"`
+		Outdated bool `json:",omitempty"`
 	}
 )
 
@@ -41,8 +42,8 @@ type intactBatches struct{ b *Broker }
 func (x intactBatches) handle(_ int32, q intactRequest, done func(intactResponse, error)) {
 	got, err := x.local(q)
 	switch {
-	case errors.Is(err, seglog.ErrNotExist):
-		done(intactResponse{NoCopy: true}, nil)
+	case errors.Is(err, seglog.ErrNotExist), errors.Is(err, logrepair.ErrOutdated):
+		done(intactResponse{NoCopy: errors.Is(err, seglog.ErrNotExist), Outdated: errors.Is(err, logrepair.ErrOutdated)}, nil)
 	case err != nil:
 		done(intactResponse{}, &controller.Error{Kind: kerr.KafkaStorageError, Message: err.Error()})
 	default:
@@ -73,7 +74,7 @@ func (x intactBatches) local(q intactRequest) (seglog.Intact, error) {
 		}
 		got, err := d.dir.Integrity.ReadIntact(tp, seglog.ID(q.Topic), q.Offset, intactBytesMax)
 		if len(got.Batches) == 0 && d.dir.HasOutdated(tp) {
-			err = errors.New("the replica is being copied from the leader again, and its old log has been moved aside")
+			err = logrepair.ErrOutdated // the old log was set aside, and the new one has not reached the offset
 		}
 		if err == nil {
 			return got, nil
@@ -97,6 +98,8 @@ func (x intactBatches) read(broker int32, topic catalog.UUID, partition int32, o
 			return seglog.Intact{}, logrepair.ErrUnsupported
 		case err != nil:
 			return seglog.Intact{}, err
+		case r.Outdated:
+			return seglog.Intact{}, logrepair.ErrOutdated
 		case r.NoCopy:
 			return seglog.Intact{}, logrepair.ErrNoCopy
 		case r.Size > b.cfg.Limits.Kafka.FrameBytesMax || len(r.Batches) == 0 && len(batches) < r.Size:

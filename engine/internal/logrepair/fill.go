@@ -14,6 +14,7 @@ import (
 type missing struct {
 	span
 	unreachable       []int32 // replicas that could not be asked
+	outdated          []int32 // those of the unreachable replicas that returned ErrOutdated
 	leaderUnsupported bool
 	// obsolete means that these offsets do not count as data loss: they were already deleted, or a
 	// later leader was elected without them.
@@ -73,13 +74,16 @@ func (f *filling) step(at int64) (int64, error) {
 	deleted := f.start
 	for _, source := range f.sources {
 		got, err := f.read(source, at)
-		if errors.Is(err, errChanged) || errors.Is(err, ErrStopped) {
+		if errors.Is(err, errChanged) || errors.Is(err, errDonorBehind) || errors.Is(err, ErrStopped) {
 			return 0, err
 		}
 		if err != nil {
 			if !errors.Is(err, ErrNoCopy) {
 				m.unreachable = append(m.unreachable, source.ID)
 				m.leaderUnsupported = m.leaderUnsupported || source.LeaderEpoch >= 0 && errors.Is(err, ErrUnsupported)
+			}
+			if errors.Is(err, ErrOutdated) {
+				m.outdated = append(m.outdated, source.ID)
 			}
 			continue
 		}
@@ -199,11 +203,4 @@ const readBytesMax = 256 << 10
 
 func (r *repair) readOwn(offset int64) (seglog.Intact, error) {
 	return r.Dir.Integrity.ReadIntact(r.Partition, r.TopicID, offset, readBytesMax)
-}
-
-// sourcesFrom orders the sources so that donor comes first, and this replica second.
-func (r *repair) sourcesFrom(donor Peer) []Peer {
-	own := Peer{ID: self, LeaderEpoch: -1, Read: r.readOwn}
-	others := slices.DeleteFunc(slices.Clone(r.Peers), func(p Peer) bool { return p.ID == donor.ID })
-	return append([]Peer{donor, own}, others...)
 }

@@ -1,10 +1,12 @@
 package logrepair
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"math"
+	"slices"
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/seglog"
@@ -24,6 +26,8 @@ type hole struct {
 	missing  []missing
 	// noMarker means that the damaged region is known not to have held a transaction marker.
 	noMarker bool
+	// startsDifferently is set if the first batch of the sources is not the one that was damaged.
+	startsDifferently bool
 }
 
 // Positions in a batch header: see package batch.
@@ -40,9 +44,8 @@ const (
 	markerSize = 78
 	// restoreBytesMax is the size of the largest damaged region that is read into memory.
 	restoreBytesMax = 16 << 20
-	// correctBytesMax is the size of the largest batch of an internal topic in which a flipped bit
-	// is corrected. At this size, other damage is mistaken for a single flipped bit once in 30,000
-	// cases.
+	// correctBytesMax is the size of the largest batch in which a flipped bit is corrected. At this
+	// size, other damage is mistaken for a single flipped bit once in 30,000 cases.
 	correctBytesMax = 16 << 10
 )
 
@@ -58,7 +61,15 @@ func (r *repair) resolve(p seglog.Piece, file io.ReaderAt) (*hole, error) {
 	}
 	h := &hole{Piece: p, epoch: likelyEpoch(p, r.salvage.EpochFor(p.To-1), raw)}
 	f := r.filling(h)
-	f.onBatch = func(whole []byte) error { h.bytes += int64(len(whole)); return nil }
+	f.onBatch = func(whole []byte) error {
+		if h.bytes == 0 && raw != nil {
+			// Either field may be the damaged one.
+			same := func(from, to int) bool { return bytes.Equal(whole[from:to], raw[from:to]) }
+			h.startsDifferently = !same(0, lengthPosition) && !same(crcPosition, batch.ChecksumStart)
+		}
+		h.bytes += int64(len(whole))
+		return nil
+	}
 	f.onMissing = func(m missing) error { h.missing = append(h.missing, m); return nil }
 	if err := f.run(); err != nil {
 		return h, err
@@ -69,8 +80,10 @@ func (r *repair) resolve(p seglog.Piece, file io.ReaderAt) (*hole, error) {
 	if p.Size == 0 && f.misfits && len(h.missing) > 0 && !r.AcceptLoss {
 		return h, fmt.Errorf("%w: the segment from offset %d is missing, and the other replicas' batches cannot be matched to it", ErrNotRepairable, p.From)
 	}
-	if len(h.missing) > 0 || h.bytes != p.Size && r.Config.Compact {
-		h.examine(raw, r.Internal)
+	if len(h.missing) > 0 || r.Config.Compact && h.compactedDifferently() {
+		// Waiting for an outdated replica would never end: it cannot catch up past the damage.
+		outdated := slices.ContainsFunc(h.missing, func(m missing) bool { return len(m.outdated) > 0 })
+		h.examine(raw, r.Internal || outdated)
 	}
 	return h, nil
 }
@@ -100,9 +113,9 @@ func likelyEpoch(p seglog.Piece, known int32, raw []byte) int32 {
 }
 
 // examine tries to parse the damaged bytes as a single batch. It restores the batch if the CRC
-// matches. It also corrects a single flipped bit in a transaction marker or in a batch of an
-// internal topic. It modifies raw.
-func (h *hole) examine(raw []byte, internal bool) {
+// matches. It also corrects a single flipped bit in a transaction marker or, if correctRecords is
+// set, in any batch. It modifies raw.
+func (h *hole) examine(raw []byte, correctRecords bool) {
 	h.noMarker = h.Size > 0 && h.Size < markerSize
 	if raw == nil {
 		return
@@ -123,7 +136,7 @@ func (h *hole) examine(raw []byte, internal bool) {
 	if one := corrected || statedSize == h.Size && h.Size != markerSize; one && !head.Attributes.Control() {
 		h.noMarker = true
 	}
-	if !intact && !(corrected && (internal || head.Attributes.Control())) {
+	if !intact && !(corrected && (correctRecords || head.Attributes.Control())) {
 		return
 	}
 	if base, ok := baseOffset(statedBase, int64(head.LastOffsetDelta)+1, span{h.From, h.To}); ok {

@@ -35,6 +35,10 @@ var (
 	// ErrUnsupported is returned by Peer.Read if the replica's version of cairn does not support
 	// repair requests.
 	ErrUnsupported = errors.New("the replica's version of cairn does not support repair requests")
+	// ErrOutdated is returned by Peer.Read if the replica may have the batches, but has missed
+	// tombstones or transaction markers that compaction has since removed. Its copy could bring
+	// deleted or aborted records back.
+	ErrOutdated = errors.New("the replica has missed deletions")
 	// ErrNotRepairable is returned by Repair for damage that it cannot handle, such as a log
 	// without segments.
 	ErrNotRepairable = errors.New("the log cannot be repaired in place")
@@ -146,7 +150,16 @@ func (r *repair) segment(i int) (Outcome, error) {
 		return out, nil
 	}
 	if j := slices.IndexFunc(l.holes, (*hole).compactedDifferently); j >= 0 && r.Config.Compact {
-		return r.resync(l.holes[j])
+		donor := slices.IndexFunc(r.Peers, func(p Peer) bool { return p.ID == l.holes[j].sources[0] })
+		out, err := r.resync(r.Peers[donor])
+		if !errors.Is(err, errDonorBehind) {
+			return out, err
+		}
+		// Start again without this donor.
+		r.salvage.Close()
+		r.Peers = slices.Clone(r.Peers)
+		r.Peers[donor].Read = func(int64) (seglog.Intact, error) { return seglog.Intact{}, ErrOutdated }
+		return r.segment(i)
 	}
 	return r.splice(i, l.holes)
 }
@@ -156,11 +169,12 @@ func (r *repair) segment(i int) (Outcome, error) {
 func (r *repair) blocked(holes []*hole) (Outcome, bool) {
 	var out Outcome
 	var ranges []span
+	var outdated []int32
 	for _, h := range holes {
 		for _, m := range h.missing {
 			if !m.obsolete {
 				ranges = append(ranges, m.span)
-				out.WaitFor = append(out.WaitFor, m.unreachable...)
+				out.WaitFor, outdated = append(out.WaitFor, m.unreachable...), append(outdated, m.outdated...)
 				out.LeaderUnsupported = out.LeaderUnsupported || m.leaderUnsupported
 			}
 		}
@@ -170,6 +184,10 @@ func (r *repair) blocked(holes []*hole) (Outcome, bool) {
 	switch {
 	case len(ranges) == 0 || r.AcceptLoss:
 		return Outcome{}, false
+	case len(outdated) > 0:
+		out.State = damage.Waiting
+		out.Detail = fmt.Sprintf("no up-to-date replica has a good copy of %s; node %d may have one, but it has missed deletions, so using "+
+			"its copy could bring deleted records back; save that node's directories of this partition before you accept the loss", describe(ranges), outdated[0])
 	case len(out.WaitFor) > 0:
 		out.State = damage.Waiting
 		out.Detail = fmt.Sprintf("no reachable replica has a good copy of %s; %s may have one", describe(ranges), nodes(out.WaitFor))

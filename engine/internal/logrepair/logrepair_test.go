@@ -348,6 +348,45 @@ func TestCompactedLogIsCopiedWholeAfterAPowerCut(t *testing.T) {
 	}
 }
 
+// The only other copy is on a replica that was offline while this one compacted. It has records
+// whose tombstones are gone, so it is no donor, whether it is just behind, has a diverged tail, or
+// has set its log aside. One flipped bit is corrected instead. Wider damage waits for an admin.
+func TestOutdatedReplicaIsNoDonor(t *testing.T) {
+	h := newHistory(4, 60)
+	// The damaged batch follows one that compaction removed, so the two logs differ there.
+	at := 5 + slices.IndexFunc(h.batches[5:], func(b []byte) bool { return plain(headerOf(b)) })
+	at += slices.IndexFunc(h.batches[at:], func(b []byte) bool { return !plain(headerOf(b)) && !headerOf(b).Attributes.Control() })
+	damaged := headerOf(h.batches[at])
+	diverged := slices.Clone(h.batches[:at+6])
+	for i := at + 2; i < len(diverged); i++ {
+		diverged[i] = slices.Clone(diverged[i])
+		batch.Stamp(diverged[i], headerOf(diverged[i]).BaseOffset, 100)
+	}
+	for name, other := range map[string][][]byte{"behind": h.batches[:at+1], "diverged": diverged, "set aside": nil} {
+		for _, bytes := range []int64{1, 20} {
+			n := connect(newNode(t, 1, h.batches), newNode(t, 2, other))[0]
+			n.peers[0].outdated = other == nil
+			n.compactAway(plain)
+			want, _ := n.consume()
+			n.garble(damaged.BaseOffset, 62, bytes)
+			if n.heal(); bytes > 1 {
+				if out := n.outcomes[0]; out.State != damage.Waiting || !strings.Contains(out.Detail, "node 2 may have one, but it has missed deletions") {
+					t.Fatalf("%s: %+v", name, out)
+				}
+				n.accept = true
+				n.heal()
+				losses, _ := n.dir.Integrity.Losses(testTP)
+				want = slices.DeleteFunc(want, func(offset int64) bool {
+					return offset >= damaged.BaseOffset && offset < damaged.NextOffset() || h.abortedBy(losses[0], offset)
+				})
+			}
+			if got, err := n.consume(); err != nil || !slices.Equal(got, want) {
+				t.Errorf("%s, %d bytes: %+v: a consumer gets %v, %v; want %v", name, bytes, n.outcomes, got, err, want)
+			}
+		}
+	}
+}
+
 // The first replica that responds has not reached the damaged batch, and the donor is unreachable
 // for a moment. The log still becomes the donor's.
 func TestCompactedLogIsCopiedFromOneDonor(t *testing.T) {

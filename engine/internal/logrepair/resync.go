@@ -1,6 +1,7 @@
 package logrepair
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -14,43 +15,48 @@ import (
 // compactedDifferently reports whether other replicas cover offsets of the damaged region, but may
 // hold different batches there because they were compacted differently.
 func (h *hole) compactedDifferently() bool {
-	return h.restored == nil && h.bytes != h.Size && len(h.sources) > 0
+	same := h.bytes == h.Size && !h.startsDifferently && len(h.missing) == 0
+	return h.restored == nil && len(h.sources) > 0 && !same
 }
 
-// donor returns the replica to copy the log from: the first one that covered the damaged region h.
-// The returned Peer's Read fails with errChanged wherever falling back to local batches is unsafe:
-//
-//   - while the donor is unreachable;
-//   - beyond the donor's log end, if the local log is compacted there and may lack a tombstone for
-//     one of the donor's records.
-func (r *repair) donor(h *hole) (Peer, error) {
-	own, err := r.readOwn(h.From)
-	donor := r.Peers[slices.IndexFunc(r.Peers, func(p Peer) bool { return p.ID == h.sources[0] })]
+// errDonorBehind means that the donor's history ends, or diverges, below the offset up to which the
+// local log is compacted. The local log may have dropped the tombstones of the donor's records.
+var errDonorBehind = errors.New("the donor is behind the compacted part of the log")
+
+// sourcesFrom returns the sources of a resync: the donor, the local log, and then the other
+// replicas. A source is asked only if those before it have nothing at an offset. The local log may
+// stand in only where the donor is damaged, or where it is not compacted.
+func (r *repair) sourcesFrom(donor Peer) []Peer {
+	var damagedUntil int64 // the donor's log is damaged at the offset last asked, up to this one
 	read := donor.Read
 	donor.Read = func(offset int64) (seglog.Intact, error) {
 		got, err := read(offset)
-		switch {
-		case err != nil:
+		if errors.Is(err, ErrOutdated) {
+			return got, errDonorBehind
+		} else if err != nil {
 			return got, fmt.Errorf("%w: node %d: %w", errChanged, donor.ID, err)
-		case len(got.Batches) == 0 && got.Resume == 0 && offset < own.Cleaned:
-			return got, fmt.Errorf("%w: node %d has not reached offset %d yet", errChanged, donor.ID, offset)
 		}
+		damagedUntil = got.Resume
 		return got, nil
 	}
-	return donor, err
+	own := Peer{ID: self, LeaderEpoch: -1, Read: func(offset int64) (seglog.Intact, error) {
+		got, err := r.readOwn(offset)
+		if err == nil && damagedUntil <= offset && offset < got.Cleaned {
+			return got, errDonorBehind
+		}
+		return got, err
+	}}
+	others := slices.DeleteFunc(slices.Clone(r.Peers), func(p Peer) bool { return p.ID == donor.ID })
+	return append([]Peer{donor, own}, others...)
 }
 
-// resync replaces all segments with the batches of a donor: the replica that covered the damaged
-// region h. Where the donor is damaged or behind, the local batches are kept.
+// resync replaces all segments with the batches of a donor: the replica that covered a damaged
+// region. Where the donor is damaged or behind, the local batches are kept.
 //
 // Each replica compacts independently. The donor may have dropped a tombstone or a marker whose
 // records are still here, or may have kept a record whose tombstone is gone here. Replacing only
 // the damaged region would bring deleted or aborted records back.
-func (r *repair) resync(h *hole) (Outcome, error) {
-	donor, err := r.donor(h)
-	if err != nil {
-		return Outcome{}, err
-	}
+func (r *repair) resync(donor Peer) (Outcome, error) {
 	s := r.splicing()
 	f := &filling{sources: r.sourcesFrom(donor), epoch: math.MaxInt32, start: r.salvage.StartOffset(), stop: r.Stop}
 	for i, part := range r.salvage.Segments() {

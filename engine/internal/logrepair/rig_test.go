@@ -115,7 +115,7 @@ type node struct {
 	log   *seglog.Log
 
 	peers            []*node
-	away             bool
+	away, outdated   bool
 	onRead           func() // before another node reads from this one
 	internal, accept bool
 	outcomes         []Outcome
@@ -304,6 +304,9 @@ func (n *node) repair(cause *seglog.CorruptionError) (Outcome, error) {
 			}
 			if p.away {
 				return seglog.Intact{}, errors.New("away")
+			}
+			if p.outdated {
+				return seglog.Intact{}, ErrOutdated
 			}
 			return p.dir.Integrity.ReadIntact(testTP, testID, offset, 300)
 		}})
