@@ -83,7 +83,7 @@ func (r *repair) resolve(p seglog.Piece, file io.ReaderAt) (*hole, error) {
 	if len(h.missing) > 0 || r.Config.Compact && h.compactedDifferently() {
 		// Waiting for an outdated replica would never end: it cannot catch up past the damage.
 		outdated := slices.ContainsFunc(h.missing, func(m missing) bool { return len(m.outdated) > 0 })
-		h.examine(raw, r.Internal || outdated)
+		h.examine(raw, r.Internal || outdated, r.salvage.EpochFor)
 	}
 	return h, nil
 }
@@ -115,7 +115,7 @@ func likelyEpoch(p seglog.Piece, known int32, raw []byte) int32 {
 // examine tries to parse the damaged bytes as a single batch. It restores the batch if the CRC
 // matches. It also corrects a single flipped bit in a transaction marker or, if correctRecords is
 // set, in any batch. It modifies raw.
-func (h *hole) examine(raw []byte, correctRecords bool) {
+func (h *hole) examine(raw []byte, correctRecords bool, epochFor func(offset int64) int32) {
 	h.noMarker = h.Size > 0 && h.Size < markerSize
 	if raw == nil {
 		return
@@ -140,7 +140,12 @@ func (h *hole) examine(raw []byte, correctRecords bool) {
 		return
 	}
 	if base, ok := baseOffset(statedBase, int64(head.LastOffsetDelta)+1, span{h.From, h.To}); ok {
-		batch.Stamp(raw, base, h.epoch)
+		// In a compacted log, the region may end with a gap that belongs to a later epoch.
+		epoch := epochFor(base + int64(head.LastOffsetDelta))
+		if epoch < 0 {
+			epoch = h.epoch
+		}
+		batch.Stamp(raw, base, epoch)
 		binary.BigEndian.PutUint32(raw[crcPosition:], batch.Checksum(raw))
 		h.restored, h.missing = raw, nil
 	}

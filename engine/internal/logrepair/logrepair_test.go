@@ -314,6 +314,23 @@ func TestBaseOffsetInAGap(t *testing.T) {
 	}
 }
 
+// The gaps around a damaged batch of a compacted log may belong to other leader epochs than it does.
+func TestRestoredBatchKeepsItsEpoch(t *testing.T) {
+	for seed := range seedCount() {
+		r, h := rand.New(rand.NewPCG(seed, 9)), newHistory(seed, 40)
+		n := newNodes(t, 1, h)[0]
+		n.compactAway(plain)
+		n.internal = true
+		last := h.batches[len(h.batches)-1]
+		h.batches = append(slices.DeleteFunc(h.batches[:len(h.batches)-1], func(b []byte) bool { return plain(headerOf(b)) }), last)
+		for range 5 {
+			n.garble(headerOf(h.batches[r.IntN(len(h.batches))]).BaseOffset, 65, 1)
+			n.heal()
+			n.isWhole(h, 0, fmt.Sprint("seed ", seed))
+		}
+	}
+}
+
 // The other replica has compacted the damaged batch away, perhaps with records before it that it
 // deleted. Those must not stay here without it.
 func TestCompactedLogIsCopiedWhole(t *testing.T) {
