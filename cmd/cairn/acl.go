@@ -35,10 +35,10 @@ type aclResourceFlags struct {
 
 func addACLResourceFlags(c *cobra.Command) aclResourceFlags {
 	return aclResourceFlags{
-		topics:       c.Flags().StringArray("topic", nil, "topic name (repeatable); readings* matches every topic with the prefix readings, and * matches all topics"),
-		groups:       c.Flags().StringArray("group", nil, "consumer group name (repeatable); a trailing * matches a prefix"),
-		transactions: c.Flags().StringArray("transactional-id", nil, "transactional id of a producer (repeatable); a trailing * matches a prefix"),
-		cluster:      c.Flags().Bool("cluster", false, "apply to the cluster resource, which covers cluster-wide operations"),
+		topics:       c.Flags().StringArray("topic", nil, "topic that the ACL applies to (repeatable); readings* matches every topic whose name starts with readings, and * matches all topics"),
+		groups:       c.Flags().StringArray("group", nil, "consumer group that the ACL applies to (repeatable); app* matches every group whose name starts with app"),
+		transactions: c.Flags().StringArray("transactional-id", nil, "transactional id that the ACL applies to (repeatable); app* matches every id that starts with app"),
+		cluster:      c.Flags().Bool("cluster", false, "select Kafka's Cluster resource, whose ACLs control cluster-wide operations"),
 		host:         c.Flags().String("host", "", "client IP address that the ACL applies to (default: any address)"),
 	}
 }

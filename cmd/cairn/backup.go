@@ -32,9 +32,9 @@ func backupCommand() *cobra.Command {
 		Example: "  cairn backup --to /backup/tree.cairn\n  cairn backup --to-zookeeper /var/lib/zookeeper",
 	}
 	addBackupFlags(c)
-	to := c.Flags().String("to", "", "file to write; an existing file is replaced once the backup is complete")
+	to := c.Flags().String("to", "", "file to write the backup to; an existing file is replaced once the backup is complete")
 	zookeeper := c.Flags().String("to-zookeeper", "", "write the backup in ZooKeeper's format to this dataDir, which must not contain snapshots or logs")
-	users := c.Flags().Bool("users", false, "with --to: include the users, so that their passwords work after a restore")
+	users := c.Flags().Bool("users", false, "include the cluster's users in the backup, so that their passwords still work after a restore (only with --to)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if (*to == "") == (*zookeeper == "") {
 			return usage("specify either a file with --to or a ZooKeeper data directory with --to-zookeeper")
@@ -56,7 +56,7 @@ func backupCommand() *cobra.Command {
 // addBackupFlags adds the flags that select a node's HTTP API and authenticate to it.
 func addBackupFlags(c *cobra.Command) {
 	addHTTP(c)
-	c.Flags().String("auth", envOr("CAIRN_AUTH", ""), "digest credentials as user:password, needed if the root znode has a restrictive ACL (or CAIRN_AUTH)")
+	c.Flags().String("auth", envOr("CAIRN_AUTH", ""), "user:password for ZooKeeper's digest authentication; needed if the ACL of the root znode restricts access [env: CAIRN_AUTH]")
 }
 
 // commandRequest calls one of ZooKeeper's AdminServer commands. The caller closes the response

@@ -25,8 +25,8 @@ func clusterCommand() *cobra.Command {
 	c := &cobra.Command{Use: "cluster", Short: "Show the state of the cluster and change its membership"}
 	addHTTP(c)
 	group(c)
-	c.AddCommand(clusterStatus(), clusterMembers(), clusterAdd(), clusterRole("promote", "participant", "Promote observers to voters, in a single configuration change"),
-		clusterRole("demote", "observer", "Demote voters to observers"), clusterRemove(), clusterCA(), clusterInvite(), clusterSecret(), clusterEvict(), clusterTransfer(), clusterUpdate(), clusterRebalance(), clusterRecover(), clusterRejoin())
+	c.AddCommand(clusterStatus(), clusterMembers(), clusterAdd(), clusterRole("promote", "participant", "Promote observers (non-voting nodes) to voters, in a single configuration change"),
+		clusterRole("demote", "observer", "Demote voting nodes to observers, which do not count toward the quorum"), clusterRemove(), clusterCA(), clusterInvite(), clusterSecret(), clusterEvict(), clusterTransfer(), clusterUpdate(), clusterRebalance(), clusterRecover(), clusterRejoin())
 	return c
 }
 
@@ -221,7 +221,7 @@ func printMembers(out printer, got ensemble.Cluster) error {
 
 func clusterAdd() *cobra.Command {
 	return &cobra.Command{
-		Use: "add SERVER-LINE…", Short: "Add running nodes to the ensemble, each given as server.N=host:port:port[:role][;client port]", Args: cobra.MinimumNArgs(1),
+		Use: "add SERVER-LINE…", Short: "Add running nodes to the ensemble, given their ZooKeeper-style lines server.N=host:port:port[:role][;client port]", Args: cobra.MinimumNArgs(1),
 		Example: "  cairn cluster add 'server.4=box4:2888:3888:observer;2181'",
 		RunE: func(c *cobra.Command, args []string) error {
 			return clusterPost(c, "/reconfig", node.Reconfig{Joining: strings.Join(args, ","), Version: -1})
@@ -258,7 +258,7 @@ func clusterRole(name, role, short string) *cobra.Command {
 
 func clusterRemove() *cobra.Command {
 	return &cobra.Command{
-		Use: "remove SERVER…", Short: "Remove nodes from the cluster; stop them first", Args: cobra.MinimumNArgs(1), Example: "  cairn cluster remove 4",
+		Use: "remove SERVER…", Short: "Permanently remove stopped nodes from the cluster", Args: cobra.MinimumNArgs(1), Example: "  cairn cluster remove 4",
 		Long: "Remove nodes from the cluster permanently. Stop them first, then run this command against one\n" +
 			"of the remaining nodes. A majority of the voters must be running.",
 		RunE: clusterRun(func(c *cobra.Command, got ensemble.Cluster, args []string) error {
@@ -274,7 +274,7 @@ func clusterRemove() *cobra.Command {
 
 func clusterTransfer() *cobra.Command {
 	return &cobra.Command{
-		Use: "transfer SERVER", Short: "Transfer leadership of the ensemble to another voter", Args: cobra.ExactArgs(1), Example: "  cairn cluster transfer 2",
+		Use: "transfer SERVER", Short: "Make another voting node the leader of the ensemble (the Raft leader)", Args: cobra.ExactArgs(1), Example: "  cairn cluster transfer 2",
 		RunE: func(c *cobra.Command, args []string) error {
 			server, err := strconv.ParseUint(args[0], 10, 31)
 			if err != nil {
@@ -360,8 +360,8 @@ func clusterCA() *cobra.Command {
 		Use: "ca", Short: "Print the CA certificate that TLS clients use to verify the nodes", Args: cobra.NoArgs,
 		Example: "  cairn cluster ca > ca.pem\n  cairn cluster ca --secret-file cairn.toml > ca.pem",
 	}
-	secret := c.Flags().String("secret-file", "", "file with the join secret; needed to fetch the certificate securely from another machine")
-	node := c.Flags().String("node", "", "with --secret-file: host:port on which a node listens for other nodes (default: discover a node on the LAN)")
+	secret := c.Flags().String("secret-file", "", "file that contains the cluster's join secret (see cairn cluster invite); needed to fetch the CA certificate securely from another machine")
+	node := c.Flags().String("node", "", "address of the node to contact when --secret-file is used: the host:port on which that node listens for other nodes (default: discover a node on the LAN)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		text, err := authorityOf(c, *secret, *node)
 		if err == nil {

@@ -23,7 +23,7 @@ import (
 
 func clusterUpdate() *cobra.Command {
 	return &cobra.Command{
-		Use: "update UPDATE…", Short: "Perform a rolling upgrade of machines that run the cairn image", Args: cobra.MinimumNArgs(1),
+		Use: "update UPDATE…", Short: "Perform a rolling upgrade of machines that boot from the cairn OS image", Args: cobra.MinimumNArgs(1),
 		Long: "Perform a rolling upgrade of a cluster whose machines run the cairn image. Specify one update\n" +
 			"file for each board type in the cluster.\n\n" +
 			"Each machine is updated when the cluster can keep working without it, and must then stay healthy\n" +

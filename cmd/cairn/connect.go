@@ -33,14 +33,14 @@ var web = func() *http.Client {
 
 // addBootstrap adds the --bootstrap flag and the login flags to a command and its subcommands.
 func addBootstrap(c *cobra.Command) {
-	c.PersistentFlags().Var(newServers("CAIRN_BOOTSTRAP", "9092", false), "bootstrap", "comma-separated Kafka bootstrap servers, each host:port (or CAIRN_BOOTSTRAP)")
+	c.PersistentFlags().Var(newServers("CAIRN_BOOTSTRAP", "9092", false), "bootstrap", "Kafka bootstrap servers, as a comma-separated list of host:port [env: CAIRN_BOOTSTRAP]")
 	addLogin(c)
 }
 
 // addHTTP adds the --http flag and the login flags to a command and its subcommands.
 func addHTTP(c *cobra.Command) {
 	v := newServers("CAIRN_HTTP", "9600", false)
-	c.PersistentFlags().Var(v, "http", "host:port of a node's HTTP listener (or CAIRN_HTTP)")
+	c.PersistentFlags().Var(v, "http", "host:port of the HTTP API of the node to connect to [env: CAIRN_HTTP]")
 	addLogin(c)
 }
 

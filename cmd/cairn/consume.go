@@ -27,7 +27,7 @@ func consumeCommand() *cobra.Command {
 	addBootstrap(c)
 	from := c.Flags().String("from", "end", "where to begin reading a partition that has no committed offset: start or end")
 	group := c.Flags().String("group", "", "consume as a member of this consumer group, and commit the offsets of printed records")
-	most := c.Flags().Int("max", 0, "stop after this many records")
+	most := c.Flags().Int("max", 0, "stop after this many records; 0 means no limit")
 	idle := c.Flags().Duration("idle", 0, "stop if no record arrives for this long, such as 5s; time during which a partition is unavailable does not count")
 	keys := c.Flags().Bool("keys", false, "print the key and a tab before each value")
 	committed := c.Flags().Bool("committed", false, "use read_committed isolation: skip aborted transactions and wait for open ones")

@@ -30,7 +30,7 @@ func dataCommand() *cobra.Command {
 
 func dataMove() *cobra.Command {
 	return &cobra.Command{
-		Use: "move DIRECTORY", Short: "Move the data of the installed service to another disk", Args: cobra.ExactArgs(1),
+		Use: "move DIRECTORY", Short: "Move the data directory of the installed cairn service to another disk", Args: cobra.ExactArgs(1),
 		Long: "Stop the installed service, copy its data to DIRECTORY, and start the service with the copy. The\n" +
 			"old data is removed once the service is ready. From then on, the service starts only if the new\n" +
 			"disk is mounted. If DIRECTORY is a mount point or is not empty, the data goes into a new\n" +
@@ -48,7 +48,7 @@ func dataMove() *cobra.Command {
 
 func dataTake() *cobra.Command {
 	return &cobra.Command{
-		Use: "take DIRECTORY", Short: "Import the data of a manually started node into the installed service", Args: cobra.ExactArgs(1),
+		Use: "take DIRECTORY", Short: "Import the data directory of a manually started node into the installed cairn service", Args: cobra.ExactArgs(1),
 		Long: "Copy the data of a stopped node into the data directory of the installed service, and start the\n" +
 			"service. The service's previous data is archived. If the node used command-line flags, add those\n" +
 			"settings to /etc/cairn/cairn.toml first. Requires root.",

@@ -49,7 +49,7 @@ func groupList() *cobra.Command {
 
 func groupDescribe() *cobra.Command {
 	return &cobra.Command{
-		Use: "describe GROUP…", Short: "Show the members, committed offsets and lag of groups", Args: cobra.MinimumNArgs(1),
+		Use: "describe GROUP…", Short: "Show the members, committed offsets and lag of consumer groups", Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
 			adm, err := admin(c)
 			if err != nil {
@@ -100,8 +100,8 @@ func groupReset() *cobra.Command {
 		Example: "  cairn group reset readers --topic sensors --to start",
 	}
 	topic := c.Flags().String("topic", "", "topic whose offsets to reset")
-	to := c.Flags().String("to", "", "position in each partition to reset the offset to: start or end")
-	offset := c.Flags().Int64("offset", -1, "reset every partition to this offset; an offset out of range is moved to the partition's start or end")
+	to := c.Flags().String("to", "", "where the group resumes reading each partition: start (earliest offset) or end (latest offset)")
+	offset := c.Flags().Int64("offset", -1, "offset to commit for every partition, instead of --to; if it is out of range for a partition, that partition's start or end offset is used")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if c.Flags().Changed("offset") && *offset < 0 {
 			return usage("--offset %d, want 0 or more", *offset)

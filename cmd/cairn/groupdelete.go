@@ -16,11 +16,11 @@ import (
 
 func groupDelete() *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete GROUP…", Short: "Delete groups and their offsets",
+		Use: "delete GROUP…", Short: "Delete consumer groups and their committed offsets",
 		Example: "  cairn group delete readers\n  cairn group delete --idle 24h --dry-run",
 	}
-	idle := c.Flags().Duration("idle", 0, "instead of naming groups, delete every group that has had no members and no commits for this long")
-	dryRun := c.Flags().Bool("dry-run", false, "with --idle: list the groups and delete nothing")
+	idle := c.Flags().Duration("idle", 0, "delete every group that has had no members and no offset commits for this long; use this flag instead of GROUP arguments")
+	dryRun := c.Flags().Bool("dry-run", false, "list the groups that --idle would delete, without deleting them")
 	c.Args = func(c *cobra.Command, names []string) error {
 		switch byIdle := c.Flags().Changed("idle"); {
 		case byIdle && len(names) > 0:

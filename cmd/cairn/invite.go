@@ -32,14 +32,14 @@ const restartTimeout = time.Minute
 
 func clusterInvite() *cobra.Command {
 	c := &cobra.Command{
-		Use: "invite", Short: "Allow other machines to join, and print the join secret", Args: cobra.NoArgs,
+		Use: "invite", Short: "Allow other machines to join the cluster, and print the secret that they need to join", Args: cobra.NoArgs,
 		Long: "Allow other machines to join, and print the join secret. Run this on a node of the cluster, or\n" +
 			"on a standalone node, which keeps its topics and znodes. From then on, all traffic between nodes\n" +
 			"uses TLS. Any machine that has the secret can join; `cairn cluster secret rotate` replaces the\n" +
 			"secret.",
 		Example: "  cairn cluster invite",
 	}
-	own := c.Flags().String("address", "", "host:port at which other nodes reach this machine; the default is its LAN address with port "+linkPort)
+	own := c.Flags().String("address", "", "host:port at which other nodes reach this machine; the default is this machine's LAN address with port "+linkPort)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		address, err := ownAddress(*own)
 		if err != nil {
@@ -109,10 +109,10 @@ func clusterSecret() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return showSecret(c, false) },
 	}
 	c.AddCommand(&cobra.Command{
-		Use: "rotate", Short: "Replace the join secret; existing nodes are not affected", Args: cobra.NoArgs,
+		Use: "rotate", Short: "Replace the secret that new nodes need to join the cluster; existing nodes are not affected", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return showSecret(c, true) },
 	}, &cobra.Command{
-		Use: "new", Short: "Generate a join secret for a new cluster, without contacting a node", Args: cobra.NoArgs,
+		Use: "new", Short: "Generate the secret that nodes need to join a new cluster, without contacting a node", Args: cobra.NoArgs,
 		Long: "Generate a join secret for a new cluster. Save it in a file on each machine, set `secret-file`\n" +
 			"to that file, and set `expect` to the initial number of machines.",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -172,8 +172,8 @@ func joinCommand() *cobra.Command {
 		Example: "  cairn join\n  cairn join 192.168.1.10\n  cairn join node-1.lan --secret-file secret.txt --data /var/lib/cairn",
 	}
 	addHTTP(c)
-	file := c.Flags().String("secret-file", "", "file with the join secret")
-	data := c.Flags().String("data", "", "data directory of a stopped node; the node then joins the cluster at its next start")
+	file := c.Flags().String("secret-file", "", "file that contains the join secret, which cairn cluster invite prints")
+	data := c.Flags().String("data", "", "data directory of the node, if the node is stopped; the node then joins the cluster at its next start")
 	port := c.Flags().Int("port", 9601, "port on which this machine listens for other nodes")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		address := ""

@@ -24,10 +24,10 @@ func addLogin(c *cobra.Command) {
 	if f.Lookup("user") != nil {
 		return
 	}
-	f.String("user", os.Getenv("CAIRN_USER"), "user to log in as (or CAIRN_USER)")
-	f.String("password-file", os.Getenv("CAIRN_PASSWORD_FILE"), "file with the password of --user (or CAIRN_PASSWORD_FILE); if unset, the command prompts for the password")
-	f.String("cert", os.Getenv("CAIRN_CERT"), "PEM file with a user's key and certificate, to log in with mTLS; requires --ca (or CAIRN_CERT)")
-	f.String("ca", os.Getenv("CAIRN_CA"), "file with the cluster's CA certificate; enables TLS and verifies the server (or CAIRN_CA)")
+	f.String("user", os.Getenv("CAIRN_USER"), "name of the user to log in as [env: CAIRN_USER]")
+	f.String("password-file", os.Getenv("CAIRN_PASSWORD_FILE"), "file that contains the password for --user; without this file, the command prompts for the password [env: CAIRN_PASSWORD_FILE]")
+	f.String("cert", os.Getenv("CAIRN_CERT"), "PEM file that contains the private key and client certificate for logging in with mutual TLS; --ca must also be set [env: CAIRN_CERT]")
+	f.String("ca", os.Getenv("CAIRN_CA"), "PEM file that contains the cluster's CA certificate; if set, the command connects over TLS and verifies the server against this CA [env: CAIRN_CA]")
 }
 
 // login is the user name and password with which a command authenticates.

@@ -23,9 +23,9 @@ func machineCommand() *cobra.Command {
 	addHTTP(c)
 	group(c)
 	c.AddCommand(machineStatus(), machineLog(), machineSettings(), machineSetTime(),
-		machineAction("confirm", "Confirm changed settings, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
-		machineAction("restart", "Restart the machine as soon as the cluster can keep working without it", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
-		machineAction("off", "Power off the machine as soon as the cluster can keep working without it", status.Off, "the machine will power off as soon as the cluster can tolerate it"),
+		machineAction("confirm", "Confirm the settings applied with `cairn machine settings`, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
+		machineAction("restart", "Restart the machine as soon as the cluster can keep working without this machine", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
+		machineAction("off", "Power off the machine as soon as the cluster can keep working without this machine", status.Off, "the machine will power off as soon as the cluster can tolerate it"),
 		machineReset())
 	return c
 }
@@ -84,7 +84,7 @@ func printPage(c *cobra.Command, path string) error {
 
 func machineSettings() *cobra.Command {
 	return &cobra.Command{
-		Use: "settings [CAIRN.TOML]", Short: "Print or replace the machine's cairn.toml", Args: cobra.MaximumNArgs(1),
+		Use: "settings [CAIRN.TOML]", Short: "Print or replace the machine's configuration file, cairn.toml", Args: cobra.MaximumNArgs(1),
 		Long: "Print the machine's cairn.toml, which contains the join secret, or replace it with the given\n" +
 			"file. The node restarts with the new settings. They are rolled back after five minutes unless\n" +
 			"you run `cairn machine confirm`.",
@@ -168,7 +168,7 @@ func machineReset() *cobra.Command {
 			"afterwards.",
 		Example: "  cairn machine reset --i-know-that-data-are-lost",
 	}
-	keep := c.Flags().Bool("keep-settings", false, "erase only the data: keep the settings and rejoin the cluster as a new node")
+	keep := c.Flags().Bool("keep-settings", false, "erase only the data; the machine keeps its settings and rejoins the cluster as a new node")
 	sure := c.Flags().Bool("i-know-that-data-are-lost", false, "confirm that the data will be erased")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if !*sure {

@@ -91,7 +91,7 @@ func settingsPage() string {
 	p.row("`[kafka]` table in the file", "", "", "Kafka broker settings, listed below.")
 
 	p.say("\n## Kafka broker settings\n")
-	p.prose("Put these settings in the `[kafka]` table of the configuration file. A *static* setting takes effect at the next start. A *dynamic* setting can also be changed at run time with `kafka-configs.sh --entity-type brokers`.")
+	p.prose("Put broker settings in the `[kafka]` table of the configuration file. A *static* setting takes effect at the next start. A *dynamic* setting can also be changed at run time with `kafka-configs.sh --entity-type brokers`.")
 	one, three := brokerSettings(1), brokerSettings(3)
 	p.table("setting | default | update mode | meaning")
 	var idle []string
@@ -111,11 +111,11 @@ func settingsPage() string {
 		p.row(code(e.Name), standard, changed, e.Doc)
 	}
 	p.say("")
-	p.prose("The following settings are accepted but have no effect. The exception is a setting that asks for a security feature: the node then refuses to start.")
+	p.prose("cairn accepts the following broker settings but ignores them. However, if you use one of them to enable a security feature, the node refuses to start instead of running without that feature.")
 	p.prose("%s", strings.Join(idle, ", "))
 
 	p.say("## Topic settings\n")
-	p.prose("Set these with the `--config` flag of `cairn topic create` and `cairn topic alter`, or with `kafka-configs.sh --entity-type topics`. Most take their default from a broker setting.")
+	p.prose("Set topic settings with the `--config` flag of `cairn topic create` and `cairn topic alter`, or with `kafka-configs.sh --entity-type topics`. Most topic settings take their default from a broker setting.")
 	p.table("setting | default | meaning")
 	idle = nil
 	broker := settings.NewBroker(settings.NewStatic(nil, nil), nil, nil)
@@ -128,10 +128,10 @@ func settingsPage() string {
 		p.row(code(e.Name), code(defaultOf(e, two[i])), e.Doc)
 	}
 	p.say("")
-	p.prose("The following settings are accepted but have no effect: %s", strings.Join(idle, ", "))
+	p.prose("cairn accepts the following topic settings but ignores them: %s", strings.Join(idle, ", "))
 
 	p.say("## zoo.cfg\n")
-	p.prose("The following keys have the same meaning as in ZooKeeper 3.9.5. Keys that begin with `-D` are read only from `SERVER_JVMFLAGS`. The other keys can also be set there, as `-Dzookeeper.KEY`, if ZooKeeper accepts them as system properties.")
+	p.prose("The following keys have the same meaning as in ZooKeeper 3.9.5. Keys that begin with `-D` are Java system properties, which cairn reads only from the environment variable `SERVER_JVMFLAGS`. The other keys go in `zoo.cfg`. If ZooKeeper also accepts a key as a system property, you can instead put `-Dzookeeper.KEY` in `SERVER_JVMFLAGS`.")
 	var keys []string
 	for _, key := range zoocfg.Effective() {
 		keys = append(keys, code(key))
@@ -153,7 +153,7 @@ func settingsPage() string {
 // derivedDefaults are the defaults that differ from the value in Kafka's registry of settings.
 var derivedDefaults = map[string]string{
 	"log.dir": "`topics` in the data directory", "log.dirs": "`topics` in the data directory", "listeners": "`--kafka-listen`",
-	"log.segment.bytes": "1/64 of the disk, between 16 MiB and 1 GiB", "sasl.enabled.mechanisms": code(strings.Join(access.Stored, ",")),
+	"log.segment.bytes": "1/64 of the disk's size, but at least 16 MiB and at most 1 GiB", "sasl.enabled.mechanisms": code(strings.Join(access.Stored, ",")),
 }
 
 func brokerSettings(brokers int) []settings.Entry {
@@ -181,7 +181,7 @@ func given(f *pflag.Flag) string {
 
 func commandsPage() string {
 	p := &page{}
-	p.say("# Commands\n\n%s`cairn COMMAND --help` prints the same text. With `--json`, commands print JSON, one value per line.\n", generated)
+	p.say("# Commands\n\n%sThis page contains the help text of every command, which `cairn COMMAND --help` also prints. With\n`--json`, commands print JSON, one value per line. If the description of a flag ends in\n`[env: NAME]`, you can set the environment variable `NAME` instead of passing the flag.\n", generated)
 	root := rootCommand()
 	p.table("command | description")
 	walk(root, func(c *cobra.Command) {
@@ -274,11 +274,11 @@ func askForReference(t *testing.T) (r reference) {
 
 // zookeeperWords are the four-letter words of ZooKeeper 3.9.5, and what they tell.
 var zookeeperWords = []struct{ word, tells string }{
-	{"conf", "configuration"}, {"cons", "client connections"}, {"crst", "resets the `cons` statistics"}, {"dirs", "size of the data on disk"},
-	{"dump", "sessions and their ephemeral znodes"}, {"envi", "versions and environment"}, {"gtmk", "the trace mask"}, {"hash", "digests of the tree"},
-	{"isro", "`ro` or `rw`"}, {"mntr", "metrics"}, {"ruok", "`imok`"}, {"srst", "resets the `srvr` statistics"}, {"srvr", "role, zxid, latencies"},
-	{"stat", "like `srvr`, plus the client connections"}, {"stmk", "sets the trace mask"}, {"wchc", "watches by session"}, {"wchp", "watches by path"},
-	{"wchs", "number of watches"},
+	{"conf", "the server's configuration"}, {"cons", "the open client connections"}, {"crst", "confirms that the connection statistics shown by `cons` were reset"}, {"dirs", "size of the data on disk"},
+	{"dump", "sessions and their ephemeral znodes"}, {"envi", "the server's version and environment"}, {"gtmk", "the current value of ZooKeeper's trace mask"}, {"hash", "digests (checksums) of the znode tree"},
+	{"isro", "`ro` if the server is in read-only mode, otherwise `rw`"}, {"mntr", "the server's metrics"}, {"ruok", "`imok`, which shows that the server is running"}, {"srst", "confirms that the server statistics shown by `srvr` were reset"}, {"srvr", "the server's role, latest zxid and request latencies"},
+	{"stat", "the output of `srvr`, plus the open client connections"}, {"stmk", "the new value of ZooKeeper's trace mask, which this command sets"}, {"wchc", "the server's watches, grouped by session"}, {"wchp", "the server's watches, grouped by znode path"},
+	{"wchs", "the number of watches on the server"},
 }
 
 var (
@@ -304,10 +304,10 @@ func (r *reference) kafkaName(key int16) string {
 
 func apisPage(r reference) string {
 	p := &page{}
-	p.say("# Served APIs\n\n%sThese lists were obtained by querying a running node.\n", generated)
+	p.say("# Served APIs\n\n%sThis page lists the requests that cairn supports, as reported by a running node.\n", generated)
 	p.say("- [Kafka requests](#kafka-requests)\n- [ZooKeeper requests](#zookeeper-requests)\n- [HTTP](#http)\n")
 	p.say("## Kafka requests\n")
-	p.prose("The minimum request versions are the same as in Kafka 4. Produce is supported from version 3. Its versions 0 to 2 are advertised only because some clients disable compression if a broker does not list them.")
+	p.prose("The oldest supported version of each request is the same as in Kafka 4. Produce is supported from version 3. cairn still advertises Produce versions 0 to 2, because some clients disable compression if a broker does not list those versions.")
 	p.table("key | request | versions")
 	r.kafka.EachKeySorted(func(key, first, last int16) {
 		versions := fmt.Sprintf("%d to %d", first, last)
@@ -323,7 +323,7 @@ func apisPage(r reference) string {
 	slices.Sort(ops)
 	p.say("\n## ZooKeeper requests\n")
 	p.prose("%s", code(strings.Join(ops, "`, `")))
-	p.prose("The client port also accepts these four-letter words. With a `zoo.cfg`, only those in `4lw.commands.whitelist` are enabled.")
+	p.prose("The client port also accepts these four-letter words. If the node is started with a `zoo.cfg`, only the words listed in `4lw.commands.whitelist` are enabled.")
 	p.table("word | response")
 	for _, w := range zookeeperWords {
 		if _, ok := zkadmin.Word([4]byte([]byte(w.word))); ok {
@@ -353,7 +353,7 @@ func metricsPage(t *testing.T, served string) string {
 	p := &page{}
 	p.say("# Metrics\n\n%s", strings.TrimSpace(generated))
 	p.say("")
-	p.prose("`GET /metrics` on the HTTP port returns these metrics in the Prometheus text format. [Monitoring](../monitoring.md) explains which ones to watch. Histograms have buckets for `histogram_quantile`. Summaries report quantiles, as in ZooKeeper.")
+	p.prose("`GET /metrics` on the HTTP port returns these metrics in the Prometheus text format. [Monitoring](../monitoring.md) explains which ones to watch. To compute a quantile from a histogram, use PromQL's `histogram_quantile`. Summaries report their quantiles directly, as in ZooKeeper.")
 	known, goCode := map[string]bool{}, source(t)
 	for line := range strings.Lines(read(t, filepath.Join(manual, "reference/metrics.tsv"))) {
 		line = strings.TrimSpace(line)

@@ -24,9 +24,9 @@ func produceCommand() *cobra.Command {
 	}
 	addBootstrap(c)
 	separator := c.Flags().String("key-separator", "", "string that separates the key from the value in each line (default: records have no key)")
-	partition := c.Flags().Int32("partition", -1, "write all records to this partition")
+	partition := c.Flags().Int32("partition", -1, "partition to write all records to; with -1, the producer chooses the partitions")
 	codec := c.Flags().String("compress", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
-	timeout := c.Flags().Duration("timeout", giveUpAfter, "fail if no record is acknowledged for this long (0 waits forever); unless you set this flag, the timeout applies only once all input has been read")
+	timeout := c.Flags().Duration("timeout", giveUpAfter, "fail if no record is acknowledged for this long (0 waits forever); the default timeout applies only after all input has been read, but an explicit timeout applies from the start")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		compression, err := compressionOf(*codec)
 		if err != nil {

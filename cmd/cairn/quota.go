@@ -32,8 +32,8 @@ type quotaEntityFlags struct{ client, ip *string }
 
 func addQuotaEntityFlags(c *cobra.Command) quotaEntityFlags {
 	return quotaEntityFlags{
-		client: c.Flags().String("client-id", "", "client.id of the clients to limit"),
-		ip:     c.Flags().String("ip", "", "IP address of the clients to limit, for connection_creation_rate"),
+		client: c.Flags().String("client-id", "", "client.id that the quota applies to"),
+		ip:     c.Flags().String("ip", "", "client IP address that the connection_creation_rate quota applies to"),
 	}
 }
 
@@ -65,7 +65,7 @@ func (o quotaEntityFlags) entity(args []string) (kadm.ClientQuotaEntity, []strin
 
 func quotaSet() *cobra.Command {
 	c := &cobra.Command{
-		Use: "set [USER] QUOTA=VALUE…", Short: "Set quotas", Args: cobra.MinimumNArgs(1),
+		Use: "set [USER] QUOTA=VALUE…", Short: "Set Kafka client quotas", Args: cobra.MinimumNArgs(1),
 		Example: "  cairn quota set sensor-7 producer_byte_rate=100000 consumer_byte_rate=200000\n" +
 			"  cairn quota set --client-id '*' request_percentage=25\n  cairn quota set --ip '*' connection_creation_rate=10",
 	}
@@ -94,7 +94,7 @@ func quotaSet() *cobra.Command {
 
 func quotaRemove() *cobra.Command {
 	c := &cobra.Command{
-		Use: "remove [USER] [QUOTA…]", Short: "Remove quotas", Long: "Remove the named quotas of a user, client id or IP address. Without a quota name, remove all of\n" +
+		Use: "remove [USER] [QUOTA…]", Short: "Remove Kafka client quotas", Long: "Remove the named quotas of a user, client id or IP address. Without a quota name, remove all of\n" +
 			"its quotas.",
 		Example: "  cairn quota remove sensor-7 producer_byte_rate",
 	}
@@ -166,7 +166,7 @@ func nameIn(entity kadm.ClientQuotaEntity, kind string) string {
 
 func quotaList() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List quotas", Args: cobra.NoArgs,
+		Use: "list", Short: "List Kafka client quotas", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			adm, err := admin(c)
 			if err != nil {

@@ -15,8 +15,8 @@ func clusterRebalance() *cobra.Command {
 	c := &cobra.Command{Use: "rebalance", Short: "Show, pause and resume the automatic rebalancing of replicas and leaders"}
 	group(c)
 	c.AddCommand(rebalanceStatus(),
-		rebalanceControl("pause", "Pause automatic rebalancing; moves in progress still finish", "automatic rebalancing is paused"),
-		rebalanceControl("resume", "Resume automatic rebalancing", "automatic rebalancing is on"))
+		rebalanceControl("pause", "Pause the automatic rebalancing of partitions; reassignments in progress still finish", "automatic rebalancing is paused"),
+		rebalanceControl("resume", "Resume the automatic rebalancing of partitions", "automatic rebalancing is on"))
 	return c
 }
 
@@ -35,7 +35,7 @@ func rebalanceControl(name, short, done string) *cobra.Command {
 
 func rebalanceStatus() *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Show the partition moves in progress, the pending moves, and what blocks them", Args: cobra.NoArgs,
+		Use: "status", Short: "Show running and pending partition reassignments, and why the pending ones are waiting", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got controller.RebalanceStatus
 			if err := consoleCall(c, http.MethodGet, "/rebalance", nil, &got); err != nil {

@@ -41,13 +41,13 @@ const keptNext = "Start this node. Servers %v keep running separately: stop each
 
 func clusterRejoin() *cobra.Command {
 	c := &cobra.Command{
-		Use: "rejoin", Short: "Resolve a cluster ID mismatch by keeping or discarding the data of a stopped node", Args: cobra.NoArgs,
+		Use: "rejoin", Short: "Keep or discard the data of a stopped node whose cluster ID differs from that of its peers", Args: cobra.NoArgs,
 		Long:    rejoinHelp,
 		Example: "  cairn cluster rejoin --data /var/lib/cairn --discard",
 	}
 	data := c.Flags().String("data", configs.Defaults().Data, "the node's data directory")
 	discard := c.Flags().Bool("discard", false, "archive this node's data and join the other nodes")
-	keep := c.Flags().Bool("keep", false, "continue alone with this node's data")
+	keep := c.Flags().Bool("keep", false, "keep this node's data and run the node as a cluster of its own")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		switch out := newPrinter(c); {
 		case *discard == *keep:

@@ -40,9 +40,9 @@ func restoreCommand() *cobra.Command {
 	}
 	addBackupFlags(c)
 	data := c.Flags().String("data", "", "data directory of a stopped node to restore into")
-	from := c.Flags().String("from-zookeeper", "", "dataDir of a stopped ZooKeeper server")
-	logs := c.Flags().String("zookeeper-logs", "", "with --from-zookeeper: the server's dataLogDir, if it is separate from dataDir")
-	memory := c.Flags().String("memory", "", "with --data: the node's memory limit, such as 512MiB (default: a quarter of the machine's memory)")
+	from := c.Flags().String("from-zookeeper", "", "import the znodes from this dataDir of a stopped Apache ZooKeeper server")
+	logs := c.Flags().String("zookeeper-logs", "", "dataLogDir of the ZooKeeper server given by --from-zookeeper, if it differs from dataDir")
+	memory := c.Flags().String("memory", "", "memory limit of the stopped node given by --data, such as 512MiB (default: a quarter of the machine's memory)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if (len(args) == 1) == (*from != "") || *logs != "" && *from == "" {
 			return usage("specify either a backup file or a ZooKeeper data directory with --from-zookeeper (and optionally --zookeeper-logs)")

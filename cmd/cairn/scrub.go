@@ -23,8 +23,8 @@ func scrubCommand() *cobra.Command {
 			"some data could not be verified.",
 	}
 	addHTTP(c)
-	status := c.Flags().Bool("status", false, "show each node's progress and findings without starting a scrub")
-	accept := c.Flags().Bool("accept-loss", false, "discard the corrupt records of TOPIC for which no reachable replica has an intact copy, and clear the topic's loss reports")
+	status := c.Flags().Bool("status", false, "show each node's scrub progress and the corruption it has found, without starting a scrub")
+	accept := c.Flags().Bool("accept-loss", false, "discard the corrupt records of TOPIC for which no reachable replica has an intact copy, and clear the reports of records that the topic has lost")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		request := doctor.ScrubRequest{AcceptLoss: *accept}
 		if len(args) > 0 {

@@ -28,7 +28,7 @@ func topicCreate() *cobra.Command {
 		Example: "  cairn topic create sensors --partitions 3 --config retention.ms=86400000",
 	}
 	partitions := c.Flags().Int32("partitions", -1, "number of partitions; -1 uses the broker's default")
-	replicas := c.Flags().Int16("replicas", -1, "replication factor; -1 uses the broker's default, which grows with the number of nodes")
+	replicas := c.Flags().Int16("replicas", -1, "replication factor; -1 uses the broker's default.replication.factor, which is normally the number of brokers, up to 3")
 	settings := c.Flags().StringArray("config", nil, "topic setting as name=value (repeatable)")
 	c.RunE = func(c *cobra.Command, names []string) error {
 		configs, err := assignments(*settings)
@@ -263,7 +263,7 @@ func topicDelete() *cobra.Command {
 func topicTrim() *cobra.Command {
 	c := &cobra.Command{Use: "trim TOPIC", Short: "Delete the records of one partition before an offset", Args: cobra.ExactArgs(1)}
 	partition := c.Flags().Int32("partition", 0, "partition whose records to delete")
-	before := c.Flags().Int64("before", -1, "first offset to keep; -1 deletes all records up to the high watermark")
+	before := c.Flags().Int64("before", -1, "delete the records before this offset; -1 deletes all records up to the high watermark")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		adm, err := admin(c)
 		if err != nil {

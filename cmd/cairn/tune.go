@@ -27,7 +27,7 @@ type tuneTarget struct{ root, data string }
 
 func addMachine(c *cobra.Command) *tuneTarget {
 	t := &tuneTarget{}
-	c.Flags().StringVar(&t.data, "data", "", "the node's data directory, whose disk is tuned"+dataHelp)
+	c.Flags().StringVar(&t.data, "data", "", "the node's data directory, which determines the disk to tune"+dataHelp)
 	addRoot(c, &t.root)
 	return t
 }
@@ -59,7 +59,7 @@ func remedy(m host.Machine) string {
 
 // addJournal adds the flag for the file that records the original values of changed settings.
 func addJournal(c *cobra.Command) *string {
-	return c.Flags().String("journal", "/var/lib/cairn-tune/journal.json", "file that records the original values of the settings")
+	return c.Flags().String("journal", "/var/lib/cairn-tune/journal.json", "file that stores the original values of the kernel settings, so that cairn tune revert can restore them")
 }
 
 func openJournal(name string) (*tune.Journal, error) {
@@ -128,7 +128,7 @@ func printPlan(out printer, lines []tune.Line, notes []string) error {
 
 func tuneCheck() *cobra.Command {
 	c := &cobra.Command{
-		Use: "check", Short: "List the kernel settings that differ from the recommended values; exit code 1 if any do",
+		Use: "check", Short: "List the kernel settings that differ from the recommended values; exit code 1 if any setting differs",
 		Args: cobra.NoArgs,
 	}
 	t := addMachine(c)
@@ -152,7 +152,7 @@ func tuneCheck() *cobra.Command {
 func tuneApply() *cobra.Command {
 	c := &cobra.Command{
 		Use: "apply", Args: cobra.NoArgs,
-		Short: "Apply the recommended kernel settings until the next reboot; exit code 1 if one is rejected",
+		Short: "Apply the recommended kernel settings until the next reboot; exit code 1 if the kernel rejects a setting",
 		Long: "Apply the changes that `cairn tune plan` lists. They last until the next reboot. The original\n" +
 			"values are saved first, for `cairn tune revert`. Requires root.",
 	}
@@ -209,7 +209,7 @@ func printResults(out printer, results []tune.Result, err error, nothing string)
 func tuneRevert() *cobra.Command {
 	c := &cobra.Command{
 		Use: "revert", Args: cobra.NoArgs,
-		Short: "Restore the settings that `cairn tune apply` changed; exit code 1 if one is not restored",
+		Short: "Restore the settings that `cairn tune apply` changed; exit code 1 if a setting is not restored",
 		Long: "Restore the values that the settings had before the first `cairn tune apply` since boot. A\n" +
 			"setting that was modified after that is reported and left unchanged, unless you use --force.\n" +
 			"Requires root.",
@@ -217,7 +217,7 @@ func tuneRevert() *cobra.Command {
 	var root string
 	addRoot(c, &root)
 	name := addJournal(c)
-	force := c.Flags().Bool("force", false, "also restore settings that something else has changed since cairn tune apply")
+	force := c.Flags().Bool("force", false, "also restore settings that another program or a user has changed since cairn tune apply ran")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		j, err := openJournal(*name)
 		if err != nil {
@@ -232,7 +232,7 @@ func tuneRevert() *cobra.Command {
 func tuneScript() *cobra.Command {
 	c := &cobra.Command{
 		Use: "script", Args: cobra.NoArgs,
-		Short:   "Print a shell script that applies the recommended kernel settings without cairn",
+		Short:   "Print a standalone shell script that applies the recommended kernel settings",
 		Example: "  cairn tune script > tune.sh",
 	}
 	t := addMachine(c)

@@ -43,14 +43,14 @@ func userWithPassword(verb, short string) *cobra.Command {
 			"--password-file.",
 		Example: "  cairn user " + verb + " sensor-7\n  cairn user " + verb + " sensor-7 --password-file password.txt",
 	}
-	file, role, zookeeper := c.Flags().String("password-file", "", "file with the password"), new(string), new(bool)
+	file, role, zookeeper := c.Flags().String("password-file", "", "file that contains the password to set"), new(string), new(bool)
 	secret, at, saved := new(string), new(string), new(string)
 	if verb == "create" {
-		zookeeper = c.Flags().Bool("zookeeper", false, "also let the user log in to ZooKeeper; the cluster then stores a hash that is as sensitive as the password")
-		secret = c.Flags().String("secret-file", "", "file with the join secret, which authorizes creating the user from another machine without logging in")
-		at = c.Flags().String("node", "", "with --secret-file: host:port on which a node listens for other nodes (default: discover a node on the LAN)")
-		saved = c.Flags().String("save-ca", "", "with --secret-file: save the cluster's CA certificate to this file")
-		role = c.Flags().String("role", "", "admin (full access) or viewer (read access to metrics and cluster status)")
+		zookeeper = c.Flags().Bool("zookeeper", false, "also let the user log in to ZooKeeper; the cluster then stores a password hash that must be kept as secret as the password itself")
+		secret = c.Flags().String("secret-file", "", "file that contains the cluster's join secret (see cairn cluster invite); the secret lets you create the user from another machine without logging in")
+		at = c.Flags().String("node", "", "address of the node to contact when --secret-file is used: the host:port on which that node listens for other nodes (default: discover a node on the LAN)")
+		saved = c.Flags().String("save-ca", "", "save the cluster's CA certificate to this file (only with --secret-file)")
+		role = c.Flags().String("role", "", "role of the new user: admin (full access) or viewer (read access to metrics and cluster status)")
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := access.CheckName(args[0]); err != nil {
@@ -199,7 +199,7 @@ func userCertificate() *cobra.Command {
 			"as the user. Kafka clients present it on listeners that request client certificates.",
 		Example: "  cairn user certificate sensor-7\n  cairn user certificate sensor-7 --renew --to new.pem",
 	}
-	to := c.Flags().String("to", "", "file to write, which must not exist yet (default: NAME.pem)")
+	to := c.Flags().String("to", "", "new file to write the key and certificate to; it must not exist yet (default: NAME.pem)")
 	renew := c.Flags().Bool("renew", false, "revoke the user's earlier certificates; open connections are not closed")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		file, err := os.OpenFile(cmp.Or(*to, keyFile(args[0])), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)

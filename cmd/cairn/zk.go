@@ -12,8 +12,8 @@ import (
 
 func zkCommand() *cobra.Command {
 	c := &cobra.Command{Use: "zk", Short: "Read and write znodes of a ZooKeeper server"}
-	c.PersistentFlags().Var(newServers("CAIRN_SERVERS", "2181", true), "servers", "ZooKeeper connect string: comma-separated host:port addresses and an optional chroot (or CAIRN_SERVERS)")
-	c.PersistentFlags().String("auth", "", "digest credentials as user:password")
+	c.PersistentFlags().Var(newServers("CAIRN_SERVERS", "2181", true), "servers", "ZooKeeper connect string: a comma-separated list of host:port, optionally followed by a chroot path [env: CAIRN_SERVERS]")
+	c.PersistentFlags().String("auth", "", "user:password for ZooKeeper's digest authentication")
 	addLogin(c)
 	group(c)
 	c.AddCommand(zkGet(), zkList(), zkSet(), zkCreate(), zkDelete(), zkStat(), zkWatch())
@@ -96,7 +96,7 @@ func orRoot(path string) string {
 
 func zkSet() *cobra.Command {
 	c := &cobra.Command{Use: "set PATH DATA", Short: "Replace a znode's data", Args: cobra.ExactArgs(2)}
-	version := c.Flags().Int32("version", -1, "set the data only if the znode has this version")
+	version := c.Flags().Int32("version", -1, "set the data only if the znode has this version; -1 matches any version")
 	c.RunE = zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
 		stat, err := conn.Set(args[0], []byte(args[1]), *version)
 		if err != nil {
@@ -109,8 +109,8 @@ func zkSet() *cobra.Command {
 
 func zkCreate() *cobra.Command {
 	c := &cobra.Command{Use: "create PATH [DATA]", Short: "Create a znode", Args: cobra.RangeArgs(1, 2)}
-	sequence := c.Flags().BoolP("sequential", "s", false, "append a sequence number to the name")
-	parents := c.Flags().BoolP("parents", "p", false, "create missing parents")
+	sequence := c.Flags().BoolP("sequential", "s", false, "create a sequential znode, whose name ends in a sequence number")
+	parents := c.Flags().BoolP("parents", "p", false, "also create any missing parent znodes")
 	c.RunE = zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
 		var data []byte
 		if len(args) == 2 {
@@ -193,7 +193,7 @@ func printStat(out printer, path string, s *zk.Stat) error {
 
 func zkWatch() *cobra.Command {
 	return &cobra.Command{
-		Use: "watch PATH", Short: "Print events on a znode and its list of children until interrupted", Args: cobra.ExactArgs(1),
+		Use: "watch PATH", Short: "Watch a znode and its list of children, and print each event until interrupted", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			conn, err := zooKeeper(c)
 			if err != nil {

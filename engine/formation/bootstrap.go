@@ -346,6 +346,6 @@ func (f *Founding) Waits(now time.Duration) string {
 	case n < f.expect:
 		return fmt.Sprintf("%d more of %d machines; found this machine and %s", f.expect-n, f.expect, cmp.Or(strings.Join(free, ", "), "no other"))
 	default:
-		return fmt.Sprintf("further machines to appear: found %d, expected %d", n, f.expect)
+		return fmt.Sprintf("the bootstrap to begin: enough machines are present (found %d, expected %d), but they first wait a few seconds in case more appear", n, f.expect)
 	}
 }

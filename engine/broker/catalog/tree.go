@@ -31,10 +31,10 @@ type Tree interface {
 	// Read returns a znode from this node's copy of the tree. The returned data is shared and must
 	// not be modified.
 	Read(path string) (data []byte, version int32, ok bool)
-	// Multi applies the operations atomically, and takes ownership of them. The done callback is
-	// called exactly once, after the resulting changes have been delivered to every subscriber. Its
-	// error is nil only if the operations were applied. If they were applied, or rejected by the
-	// tree, it receives one result per operation.
+	// Multi applies the operations atomically, and takes ownership of them. It calls done exactly
+	// once, after the resulting changes have been delivered to every subscriber. The err passed to
+	// done is nil only if the operations were applied. If the tree applied or rejected the
+	// operations, results has one element per operation.
 	Multi(ops []Op, done func(results []OpResult, err error))
 	// ReadIndex calls done(nil) once this node has applied everything that was committed before the
 	// call.

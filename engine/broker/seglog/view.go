@@ -218,9 +218,10 @@ func (v View) readError(s *segment, position int64, err error) error {
 	return v.log.dir.check("read the log", err)
 }
 
-// floor uses the index to find a position at or before the first batch that reaches offset. It also
-// returns the last offset of the batch at that position, or -1 if the index has no suitable entry
-// and the position is 0.
+// floor looks up offset in the index of s. It returns the file position from which to scan for the
+// first batch whose last offset is at least offset, and the last offset of the batch at that
+// position. If the index has no entry at or below offset, floor returns position 0 and lastOffset
+// -1.
 func (v View) floor(s *segment, offset int64, buf []byte) (position, lastOffset int64, err error) {
 	if s == v.segs[len(v.segs)-1] {
 		if i := sort.Search(len(v.tail.index), func(i int) bool { return s.base+int64(v.tail.index[i].relative) > offset }); i > 0 {

@@ -84,8 +84,8 @@ func appendACLs(dst []byte, acls []jute.ACL) []byte {
 	return dst
 }
 
-// The minimum encoded sizes of list elements. A list's count is checked against them before
-// allocating.
+// The minimum encoded sizes of list elements, in bytes. Before it allocates a list, the decoder
+// checks that the element count times the minimum size fits in the remaining input.
 const (
 	authMin = 2
 	opMin   = 7

@@ -16,8 +16,8 @@ type Outcome struct {
 	// Err is OK, or the reason why nothing was changed. For a multi, it is the code of the op that
 	// failed. KindReap reports failed ops only in Results.
 	Err jute.Code
-	// Results has one element per op. For KindOp that element is present even after an error. In a
-	// failed multi, all elements have the type OpError.
+	// Results has one element per op. A KindOp entry has a single op, and Results holds its result
+	// even if the op failed. In a failed multi, all elements have the type OpError.
 	Results []Result
 	// Changes lists the changes in the order in which they happened. It is empty after an error.
 	Changes []Change

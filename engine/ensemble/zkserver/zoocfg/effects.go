@@ -26,17 +26,17 @@ type ignored struct {
 }
 
 const (
-	ownPeers   = "servers connect to each other directly, on the first port of each server.N line"
-	ownTimes   = "cairn detects unreachable and lagging servers automatically"
-	ownPurge   = "old snapshots and logs are deleted automatically"
+	ownPeers   = "cairn uses its own protocol between servers, which connect to each other directly on the first port of each server.N line"
+	ownTimes   = "cairn detects unreachable and lagging servers automatically, so this timeout is not needed"
+	ownPurge   = "old snapshots and logs are always deleted automatically by cairn"
 	noJVM      = "cairn does not run on a JVM"
-	noHTTPS    = "the AdminServer uses plain HTTP"
-	oneDir     = "all data is stored under dataDir"
-	ownTLS     = "servers use TLS 1.3 with their own keys once the cluster has a join secret: remove this setting, start the servers, and run cairn cluster invite"
-	noRevoked  = "certificate revocation is not checked: remove the CA from the trust store, or delete the user"
+	noHTTPS    = "cairn's AdminServer supports only plain HTTP"
+	oneDir     = "cairn keeps its transaction log with its snapshots: all data is stored under dataDir"
+	ownTLS     = "servers use TLS 1.3 with keys that cairn generates, instead of ZooKeeper's quorum TLS and SASL; to enable this encryption between servers, remove this setting, start the servers, and run cairn cluster invite"
+	noRevoked  = "certificate revocation is not checked; to lock out a client, remove its CA from the trust store or delete its user"
 	noKerberos = "Kerberos is not supported: clients authenticate with DIGEST-MD5 or a certificate"
-	noOracle   = "oracle quorums are not supported: a majority of the voters decides"
-	noMetrics  = "metrics are served at GET /metrics and have no further settings"
+	noOracle   = "oracle quorums are not supported: a quorum is always a majority of the voting servers"
+	noMetrics  = "cairn serves metrics at GET /metrics and has no equivalent of this metrics provider option"
 )
 
 // ignoredKeys lists the ignored keys of zoo.cfg, and the ignored system properties without their
@@ -46,15 +46,15 @@ var ignoredKeys = map[string]ignored{
 	"clientPortListenBacklog":                 {why: "the operating system sets the listen backlog (net.core.somaxconn)", same: "-1"},
 	"initLimit":                               {why: ownTimes},
 	"syncLimit":                               {why: ownTimes},
-	"electionAlg":                             {why: "leader election always uses Raft", same: "3"},
-	"peerType":                                {why: "the server.N line determines whether a server votes", same: "*"},
+	"electionAlg":                             {why: "cairn always elects its leader with Raft", same: "3"},
+	"peerType":                                {why: "the role in a server's server.N line determines whether it is a participant or an observer", same: "*"},
 	"autopurge.snapRetainCount":               {why: ownPurge},
 	"autopurge.purgeInterval":                 {why: ownPurge},
 	"observerMasterPort":                      {why: ownPeers},
 	"connectToLearnerMasterLimit":             {why: ownPeers},
 	"quorum.cnxn.threads.size":                {why: ownPeers},
-	"multiAddress.reachabilityCheckEnabled":   {why: "only the first address of a server.N line is used"},
-	"multiAddress.reachabilityCheckTimeoutMs": {why: "only the first address of a server.N line is used"},
+	"multiAddress.reachabilityCheckEnabled":   {why: "cairn uses only the first address of a server.N line, so it does not check which addresses are reachable"},
+	"multiAddress.reachabilityCheckTimeoutMs": {why: "cairn uses only the first address of a server.N line, so it does not check which addresses are reachable"},
 	"syncEnabled":                             {why: "observers always write their log and snapshots to disk", same: "true"},
 	"oraclePath":                              {why: noOracle},
 	"jvm.pause.":                              {why: noJVM, same: "false"},
@@ -65,18 +65,18 @@ var ignoredKeys = map[string]ignored{
 	"quorum.auth.":                            {why: ownTLS, same: "false"},
 	"metricsProvider.exportJvmInfo":           {why: noJVM, same: "*"},
 	"metricsProvider.":                        {why: noMetrics},
-	"forceSync":                               {why: "every acknowledged write is flushed to the disk", same: "yes"},
+	"forceSync":                               {why: "every acknowledged write is already flushed to disk, because cairn never skips the fsync", same: "yes"},
 	"jute.maxbuffer":                          {why: "this setting works only as the JVM flag -Djute.maxbuffer, not in zoo.cfg"},
 	"ssl.crl":                                 {why: noRevoked, same: "false", fatal: true},
 	"ssl.ocsp":                                {why: noRevoked, same: "false", fatal: true},
 	"ssl.context.supplier.class":              {why: noJVM, fatal: true},
-	"ssl.authProvider":                        {why: "TLS clients are always authenticated as by X509AuthenticationProvider", same: "x509", fatal: true},
+	"ssl.authProvider":                        {why: "cairn always authenticates TLS clients in the same way as ZooKeeper's X509AuthenticationProvider", same: "x509", fatal: true},
 	"ssl.sslProvider":                         {why: noJVM, same: "*"},
 	"ssl.quorum.":                             {why: ownTLS},
 	"ssl.":                                    {why: "this TLS setting has no equivalent in cairn"},
 	"client.certReload":                       {why: "changed certificate files are always reloaded", same: "true"},
 	"fips-mode":                               {why: noJVM, same: "*"},
-	"serverCnxnFactory":                       {why: "TLS needs no special connection factory", same: "*"},
+	"serverCnxnFactory":                       {why: "cairn has a single network implementation, which also supports TLS", same: "*"},
 	"sasl.":                                   {why: noKerberos},
 	"kerberos.":                               {why: noKerberos},
 	"security.auth_to_local":                  {why: noKerberos},
@@ -84,12 +84,12 @@ var ignoredKeys = map[string]ignored{
 	"admin.portUnification":                   {why: noHTTPS, same: "false"},
 	"admin.idleTimeout":                       {why: "idle connections to the AdminServer are closed after two minutes"},
 	"emulate353TTLNodes":                      {why: "TTL znodes always use the format of ZooKeeper 3.5.4 and later", same: "false"},
-	"request_throttle_stall_time":             {why: "a throttled request resumes as soon as there is capacity"},
+	"request_throttle_stall_time":             {why: "a throttled request resumes as soon as the server has capacity, instead of after a fixed delay"},
 	"request_stale_connection_check":          {why: "a throttled request is always dropped if its connection has closed", same: "true"},
-	"request_throttler.shutdownTimeout":       {why: "a stopping server closes its connections immediately"},
-	"log.":                                    {why: "the log goes to standard error"},
-	"root.logger":                             {why: "the log goes to standard error"},
-	"console.threshold":                       {why: "the log goes to standard error"},
+	"request_throttler.shutdownTimeout":       {why: "a stopping server closes its connections immediately, without waiting for throttled requests"},
+	"log.":                                    {why: "cairn always writes its log messages to standard error"},
+	"root.logger":                             {why: "cairn always writes its log messages to standard error"},
+	"console.threshold":                       {why: "cairn always writes its log messages to standard error"},
 }
 
 // effective lists the system properties that cairn supports, without their "zookeeper." prefix.
