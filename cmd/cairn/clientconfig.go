@@ -26,7 +26,7 @@ func clientConfigCommand() *cobra.Command {
 		Example: "  cairn client-config --user sensor-7 --for java > client.properties\n  cairn cluster ca > ca.pem",
 	}
 	addHTTP(c)
-	client := c.Flags().String("for", "", strings.Join(clientNames(), ", "))
+	client := c.Flags().String("for", "", "client to print the settings for: "+strings.Join(clientNames(), ", "))
 	listener := c.Flags().String("listener", "", "name of the Kafka listener to connect to, such as SASL_SSL")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if !slices.Contains(clientNames(), *client) {
