@@ -48,12 +48,7 @@ func (m *Manager) Invite(ctx context.Context, q Inviting) (Invitation, error) {
 	if err != nil {
 		return Invitation{}, err
 	}
-	servers, err := m.store.Servers()
-	own, known := servers.Server(int64(m.cfg.NodeID)) // it follows address changes
-	if !known {
-		own = m.ownServer()
-	}
-	return Invitation{Secret: secret.Text(), Address: own.PeerAddress()}, err
+	return Invitation{Secret: secret.Text(), Address: m.ownServer().PeerAddress()}, nil
 }
 
 // requireTLS disables plaintext between the nodes. It fails unless every member has published its
