@@ -68,6 +68,7 @@ type Mailbox[M any] struct {
 	label    string
 	owner    Owner[M]
 	capacity int
+	putMax   int // Put blocks while this many messages are queued
 	driver   driver
 
 	mu     sync.Mutex // protects the fields below; nothing is called while it is held
@@ -82,6 +83,7 @@ type Mailbox[M any] struct {
 // returned mailbox.
 func New[M any](rt Runtime, name string, capacity int, owner Owner[M]) *Mailbox[M] {
 	m := &Mailbox[M]{label: name, owner: owner, capacity: max(capacity, 1)}
+	m.putMax = m.capacity - m.capacity/8
 	m.driver = rt.drive(m)
 	return m
 }
@@ -90,13 +92,16 @@ func New[M any](rt Runtime, name string, capacity int, owner Owner[M]) *Mailbox[
 func (m *Mailbox[M]) Wake() { m.driver.wakeUp() }
 
 // Send queues a message, or returns ErrFull or ErrClosed. It never blocks.
-func (m *Mailbox[M]) Send(msg M) error {
+func (m *Mailbox[M]) Send(msg M) error { return m.sendBelow(m.capacity, msg) }
+
+// sendBelow queues a message if fewer than limit messages are queued.
+func (m *Mailbox[M]) sendBelow(limit int, msg M) error {
 	m.mu.Lock()
 	if m.closed {
 		m.mu.Unlock()
 		return ErrClosed
 	}
-	if len(m.queue) >= m.capacity {
+	if len(m.queue) >= limit {
 		m.mu.Unlock()
 		return ErrFull
 	}
@@ -130,14 +135,20 @@ func (m *Mailbox[M]) push(msg M) {
 // Put queues a message, blocking while the mailbox is full. It is meant for goroutines that serve a
 // connection. An actor must never call Put, because actors that block on each other can deadlock.
 // Under the test Scheduler, Put does not block and may return ErrFull.
+//
+// Put leaves an eighth of the capacity to Send. Otherwise one busy connection could keep the
+// mailbox full, and the messages of actors, which cannot wait, would be rejected.
 func (m *Mailbox[M]) Put(ctx context.Context, msg M) error {
+	if !m.driver.waits() {
+		return m.Send(msg)
+	}
 	for {
-		err := m.Send(msg)
-		if !errors.Is(err, ErrFull) || !m.driver.waits() {
+		err := m.sendBelow(m.putMax, msg)
+		if !errors.Is(err, ErrFull) {
 			return err
 		}
 		m.mu.Lock()
-		if len(m.queue) < m.capacity || m.closed {
+		if len(m.queue) < m.putMax || m.closed {
 			m.mu.Unlock()
 			continue
 		}
@@ -186,7 +197,7 @@ func (m *Mailbox[M]) step(now clock.Now) (more bool, wake time.Duration, done bo
 	}
 	m.queue = append(m.spare[:0], rest...)
 	m.spare = nil
-	if m.space != nil && len(m.queue) < m.capacity {
+	if m.space != nil && len(m.queue) < m.putMax {
 		close(m.space)
 		m.space = nil
 	}
