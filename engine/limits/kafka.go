@@ -29,11 +29,12 @@ type Kafka struct {
 	// (queued.max.request.bytes). It covers raw frames, decoded requests and unsent responses.
 	// While this memory is exhausted, the node reads no new requests.
 	RequestBytesMax int64
-	// RequestBytesPerConnectionMax limits the total size of one connection's pipelined requests. A
-	// single request is always admitted.
+	// RequestBytesPerConnectionMax limits the memory of one connection's pipelined requests: their
+	// buffers and the state of each request. A single request is always admitted.
 	RequestBytesPerConnectionMax int64
-	// PipelineMax is the maximum number of in-flight Produce requests per connection. Clients
-	// normally send up to five.
+	// PipelineMax was the maximum number of in-flight Produce requests per connection.
+	//
+	// Deprecated: PipelineMax has no effect. RequestBytesPerConnectionMax limits the pipeline.
 	PipelineMax int
 	// BulkyMax limits how many requests with potentially huge responses, such as Metadata or
 	// ListGroups, are served at once. Such a response can list all of the node's topics, groups or

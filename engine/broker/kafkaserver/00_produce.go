@@ -51,6 +51,7 @@ type produce struct {
 	resp    kmsg.ProduceResponse
 	appends []*produceAppend
 	used    int
+	class   int // see produceClass
 	putBack func()
 
 	recent     bool            // snap was already refreshed once for this request (see catchUp)
@@ -69,19 +70,20 @@ type produceAppend struct {
 }
 
 func (s *Server) takeProduce(r *request) *produce {
-	p, ok := s.produces.Get().(*produce)
-	if !ok {
-		p = &produce{s: s}
+	req := r.body.(*kmsg.ProduceRequest)
+	class, _ := produceClass(req)
+	var p *produce
+	if class < produceClasses {
+		p, _ = s.produces[class].Get().(*produce)
+	}
+	if p == nil {
+		p = &produce{s: s, class: class}
 		p.putBack = p.release
 	}
-	p.r, p.req, p.snap = r, r.body.(*kmsg.ProduceRequest), s.deps.Catalog.Current()
+	p.r, p.req, p.snap = r, req, s.deps.Catalog.Current()
 	p.acks = p.req.Acks
 	return p
 }
-
-// produceKeepMax is the largest number of partitions that a Produce request may have for its state
-// to be returned to the pool.
-const produceKeepMax = 64
 
 // release returns p to the pool after its response has been sent.
 func (p *produce) release() {
@@ -94,9 +96,19 @@ func (p *produce) release() {
 		p.cancelWait()
 	}
 	p.recent, p.waitCtx, p.cancelWait = false, nil, nil
-	if len(p.appends) <= produceKeepMax && cap(p.resp.Topics) <= produceKeepMax {
-		p.s.produces.Put(p)
+	if p.class == produceClasses {
+		return
 	}
+	// Requests of one class can divide their partitions among topics in different ways, and each
+	// topic's entry keeps the largest array that it has had.
+	entries := 0
+	for _, t := range p.resp.Topics[:cap(p.resp.Topics)] {
+		entries += cap(t.Partitions)
+	}
+	if entries > 2<<p.class {
+		p.resp.Topics = nil
+	}
+	p.s.produces[p.class].Put(p)
 }
 
 func (p *produce) newAppend() *produceAppend {

@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,7 +19,7 @@ type budget struct {
 
 	mu    sync.Mutex // protects the fields below; nothing is called while it is held
 	max   int64
-	used  int64
+	used  atomic.Int64 // may be read without mu
 	line  []*reservation
 	more  []*reservation // waiting requests that already hold memory; they go first
 	waits int64          // number of waits, for the metrics
@@ -48,8 +49,8 @@ func (b *budget) queue(line *[]*reservation, n int64, done <-chan struct{}) (wai
 		b.mu.Unlock()
 		return 0, false
 	}
-	if len(b.more) == 0 && len(*line) == 0 && b.used+n <= b.max { // fast path, without an allocation
-		b.used += n
+	if len(b.more) == 0 && len(*line) == 0 && b.used.Load()+n <= b.max { // fast path, without an allocation
+		b.used.Add(n)
 		b.mu.Unlock()
 		return 0, true
 	}
@@ -71,7 +72,7 @@ func (b *budget) queue(line *[]*reservation, n int64, done <-chan struct{}) (wai
 		b.admit()
 		return 0, false
 	}
-	b.used -= n // the memory was granted just as the wait was canceled: give it back
+	b.used.Add(-n) // the memory was granted just as the wait was canceled: give it back
 	b.admit()
 	return 0, false
 }
@@ -79,7 +80,7 @@ func (b *budget) queue(line *[]*reservation, n int64, done <-chan struct{}) (wai
 // force charges n bytes without waiting, even if that exceeds the budget.
 func (b *budget) force(n int64) {
 	b.mu.Lock()
-	b.used += n
+	b.used.Add(n)
 	b.mu.Unlock()
 }
 
@@ -89,7 +90,7 @@ func (b *budget) give(n int64) {
 		return
 	}
 	b.mu.Lock()
-	b.used -= n
+	b.used.Add(-n)
 	b.admit()
 	b.mu.Unlock()
 }
@@ -97,8 +98,8 @@ func (b *budget) give(n int64) {
 // admit grants queued reservations in order, as long as they fit. b.mu is held.
 func (b *budget) admit() {
 	for _, line := range [...]*[]*reservation{&b.more, &b.line} {
-		for len(*line) > 0 && b.used+(*line)[0].n <= b.max {
-			b.used += (*line)[0].n
+		for len(*line) > 0 && b.used.Load()+(*line)[0].n <= b.max {
+			b.used.Add((*line)[0].n)
 			close((*line)[0].granted)
 			*line = (*line)[1:]
 		}
@@ -112,7 +113,7 @@ func (b *budget) admit() {
 func (b *budget) load() (used, waits int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.used, b.waits
+	return b.used.Load(), b.waits
 }
 
 // bufferPool pools buffers for encoded responses. It drops large buffers.

@@ -23,8 +23,8 @@ import (
 // resumes waiting requests, such as fetches.
 //
 // A request is in the queue field from before its handler runs until its response has been sent.
-// Requests are handled one at a time, except that up to limits.PipelineMax consecutive requests of
-// a pipelined API may be in flight.
+// Requests are handled one at a time, except that consecutive requests of a pipelined API may be in
+// flight together (pipeline.go).
 type conn struct {
 	server     *Server
 	listener   *listener
@@ -55,7 +55,7 @@ type conn struct {
 	// while it is held.
 	mu       sync.Mutex
 	queue    []*request // in order of arrival
-	bytes    int64      // total frame size of the queued requests
+	bytes    int64      // memory of the queued requests
 	tasks    []func()
 	onClose  func()
 	onNext   func()     // ends the wait of the parked request when another request arrives
@@ -63,6 +63,9 @@ type conn struct {
 	batch    []*request // the requests whose responses are being sent
 	closed   bool
 	stopping bool // no further requests are read
+
+	pipelining bool // the connection is counted in Server.pipelining
+	longQueue  bool // the array of the queue is too large to keep
 }
 
 // readerBytes is the size of a connection's read buffer. One read can fetch several small requests,
@@ -158,7 +161,7 @@ func (c *conn) next() error {
 	if err := c.awaitThrottle(a); err != nil {
 		return err
 	}
-	if err := c.waitTurn(a, int64(wire.FrameCost(length))); err != nil {
+	if err := c.waitTurn(a, int64(wire.FrameCost(length))+stateBytes(a, nil)); err != nil {
 		return err
 	}
 	r, err := c.readRequest(a, route, length)
@@ -236,32 +239,6 @@ func (c *conn) inFlight() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.queue)
-}
-
-// waitTurn waits until the connection may read the next request, which is for the given API.
-// Reading is allowed when no request is in flight. For a pipelined API it is also allowed while the
-// in-flight requests are for the same API and within the pipeline limits.
-func (c *conn) waitTurn(a *api, cost int64) error {
-	for {
-		c.mu.Lock()
-		n := len(c.queue)
-		free := n == 0 || a.pipelined && c.queue[n-1].api == a &&
-			n < c.server.limits.PipelineMax && c.bytes+cost <= c.server.limits.RequestBytesPerConnectionMax
-		endWait := c.onNext
-		c.onNext = nil
-		c.mu.Unlock()
-		if free {
-			return nil
-		}
-		if endWait != nil {
-			endWait()
-		}
-		select {
-		case <-c.moved:
-		case <-c.ctx.Done():
-			return c.ctx.Err()
-		}
-	}
 }
 
 // bulkyBytes is the memory that a request with a potentially large response, such as Metadata,
@@ -434,6 +411,7 @@ func (c *conn) shut(reason error) {
 		return
 	}
 	c.closed = true
+	c.stopPipelining()
 	onClose := c.onClose
 	c.onClose, c.onNext, c.tasks = nil, nil, nil
 	// Collect the responses that are ready but will never be sent, to release their buffers below.

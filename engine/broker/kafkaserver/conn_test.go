@@ -151,7 +151,7 @@ func TestBehaviour02ApiVersions(t *testing.T) {
 // Behaviour 3: answers come in the order of requests though appends end in another; only Produce is
 // pipelined, and only so far.
 func TestBehaviour03Order(t *testing.T) {
-	r := newRig(t, withLimits(func(l *limits.Kafka) { l.PipelineMax = 5 }))
+	r := newRig(t, withLimits(func(l *limits.Kafka) { l.RequestBytesPerConnectionMax = 11 * smallProduceBytes / 2 }))
 	r.topic("t", 8)
 	held := r.holdAppends()
 	c := r.dial()
@@ -182,7 +182,8 @@ func TestBehaviour03Order(t *testing.T) {
 // The turn of a request comes when nothing is in hand, or only as many of its own pipelined API as
 // there may be. The connection has ended, so that who must wait is told so at once.
 func TestTurns(t *testing.T) {
-	s := &Server{limits: limits.Kafka{PipelineMax: 5, RequestBytesPerConnectionMax: 1000}}
+	s := &Server{limits: limits.Kafka{RequestBytesPerConnectionMax: 1000}}
+	s.budget.max = 1 << 20
 	produce, fetch := &api{pipelined: true}, &api{}
 	for name, x := range map[string]struct {
 		inFlight int
@@ -194,7 +195,7 @@ func TestTurns(t *testing.T) {
 		"nothing in hand":         {0, nil, 0, fetch, true},
 		"one that is alone":       {1, fetch, 0, fetch, false},
 		"four in the pipeline":    {4, produce, 0, produce, true},
-		"five in the pipeline":    {5, produce, 0, produce, false},
+		"many in the pipeline":    {5000, produce, 0, produce, true},
 		"too many bytes":          {1, produce, 901, produce, false},
 		"all the bytes":           {1, produce, 900, produce, true},
 		"another API behind them": {1, produce, 0, fetch, false},

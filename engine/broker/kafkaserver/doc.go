@@ -24,7 +24,7 @@
 //   - One file per API, numbered by its key. table*.go list the supported APIs and versions.
 //   - server.go and listeners.go: startup, listeners and shutdown.
 //   - conn.go: the two goroutines. intake.go: decoding requests. send.go: sending responses.
-//   - request.go: the handlers' view of a request. budget.go: memory accounting.
+//   - request.go: the handlers' view of a request. budget.go and pipeline.go: memory accounting.
 //   - login.go: authentication. authorize.go: authorization. quotas.go: client quotas.
 //   - deps*.go: the interfaces to other packages.
 //   - codes.go and errors.go: the mapping from Go errors to Kafka error codes.

@@ -24,7 +24,8 @@ const (
 // readRequest reads, validates and decodes a frame, and appends the request to the queue.
 func (c *conn) readRequest(a *api, route wire.Header, length int) (*request, error) {
 	s := c.server
-	cost := int64(wire.FrameCost(length))
+	stateMin := stateBytes(a, nil)
+	cost := int64(wire.FrameCost(length)) + stateMin
 	if !a.records && length > workFree {
 		cost += workFactor * int64(length)
 	}
@@ -57,11 +58,16 @@ func (c *conn) readRequest(a *api, route wire.Header, length int) (*request, err
 	if err := decode(a, r.body, body); err != nil {
 		return giveUp(fmt.Errorf("decode %s version %d: %w", a.name, route.Version, err))
 	}
-	r.frame, r.frameCost, r.cost, r.arrived = frame, int64(cap(frame.B)), cost, s.deps.Clock.Now().Mono
+	r.stateCost = stateBytes(a, r.body)
+	if r.stateCost > stateMin {
+		s.budget.force(r.stateCost - stateMin)
+	}
+	r.frame, r.cost, r.arrived = frame, cost-stateMin, s.deps.Clock.Now().Mono
+	r.queueCost = r.cost + r.stateCost
 	r.moments.waited = waited + longer
 	c.mu.Lock()
 	c.queue = append(c.queue, r)
-	c.bytes += r.frameCost
+	c.bytes += r.queueCost
 	c.mu.Unlock()
 	return r, nil
 }

@@ -31,7 +31,8 @@ type request struct {
 	moments moments
 
 	frame     *wire.Frame
-	frameCost int64
+	queueCost int64         // bytes that the request adds to conn.bytes
+	stateCost int64         // bytes charged to the server's memory budget until the response is sent (stateBytes)
 	cost      int64         // bytes charged to the server's memory budget for the frame and the decoded body
 	bulky     bool          // counts towards the limit on concurrent requests with large responses
 	throttle  time.Duration // the throttle time for the response
@@ -67,7 +68,10 @@ func (s *Server) newRequest(a *api) *request {
 
 // recycle returns a finished request to its API's pool. No references to r may remain.
 func (s *Server) recycle(r *request) {
-	if p, ok := r.body.(*kmsg.ProduceRequest); ok && r.api.reused && cap(p.Topics) <= produceKeepMax {
+	if p, ok := r.body.(*kmsg.ProduceRequest); ok && r.api.reused {
+		if cap(p.Topics) > 1 {
+			p.Topics = nil // the next request is charged only for the topics that it has
+		}
 		clear(p.Topics[:cap(p.Topics)]) // drop the references into the frame
 		p.TransactionID = nil
 		a := r.api
@@ -163,7 +167,7 @@ func (r *request) answer() bool {
 func (r *request) finish(now time.Duration) {
 	s := r.conn.server
 	s.buffers.put(r.encoded)
-	s.budget.give(r.bytes)
+	s.budget.give(r.bytes + r.stateCost)
 	if r.sent != nil {
 		r.sent()
 	}

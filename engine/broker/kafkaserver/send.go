@@ -2,13 +2,15 @@ package kafkaserver
 
 import (
 	"fmt"
-	"slices"
 
 	"cairn/engine/broker/wire"
 	"cairn/platform/sockio"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// sendBatchMax is the maximum number of responses that are encoded and sent together.
+const sendBatchMax = 128
 
 // send sends the ready responses at the head of the connection's queue. Both the reader and the
 // responder goroutine call it. If one of them is already sending, send returns at once, and that
@@ -45,7 +47,7 @@ func (c *conn) takeReady() []*request {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := 0
-	for n < len(c.queue) && c.queue[n].ready && !c.queue[n].inline {
+	for n < min(len(c.queue), sendBatchMax) && c.queue[n].ready && !c.queue[n].inline {
 		n++
 		if c.queue[n-1].close != "" {
 			break
@@ -110,10 +112,7 @@ func (c *conn) finish(batch []*request) {
 		r.finish(now)
 	}
 	c.mu.Lock()
-	for _, r := range batch {
-		c.bytes -= r.frameCost
-	}
-	c.queue = slices.DeleteFunc(c.queue, func(r *request) bool { return r.taken })
+	c.dequeue(len(batch))
 	c.mu.Unlock()
 	for _, r := range batch {
 		c.server.recycle(r)

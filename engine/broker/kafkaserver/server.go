@@ -58,10 +58,11 @@ type Server struct {
 	budget        budget
 	bulky         chan struct{} // semaphore that limits concurrent requests with large responses
 	sent          sockio.Counters
-	sessions      *fetchSessions // fetch sessions of clients
-	follows       *fetchSessions // fetch sessions of followers
-	produces      sync.Pool      // *produce
-	fetches       sync.Pool      // *fetch
+	sessions      *fetchSessions            // fetch sessions of clients
+	follows       *fetchSessions            // fetch sessions of followers
+	produces      [produceClasses]sync.Pool // *produce
+	pipelining    atomic.Int64              // connections that have, or wait to have, several requests in flight
+	fetches       sync.Pool                 // *fetch
 	quotas        quotas
 	throttle      replica.Throttle   // limits the data sent to out-of-sync followers
 	openers       chan *batch.Opener // pool of decompressors; its size limits concurrent decompression

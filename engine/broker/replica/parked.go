@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"sort"
 	"time"
 )
 
@@ -21,14 +22,12 @@ func (p *parked) put(a *AppendRequest) {
 // markDurable stores the current time in AppendRequest.Kept for the appends that have just become
 // durable on this node: those that end at or before offset.
 func (p parked) markDurable(offset int64, now time.Duration) {
-	for _, a := range slices.Backward(p) {
-		switch {
-		case a.end > offset:
-		case a.Kept != 0:
+	n := sort.Search(len(p), func(i int) bool { return p[i].end > offset })
+	for _, a := range slices.Backward(p[:n]) {
+		if a.Kept != 0 {
 			return // all earlier appends are marked already
-		default:
-			a.Kept = now
 		}
+		a.Kept = now
 	}
 }
 

@@ -60,7 +60,7 @@ type Frame struct {
 
 // frameClasses are the sizes in bytes of pooled frames. Larger frames are allocated on demand and
 // garbage collected, because a pool of 100 MiB buffers would tie up a node's memory for one client.
-var frameClasses = [...]int{1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1<<20 + 64<<10}
+var frameClasses = [...]int{256, 512, 1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1<<20 + 64<<10}
 
 // FramePool pools frames in a few size classes. The zero value is ready to use.
 type FramePool struct {
