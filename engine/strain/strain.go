@@ -178,7 +178,7 @@ func (h Heat) finding() Finding {
 }
 
 func (f Flash) finding() Finding {
-	const does = "; to reduce wear, cairn writes log checkpoints once a minute instead of every 5 s"
+	const does = "; to reduce wear, cairn writes log checkpoints every 10 minutes instead of every minute"
 	used := fmt.Sprintf("%d %% of the rated life of %s (%s) is used", f.UsedPercent, f.Name, f.Kind)
 	if f.UsedPercent < wearPercentLow {
 		used = fmt.Sprintf("%s (%s) has used most of its spare blocks", f.Name, f.Kind)

@@ -86,8 +86,7 @@ type Dir struct {
 	lock      io.Closer
 	id        ID
 	clean     bool // the last shutdown was clean
-	job       checkpointJob
-	startsJob checkpointJob
+	jobs      [scopesCount]checkpointJob
 	retireJob retireJob
 	ballast   *vfs.Ballast
 	budget    int64     // bytes that logs may use, computed when the directory was opened
@@ -182,7 +181,10 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 		misleading:  metrics.Counter("cairn_log_misleading_indexes_total", "dir", cfg.Path),
 	}
 	d.Integrity.dir = d
-	d.job.d, d.startsJob, d.retireJob.d = d, checkpointJob{d, true}, d
+	d.retireJob.d = d
+	for scope := range scopesCount {
+		d.jobs[scope] = checkpointJob{d, scope}
+	}
 	d.pool.New = func() any { b := make([]byte, chunkSize); return &b }
 	if d.files == nil {
 		d.files, d.own = vfs.NewCache(vfs.CacheConfig{FilesMax: cfg.Limits.OpenFilesMax, MappingsMax: 1}), true
@@ -226,7 +228,11 @@ func (d *Dir) lockAndRead() error {
 		}
 	}
 	for i, name := range checkpointNames {
-		if d.stored[i], err = d.readCheckpoint(name); err != nil {
+		var state trailerState
+		if d.stored[i], state, err = d.readCheckpoint(name); err == nil && i == highs && state == trailerMissing {
+			err = capForeignHighs(d)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -274,7 +280,7 @@ func (d *Dir) makePath(name string) error {
 
 // readCheckpoint reads a checkpoint file. A corrupt file is treated as empty, which is safe:
 // recovery then verifies everything and deletes nothing.
-func (d *Dir) readCheckpoint(name string) (offsets, error) {
+func (d *Dir) readCheckpoint(name string) (offsets, trailerState, error) {
 	b, state, err := readText(d.fs, d.cfg.Path+"/"+name, checkpointSizeMax)
 	if state == trailerWrong {
 		err = &CorruptionError{d.cfg.Path + "/" + name, 0, errWrongTrailer}
@@ -289,16 +295,16 @@ func (d *Dir) readCheckpoint(name string) (offsets, error) {
 	switch {
 	case err == nil && state == trailerCorrected:
 		d.Integrity.correct(name, b)
-		return out, nil
+		return out, state, nil
 	case err == nil:
-		return out, nil
+		return out, state, nil
 	case errors.Is(err, ErrCorrupt) || isShort(err):
 		d.log.Warn("ignoring a corrupt checkpoint file", "cause", err)
-		return offsets{}, nil
+		return offsets{}, state, nil
 	case errors.Is(err, vfs.ErrNotExist):
-		return offsets{}, nil
+		return offsets{}, state, nil
 	}
-	return nil, err
+	return nil, state, err
 }
 
 // random returns a random number in [0, n), or 0 if n is not positive.

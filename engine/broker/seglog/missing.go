@@ -39,11 +39,11 @@ func (g *Integrity) restoreNames(dir string, found foundFiles) (restored bool, e
 		return false, nil
 	}
 	tp, _ := parseTopicPartition(path.Base(dir))
-	start, point := d.pointsOf(tp)
+	start, _ := d.pointsOf(tp)
 	if g.startsDoubtful {
 		start = -1
 	}
-	for _, base := range found.missingSegments(start, point) {
+	for _, base := range found.missingSegments(start, durableOf(d, tp)) {
 		for _, suffix := range [...]string{suffixDamaged, suffixLog} {
 			name := dir + "/" + offsetName(base) + suffix
 			d.files.Forget(d.fs, name)

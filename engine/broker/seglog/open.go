@@ -172,8 +172,8 @@ type opening struct {
 	report Recovery
 
 	start, point int64 // checkpointed log start offset and recovery point
-	// No record may be missing below this offset. It is the recovery point, or 0 if all records
-	// below the recovery point were deleted.
+	// No record may be missing below this offset. It is the result of durableOf, or 0 if all
+	// records below that offset were deleted.
 	must    int64
 	known   epochs
 	saved   epochs  // the epochs in the checkpoint file
@@ -199,8 +199,8 @@ func (o *opening) run() error {
 	}
 	o.start, o.point = d.pointsOf(l.tp)
 	l.cleaned.Store(d.cleanedOf(l.tp))
-	if o.point > o.start {
-		o.must = o.point
+	if durable := durableOf(d, l.tp); durable > o.start {
+		o.must = durable
 	}
 	bases := slices.Sorted(maps.Keys(files.logs))
 	for len(bases) > 1 && bases[1] <= o.start {
@@ -210,7 +210,7 @@ func (o *opening) run() error {
 		bases = bases[1:]
 	}
 	if len(bases) == 0 && o.must > 0 {
-		return &CorruptionError{l.path, 0, fmt.Errorf("no segments found, but the recovery point is offset %d", o.point)}
+		return &CorruptionError{l.path, 0, fmt.Errorf("no segments found, but the log was durable up to offset %d", o.must)}
 	}
 	if err := o.readEpochs(len(bases)); err != nil {
 		return err
@@ -343,7 +343,13 @@ func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole
 	d, l := o.d, o.l
 	p := loadPlan{base: base, size: size, verify: o.point, durable: min(o.must, next), before: next, epochs: o.collect, previous: &o.collected}
 	p.epochsBelow = l.cfg.EpochsBelow
-	p.opens, p.point, p.gaps = true, o.must, l.cfg.Compact || l.Cleaned() > 0
+	p.opens, p.gaps = true, l.cfg.Compact || l.Cleaned() > 0
+	if o.point > o.start {
+		p.point = o.point
+	}
+	if next != math.MaxInt64 && isWideGap(base, next) { // the segment may end before the next starts
+		p.durable = min(p.point, next)
+	}
 	if d.clean {
 		p.verify = math.MaxInt64
 	}

@@ -37,17 +37,32 @@ func (c checkpoints) know(tp TopicPartition) bool {
 	return slices.ContainsFunc(c[:], func(o offsets) bool { _, ok := o[tp]; return ok })
 }
 
-// checkpointJob is the syncer job that writes a log directory's checkpoint files. It covers all
-// logs or, if the starts field is true, only the logs whose start offset has moved.
+// checkpointScope says what a checkpoint covers.
+type checkpointScope int
+
+const (
+	scopeAll    checkpointScope = iota // all offsets of all logs
+	scopeStarts                        // the logs whose start offset has moved
+	scopeNew                           // see Dir.CheckpointNew
+	scopeHighs                         // see Dir.CheckpointHighWatermarks
+	scopesCount
+)
+
+// checkpointJob is the syncer job that writes a log directory's checkpoint files.
 type checkpointJob struct {
-	d      *Dir
-	starts bool
+	d     *Dir
+	scope checkpointScope
 }
 
 // Flush writes the checkpoints.
 func (j *checkpointJob) Flush() error {
-	if j.starts {
+	switch j.scope {
+	case scopeStarts:
 		return j.d.checkpoint(j.d.startsMoved())
+	case scopeNew:
+		return checkpointNew(j.d)
+	case scopeHighs:
+		return checkpointHighs(j.d)
 	}
 	j.d.dirtyBytes.Store(0)
 	return j.d.checkpoint(j.d.openLogs())
@@ -63,13 +78,13 @@ func (d *Dir) Checkpoint(done func(error)) {
 	if done == nil {
 		done = func(error) {}
 	}
-	d.syncer.Submit(syncer.Checkpoint, &d.job, done)
+	d.syncer.Submit(syncer.Checkpoint, &d.jobs[scopeAll], done)
 }
 
 // checkpointStarts is Checkpoint for only the logs whose start offset has moved, so that it does
 // not wait for the other logs to be synced.
 func (d *Dir) checkpointStarts(done func(error)) {
-	d.syncer.Submit(syncer.Directory, &d.startsJob, done)
+	d.syncer.Submit(syncer.Directory, &d.jobs[scopeStarts], done)
 }
 
 // flushed counts bytes that are durable but beyond the recovery points, and requests a checkpoint
@@ -147,7 +162,7 @@ func (d *Dir) tryCheckpoint(logs []*Log) error {
 		now[points][tp] = f.point
 		set(now[starts], tp, f.start)
 		if f.high >= 0 {
-			now[highs][tp] = f.high
+			now[highs][tp] = min(f.high, f.point)
 		}
 		set(now[cleaned], tp, f.cleaned)
 		set(now[epochSums], tp, f.epochSum)
@@ -221,9 +236,7 @@ func (v durableState) enter(now checkpoints) {
 	if v.start <= l.view.start {
 		set(now[starts], l.tp, max(v.start, now[starts][l.tp]))
 	}
-	if high := l.highWatermark.Load(); high >= 0 {
-		now[highs][l.tp] = high
-	}
+	now.enterHigh(l)
 }
 
 // set stores an offset. A missing entry means 0, so 0 deletes the entry.

@@ -105,7 +105,7 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 		t.add(&r.h, interval)
 		// Collect the batch's leader epoch. Below the recovery point, rely on the checkpointed
 		// epochs instead, because the CRC does not protect the epoch in a batch header.
-		if p.epochs != nil && (!repairs || r.h.LastOffset() >= p.durable) {
+		if p.epochs != nil && (!repairs || r.h.LastOffset() >= p.point) {
 			if repairs && *p.previous < p.base {
 				*p.epochs = p.epochs.lowerLatest(*p.previous, r.h.LeaderEpoch)
 			}

@@ -28,14 +28,14 @@ func TestAStartIsNotTakenBackByASlowerCheckpoint(t *testing.T) {
 		}
 		told = true
 		l.raiseStart(5)
-		if err := r.dir.startsJob.Flush(); err != nil {
+		if err := r.dir.jobs[scopeStarts].Flush(); err != nil {
 			t.Error(err)
 		}
 		if start, _ := r.dir.pointsOf(testTP); start != 5 {
 			t.Errorf("start %d is durable, want 5", start)
 		}
 	})
-	if err := r.dir.job.Flush(); err != nil {
+	if err := r.dir.jobs[scopeAll].Flush(); err != nil {
 		t.Fatal(err)
 	}
 	mem.OnSync(nil)

@@ -44,7 +44,7 @@ type survey struct {
 	buf         []byte
 	base        int64
 	end         int64 // offset after the segment; math.MaxInt64 if it is not known
-	point       int64 // recovery point
+	point       int64 // the offset below which the log was durable
 	emptied     bool  // the segment has lost all its batches and is being repaired
 	endsEarly   bool  // the segment may validly end before the next begins, as after compaction
 	epochs      epochs
@@ -63,7 +63,7 @@ type survey struct {
 func (v View) survey(s *segment, f vfs.File, position int64) *survey {
 	size, end := v.extent(s)
 	return &survey{
-		file: tolerant{File: f}, size: size, buf: make([]byte, scanSize), base: s.base, end: end, point: v.settled, endsEarly: v.mayEndEarly(s), emptied: v.emptied(s),
+		file: tolerant{File: f}, size: size, buf: make([]byte, scanSize), base: s.base, end: end, point: max(v.durable, v.settled), endsEarly: v.mayEndEarly(s), emptied: v.emptied(s),
 		epochs: v.epochs, epochsEnd: v.settled, epochsBelow: v.epochsBelow, position: position, next: s.base, epoch: -1,
 	}
 }

@@ -33,21 +33,21 @@ func TestAHotMachineCompactsSlowly(t *testing.T) {
 	}
 }
 
-// Checkpoints are written seconds after a record, and no more than once a minute where flash is to be
-// spared.
+// A new log is checkpointed within seconds. After that, high watermarks are written once a minute,
+// unless the flash storage is worn.
 func TestWornFlashIsSpared(t *testing.T) {
-	for spare, most := range map[bool]uint64{false: 1000, true: 3} {
+	for spare, want := range map[bool]uint64{false: 3, true: 1} {
 		g := started(t, vfs.NewMem(), 36)
 		g.care.Spare.Store(spare)
 		g.feed(g.topic("t", id(1), 0)...)
 		r := g.leads("t", id(1))
 		checkpoints := g.files.Metrics.Counter("cairn_log_checkpoints_total", "dir", "/data")
 		before := checkpoints.Get()
-		for range 120 {
+		for range 150 {
 			g.put(r, "v", "a") // a second each
 		}
-		if n := checkpoints.Get() - before; n < 1 || n > most || !spare && n < 10 {
-			t.Errorf("flash is spared: %v; %d checkpoints in two minutes", spare, n)
+		if n := checkpoints.Get() - before; n != want {
+			t.Errorf("flash is spared: %v; %d checkpoints in 150 s, want %d", spare, n, want)
 		}
 		g.close()
 	}

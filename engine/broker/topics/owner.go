@@ -150,10 +150,11 @@ type owner struct {
 	repairs        repairs
 	reports        *reports
 
-	retainAt, checkpointAt time.Duration
-	offlineChanged         bool          // the set of offline partitions has changed since it was last reported
-	retryOpensAt           time.Duration // when to retry opens that failed on a full disk; 0 if none did
-	removedBytes           *observe.Counter
+	retainAt       time.Duration
+	checkpoints    checkpointTimers
+	offlineChanged bool          // the set of offline partitions has changed since it was last reported
+	retryOpensAt   time.Duration // when to retry opens that failed on a full disk; 0 if none did
+	removedBytes   *observe.Counter
 }
 
 func newOwner(cfg Config, deps Deps, t *table) *owner {
@@ -173,13 +174,6 @@ func newOwner(cfg Config, deps Deps, t *table) *owner {
 	return o
 }
 
-func (o *owner) checkpointInterval() time.Duration {
-	if o.deps.Care.Spare.Load() {
-		return max(o.cfg.CheckpointInterval, sparingInterval)
-	}
-	return o.cfg.CheckpointInterval
-}
-
 // Step processes a batch of messages, applies cluster metadata changes and runs the timers that are
 // due. It returns the time of the next timer.
 func (o *owner) Step(now clock.Now, batch []message) time.Duration {
@@ -194,9 +188,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 			o.start()
 			catalogMoved = true
 		case msgMoved:
-			if o.checkpointAt == 0 {
-				o.checkpointAt = now.Mono + o.checkpointInterval()
-			}
+			o.checkpoints.start(now.Mono, o.cfg.CheckpointInterval, o.deps.Care.Spare.Load())
 			o.compactSoon()
 		case msgFailed:
 			o.onFailed(m.replica)
@@ -507,13 +499,10 @@ func (o *owner) timers() time.Duration {
 	if o.retryOpensAt != 0 {
 		next = min(next, o.retryOpensAt)
 	}
-	if o.checkpointAt != 0 && o.now.Mono >= o.checkpointAt {
-		o.checkpointAt = 0
-		o.checkpoint()
+	if level, due := o.checkpoints.take(o.now.Mono); due {
+		o.checkpoint(level)
 	}
-	if o.checkpointAt != 0 {
-		next = min(next, o.checkpointAt)
-	}
+	next = o.checkpoints.earliest(next)
 	if at := o.compactDue(); at != 0 {
 		next = min(next, at)
 	}

@@ -78,22 +78,6 @@ func (o *owner) onRemoval(p *part) func(seglog.Removed, error) {
 	}
 }
 
-// checkpoint writes the checkpoints of the log directories and enforces their disk space limits. It
-// runs only after records were appended, since neither task is needed otherwise.
-func (o *owner) checkpoint() {
-	for _, dir := range o.deps.Dirs {
-		if dir.Failed() != nil {
-			continue
-		}
-		dir.Checkpoint(func(err error) {
-			if err != nil {
-				o.deps.Observer.Log.Error("cannot write checkpoint", "directory", dir.Path(), "error", err)
-			}
-		})
-	}
-	o.budget()
-}
-
 // onSwept is called after a background run has unlinked deleted files. If files remain, it starts
 // another run. Otherwise it retries opening the partitions that failed on a full disk, and checks
 // the log directories' disk space limits again, which fast writes may already have exceeded.

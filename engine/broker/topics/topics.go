@@ -30,9 +30,9 @@ type Config struct {
 	Incarnation catalog.UUID
 	// RetentionInterval is log.retention.check.interval.ms. Default 5 minutes.
 	RetentionInterval time.Duration
-	// CheckpointInterval is the delay between a high watermark advancing and the checkpoints being
-	// written (replica.high.watermark.checkpoint.interval.ms). Default 5 seconds. An idle node
-	// writes no checkpoints.
+	// CheckpointInterval is the delay between a high watermark advancing and its checkpoint being
+	// written. Default 1 minute. Recovery points are written after ten times this delay. An idle
+	// node writes no checkpoints.
 	CheckpointInterval time.Duration
 	// OpensMax is how many partitions are opened at the same time. Default 4.
 	OpensMax int
@@ -90,9 +90,8 @@ type Deps struct {
 type Care struct {
 	// Cool makes compaction pause for three times as long as it works, to let the CPU cool down.
 	Cool atomic.Bool
-	// Spare reduces flash wear by writing log checkpoints at most once a minute: each checkpoint
-	// writes several blocks, however little has changed. The cost is that recovery after a crash
-	// rereads more of the logs.
+	// Spare reduces flash wear by writing high watermarks only together with recovery points: each
+	// checkpoint writes several blocks, however little has changed.
 	Spare atomic.Bool
 
 	backups atomic.Int32 // the number of backups that have paused compaction
@@ -100,9 +99,6 @@ type Care struct {
 
 // coolIdleFactor is compaction's ratio of idle time to working time while Care.Cool is set.
 const coolIdleFactor = 3
-
-// sparingInterval is the minimum checkpoint interval while Care.Spare is set.
-const sparingInterval = time.Minute
 
 // Topics manages the partitions in a node's log directories.
 type Topics struct {
@@ -162,7 +158,7 @@ func New(cfg Config, deps Deps) *Topics {
 		cfg.RetentionInterval = 5 * time.Minute
 	}
 	if cfg.CheckpointInterval <= 0 {
-		cfg.CheckpointInterval = 5 * time.Second
+		cfg.CheckpointInterval = time.Minute
 	}
 	if cfg.CompactMapBytesMax <= 0 {
 		cfg.CompactMapBytesMax = 1 << 20
