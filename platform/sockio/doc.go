@@ -7,6 +7,8 @@
 //   - It moves the file's own offset, which two responses would share.
 //   - It sends the header in a separate packet from the file's bytes.
 //
+// Direct makes small reads and writes on a TCP connection cheaper for a mostly idle process.
+//
 // The package starts no goroutine. Send blocks the caller until all bytes are written, the
 // connection fails, or no progress is made for StallTimeout. The package must not depend on what it
 // sends, and never closes a connection.
