@@ -268,10 +268,10 @@ func (s *spare) stop() {
 	s.connected, s.cancel = nil, nil
 }
 
-// suspect is called when heartbeats on one connection go unanswered. It makes the other connections
-// to the same peer for the same protocol send a heartbeat now.
+// suspect is called when heartbeats on one connection go unanswered. It makes the related
+// connections send a heartbeat now.
 func (l *Link) suspect(of *lane) {
-	for _, w := range l.lanesOf(of.id.to, of.id.protocol) {
+	for _, w := range l.related(of) {
 		if w != of {
 			select {
 			case w.suspected <- struct{}{}:
@@ -281,30 +281,32 @@ func (l *Link) suspect(of *lane) {
 	}
 }
 
-// abandon resets the other connections to the same peer for the same protocol, if they are stuck.
-// Link.suspect has asked each of them to send a heartbeat. A connection that still has not done so
-// is blocked in a write because its socket buffer is full.
+// abandon resets the related connections if they are stuck. Link.suspect has asked each of them to
+// send a heartbeat. A connection that still has not done so is blocked in a write because its socket
+// buffer is full.
 func (l *Link) abandon(of *lane) {
-	for _, w := range l.lanesOf(of.id.to, of.id.protocol) {
+	for _, w := range l.related(of) {
 		if w != of && len(w.suspected) > 0 {
 			w.abort()
 		}
 	}
 }
 
-// abort resets all of a protocol's message connections to a peer after one of them has timed out.
-// The others would otherwise wait for TCP retransmissions, which back off exponentially.
-func (l *Link) abort(to uint64, p Protocol) {
-	for _, w := range l.lanesOf(to, p) {
+// abort resets a connection that has timed out, and the related connections. Those would otherwise
+// wait for TCP retransmissions, which back off exponentially.
+func (l *Link) abort(of *lane) {
+	for _, w := range l.related(of) {
 		w.abort()
 	}
 }
 
-func (l *Link) lanesOf(to uint64, p Protocol) (lanes []*lane) {
+// related returns the given lane and the lanes that presumably share its failures: the lanes of the
+// same protocol to the same peer, or all lanes to that peer if the given lane watches them.
+func (l *Link) related(of *lane) (lanes []*lane) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for id, w := range l.lanes {
-		if id.to == to && id.protocol == p {
+		if id.to == of.id.to && (id.protocol == of.id.protocol || of.id == watcherOf(id.to)) {
 			lanes = append(lanes, w)
 		}
 	}

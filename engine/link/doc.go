@@ -14,10 +14,11 @@
 // is dropped if the queue is full or the connection is down, and may be lost if the connection
 // breaks. The link then calls Handler.Lost.
 //
-// Lanes send heartbeats, called probes. The urgent lane is probed often enough to detect a network
-// partition, one-way or two-way, within an election timeout; TCP alone would take much longer.
-// Detection takes longer if recent round trips were slow. The link then resets the connection, so
-// the peer learns of a one-way partition immediately if the reset reaches it.
+// Lanes send heartbeats, called probes. Raft's urgent lane is probed often enough to detect a
+// network partition, one-way or two-way, within an election timeout; TCP alone would take much
+// longer. Detection takes longer if recent round trips were slow. The link then resets all lanes to
+// that peer, so the peer learns of a one-way partition immediately if the reset reaches it. Lanes
+// that carry no messages are probed less often (prober.go).
 //
 // Connections use plaintext TCP until SetKeys requires keys. From then on they use mutual TLS, and
 // each node authenticates with its own key (secure.go).

@@ -12,6 +12,7 @@ import (
 
 	"cairn/platform/door"
 	"cairn/platform/identity"
+	"cairn/platform/sockio"
 )
 
 // incoming is a connection that another node has opened.
@@ -261,7 +262,7 @@ func (l *Link) supersede(in *incoming, h hello) bool {
 var errSuperseded = errors.New("replaced by a newer connection, or the node is no longer a peer")
 
 func (l *Link) serveMessages(in *incoming, h hello, handler Handler) error {
-	c := in.talk
+	c := sockio.Direct(in.talk)
 	r := bufio.NewReaderSize(c, 64<<10)
 	for first := true; ; first = false {
 		_ = c.SetReadDeadline(time.Now().Add(idleMax))

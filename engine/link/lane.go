@@ -2,13 +2,14 @@ package link
 
 import (
 	"context"
-	"encoding/binary"
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cairn/platform/door"
+	"cairn/platform/sockio"
 )
 
 // lane is a send queue with its own connection: it carries one protocol's urgent or bulk messages
@@ -20,6 +21,7 @@ type lane struct {
 	cancel context.CancelFunc
 	probes probes        // owned by the writing goroutine
 	moved  chan struct{} // capacity 1; signaled to switch to a new connection
+	used   atomic.Bool   // a message was queued on this lane or on one that it watches (see prober)
 
 	mu     sync.Mutex // protects the fields below; acquired after Link.mu
 	at     []string   // the peer's addresses; the slice is replaced, never modified
@@ -171,13 +173,15 @@ func (w *lane) disconnected() {
 // connection only after the peer has responded on c, or c has failed. A peer that saw its current
 // connection close would conclude that this node had died.
 func (w *lane) write(c, old net.Conn) (next net.Conn) {
-	answers := make(chan struct{}, 1)
+	talk := sockio.Direct(c)
+	prober := newProber(w.id.kind, w.l.began, &w.used, w.probes)
+	defer func() { w.probes = prober.stop() }()
 	failed := make(chan struct{})
 	w.l.running.Add(1)
 	go func() {
 		defer w.l.running.Done()
 		defer close(failed)
-		readAnswers(c, answers)
+		prober.read(talk)
 	}()
 	said := false // messages were written, and may be lost when the connection ends
 	defer func() {
@@ -189,9 +193,6 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 			closeOne(c)
 		}
 	}()
-	interval := probeInterval[w.id.kind]
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
 	var spare spare
 	defer spare.stop()
 	// true if the spare connection is dialed for a new address, not because of missed heartbeats
@@ -205,14 +206,11 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 	var adopt <-chan time.Time
 	// Send a heartbeat first: the peer switches to a new connection only when something arrives on
 	// it.
-	buffers := net.Buffers{make([]byte, 4)}
+	var out frames
+	out.addProbe()
 	for {
-		if len(buffers) > 0 {
-			_ = c.SetWriteDeadline(time.Now().Add(idleMax))
-			if err := writeAll(c, buffers); err != nil {
-				return nil
-			}
-			buffers = nil
+		if err := out.writeTo(talk); err != nil {
+			return nil
 		}
 		select {
 		case <-failed:
@@ -234,42 +232,41 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 		case <-adopt:
 			w.l.abandon(w)
 			return ready
-		case <-answers:
+		case <-prober.answers:
 			closeOne(old)
 			old = nil
-			w.probes.answered()
 			if !moving {
 				closeOne(ready)
 				ready, adopt = nil, nil
 				spare.stop()
 			}
-			ticker.Reset(interval)
 			continue
 		case <-w.suspected:
-			if w.probes.unanswered == 0 {
-				w.probes.sent()
-			}
-			ticker.Reset(probeInterval[kindUrgent])
-			buffers = append(buffers, make([]byte, 4))
-		case <-ticker.C:
-			if w.probes.unanswered >= silentProbes+w.probes.more(interval) {
+			prober.hurry()
+			out.addProbe()
+		case <-prober.timer.C:
+			suspect, silent := prober.due()
+			if silent {
 				w.l.deps.Observer.Log.Info("another node stopped responding to heartbeats", "box", w.id.to, "address", w.candidates()[0])
-				w.l.abort(w.id.to, w.id.protocol)
+				w.l.abort(w)
 				return nil
 			}
-			if w.probes.sent(); w.probes.unanswered == suspectProbes {
+			if suspect {
 				if !moving {
 					spare.start(w, redialMin)
 				}
 				w.l.suspect(w)
 			}
-			buffers = append(buffers, make([]byte, 4))
+			out.addProbe()
 		case <-w.wake:
 		}
 		queue, lost := w.take()
 		w.reportLost(lost)
+		if len(queue) > 0 && prober.accompanies() {
+			out.addProbe()
+		}
 		for _, b := range queue {
-			buffers = append(buffers, binary.BigEndian.AppendUint32(nil, uint32(len(b))), b)
+			out.add(b)
 			said = true
 		}
 	}
@@ -292,23 +289,6 @@ func (w *lane) wakeUp() {
 	select {
 	case w.wake <- struct{}{}:
 	default:
-	}
-}
-
-// readAnswers reads heartbeat responses until the connection ends.
-func readAnswers(c net.Conn, answers chan<- struct{}) {
-	var b [16]byte
-	for {
-		n, err := c.Read(b[:])
-		if err != nil {
-			return
-		}
-		for range n {
-			select {
-			case answers <- struct{}{}:
-			default:
-			}
-		}
 	}
 }
 

@@ -123,6 +123,9 @@ type laneID struct {
 	kind     kind
 }
 
+// watcherOf identifies the lane that detects a network partition on behalf of all lanes to a peer.
+func watcherOf(peer uint64) laneID { return laneID{peer, Raft, kindUrgent} }
+
 // New creates a link. Register the handlers, and then call Start.
 func New(cfg Config, deps Deps) (*Link, error) {
 	switch {
@@ -194,9 +197,13 @@ func (l *Link) Send(p Protocol, to uint64, b []byte, urgent bool) {
 		k = kindUrgent
 	}
 	l.mu.Lock()
-	w := l.lane(laneID{to, p, k})
+	w, watcher := l.lane(laneID{to, p, k}), l.lanes[watcherOf(to)]
 	l.mu.Unlock()
+	if watcher != nil {
+		watcher.used.Store(true)
+	}
 	if w != nil {
+		w.used.Store(true)
 		w.put(b)
 	}
 }

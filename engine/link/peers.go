@@ -78,15 +78,18 @@ func (l *Link) ensembleNow() string {
 	return l.ensemble
 }
 
-// lanesToAll ensures that every peer has an urgent and a bulk send queue for each registered
-// protocol. The caller holds mu.
+// lanesToAll ensures that every peer has the lanes of each registered protocol. The broker's urgent
+// lane is left out, because brokers send no urgent messages and its probes would only repeat those
+// of raft's urgent lane. The caller holds mu.
 func (l *Link) lanesToAll() {
 	for to := range l.peers {
 		for p, h := range l.handlers {
 			if h != nil {
 				l.lane(laneID{to, Protocol(p), kindBulk})
-				l.lane(laneID{to, Protocol(p), kindUrgent})
 			}
+		}
+		if l.handlers[Raft] != nil {
+			l.lane(watcherOf(to))
 		}
 	}
 }

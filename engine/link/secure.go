@@ -1,7 +1,6 @@
 package link
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -127,29 +126,6 @@ type tlsConn struct {
 
 func (u tlsConn) Close() error { return u.NetConn().Close() }
 
-// writeAll writes buffers to c. With TLS it coalesces small buffers, each of which would otherwise
-// become its own record and packet.
-func writeAll(c net.Conn, buffers net.Buffers) error {
-	if _, secure := c.(tlsConn); !secure {
-		_, err := buffers.WriteTo(c)
-		return err
-	}
-	w := bufio.NewWriterSize(c, min(total(buffers), 64<<10))
-	for _, b := range buffers {
-		if _, err := w.Write(b); err != nil {
-			return err
-		}
-	}
-	return w.Flush()
-}
-
-func total(buffers net.Buffers) (n int) {
-	for _, b := range buffers {
-		n += len(b)
-	}
-	return n
-}
-
 // target is a node and an address at which it was dialed.
 type target struct {
 	box     uint64
@@ -197,7 +173,7 @@ func (l *Link) secured(ctx, connecting context.Context, to uint64, address strin
 	if err != nil || !secure {
 		return c, err
 	}
-	t := tls.Client(sockio.NewRecords(c), l.machine.To(func(p identity.Public) bool {
+	t := tls.Client(sockio.NewRecords(sockio.Direct(c)), l.machine.To(func(p identity.Public) bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return l.keys.holds(to, p)
@@ -277,7 +253,7 @@ func (l *Link) listen(in *incoming) (io.Reader, error) {
 	if _, err := io.ReadFull(in.conn, first); err != nil {
 		return nil, err
 	}
-	whole := door.Unread(in.conn, first[0])
+	whole := door.Unread(sockio.Direct(in.conn), first[0])
 	if first[0] != door.TLSFirst || l.machine == nil {
 		return whole, nil
 	}

@@ -212,7 +212,7 @@ func TestAKeyThatCountsNoMore(t *testing.T) {
 func down(t *testing.T, l *Link, to uint64) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("box %d has lost box %d", l.cfg.Box, to), func() bool {
-		for _, w := range l.lanesOf(to, Raft) {
+		for _, w := range l.related(&lane{id: watcherOf(to)}) {
 			if w.isUp() {
 				return false
 			}

@@ -19,7 +19,7 @@ import (
 )
 
 // through opens two boxes; what the first dials goes through wrap.
-func through(t *testing.T, wrap func(net.Conn) net.Conn) (a *Link, near, far *room) {
+func through(t *testing.T, wrap func(net.Conn) net.Conn, beforeStart ...func(a, b *Link)) (a *Link, near, far *room) {
 	t.Helper()
 	near, far = &room{}, &room{}
 	b := begin(t, testConfig(2), far)
@@ -35,6 +35,9 @@ func through(t *testing.T, wrap func(net.Conn) net.Conn) (a *Link, near, far *ro
 	}
 	a = beginOn(t, cfg, deps, near)
 	b.peers = Peers{1: {a.Door().Address().String()}}
+	for _, f := range beforeStart {
+		f(a, b)
+	}
 	a.Start()
 	b.Start()
 	up(t, a, 2)

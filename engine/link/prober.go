@@ -1,0 +1,140 @@
+package link
+
+import (
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// quietAfter is the time without a message after which a lane counts as quiet. A quiet lane is
+// probed less often, because no message is waiting for the result. The next message restores the
+// normal interval, and so does a probe that stays unanswered for that interval.
+const quietAfter = 2 * time.Second
+
+// quietFactor is the probe interval of a quiet lane, as a multiple of probeInterval. The result
+// must stay well below liveMax for an urgent lane and below idleMax for a bulk lane, which released
+// builds enforce too.
+var quietFactor = [kinds]time.Duration{kindBulk: 4, kindUrgent: 2}
+
+// prober schedules the probes on one connection of a lane. Waking the process costs far more CPU
+// time than a probe, so the prober avoids wake-ups:
+//
+//   - A probe that is nearly due is sent together with a message.
+//   - The quiet lanes of a node send their probes at the same instants.
+//   - The goroutine that reads a response also restarts the timer. It wakes the writing goroutine
+//     only if that goroutine has asked for it.
+type prober struct {
+	interval, quietInterval time.Duration
+	origin                  time.Time    // quiet lanes probe at multiples of quietInterval from here
+	used                    *atomic.Bool // set when a message is queued; cleared by the prober
+	timer                   *time.Timer  // fires when the next probe is due
+	answers                 chan struct{}
+
+	mu        sync.Mutex // protects the fields below; a leaf lock
+	probes    probes
+	last      time.Time // when the last probe was sent
+	busyUntil time.Time // the lane is quiet from then on
+	quiet     bool      // the timer is set for quietInterval
+	notify    bool      // signal the next response on answers
+}
+
+// newProber returns the prober for a connection on which the first probe is about to be sent. The
+// caller is notified of the first response.
+func newProber(k kind, origin time.Time, used *atomic.Bool, history probes) *prober {
+	now, interval := time.Now(), probeInterval[k]
+	return &prober{
+		interval: interval, quietInterval: quietFactor[k] * interval, origin: origin, used: used,
+		timer: time.NewTimer(interval), answers: make(chan struct{}, 1),
+		probes: history, last: now, busyUntil: now.Add(quietAfter), notify: true,
+	}
+}
+
+// stop stops the timer, and returns the state that a replacement connection continues with.
+func (p *prober) stop() probes {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.timer.Stop()
+	return p.probes
+}
+
+// due is called when the timer has fired. Unless the peer has been silent for too long, the caller
+// sends a probe. If the peer has just become suspect, the next response is signaled on answers.
+func (p *prober) due() (suspect, silent bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.probes.unanswered >= silentProbes+p.probes.more(p.interval) {
+		return false, true
+	}
+	p.send(time.Now())
+	suspect = p.probes.unanswered == suspectProbes
+	p.notify = p.notify || suspect
+	return suspect, false
+}
+
+// hurry is called when another connection to the peer is suspect. The caller sends a probe, whose
+// response is due as soon as on an urgent lane.
+func (p *prober) hurry() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.probes.unanswered == 0 {
+		p.send(time.Now())
+	}
+	p.timer.Reset(probeInterval[kindUrgent])
+}
+
+// accompanies is called before messages are written, and reports whether the caller must send a
+// probe with them.
+func (p *prober) accompanies() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.probes.unanswered > 0 {
+		return false
+	}
+	now := time.Now()
+	if !p.quiet && now.Sub(p.last) < p.interval*3/4 {
+		return false
+	}
+	p.send(now)
+	return true
+}
+
+// send counts a probe and restarts the timer. The caller holds mu.
+func (p *prober) send(now time.Time) {
+	p.probes.sent()
+	p.last, p.quiet = now, false
+	p.timer.Reset(p.interval)
+}
+
+// answered is called when the peer has responded to a probe.
+func (p *prober) answered() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.probes.answered()
+	now, wait := time.Now(), p.interval
+	if p.used.Swap(false) {
+		p.busyUntil = now.Add(quietAfter)
+	}
+	if p.quiet = now.After(p.busyUntil); p.quiet {
+		wait = p.quietInterval - now.Sub(p.origin)%p.quietInterval
+	}
+	p.timer.Reset(wait)
+	if p.notify {
+		p.notify = false
+		select {
+		case p.answers <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// read reads probe responses until the connection ends.
+func (p *prober) read(c net.Conn) {
+	var b [16]byte
+	for {
+		if _, err := c.Read(b[:]); err != nil {
+			return
+		}
+		p.answered()
+	}
+}
