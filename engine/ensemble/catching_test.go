@@ -86,6 +86,7 @@ func TestASnapshotIsOfUseHoweverLongItTakes(t *testing.T) {
 	if lagging.Status().Zxid+200 < leader.Status().Zxid {
 		t.Fatalf("zxid %d, the leader's %d after %d snapshots", lagging.Status().Zxid, leader.Status().Zxid, leader.metrics.snapshots.Get()-before)
 	}
+	net.s.RunFor(time.Second) // the last writes complete
 }
 
 // What stays for a box that catches up is bounded, and is not copied for every step.

@@ -141,15 +141,16 @@ func (o *owner) startRaft(id uint64, r *raftlog.Recovered) error {
 		return fmt.Errorf("start raft at index %d: %w", r.Snapshot.Index, err)
 	}
 	o.disk, o.node = disk, node
-	o.raft.ID, o.raft.Conf, o.raft.Log = id, r.ConfState, logs{node, disk}
+	o.raft.ID, o.raft.Conf, o.raft.Log = id, r.ConfState, logs{node, disk, o.active}
 	o.e.raftID.Store(id)
 	return nil
 }
 
 // logs implements membership.Log with raft's information about each member's replication progress.
 type logs struct {
-	node *raft.RawNode
-	disk *storage
+	node   *raft.RawNode
+	disk   *storage
+	active func(raftID uint64, pr *tracker.Progress) bool
 }
 
 func (l logs) Committed() uint64 { return l.node.BasicStatus().HardState.GetCommit() }
@@ -161,7 +162,7 @@ func (l logs) Last() uint64 {
 
 func (l logs) Each(f func(membership.Progress)) {
 	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		f(membership.Progress{ID: id, Match: pr.Match, Heard: pr.RecentActive, Streams: pr.State == tracker.StateReplicate})
+		f(membership.Progress{ID: id, Match: pr.Match, Heard: l.active(id, &pr), Streams: pr.State == tracker.StateReplicate})
 	})
 }
 

@@ -29,11 +29,13 @@ type owner struct {
 	restore   *restoring // the restore in progress, or nil
 	dropped   []uint64   // failed restores whose partly built tree must be dropped
 
-	nextTick  time.Duration
-	nextState time.Duration // when to report this node's build to the leader again
-	raising   bool          // an entry that upgrades the apply semantics is in flight
-	secretRun bool          // the secret for session passwords is being proposed
-	acts      []Act         // this leader's latest automatic membership changes
+	nextTick   time.Duration
+	lateUntil  time.Duration // ticks before this time have no timer of their own (idle.go)
+	appendedAt time.Duration // when the log last changed
+	nextState  time.Duration // when to report this node's build to the leader again
+	raising    bool          // an entry that upgrades the apply semantics is in flight
+	secretRun  bool          // the secret for session passwords is being proposed
+	acts       []Act         // this leader's latest automatic membership changes
 
 	quotas       overQuota
 	roles        []func(Leadership)
@@ -46,7 +48,7 @@ type owner struct {
 // newOwner creates and connects the components of the raft loop. The caller must still set the
 // members field and call startRaft.
 func newOwner(e *Ensemble, log *raftlog.Log, r *raftlog.Recovered, keep *keeper.Keeper) *owner {
-	l := &loop{e: e, log: log, applied: r.Snapshot.Index, term: r.HardState.Term}
+	l := &loop{e: e, log: log, applied: r.Snapshot.Index, term: r.HardState.Term, responses: map[uint64]response{}}
 	o := &owner{loop: l, reads: reads{loop: l}, flushes: &flushes{loop: l, vote: r.HardState.Vote}}
 	gathering := gathering{delay: max(e.cfg.FlushDelay, 0)}
 	o.writes = &writes{loop: l, pending: make(map[origin]*proposal), gathering: gathering, up: uplink{gathering: gathering}}
@@ -72,6 +74,8 @@ type loop struct {
 	raft    membership.Raft
 	members *membership.Members
 
+	responses map[uint64]response // by server id
+
 	again bool  // state changed, so this step must run owner.maintain again
 	fatal error // a fatal error found while the lock was held
 	over  bool
@@ -94,6 +98,8 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 		}
 		return 0
 	}
+	// Deferred ticks run before the messages, as they would have with a timer.
+	o.runTicks(min(now.Mono, o.lateUntil-1))
 	for i := range batch {
 		o.take(&batch[i])
 		if o.over {
@@ -114,6 +120,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	// snapshot's tree.
 	o.incoming = nil
 	o.publish()
+	o.lateUntil = o.deferTicks()
 	return o.wake()
 }
 
@@ -156,10 +163,15 @@ func (o *owner) tick() {
 	o.elections.awaitSuccessor()
 	o.writes.up.expire(o.writes)
 	o.sessions.retryMoves()
-	for n := 0; o.now.Mono >= o.nextTick; n++ {
+	o.runTicks(o.now.Mono)
+}
+
+// runTicks gives raft the ticks that were due at or before the given time.
+func (o *owner) runTicks(until time.Duration) {
+	for n := 0; o.nextTick != 0 && until >= o.nextTick; n++ {
 		// After a long pause of the process, give raft at most one election timeout's worth of the
 		// missed ticks.
-		if n < electionTicks && !mute {
+		if n < electionTicks && !o.members.Mute() {
 			o.node.Tick()
 			o.reads.tick()
 		}
@@ -172,7 +184,7 @@ func (o *owner) wake() time.Duration {
 	if o.over {
 		return 0
 	}
-	wake := o.nextTick
+	wake := max(o.nextTick, o.lateUntil)
 	at := func(t time.Duration) {
 		if wake == 0 || t < wake {
 			wake = t

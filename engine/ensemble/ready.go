@@ -20,6 +20,7 @@ func (o *owner) drain() {
 		for _, state := range rd.ReadStates {
 			o.reads.confirmed(state.RequestCtx, state.Index)
 		}
+		var sent heartbeats
 		for _, m := range rd.Messages {
 			switch m.GetTo() {
 			case raft.LocalAppendThread:
@@ -28,7 +29,9 @@ func (o *owner) drain() {
 				o.apply(m.GetEntries())
 				o.flushes.respond(m.GetResponses())
 			default:
-				o.flushes.transmit(m)
+				if !sent.repeats(m) {
+					o.flushes.transmit(m)
+				}
 			}
 		}
 		o.answerReads()
@@ -44,6 +47,7 @@ func (o *owner) append(m *pb.Message) {
 			return
 		}
 	}
+	o.appendedAt = o.now.Mono
 	batch := raftlog.Batch{Entries: logEntries(m.GetEntries())}
 	for _, e := range m.GetEntries() {
 		o.snap.logBytes += int64(len(e.GetData()))

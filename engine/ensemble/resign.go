@@ -57,7 +57,7 @@ func (v *elections) successor() (best uint64) {
 	}
 	var match uint64
 	v.node.WithProgress(func(id uint64, kind raft.ProgressType, pr tracker.Progress) {
-		if kind != raft.ProgressTypePeer || id == v.raft.ID || !pr.RecentActive || pr.IsLearner || v.members.Goes(id) {
+		if kind != raft.ProgressTypePeer || id == v.raft.ID || !v.active(id, &pr) || pr.IsLearner || v.members.Goes(id) {
 			return
 		}
 		if best == raft.None || pr.Match > match || pr.Match == match && id < best {
