@@ -4,10 +4,7 @@ GO       ?= go
 VERSION  ?= $(shell packaging/version)
 PREFIX   ?= /usr/local
 LDFLAGS  := -s -w -X main.version=$(VERSION)
-# kmsg is generated code for every version of every Kafka message. Inlining it adds 0.7 MB and makes
-# no request faster. kgo is used only by cairn's commands.
-SMALL    := -gcflags=github.com/twmb/franz-go/pkg/kmsg=-l -gcflags=github.com/twmb/franz-go/pkg/kgo=-l
-BUILD    := CGO_ENABLED=0 $(GO) build -trimpath -tags nethttpomithttp2 $(SMALL) -ldflags '$(LDFLAGS)'
+BUILD    := CGO_ENABLED=0 $(GO) build -trimpath -tags nethttpomithttp2 -ldflags '$(LDFLAGS)'
 PACKAGES := ./cmd/... ./configs/... ./engine/... ./platform/... ./test/...
 FUZZTIME ?= 20s
 BOARDS   ?= amd64 arm64 pi

@@ -126,10 +126,9 @@ func describe(out, only string) (*release, error) {
 	return r, err
 }
 
-// build compiles the binary with flags that reduce its size. The Makefile explains them.
+// build compiles the binary without symbols and without HTTP/2, as the Makefile does.
 func (r *release) build(name string, a arch) error {
 	c := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-tags", "nethttpomithttp2",
-		"-gcflags=github.com/twmb/franz-go/pkg/kmsg=-l", "-gcflags=github.com/twmb/franz-go/pkg/kgo=-l",
 		"-ldflags", "-s -w -buildid= -X main.version="+r.version, "-o", name, "./cmd/cairn")
 	c.Dir = r.root
 	c.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+a.name, "GOARM="+a.goarm, "GOFLAGS=")

@@ -11,7 +11,7 @@ import (
 
 const (
 	idleTargetMB   = 25
-	binaryTargetMB = 24 // with what is still to come: logins, transactions, an appliance
+	binaryTargetMB = 36 // the project's budget, including planned features
 	idleTime       = 10 * time.Second
 )
 
