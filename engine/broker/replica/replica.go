@@ -132,6 +132,7 @@ type owned struct {
 	active        bool // in shard.active
 	aging         bool // in shard.aging
 	idle          int  // ticks since the last append
+	unflushed     int  // ticks since records became unflushed; see shard.flushIfDue
 	checkpointDue bool // high watermark moved since the last checkpoint
 	changed       bool // view must be published
 }

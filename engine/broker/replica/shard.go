@@ -517,6 +517,7 @@ func (s *shard) onTick() {
 		s.propose(r)
 		o.written.timeOut(s.now.Mono)
 		o.parked.timeOut(s.now.Mono)
+		s.flushIfDue(r)
 		o.idle++
 		if o.startDue && o.err == nil {
 			if err := s.followStart(r); err != nil {

@@ -168,7 +168,7 @@ func CheckDurability(t *Topic) error {
 	}
 	for name, v := range map[string]int64{"flush.messages": t.flushMessages, "flush.ms": t.flushInterval} {
 		if v != flushDefault {
-			return invalid(name, fmt.Sprint(v), "a topic with cairn.durability=replicated is not flushed by the broker; "+
+			return invalid(name, fmt.Sprint(v), "a topic with cairn.durability=replicated is flushed only every 30 seconds; "+
 				"cairn.durability=flushed flushes before every acknowledgement")
 		}
 	}
