@@ -17,6 +17,7 @@ const (
 	dirtyRatio      = sysctl + "vm/dirty_ratio"
 	backgroundBytes = sysctl + "vm/dirty_background_bytes"
 	backgroundRatio = sysctl + "vm/dirty_background_ratio"
+	dirtyExpiry     = sysctl + "vm/dirty_expire_centisecs"
 	swappiness      = sysctl + "vm/swappiness"
 	minFree         = sysctl + "vm/min_free_kbytes"
 	acceptQueue     = sysctl + "net/core/somaxconn"
@@ -64,7 +65,7 @@ func steering(c host.Card) string { return "/sys/class/net/" + c.Name + "/queues
 // files returns the paths of the kernel settings that are needed to compute a plan.
 func (f Facts) files() []string {
 	all := []string{
-		dirtyBytes, dirtyRatio, backgroundBytes, backgroundRatio, swappiness, minFree,
+		dirtyBytes, dirtyRatio, backgroundBytes, backgroundRatio, dirtyExpiry, swappiness, minFree,
 		acceptQueue, synQueue, slowStart, hugePages,
 	}
 	for _, d := range f.Data.Disks {
@@ -117,18 +118,19 @@ var kinds = map[host.Kind]traits{
 // Sizes and thresholds for the recommended settings. A constant whose name ends in Parts is a
 // divisor of the total memory.
 const (
-	mebibyte         = 1 << 20
-	gibibyte         = 1 << 30
-	backgroundParts  = 20 // a twentieth of the memory
-	backgroundMin    = 4  // MiB
-	dirtyParts       = 7
-	minFreeParts     = 32
-	minFreeKiB       = 8 << 10
-	connectionsSmall = 1024 // listen backlog on a machine with less than 1 GB of memory
-	connections      = 4096
-	steeredCPUsMin   = 4
-	steeredCPUsMax   = 32 // a longer CPU mask needs comma-separated groups
-	gigabit          = 1000
+	mebibyte           = 1 << 20
+	gibibyte           = 1 << 30
+	backgroundParts    = 20 // a twentieth of the memory
+	backgroundMin      = 4  // MiB
+	dirtyParts         = 7
+	expiryCentiseconds = 10 * 60 * 100 // 10 minutes
+	minFreeParts       = 32
+	minFreeKiB         = 8 << 10
+	connectionsSmall   = 1024 // listen backlog on a machine with less than 1 GB of memory
+	connections        = 4096
+	steeredCPUsMin     = 4
+	steeredCPUsMax     = 32 // a longer CPU mask needs comma-separated groups
+	gigabit            = 1000
 )
 
 // Plan computes the recommended settings.
@@ -226,6 +228,9 @@ func (p *planner) memory() {
 		"keeps an fsync from waiting for seconds behind other programs' writes")
 	p.limitDirty(backgroundBytes, min(background*mebibyte, total/backgroundParts),
 		"starts writeback early and in small batches")
+	p.add(dirtyExpiry, atLeast(expiryCentiseconds), decimal(expiryCentiseconds),
+		"keeps the kernel from rewriting the last page of every partition every 30 s; "+
+			"a power cut can then lose 10 minutes of what other programs write without fsync")
 	p.swap()
 	if wants := min(minFreeKiB, total/minFreeParts>>10); total < 4*gibibyte {
 		p.add(minFree, atLeast(wants), decimal(wants),
