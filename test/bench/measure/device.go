@@ -37,17 +37,27 @@ func DeviceOf(path string) (*Device, error) {
 
 // Written is the number of bytes that the device was told to write since it is there, by anybody.
 func (d *Device) Written() (uint64, error) {
+	sectors, err := d.counter(7)
+	return sectors * sectorBytes, err
+}
+
+// Flushes is the number of cache flushes that the device has completed. It needs Linux 5.5.
+func (d *Device) Flushes() (uint64, error) { return d.counter(16) }
+
+// counter reads a field of the statistics file. Fields count from 1, as in the kernel's
+// documentation.
+func (d *Device) counter(field int) (uint64, error) {
 	raw, err := os.ReadFile(d.stat)
 	if err != nil {
 		return 0, err
 	}
 	fields := strings.Fields(string(raw))
-	if len(fields) < 7 {
+	if len(fields) < field {
 		return 0, fmt.Errorf("%s has %d fields", d.stat, len(fields))
 	}
-	sectors, err := strconv.ParseUint(fields[6], 10, 64)
+	value, err := strconv.ParseUint(fields[field-1], 10, 64)
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", d.stat, err)
 	}
-	return sectors * sectorBytes, nil
+	return value, nil
 }

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"cairn/test/bench/stream"
+)
+
+// natsClient maps a topic to one file-backed stream, and a partition to a subject of that stream.
+// NATS thus writes a single log, whatever the number of partitions.
+type natsClient struct {
+	servers []string // indexed by server name
+	leader  string   // the address of the last created stream's leader
+	admin   jetstream.JetStream
+}
+
+func connectNATS(ctx context.Context, c *cluster, servers []string) error {
+	return c.await(ctx, func(ctx context.Context) error {
+		js, err := dialNATS(servers[0])
+		if err != nil {
+			return err
+		}
+		if _, err := js.AccountInfo(ctx); err != nil {
+			js.Conn().Close()
+			return err
+		}
+		c.client = &natsClient{servers: servers, leader: servers[0], admin: js}
+		return nil
+	})
+}
+
+func dialNATS(address string, options ...jetstream.JetStreamOpt) (jetstream.JetStream, error) {
+	conn, err := nats.Connect("nats://"+address, nats.NoReconnect())
+	if err != nil {
+		return nil, err
+	}
+	js, err := jetstream.New(conn, options...)
+	if err != nil {
+		conn.Close()
+	}
+	return js, err
+}
+
+func (n *natsClient) createTopic(ctx context.Context, topic string, _ int, _ map[string]string) error {
+	return retry(ctx, func(ctx context.Context) error { // a new cluster may not know all its servers yet
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		s, err := n.admin.CreateStream(ctx, jetstream.StreamConfig{Name: topic, Subjects: []string{topic + ".*"},
+			Storage: jetstream.FileStorage, Replicas: len(n.servers)})
+		if err != nil || len(n.servers) == 1 {
+			return err
+		}
+		info, err := s.Info(ctx)
+		if err != nil {
+			return err
+		}
+		leader, err := strconv.Atoi(info.Cluster.Leader)
+		if err != nil {
+			return fmt.Errorf("stream %s has no leader", topic)
+		}
+		n.leader = n.servers[leader]
+		return nil
+	})
+}
+
+// producer publishes asynchronously to the stream's leader, which saves NATS a network hop.
+func (n *natsClient) producer(topic string, r row, done func(int, error)) (stream.Send, func(), error) {
+	id := func(m *nats.Msg) int { return int(binary.BigEndian.Uint64(m.Data)) } // a value starts with its ID
+	js, err := dialNATS(n.leader, jetstream.WithPublishAsyncMaxPending(1<<30),
+		jetstream.WithPublishAsyncAckHandler(func(_ jetstream.JetStream, m *nats.Msg, _ *jetstream.PubAck) { done(id(m), nil) }),
+		jetstream.WithPublishAsyncErrHandler(func(_ jetstream.JetStream, m *nats.Msg, err error) { done(id(m), err) }))
+	if err != nil {
+		return nil, nil, err
+	}
+	subjects := make([]string, r.partitions)
+	for i := range subjects {
+		subjects[i] = topic + "." + strconv.Itoa(i)
+	}
+	return func(_, partition int, value []byte) error {
+		_, err := js.PublishAsync(subjects[partition], value)
+		return err
+	}, js.Conn().Close, nil
+}
+
+// read uses an ordered consumer, which sends no acknowledgements.
+func (n *natsClient) read(ctx context.Context, topic string, visit func([]byte) error) (count int, err error) {
+	js, err := dialNATS(n.leader)
+	if err != nil {
+		return 0, err
+	}
+	defer js.Conn().Close()
+	s, err := js.Stream(ctx, topic)
+	if err != nil {
+		return 0, err
+	}
+	consumer, err := s.OrderedConsumer(ctx, jetstream.OrderedConsumerConfig{})
+	if err != nil {
+		return 0, err
+	}
+	messages, err := consumer.Messages(jetstream.PullMaxMessages(8192))
+	if err != nil {
+		return 0, err
+	}
+	defer messages.Stop()
+	defer context.AfterFunc(ctx, messages.Stop)()
+	for total := int(s.CachedInfo().State.Msgs); count < total; count++ {
+		m, err := messages.Next()
+		if err == nil {
+			err = visit(m.Data())
+		}
+		if err != nil {
+			return count, fmt.Errorf("after %d of %d records: %w", count, total, err)
+		}
+	}
+	return count, nil
+}
+
+func (n *natsClient) deleteTopic(ctx context.Context, topic string) error {
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
+	return n.admin.DeleteStream(ctx, topic)
+}
+
+func (n *natsClient) close() { n.admin.Conn().Close() }
