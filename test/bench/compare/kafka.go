@@ -117,7 +117,22 @@ func (k *kafkaClient) producer(topic string, r row, done func(int, error)) (stre
 	if r.client == franzGo {
 		return k.franzGoProducer(topic, r, done)
 	}
-	return k.librdkafkaProducer(topic, r, done)
+	var sends []stream.Send
+	var closers []func()
+	closeAll := func() {
+		for _, closeOne := range closers {
+			closeOne()
+		}
+	}
+	for range max(r.producers, 1) {
+		send, closeOne, err := k.librdkafkaProducer(topic, r, done)
+		if err != nil {
+			closeAll()
+			return nil, nil, err
+		}
+		sends, closers = append(sends, send), append(closers, closeOne)
+	}
+	return func(id, partition int, value []byte) error { return sends[partition%len(sends)](id, partition, value) }, closeAll, nil
 }
 
 // librdkafkaProducer has librdkafka's defaults, including linger.ms=5. A producer that waits for
@@ -166,6 +181,18 @@ func (k *kafkaClient) franzGoProducer(topic string, r row, done func(int, error)
 	}, p.Close, nil
 }
 
+func (k *kafkaClient) stored(ctx context.Context, topic string) (total int, err error) {
+	err = k.admin(ctx, func(ctx context.Context, admin *kadm.Client) error {
+		return retry(ctx, func(ctx context.Context) error { // an overloaded cluster may be electing leaders
+			ends, err := admin.ListEndOffsets(ctx, topic)
+			total = 0
+			ends.Each(func(end kadm.ListedOffset) { total += int(end.Offset) })
+			return errors.Join(err, ends.Error())
+		})
+	})
+	return total, err
+}
+
 func (k *kafkaClient) read(ctx context.Context, topic string, visit func([]byte) error) (count int, err error) {
 	consumer, err := kgo.NewClient(kgo.SeedBrokers(k.brokers...), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.DisableClientMetrics())
@@ -173,12 +200,10 @@ func (k *kafkaClient) read(ctx context.Context, topic string, visit func([]byte)
 		return 0, err
 	}
 	defer consumer.Close()
-	ends, err := kadm.NewClient(consumer).ListEndOffsets(ctx, topic)
-	if err = errors.Join(err, ends.Error()); err != nil {
+	total, err := k.stored(ctx, topic)
+	if err != nil {
 		return 0, err
 	}
-	var total int
-	ends.Each(func(end kadm.ListedOffset) { total += int(end.Offset) })
 	for count < total {
 		fetches := consumer.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {

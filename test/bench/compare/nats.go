@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -13,10 +15,14 @@ import (
 	"cairn/test/bench/stream"
 )
 
+// streamPerPartition is a topic setting for natsClient: each subject gets its own stream.
+const streamPerPartition = "stream.per.partition"
+
 // natsClient maps a topic to one file-backed stream, and a partition to a subject of that stream.
-// NATS thus writes a single log, whatever the number of partitions.
+// NATS thus writes a single log, whatever the number of partitions. It has one topic at a time.
 type natsClient struct {
 	servers []string // indexed by server name
+	streams []string // of the current topic
 	leader  string   // the address of the last created stream's leader
 	admin   jetstream.JetStream
 }
@@ -48,11 +54,25 @@ func dialNATS(address string, options ...jetstream.JetStreamOpt) (jetstream.JetS
 	return js, err
 }
 
-func (n *natsClient) createTopic(ctx context.Context, topic string, _ int, _ map[string]string) error {
+func (n *natsClient) createTopic(ctx context.Context, topic string, partitions int, settings map[string]string) error {
+	n.streams = nil
+	if settings[streamPerPartition] == "" {
+		return n.createStream(ctx, topic, topic+".*")
+	}
+	for i := range partitions {
+		if err := n.createStream(ctx, fmt.Sprintf("%s-%d", topic, i), fmt.Sprintf("%s.%d", topic, i)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (n *natsClient) createStream(ctx context.Context, name, subject string) error {
+	n.streams = append(n.streams, name)
 	return retry(ctx, func(ctx context.Context) error { // a new cluster may not know all its servers yet
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
-		s, err := n.admin.CreateStream(ctx, jetstream.StreamConfig{Name: topic, Subjects: []string{topic + ".*"},
+		s, err := n.admin.CreateStream(ctx, jetstream.StreamConfig{Name: name, Subjects: []string{subject},
 			Storage: jetstream.FileStorage, Replicas: len(n.servers)})
 		if err != nil || len(n.servers) == 1 {
 			return err
@@ -63,7 +83,7 @@ func (n *natsClient) createTopic(ctx context.Context, topic string, _ int, _ map
 		}
 		leader, err := strconv.Atoi(info.Cluster.Leader)
 		if err != nil {
-			return fmt.Errorf("stream %s has no leader", topic)
+			return fmt.Errorf("stream %s has no leader", name)
 		}
 		n.leader = n.servers[leader]
 		return nil
@@ -89,14 +109,45 @@ func (n *natsClient) producer(topic string, r row, done func(int, error)) (strea
 	}, js.Conn().Close, nil
 }
 
-// read uses an ordered consumer, which sends no acknowledgements.
-func (n *natsClient) read(ctx context.Context, topic string, visit func([]byte) error) (count int, err error) {
+// stored asks all streams at once, because a stream answers only between two flushes.
+func (n *natsClient) stored(ctx context.Context, _ string) (total int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
+	counts, failures := make([]int, len(n.streams)), make([]error, len(n.streams))
+	var group sync.WaitGroup
+	for i, name := range n.streams {
+		group.Go(func() {
+			s, err := n.admin.Stream(ctx, name)
+			if failures[i] = err; err == nil {
+				counts[i] = int(s.CachedInfo().State.Msgs)
+			}
+		})
+	}
+	group.Wait()
+	for _, count := range counts {
+		total += count
+	}
+	return total, errors.Join(failures...)
+}
+
+func (n *natsClient) read(ctx context.Context, _ string, visit func([]byte) error) (total int, err error) {
 	js, err := dialNATS(n.leader)
 	if err != nil {
 		return 0, err
 	}
 	defer js.Conn().Close()
-	s, err := js.Stream(ctx, topic)
+	for _, name := range n.streams {
+		count, err := readStream(ctx, js, name, visit)
+		if total += count; err != nil {
+			return total, err
+		}
+	}
+	return total, nil
+}
+
+// readStream uses an ordered consumer, which sends no acknowledgements.
+func readStream(ctx context.Context, js jetstream.JetStream, name string, visit func([]byte) error) (count int, err error) {
+	s, err := js.Stream(ctx, name)
 	if err != nil {
 		return 0, err
 	}
@@ -122,10 +173,13 @@ func (n *natsClient) read(ctx context.Context, topic string, visit func([]byte) 
 	return count, nil
 }
 
-func (n *natsClient) deleteTopic(ctx context.Context, topic string) error {
+func (n *natsClient) deleteTopic(ctx context.Context, _ string) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
-	return n.admin.DeleteStream(ctx, topic)
+	for _, name := range n.streams {
+		err = errors.Join(err, n.admin.DeleteStream(ctx, name))
+	}
+	return err
 }
 
 func (n *natsClient) close() { n.admin.Conn().Close() }

@@ -19,12 +19,13 @@ const (
 
 // system is a program with a configuration.
 type system struct {
-	key     string // for --systems
-	name    string
-	program *program
-	durable bool
-	topic   map[string]string // settings of each topic
-	nodes   int               // if not 0, overrides the scenario's
+	key       string // for --systems
+	name      string
+	program   *program
+	durable   bool
+	topic     map[string]string // settings of each topic
+	nodes     int               // if not 0, overrides the scenario's
+	producers int               // if not 0, the number of librdkafka producers that share the partitions
 }
 
 var (
@@ -39,6 +40,15 @@ var (
 	natsSync       = system{key: "nats-sync", name: results.NATSSync, program: &natsSyncProgram, durable: true}
 	cairnZooKeeper = system{key: "cairn", name: results.Cairn, program: &cairnZooKeeperProgram, durable: true}
 	zooKeeper      = system{key: "zookeeper", name: "ZooKeeper", program: &zooKeeperProgram, durable: true}
+)
+
+// These variants flush several files at once, so ext4 can combine their journal commits. The search
+// for the sustained rate includes them, and cairn is compared with each peer's best variant.
+var (
+	kafkaFlushParallel = system{key: "kafka-flush-8", name: results.KafkaFlush + ", 8 producers", program: &kafkaProgram, durable: true,
+		topic: kafkaFlush.topic, producers: 8} // one for each of Kafka's request handler threads
+	natsSyncParallel = system{key: "nats-sync-64", name: results.NATSSync + ", 64 streams", program: &natsSyncProgram, durable: true,
+		topic: map[string]string{streamPerPartition: "true"}}
 )
 
 func (s system) times(nodes int) system {
@@ -73,6 +83,7 @@ type row struct {
 
 	client      string
 	idempotent  bool // for librdkafka; franz-go is always idempotent
+	producers   int  // copied from the system of a trial
 	partitions  int
 	recordBytes int
 	rate        float64
@@ -117,7 +128,8 @@ func cardRows() []row {
 		sensors(50, 64, "50 records/s, 64 partitions", brokers...),
 		interval,
 		{id: "sustained", table: "sustained", title: "100 bytes, 64 partitions", scenario: one, kind: searched,
-			systems: durableBrokers, client: librdkafka, partitions: 64, recordBytes: 100, duration: wearDuration},
+			systems: []system{cairn, kafkaFlush, natsSync, kafkaFlushParallel, natsSyncParallel},
+			client:  librdkafka, partitions: 64, recordBytes: 100, duration: wearDuration},
 		{id: "batched", table: "batched", title: "20,000 records of 100 bytes in flight, 64 partitions", scenario: one,
 			systems: durableBrokers, rounds: 1, client: franzGo, partitions: 64, recordBytes: 100, inFlight: 20000, duration: 10 * time.Second},
 		// These rows run last, so that their memory use does not show in the other rows.

@@ -14,8 +14,9 @@ import (
 const (
 	// setupTimeout limits each step that is not measured, such as a start or a topic's creation.
 	setupTimeout = 2 * time.Minute
-	// recordTimeout ends a trial early: the system has fallen behind.
-	recordTimeout = 8 * time.Second
+	// recordTimeout ends a trial early: the system has fallen behind. Each partition adds
+	// partitionTimeout, because the kernel's writeback visits the partitions' files one by one.
+	recordTimeout, partitionTimeout = 4 * time.Second, 4 * time.Millisecond
 	// leadIn is the unmeasured load before each trial, which lets a server adapt to the disk's speed.
 	leadIn = 300 * time.Millisecond
 	// idleSettle is the time between the last record and the measurement of idle nodes.
@@ -27,6 +28,8 @@ type client interface {
 	createTopic(ctx context.Context, topic string, partitions int, settings map[string]string) error
 	// producer returns a function that sends records, and one that closes the producer.
 	producer(topic string, r row, done func(id int, err error)) (stream.Send, func(), error)
+	// stored returns the number of records in the topic.
+	stored(ctx context.Context, topic string) (int, error)
 	// read passes each record of the topic to visit, and returns their number.
 	read(ctx context.Context, topic string, visit func(value []byte) error) (int, error)
 	deleteTopic(ctx context.Context, topic string) error
@@ -53,6 +56,7 @@ func (b *bench) trial(ctx context.Context, c *cluster, sys system, r row) (sampl
 		}
 		defer func() { err = errors.Join(err, admin.configure(ctx, r.broker, false)) }()
 	}
+	r.producers = sys.producers
 	s := stream.New(r.partitions, r.recordBytes)
 	if sample, sustained, err = b.produce(ctx, c, s, topic, r); err != nil {
 		return sample, false, err
@@ -77,7 +81,8 @@ func (b *bench) produce(ctx context.Context, c *cluster, s *stream.Stream, topic
 	if err := b.prepare(ctx, c, s, send, r); err != nil {
 		return sample, false, fmt.Errorf("before the measurement: %w", err)
 	}
-	load := stream.Load{Rate: r.rate, InFlight: r.inFlight, Duration: b.scale(r.duration), Timeout: recordTimeout}
+	load := stream.Load{Rate: r.rate, InFlight: r.inFlight, Duration: b.scale(r.duration),
+		Timeout: recordTimeout + time.Duration(r.partitions)*partitionTimeout}
 	if r.kind == searched {
 		load.Timeout = stream.SustainedTimeout
 	}
@@ -98,23 +103,44 @@ func (b *bench) produce(ctx context.Context, c *cluster, s *stream.Stream, topic
 	if err != nil {
 		return sample, false, err
 	}
-	sample = after.since(before, result.Acknowledged)
+	records := result.Acknowledged
+	if result.Behind {
+		// A server with a backlog may have stored far more records than it has acknowledged.
+		stored, err := c.client.stored(ctx, topic)
+		if err != nil {
+			return sample, false, err
+		}
+		if after, err = c.usage(); err != nil {
+			return sample, false, err
+		}
+		records = stored - first
+		result.Rate = float64(records) / after.at.Sub(before.at).Seconds()
+	}
+	sample = after.since(before, records)
 	sample.Offered, sample.Rate, sample.Behind = r.rate, result.Rate, result.Behind
 	sample.P50, sample.P99 = milliseconds(result.P50), milliseconds(result.P99)
 	sample.Growth, sample.SendLag = milliseconds(result.Growth), milliseconds(result.SendLagP99)
 	if r.card {
-		synced, err := c.syncedUsage() // data that is still in the page cache counts too
-		if err != nil {
+		if sample.Wear, err = c.wear(ctx, topic, before, first, r.recordBytes); err != nil {
 			return sample, false, err
 		}
-		payload := max(s.Acknowledged()-first, 1) * r.recordBytes
-		sample.Wear = float64(synced.written-before.written) / float64(payload*c.nodes)
 		sample.Flushes = float64(after.flushes-before.flushes) / sample.Seconds / float64(c.nodes)
 	}
 	if err := c.setModel(card.Model{}); err != nil {
 		return sample, false, err
 	}
 	return sample, result.Sustained(), s.Drain(ctx, setupTimeout)
+}
+
+// wear returns each card's bytes per payload byte, for the records after the first ones. Data that
+// is still in the page cache counts too.
+func (c *cluster) wear(ctx context.Context, topic string, before usage, first, recordBytes int) (float64, error) {
+	after, err := c.syncedUsage()
+	if err != nil {
+		return 0, err
+	}
+	stored, err := c.client.stored(ctx, topic)
+	return float64(after.written-before.written) / float64(max(stored-first, 1)*recordBytes*c.nodes), err
 }
 
 // prepare writes to every partition, so that the files and connections exist. It then slows the

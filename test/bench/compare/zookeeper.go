@@ -44,6 +44,10 @@ func (z zooKeeperClient) producer(topic string, _ row, done func(int, error)) (s
 	}, func() {}, nil
 }
 
+func (z zooKeeperClient) stored(ctx context.Context, topic string) (int, error) {
+	return z.read(ctx, topic, func([]byte) error { return nil })
+}
+
 // read visits the last value of each znode. It counts the writes by the znodes' versions.
 func (z zooKeeperClient) read(_ context.Context, topic string, visit func([]byte) error) (count int, err error) {
 	children, _, err := z.conn.Children("/" + topic)

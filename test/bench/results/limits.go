@@ -2,6 +2,7 @@ package results
 
 import (
 	"fmt"
+	"strings"
 
 	"cairn/test/bench/measure"
 )
@@ -107,12 +108,25 @@ func ratio(name string, a, b *Cell, of figure, limit float64) Check {
 	return check
 }
 
-// advantage divides the rate that cairn sustained by the lowest rate at which a peer failed. The
-// search's resolution thus counts against cairn.
+// advantage divides the rate that cairn sustained by the lowest rate at which a peer's best variant
+// failed. The search's resolution thus counts against cairn. A variant's name starts with the peer's.
 func (f *File) advantage(name, peer string) Check {
 	check := Check{Name: name, Limit: 20, AtLeast: true}
-	if ours, theirs := f.cell("sustained", Cairn, 1), f.cell("sustained", peer, 1); ours != nil && theirs != nil && theirs.Unsustained > 0 {
-		check.Measured, check.Value = true, ours.Sustained/theirs.Unsustained
+	ours := f.cell("sustained", Cairn, 1)
+	if ours == nil {
+		return check
+	}
+	var theirs float64
+	for _, c := range f.Row("sustained").Cells {
+		if strings.HasPrefix(c.System, peer) {
+			if !c.measured() || c.Unsustained == 0 {
+				return check
+			}
+			theirs = max(theirs, c.Unsustained)
+		}
+	}
+	if theirs > 0 {
+		check.Measured, check.Value = true, ours.Sustained/theirs
 	}
 	return check
 }

@@ -28,7 +28,7 @@ func (f *File) Plots() map[string]string {
 	}
 	latency := func(_ *Row, c *Cell) (float64, string) {
 		if c.behind() {
-			return 0, "falls behind: acknowledges " + number(c.figures(rate).Median()) + " records/s"
+			return 0, "falls behind: stores " + number(c.figures(rate).Median()) + " records/s"
 		}
 		return c.figures(p99).Median(), ""
 	}
@@ -71,8 +71,8 @@ func (f *File) panel(row, title string, value func(*Row, *Cell) (float64, string
 
 // The layout, in pixels.
 const (
-	plotWidth, margin = 720, 20
-	barLeft, barWidth = 180, 440
+	plotWidth, margin = 760, 20
+	barLeft, barWidth = 250, 420
 	lineHeight        = 24
 )
 

@@ -63,7 +63,7 @@ type Cell struct {
 type Sample struct {
 	Seconds      float64 `json:"seconds"`
 	Offered      float64 `json:"offered_per_s,omitempty"`
-	Rate         float64 `json:"records_per_s"`
+	Rate         float64 `json:"records_per_s"`    // acknowledged; if Behind, stored
 	Behind       bool    `json:"behind,omitempty"` // a record timed out, so the latencies are lower bounds
 	P50          float64 `json:"p50_ms"`
 	P99          float64 `json:"p99_ms"`

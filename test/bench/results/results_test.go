@@ -24,7 +24,8 @@ func example() *File {
 		{ID: "sustained", Table: "sustained", Cells: []*Cell{
 			{System: Cairn, Nodes: 1, Samples: []Sample{{}}, Sustained: 3900, Unsustained: 4200},
 			{System: KafkaFlush, Nodes: 1, Samples: []Sample{{}}, Sustained: 45, Unsustained: 50},
-			{System: NATSSync, Nodes: 1, Samples: []Sample{{}}, Sustained: 185, Unsustained: 200}}},
+			{System: NATSSync, Nodes: 1, Samples: []Sample{{}}, Sustained: 95, Unsustained: 100},
+			{System: NATSSync + ", 64 streams", Nodes: 1, Samples: []Sample{{}}, Sustained: 185, Unsustained: 200}}},
 		{ID: "release-bulk", Table: "release", Cells: []*Cell{one(Cairn, 1, Sample{Rate: 94}), one(Release, 1, Sample{Rate: 100})}},
 		{ID: "replication-bulk", Table: "release", Cells: []*Cell{one(Cairn, 1, Sample{CPUPerRecord: 2}), one(Cairn, 3, Sample{CPUPerRecord: 7})}},
 		{ID: "idle", Table: "idle", Cells: []*Cell{one(Cairn, 3, Sample{CPU: 10}), one(Release, 3, Sample{CPU: 25})}},
@@ -77,7 +78,7 @@ func TestUpdate(t *testing.T) {
 
 func TestPlots(t *testing.T) {
 	plots := example().Plots()
-	if len(plots) != 2 || !strings.Contains(plots["card.svg"], "acknowledges 46 records/s") {
+	if len(plots) != 2 || !strings.Contains(plots["card.svg"], "stores 46 records/s") {
 		t.Errorf("plots: %v", plots)
 	}
 	for name, image := range plots {
