@@ -106,7 +106,11 @@ released: build ## Test compatibility with the released builds, including a roll
 	test/released/run
 
 .PHONY: bench
-bench: build ## Run the benchmarks against a baseline and Apache ZooKeeper (needs Java)
+bench: build ## Compare cairn with Kafka, NATS and ZooKeeper (needs root and 45 minutes; ARGS="…" adds flags)
+	test/bench/run-compare $(ARGS)
+
+.PHONY: bench-details
+bench-details: build ## Measure single requests, ZooKeeper workloads, large trees and reassignment (needs Java)
 	test/bench/run
 	test/bench/run-peer
 	test/bench/run-catchup
