@@ -3,6 +3,7 @@
 package security
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"flag"
@@ -86,10 +87,13 @@ func TestBackupUnderLoad(t *testing.T) {
 		must(t, os.RemoveAll(n.Data()))
 	}
 
-	for _, nodes := range []int{1, 3} {
-		t.Run(fmt.Sprintf("onto %d", nodes), func(t *testing.T) {
-			// The limit matters for the growth: a node with more memory collects its garbage later.
-			c := startCluster(t, "", nodes, "CAIRN_MEMORY=128MiB")
+	// A node with more memory collects its garbage later. The default is a quarter of the machine's memory.
+	for _, target := range []struct {
+		nodes  int
+		memory string
+	}{{1, ""}, {3, ""}, {3, "256MiB"}} {
+		t.Run(fmt.Sprintf("onto %d with %s memory", target.nodes, cmp.Or(target.memory, "default")), func(t *testing.T) {
+			c := startCluster(t, "", target.nodes, "CAIRN_MEMORY="+target.memory)
 			took, growth := backupMeasure(t, c, "restore", file, "--passphrase-file", passphrase)
 			t.Logf("the restore took %.1f s; memory growth in MB: %.1f", took.Seconds(), growth)
 			client := asApp(c)

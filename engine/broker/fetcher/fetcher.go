@@ -114,6 +114,9 @@ type Answer struct {
 	Err error
 	replica.Answer
 	Batches []byte
+	// Release, if not nil, lets the transport reuse the memory of Batches. Call it at most once,
+	// after the last use of Batches. If it is never called, the memory is garbage collected.
+	Release func()
 }
 
 // Voucher is a follower's report of its durable offset: in the given leader epoch, the follower has

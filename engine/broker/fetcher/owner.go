@@ -325,8 +325,11 @@ func (o *owner) copy(p *part, a *Answer) {
 	if rate, ok := o.throttled(p); ok {
 		o.throttle.Took(o.now, rate, len(a.Batches))
 	}
-	post := o.post
+	post, release := o.post, a.Release
 	p.replica.Copy(&replica.CopyRequest{Asked: a.Position, Answer: a.Answer, Batches: a.Batches, Behind: p.source.behind, Done: func(c *replica.CopyRequest) {
+		if c.Batches = nil; release != nil {
+			release()
+		}
 		post(message{kind: msgCopied, part: p, copied: c})
 	}})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/fetcher"
+	"cairn/engine/broker/wire"
 )
 
 // fetchConn is a connection to a leader, with its fetch session. One goroutine (caller.run) writes
@@ -83,9 +84,36 @@ func (l *fetchConn) await(q fetcher.Question) ([]fetcher.Answer, error) {
 	if uint64(n) > uint64(l.cfg.FrameBytesMax) {
 		return nil, fmt.Errorf("fetch response of %d bytes exceeds the limit of %d", n, l.cfg.FrameBytesMax)
 	}
-	frame := make([]byte, n)
-	if _, err := io.ReadFull(l.conn, frame); err != nil {
+	frame := frames.Get(int(n))
+	if err := frame.Fill(l.conn); err != nil {
 		return nil, err
 	}
-	return l.session.decode(q, frame)
+	answers, err := l.session.decode(q, frame.B)
+	if err == nil {
+		lend(answers, func() { frames.Put(frame) })
+	}
+	return answers, err
+}
+
+// frames holds the buffers of fetch responses. Without reuse, every replicated byte would become
+// garbage, and a busy follower's heap would outgrow the garbage collector's goal.
+var frames wire.FramePool
+
+// lend sets the Release function of the answers that have batches, which point into the response's
+// buffer. It arranges for free to be called once all of those answers are released.
+func lend(answers []fetcher.Answer, free func()) {
+	borrowers := new(atomic.Int32)
+	release := func() {
+		if borrowers.Add(-1) == 0 {
+			free()
+		}
+	}
+	borrowers.Add(1)
+	for i := range answers {
+		if len(answers[i].Batches) > 0 {
+			borrowers.Add(1)
+			answers[i].Release = release
+		}
+	}
+	release()
 }
