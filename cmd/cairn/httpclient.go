@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -23,6 +24,24 @@ type consoleClient struct {
 	login  login
 }
 
+// bufferedConn reads ahead beneath TLS. On its own, crypto/tls reads little more than one 16 KiB record
+// with each system call, which slows down a backup.
+type bufferedConn struct {
+	net.Conn
+	reader *bufio.Reader
+}
+
+// Read implements net.Conn.
+func (c bufferedConn) Read(b []byte) (int, error) { return c.reader.Read(b) }
+
+func dialBuffered(ctx context.Context, network, address string) (net.Conn, error) {
+	c, err := web.Transport.(*http.Transport).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return bufferedConn{c, bufio.NewReaderSize(c, 256<<10)}, nil
+}
+
 // consoleOf returns a client for the node that the flags select.
 func consoleOf(c *cobra.Command) (*consoleClient, error) {
 	if n := findLocalSocket(c, "http", "CAIRN_HTTP"); n != "" {
@@ -36,7 +55,7 @@ func consoleOf(c *cobra.Command) (*consoleClient, error) {
 	}
 	if secure != nil {
 		t := web.Transport.(*http.Transport).Clone()
-		t.TLSClientConfig = secure
+		t.TLSClientConfig, t.DialContext = secure, dialBuffered
 		at.client, at.base = &http.Client{Transport: t}, "https://"+address
 	}
 	at.login, err = loginOf(c)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"cairn/platform/door"
+	"cairn/platform/sockio"
 )
 
 // sniffListener accepts both HTTP and HTTPS on one port, so that existing http:// URLs keep working
@@ -32,6 +33,8 @@ type sniffConn struct {
 	net.Conn
 	tls    func() *tls.Config // nil after the first byte has been read
 	secure atomic.Pointer[tls.Conn]
+	// records is beneath secure, and is set before it. The HTTP server's writes do not overlap.
+	records *sockio.Records
 }
 
 // Read implements io.Reader.
@@ -49,7 +52,8 @@ func (c *sniffConn) Read(b []byte) (int, error) {
 	config := c.tls
 	c.tls = nil
 	if cfg := config(); b[0] == door.TLSFirst && cfg != nil {
-		s := tls.Server(door.Unread(c.Conn, b[0]), cfg)
+		c.records = sockio.NewRecords(door.Unread(c.Conn, b[0]))
+		s := tls.Server(c.records, cfg)
 		c.secure.Store(s)
 		return s.Read(b)
 	}
@@ -59,7 +63,7 @@ func (c *sniffConn) Read(b []byte) (int, error) {
 // Write implements io.Writer.
 func (c *sniffConn) Write(b []byte) (int, error) {
 	if s := c.secure.Load(); s != nil {
-		return s.Write(b)
+		return c.records.WriteBatched(s, b)
 	}
 	return c.Conn.Write(b)
 }

@@ -6,4 +6,4 @@ func (l *Limits) BackupBytesMax() int64 { return int64(l.Memory / 4) }
 
 // BackupFetchBytes is how many bytes of records a full backup fetches at a time. A backup has two
 // buffers of this size. A larger batch is fetched on its own.
-func (l *Limits) BackupFetchBytes() int32 { return int32(clamp(l.Memory/64, 1<<20, 4<<20)) }
+func (l *Limits) BackupFetchBytes() int32 { return int32(clamp(l.Memory/64, 1<<20, 2<<20)) }

@@ -62,6 +62,21 @@ func (r *Records) Read(b []byte) (int, error) {
 	return r.Conn.Read(b)
 }
 
+// WriteBatched writes b to secure, the TLS connection on top of r, with one system call for many TLS
+// records. Calls must not overlap.
+func (r *Records) WriteBatched(secure net.Conn, b []byte) (int, error) {
+	const record = 16 << 10 // maximum payload of a TLS record
+	if len(b) <= record {
+		return secure.Write(b)
+	}
+	r.hold()
+	n, err := secure.Write(b)
+	if rerr := r.release(); err == nil && rerr != nil {
+		n, err = 0, rerr
+	}
+	return n, err
+}
+
 // hold starts buffering writes until release is called.
 func (r *Records) hold() {
 	r.mu.Lock()

@@ -310,16 +310,10 @@ func (w *Writer) writeEach() error {
 // writePiece writes one chunk of at most copyPiece bytes, batching its TLS records into one system
 // call.
 func (w *Writer) writePiece(b []byte) (int, error) {
-	const record = 16 << 10 // maximum payload of a TLS record
-	if w.records == nil || len(b) <= record {
+	if w.records == nil {
 		return w.conn.Write(b)
 	}
-	w.records.hold()
-	n, err := w.conn.Write(b)
-	if rerr := w.records.release(); err == nil && rerr != nil {
-		n, err = 0, rerr
-	}
-	return n, err
+	return w.records.WriteBatched(w.conn, b)
 }
 
 // explain adds the peer's address to an error, and turns a missed deadline into ErrStalled.

@@ -9,7 +9,7 @@ import (
 
 // The buffers of a writeBehind. Go aligns allocations of this size to pages, as direct I/O requires.
 const (
-	writeBuffers     = 3
+	writeBuffers     = 6
 	writeBufferBytes = 2 << 20
 )
 
