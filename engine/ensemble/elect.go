@@ -35,10 +35,34 @@ type elections struct {
 	ended            map[uint64]bool // servers that disconnected and have sent nothing since
 	slowUntil        time.Duration   // raft timeouts are doubled until this time (pace.go)
 
+	lastRaft map[uint64]raftContact // by server id
+
 	campaignAt   time.Duration // when to campaign; 0 means never
 	campaignedAt time.Duration // time of this node's last campaign
 	voted        time.Duration // time of this node's last vote or term change
 	leaving      resignation
+}
+
+// raftContact is the sender's raft id and the arrival time of a raft message.
+type raftContact struct {
+	from uint64
+	at   time.Duration
+}
+
+func (v *elections) noteContact(nodeID, raftID uint64) {
+	if v.lastRaft == nil {
+		v.lastRaft = map[uint64]raftContact{}
+	}
+	v.lastRaft[nodeID] = raftContact{raftID, v.now.Mono}
+}
+
+// respondedRecently reports whether a raft member is connected, and has sent a message within the
+// last election timeout. Raft's own flag, Progress.RecentActive, is not enough: the leader clears it
+// for all followers once per election timeout, and it stays false until their next responses.
+func (v *elections) respondedRecently(raftID uint64) bool {
+	server := quorum.ServerOf(raftID)
+	last, ok := v.lastRaft[server]
+	return ok && last.from == raftID && !v.ended[server] && v.now.Mono-last.at < electionTicks*v.tickInterval()
 }
 
 // checkHeartbeat returns ErrForgot if a heartbeat's commit index is beyond the end of this node's

@@ -57,6 +57,7 @@ func (o *owner) takeRaft(m *message) {
 		return
 	}
 	o.heard(m.nodeID)
+	o.elections.noteContact(m.nodeID, m.raft.GetFrom())
 	if err := o.elections.checkHeartbeat(m.raft); err != nil {
 		o.do(o.members.Rejoin(err))
 		return
