@@ -24,8 +24,7 @@ import (
 const (
 	// UsersPath has one child znode per user.
 	UsersPath  = znode.PathSecret + "/users"
-	tokensPath = znode.PathSecret + "/tokens"    // one child znode per delegation token
-	caPath     = znode.PathSecret + "/authority" // the CA's certificate and private key
+	tokensPath = znode.PathSecret + "/tokens" // one child znode per delegation token
 )
 
 // Config configures Accounts.
@@ -80,7 +79,7 @@ func Open(cfg Config, deps Deps) (*Accounts, error) {
 	a.CA, a.cancel = &CA{cfg: cfg, deps: deps, store: store, ctx: ctx, loaded: make(chan struct{})}, cancel
 	// When a CA is replaced, the servers close its clients' connections, as they do for deleted users.
 	a.Users.ValidCA, a.CA.onChange = a.CA.isValid, a.Users.Changed
-	if _, err := deps.Ensemble.Subscribe(caPath, a.CA.apply); err != nil {
+	if _, err := deps.Ensemble.Subscribe(CAPath, a.CA.apply); err != nil {
 		cancel()
 		return nil, err
 	}

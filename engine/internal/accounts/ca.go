@@ -93,7 +93,7 @@ func (c *CA) NodeCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, erro
 // apply loads the CA whenever its znode changes. It runs on the ensemble's goroutine.
 func (c *CA) apply(b ensemble.Batch) {
 	for _, change := range b.Changes {
-		if change.Path != caPath || len(change.Data) == 0 {
+		if change.Path != CAPath || len(change.Data) == 0 {
 			continue
 		}
 		a, err := authority.Parse(change.Data)
@@ -174,7 +174,7 @@ func (c *CA) create(ctx context.Context) error {
 	}
 	err = c.store.WriteIdempotent(ctx,
 		jute.Op{Type: znode.OpEnsure, Path: znode.PathSecret},
-		jute.Op{Type: jute.OpCreate2, Path: caPath, Data: text, ACL: metastore.OpenACL})
+		jute.Op{Type: jute.OpCreate2, Path: CAPath, Data: text, ACL: metastore.OpenACL})
 	if errors.Is(err, catalog.ErrNodeExists) {
 		return nil // another node, or an earlier attempt, created the CA
 	}

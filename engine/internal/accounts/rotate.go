@@ -8,18 +8,17 @@ import (
 	"cairn/engine/access/authority"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/doctor"
-	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/metastore"
 )
 
 // Members tells a CA rotation about the nodes of the cluster.
 type Members struct {
-	// Status returns the leader's view of the members.
-	Status func(context.Context) (ensemble.Cluster, error)
-	// CheckSupported returns an error if a member runs a release that cannot rotate the CA. Such a
-	// node would reject certificates from the next CA, and keep connections of a replaced CA open.
-	CheckSupported func(context.Context) error
+	// Offline lists the members that the leader cannot reach.
+	Offline []uint64
+	// Unsupported is not nil if a member runs a release that cannot rotate the CA. Such a node would
+	// reject certificates from the next CA, and keep connections of a replaced CA open.
+	Unsupported error
 }
 
 var (
@@ -31,7 +30,7 @@ var (
 
 // RotateCA takes one step of a CA rotation. Each step is a single write to the CA's znode, so an
 // interrupted step has either taken full effect or none.
-func (a *Accounts) RotateCA(ctx context.Context, q RotationRequest, members Members) (Rotation, error) {
+func (a *Accounts) RotateCA(ctx context.Context, q RotationRequest, survey func(context.Context) (Members, error)) (Rotation, error) {
 	ctx, cancel := context.WithTimeout(ctx, metastore.RequestTimeout)
 	defer cancel()
 	if err := a.CA.store.Sync(ctx); err != nil {
@@ -40,7 +39,7 @@ func (a *Accounts) RotateCA(ctx context.Context, q RotationRequest, members Memb
 		}
 		return Rotation{}, fmt.Errorf("read the CA: %w", err)
 	}
-	status, err := members.Status(ctx)
+	members, err := survey(ctx)
 	if err != nil {
 		return Rotation{}, fmt.Errorf("check which nodes are online: %w", err)
 	}
@@ -49,7 +48,7 @@ func (a *Accounts) RotateCA(ctx context.Context, q RotationRequest, members Memb
 		return Rotation{}, errNoCA
 	}
 	after, result, err := planRotation(q, rotationFacts{
-		ca: before.authority, users: a.Users.All(), offline: offlineNodes(status), unsupported: members.CheckSupported(ctx),
+		ca: before.authority, users: a.Users.All(), offline: members.Offline, unsupported: members.Unsupported,
 	})
 	if err != nil || !result.Changed {
 		return result, err
@@ -68,7 +67,7 @@ func (c *CA) replace(ctx context.Context, before *issuer, after *authority.Autho
 		return err
 	}
 	// ErrBadVersion can also mean that an earlier attempt succeeded, so the stored state decides.
-	err = c.store.WriteIdempotent(ctx, jute.Op{Type: jute.OpSetData, Path: caPath, Data: text, Version: before.version})
+	err = c.store.WriteIdempotent(ctx, jute.Op{Type: jute.OpSetData, Path: CAPath, Data: text, Version: before.version})
 	if err != nil && !errors.Is(err, catalog.ErrBadVersion) {
 		return fmt.Errorf("store the CA: %w", err)
 	}

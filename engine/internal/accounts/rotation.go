@@ -7,7 +7,6 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/access/authority"
-	"cairn/engine/ensemble"
 	"cairn/engine/internal/plural"
 )
 
@@ -158,14 +157,4 @@ func sameCAs(a, b *authority.Authority) bool {
 		return a == b
 	}
 	return a.Fingerprint() == b.Fingerprint() && sameCAs(a.Next(), b.Next())
-}
-
-// offlineNodes returns the members that the leader cannot reach. A removed node is not a member.
-func offlineNodes(c ensemble.Cluster) (nodes []uint64) {
-	for _, m := range c.Members {
-		if !m.Alive && m.State != "leaving" {
-			nodes = append(nodes, m.Server)
-		}
-	}
-	return nodes
 }

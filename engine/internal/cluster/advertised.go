@@ -8,7 +8,7 @@ func (m *Manager) AdvertisedHosts() []string {
 	if m.cfg.Ensemble == nil {
 		return nil
 	}
-	own, _ := m.cfg.Ensemble.Servers.Server(int64(m.cfg.NodeID))
+	own := m.ownServer()
 	clientHost, _, _ := net.SplitHostPort(own.ClientAddress) // empty if there is no client address
 	hosts := []string{own.Host, clientHost}
 	if m.addresses != nil {

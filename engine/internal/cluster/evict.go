@@ -79,8 +79,14 @@ func (m *Manager) checkQuorumWithout(ctx context.Context, node uint64) error {
 	if err != nil {
 		return err
 	}
-	status, err := m.AwaitStatus(ctx)
-	if err == nil && !majorityWithout(c, status, node) {
+	majority := false
+	Recheck(ctx, func() bool {
+		var status ensemble.Cluster
+		status, err = m.AwaitStatus(ctx)
+		majority = err == nil && majorityWithout(c, status, node)
+		return majority
+	})
+	if err == nil && !majority {
 		err = fmt.Errorf("without node %d, too few voters would be online for a quorum: start the offline nodes first, or remove the node with `cairn cluster remove %d`", node, node)
 	}
 	return err

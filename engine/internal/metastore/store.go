@@ -53,7 +53,7 @@ func (s *Store) Read(path string) (data []byte, err error) {
 }
 
 // Sync returns once this node has applied every write that was committed before the call. It waits
-// until the ensemble has a leader.
+// until the ensemble has a leader. If the context ends first, Sync returns the context's cause.
 func (s *Store) Sync(ctx context.Context) error {
 	done := make(chan error, 1)
 	s.ensemble.ReadIndex(func(_ uint64, err error) { done <- err })
@@ -61,7 +61,7 @@ func (s *Store) Sync(ctx context.Context) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return ctx.Err()
+		return context.Cause(ctx)
 	}
 }
 

@@ -137,3 +137,20 @@ func TestRecentClients(t *testing.T) {
 		t.Errorf("at the limit: %d clients, starting with %q", len(list), list[0].ID)
 	}
 }
+
+// Every closed client connection calls Closed, also without a policy. With more clients than
+// limits.RecentClientsMax, each call also searches for the entry to forget.
+func BenchmarkRecentClosed(b *testing.B) {
+	for _, count := range []int{10, 10 * limits.RecentClientsMax} {
+		b.Run(fmt.Sprint(count, " clients"), func(b *testing.B) {
+			clients := make([]Client, count)
+			for i := range clients {
+				clients[i].Identity = Identity{Service: Kafka, Address: "192.0.2.1", ID: fmt.Sprint("sensor-", i)}
+			}
+			var r Recent
+			for i := 0; b.Loop(); i++ {
+				r.Closed(clients[i%count], time.Duration(i))
+			}
+		})
+	}
+}

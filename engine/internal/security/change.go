@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"cairn/engine/broker/catalog"
@@ -103,7 +104,7 @@ func (s *Service) Enable(ctx context.Context, q Enabling) (Change, error) {
 // refuse.
 func (s *Service) plan(ctx context.Context, target policy.Policy) (Change, error) {
 	change := Change{Policy: target, Refused: []Refused{}, ZooCfg: s.cfg.ZooCfg}
-	nodes, err := s.survey(ctx, &target)
+	nodes, err := s.surveyAll(ctx, &target)
 	if err != nil {
 		return change, err
 	}
@@ -114,11 +115,9 @@ func (s *Service) plan(ctx context.Context, target policy.Policy) (Change, error
 		if n.SkipsZnodeACLs && target.ACLs != policy.Off {
 			return change, fmt.Errorf("node %d has skipACL=yes in its zoo.cfg, so it cannot enforce znode ACLs: remove that setting, or use --no-acls", n.ID)
 		}
-		if n.State == Offline {
-			change.Offline = append(change.Offline, n.ID)
-		}
 		change.Refused, change.Omitted = append(change.Refused, n.report.Refused...), change.Omitted+n.report.Omitted
 	}
+	change.Offline = offline(nodes)
 	open, err := s.deps.Cluster.NodePortOpen()
 	change.SecuredNodePort = open && !target.OpenNodePort
 	return change, err
@@ -158,9 +157,6 @@ type stored struct {
 // read returns the policy's znode, including all committed changes.
 func (s *Service) read(ctx context.Context) (z stored, err error) {
 	if err := s.store.Sync(ctx); err != nil {
-		if ctx.Err() != nil {
-			err = context.Cause(ctx)
-		}
 		return z, err
 	}
 	err = s.store.View(func(t *znode.Tree) {
@@ -204,22 +200,23 @@ const (
 )
 
 // awaitNodes waits until every online node enforces and has saved the new policy, and records in
-// the change which nodes have not.
+// the change which nodes have not. It waits a few seconds for a node that appears to be offline,
+// unless the change already lists that node as offline.
 func (s *Service) awaitNodes(ctx context.Context, change *Change) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
+	began, known := time.Now(), change.Offline
 	for {
 		nodes, err := s.survey(ctx, nil)
 		if err == nil && ctx.Err() == nil {
-			change.Offline, change.Unconfirmed = nil, nil
+			change.Offline, change.Unconfirmed = offline(nodes), nil
 			for _, n := range nodes {
-				if n.State == Offline {
-					change.Offline = append(change.Offline, n.ID)
-				} else if n.report.Enforced != change.Policy || !n.report.Saved {
+				if n.State != Offline && (n.report.Enforced != change.Policy || !n.report.Saved) {
 					change.Unconfirmed = append(change.Unconfirmed, n.ID)
 				}
 			}
-			if len(change.Unconfirmed) == 0 {
+			certain := time.Since(began) >= cluster.RecheckTime || !slices.ContainsFunc(change.Offline, func(id uint64) bool { return !slices.Contains(known, id) })
+			if len(change.Unconfirmed) == 0 && certain {
 				return
 			}
 		}

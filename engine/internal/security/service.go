@@ -12,8 +12,8 @@
 //     (CheckSupported), an older node cannot join, and the data directory gets a format that older
 //     releases refuse to open. Disabling the policy restores the older format. A machine that may
 //     still roll back an update counts as older.
-//   - Whoever reaches an unauthenticated port for traffic between nodes can act as a node, so that
-//     port requires the nodes' keys while a policy is active.
+//   - Any host that reaches an unauthenticated port for traffic between nodes can act as a node, so
+//     that port requires the nodes' keys while a policy is active.
 //
 // The service runs a goroutine only while it applies a changed policy or waits for
 // Deps.UpdateKept; Close waits for it. The service must not enforce the policy itself: the servers

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"cairn/engine/ensemble"
+	"cairn/engine/internal/cluster"
 	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/policy"
 )
 
 // featuresPath has a child znode, named by node ID, for each member that has run a release with
@@ -67,11 +70,40 @@ func (s *Service) hasPublishedSupport(node uint64) bool {
 // CheckSupported returns an error if some member, online or offline, may run a release that would
 // ignore a security policy.
 func (s *Service) CheckSupported(ctx context.Context) error {
-	nodes, err := s.survey(ctx, nil)
-	if err != nil {
-		return err
+	var err error
+	cluster.Recheck(ctx, func() bool {
+		var nodes []Node
+		if nodes, err = s.survey(ctx, nil); err != nil {
+			return false
+		}
+		err = s.checkSupported(nodes)
+		return err == nil || allOnline(nodes)
+	})
+	return err
+}
+
+// surveyAll is like survey, but gives nodes that do not respond a few seconds to do so. Commands
+// that change the cluster use it, so that they do not mistake a slow node for an offline or older one.
+func (s *Service) surveyAll(ctx context.Context, planned *policy.Policy) (nodes []Node, err error) {
+	cluster.Recheck(ctx, func() bool {
+		nodes, err = s.survey(ctx, planned)
+		return err == nil && allOnline(nodes)
+	})
+	return nodes, err
+}
+
+func allOnline(nodes []Node) bool {
+	return !slices.ContainsFunc(nodes, func(n Node) bool { return n.State != Online })
+}
+
+// offline returns the IDs of the nodes that the leader cannot reach.
+func offline(nodes []Node) (ids []uint64) {
+	for _, n := range nodes {
+		if n.State == Offline {
+			ids = append(ids, n.ID)
+		}
 	}
-	return s.checkSupported(nodes)
+	return ids
 }
 
 // mayRollBack reports whether this node may return to a release that does not support the policy.
