@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -72,19 +73,10 @@ func (l *loader) leader(p archive.Partition) (int32, error) {
 
 func (l *loader) name(p archive.Partition) string { return l.in.Manifest.Topics[p.Topic].Name }
 
-// retry is like the function retry, but stops if another restore has taken over.
-func (l *loader) retry(ctx context.Context, attempt func() error) error {
-	return retry(ctx, func() error {
-		if err := l.marker.check(); err != nil {
-			return err
-		}
-		return attempt()
-	})
-}
-
 // produce appends a chunk with acks=all. A leader skips the batches that it already has, so the whole
 // chunk can be retried.
 func (l *loader) produce(ctx context.Context, chunk []piece) error {
+	var disk fullDisk
 	send := func(broker int32, pieces []piece) error {
 		req := &kmsg.ProduceRequest{Version: 13, Acks: -1, TimeoutMillis: int32(requestTimeout.Milliseconds())}
 		for _, p := range pieces {
@@ -101,13 +93,13 @@ func (l *loader) produce(ctx context.Context, chunk []piece) error {
 				return errIncomplete(broker)
 			}
 			r := &resp.Topics[i].Partitions[0]
-			if err := codeError(r.ErrorCode, r.ErrorMessage); err != nil {
+			if err := disk.appendError(r.ErrorCode, r.ErrorMessage, time.Now()); err != nil {
 				return fmt.Errorf("append to partition %s-%d on node %d: %w", l.name(p.Partition), p.Index, broker, err)
 			}
 		}
 		return nil
 	}
-	return l.retry(ctx, func() error {
+	return l.marker.retry(ctx, func() error {
 		return eachLeader(chunk, func(p piece) (int32, error) { return l.leader(p.Partition) }, send)
 	})
 }
@@ -148,7 +140,7 @@ func (l *loader) moveStarts(ctx context.Context) error {
 		}
 		return nil
 	}
-	return l.retry(ctx, func() error { return eachLeader(trimmed, l.leader, send) })
+	return l.marker.retry(ctx, func() error { return eachLeader(trimmed, l.leader, send) })
 }
 
 // commitOffsets commits the saved offsets of all groups.
@@ -162,7 +154,7 @@ func (l *loader) commitOffsets(ctx context.Context) error {
 				{Partition: o.Index, Offset: o.Offset, LeaderEpoch: -1, Metadata: new(string(o.Metadata))},
 			}})
 		}
-		if err := l.retry(ctx, func() error { return l.commit(ctx, req) }); err != nil {
+		if err := l.marker.retry(ctx, func() error { return l.commit(ctx, req) }); err != nil {
 			return fmt.Errorf("commit the offsets of group %q: %w", g.Group, err)
 		}
 	}

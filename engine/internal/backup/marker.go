@@ -79,6 +79,16 @@ func (m *marker) check() error {
 	return nil
 }
 
+// retry is like the function retry, but stops if another restore has taken over.
+func (m *marker) retry(ctx context.Context, attempt func() error) error {
+	return retry(ctx, func() error {
+		if err := m.check(); err != nil {
+			return err
+		}
+		return attempt()
+	})
+}
+
 // write applies the operations that build returns, in one transaction that succeeds only while this
 // run holds the marker. After a conflict or an unknown outcome, it calls build again with the current
 // tree.

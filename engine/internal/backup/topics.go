@@ -94,7 +94,7 @@ func skipProducerIDs(ctx context.Context, b *brokers, m *marker, id int64) error
 func createTopics(ctx context.Context, b *brokers, m *marker, topics []fittedTopic) (ids []catalog.UUID, err error) {
 	for i := range topics {
 		t := &topics[i]
-		if err := retry(ctx, func() error { return createTopic(ctx, b, m, t) }); err != nil {
+		if err := m.retry(ctx, func() error { return createTopic(ctx, b, t) }); err != nil {
 			return nil, fmt.Errorf("create topic %s: %w", t.name, err)
 		}
 	}
@@ -115,10 +115,7 @@ func createTopics(ctx context.Context, b *brokers, m *marker, topics []fittedTop
 // stepPartitions is the most partitions that one request creates. It is Kafka's limit.
 const stepPartitions = 10_000
 
-func createTopic(ctx context.Context, b *brokers, m *marker, t *fittedTopic) error {
-	if err := m.check(); err != nil {
-		return err
-	}
+func createTopic(ctx context.Context, b *brokers, t *fittedTopic) error {
 	topic := kmsg.CreateTopicsRequestTopic{Topic: t.name, NumPartitions: int32(min(t.partitions, stepPartitions)), ReplicationFactor: int16(t.replicas)}
 	if t.auto {
 		topic.ReplicationFactor = -1
@@ -170,10 +167,7 @@ func replaceSettings(ctx context.Context, b *brokers, m *marker, kind kmsg.Confi
 		resource.Configs = append(resource.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: key, Value: new(values[key])})
 	}
 	req := &kmsg.AlterConfigsRequest{Version: 2, Resources: []kmsg.AlterConfigsRequestResource{resource}}
-	return retry(ctx, func() error {
-		if err := m.check(); err != nil {
-			return err
-		}
+	return m.retry(ctx, func() error {
 		var resp kmsg.AlterConfigsResponse
 		if err := b.call(ctx, b.NodeID, req, &resp); err != nil {
 			return err
