@@ -57,10 +57,8 @@ func backupKeygenCommand() *cobra.Command {
 				return fmt.Errorf("backup keygen: %w", err)
 			}
 			out := newPrinter(c)
-			if out.line(public); out.json {
-				return out.object(map[string]any{"file": args[0], "recipient": public})
-			}
-			return nil
+			out.line(public)
+			return printJSON(out, map[string]any{"file": args[0], "recipient": public})
 		},
 	}
 }
@@ -189,16 +187,13 @@ func backupAll(c *cobra.Command, to string) error {
 func printSummary(c *cobra.Command, lead string, s broker.BackupSummary, fields map[string]any) error {
 	out := newPrinter(c)
 	when := s.Time.UTC().Format(time.RFC3339)
-	if out.json {
-		fields["time"], fields["cluster_id"], fields["notes"] = when, s.ClusterID, append([]string{}, s.Notes...)
-		fields["topics"], fields["partitions"], fields["records"] = s.Topics, s.Partitions, s.Records
-		fields["groups"], fields["nodes"] = s.Groups, s.Znodes
-		return out.object(fields)
-	}
 	out.line(fmt.Sprintf("%s: %s, %s, %s, %s and %s, as of %s.", lead, count(s.Topics, "topic"), count(s.Partitions, "partition"),
 		count(s.Records, "record"), count(s.Groups, "group"), count(s.Znodes, "znode"), when))
 	for _, note := range s.Notes {
 		out.line("Note: " + note + ".")
 	}
-	return nil
+	fields["time"], fields["cluster_id"], fields["notes"] = when, s.ClusterID, append([]string{}, s.Notes...)
+	fields["topics"], fields["partitions"], fields["records"] = s.Topics, s.Partitions, s.Records
+	fields["groups"], fields["nodes"] = s.Groups, s.Znodes
+	return printJSON(out, fields)
 }

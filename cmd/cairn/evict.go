@@ -60,9 +60,6 @@ func nodeIDs(nodes []uint64) string {
 // printEviction says what an eviction has changed, what the evicted disk still holds, and what to
 // do next. It does not print the new join secret, because the output may end up in a log.
 func printEviction(out printer, server uint64, result node.Eviction) error {
-	if out.json {
-		return out.object(result)
-	}
 	out.line(fmt.Sprintf("Removed node %d from the cluster, revoked its key, and replaced the join secret.", server))
 	out.line("Copies of the old join secret, such as secret files and spare disk images, no longer work.")
 	if len(result.Unstarted) > 0 {
@@ -79,7 +76,7 @@ func printEviction(out printer, server uint64, result node.Eviction) error {
 	for i, step := range steps {
 		out.line(fmt.Sprintf("  %d. %s", i+2, step))
 	}
-	return nil
+	return printJSON(out, result)
 }
 
 // afterEviction returns what an evicted disk holds, and the steps that make its secrets useless.

@@ -47,3 +47,15 @@ func TestEvictNamesWhatTheDiskHolds(t *testing.T) {
 		}
 	}
 }
+
+func TestSecretAsJSONListsUnstartedNodes(t *testing.T) {
+	for want, unstarted := range map[bool][]uint64{true: {4, 7}, false: nil} {
+		var out strings.Builder
+		if err := printSecret(printer{w: &out, json: true}, secretResponse{node.Invitation{Secret: "s"}, unstarted}); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(strings.Fields(out.String()), ""); strings.Contains(got, `"unstarted":[4,7]`) != want || !strings.Contains(got, `"secret":"s"`) {
+			t.Errorf("with the nodes %v: %s", unstarted, got)
+		}
+	}
+}

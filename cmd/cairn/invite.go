@@ -118,7 +118,7 @@ func clusterSecret() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printSecret(c, node.Invitation{Secret: s.Text()})
+			return printSecret(newPrinter(c), secretResponse{Invitation: node.Invitation{Secret: s.Text()}})
 		},
 	})
 	return c
@@ -127,7 +127,7 @@ func clusterSecret() *cobra.Command {
 // secretResponse is the response to POST /cluster/secret.
 type secretResponse struct {
 	node.Invitation
-	Unstarted []uint64 `json:"unstarted"` // nodes that have joined but never started
+	Unstarted []uint64 `json:"unstarted,omitempty"` // nodes that have joined but never started
 }
 
 func showSecret(c *cobra.Command, rotate bool) error {
@@ -139,16 +139,12 @@ func showSecret(c *cobra.Command, rotate bool) error {
 		_, _ = fmt.Fprintf(c.ErrOrStderr(), "These nodes have joined but never started, and can still become members without the new secret: %s.\n"+
 			"If you did not add them, run `cairn cluster evict %d`, which revokes all of them.\n", nodeIDs(got.Unstarted), got.Unstarted[0])
 	}
-	return printSecret(c, got.Invitation)
+	return printSecret(newPrinter(c), got)
 }
 
-func printSecret(c *cobra.Command, got node.Invitation) error {
-	out := newPrinter(c)
-	if out.json {
-		return out.object(got)
-	}
+func printSecret(out printer, got secretResponse) error {
 	out.line(got.Secret)
-	return nil
+	return printJSON(out, got)
 }
 
 func joinCommand() *cobra.Command {

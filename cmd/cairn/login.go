@@ -122,6 +122,8 @@ func loginRefused(c *cobra.Command, addresses string, err error) error {
 		return usage("Kafka at %s does not use authentication: omit --user", addresses)
 	case !errors.Is(err, io.EOF):
 		return nil
+	case certificateNote(c.Context()).Load(): // certificateAdvice names the cause
+		return fmt.Errorf("Kafka at %s closed the connection", addresses)
 	case cert != "" && user == "":
 		return fmt.Errorf("Kafka at %s closed the connection; a SASL_SSL listener requires a password even from a client with a certificate: "+
 			"use --user, or set --bootstrap to an SSL listener that accepts certificates", addresses)

@@ -6,6 +6,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,12 +78,13 @@ func runWithin(ctx context.Context, args []string, in io.Reader, out, errs io.Wr
 	root.SetIn(in)
 	root.SetOut(out)
 	root.SetErr(errs)
+	ctx = withCertificateNote(ctx)
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return exitOK
 	}
 	_, _ = fmt.Fprintln(errs, "cairn:", plaintext.EscapeText(err.Error()))
-	if text := advice(err); text != "" {
+	if text := cmp.Or(certificateAdvice(ctx, err), advice(err)); text != "" {
 		_, _ = fmt.Fprintln(errs, text)
 	}
 	var exit *exitError

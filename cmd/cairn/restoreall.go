@@ -150,8 +150,6 @@ func cancelRestore(c *cobra.Command) error {
 	}
 	_ = body.Close() // the status has confirmed the result
 	out := newPrinter(c)
-	if out.line("Canceled the restore and deleted its topics. Znodes that it had already replaced stay as they are."); out.json {
-		return out.object(map[string]any{"canceled": true})
-	}
-	return nil
+	out.line("Canceled the restore and deleted its topics. Znodes that it had already replaced stay as they are.")
+	return printJSON(out, map[string]any{"canceled": true})
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -91,15 +90,8 @@ func checkCAFile(name string) error {
 }
 
 func rotateCA(c *cobra.Command, q node.RotationRequest, saveTo string) error {
-	request, err := json.Marshal(q)
-	if err != nil {
-		return err
-	}
 	var result node.Rotation
-	if err := consoleCall(c, http.MethodPost, "/security/rotate-ca", request, &result); err != nil {
-		if status := (*statusError)(nil); errors.As(err, &status) && status.status == http.StatusNotFound {
-			return errors.New("this node runs a release that cannot rotate the CA: upgrade all nodes first")
-		}
+	if err := securityCall(c, http.MethodPost, "/rotate-ca", q, &result); err != nil {
 		return err
 	}
 	var saveErr error

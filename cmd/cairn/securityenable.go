@@ -92,7 +92,7 @@ func securityCall(c *cobra.Command, method, path string, body, into any) (err er
 	}
 	err = consoleCall(c, method, "/security"+path, b, into)
 	if failed := (*statusError)(nil); errors.As(err, &failed) && failed.status == http.StatusNotFound {
-		return errors.New("the node runs an older release, which has no security policy: upgrade all nodes first")
+		return errors.New("the node runs an older release, which has no `cairn security` commands: upgrade all nodes first")
 	}
 	return err
 }

@@ -36,6 +36,8 @@ func tlsOf(c *cobra.Command) (*tls.Config, error) {
 	if cfg.Certificates, err = readStore(c, "cert", keystore.Source.Certificates); err != nil {
 		return nil, err
 	}
+	unlisted := certificateNote(c.Context())
+	user, _ := c.Flags().GetString("user")
 	cfg.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		for i := range cfg.Certificates {
 			if request.SupportsCertificate(&cfg.Certificates[i]) == nil {
@@ -44,6 +46,7 @@ func tlsOf(c *cobra.Command) (*tls.Config, error) {
 		}
 		// By default, Go would send no certificate, and the command would run anonymously instead
 		// of reporting that the server rejects the certificate.
+		unlisted.Store(user == "" && len(request.AcceptableCAs) > 0)
 		return &cfg.Certificates[0], nil
 	}
 	return cfg, nil

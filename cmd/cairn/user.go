@@ -90,7 +90,7 @@ func userWithPassword(verb, short string) *cobra.Command {
 func confirmZooKeeper(c *cobra.Command, name string) error {
 	var list []node.UserShown
 	if err := consoleCall(c, http.MethodPost, "/users", []byte("{}"), &list); err != nil {
-		// An admin who has changed the own password can no longer log in with the old one.
+		// An admin who has changed their own password can no longer log in with the old one.
 		if refused := (*statusError)(nil); errors.As(err, &refused) && refused.status == http.StatusUnauthorized {
 			return nil
 		}

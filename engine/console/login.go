@@ -124,8 +124,10 @@ func (g *guard) authenticate(r *http.Request, from netip.Addr) (access.Client, *
 	name, password, sent := basicAuth(r)
 	if !sent {
 		if over != nil && g.Certificate != nil {
-			// Ignore a client certificate that does not map to a user.
-			if who, err := g.Certificate(over.ConnectionState()); err == nil && who != nil {
+			switch who, err := g.Certificate(over.ConnectionState()); {
+			case err != nil:
+				return access.Client{}, &refusal{http.StatusUnauthorized, "this needs a login, and the login by certificate failed: " + err.Error()}
+			case who != nil:
 				return *who, nil
 			}
 		}

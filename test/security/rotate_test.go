@@ -17,6 +17,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -269,6 +270,33 @@ func TestRotateCAAfterTheft(t *testing.T) {
 	for _, n := range c.nodes[:2] {
 		rotateExpect(t, "the new files", n, rotateTLS(t, string(newCA), newCertificate), true)
 		rotateExpect(t, "the old certificate", n, rotateTLS(t, oldCA+string(newCA), oldCertificate), false)
+	}
+	for _, command := range [][]string{
+		{"doctor", "--http", c.nodes[0].HTTP}, {"topic", "list", "--bootstrap", c.nodes[0].Kafka}, {"zk", "ls", "/", "--servers", c.nodes[0].ZooKeeper},
+	} {
+		_, err := c.try(c.nodes[0], "", append(command, "--ca", saved, "--cert", oldCertificate)...)
+		if t.Log(err); err == nil || !strings.Contains(err.Error(), "is from a CA that") {
+			t.Errorf("%s does not name the replaced CA as the cause", command[0])
+		}
+	}
+}
+
+// A node that stalls for a few seconds, as a busy machine does, is not mistaken for an offline node.
+func TestSecurityCommandsWaitForStalledNodes(t *testing.T) {
+	c := rotateCluster(t, 3)
+	for _, command := range []string{"security rotate-ca", "security disable", "security enable --yes", "cluster evict 2"} {
+		stalled := c.nodes[2].PID()
+		must(t, syscall.Kill(stalled, syscall.SIGSTOP))
+		eventually(t, "node 3 is reported as unreachable", func() error {
+			if out, _ := c.try(c.nodes[0], "", "doctor"); !strings.Contains(out, "2 of 3 voters") {
+				return errors.New(out)
+			}
+			return nil
+		})
+		time.AfterFunc(time.Second, func() { _ = syscall.Kill(stalled, syscall.SIGCONT) })
+		if out := c.run(strings.Fields(command)...); strings.Contains(out, "offline") {
+			t.Errorf("%s:\n%s", command, out)
+		}
 	}
 }
 
