@@ -98,6 +98,7 @@
 //
 //	internal/archive        the file format of full backups
 //	internal/budget         one memory limit per node for producer, transaction and group state
+//	internal/journal        the files of a log directory's commit journal, and the pacing of commits
 //	internal/scrub          periodically verifies all files, at a limited rate
 //	internal/logrepair      repairs a partition's log in place, from the other replicas
 //	internal/listenerkeys   a Kafka listener's key store and trust store, reloaded on change
@@ -137,6 +138,7 @@
 //	transactions                     coordinator.Transactions  -
 //	followed partitions              fetcher.Fetcher           -
 //	flushes of one device            syncer.Syncer             -
+//	commits of one log directory     seglog's committer        -
 //	connections between nodes        link.Link                 -
 //	promises made during bootstrap   lobby.Lobby               -
 //
@@ -151,8 +153,9 @@
 //     the partition's replica.
 //  3. replica/append.go:write validates the producer's sequence number, and sets the offset and the
 //     leader epoch in place. It writes consecutive batches with one call of seglog/log.go:Append.
-//  4. The shard (the event loop that owns the replica) asks the syncer for one flush that covers
-//     all of these batches.
+//  4. The shard (the event loop that owns the replica) asks for one flush that covers all of these
+//     batches (seglog/flush.go:Flush). Up to 32 KiB go to the commit journal, in one write with
+//     other partitions (seglog/commit.go:commit). More than that is synced in place by the syncer.
 //  5. The end of the flush arrives as a message (replica/shard.go:onFlushed). partition.State
 //     advances the high watermark. The shard publishes a new replica.View and completes the waiting
 //     requests in order (replica/shard.go:settle).
@@ -403,6 +406,7 @@
 //	bootstrap       creating a new cluster from nodes that share a join secret
 //	CA              the cluster's certificate authority
 //	catalog         the broker's metadata: topics, partitions, brokers, settings and ACLs
+//	commit journal  a log directory's redo log, which makes small appends durable together
 //	czxid           the zxid that created a znode; for a broker's registration, the broker epoch
 //	dirty           the section of a compacted log that was written since the last compaction
 //	durable offset  the offset up to which a replica has flushed its log

@@ -131,6 +131,9 @@ type Deps struct {
 	Certificates Certificates
 	// Removed, if set, reports whether an offline broker was permanently removed from the cluster.
 	Removed func(broker int32) bool
+	// UpdateKept, if not nil, is closed once the running version can no longer be rolled back. The
+	// commit journal is not used before, because the previous version may be unable to replay it.
+	UpdateKept <-chan struct{}
 }
 
 // ListenError reports that a listener could not be opened.

@@ -65,9 +65,10 @@ func (b *Broker) openDirs() error {
 			seglog.DirConfig{
 				Path: p, NodeID: b.cfg.ID, Limits: b.cfg.Limits.Storage, BudgetFraction: seglog.BudgetFraction / float64(share),
 				OnFailed: func(err error) { b.dirFailed(p, err) }, OnSweep: b.sweepDue, OnFull: b.fullSoon,
-				OnCorrupt: func(tp seglog.TopicPartition, cause *seglog.CorruptionError) { b.topics.Corrupt(tp, cause) },
+				OnCorrupt:      func(tp seglog.TopicPartition, cause *seglog.CorruptionError) { b.topics.Corrupt(tp, cause) },
+				JournalAllowed: b.deps.updateKept,
 			},
-			seglog.Deps{FS: b.deps.FS, Files: files, Syncer: b.syncerOf(devices[i], p), Random: b.deps.Random, Observer: b.deps.Observer})
+			seglog.Deps{FS: b.deps.FS, Files: files, Syncer: b.syncerOf(devices[i], p), Runtime: b.deps.Runtime, Random: b.deps.Random, Observer: b.deps.Observer})
 		if err != nil && (len(paths) == 1 || errors.Is(err, vfs.ErrLocked) || errors.Is(err, seglog.ErrForeign)) {
 			return err
 		}
@@ -88,6 +89,16 @@ func (b *Broker) openDirs() error {
 		return fmt.Errorf("none of the log directories %s can be opened; first error: %w", strings.Join(paths, ", "), b.dirs[0].err)
 	}
 	return nil
+}
+
+// updateKept reports whether the running version can no longer be rolled back automatically.
+func (d *Deps) updateKept() bool {
+	select {
+	case <-d.UpdateKept:
+		return true
+	default:
+		return d.UpdateKept == nil
+	}
 }
 
 // deviceOf returns the device that holds dir, or its nearest existing parent. It returns 0 if the

@@ -11,6 +11,13 @@ type Storage struct {
 	// recovery points before a checkpoint, which advances those points, is requested. It bounds how
 	// much data must be reread after a crash.
 	DirtyBytesMax int64
+	// JournalBytes is the size of each of the two files of a log directory's commit journal. It is
+	// capped at 1/256 of the device. Larger files mean fewer syncs of segments, and a longer replay
+	// after a crash. 0 disables the journal.
+	JournalBytes int64
+	// JournalEntryBytesMax is the most that a flush of one partition writes to the commit journal.
+	// A larger flush syncs the segment instead, which writes the data only once.
+	JournalEntryBytesMax int
 	// ReserveBytes is the space on a device that appends may not use, so that checkpoints and
 	// segment deletion still work on a full disk. It is capped at 1/64 of the device.
 	ReserveBytes int64
@@ -49,6 +56,8 @@ func deriveStorage(memory uint64) Storage {
 	return Storage{
 		OpenFilesMax:          int(clamp(memory/(256<<10), 128, 8192)),
 		DirtyBytesMax:         64 << 20,
+		JournalBytes:          16 << 20,
+		JournalEntryBytesMax:  32 << 10,
 		ReserveBytes:          64 << 20,
 		OpenBatchBytesMax:     int(clamp(memory/8, 8<<20, 256<<20)),
 		SegmentsMax:           1 << 16,
@@ -69,6 +78,8 @@ func (s Storage) check(memory uint64) error {
 		return fmt.Errorf("the limit on open segment files (%d) must be at least 16", s.OpenFilesMax)
 	case s.DirtyBytesMax < 1<<20:
 		return fmt.Errorf("the checkpoint interval (%d bytes) must be at least 1 MiB, to limit flash wear", s.DirtyBytesMax)
+	case s.JournalBytes < 0 || s.JournalEntryBytesMax < 0:
+		return fmt.Errorf("the commit journal's file size (%d bytes) and entry size (%d bytes) must not be negative", s.JournalBytes, s.JournalEntryBytesMax)
 	case s.ReserveBytes < 0:
 		return fmt.Errorf("the disk reserve (%d bytes) must not be negative", s.ReserveBytes)
 	case uint64(s.OpenBatchBytesMax) > memory/2:

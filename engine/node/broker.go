@@ -27,7 +27,7 @@ func (n *Node) openBroker() error {
 		Runtime: n.deps.Runtime, Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Random: n.deps.Random, Listen: n.deps.Listen,
 		Syncer: n.syncer, Tree: n.tree, Follows: n.tree.Start, Serving: n.ensemble.Serving, Quorum: n.store.DescribeQuorum(n.cluster.Status),
 		GoodClock: n.clockSafeForRetention, KeptClock: func(clock.Now) bool { return n.clockSynchronised() },
-		Peers: n.brokers, Removed: n.store.Removed, Users: n.accounts.Users, Policy: &n.policy, Tokens: n.accounts.Tokens,
+		Peers: n.brokers, Removed: n.store.Removed, Users: n.accounts.Users, Policy: &n.policy, Tokens: n.accounts.Tokens, UpdateKept: n.deps.UpdateKept,
 		Certificates: broker.Certificates{Own: ca.NodeCertificate, Authority: ca.Authority, Want: ca.Request},
 	})
 	if listenErr := (*broker.ListenError)(nil); errors.As(err, &listenErr) {

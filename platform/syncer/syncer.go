@@ -119,6 +119,16 @@ func (s *Syncer) Submit(class Class, job Job, done func(error)) {
 // first flush.
 func (s *Syncer) FlushTime() time.Duration { return time.Duration(s.owner.flushTime.Load()) }
 
+// RecordCommit adds a flush that did not run on the syncer to the metrics and to FlushTime. It is for
+// a commit journal, whose one flush completes several requests.
+func (s *Syncer) RecordCommit(requests int, took time.Duration) {
+	o := s.owner
+	o.requests.Add(requests)
+	o.flushes.Inc()
+	o.rounds.Inc()
+	o.recordRound(took, 1)
+}
+
 // Close fails all waiting submissions with ErrClosed and waits for the flushes in progress to
 // finish. After that the syncer touches no file. Close may be called more than once.
 func (s *Syncer) Close() {
@@ -155,10 +165,10 @@ type owner struct {
 const averageWindow = 16
 
 // recordRound adds the duration of a batch of flushes to the histogram, and updates the moving
-// average of the flush latency.
-func (o *owner) recordRound(r *round, took time.Duration) {
+// average of the flush latency. inTurn is how many of the flushes ran one after the other. It is
+// safe for concurrent use, but the average may then miss a sample.
+func (o *owner) recordRound(took time.Duration, inTurn int) {
 	o.seconds.Observe(took.Seconds())
-	inTurn := (len(r.groups) + len(r.lanes) - 1) / len(r.lanes)
 	each, mean := int64(took)/int64(inTurn), o.flushTime.Load()
 	if mean == 0 {
 		mean = each
@@ -225,8 +235,8 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 		if m.round != nil {
 			m.round.left--
 			if m.round.left == 0 {
-				if m.round.kind == foregroundRound {
-					o.recordRound(m.round, now.Mono-m.round.began)
+				if r := m.round; r.kind == foregroundRound {
+					o.recordRound(now.Mono-r.began, (len(r.groups)+len(r.lanes)-1)/len(r.lanes))
 				}
 				o.running[m.round.kind] = nil
 			}

@@ -72,16 +72,15 @@ func samples(n int) int {
 // A crash at every sync of every script.
 func TestCrashAtEverySync(t *testing.T) {
 	for name, lines := range scripts(t) {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		eachMode(t, name, func(t *testing.T, options ...rigOption) {
 			mem := vfs.NewMem()
-			if _, err := play(t, mem, lines, false); err != nil {
+			if _, err := play(t, mem, lines, false, options...); err != nil {
 				t.Fatal(err)
 			}
 			for n := 1; n <= mem.Syncs(); n++ {
 				mem := vfs.NewMem()
 				mem.CrashAtSync(n)
-				m, _ := play(t, mem, lines, true)
+				m, _ := play(t, mem, lines, true, options...)
 				if !mem.Crashed() {
 					t.Fatalf("power did not go off at sync %d", n)
 				}
@@ -96,11 +95,10 @@ func TestCrashAtEverySync(t *testing.T) {
 // A crash before every line of every script.
 func TestCrashBetweenLines(t *testing.T) {
 	for name, lines := range scripts(t) {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		eachMode(t, name, func(t *testing.T, options ...rigOption) {
 			for n := 1; n <= len(lines); n++ {
 				mem := vfs.NewMem()
-				m, err := play(t, mem, lines[:n], false)
+				m, err := play(t, mem, lines[:n], false, options...)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -125,22 +123,24 @@ func TestErrorAtEveryOperation(t *testing.T) {
 			{"EIO after effect", vfs.Fault{TakesEffect: true}},
 			{"full", vfs.Fault{Err: vfs.ErrNoSpace, WritePrefix: -1, Ops: vfs.OpWrite | vfs.OpOpen | vfs.OpPreallocate}},
 		} {
-			t.Run(name+" "+kind.name, func(t *testing.T) {
-				t.Parallel()
+			eachMode(t, name+" "+kind.name, func(t *testing.T, options ...rigOption) {
 				count := vfs.NewPlan()
-				if _, err := play(t, vfs.WithErrors(vfs.NewMem(), count), lines, true); err != nil {
+				if _, err := play(t, vfs.WithErrors(vfs.NewMem(), count), lines, true, options...); err != nil {
 					t.Fatal(err)
 				}
 				stride := 1
 				if testing.Short() {
 					stride = 7
 				}
+				if len(options) > 0 { // TestJournalModelWithErrors concentrates on the journal
+					stride += 4 * stride
+				}
 				for n := 1; n <= count.Operations(); n += stride {
 					mem := vfs.NewMem()
 					fault := kind.fault
 					fault.Nth = n
 					plan := vfs.NewPlan(fault)
-					m, err := play(t, vfs.WithErrors(mem, plan), lines, true)
+					m, err := play(t, vfs.WithErrors(mem, plan), lines, true, options...)
 					if plan.Injected() == 0 {
 						break // beyond the last one of its kind
 					}

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"cairn/engine/limits"
+	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 	"cairn/platform/syncer"
 	"cairn/platform/vfs"
@@ -51,6 +52,11 @@ type DirConfig struct {
 	// finds a flipped bit beyond the recovery point, it returns ErrCorrupt instead of truncating
 	// the log.
 	OnCorrupt func(TopicPartition, *CorruptionError)
+	// JournalAllowed, if set, is polled before the commit journal is first used. It returns false
+	// while an older release might have to open the directory after a crash.
+	JournalAllowed func() bool
+
+	bugs bugs // see WithBug
 }
 
 // Deps holds the dependencies of a log directory.
@@ -61,7 +67,10 @@ type Deps struct {
 	Files *vfs.Cache
 	// Syncer flushes the device that holds the directory.
 	Syncer *syncer.Syncer
-	// Random is for directory ids, jitter, and names of deleted directories.
+	// Runtime runs the commit journal. If nil, every flush syncs its segments, but the journal that a
+	// crash has left is still replayed.
+	Runtime mailbox.Runtime
+	// Random is for directory ids, salts, jitter, and names of deleted directories.
 	Random io.Reader
 	// Observer receives logs and metrics. If nil, they are discarded.
 	Observer *observe.Observer
@@ -77,6 +86,8 @@ type Found struct {
 type Dir struct {
 	// Integrity verifies and repairs the files of the directory.
 	Integrity Integrity
+	// Journal is the commit journal of the directory.
+	Journal Journal
 
 	cfg       DirConfig
 	fs        vfs.FS
@@ -158,8 +169,10 @@ type doomed struct {
 // BudgetFraction is the default share of a device that logs may fill.
 const BudgetFraction = 0.8
 
-// OpenDir locks a log directory, reads its meta.properties and checkpoints, and removes the clean
-// shutdown marker. Errors: ErrForeign, vfs.ErrLocked, ErrFull, and file system errors.
+// OpenDir locks a log directory, reads its meta.properties and checkpoints, removes the clean
+// shutdown marker, and replays the commit journal.
+//
+// Errors: ErrForeign, vfs.ErrLocked, ErrFull, and file system errors.
 func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 	if cfg.BudgetFraction <= 0 || cfg.BudgetFraction > 1 {
 		cfg.BudgetFraction = BudgetFraction
@@ -182,6 +195,7 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 	}
 	d.Integrity.dir = d
 	d.retireJob.d = d
+	d.Journal.d, d.Journal.journalCounters = d, newJournalCounters(metrics, cfg.Path)
 	for scope := range scopesCount {
 		d.jobs[scope] = checkpointJob{d, scope}
 	}
@@ -196,7 +210,11 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 		return nil, fmt.Errorf("open log directory %s: %w", cfg.Path, err)
 	}
 	d.openBallast()
-	if err := d.forgetRetired(); err != nil {
+	err := d.forgetRetired()
+	if err == nil {
+		err = d.Journal.open(deps.Runtime)
+	}
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open log directory %s: %w", cfg.Path, err), d.lock.Close())
 	}
 	d.budget = math.MaxInt64
@@ -438,7 +456,7 @@ func (d *Dir) forget(l *Log, clean, keep bool) {
 	sum := l.saved.sum(l.hasEpochs)
 	l.indexing.Unlock()
 	l.mu.Lock()
-	last := final{epochSum: sum, point: l.flushedEnd.Load(), start: l.view.start, high: l.highWatermark.Load(), cleaned: l.cleaned.Load()}
+	last := final{epochSum: sum, point: l.journal.synced, start: l.view.start, high: l.highWatermark.Load(), cleaned: l.cleaned.Load()}
 	last.empty = last.point == 0 && last.start == 0
 	l.mu.Unlock()
 	d.mu.Lock()
@@ -502,13 +520,14 @@ func (d *Dir) allVerified() bool {
 // Close closes the directory. Its logs must already be closed. If all of them were closed cleanly,
 // Close writes Kafka's clean shutdown marker, and the next start skips recovery.
 func (d *Dir) Close() error {
+	err := d.Journal.close()
 	d.mu.Lock()
 	clean := !d.unclean && len(d.logs) == 0 && d.Failed() == nil
 	d.mu.Unlock()
 	clean = clean && d.allVerified()
-	var err error
 	if d.Failed() == nil {
-		err = d.checkpoint(nil) // covers the cleanly closed logs, even if others were not closed cleanly
+		// This covers the cleanly closed logs, even if others were not closed cleanly.
+		err = errors.Join(err, d.checkpoint(nil))
 	}
 	if clean {
 		if err == nil {

@@ -13,8 +13,8 @@
 //
 // A Log has a single writer: one goroutine owns it, and calls all methods that modify it.
 // Readers on any goroutine use a View, which is an immutable snapshot, and Spans, which keep a byte
-// range readable. Flushes run on the syncer's goroutines. The package starts no goroutines or
-// timers, and reads no clock.
+// range readable. Flushes run on the syncer's goroutines. Small flushes share a write to the
+// directory's commit journal instead (journal.go), whose event loop is the package's only timer.
 //
 // It must not depend on the concepts of producers, transactions or replicas. It stores producer
 // state as an opaque blob, and aborted transactions as rows that the caller supplies. The caller

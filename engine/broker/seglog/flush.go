@@ -18,12 +18,13 @@ func (j *flushJob) Flush() error {
 	return err
 }
 
-// Flush asynchronously makes everything appended before the call durable. The first argument is
-// true for a background flush that no producer waits for (syncer.Behind).
+// Flush asynchronously makes everything appended before the call durable. A small amount of data
+// goes to the commit journal, and anything else is synced in place. The first argument is true for
+// a background flush that no producer waits for (syncer.Behind), which never uses the journal.
 //
 // The done callback is called once with the offset below which the log is durable, and must not
-// block. It runs on a goroutine of the device's syncer, or on the calling goroutine if there is
-// nothing to flush.
+// block. It runs on the goroutine that did the I/O, or on the calling goroutine if there is nothing
+// to flush.
 func (l *Log) Flush(behind bool, done func(flushedEnd int64, err error)) {
 	if err := l.usable(); err != nil {
 		done(l.FlushedEnd(), err)
@@ -33,10 +34,15 @@ func (l *Log) Flush(behind bool, done func(flushedEnd int64, err error)) {
 		done(l.FlushedEnd(), nil)
 		return
 	}
-	class := syncer.Log
 	if behind {
-		class = syncer.Behind
+		l.journal.flushDirectly(syncer.Behind, done)
+	} else if !l.dir.Journal.submit(flushRequest{l, done}) {
+		l.journal.flushDirectly(syncer.Log, done)
 	}
+}
+
+func (s *logJournal) flushDirectly(class syncer.Class, done func(flushedEnd int64, err error)) {
+	l := s.log
 	l.dir.syncer.Submit(class, &l.job, func(err error) {
 		done(l.FlushedEnd(), err)
 	})
@@ -45,7 +51,7 @@ func (l *Log) Flush(behind bool, done func(flushedEnd int64, err error)) {
 func (l *Log) needsFlush() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.flushedEnd.Load() < l.view.end || len(l.dirty) > 0 || len(l.dirtyNames) > 0 || l.dirtyDir || l.dirtyRoot
+	return l.flushedEnd.Load() < l.view.end || len(l.dirty) > 0 && l.journal.needsSync() || len(l.dirtyNames) > 0 || l.dirtyDir || l.dirtyRoot
 }
 
 // requestFlush starts a flush if too much data is unflushed or a segment was rolled. It matters for
@@ -60,11 +66,13 @@ func (l *Log) requestFlush(sealed bool) {
 }
 
 // flush syncs the dirty segments in order, then the other dirty files, then the directories. It
-// runs on the syncer's goroutines, or during Close on the goroutine that writes the log.
+// runs on the syncer's goroutines, in a journal checkpoint, or on the goroutine that writes the log.
 func (j *flushJob) flush() (int64, error) {
 	l := j.l
 	l.flushing.Lock()
 	defer l.flushing.Unlock()
+	l.journal.writing.Lock()
+	defer l.journal.writing.Unlock()
 	if err := l.dir.Failed(); err != nil {
 		return l.FlushedEnd(), err
 	}
@@ -92,9 +100,10 @@ func (j *flushJob) flush() (int64, error) {
 	}
 
 	l.mu.Lock()
-	if l.view.cuts == cuts && end > l.flushedEnd.Load() {
+	if l.view.cuts == cuts && end > l.journal.synced {
 		l.flushedEnd.Store(end)
 		l.hint = hint{files: active, offset: end, position: position}
+		l.journal.synced, l.journal.writtenBack = end, position&^(writeBehindBytes-1)
 	}
 	l.mu.Unlock()
 	l.dir.flushed(bytes)

@@ -82,15 +82,15 @@ func (c checkpoints) enterHigh(l *Log) {
 	}
 }
 
-// durableOf returns the offset up to which the checkpoints prove that a log was durable. An invalid
-// batch below that offset is corruption, and not a torn write.
+// durableOf returns the offset up to which the checkpoints or the commit journal prove that a log
+// was durable. An invalid batch below that offset is corruption, and not a torn write.
 func durableOf(d *Dir, tp TopicPartition) int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if f, ok := d.finals[tp]; ok {
 		return f.point
 	}
-	return max(d.stored[points][tp], d.stored[highs][tp])
+	return max(d.stored[points][tp], d.stored[highs][tp], d.Journal.replayed[tp])
 }
 
 // capForeignHighs lowers the high watermarks that Kafka or an older release has checkpointed to the

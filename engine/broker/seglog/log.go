@@ -25,6 +25,8 @@ type Log struct {
 	cfg  Config
 	job  flushJob
 
+	journal logJournal
+
 	// Accessed only by the goroutine that owns the log.
 	tail     tail
 	active   *segmentFiles
@@ -54,15 +56,15 @@ type Log struct {
 	hasEpochs bool
 
 	// flushing serializes flushes, so that one flush has made its data durable before the next
-	// flush starts. Only flushJob.flush takes it. mu may be taken while flushing is held.
+	// flush starts. A commit of the journal holds it too. mu may be taken while flushing is held.
 	flushing sync.Mutex
 
 	// mu protects the fields below, which the writing goroutine shares with readers and flushes.
 	// Code that holds mu calls nothing but the open-file cache.
 	mu   sync.Mutex
 	view View // changed only by the writing goroutine, which may read it without mu
-	hint hint // offset and file position at which the last flush ended; copied into each View
-	// dirty lists the segments with unflushed data, oldest first. Each entry keeps the file open
+	hint hint // offset and file position of the durable end; copied into each View
+	// dirty lists the segments with unsynced data, oldest first. Each entry keeps the file open
 	// until it is synced, because the kernel might not report a failed write-back to a file
 	// descriptor that was opened later.
 	dirty      []dirtySegment
@@ -78,7 +80,7 @@ type Log struct {
 	// segments, or empty. The snapshot must be synced before the new log start offset is
 	// checkpointed.
 	unsyncedSnapshot string
-	unflushed        int64 // bytes appended and not flushed
+	unflushed        int64 // bytes appended and not synced in their segments
 	recoveryPoint    int64 // the recovery point as stored on disk
 	deleted          bool
 }
@@ -199,6 +201,7 @@ func (l *Log) append(now clock.Now, b []byte, inSync bool) (AppendInfo, error) {
 	}
 	info.StateDue = info.StateDue || l.sinceSave >= l.dir.cfg.Limits.DirtyBytesMax/2
 	l.requestFlush(info.Rolled)
+	l.dir.Journal.appended(l, info.Bytes)
 	return info, nil
 }
 

@@ -119,7 +119,7 @@ func TestModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		mem := vfs.NewMem()
 		m := &model{epoch: 1}
-		r, err := newRig(t, mem, uint64(rapid.Uint32().Draw(rt, "seed")))
+		r, err := newRig(t, mem, uint64(rapid.Uint32().Draw(rt, "seed")), withJournal(rapid.Int64Range(0, 8).Draw(rt, "journal blocks")))
 		if err != nil {
 			rt.Fatal(err)
 		}

@@ -10,6 +10,11 @@ import (
 	"cairn/platform/vfs"
 )
 
+// journalVersion is the version in meta.properties while the commit journal may hold records. Kafka
+// and older releases would ignore the journal and lose those records. They refuse any version that
+// they do not know, and print it.
+const journalVersion = "2 (its commit journal holds records; start the newer cairn and stop it cleanly)"
+
 // readMeta reads meta.properties, or writes it in a new directory
 // (org.apache.kafka.metadata.properties.MetaProperties).
 func (d *Dir) readMeta() error {
@@ -29,7 +34,8 @@ func (d *Dir) readMeta() error {
 		return fmt.Errorf("%w; restore the file from a backup, or empty the log directory so that its replicas are copied from the other nodes", err)
 	}
 	before := len(meta)
-	if v := meta["version"]; before > 0 && v != "0" && v != "1" {
+	d.Journal.marked = meta["version"] == journalVersion
+	if v := meta["version"]; before > 0 && v != "0" && v != "1" && !d.Journal.marked {
 		return fmt.Errorf("%w: meta.properties has version %q, want 0 or 1", ErrForeign, v)
 	}
 	if had := meta["cluster.id"]; had != "" && d.cfg.ClusterID != "" && had != d.cfg.ClusterID {
@@ -46,7 +52,7 @@ func (d *Dir) readMeta() error {
 			return &CorruptionError{name, 0, err}
 		}
 	}
-	complete := meta["version"] == "1" && meta["node.id"] != "" && !d.id.IsZero() && (meta["cluster.id"] != "" || d.cfg.ClusterID == "")
+	complete := meta["version"] != "0" && before > 0 && meta["node.id"] != "" && !d.id.IsZero() && (meta["cluster.id"] != "" || d.cfg.ClusterID == "")
 	if complete {
 		switch d.Integrity.meta = text; state {
 		case trailerCorrected:
@@ -66,13 +72,46 @@ func (d *Dir) readMeta() error {
 		}
 	}
 	delete(meta, "broker.id")
-	meta["version"], meta["node.id"], meta["directory.id"] = "1", node, d.id.String()
+	meta["version"], meta["node.id"], meta["directory.id"] = metaVersion(d.Journal.marked), node, d.id.String()
 	if d.cfg.ClusterID != "" {
 		meta["cluster.id"] = d.cfg.ClusterID
 	}
 	d.Integrity.meta = meta.encode()
 	if err := writeFile(d.fs, name, d.Integrity.meta); err != nil {
 		return err
+	}
+	return syncDir(d.fs, d.cfg.Path)
+}
+
+func metaVersion(journaling bool) string {
+	if journaling {
+		return journalVersion
+	}
+	return "1"
+}
+
+// mark durably records in meta.properties whether the journal may hold records. Its backup copy is
+// marked first and unmarked last, so that falling back to the copy never skips a replay.
+func (j *Journal) mark(journaling bool) error {
+	d := j.d
+	d.checkpointing.Lock()
+	defer d.checkpointing.Unlock()
+	meta, err := parseProperties(nameMeta, d.Integrity.meta)
+	if err != nil {
+		return err
+	}
+	meta["version"] = metaVersion(journaling)
+	names := [...]string{nameMeta, nameMetaCopy}
+	if journaling {
+		names = [...]string{nameMetaCopy, nameMeta}
+	}
+	for _, name := range names {
+		if err := d.retryWithBallast(func() error { return writeFile(d.fs, d.cfg.Path+"/"+name, meta.encode()) }); err != nil {
+			return err
+		}
+		if name == nameMeta {
+			d.Integrity.meta, j.marked = meta.encode(), journaling
+		}
 	}
 	return syncDir(d.fs, d.cfg.Path)
 }

@@ -82,7 +82,7 @@ func (d *Dir) undoCreate(path string, err error) error {
 
 func (d *Dir) newLog(tp TopicPartition, id ID, cfg Config) *Log {
 	l := &Log{dir: d, tp: tp, id: id, cfg: cfg, path: d.cfg.Path + "/" + tp.String()}
-	l.job.l, l.markers.log = l, l
+	l.job.l, l.markers.log, l.journal.log = l, l, l
 	l.highWatermark.Store(-1)
 	l.view.log = l
 	l.view.configure(cfg)
@@ -131,12 +131,16 @@ func (d *Dir) Open(tp TopicPartition, cfg Config) (*Log, error) {
 	if again { // a second recovery would truncate what the open log is writing
 		return nil, fmt.Errorf("open %v: the log is already open: %w", tp, ErrExist)
 	}
+	if err := d.Journal.revoke(tp); err != nil { // recovery may change the files
+		return nil, fmt.Errorf("open %v: %w", tp, err)
+	}
 	l := d.newLog(tp, ID{}, cfg)
 	o := opening{d: d, l: l, read: map[*segmentFiles]bool{}, collected: -1}
 	if err := o.run(); err != nil {
 		return nil, fmt.Errorf("open %v: %w", tp, o.explain(err))
 	}
 	l.recovery = o.report
+	d.Journal.settled(tp)
 	if o.report.Cut {
 		d.cutBytes.Add(int(o.report.CutBytes))
 		d.log.Warn("log truncated during recovery from an unclean shutdown", "partition", tp.String(), "file", o.report.CutFile,
@@ -513,6 +517,7 @@ func (o *opening) finish(files foundFiles) error {
 	l.Recent.from.Store(end)
 	l.Recent.next = end
 	l.flushedEnd.Store(end)
+	l.journal.synced, l.journal.writtenBack = end, l.tail.size&^(writeBehindBytes-1)
 	l.recoveryPoint = min(o.point, end)
 	l.hint = hint{files: l.active, offset: end, position: l.tail.size}
 	// After a crash, drop the producer snapshots at or beyond the recovery point. The log is

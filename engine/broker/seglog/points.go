@@ -68,7 +68,7 @@ func (j *checkpointJob) Flush() error {
 	return j.d.checkpoint(j.d.openLogs())
 }
 
-// Checkpoint asynchronously advances the recovery points of all logs to their flushed offsets, and
+// Checkpoint asynchronously advances the recovery points of all logs to their synced offsets, and
 // writes the checkpoint files that have changed. It is also called automatically once enough data
 // has been flushed.
 //
@@ -120,7 +120,7 @@ func (d *Dir) startsMoved() []*Log {
 }
 
 // checkpoint computes the checkpoint entries of the given logs, and writes the files that change.
-// For each log it reads the flushed offset, then syncs the indexes, and only then writes the
+// For each log it reads the synced offset, then syncs the indexes, and only then writes the
 // recovery point. So both the log and its indexes are durable below the recovery point.
 //
 // Syncing the indexes is slow if many logs were written, so logs may be truncated or deleted
@@ -201,7 +201,7 @@ func (l *Log) prepareCheckpoint() (v durableState, ok bool, err error) {
 	l.indexing.Lock()
 	defer l.indexing.Unlock()
 	l.mu.Lock()
-	v = durableState{log: l, cuts: l.view.cuts, end: l.flushedEnd.Load(), start: l.view.start}
+	v = durableState{log: l, cuts: l.view.cuts, end: l.journal.synced, start: l.view.start}
 	if late := l.view.late; len(late) > 0 {
 		// An abort marker is still missing from the transaction index, as on a full disk. Keep the
 		// recovery point low enough that crash recovery replays the marker.
@@ -345,11 +345,13 @@ func (d *Dir) lowerPoint(l *Log, end, start int64) error {
 	l.highWatermark.Store(min(l.highWatermark.Load(), end))
 	l.recoveryPoint = now[points][l.tp]
 	l.flushedEnd.Store(min(l.flushedEnd.Load(), end))
+	l.journal.synced = min(l.journal.synced, end)
 	l.view.end = min(l.view.end, end)
 	if start >= 0 {
 		l.view.start, l.view.end = start, end
 		l.view.epochs, l.unsaved = nil, true
 		l.flushedEnd.Store(end)
+		l.journal.synced = end
 	}
 	l.hint = hint{}
 	return nil

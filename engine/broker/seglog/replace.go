@@ -35,7 +35,11 @@ func (l *Log) Replace(w *Rewrite) error {
 	if !w.sealed || w.tail.size == 0 {
 		return fmt.Errorf("replace segment %d of %v: %w: the rewritten segment is empty or not sealed", w.tail.base, l.tp, ErrInvalid)
 	}
-	if err := l.swapIn(w, i); err != nil {
+	err := l.journal.barrier()
+	if err == nil {
+		err = l.swapIn(w, i)
+	}
+	if err != nil {
 		return fmt.Errorf("replace segment %d of %v: %w", w.tail.base, l.tp, l.unfinished("replace "+w.files.logName, err))
 	}
 	return nil

@@ -120,6 +120,9 @@ func (d *Dir) retire(suffix string, tps ...TopicPartition) []error {
 	if err != nil && !full {
 		return all(err)
 	}
+	if err := d.Journal.forget(tps...); err != nil {
+		return all(err)
+	}
 	var retired, left []string
 	for i, tp := range tps {
 		from, to, err := d.retiredName(tp, suffix)

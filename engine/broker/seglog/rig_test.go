@@ -32,6 +32,18 @@ type rig struct {
 	sync  *syncer.Syncer
 	dir   *Dir
 	cfg   Config
+
+	options      []rigOption
+	startJournal bool
+}
+
+// rigOption changes how a rig's directory is opened.
+type rigOption func(*DirConfig, *Deps, *rig)
+
+// eachMode runs a parallel test without and with the commit journal.
+func eachMode(t *testing.T, name string, test func(t *testing.T, options ...rigOption)) {
+	t.Run(name, func(t *testing.T) { t.Parallel(); test(t) })
+	t.Run(name+" journal", func(t *testing.T) { t.Parallel(); test(t, withJournal(5)) })
 }
 
 func smallConfig() Config {
@@ -48,13 +60,21 @@ func testLimits() limits.Storage {
 	return l
 }
 
-func newRig(t testing.TB, fs vfs.FS, seed uint64) (*rig, error) {
-	r := &rig{t: t, fs: fs, clk: clock.NewVirtual(time.UnixMilli(1_700_000_000_000)), cfg: smallConfig()}
+func newRig(t testing.TB, fs vfs.FS, seed uint64, options ...rigOption) (*rig, error) {
+	r := &rig{t: t, fs: fs, options: options, clk: clock.NewVirtual(time.UnixMilli(1_700_000_000_000)), cfg: smallConfig()}
 	r.sched = mailbox.NewScheduler(seed, r.clk)
 	r.sync = syncer.New(r.sched, syncer.Config{Name: "test"})
+	cfg := DirConfig{Path: "/data", ClusterID: "cluster", NodeID: 1, Limits: testLimits()}
+	deps := Deps{FS: fs, Syncer: r.sync, Random: rand.NewChaCha8([32]byte{byte(seed)})}
+	for _, option := range options {
+		option(&cfg, &deps, r)
+	}
 	var err error
-	r.dir, err = OpenDir(DirConfig{Path: "/data", ClusterID: "cluster", NodeID: 1, Limits: testLimits()},
-		Deps{FS: fs, Syncer: r.sync, Random: rand.NewChaCha8([32]byte{byte(seed)})})
+	if r.dir, err = OpenDir(cfg, deps); err == nil && r.startJournal {
+		r.dir.Journal.post(commitMessage{kind: wanted})
+		r.sched.RunFor(time.Second)
+		err = r.dir.Failed()
+	}
 	return r, err
 }
 
@@ -406,7 +426,7 @@ func (p *player) reopen() error {
 	if err := p.dir.Close(); err != nil {
 		return err
 	}
-	r, err := newRig(p.t, p.fs, 2)
+	r, err := newRig(p.t, p.fs, 2, p.options...)
 	if err != nil {
 		return err
 	}
@@ -531,9 +551,9 @@ func scripts(t testing.TB) map[string][]string {
 }
 
 // play runs a script on a file system until its end or the first failure.
-func play(t testing.TB, fs vfs.FS, lines []string, faulty bool) (*model, error) {
+func play(t testing.TB, fs vfs.FS, lines []string, faulty bool, options ...rigOption) (*model, error) {
 	m := &model{epoch: 1}
-	r, err := newRig(t, fs, 1)
+	r, err := newRig(t, fs, 1, options...)
 	if err != nil {
 		return m, err
 	}

@@ -214,7 +214,13 @@ func (l *Log) Rest() error {
 	} else if err := l.release(); err != nil {
 		return fmt.Errorf("release the files of idle log %v: %w", l.tp, err)
 	}
-	for _, suffix := range [...]string{suffixLog, suffixIndex, suffixTime} {
+	suffixes := []string{suffixIndex, suffixTime}
+	l.mu.Lock()
+	if len(l.dirty) == 0 { // otherwise the file stays open until it is synced, and appends share it
+		suffixes = append(suffixes, suffixLog)
+	}
+	l.mu.Unlock()
+	for _, suffix := range suffixes {
 		l.dir.files.Forget(l.dir.fs, l.active.name(suffix))
 	}
 	return nil
@@ -242,6 +248,9 @@ func (l *Log) Close() error {
 			_, _, err = l.prepareCheckpoint()
 		}
 	}
+	if err != nil {
+		_ = l.journal.leave() // as in Abandon
+	}
 	l.closed = true
 	l.releaseHandles()
 	l.dir.forget(l, err == nil, true)
@@ -252,11 +261,13 @@ func (l *Log) Close() error {
 }
 
 // Abandon closes the log without flushing, as if the process had crashed. It is for shutdowns that
-// run out of time on a slow device. The directory does not count as cleanly shut down.
+// run out of time on a slow device. The directory does not count as cleanly shut down. Only records
+// that depend on the commit journal are synced, because closing the directory empties the journal.
 func (l *Log) Abandon() {
 	if l.closed {
 		return
 	}
+	_ = l.journal.leave() // an error fails the directory, which then keeps its journal
 	l.closed = true
 	l.releaseHandles()
 	l.dir.forget(l, false, false)

@@ -36,6 +36,9 @@ func (g *Integrity) Salvage(tp TopicPartition, cfg Config) (*Salvage, error) {
 	if err == nil && open {
 		err = ErrExist
 	}
+	if err == nil {
+		err = d.Journal.revoke(tp)
+	}
 	s := &Salvage{}
 	if err == nil {
 		if _, err = d.tidy(d.cfg.Path + "/" + tp.String()); errors.Is(err, vfs.ErrNotExist) {

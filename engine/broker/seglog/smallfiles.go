@@ -15,7 +15,7 @@ import (
 // logs for repair. It is safe for concurrent use.
 type Integrity struct {
 	dir  *Dir
-	meta []byte // the content of meta.properties
+	meta []byte // the content of meta.properties; after OpenDir, Dir.checkpointing protects it
 	// startsDoubtful is true if the checkpointed log start offsets may be too low. That is the case
 	// if the checkpoint was corrupt, or if Kafka wrote it: Kafka omits a start offset that equals a
 	// segment's base offset.
@@ -67,17 +67,21 @@ func (g *Integrity) correct(name string, content []byte) {
 	d.log.Warn("a corrupt file was restored from its checksum or its backup copy", "file", name, "written", err == nil)
 }
 
-// VerifyFiles verifies the log directory's meta.properties and checkpoint files, and rewrites those
-// that are corrupt. The result also includes the files that OpenDir corrected. It blocks on disk
-// I/O. Errors: ErrFull, ErrFailed.
+// VerifyFiles verifies the log directory's meta.properties, checkpoint files and commit journal, and
+// rewrites those that are corrupt. The result also includes the files that OpenDir corrected. It
+// blocks on disk I/O. Errors: ErrFull, ErrFailed.
 func (g *Integrity) VerifyFiles() (Rewritten, error) {
 	d := g.dir
 	if err := d.Failed(); err != nil {
 		return nil, err
 	}
+	all, err := d.Journal.verify()
+	if err != nil {
+		return all, err
+	}
 	d.checkpointing.Lock()
 	defer d.checkpointing.Unlock()
-	all := g.corrected
+	all = append(all, g.corrected...)
 	g.corrected = nil
 	d.mu.Lock()
 	stored := d.stored

@@ -110,8 +110,13 @@ func (d *Dir) take(n int64, vital bool) error {
 		// failure releases preallocated spare space for the retry.
 		return nil
 	}
-	if d.refuses.CompareAndSwap(left >= 0, left < 0) && d.cfg.OnFull != nil {
-		d.cfg.OnFull()
+	if d.refuses.CompareAndSwap(left >= 0, left < 0) {
+		if left < 0 { // a replay might find no space, so stop depending on the journal
+			d.Journal.post(commitMessage{kind: switchDue})
+		}
+		if d.cfg.OnFull != nil {
+			d.cfg.OnFull()
+		}
 	}
 	if left < 0 {
 		d.full.Inc()

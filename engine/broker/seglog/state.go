@@ -104,6 +104,13 @@ func (l *Log) saveStateBefore(base int64) error {
 	if i < 0 || l.snapshots[i] < base {
 		return nil
 	}
+	if l.snapshots[i] > base {
+		// Crash recovery keeps such a snapshot only below the recovery point, which cannot pass
+		// records that are durable only in the journal.
+		if err := l.journal.syncTo(l.FlushedEnd()); err != nil {
+			return err
+		}
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.unsyncedSnapshot = l.snapshotName(l.snapshots[i])

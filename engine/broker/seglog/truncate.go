@@ -61,6 +61,9 @@ func (l *Log) truncate(offset int64) error {
 		// would hide the records appended next.
 		start = end
 	}
+	if err := l.journal.barrier(); err != nil {
+		return err
+	}
 	if err := l.dir.lowerPoint(l, end, start); err != nil {
 		return err
 	}
@@ -255,6 +258,9 @@ func (l *Log) startInside(now clock.Now, start int64, b []byte) (AppendInfo, err
 // durable before its directory does, or the log would look lost after a crash.
 func (l *Log) resetLog(base, start int64) error {
 	if _, err := l.job.flush(); err != nil {
+		return err
+	}
+	if err := l.journal.barrier(); err != nil {
 		return err
 	}
 	if err := l.dir.lowerPoint(l, base, start); err != nil {

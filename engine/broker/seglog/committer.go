@@ -1,0 +1,195 @@
+package seglog
+
+import (
+	"slices"
+	"time"
+
+	"cairn/engine/internal/journal"
+	"cairn/platform/clock"
+	"cairn/platform/mailbox"
+)
+
+const (
+	// journalAgeMax is how long a journal file is written before its logs are synced, even if the file
+	// is not full. It bounds how long an idle log keeps its segment open.
+	journalAgeMax = time.Hour
+	// restFactor is the pause after a background task, as a multiple of the task's duration.
+	// Background writes thus take a third of the device's time, and commits get the rest.
+	restFactor = 2
+	// taskRetry is the pause after a background task that could not run, as on a full disk.
+	taskRetry = 10 * time.Second
+)
+
+type commitMessageKind uint8
+
+const (
+	requested   commitMessageKind = iota // a log waits for a commit
+	grew                                 // a waiting log has more records
+	committed                            // the commit has ended
+	wanted                               // the journal should be started
+	switched                             // a file is full, and needs a journal checkpoint
+	switchDue                            // the logs should no longer depend on the current file
+	taskEnded                            // the background task has ended
+	intervalSet                          // cairn.commit.interval.ms has changed
+	closing
+)
+
+type commitMessage struct {
+	kind     commitMessageKind
+	repeat   bool // the task must run again
+	failed   bool
+	request  flushRequest
+	bytes    int64
+	interval time.Duration
+	result   *commitResult
+	tasks    []task
+}
+
+// committer is the event loop that times a journal's commits and its background tasks. It does no
+// I/O itself, and takes no locks.
+type committer struct {
+	j      *Journal
+	rt     mailbox.Runtime
+	closed bool
+
+	pacer      journal.Pacer
+	waiting    []flushRequest
+	committing bool
+	began      time.Duration // start of the commit in flight
+
+	tasks     []task // starting the journal, and journal checkpoints; these run in order
+	behind    []*Log // logs that are due for write-behind, which runs if there is no other task
+	running   *task
+	taskBegan time.Duration
+	restUntil time.Duration
+	urgent    bool          // the current file is half full, so a journal checkpoint must not rest
+	switchAt  time.Duration // when the current file reaches journalAgeMax; 0 if it is empty
+}
+
+// Step handles the messages, and starts the commit and the task that are due.
+func (c *committer) Step(now clock.Now, batch []commitMessage) time.Duration {
+	for i := range batch {
+		c.handle(now.Mono, &batch[i])
+	}
+	if c.closed {
+		refuse(c.waiting)
+		c.waiting = nil
+		return 0
+	}
+	c.j.pacing.Store(c.pacer.Slow() || c.pacer.Interval > 0)
+	if c.switchAt != 0 && now.Mono >= c.switchAt {
+		c.switchAt, c.tasks = 0, append(c.tasks, task{kind: switchTask})
+	}
+	return earliest(c.startCommit(now.Mono), c.startTask(now.Mono), c.switchAt)
+}
+
+// earliest returns the earliest of the times that are not 0, or 0.
+func earliest(times ...time.Duration) (first time.Duration) {
+	for _, t := range times {
+		if t != 0 && (first == 0 || t < first) {
+			first = t
+		}
+	}
+	return first
+}
+
+func (c *committer) handle(now time.Duration, m *commitMessage) {
+	switch m.kind {
+	case requested:
+		c.waiting = append(c.waiting, m.request)
+		c.pacer.Arrived(now, m.bytes)
+	case grew:
+		c.pacer.Arrived(now, m.bytes)
+	case committed:
+		c.onCommitted(now, m.result)
+	case wanted:
+		c.tasks = append(c.tasks, task{kind: startTask})
+	case switched:
+		c.tasks, c.switchAt, c.urgent = slices.Concat(m.tasks, c.tasks), 0, false
+	case switchDue:
+		if c.switchAt != 0 {
+			c.switchAt = now
+		}
+	case taskEnded:
+		c.onTaskEnded(now, m)
+	case intervalSet:
+		c.pacer.Interval = m.interval
+	case closing:
+		c.closed = true
+	}
+}
+
+// startCommit starts a commit if one is due. Otherwise it returns the time at which it will be.
+func (c *committer) startCommit(now time.Duration) time.Duration {
+	if c.committing || len(c.waiting) == 0 {
+		return 0
+	}
+	if due := c.pacer.Due(); due > now {
+		return due
+	}
+	requests, slow, result := c.waiting, c.pacer.Slow(), &commitResult{}
+	c.waiting, c.committing, c.began = nil, true, now
+	c.pacer.Began(now)
+	c.rt.Spawn("flush", func() { *result = c.j.commit(requests, slow) }, func() {
+		c.j.post(commitMessage{kind: committed, result: result})
+	})
+	return 0
+}
+
+func (c *committer) onCommitted(now time.Duration, r *commitResult) {
+	c.committing, c.urgent = false, r.halfFull
+	c.pacer.Ended(now, r.entries)
+	c.behind = append(c.behind, r.due...)
+	if len(r.left) > 0 {
+		c.waiting = slices.Concat(r.left, c.waiting)
+		c.pacer.Arrived(now, journal.FrameBytesMax) // these requests have waited their turn already
+	}
+	if r.entries == 0 {
+		return
+	}
+	c.j.d.syncer.RecordCommit(r.entries, now-c.began)
+	if c.switchAt == 0 {
+		c.switchAt = now + journalAgeMax
+	}
+}
+
+// startTask starts the next background task if it is due. Otherwise it returns the time at which it
+// will be.
+func (c *committer) startTask(now time.Duration) time.Duration {
+	switch {
+	case c.running != nil || len(c.tasks)+len(c.behind) == 0 || c.j.d.Failed() != nil:
+		return 0
+	case now < c.restUntil:
+		return c.restUntil
+	case len(c.tasks) > 0:
+		c.running, c.tasks = new(c.tasks[0]), c.tasks[1:]
+	default:
+		c.running, c.behind = &task{kind: writeBehindTask, journaledLog: journaledLog{log: c.behind[0]}}, c.behind[1:]
+	}
+	if len(c.tasks)+len(c.behind) == 0 {
+		c.tasks, c.behind = nil, nil // the arrays still refer to logs, which may be closed
+	}
+	t, ended := *c.running, commitMessage{kind: taskEnded}
+	c.taskBegan = now
+	c.rt.Spawn("write back", func() {
+		finished, err := c.j.run(t)
+		ended.repeat, ended.failed = !finished, err != nil
+	}, func() { c.j.post(ended) })
+	return 0
+}
+
+func (c *committer) onTaskEnded(now time.Duration, m *commitMessage) {
+	t := *c.running
+	c.running = nil
+	if m.repeat {
+		c.tasks = slices.Insert(c.tasks, 0, t)
+	}
+	switch {
+	case m.failed:
+		c.restUntil = now + taskRetry
+	case t.kind == startTask || c.urgent && t.kind != writeBehindTask || !c.pacer.Slow():
+		c.restUntil = 0
+	default:
+		c.restUntil = now + restFactor*(now-c.taskBegan)
+	}
+}

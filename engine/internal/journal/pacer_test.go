@@ -1,0 +1,65 @@
+package journal
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+const ms = time.Millisecond
+
+// after returns a pacer whose latest commit began at 1 s.
+func after(took time.Duration, entries int, interval time.Duration) *Pacer {
+	p := &Pacer{Interval: interval}
+	p.Began(time.Second)
+	p.Ended(time.Second+took, entries)
+	return p
+}
+
+func TestPacer(t *testing.T) {
+	for name, tc := range map[string]struct {
+		pacer   *Pacer
+		arrival time.Duration // after the start of the latest commit, like want
+		bytes   int64
+		want    time.Duration
+	}{
+		"fast device":              {after(ms/5, 9, 0), ms, 200, ms},
+		"synchronous producer":     {after(4*ms, 1, 0), 5 * ms, 200, 5 * ms},
+		"waits for a quiet moment": {after(4*ms, 9, 0), 5 * ms, 200, 7 * ms},
+		"at most four commits":     {after(4*ms, 9, 0), 15 * ms, 200, 16 * ms},
+		"at most 20 ms":            {after(15*ms, 9, 0), 16 * ms, 200, 20 * ms},
+		"full block":               {after(4*ms, 9, 0), 5 * ms, 3500, 5 * ms},
+		"interval":                 {after(ms/5, 1, 500*ms), ms, 9000, 500 * ms},
+		"interval has passed":      {after(ms/5, 1, 500*ms), 600 * ms, 200, 600 * ms},
+		"interval saves nothing":   {after(4*ms, 9, 500*ms), 5 * ms, 40000, 5 * ms},
+		"first commit":             {&Pacer{Interval: 5 * time.Second}, ms, 200, ms},
+	} {
+		now := time.Second + tc.arrival
+		tc.pacer.Arrived(now, tc.bytes)
+		if got := max(tc.pacer.Due(), now) - time.Second; got != tc.want {
+			t.Errorf("%s: the commit starts after %v, want %v", name, got, tc.want)
+		}
+	}
+}
+
+// However appends arrive, a commit is due at most 20 ms or one interval after the previous one.
+func TestPacerBoundsTheWait(t *testing.T) {
+	for seed := range uint64(200) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		p := &Pacer{Interval: time.Duration(rng.IntN(3)) * 50 * ms}
+		now := time.Second
+		for range 50 {
+			began := now
+			p.Began(now)
+			now += time.Duration(rng.Int64N(int64(30 * ms)))
+			p.Ended(now, rng.IntN(4))
+			for range rng.IntN(30) {
+				now += time.Duration(rng.Int64N(int64(ms)))
+				p.Arrived(now, rng.Int64N(300))
+				if due := p.Due(); due > began+max(lingerMax, p.Interval) || p.commits > 0 && due < began+p.Interval {
+					t.Fatalf("seed %d: due %v after the previous commit, with an interval of %v", seed, due-began, p.Interval)
+				}
+			}
+		}
+	}
+}
