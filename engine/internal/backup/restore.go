@@ -38,6 +38,7 @@ type restore struct {
 
 // restore restores a backup, and returns remarks for the operator.
 func (s *Service) restore(ctx context.Context, body io.Reader, opts restoreOptions) (notes []string, err error) {
+	defer limitGarbage()()
 	r := &restore{Service: s}
 	if s.deps.Kafka != nil {
 		r.brokers = newBrokers(s.deps.Kafka)
