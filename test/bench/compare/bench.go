@@ -108,6 +108,9 @@ func (b *bench) measureRow(ctx context.Context, r row) (cells []*results.Cell) {
 	case repeated:
 		for round := range rounds {
 			turn(round, func(i int, c *cluster) error {
+				if round > 0 && b.rounds == 0 && r.card && !cells[i].Durable {
+					return nil // these trials are long, and the card hardly affects their latency
+				}
 				sample, _, err := b.trial(ctx, c, r.systems[i], r)
 				if err == nil {
 					add(i, sample)

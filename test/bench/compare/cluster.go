@@ -211,8 +211,9 @@ func (c *cluster) syncedUsage() (usage, error) {
 
 // since returns the CPU and memory figures of an interval in which the servers handled some records.
 func (u usage) since(before usage, records int) results.Sample {
-	seconds, cpu := u.at.Sub(before.at).Seconds(), milliseconds(u.cpu-before.cpu)
-	s := results.Sample{Seconds: seconds, CPU: cpu / seconds, JIT: milliseconds(max(u.jit-before.jit, 0)) / seconds, Memory: float64(u.memory) / 1e6}
+	jit := max(u.jit-before.jit, 0)
+	seconds, cpu := u.at.Sub(before.at).Seconds(), milliseconds(u.cpu-before.cpu-jit)
+	s := results.Sample{Seconds: seconds, CPU: cpu / seconds, JIT: milliseconds(jit) / seconds, Memory: float64(u.memory) / 1e6}
 	if records > 0 {
 		s.CPUPerRecord = cpu * 1e3 / float64(records)
 	}

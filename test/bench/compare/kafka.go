@@ -15,6 +15,9 @@ import (
 	"cairn/test/bench/stream"
 )
 
+// linger is how long a producer waits for more records of a batch. It is librdkafka's default.
+const linger = 5 * time.Millisecond
+
 // kafkaClient serves cairn and Kafka alike. It produces with librdkafka or franz-go, and uses
 // franz-go for everything else.
 type kafkaClient struct{ brokers []string }
@@ -115,7 +118,7 @@ func (k *kafkaClient) leaders(ctx context.Context, topic string) (leaders []stri
 
 func (k *kafkaClient) producer(topic string, r row, done func(int, error)) (stream.Send, func(), error) {
 	if r.client == franzGo {
-		return k.franzGoProducer(topic, r, done)
+		return k.franzGoProducer(topic, done)
 	}
 	var sends []stream.Send
 	var closers []func()
@@ -168,10 +171,10 @@ func (k *kafkaClient) librdkafkaProducer(topic string, r row, done func(int, err
 
 // franzGoProducer is idempotent, uses acks=all, and sends the batches of many partitions in one
 // request, as Kafka's Java client does.
-func (k *kafkaClient) franzGoProducer(topic string, r row, done func(int, error)) (stream.Send, func(), error) {
+func (k *kafkaClient) franzGoProducer(topic string, done func(int, error)) (stream.Send, func(), error) {
 	p, err := kgo.NewClient(kgo.SeedBrokers(k.brokers...), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(5*time.Millisecond),
-		kgo.MaxBufferedRecords(2*r.inFlight+2*r.partitions), kgo.MetadataMinAge(50*time.Millisecond), kgo.DisableClientMetrics())
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(linger),
+		kgo.MaxBufferedRecords(1<<30), kgo.MetadataMinAge(50*time.Millisecond), kgo.DisableClientMetrics())
 	if err != nil {
 		return nil, nil, err
 	}

@@ -15,8 +15,11 @@ import (
 	"cairn/test/bench/stream"
 )
 
-// streamPerPartition is a topic setting for natsClient: each subject gets its own stream.
-const streamPerPartition = "stream.per.partition"
+// The topic settings of natsClient. Any value enables them.
+const (
+	streamPerPartition = "stream.per.partition" // each subject gets its own stream
+	atomicBatches      = "atomic.batches"       // the producer uses natsBatcher
+)
 
 // natsClient maps a topic to one file-backed stream, and a partition to a subject of that stream.
 // NATS thus writes a single log, whatever the number of partitions. It has one topic at a time.
@@ -24,6 +27,7 @@ type natsClient struct {
 	servers []string // indexed by server name
 	streams []string // of the current topic
 	leader  string   // the address of the last created stream's leader
+	batches bool     // the current topic has atomicBatches
 	admin   jetstream.JetStream
 }
 
@@ -55,7 +59,7 @@ func dialNATS(address string, options ...jetstream.JetStreamOpt) (jetstream.JetS
 }
 
 func (n *natsClient) createTopic(ctx context.Context, topic string, partitions int, settings map[string]string) error {
-	n.streams = nil
+	n.streams, n.batches = nil, settings[atomicBatches] != ""
 	if settings[streamPerPartition] == "" {
 		return n.createStream(ctx, topic, topic+".*")
 	}
@@ -73,7 +77,7 @@ func (n *natsClient) createStream(ctx context.Context, name, subject string) err
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		s, err := n.admin.CreateStream(ctx, jetstream.StreamConfig{Name: name, Subjects: []string{subject},
-			Storage: jetstream.FileStorage, Replicas: len(n.servers)})
+			Storage: jetstream.FileStorage, Replicas: len(n.servers), AllowAtomicPublish: n.batches})
 		if err != nil || len(n.servers) == 1 {
 			return err
 		}
@@ -92,10 +96,13 @@ func (n *natsClient) createStream(ctx context.Context, name, subject string) err
 
 // producer publishes asynchronously to the stream's leader, which saves NATS a network hop.
 func (n *natsClient) producer(topic string, r row, done func(int, error)) (stream.Send, func(), error) {
-	id := func(m *nats.Msg) int { return int(binary.BigEndian.Uint64(m.Data)) } // a value starts with its ID
 	js, err := dialNATS(n.leader, jetstream.WithPublishAsyncMaxPending(1<<30),
-		jetstream.WithPublishAsyncAckHandler(func(_ jetstream.JetStream, m *nats.Msg, _ *jetstream.PubAck) { done(id(m), nil) }),
-		jetstream.WithPublishAsyncErrHandler(func(_ jetstream.JetStream, m *nats.Msg, err error) { done(id(m), err) }))
+		jetstream.WithPublishAsyncAckHandler(func(_ jetstream.JetStream, m *nats.Msg, _ *jetstream.PubAck) {
+			for i := range covered(m) {
+				done(recordID(m)-i, nil)
+			}
+		}),
+		jetstream.WithPublishAsyncErrHandler(func(_ jetstream.JetStream, m *nats.Msg, err error) { done(recordID(m), err) }))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -103,11 +110,19 @@ func (n *natsClient) producer(topic string, r row, done func(int, error)) (strea
 	for i := range subjects {
 		subjects[i] = topic + "." + strconv.Itoa(i)
 	}
+	batcher, batches := &natsBatcher{js: js, fail: done}, n.batches
 	return func(_, partition int, value []byte) error {
+		if batches {
+			batcher.add(&nats.Msg{Subject: subjects[partition], Data: value})
+			return nil
+		}
 		_, err := js.PublishAsync(subjects[partition], value)
 		return err
 	}, js.Conn().Close, nil
 }
+
+// recordID returns the ID with which each value of a stream.Stream starts.
+func recordID(m *nats.Msg) int { return int(binary.BigEndian.Uint64(m.Data)) }
 
 // stored asks all streams at once, because a stream answers only between two flushes.
 func (n *natsClient) stored(ctx context.Context, _ string) (total int, err error) {

@@ -51,6 +51,10 @@ var (
 		topic: map[string]string{streamPerPartition: "true"}}
 )
 
+// natsSyncBatches is the durable NATS variant for rows in which the Kafka client sends large batches.
+var natsSyncBatches = system{key: "nats-sync-batches", name: results.NATSSync + ", batches", program: &natsSyncProgram, durable: true,
+	topic: map[string]string{atomicBatches: "true"}}
+
 func (s system) times(nodes int) system {
 	s.nodes = nodes
 	return s
@@ -101,10 +105,7 @@ func allRows() []row {
 	return slices.Concat(cardRows(), fastRows(), releaseRows(), zooKeeperRows())
 }
 
-var (
-	brokers        = []system{cairn, kafkaFlush, natsSync, kafkaDefault, natsDefault}
-	durableBrokers = []system{cairn, kafkaFlush, natsSync}
-)
+var brokers = []system{cairn, kafkaFlush, natsSync, kafkaDefault, natsDefault}
 
 func cardRows() []row {
 	one, three := scenario{"card", true, 1}, scenario{"card3", true, 3}
@@ -121,21 +122,25 @@ func cardRows() []row {
 	interval.id, interval.broker = interval.id+"-interval", map[string]string{"cairn.commit.interval.ms": "500"}
 	replicated := sensors(1000, 64, main.title, brokers...)
 	replicated.id, replicated.table, replicated.scenario, replicated.target = "card3-1000x64", "card3", three, false
+	// Kafka handles one request per connection at a time, so it replicates faster with fewer requests.
+	combined := replicated
+	combined.id, combined.title, combined.client = replicated.id+"-franz-go", "The same with franz-go", franzGo
+	combined.systems = []system{cairn, kafkaDefault}
 	return []row{
 		main, idempotent,
-		sensors(1000, 1, "1,000 records/s, 1 partition", cairn, kafkaFlush, kafkaDefault),
+		sensors(1000, 1, "1,000 records/s, 1 partition", cairn, kafkaFlush),
 		sensors(50, 1, "50 records/s, 1 partition", cairn),
 		sensors(50, 64, "50 records/s, 64 partitions", brokers...),
 		interval,
 		{id: "sustained", table: "sustained", title: "100 bytes, 64 partitions", scenario: one, kind: searched,
 			systems: []system{cairn, kafkaFlush, natsSync, kafkaFlushParallel, natsSyncParallel},
 			client:  librdkafka, partitions: 64, recordBytes: 100, duration: wearDuration},
-		{id: "batched", table: "batched", title: "20,000 records of 100 bytes in flight, 64 partitions", scenario: one,
-			systems: durableBrokers, rounds: 1, client: franzGo, partitions: 64, recordBytes: 100, inFlight: 20000, duration: 10 * time.Second},
+		{id: "batched", table: "batched", title: "50,000 records of 100 bytes in flight, 64 partitions", scenario: one,
+			systems: []system{cairn, kafkaFlush, natsSyncBatches}, rounds: 1, client: franzGo, partitions: 64, recordBytes: 100, inFlight: 50000, duration: 15 * time.Second},
 		// These rows run last, so that their memory use does not show in the other rows.
 		sensors(1000, 1000, "1,000 records/s, 1,000 partitions", cairn, kafkaFlush, kafkaDefault),
 		sensors(50, 1000, "50 records/s, 1,000 partitions", cairn),
-		replicated,
+		replicated, combined,
 	}
 }
 
@@ -155,7 +160,7 @@ func fastRows() []row {
 		{id: "fast-10000x64", table: "fast", title: "10,000 records/s, 64 partitions", scenario: one, systems: brokers, rounds: 3,
 			client: librdkafka, partitions: 64, recordBytes: 100, rate: 10000, duration: 3 * time.Second},
 		bulk("bulk-1", "1 KiB, 1 partition", one, 1, []system{cairn, kafkaFlush, kafkaDefault}),
-		bulk("bulk-64", "1 KiB, 64 partitions", one, 64, withReplicated),
+		bulk("bulk-64", "1 KiB, 64 partitions", one, 64, append(slices.Clone(withReplicated), natsSyncBatches)),
 		{id: "idle", table: "idle", title: "One idle topic of 64 partitions", scenario: three, kind: idle,
 			systems: []system{cairn, release, kafkaDefault, natsDefault}, rounds: 3,
 			client: librdkafka, partitions: 64, recordBytes: 100, duration: 5 * time.Second},

@@ -83,8 +83,11 @@ func (b *bench) produce(ctx context.Context, c *cluster, s *stream.Stream, topic
 	}
 	load := stream.Load{Rate: r.rate, InFlight: r.inFlight, Duration: b.scale(r.duration),
 		Timeout: recordTimeout + time.Duration(r.partitions)*partitionTimeout}
-	if r.kind == searched {
+	switch {
+	case r.kind == searched:
 		load.Timeout = stream.SustainedTimeout
+	case r.inFlight > 0: // the backlog is bounded, however slow the system is
+		load.Timeout += r.duration
 	}
 	before, err := c.syncedUsage()
 	if err != nil {

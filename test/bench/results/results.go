@@ -73,7 +73,7 @@ type Sample struct {
 	Flushes      float64 `json:"device_flushes_per_s,omitempty"`  // mean of the nodes' cards
 	CPU          float64 `json:"cpu_ms_per_s"`
 	CPUPerRecord float64 `json:"cpu_us_per_record"`
-	JIT          float64 `json:"jit_ms_per_s,omitempty"` // the part of CPU that a JVM spent compiling
+	JIT          float64 `json:"jit_ms_per_s,omitempty"` // a JVM's compiler threads, which CPU excludes
 	Memory       float64 `json:"memory_mb"`              // proportional set size at the end of the trial
 	Acknowledged int     `json:"acknowledged"`           // including the trial's warm-up
 	ReadBack     int     `json:"read_back"`              // exceeds Acknowledged if retries caused duplicates
