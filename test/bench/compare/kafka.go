@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,7 +119,7 @@ func (k *kafkaClient) leaders(ctx context.Context, topic string) (leaders []stri
 
 func (k *kafkaClient) producer(topic string, r row, done func(int, error)) (stream.Send, func(), error) {
 	if r.client == franzGo {
-		return k.franzGoProducer(topic, done)
+		return k.franzGoProducer(topic, r, done)
 	}
 	var sends []stream.Send
 	var closers []func()
@@ -171,9 +172,9 @@ func (k *kafkaClient) librdkafkaProducer(topic string, r row, done func(int, err
 
 // franzGoProducer is idempotent, uses acks=all, and sends the batches of many partitions in one
 // request, as Kafka's Java client does.
-func (k *kafkaClient) franzGoProducer(topic string, done func(int, error)) (stream.Send, func(), error) {
+func (k *kafkaClient) franzGoProducer(topic string, r row, done func(int, error)) (stream.Send, func(), error) {
 	p, err := kgo.NewClient(kgo.SeedBrokers(k.brokers...), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(linger),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(cmp.Or(r.linger, linger)),
 		kgo.MaxBufferedRecords(1<<30), kgo.MetadataMinAge(50*time.Millisecond), kgo.DisableClientMetrics())
 	if err != nil {
 		return nil, nil, err

@@ -86,8 +86,9 @@ type row struct {
 	rounds  int
 
 	client      string
-	idempotent  bool // for librdkafka; franz-go is always idempotent
-	producers   int  // copied from the system of a trial
+	idempotent  bool          // for librdkafka; franz-go is always idempotent
+	producers   int           // copied from the system of a trial
+	linger      time.Duration // for franz-go, if not the default
 	partitions  int
 	recordBytes int
 	rate        float64
@@ -135,8 +136,9 @@ func cardRows() []row {
 		{id: "sustained", table: "sustained", title: "100 bytes, 64 partitions", scenario: one, kind: searched,
 			systems: []system{cairn, kafkaFlush, natsSync, kafkaFlushParallel, natsSyncParallel},
 			client:  librdkafka, partitions: 64, recordBytes: 100, duration: wearDuration},
-		{id: "batched", table: "batched", title: "50,000 records of 100 bytes in flight, 64 partitions", scenario: one,
-			systems: []system{cairn, kafkaFlush, natsSyncBatches}, rounds: 1, client: franzGo, partitions: 64, recordBytes: 100, inFlight: 50000, duration: 15 * time.Second},
+		{id: "batched", table: "batched", title: "50,000 records of 100 bytes in flight, 64 partitions, linger 250 ms", scenario: one,
+			systems: []system{cairn, kafkaFlush, natsSyncBatches}, rounds: 1, client: franzGo, partitions: 64, recordBytes: 100, inFlight: 50000,
+			linger: 250 * time.Millisecond, duration: 15 * time.Second},
 		// These rows run last, so that their memory use does not show in the other rows.
 		sensors(1000, 1000, "1,000 records/s, 1,000 partitions", cairn, kafkaFlush, kafkaDefault),
 		sensors(50, 1000, "50 records/s, 1,000 partitions", cairn),

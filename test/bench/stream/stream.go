@@ -26,7 +26,7 @@ type Load struct {
 // Result describes one phase.
 type Result struct {
 	Acknowledged int           // records acknowledged by the end of the phase
-	Rate         float64       // acknowledgements per second while records were being sent
+	Rate         float64       // acknowledgements per second; with Load.Rate, only while records were being sent
 	Behind       bool          // a record reached Load.Timeout; the latencies are then lower bounds
 	P50, P99     time.Duration // from a record's scheduled time to its acknowledgement
 	Growth       time.Duration // median latency of the last third of the records, minus that of the first
@@ -121,6 +121,9 @@ func (s *Stream) Run(ctx context.Context, send Send, load Load) (Result, error) 
 	if _, err := s.await(ctx, 0, load.Timeout); err != nil {
 		return Result{}, err
 	}
+	if load.Rate == 0 { // a large window is acknowledged in bursts, so the last burst must count
+		end = time.Since(s.begin)
+	}
 	return s.result(first, begin, end), nil
 }
 
@@ -209,7 +212,7 @@ func (s *Stream) await(ctx context.Context, inFlightMax int, timeout time.Durati
 	}
 }
 
-// result summarizes the records from the ID first on, which were sent between begin and end.
+// result summarizes the records from the ID first on, and counts the rate from begin to end.
 func (s *Stream) result(first int, begin, end time.Duration) (r Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
