@@ -22,9 +22,9 @@ import (
 const startTimeout = 60 * time.Second
 
 func dataCommand() *cobra.Command {
-	c := &cobra.Command{Use: "data", Short: "Manage the data directory of the installed service"}
+	c := &cobra.Command{Use: "data", Short: "Move or import the data of the installed service, or replay a commit journal"}
 	group(c)
-	c.AddCommand(dataMove(), dataTake())
+	c.AddCommand(dataMove(), dataTake(), dataReplay())
 	return c
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/seglog"
+	"cairn/platform/plaintext"
 	"cairn/platform/vfs"
 )
 
@@ -18,12 +19,18 @@ func dumpCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "dump FILE…", Short: "Print the contents of a partition's segment and index files",
 		Long: "Print the record batches of .log files and the entries of .index, .timeindex and .txnindex\n" +
-			"files. No running node is needed.",
+			"files. No running node is needed. The command warns if the files may lack records that are\n" +
+			"still in the commit journal.",
 		Args:    cobra.MinimumNArgs(1),
 		Example: "  cairn dump cairn-data/topics/sensors-0/00000000000000000000.log",
 	}
 	c.RunE = func(c *cobra.Command, files []string) error {
+		warned := map[string]bool{"": true}
 		for _, name := range files {
+			if text := journalWarning(name); !warned[text] {
+				warned[text] = true
+				_, _ = fmt.Fprintln(c.ErrOrStderr(), "cairn: warning:", plaintext.EscapeText(text))
+			}
 			if err := dumpFile(newPrinter(c), name); err != nil {
 				return fmt.Errorf("dump %s: %w", name, err)
 			}

@@ -1,5 +1,6 @@
 // Package relocate moves the data directory of a stopped service to another disk. The service runs
-// as its own user. The package must not depend on what the data are.
+// as its own user, and AsOwner lets root act as that user. The package must not depend on what the
+// data are.
 package relocate
 
 import (

@@ -56,7 +56,8 @@ type DirConfig struct {
 	// while an older release might have to open the directory after a crash.
 	JournalAllowed func() bool
 
-	bugs bugs // see WithBug
+	bugs               bugs // see WithBug
+	keepCorruptJournal bool // see ReplayJournal
 }
 
 // Deps holds the dependencies of a log directory.

@@ -30,6 +30,9 @@ func (j *Journal) replay() error {
 		return err
 	}
 	defer found.Close()
+	if x := found.Lost; x != nil && d.cfg.keepCorruptJournal {
+		return fmt.Errorf("%w; start the node with this version of cairn, so that it repairs its partitions", &CorruptionError{x.File, x.Position, x.Cause})
+	}
 	j.replayed = offsets{}
 	r := replayer{d: d, segments: map[journal.Target]*replayedSegment{}}
 	if err := found.Replay(r.add); err != nil {

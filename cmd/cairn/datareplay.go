@@ -1,0 +1,129 @@
+package main
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"cairn/configs"
+	"cairn/engine/broker"
+	"cairn/engine/broker/seglog"
+	"cairn/engine/broker/settings"
+	"cairn/engine/datadir"
+	"cairn/platform/relocate"
+	"cairn/platform/vfs"
+)
+
+func dataReplay() *cobra.Command {
+	c := &cobra.Command{
+		Use: "replay", Short: "Write the records in a crashed node's commit journal to their segment files", Args: cobra.NoArgs,
+		Long: "After a crash, a node's latest records may exist only in the commit journals of its log\n" +
+			"directories. The node replays the journals when it starts. This command does so without\n" +
+			"starting the node, so that an older cairn or another tool can read the segment files. It\n" +
+			"changes nothing after a clean shutdown.\n\n" +
+			"Pass the node's --config and --data, from which the command finds all log directories. If root\n" +
+			"runs the command, it writes as the owner of each log directory.",
+		Example: "  cairn data replay --data ./cairn-data\n  sudo cairn data replay --config /etc/cairn/cairn.toml",
+	}
+	c.Flags().String("config", os.Getenv("CAIRN_CONFIG"), "path of the node's TOML configuration file")
+	c.Flags().String("data", configs.Defaults().Data, "the node's data directory")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		data, dirs, err := logDirsOf(c)
+		if err != nil {
+			return &exitError{exitUsage, err}
+		}
+		return replayJournals(newPrinter(c), data, dirs)
+	}
+	return c
+}
+
+// logDirsOf returns the data directory and the log directories of the node that c configures.
+func logDirsOf(c *cobra.Command) (data string, dirs []string, err error) {
+	// The settings need not be complete or consistent, because the node may get others as flags.
+	cfg, err := configuration(c)
+	if cfg == nil {
+		return "", nil, err
+	}
+	if data, err = filepath.Abs(cfg.Data); err != nil {
+		return "", nil, err
+	}
+	if cfg.ZooCfg != "" { // the file may name the data directory
+		nc, err := nodeConfig(cfg, slog.New(slog.DiscardHandler))
+		if err != nil {
+			return "", nil, err
+		}
+		data = nc.Data
+	}
+	values, err := cfg.KafkaSettings()
+	if err == nil {
+		dirs, err = settings.LogDirsOf(values)
+	}
+	if dirs == nil {
+		dirs = []string{filepath.Join(data, broker.TopicsDir)}
+	}
+	return data, dirs, err
+}
+
+// replayJournals replays the live journals. An error in one log directory does not stop the others.
+func replayJournals(out printer, data string, dirs []string) error {
+	if _, err := os.Stat(filepath.Join(data, datadir.File)); err != nil {
+		return fmt.Errorf("%s is not a node's data directory; pass the node's --data or --config: %w", data, err)
+	}
+	var lock io.Closer
+	err := relocate.AsOwner(data, datadir.File, func() (err error) {
+		lock, err = vfs.OS().Lock(filepath.Join(data, "lock"))
+		return err
+	})
+	if errors.Is(err, vfs.ErrLocked) {
+		return fmt.Errorf("a node is running on %s: stop the node, which also empties its commit journals", data)
+	} else if err != nil {
+		return fmt.Errorf("lock the data directory: %w", err)
+	}
+	defer lock.Close()
+	var failures []error
+	for _, dir := range dirs {
+		failures = append(failures, replayJournal(out, dir))
+	}
+	return errors.Join(failures...)
+}
+
+func replayJournal(out printer, dir string) error {
+	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
+		return out.result(dir+" does not exist: nothing to replay", map[string]any{"directory": dir, "replayed": false})
+	}
+	cfg, _ := stoppedNode(dir)
+	replayed := false
+	err := relocate.AsOwner(dir, "meta.properties", func() (err error) {
+		replayed, err = seglog.ReplayJournal(seglog.DirConfig{Path: dir, Limits: cfg.Limits.Storage}, seglog.Deps{FS: vfs.OS(), Random: rand.Reader})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	text := dir + ": nothing to replay"
+	if replayed {
+		text = dir + ": replayed the commit journal"
+	}
+	return out.result(text, map[string]any{"directory": dir, "replayed": replayed})
+}
+
+// journalWarning returns a warning if a partition's file may lack records that are in the commit
+// journal of its log directory. Otherwise it returns "".
+func journalWarning(file string) string {
+	dir, err := filepath.Abs(filepath.Join(filepath.Dir(file), ".."))
+	if err != nil {
+		return ""
+	}
+	// The file may have been copied out of its log directory, so an error is no reason to warn.
+	if live, _ := seglog.JournalLive(vfs.OS(), dir); !live {
+		return ""
+	}
+	return fmt.Sprintf("the commit journal of %s is in use or was left by a crash. After a power failure, the segment files "+
+		"may lack their latest records until you start the node or run `cairn data replay`.", dir)
+}

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"cairn/engine/broker/seglog"
+	"cairn/platform/vfs"
+)
+
+// copyOfLiveJournal returns a copy of a log directory whose journal is in use, as a crash leaves it.
+func copyOfLiveJournal(t *testing.T, s *server) string {
+	t.Helper()
+	topics := filepath.Join(s.data, "topics")
+	s.do("", "topic create readings --partitions 20")
+	var lines strings.Builder
+	for key := range 200 {
+		fmt.Fprintf(&lines, "%d:v\n", key)
+	}
+	for deadline := time.Now().Add(time.Minute); ; {
+		r := s.do(lines.String(), "produce readings --key-separator :")
+		if r.code != exitOK || time.Now().After(deadline) {
+			t.Fatalf("the journal does not start: %+v", r)
+		}
+		if live, _ := seglog.JournalLive(vfs.OS(), topics); live {
+			break
+		}
+	}
+	to := filepath.Join(t.TempDir(), "logs")
+	if err := os.CopyFS(to, os.DirFS(topics)); err != nil {
+		t.Fatal(err)
+	}
+	return to
+}
+
+func TestDataReplay(t *testing.T) {
+	t.Parallel()
+	s := serveBox(t)
+	logs, data := copyOfLiveJournal(t, s), t.TempDir()
+	config := filepath.Join(data, "cairn.toml")
+	for name, text := range map[string]string{
+		config:                          fmt.Sprintf("data = %q\n[kafka]\n\"log.dirs\" = \"%s/absent,%s\"\n", data, data, logs),
+		filepath.Join(data, "box.toml"): "format = 1\nid = 1\n",
+	} {
+		if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	dump := "dump " + logs + "/readings-0/00000000000000000000.log"
+	for _, step := range []struct {
+		line      string
+		code      int
+		out, errs string
+	}{
+		{"data replay --data " + s.data, exitFailed, "", "a node is running"},
+		{"data replay --data " + logs, exitFailed, "", "is not a node's data directory"},
+		{dump, exitOK, "crc_ok:true", "cairn data replay"},
+		{"data replay --config " + config, exitOK, "absent does not exist: nothing to replay\n" + logs + ": replayed the commit journal\n", ""},
+		{"data replay --json --config " + config, exitOK, `"directory":"` + logs + `","replayed":false`, ""},
+		{dump, exitOK, "crc_ok:true", ""},
+	} {
+		r := cairn("", strings.Fields(step.line)...)
+		if r.code != step.code || !strings.Contains(r.out, step.out) || !strings.Contains(r.errs, step.errs) || step.errs == "" && r.errs != "" {
+			t.Errorf("got %+v, want %+v", r, step)
+		}
+	}
+}
