@@ -18,6 +18,7 @@ import (
 
 	"cairn/platform/appliance/network"
 	"cairn/platform/appliance/settings"
+	"cairn/platform/appliance/slot"
 )
 
 // Program is the cairn program, as the appliance runs it.
@@ -27,8 +28,9 @@ type Program struct {
 	Run func(ctx context.Context, pages []Page, args []string, out, errs io.Writer) int
 	// Settings parses the content of a cairn.toml.
 	Settings func(file []byte) (settings.Settings, error)
-	// OnTrial, if not nil, is called before Run if the running version is newly installed and may
-	// still be rolled back. The channel is closed once the version is permanent.
+	// OnTrial, if not nil, is called before Run if the machine may still return to the other A/B
+	// slot, as when the running version is newly installed. The channel is closed once the version is
+	// permanent.
 	OnTrial func(kept <-chan struct{})
 }
 
@@ -97,7 +99,10 @@ func Run(program Program) {
 	}
 	code := -1
 	if m.ending.ctx.Err() == nil {
-		code = m.program.Run(m.ending.ctx, m.pages(), m.settingsStore.commandLine(m.log), out, out)
+		start := m.settingsStore.commandLine(m.log)
+		code = m.program.Run(m.ending.ctx, m.pages(), start, out, out)
+		m.expectProgress(stopMax)
+		m.handOver(start, out)
 	}
 	m.afterExit(code)
 	// Read the exit action only now, because the power button may have been pressed while afterExit
@@ -142,6 +147,10 @@ func (m *machine) prepare() (err error) {
 	}
 	if m.versions = m.openVersions(); m.versions.lost {
 		return errors.New("this version is on trial, but cannot find the boot partition or the A/B slot that it booted from")
+	}
+	if m.boot != nil {
+		loader, booted := bootLoader("/sys", "/proc")
+		m.versions.noteFallback(slot.Partition{Root: bootDir}, loader, booted)
 	}
 	if err := m.openData(); err != nil {
 		return fmt.Errorf("%w. Nothing on the data partition was changed; a factory reset erases it", err)

@@ -28,8 +28,11 @@ type versions struct {
 	// cannot record whether it has passed. The machine must then reboot, so that the boot loader
 	// falls back to the previous version.
 	lost bool
-	// kept is closed when the running version passes its trial. It is nil if there was no trial.
+	// kept is closed when the running version passes its trial. It is nil if the version was
+	// permanent at boot, and is never closed if the other slot boots next (see noteFallback).
 	kept chan struct{}
+	// baseline is the machine's health when an update was installed, or nil; see handOver.
+	baseline atomic.Pointer[slot.Health]
 
 	trial  *slot.Probation                // nil unless the running version is on trial; owned by the supervise goroutine
 	waits  atomic.Pointer[string]         // what the trial is still waiting for
@@ -160,10 +163,13 @@ func (v *versions) install(source io.Reader, before slot.Health) error {
 	if v.owner == nil || v.booted == 0 {
 		return errNoUpdates
 	}
-	plan, err := v.owner.Install(source, before)
+	serving := before
+	serving.Joined = true // see handOver
+	plan, err := v.owner.Install(source, serving)
 	if err != nil {
 		return err
 	}
+	v.baseline.Store(&before)
 	v.failed.Store(nil)
 	v.ending.whenSafe(restartOf(plan))
 	return nil
