@@ -2,6 +2,7 @@
 // build and the new one:
 //
 //   - data.go: data that the released build wrote, and was killed over, is there in the new one
+//   - journal.go: the released build refuses a live commit journal, and has all records after a replay
 //   - upgrade.go: nodes are upgraded one by one under load, and no client notices more than a lost connection
 //   - surface.go: every command, flag, setting, HTTP path and metric of the released build is there and does the same
 //

@@ -26,6 +26,7 @@ var parts = []struct {
 	run  func(*suite, context.Context) error
 }{
 	{"data", (*suite).checkData},
+	{"journal", (*suite).checkJournal},
 	{"upgrade", (*suite).checkUpgrades},
 	{"settings", (*suite).checkSettings},
 	{"surface", (*suite).checkSurface},
