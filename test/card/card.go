@@ -24,6 +24,7 @@ const closeTimeout = 30 * time.Second
 type Card struct {
 	Dir string // the mount point
 
+	loop     string // name of the loop device, such as loop0
 	child    *exec.Cmd
 	models   io.WriteCloser // the child's standard input
 	confirms io.Reader      // the child's standard output
@@ -128,6 +129,7 @@ func (c *Card) mount() error {
 		return err
 	}
 	defer func() { _ = loop.Close() }()
+	c.loop = filepath.Base(loop.Name())
 	if err := unix.Mount(loop.Name(), c.Dir, "ext4", unix.MS_NOATIME, ""); err != nil {
 		return fmt.Errorf("mount %s: %w", loop.Name(), err)
 	}
