@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,8 @@ import (
 const (
 	chronicleName = "chronicle" // of a topic and a znode
 	writersCount  = 3           // of records, and of znodes
+	// chroniclePartitions get the records in turn, so that the commit journal holds several logs.
+	chroniclePartitions = 16
 )
 
 // chronicle is what clients wrote one after the other, and knows when each heard that it is there. They
@@ -35,8 +38,14 @@ type chronicle struct {
 
 type acknowledged struct {
 	moment int
-	offset int64 // of a record
-	text   string
+	position
+	text string
+}
+
+// position is where a record is stored.
+type position struct {
+	partition int32
+	offset    int64
 }
 
 // next is a text that nobody has written.
@@ -47,10 +56,10 @@ func (c *chronicle) next() string {
 	return strconv.Itoa(c.written)
 }
 
-func (c *chronicle) add(to *[]acknowledged, offset int64, text string) {
+func (c *chronicle) add(to *[]acknowledged, at position, text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	*to = append(*to, acknowledged{c.moment(), offset, text})
+	*to = append(*to, acknowledged{c.moment(), at, text})
 }
 
 // totals counts records and znodes.
@@ -63,14 +72,15 @@ func (c *chronicle) totals() (int, int) {
 // write has clients write to machines until ctx ends. What is refused meanwhile, as during an election,
 // was not acknowledged, and they go on with something else.
 func (c *chronicle) write(ctx context.Context, hosts ...string) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(ports(hosts, 9092)...), kgo.DefaultProduceTopic(chronicleName), kgo.ProducerLinger(0))
+	client, err := kgo.NewClient(kgo.SeedBrokers(ports(hosts, 9092)...), kgo.DefaultProduceTopic(chronicleName), kgo.ProducerLinger(0),
+		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	if err != nil {
 		return err
 	}
 	leave := sync.OnceFunc(client.Close)
 	defer leave()
 	defer context.AfterFunc(ctx, leave)() // a record that is on its way is given up with its client alone
-	if _, err := kadm.NewClient(client).CreateTopic(ctx, 1, -1, nil, chronicleName); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+	if _, err := kadm.NewClient(client).CreateTopic(ctx, chroniclePartitions, -1, nil, chronicleName); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return err
 	}
 	conn, err := dialZooKeeper(ports(hosts, 2181)...)
@@ -91,14 +101,14 @@ func (c *chronicle) write(ctx context.Context, hosts ...string) error {
 	record := func(text string) error {
 		done, err := client.ProduceSync(ctx, kgo.StringRecord(text)).First()
 		if err == nil {
-			c.add(&c.records, done.Offset, text)
+			c.add(&c.records, position{done.Partition, done.Offset}, text)
 		}
 		return err
 	}
 	znode := func(text string) error {
 		_, err := conn.Create("/"+chronicleName+"/"+text, nil, 0, zk.WorldACL(zk.PermAll))
 		if err == nil {
-			c.add(&c.znodes, 0, text)
+			c.add(&c.znodes, position{}, text)
 		}
 		return err
 	}
@@ -130,61 +140,60 @@ func (c *chronicle) find(ctx context.Context, moment int, kafka, zookeeper strin
 }
 
 func findRecords(ctx context.Context, want []acknowledged, address string) error {
-	last := int64(-1)
-	for _, r := range want {
-		last = max(last, r.offset)
-	}
-	if last < 0 {
+	if len(want) == 0 {
 		return nil
 	}
-	start := map[string]map[int32]kgo.Offset{chronicleName: {0: kgo.NewOffset().AtStart()}}
-	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumePartitions(start))
+	last := map[int32]int64{} // the highest acknowledged offset of each partition that is not read yet
+	for _, r := range want {
+		last[r.partition] = max(last[r.partition], r.offset)
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumeTopics(chronicleName), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	end, err := endOffset(ctx, kadm.NewClient(client))
+	ends, err := endOffsets(ctx, kadm.NewClient(client))
 	if err != nil {
 		return err
 	}
-	if end <= last {
-		return fmt.Errorf("the topic ends at %d, and offset %d was acknowledged", end, last)
+	for partition, offset := range last {
+		if end, _ := ends.Lookup(chronicleName, partition); end.Offset <= offset {
+			return fmt.Errorf("partition %d ends at %d, and offset %d was acknowledged", partition, end.Offset, offset)
+		}
 	}
-	there := map[int64]string{}
-	for read := int64(-1); read < last; {
+	there := map[position]string{}
+	for len(last) > 0 {
 		fetched := client.PollFetches(ctx)
 		if err := fetched.Err(); err != nil {
 			return err
 		}
 		for r := range fetched.RecordsAll() {
-			there[r.Offset], read = string(r.Value), r.Offset
+			if there[position{r.Partition, r.Offset}] = string(r.Value); r.Offset >= last[r.Partition] {
+				delete(last, r.Partition)
+			}
 		}
 	}
 	for _, r := range want {
-		if there[r.offset] != r.text {
-			return fmt.Errorf("at offset %d is %q, and %q was acknowledged", r.offset, there[r.offset], r.text)
+		if there[r.position] != r.text {
+			return fmt.Errorf("partition %d has %q at offset %d, and %q was acknowledged", r.partition, there[r.position], r.offset, r.text)
 		}
 	}
 	return nil
 }
 
-// endOffset returns the first end offset that the topic's leader reports. Like Kafka's clients, it
-// retries while a new leader responds with a retriable error, such as OFFSET_NOT_AVAILABLE (KIP-207).
-func endOffset(ctx context.Context, admin *kadm.Client) (int64, error) {
+// endOffsets returns the first end offsets that all leaders report. Like Kafka's clients, it retries
+// while a new leader responds with a retriable error, such as OFFSET_NOT_AVAILABLE (KIP-207).
+func endOffsets(ctx context.Context, admin *kadm.Client) (kadm.ListedOffsets, error) {
 	retry, timeout := time.Tick(100*time.Millisecond), time.After(30*time.Second)
 	for {
 		ends, err := admin.ListEndOffsets(ctx, chronicleName)
-		if err != nil {
-			return 0, err
-		}
-		end, _ := ends.Lookup(chronicleName, 0)
-		if !kerr.IsRetriable(end.Err) {
-			return end.Offset, end.Err
+		if err = cmp.Or(err, ends.Error()); !kerr.IsRetriable(err) {
+			return ends, err
 		}
 		select {
 		case <-retry:
 		case <-timeout:
-			return 0, fmt.Errorf("list the end offset: %w", end.Err)
+			return nil, fmt.Errorf("list the end offsets: %w", err)
 		}
 	}
 }

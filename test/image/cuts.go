@@ -32,7 +32,8 @@ func (s *suite) rounds(short, long int) int {
 }
 
 // cuts has clients work on a machine that loses power, with a random part of what its disk had not
-// written yet. They go on when it is back, and nothing that was acknowledged may be missing.
+// written yet. They go on when it is back, and nothing that was acknowledged may be missing. The
+// records are small and go to many partitions, so every cut leaves a commit journal to replay.
 func (s *suite) cuts(ctx context.Context, dir string) error {
 	rounds := s.rounds(2, 5)
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(5+2*rounds)*time.Minute)
@@ -46,12 +47,15 @@ func (s *suite) cuts(ctx context.Context, dir string) error {
 		return err
 	}
 	limit := againMax(machines[0].Alone())
-	l, err := startLoad(ctx, machines)
+	l, err := startLoad(ctx, machines, manyPartitions)
 	if err != nil {
 		return err
 	}
 	defer l.close()
 	for round := range rounds {
+		if err := awaitJournals(ctx, machines, l.acknowledged); err != nil {
+			return fmt.Errorf("before cut %d: %w", round+1, err)
+		}
 		lost, err := s.cutSoon(ctx, machines)
 		if err != nil {
 			return err
@@ -60,7 +64,7 @@ func (s *suite) cuts(ctx context.Context, dir string) error {
 		err = together(ctx, machines)
 		served := machines[0].Alone()
 		if err == nil {
-			err = l.check(ctx)
+			err = errors.Join(l.check(ctx), checkReplayed(ctx, machines))
 		}
 		l.records.Release()
 		if err != nil {
@@ -121,6 +125,9 @@ func (s *suite) blackouts(ctx context.Context, dir string) error {
 		if err := figure(what, youngest(machines), s.clusterMax()); err != nil {
 			return err
 		}
+		if err := checkReplayed(ctx, machines); err != nil {
+			return fmt.Errorf("after blackout %d: %w", round+1, err)
+		}
 		for i, m := range machines {
 			if err := c.find(ctx, 0, m.Address+":9092", m.Address+":2181"); err != nil {
 				return fmt.Errorf("after blackout %d, at machine %d: %w", round+1, i+1, err)
@@ -134,7 +141,8 @@ func (s *suite) blackouts(ctx context.Context, dir string) error {
 	return nil
 }
 
-// cutWriting cuts the power once clients have written something more.
+// cutWriting cuts the power once clients have written something more, and the commit journals hold
+// records.
 func (s *suite) cutWriting(ctx context.Context, c *chronicle, machines []*machine.Machine) (lost int, err error) {
 	var hosts []string
 	for _, m := range machines {
@@ -155,7 +163,9 @@ func (s *suite) cutWriting(ctx context.Context, c *chronicle, machines []*machin
 		case <-time.After(pollPace):
 		}
 	}
-	lost, err = s.cutSoon(ctx, machines)
+	if err = awaitJournals(ctx, machines, func() int { records, _ := c.totals(); return records }); err == nil {
+		lost, err = s.cutSoon(ctx, machines)
+	}
 	stop()
 	<-done //nolint:errcheck // they may have noticed
 	return lost, err

@@ -14,8 +14,13 @@ import (
 )
 
 const (
-	loadTopic      = "load"
-	loadPartitions = 6
+	loadTopic = "load"
+	// manyPartitions makes each commit of the journal cover several partitions. fewPartitions is for
+	// a rollout, in which three emulated machines also install updates.
+	manyPartitions = 64
+	fewPartitions  = 6
+	// valueBytesMax keeps records small enough for the commit journal, like a sensor's readings.
+	valueBytesMax = 100
 	// sessionTimeout is longer than machines are off: a session that expires would end the writers.
 	sessionTimeout = 4 * time.Minute
 	checkMax       = time.Minute
@@ -32,16 +37,16 @@ type load struct {
 	count   int // of machines
 }
 
-func startLoad(ctx context.Context, machines []*machine.Machine) (l *load, err error) {
+func startLoad(ctx context.Context, machines []*machine.Machine, partitions int) (l *load, err error) {
 	var kafka, zookeeper []string
 	for _, m := range machines {
 		kafka, zookeeper = append(kafka, m.Address+":9092"), append(zookeeper, m.Address+":2181")
 	}
 	var places []records.Place
-	for p := range int32(loadPartitions) {
+	for p := range int32(partitions) {
 		places = append(places, records.Place{Topic: loadTopic, Partition: p})
 	}
-	l = &load{ledger: records.NewLedger(places, 2*loadPartitions*records.ProducersCount), count: len(machines)}
+	l = &load{ledger: records.NewLedger(places, 2*partitions*records.ProducersCount), count: len(machines)}
 	defer func() {
 		if err != nil {
 			l.close()
@@ -50,7 +55,7 @@ func startLoad(ctx context.Context, machines []*machine.Machine) (l *load, err e
 	if l.admin, err = records.NewAdmin(l.ledger, kafka, func(number int) string { return kafka[number-1] }); err != nil {
 		return l, err
 	}
-	if _, err = l.admin.Client.CreateTopic(ctx, loadPartitions, int16(len(machines)), nil, loadTopic); err != nil {
+	if _, err = l.admin.Client.CreateTopic(ctx, int32(partitions), int16(len(machines)), nil, loadTopic); err != nil {
 		return l, fmt.Errorf("create topic %s: %w", loadTopic, err)
 	}
 	if l.session, err = znodes.StartSession(l.ledger, "/load", sessionTimeout, zookeeper...); err != nil {
@@ -58,6 +63,7 @@ func startLoad(ctx context.Context, machines []*machine.Machine) (l *load, err e
 	}
 	// Machines that share one computer's processors get time for each other.
 	making := records.Steady
+	making.SizeMax = valueBytesMax
 	making.Pace *= time.Duration(len(machines) * len(machines))
 	if l.records, err = records.StartLoad(l.ledger, kafka, making, 1); err != nil {
 		return l, err
@@ -95,6 +101,12 @@ func (l *load) check(ctx context.Context) error {
 		return err
 	}
 	return l.faults()
+}
+
+// acknowledged counts the acknowledged records.
+func (l *load) acknowledged() int {
+	records, _ := l.ledger.Totals()
+	return records
 }
 
 func (l *load) faults() error {

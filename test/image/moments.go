@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"cairn/test/image/disk"
 	"cairn/test/nodes/box"
+	"cairn/test/nodes/boxes"
 )
 
 const startMax = 30 * time.Second // of a node on this computer itself
@@ -30,9 +32,15 @@ func (s *suite) moments(ctx context.Context, dir string) error {
 	d := machines[0].Disk()
 	d.Record()
 	c := &chronicle{moment: d.Moment}
-	writing, stop := context.WithTimeout(ctx, time.Duration(s.rounds(8, 40))*time.Second)
+	writing, stop := context.WithCancel(ctx)
 	defer stop()
-	if err := c.write(writing, machines[0].Address); err != nil {
+	done := make(chan error, 1)
+	go func() { done <- c.write(writing, machines[0].Address) }()
+	err = awaitJournals(ctx, machines, func() int { records, _ := c.totals(); return records })
+	journaling := d.Moment()
+	boxes.Pause(ctx, time.Duration(s.rounds(6, 40))*time.Second)
+	stop()
+	if err := errors.Join(err, <-done); err != nil {
 		return err
 	}
 	if err := machines[0].Cut(nil); err != nil {
@@ -41,7 +49,10 @@ func (s *suite) moments(ctx context.Context, dir string) error {
 	count := s.rounds(5, 200)
 	for i := range count {
 		moment := 1 + s.random.IntN(d.Moment())
-		if err := s.look(ctx, d, c, moment, filepath.Join(dir, fmt.Sprint("moment-", i+1))); err != nil {
+		if i%2 == 0 { // every other disk has a commit journal for certain
+			moment = journaling + s.random.IntN(d.Moment()-journaling+1)
+		}
+		if err := s.look(ctx, d, c, moment, moment >= journaling, filepath.Join(dir, fmt.Sprint("moment-", i+1))); err != nil {
 			return fmt.Errorf("power lost at request %d of %d to the disk: %w", moment, d.Moment(), err)
 		}
 	}
@@ -51,7 +62,8 @@ func (s *suite) moments(ctx context.Context, dir string) error {
 }
 
 // look starts a node on a disk as it was at a moment, which has what had been acknowledged by then.
-func (s *suite) look(ctx context.Context, d *disk.Disk, c *chronicle, moment int, dir string) error {
+// If journaled is true, the node must have replayed its commit journal.
+func (s *suite) look(ctx context.Context, d *disk.Disk, c *chronicle, moment int, journaled bool, dir string) error {
 	then, err := d.At(moment, s.random)
 	if err != nil {
 		return err
@@ -74,5 +86,8 @@ func (s *suite) look(ctx context.Context, d *disk.Disk, c *chronicle, moment int
 		return err
 	}
 	node.Kill()
+	if log, err := os.ReadFile(dir + ".log"); err != nil || journaled && !bytes.Contains(log, []byte(journalReplayed)) {
+		return errors.Join(err, fmt.Errorf("the node does not say %q", journalReplayed))
+	}
 	return errors.Join(os.RemoveAll(dir), os.Remove(dir+".log"))
 }

@@ -90,7 +90,7 @@ func (s *suite) fleet(ctx context.Context, dir string, count int) (f fleet, err 
 
 // underLoad updates machines while clients work.
 func (s *suite) underLoad(ctx context.Context, f fleet) error {
-	l, err := startLoad(ctx, f.machines)
+	l, err := startLoad(ctx, f.machines, fewPartitions)
 	if err != nil {
 		return err
 	}

@@ -57,7 +57,10 @@ func (j *Journal) run(t task) (finished bool, err error) {
 	}
 	switch t.kind {
 	case startTask:
-		return j.start()
+		if finished, err = j.start(); finished {
+			j.d.log.Info("started the commit journal", "bytes", 2*j.cfg.FileBytes)
+		}
+		return finished, err
 	case switchTask:
 		j.mu.Lock()
 		defer j.mu.Unlock()

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -41,6 +43,7 @@ var (
 // Suite is one whole run.
 type Suite struct {
 	box     *box.Box
+	log     string // file with the node's output
 	ledger  *records.Ledger
 	journal *records.Journal
 	admin   *records.Admin
@@ -53,7 +56,8 @@ type Suite struct {
 
 // NewSuite prepares a run in an empty directory and starts nothing.
 func NewSuite(binary, dir string, seed uint64) (*Suite, error) {
-	b, err := box.New(box.Config{Binary: binary, Data: filepath.Join(dir, "data"), Log: filepath.Join(dir, "cairn.log")})
+	log := filepath.Join(dir, "cairn.log")
+	b, err := box.New(box.Config{Binary: binary, Data: filepath.Join(dir, "data"), Log: log})
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +65,7 @@ func NewSuite(binary, dir string, seed uint64) (*Suite, error) {
 	for p := range int32(partitions) {
 		places = append(places, records.Place{Topic: topic, Partition: p})
 	}
-	s := &Suite{box: b, ledger: records.NewLedger(places, 2*partitions*records.ProducersCount), random: rand.New(rand.NewPCG(seed, 0))}
+	s := &Suite{box: b, log: log, ledger: records.NewLedger(places, 2*partitions*records.ProducersCount), random: rand.New(rand.NewPCG(seed, 0))}
 	s.journal, err = records.OpenJournal(dir, s.ledger)
 	return s, err
 }
@@ -215,6 +219,10 @@ func (s *Suite) end(ctx context.Context) error {
 	defer cancel()
 	if err := s.load.Rest(settling); err != nil {
 		s.ledger.Violation("not every record was acknowledged %v after the last kill: %v", settleTimeout, err)
+	}
+	// The load must reach the commit journal, or the kills prove nothing about its replay.
+	if log, err := os.ReadFile(s.log); err != nil || !bytes.Contains(log, []byte("replayed the commit journal")) {
+		s.ledger.Violation("no start has replayed the commit journal: see %s", s.log)
 	}
 	s.checkAll(ctx, "after the last kill")
 
