@@ -87,7 +87,7 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 		switch {
 		case err != nil && !errors.Is(err, errDamaged):
 			return loaded{}, err
-		case err != nil && (t.next < p.durable || repairs && isFlipped(h.File(), r.pos, p.size)):
+		case err != nil && (t.next < p.durable || repairs && isFlipped(h.File(), r.pos, p.size) && !tornOffset(h.File(), r.pos, t.next)):
 			return loaded{}, &CorruptionError{files.logName, r.pos, err}
 		case (err != nil || !ok) && repairs && moved >= 0:
 			return loaded{}, &CorruptionError{files.logName, moved, errors.New("the last batch has a wrong base offset or leader epoch")}

@@ -199,7 +199,7 @@ func (s *survey) hole(r *batchReader, p Piece) Piece {
 		p.EpochMax = s.epochsBelow - 1
 	}
 	first, flipped := flippedBatch(s.file, p.Position, s.size)
-	if p.Torn = !flipped && p.From >= s.point; p.Torn {
+	if p.Torn = p.From >= s.point && (!flipped || tornOffset(s.file, p.Position, p.From)); p.Torn {
 		return p
 	}
 	for at := s.skip(r, p.Position); at < s.size; at = s.skip(r, at) {
@@ -312,6 +312,22 @@ func flippedBatch(f vfs.File, position, size int64) (batch.Header, bool) {
 		return h, err == nil
 	}
 	return batch.Header{}, false
+}
+
+// sectorBytes is the smallest unit that a device writes atomically.
+const sectorBytes = 512
+
+// tornOffset reports whether the batch at a position has lost the start of its header, because that
+// lies at the end of a sector which was never written. The CRC does not cover those bytes, so it may
+// be intact. The last argument is the expected base offset. A difference of one bit does not count.
+func tornOffset(f vfs.File, position, next int64) bool {
+	var head [magicPosition]byte
+	lost := sectorBytes - position%sectorBytes
+	if lost > magicPosition || readFull(f, head[:], position) != nil {
+		return false
+	}
+	left := uint64(next) & (math.MaxUint64 >> (8 * lost))
+	return bytes.Count(head[:lost], []byte{0}) == int(lost) && binary.BigEndian.Uint64(head[:]) == left && bits.OnesCount64(uint64(next)^left) > 1
 }
 
 // tolerant is a file that returns zeros for blocks that the device cannot read. A bad sector then
