@@ -227,6 +227,10 @@ func scrubFindings(s doctor.ScrubStatus, ended bool) (lines []string, problems i
 		add(!r.Repaired(), "%s", doctor.DescribeDamage(r))
 	}
 	for _, r := range s.Accepted {
+		if r.Partition == "" {
+			add(false, "loss accepted in %s: %s", r.Path, r.Detail)
+			continue
+		}
 		add(false, "loss accepted in partition %s: %s", r.Partition, r.Detail)
 	}
 	if s.Omitted > 0 {

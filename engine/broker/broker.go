@@ -95,6 +95,7 @@ type Adjust struct {
 	Catalog func(*catalog.Base)
 	Topics  func(*topics.Config)
 	Budget  func(*budget.Budget)
+	Dirs    func(*seglog.DirConfig)
 	// StaleCatalog injects a bug: the broker acts on metadata that may still be outdated.
 	StaleCatalog bool
 }

@@ -61,14 +61,16 @@ func (b *Broker) openDirs() error {
 				share++
 			}
 		}
-		dir, err := seglog.OpenDir(
-			seglog.DirConfig{
-				Path: p, NodeID: b.cfg.ID, Limits: b.cfg.Limits.Storage, BudgetFraction: seglog.BudgetFraction / float64(share),
-				OnFailed: func(err error) { b.dirFailed(p, err) }, OnSweep: b.sweepDue, OnFull: b.fullSoon,
-				OnCorrupt:      func(tp seglog.TopicPartition, cause *seglog.CorruptionError) { b.topics.Corrupt(tp, cause) },
-				JournalAllowed: b.deps.updateKept,
-			},
-			seglog.Deps{FS: b.deps.FS, Files: files, Syncer: b.syncerOf(devices[i], p), Runtime: b.deps.Runtime, Random: b.deps.Random, Observer: b.deps.Observer})
+		cfg := seglog.DirConfig{
+			Path: p, NodeID: b.cfg.ID, Limits: b.cfg.Limits.Storage, BudgetFraction: seglog.BudgetFraction / float64(share),
+			OnFailed: func(err error) { b.dirFailed(p, err) }, OnSweep: b.sweepDue, OnFull: b.fullSoon,
+			OnCorrupt:      func(tp seglog.TopicPartition, cause *seglog.CorruptionError) { b.topics.Corrupt(tp, cause) },
+			JournalAllowed: b.deps.updateKept,
+		}
+		if adjust := b.cfg.Adjust.Dirs; adjust != nil {
+			adjust(&cfg)
+		}
+		dir, err := seglog.OpenDir(cfg, seglog.Deps{FS: b.deps.FS, Files: files, Syncer: b.syncerOf(devices[i], p), Runtime: b.deps.Runtime, Random: b.deps.Random, Observer: b.deps.Observer})
 		if err != nil && (len(paths) == 1 || errors.Is(err, vfs.ErrLocked) || errors.Is(err, seglog.ErrForeign)) {
 			return err
 		}
@@ -167,7 +169,7 @@ func (b *Broker) dirFailed(dir string, err error) {
 // directories that could not be opened, because their ids are unknown.
 func (b *Broker) logDirs() (list []catalog.LogDir) {
 	for _, d := range b.opened() {
-		list = append(list, catalog.LogDir{ID: catalog.UUID(d.ID()), Path: d.Path(), Failed: d.Failed() != nil, Full: d.Full()})
+		list = append(list, catalog.LogDir{ID: catalog.UUID(d.ID()), Path: d.Path(), Failed: d.Failed() != nil, Full: d.Full(), Incomplete: d.Journal.Loss().Pending()})
 	}
 	return list
 }

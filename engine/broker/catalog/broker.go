@@ -21,6 +21,9 @@ type LogDir struct {
 	Path   string // as configured on the broker
 	Failed bool   // offline: its replicas cannot lead
 	Full   bool   // out of space: its replicas lead only if no in-sync replica elsewhere has space
+	// Incomplete is true if corruption of the directory's commit journal may have destroyed
+	// acknowledged records of any of its replicas. See Snapshot.Forgetful.
+	Incomplete bool
 }
 
 // Broker is a registered broker. It is immutable.

@@ -205,10 +205,11 @@ type brokerJSON struct {
 }
 
 type logDirJSON struct {
-	ID     string `json:"id"`
-	Path   string `json:"path"`
-	Failed bool   `json:"failed,omitempty"`
-	Full   bool   `json:"full,omitempty"`
+	ID         string `json:"id"`
+	Path       string `json:"path"`
+	Failed     bool   `json:"failed,omitempty"`
+	Full       bool   `json:"full,omitempty"`
+	Incomplete bool   `json:"incomplete,omitempty"`
 }
 
 // EncodeBroker encodes a broker's registration (kafka.zk.BrokerIdZNode, version 5, plus cairn's own
@@ -239,7 +240,7 @@ func EncodeBroker(b *Broker) []byte {
 		j.Features[name] = map[string]int16{"min_version": r[0], "max_version": r[1]}
 	}
 	for _, d := range b.LogDirs {
-		j.LogDirs = append(j.LogDirs, logDirJSON{ID: d.ID.String(), Path: d.Path, Failed: d.Failed, Full: d.Full})
+		j.LogDirs = append(j.LogDirs, logDirJSON{ID: d.ID.String(), Path: d.Path, Failed: d.Failed, Full: d.Full, Incomplete: d.Incomplete})
 	}
 	return mustJSON(j)
 }
@@ -278,7 +279,7 @@ func DecodeBroker(data []byte) (*Broker, error) {
 		if err != nil {
 			return nil, fmt.Errorf("broker's log directory: %w", err)
 		}
-		b.LogDirs = append(b.LogDirs, LogDir{ID: id, Path: d.Path, Failed: d.Failed, Full: d.Full})
+		b.LogDirs = append(b.LogDirs, LogDir{ID: id, Path: d.Path, Failed: d.Failed, Full: d.Full, Incomplete: d.Incomplete})
 	}
 	for text, list := range j.Offline {
 		id, err := ParseUUID(text)

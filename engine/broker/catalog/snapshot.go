@@ -203,14 +203,20 @@ func (s *Snapshot) ReplicaFull(p *Partition, broker int32) bool {
 
 // Forgetful reports whether a broker's replica may have lost acknowledged records in an unclean
 // shutdown (KIP-966). Such a replica cannot be trusted to be complete, even if it is in the ISR or
-// ELR. The result is true if all of these hold:
+// ELR. The result is true if the broker has registered again since the partition's state was
+// written, and one of these holds:
 //
-//   - The topic acknowledges writes before they are flushed (cairn.durability=replicated).
-//   - The broker has registered again since the partition's state was written.
-//   - The broker's previous run did not end with a clean shutdown.
+//   - The topic acknowledges writes before they are flushed (cairn.durability=replicated), and the
+//     broker's previous run did not end with a clean shutdown.
+//   - The replica's log directory is LogDir.Incomplete.
 func (s *Snapshot) Forgetful(t *Topic, p *Partition, broker int32) bool {
 	b := s.Broker(broker)
-	return b != nil && !b.CleanStop && p.StateZxid < b.Epoch && !t.Settings.Flushed
+	if b == nil || p.StateZxid >= b.Epoch {
+		return false
+	}
+	dir := p.Directory(broker)
+	return !b.CleanStop && !t.Settings.Flushed ||
+		slices.ContainsFunc(b.LogDirs, func(d LogDir) bool { return d.Incomplete && (d.ID == dir || dir.Reserved()) })
 }
 
 // Offline returns the partition's offline replicas in the order of Replicas, or nil if there are

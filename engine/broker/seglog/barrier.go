@@ -41,12 +41,15 @@ func (j *Journal) hasEntries(tp TopicPartition) bool {
 // revoke durably cancels the entries of logs that are synced or deleted. It waits for the commit in
 // flight, which may add such an entry.
 func (j *Journal) revoke(tps ...TopicPartition) error {
-	if !j.active.Load() || j.d.cfg.bugs[NoRevoke] {
+	if !j.active.Load() {
 		return nil
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	tps = slices.DeleteFunc(slices.Clone(tps), func(tp TopicPartition) bool { return !j.holds(tp) })
+	if j.revokes.Add(int64(len(tps))); j.d.cfg.bugs[NoRevoke] {
+		return nil
+	}
 	// Each revoke is committed twice. If its only frame became corrupt, the replay would write
 	// canceled records over their successors.
 	for left := slices.Concat(tps, tps); len(left) > 0; {

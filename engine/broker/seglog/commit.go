@@ -9,8 +9,9 @@ import (
 	"cairn/platform/syncer"
 )
 
-// journaledLogsPerOpenFile bounds the number of logs in one journal file, as a multiple of
-// Limits.OpenFilesMax. Each such log keeps its segment open until the segment is synced.
+// journaledLogsPerOpenFile bounds the number of logs in both journal files together, as a multiple
+// of Limits.OpenFilesMax. Each such log keeps its segment open until the segment is synced, and the
+// file cache lets only twice as many files be in use.
 const journaledLogsPerOpenFile = 4
 
 // journalCounters are the metrics of a commit journal.
@@ -42,17 +43,16 @@ func (j *Journal) submit(r flushRequest) bool {
 	l := r.log
 	l.mu.Lock()
 	from, ok := l.journal.journalable()
-	bytes := l.view.tail.size - from
+	bytes, small := l.view.tail.size-from, l.unflushed <= int64(j.d.cfg.Limits.JournalEntryBytesMax)
 	l.mu.Unlock()
 	switch {
-	case !ok:
-		return false
 	case !j.active.Load():
-		if j.misses.Add(1) == missesBeforeJournal {
+		// A small flush counts even if it could not have been journaled, as in a new partition.
+		if small && j.misses.Add(1) == missesBeforeJournal {
 			j.post(commitMessage{kind: wanted})
 		}
 		return false
-	case !l.journal.queued.CompareAndSwap(false, true):
+	case !ok || !l.journal.queued.CompareAndSwap(false, true):
 		return false
 	}
 	j.post(commitMessage{kind: requested, request: r, bytes: bytes})
@@ -129,13 +129,16 @@ func (j *Journal) commit(requests []flushRequest, writeBehind bool) (result comm
 			result.left = requests[i:]
 			break
 		}
+		if errors.Is(err, errNoRoom) {
+			j.overflows.Add(1)
+		}
 		if r.log.journal.queued.Store(false); err != nil {
 			r.log.journal.flushDirectly(syncer.Log, r.done)
 			continue
 		}
 		all = append(all, s)
 	}
-	result.entries = len(all)
+	result.entries, j.left = len(all), result.left
 	if len(all) > 0 {
 		result.due = j.complete(all, j.write(frame), writeBehind)
 	}
@@ -143,9 +146,12 @@ func (j *Journal) commit(requests []flushRequest, writeBehind bool) (result comm
 	return result
 }
 
+// refuse completes the requests that are still queued with ErrClosed.
 func refuse(requests []flushRequest) {
 	for _, r := range requests {
-		r.done(r.log.FlushedEnd(), fmt.Errorf("flush %v: %w", r.log.tp, ErrClosed))
+		if r.log.journal.queued.CompareAndSwap(true, false) {
+			r.done(r.log.FlushedEnd(), fmt.Errorf("flush %v: %w", r.log.tp, ErrClosed))
+		}
 	}
 }
 
@@ -167,7 +173,7 @@ func (j *Journal) stage(frame *journal.Frame, r flushRequest) (s staged, err err
 	to := journal.Target{Partition: journal.Partition(l.tp), TopicID: l.id, Base: l.view.tail.base, Position: from}
 	l.mu.Unlock()
 	n := s.end.position - from
-	crowded := len(j.current) >= journaledLogsPerOpenFile*j.d.cfg.Limits.OpenFilesMax && j.current[l.tp].log == nil
+	crowded := len(j.current)+len(j.previous) >= journaledLogsPerOpenFile*j.d.cfg.Limits.OpenFilesMax && !j.holds(l.tp)
 	switch {
 	case !ok || n == 0 || crowded || j.d.Failed() != nil:
 		return s, errDirect

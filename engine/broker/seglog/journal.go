@@ -40,10 +40,11 @@ type Journal struct {
 	pacing atomic.Bool  // commits may be delayed, so the committer needs to know of each append
 	misses atomic.Int64 // small direct flushes while the journal was not active
 	journalCounters
+	revokes, overflows atomic.Int64 // see JournalStats
 
 	// Set by OpenDir.
-	marked bool             // meta.properties has journalVersion; later protected by Dir.checkpointing
-	loss   *CorruptionError // see Journal.Loss
+	marked bool                        // meta.properties has journalVersion; later protected by Dir.checkpointing
+	loss   atomic.Pointer[JournalLoss] // changed only while Dir.checkpointing is held
 	// replayed holds the end offset of each log's last replayed entry, until the log is opened. A log
 	// that ends below that offset is corrupt. Dir.mu protects the map.
 	replayed offsets
@@ -57,7 +58,10 @@ type Journal struct {
 	files *journal.Journal // nil until the journal is active
 	// current and previous hold the logs that have unrevoked entries in each file.
 	current, previous map[TopicPartition]journaledLog
-	closed            bool // changed only while working is held too
+	// left holds the requests that did not fit into the last commit. If the committer is closed before
+	// it learns of them, close must complete them.
+	left   []flushRequest
+	closed bool // changed only while working is held too
 }
 
 // journaledLog is a log and the end offset of its entries in one journal file.
@@ -89,11 +93,17 @@ type JournalStats struct {
 	Commits, Entries int64
 	// Bytes is the size of the journaled batches. Written includes headers and padding.
 	Bytes, Written int64
+	// Checkpoints counts retired files, and Revokes the barriers that canceled entries. Overflows
+	// counts the flushes that were direct because both files were full.
+	Checkpoints, Revokes, Overflows int64
 }
 
 // Stats returns the journal's counters.
 func (j *Journal) Stats() JournalStats {
-	return JournalStats{int64(j.commits.Get()), int64(j.entries.Get()), int64(j.bytes.Get()), int64(j.written.Get())}
+	return JournalStats{
+		Commits: int64(j.commits.Get()), Entries: int64(j.entries.Get()), Bytes: int64(j.bytes.Get()), Written: int64(j.written.Get()),
+		Checkpoints: int64(j.checkpoints.Get()), Revokes: j.revokes.Load(), Overflows: j.overflows.Load(),
+	}
 }
 
 // SetCommitInterval sets the minimum time between two commits of the journal
@@ -125,7 +135,7 @@ func (j *Journal) open(rt mailbox.Runtime) error {
 	if d.cfg.bugs[UnsaltedFrames] {
 		j.cfg.Random = zeroSalt{}
 	}
-	if j.marked {
+	if j.readLoss(); j.marked {
 		d.clean = false
 		if err := j.replay(); err != nil {
 			return fmt.Errorf("replay the commit journal: %w", err)
@@ -289,6 +299,7 @@ func (j *Journal) close() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.active.Store(false)
+	refuse(j.left)
 	if j.closed || j.files == nil {
 		j.closed = true
 		return nil

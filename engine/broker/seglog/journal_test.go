@@ -147,12 +147,11 @@ func TestOlderReleasesAreKeptOutOnlyWhileTheJournalIsLive(t *testing.T) {
 
 func TestJournalStartsWhenNeededAndAllowed(t *testing.T) {
 	mem, allowed := vfs.NewMem(), false
-	r, logs := journaling(t, mem, 1, func(c *DirConfig, _ *Deps, r *rig) {
+	// The first flush of each new log is direct, but counts towards starting the journal.
+	r, logs := journaling(t, mem, missesBeforeJournal, func(c *DirConfig, _ *Deps, r *rig) {
 		c.JournalAllowed, r.startJournal = func() bool { return allowed }, false
 	})
-	for range 2 * missesBeforeJournal {
-		r.produce(logs...)
-	}
+	logs = logs[:1]
 	r.sched.RunFor(time.Minute)
 	if _, err := mem.Stat("/data/" + journal.Name + "0"); err == nil || isMarked(t, mem) {
 		t.Fatal("the journal was started although it is not allowed")

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -24,8 +25,11 @@ func (d *Dir) readMeta() error {
 		return err
 	}
 	meta, err := parseProperties(name, text)
-	if text != nil && (err != nil || state != trailerIntact && meta["directory.id"] == "") {
-		if spare, has, _ := readText(d.fs, d.cfg.Path+"/"+nameMetaCopy, metaSizeMax); has == trailerIntact || has == trailerCorrected {
+	if err != nil || state != trailerIntact && meta["directory.id"] == "" {
+		spare, has, _ := readText(d.fs, d.cfg.Path+"/"+nameMetaCopy, metaSizeMax)
+		// Deleting the file gives the directory a new identity, but must not discard a live journal.
+		wanted := text != nil || bytes.Contains(spare, []byte(journalVersion))
+		if wanted && (has == trailerIntact || has == trailerCorrected) {
 			text, state = spare, trailerCorrected
 			meta, err = parseProperties(name, text)
 		}

@@ -13,11 +13,6 @@ import (
 // replayBufferBytes is how many journaled bytes a replay merges in memory before it writes them.
 const replayBufferBytes = 2 << 20
 
-// Loss returns the corruption that destroyed a commit of the journal, if OpenDir found any.
-// Any log of the directory may then lack its last acknowledged records. A log in which the loss has
-// left a gap also fails to open with ErrCorrupt.
-func (j *Journal) Loss() *CorruptionError { return j.loss }
-
 // replay writes the journaled records to their segments, syncs those, and retires the journal. It
 // may be interrupted and repeated at any point. After an error the journal is kept.
 func (j *Journal) replay() error {
@@ -41,15 +36,16 @@ func (j *Journal) replay() error {
 	if err := r.sync(); err != nil {
 		return err
 	}
+	if found.Lost != nil {
+		if err := j.recordLoss(found.Lost); err != nil {
+			return err
+		}
+	}
 	if err := d.retryWithBallast(func() error { return j.check("retire the commit journal", found.Retire()) }); err != nil {
 		return err
 	}
 	if x := found.Corrected; x != nil {
 		d.Integrity.corrected = append(d.Integrity.corrected, &CorruptionError{x.File, x.Position, x.Cause})
-	}
-	if x := found.Lost; x != nil {
-		j.loss = &CorruptionError{x.File, x.Position, x.Cause}
-		d.log.Error("the commit journal is corrupt: partitions may have lost their latest records", "cause", x)
 	}
 	if r.entries > 0 {
 		d.log.Info("replayed the commit journal", "entries", r.entries, "partitions", len(j.replayed))

@@ -2,8 +2,10 @@ package seglog
 
 import (
 	"errors"
+	"slices"
 
 	"cairn/platform/clock"
+	"cairn/platform/syncer"
 )
 
 // Removed describes the segments that Log.Retention or Log.TrimTo removed.
@@ -127,7 +129,11 @@ func (l *Log) remove(now clock.Now, n int, bound int64) (Removed, error) {
 	l.mu.Lock()
 	l.view.segs = l.view.segs[n:len(l.view.segs):len(l.view.segs)]
 	l.view.sealedBytes = sealedBytes(l.view.segs)
+	unsynced := len(l.dirty) > 0 && slices.ContainsFunc(gone, func(s *segment) bool { return s.files == l.dirty[0].files })
 	l.mu.Unlock()
+	if unsynced { // the segment stays open until it is synced, and unlinking it would free no space
+		l.journal.flushDirectly(syncer.Behind, func(int64, error) {})
+	}
 	l.raiseStart(l.view.segs[0].base)
 	out.StartOffset = l.view.start
 	l.dir.removed.Add(n)

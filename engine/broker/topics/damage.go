@@ -77,6 +77,7 @@ type reports struct {
 	observer        *observe.Observer
 	detected, fixed *observe.Counter
 	lost            *observe.Counter
+	dirs            []*seglog.Dir
 
 	mu      sync.Mutex // protects the fields below; nothing is called while it is held
 	current map[seglog.TopicPartition][]damage.Report
@@ -157,7 +158,8 @@ func (r *repairs) publish(p *part) {
 	}
 }
 
-func (r *reports) list() (all []damage.Report) {
+func (r *reports) list() []damage.Report {
+	all := journalReports(r.dirs)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, tp := range slices.SortedFunc(maps.Keys(r.current), seglog.TopicPartition.Compare) {

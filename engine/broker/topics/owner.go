@@ -149,6 +149,7 @@ type owner struct {
 	compacted      compactMetrics
 	repairs        repairs
 	reports        *reports
+	journalLosses  []*journalLoss
 
 	retainAt       time.Duration
 	checkpoints    checkpointTimers
@@ -165,6 +166,7 @@ func newOwner(cfg Config, deps Deps, t *table) *owner {
 		found:   make(map[seglog.TopicPartition]*seglog.Dir),
 	}
 	o.repairs, o.reports = repairs{owner: o, stop: make(chan struct{})}, newReports(deps.Observer)
+	o.reports.dirs, o.journalLosses = deps.Dirs, findJournalLosses(deps.Dirs, o.reports)
 	m := deps.Observer.Metrics
 	o.removedBytes = m.Counter("cairn_log_removed_bytes_total")
 	for _, dir := range deps.Dirs {
@@ -226,6 +228,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	}
 	if catalogMoved && o.started && o.stopping == nil {
 		o.follow()
+		o.followJournalLosses()
 	}
 	retryAt := o.repairs.startDue()
 	o.openNext()

@@ -156,6 +156,13 @@ func (r *Recovery) Replay(apply func(Entry) error) error {
 // Retire durably discards all entries. Their segments must have been synced. The older file goes
 // first, because the newer file may hold revokes for its entries.
 func (r *Recovery) Retire() error {
+	// A killed process may have retired a file only in the page cache. A power failure could then
+	// bring that file's entries back, after their revokes in the other file are gone.
+	for _, s := range r.files {
+		if err := synced(s.Sync()); err != nil {
+			return err
+		}
+	}
 	for _, s := range r.files {
 		f := file{File: s.File, name: s.name, header: s.header}
 		if err := f.reset(s.generation+2, r.cfg.Random); err != nil {

@@ -302,7 +302,7 @@ func (p *pass) acceptLoss(ctx context.Context) error {
 	if err := wait(ctx, func(done func()) { t.RetryRepairs(selection, true, done) }); err != nil {
 		return err
 	}
-	var accepted []damage.Report
+	accepted := t.AcceptJournalLoss(p.request.Topic)
 	list, _ := p.partitions(position{})
 	for _, tp := range list {
 		r, err := t.Lookup(tp.Topic, tp.Partition)
