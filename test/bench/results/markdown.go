@@ -130,6 +130,9 @@ func (f *File) limits() string {
 			continue
 		}
 		value, limit, verdict := number(c.Value), "at most ", "met"
+		if value == number(c.Limit) && c.Value != c.Limit { // rounding must not hide the difference
+			value = strconv.FormatFloat(c.Value, 'f', 4, 64)
+		}
 		if c.Note != "" {
 			value += " (" + c.Note + ")"
 		}
@@ -144,6 +147,9 @@ func (f *File) limits() string {
 	return markdownTable([]string{"Figure", "Result", "Limit", "Verdict"}, lines)
 }
 
+// jitBusy is the CPU time of a JVM's compiler, in ms per second, above which the JVM was not warm.
+const jitBusy = 200
+
 func (f *File) table(name string, columns []column) string {
 	headings := []string{"Load", "System", "Nodes", "Flushed before the acknowledgement"}
 	for _, c := range columns {
@@ -156,7 +162,11 @@ func (f *File) table(name string, columns []column) string {
 		}
 		title := r.Title // only on the row's first line
 		for _, c := range r.Cells {
-			line := []string{title, c.System, strconv.Itoa(c.Nodes), map[bool]string{true: "yes", false: "no"}[c.Durable]}
+			system := c.System
+			if c.figures(func(s Sample) float64 { return s.JIT }).Median() > jitBusy {
+				system += " (JIT still compiling)"
+			}
+			line := []string{title, system, strconv.Itoa(c.Nodes), map[bool]string{true: "yes", false: "no"}[c.Durable]}
 			for _, column := range columns {
 				if c.measured() {
 					line = append(line, column.text(r, c))

@@ -17,7 +17,7 @@ func example() *File {
 			{System: Cairn, Nodes: 1, Durable: true, Samples: []Sample{
 				{Rate: 1000, Wear: 6, P50: 16, P99: 140}, {Rate: 1000, Wear: 9, P50: 20, P99: 151}, {Rate: 1000, Wear: 7, P50: 18, P99: 160}}},
 			one(KafkaFlush, 1, Sample{Rate: 46, Behind: true, P50: 4000, P99: 7900, Wear: 197}),
-			{System: "A & B", Nodes: 1, Samples: []Sample{{Rate: 1000, Wear: 5, P99: 9}}}}},
+			{System: "A & B", Nodes: 1, Samples: []Sample{{Rate: 1000, Wear: 5, P99: 9, JIT: 300}}}}},
 		{ID: "card-50x1", Table: "card", Cells: []*Cell{one(Cairn, 1, Sample{Wear: 1, Behind: true})}},
 		{ID: "card-50x64", Table: "card", Cells: []*Cell{{System: Cairn, Nodes: 1, Samples: []Sample{{Wear: 1}}, Error: "lost"}}},
 		{ID: "card3-1000x64", Table: "card3", Cells: []*Cell{one(Cairn, 3, Sample{P50: 36})}},
@@ -37,7 +37,7 @@ func TestReport(t *testing.T) {
 	for _, want := range []string{
 		"| main | cairn | 1 | yes | 1,000 | 18 (16–20) | 151 (140–160) | 7 |",
 		"| Kafka, flush each | 1 | yes | 46 | over 4,000 | over 7,900 | 197 |",
-		"| A & B | 1 | no |",
+		"| A & B (JIT still compiling) | 1 | no |",
 		"| failed |",
 		"64 partitions: device bytes per byte | 7 | at most 8 | met |",
 		"64 partitions: p99 in ms | 151 | at most 150 | **MISSED** |",
