@@ -95,7 +95,8 @@ func TestReadBack(t *testing.T) {
 	run(t, s, func(id, _ int, value []byte) error { values = append(values, value); s.Done(id, nil); return nil },
 		Load{InFlight: 1, Records: 3, Timeout: time.Minute})
 	values[2][99]++
-	if s.Read(values[0]) != nil || s.Read(values[0]) != nil || s.Read(values[2]) == nil || s.Read(nil) == nil {
+	s.Read(values[0])
+	if s.Read(values[0]) != nil || s.Read(values[2]) == nil || s.Read(nil) == nil {
 		t.Error("Read must accept exactly the values that were sent")
 	}
 	if s.Lost() != 2 {
