@@ -36,13 +36,12 @@ const (
 
 type commitMessage struct {
 	kind     commitMessageKind
-	repeat   bool // the task must run again
 	failed   bool
 	request  flushRequest
 	bytes    int64
 	interval time.Duration
 	result   *commitResult
-	tasks    []task
+	tasks    []task // the journal checkpoint to do, or the task that must run again
 }
 
 // committer is the event loop that times a journal's commits and its background tasks. It does no
@@ -59,7 +58,8 @@ type committer struct {
 
 	tasks     []task // starting the journal, and journal checkpoints; these run in order
 	behind    []*Log // logs that are due for write-behind, which runs if there is no other task
-	running   *task
+	task      task   // the latest task
+	running   int    // goroutines of the current task
 	taskBegan time.Duration
 	restUntil time.Duration
 	urgent    bool          // the current file is half full, so a journal checkpoint must not rest
@@ -78,7 +78,7 @@ func (c *committer) Step(now clock.Now, batch []commitMessage) time.Duration {
 	}
 	c.j.pacing.Store(c.pacer.Slow() || c.pacer.Interval > 0)
 	if c.switchAt != 0 && now.Mono >= c.switchAt {
-		c.switchAt, c.tasks = 0, append(c.tasks, task{kind: switchTask})
+		c.switchAt, c.tasks = 0, append(c.tasks, task{kind: switchTask}, task{kind: pointsTask})
 	}
 	return earliest(c.startCommit(now.Mono), c.startTask(now.Mono), c.switchAt)
 }
@@ -157,39 +157,42 @@ func (c *committer) onCommitted(now time.Duration, r *commitResult) {
 // will be.
 func (c *committer) startTask(now time.Duration) time.Duration {
 	switch {
-	case c.running != nil || len(c.tasks)+len(c.behind) == 0 || c.j.d.Failed() != nil:
+	case c.running > 0 || len(c.tasks)+len(c.behind) == 0 || c.j.d.Failed() != nil:
 		return 0
 	case now < c.restUntil:
 		return c.restUntil
 	case len(c.tasks) > 0:
-		c.running, c.tasks = new(c.tasks[0]), c.tasks[1:]
+		c.task, c.tasks = c.tasks[0], c.tasks[1:]
 	default:
-		c.running, c.behind = &task{kind: writeBehindTask, journaledLog: journaledLog{log: c.behind[0]}}, c.behind[1:]
+		c.task, c.behind = task{kind: writeBehindTask, logs: []journaledLog{{log: c.behind[0]}}}, c.behind[1:]
 	}
 	if len(c.tasks)+len(c.behind) == 0 {
 		c.tasks, c.behind = nil, nil // the arrays still refer to logs, which may be closed
 	}
-	t, ended := *c.running, commitMessage{kind: taskEnded}
-	c.taskBegan = now
-	c.rt.Spawn("write back", func() {
-		finished, err := c.j.run(t)
-		ended.repeat, ended.failed = !finished, err != nil
-	}, func() { c.j.post(ended) })
+	if c.task.kind != syncTask { // a group's write-back and its syncs share one rest
+		c.taskBegan = now
+	}
+	for _, part := range c.task.parts() {
+		ended := commitMessage{kind: taskEnded}
+		c.running++
+		c.rt.Spawn("write back", func() {
+			finished, err := c.j.run(part)
+			if ended.failed = err != nil; !finished {
+				ended.tasks = []task{part}
+			}
+		}, func() { c.j.post(ended) })
+	}
+	c.task.logs = nil
 	return 0
 }
 
 func (c *committer) onTaskEnded(now time.Duration, m *commitMessage) {
-	t := *c.running
-	c.running = nil
-	if m.repeat {
-		c.tasks = slices.Insert(c.tasks, 0, t)
-	}
-	switch {
+	c.running--
+	c.tasks = slices.Insert(c.tasks, 0, m.tasks...)
+	switch kind := c.task.kind; {
 	case m.failed:
 		c.restUntil = now + taskRetry
-	case t.kind == startTask || c.urgent && t.kind != writeBehindTask || !c.pacer.Slow():
-		c.restUntil = 0
-	default:
+	case c.pacer.Slow() && (kind == writeBehindTask || kind == syncTask && !c.urgent):
 		c.restUntil = now + restFactor*(now-c.taskBegan)
 	}
 }

@@ -1,7 +1,6 @@
 package seglog
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -12,10 +11,11 @@ const (
 	// writeBehindBytes is the unit in which journaled records are written to their segment in the
 	// background. Otherwise the kernel would write all segments in one burst, and stall the commits.
 	writeBehindBytes = 16 << 10
-	// checkpointGroup is how many logs a journal checkpoint writes back before it syncs them. The
-	// first sync commits the file system's metadata for the whole group, which makes the others
-	// cheap. A larger group would give the logs more time to grow again.
-	checkpointGroup = 16
+	// checkpointGroup is how many logs a journal checkpoint writes back before it syncs them, and
+	// checkpointLanes is how many of those it syncs at once. Both reduce the number of file system
+	// commits, each of which writes the inodes of all segments that have grown since the last one.
+	checkpointGroup = 64
+	checkpointLanes = 16
 )
 
 type taskKind uint8
@@ -24,32 +24,54 @@ const (
 	startTask       taskKind = iota // create and open the journal
 	switchTask                      // start the other file, although the current one is not full
 	writeBehindTask                 // write the full pages of a log
-	writeAllTask                    // write all pages of a log
-	syncTask                        // sync a log
+	writeAllTask                    // write all pages of some logs
+	syncTask                        // sync some logs
 	retireTask                      // free a journal file
+	pointsTask                      // advance the recovery points
 )
 
-// task is one step of background I/O, short enough that a commit can wait for it.
+// task is one step of background I/O.
 type task struct {
-	kind taskKind
-	journaledLog
+	kind       taskKind
+	logs       []journaledLog
 	generation uint64 // of the file to retire
+}
+
+// parts splits a task into the parts that run concurrently.
+func (t task) parts() (parts []task) {
+	if t.kind != syncTask {
+		return []task{t}
+	}
+	for logs := range slices.Chunk(t.logs, (len(t.logs)+checkpointLanes-1)/checkpointLanes) {
+		parts = append(parts, task{kind: syncTask, logs: logs})
+	}
+	return parts
 }
 
 // checkpointTasks lists the steps of a journal checkpoint, which frees a full file.
 func checkpointTasks(logs []journaledLog, generation uint64) (tasks []task) {
 	for group := range slices.Chunk(logs, checkpointGroup) {
-		for _, kind := range [...]taskKind{writeAllTask, syncTask} {
-			for _, x := range group {
-				tasks = append(tasks, task{kind: kind, journaledLog: x})
-			}
-		}
+		tasks = append(tasks, task{kind: writeAllTask, logs: group}, task{kind: syncTask, logs: group})
 	}
 	return append(tasks, task{kind: retireTask, generation: generation})
 }
 
 // run does a task, and reports whether it is finished.
 func (j *Journal) run(t task) (finished bool, err error) {
+	for _, x := range t.logs { // these tasks do nothing to a log that is closed
+		switch {
+		case t.kind != syncTask:
+			err = x.log.journal.writeBack(t.kind == writeAllTask)
+		case !j.d.cfg.bugs[RetireBeforeSync]:
+			err = x.log.journal.syncTo(x.end)
+		}
+		if err != nil {
+			break
+		}
+	}
+	if t.logs != nil {
+		return true, err // an error has failed the directory
+	}
 	j.working.Lock()
 	defer j.working.Unlock()
 	if j.closed {
@@ -65,47 +87,16 @@ func (j *Journal) run(t task) (finished bool, err error) {
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.switchFiles()
-	case writeBehindTask, writeAllTask:
-		err = t.log.journal.writeBack(t.kind == writeAllTask)
-	case syncTask:
-		if !j.d.cfg.bugs[RetireBeforeSync] {
-			err = t.log.journal.syncTo(t.end)
-		}
 	case retireTask:
-		err = j.finishCheckpoint(t.generation)
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		if j.files.Generation() == t.generation+1 { // otherwise a barrier has retired the file
+			err = j.retirePrevious()
+		}
+	case pointsTask:
+		j.d.Checkpoint(nil)
 	}
 	return err == nil, err
-}
-
-// finishCheckpoint retires a file, unless a barrier has done that already. It then has the recovery
-// points advanced, since the logs have just been synced.
-func (j *Journal) finishCheckpoint(generation uint64) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.files.Generation() != generation+1 {
-		return nil
-	}
-	if err := j.retirePrevious(); err != nil {
-		return err
-	}
-	j.d.Checkpoint(nil)
-	return nil
-}
-
-// syncTo syncs the log's segments, unless they are durable up to the end offset already. A log that
-// is closed has been synced, and a log that is deleted need not be.
-func (s *logJournal) syncTo(end int64) error {
-	l := s.log
-	l.mu.Lock()
-	synced := s.synced >= end
-	l.mu.Unlock()
-	if synced {
-		return nil
-	}
-	if _, err := l.job.flush(); !errors.Is(err, ErrClosed) {
-		return err
-	}
-	return nil
 }
 
 // writeBack writes journaled records of the active segment to the device, without making them
