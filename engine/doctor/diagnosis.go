@@ -116,6 +116,7 @@ func Diagnose(f *Facts) []Finding {
 	d.space(f)
 	d.limits(f)
 	d.machine(&f.Machine)
+	d.wear(f)
 	d.time(f)
 	d.certificate(f)
 	d.overlap(f.CAOverlap)

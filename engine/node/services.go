@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/broker"
 	"cairn/engine/broker/settings"
 	"cairn/engine/doctor"
 	"cairn/engine/internal/accounts"
@@ -63,6 +64,7 @@ func (n *Node) hostDeps() hostmon.Deps {
 		},
 		DataFlushTime: n.syncer.FlushTime,
 		LogFlushTime:  func(device uint64) time.Duration { return n.broker.FlushTime(device) },
+		JournalStats:  func(dir string) hostmon.JournalStats { return broker.JournalStats(n.broker, dir) },
 		Throttle: func(p hostmon.Pressure) {
 			if n.deps.Tight != nil {
 				n.deps.Tight(p.Memory)

@@ -48,6 +48,8 @@ type Flash struct {
 	Spare       string
 	// Left is the estimated remaining life at the recent write rate.
 	Left time.Duration
+	// Load is the recent write rate, and what causes it.
+	Load Load
 }
 
 // Need is a resource that can come under pressure.

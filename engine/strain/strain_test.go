@@ -16,7 +16,7 @@ func TestJudge(t *testing.T) {
 	}
 	heat := func(celsius, slower float64) Machine { return Machine{Heat: []Heat{{"cpu", celsius, slower}}} }
 	flash := func(used int, spare string, left time.Duration) Machine {
-		return Machine{Flash: []Flash{{"mmcblk0", "eMMC", used, spare, left}}}
+		return Machine{Flash: []Flash{{Name: "mmcblk0", Kind: "eMMC", UsedPercent: used, Spare: spare, Left: left}}}
 	}
 	for name, c := range map[string]struct {
 		machine Machine

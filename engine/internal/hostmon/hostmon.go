@@ -48,6 +48,8 @@ type Deps struct {
 	// the fsync latency of the given device, and is used for all other directories.
 	DataFlushTime func() time.Duration
 	LogFlushTime  func(device uint64) time.Duration
+	// JournalStats returns the counters of a log directory: any directory but the first of Dirs.
+	JournalStats func(dir string) JournalStats
 	// Throttle is called after each periodic sample, so that the node can reduce its load. It must
 	// not call the Monitor's methods.
 	Throttle func(Pressure)
@@ -63,12 +65,14 @@ type Monitor struct {
 	disks   []host.Disk // the disks that hold the node's directories
 	disksAt time.Duration
 	writes  map[string]*strain.Writes // by disk name
+	loads   map[string]*diskLoad      // by disk name
+	logDirs map[string][]string       // the log directories on each disk, by disk name
 	levels  map[strain.Need]*strain.Nerve
 }
 
 // New returns a Monitor. Until Start is called, the Monitor takes samples only on request.
 func New(deps Deps) *Monitor {
-	m := &Monitor{deps: deps, writes: map[string]*strain.Writes{}, levels: map[strain.Need]*strain.Nerve{}}
+	m := &Monitor{deps: deps, writes: map[string]*strain.Writes{}, loads: map[string]*diskLoad{}, levels: map[strain.Need]*strain.Nerve{}}
 	for _, resource := range strain.Needs {
 		m.levels[resource] = &strain.Nerve{}
 	}
@@ -200,6 +204,7 @@ func (m *Monitor) sample() strain.Machine {
 		if d.Kind.Flash() {
 			s.Flash = append(s.Flash, strain.Flash{
 				Name: d.Name, Kind: string(d.Kind), UsedPercent: d.Wear.UsedPercent, Spare: d.Wear.Spare, Left: w.Left(d.Bytes, d.Wear.UsedPercent),
+				Load: m.load(now, d.Name),
 			})
 		}
 	}
@@ -224,11 +229,17 @@ func (m *Monitor) fileSystems() (disks []strain.Disk) {
 	return disks
 }
 
-// findDisks lists the disks that hold the node's directories.
+// findDisks lists the disks that hold the node's directories, and updates m.logDirs.
 func (m *Monitor) findDisks() []host.Disk {
 	var names []string
-	for _, dir := range m.deps.Dirs() {
-		names = append(names, m.deps.Host.Place(dir).Disks...)
+	m.logDirs = map[string][]string{}
+	for i, dir := range m.deps.Dirs() {
+		for _, name := range m.deps.Host.Place(dir).Disks {
+			names = append(names, name)
+			if i > 0 {
+				m.logDirs[name] = append(m.logDirs[name], dir)
+			}
+		}
 	}
 	return slices.DeleteFunc(m.deps.Host.Disks(), func(d host.Disk) bool { return !slices.Contains(names, d.Name) })
 }
