@@ -112,7 +112,7 @@ func (r *replayer) segment(t journal.Target) (*replayedSegment, error) {
 	d, tp, s := r.d, TopicPartition(t.Partition), &replayedSegment{foreign: true}
 	r.segments[t] = s
 	if tp.check() != nil {
-		return s, nil
+		return s, nil //nolint:nilerr // no partition can have that name
 	}
 	path := d.cfg.Path + "/" + tp.String()
 	if _, err := d.fs.Stat(path); err != nil {
