@@ -159,7 +159,7 @@ func (o *owner) clusterMember(s quorum.Server, progress map[uint64]tracker.Progr
 			m.Behind = 0
 		}
 	case known && o.raft.Leads():
-		m.Alive = pr.RecentActive || o.elections.respondedRecently(place.Raft)
+		m.Alive = o.elections.active(place.Raft, &pr)
 		m.Behind = max(int64(last)-int64(pr.Match), 0)
 	default:
 		m.Alive = o.members.Hears(m.Server)

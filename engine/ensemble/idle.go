@@ -7,8 +7,6 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
-
-	"cairn/engine/ensemble/quorum"
 )
 
 // In an idle ensemble, nearly all CPU time goes into waking the processes. So a tick does not always
@@ -55,23 +53,9 @@ func (h *heartbeats) repeats(m *pb.Message) bool {
 	return false
 }
 
-// response is the last response to a heartbeat or an append that this node received from a server.
-type response struct {
-	raftID uint64
-	at     time.Duration
-}
-
-// noteResponse remembers a follower's response to a heartbeat or an append.
-func (l *loop) noteResponse(m *pb.Message) {
-	if t := m.GetType(); t == pb.MsgHeartbeatResp || t == pb.MsgAppResp {
-		l.responses[quorum.ServerOf(m.GetFrom())] = response{m.GetFrom(), l.now.Mono}
-	}
-}
-
 // active reports whether a follower has responded to this leader recently. Raft's own flag is not
 // enough: a tick clears it once per election timeout, and if that tick was deferred, it runs just
 // before the request that needs the flag.
-func (l *loop) active(raftID uint64, pr *tracker.Progress) bool {
-	last := l.responses[quorum.ServerOf(raftID)]
-	return pr.RecentActive || last.raftID == raftID && l.now.Mono-last.at <= 3*l.e.cfg.HeartbeatInterval
+func (v *elections) active(raftID uint64, pr *tracker.Progress) bool {
+	return pr.RecentActive || v.respondedRecently(raftID)
 }

@@ -141,7 +141,7 @@ func (o *owner) startRaft(id uint64, r *raftlog.Recovered) error {
 		return fmt.Errorf("start raft at index %d: %w", r.Snapshot.Index, err)
 	}
 	o.disk, o.node = disk, node
-	o.raft.ID, o.raft.Conf, o.raft.Log = id, r.ConfState, logs{node, disk, o.active}
+	o.raft.ID, o.raft.Conf, o.raft.Log = id, r.ConfState, logs{node, disk, o.elections.active}
 	o.e.raftID.Store(id)
 	return nil
 }

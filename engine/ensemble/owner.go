@@ -48,7 +48,7 @@ type owner struct {
 // newOwner creates and connects the components of the raft loop. The caller must still set the
 // members field and call startRaft.
 func newOwner(e *Ensemble, log *raftlog.Log, r *raftlog.Recovered, keep *keeper.Keeper) *owner {
-	l := &loop{e: e, log: log, applied: r.Snapshot.Index, term: r.HardState.Term, responses: map[uint64]response{}}
+	l := &loop{e: e, log: log, applied: r.Snapshot.Index, term: r.HardState.Term}
 	o := &owner{loop: l, reads: reads{loop: l}, flushes: &flushes{loop: l, vote: r.HardState.Vote}}
 	gathering := gathering{delay: max(e.cfg.FlushDelay, 0)}
 	o.writes = &writes{loop: l, pending: make(map[origin]*proposal), gathering: gathering, up: uplink{gathering: gathering}}
@@ -73,8 +73,6 @@ type loop struct {
 	term    uint64 // the term in the last appended hard state
 	raft    membership.Raft
 	members *membership.Members
-
-	responses map[uint64]response // by server id
 
 	again bool  // state changed, so this step must run owner.maintain again
 	fatal error // a fatal error found while the lock was held

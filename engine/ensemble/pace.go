@@ -63,10 +63,9 @@ func (v *elections) quorumSilence() time.Duration {
 	return silent[quorum.Majority(len(voters))-1]
 }
 
-// answered notes a response from another node. For a vote response, it measures how long that took,
-// counted from when this candidate voted for itself. A slow response doubles the raft timeouts.
+// answered measures how long a vote response took, counted from when this candidate voted for
+// itself. A slow response doubles the raft timeouts.
 func (v *elections) answered(m *pb.Message) {
-	v.noteResponse(m)
 	if m.GetType() == pb.MsgVoteResp && m.GetTerm() == v.node.BasicStatus().HardState.GetTerm() {
 		v.waited(v.now.Mono - v.voted)
 	}
