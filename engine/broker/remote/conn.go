@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"bufio"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -12,11 +13,16 @@ import (
 	"cairn/engine/broker/wire"
 )
 
+// readerBytes is the size of a connection's read buffer. A response that fits takes one system call,
+// and the rest of a larger response bypasses the buffer.
+const readerBytes = 32 << 10
+
 // fetchConn is a connection to a leader, with its fetch session. One goroutine (caller.run) writes
 // the requests. Another goroutine reads the responses, which arrive in the same order.
 type fetchConn struct {
 	cfg      Config
 	conn     net.Conn
+	reader   *bufio.Reader
 	stop     func() bool
 	session  session
 	sent     chan call    // requests that await a response, in order; fetchConn.close closes the channel
@@ -77,7 +83,7 @@ func (l *fetchConn) read() {
 func (l *fetchConn) await(q fetcher.Question) ([]fetcher.Answer, error) {
 	_ = l.conn.SetReadDeadline(time.Now().Add(q.Wait + l.cfg.Timeout))
 	var length [4]byte
-	if _, err := io.ReadFull(l.conn, length[:]); err != nil {
+	if _, err := io.ReadFull(l.reader, length[:]); err != nil {
 		return nil, err
 	}
 	n := binary.BigEndian.Uint32(length[:])
@@ -85,7 +91,7 @@ func (l *fetchConn) await(q fetcher.Question) ([]fetcher.Answer, error) {
 		return nil, fmt.Errorf("fetch response of %d bytes exceeds the limit of %d", n, l.cfg.FrameBytesMax)
 	}
 	frame := frames.Get(int(n))
-	if err := frame.Fill(l.conn); err != nil {
+	if err := frame.Fill(l.reader); err != nil {
 		return nil, err
 	}
 	answers, err := l.session.decode(q, frame.B)

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/fetcher"
+	"cairn/platform/sockio"
 )
 
 // Config configures the connections to other brokers.
@@ -170,7 +172,8 @@ func (c *caller) dial() (*fetchConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &fetchConn{cfg: c.b.cfg, conn: conn, sent: make(chan call, 2), over: make(chan struct{}), session: newSession()}
+	conn = sockio.Direct(conn)
+	l := &fetchConn{cfg: c.b.cfg, conn: conn, reader: bufio.NewReaderSize(conn, readerBytes), sent: make(chan call, 2), over: make(chan struct{}), session: newSession()}
 	l.stop = context.AfterFunc(c.b.ctx, func() { _ = conn.Close() })
 	c.b.running.Go(l.read)
 	return l, nil
