@@ -160,7 +160,8 @@
 //     advances the high watermark. The shard publishes a new replica.View and completes the waiting
 //     requests in order (replica/shard.go:settle).
 //
-// With acks=all, step 5 also waits for the followers. See "Replication".
+// With acks=all, step 5 also waits for the followers (see "Replication"), and step 3 may wait
+// briefly for more small batches (replica/gather.go).
 //
 // # Fetching
 //

@@ -21,6 +21,7 @@ func (s *shard) write(r *Replica) {
 	}
 	incoming := o.incoming
 	o.incoming = o.incoming[:0]
+	o.gathering.written(len(incoming))
 	var staged []*AppendRequest // a subslice of incoming
 	first := 0
 	at := o.state.End()

@@ -111,12 +111,13 @@ type owned struct {
 	account        producerAccount
 	config         *Config
 	err            error            // why the partition is unusable
-	incoming       []*AppendRequest // appends received in this step and not yet written
-	writing        bool             // a write is in progress, so the producer state is ahead of the log
-	before         []byte           // producer snapshot from before an append that rolls a segment; see producersAt
-	unnoted        []byte           // markers not yet applied; used only by the injected bug NoteMarkersLate
-	parked         parked           // acks=all appends, waiting for the high watermark
-	written        parked           // acks=1 appends, waiting for the local flush
+	incoming       []*AppendRequest // appends received and not yet written
+	gathering      gathering
+	writing        bool   // a write is in progress, so the producer state is ahead of the log
+	before         []byte // producer snapshot from before an append that rolls a segment; see producersAt
+	unnoted        []byte // markers not yet applied; used only by the injected bug NoteMarkersLate
+	parked         parked // acks=all appends, waiting for the high watermark
+	written        parked // acks=1 appends, waiting for the local flush
 	waiters        []*Waiter
 	reportedOffset int64 // follower only: the last reported durable offset
 	reportedEpoch  int32 // leader epoch of that report; noEpoch if there was none

@@ -85,12 +85,13 @@ type shard struct {
 	inbox *mailbox.Mailbox[message]
 	now   clock.Now
 
-	touched []*Replica // replicas touched in the current step
-	active  []*Replica // recently written, or waiting for an in-sync follower
-	scratch []byte     // buffer for coalescing appends into one write
-	tick    time.Duration
-	aging   aging
-	evictor *evictor
+	touched   []*Replica // replicas touched in the current step
+	active    []*Replica // recently written, or waiting for an in-sync follower
+	gathering []*Replica // replicas whose appends are delayed (gather.go)
+	scratch   []byte     // buffer for coalescing appends into one write
+	tick      time.Duration
+	aging     aging
+	evictor   *evictor
 
 	appends, bytes, refused *observe.Counter
 }
@@ -117,6 +118,7 @@ func (s *shard) Step(now clock.Now, batch []message) time.Duration {
 	for i := range batch {
 		s.handle(&batch[i])
 	}
+	s.touchGathered()
 	for _, r := range s.touched {
 		s.settle(r)
 		s.aging.watch(r, now.Mono)
@@ -125,7 +127,7 @@ func (s *shard) Step(now clock.Now, batch []message) time.Duration {
 	s.touched = s.touched[:0]
 	if len(s.active) == 0 {
 		s.tick = 0
-		return s.aging.step(now.Mono, 0)
+		return s.aging.step(now.Mono, s.gatherWake(0))
 	}
 	if s.tick == 0 {
 		s.tick = now.Mono + tickInterval
@@ -134,7 +136,7 @@ func (s *shard) Step(now clock.Now, batch []message) time.Duration {
 		s.onTick()
 		s.tick = now.Mono + tickInterval
 	}
-	return s.aging.step(now.Mono, s.tick)
+	return s.aging.step(now.Mono, s.gatherWake(s.tick))
 }
 
 func (s *shard) handle(m *message) {
@@ -148,7 +150,9 @@ func (s *shard) handle(m *message) {
 		r.own.incoming = append(r.own.incoming, m.append)
 		return
 	}
-	s.write(r) // write the queued appends first, to keep the order of arrival
+	if m.kind != msgFlushed && m.kind != msgAwait && m.kind != msgDurableOffset {
+		s.write(r) // write the queued appends first, to keep the order of arrival
+	}
 	switch m.kind {
 	case msgFlushed:
 		s.onFlushed(r, m.offset, m.err)
@@ -202,8 +206,11 @@ func (s *shard) touch(r *Replica) {
 // as it has the response.
 func (s *shard) settle(r *Replica) {
 	r.own.touched = false
-	s.write(r)
 	o := &r.own
+	s.noteAcknowledged(r)
+	if !s.gathers(r) {
+		s.write(r)
+	}
 	if o.state.Flushed() < o.state.End() && o.config.Durability == partition.Flushed {
 		s.flush(r)
 	}
@@ -212,7 +219,7 @@ func (s *shard) settle(r *Replica) {
 	}
 	s.complete(r)
 	s.evictor.update(r, s.now.Mono)
-	if cap(o.incoming) > 64 {
+	if len(o.incoming) == 0 && cap(o.incoming) > 64 {
 		o.incoming = nil // release the memory after a burst
 	}
 }
@@ -326,6 +333,7 @@ func (s *shard) refuse(r *Replica, err error) {
 		a.finish(err)
 	}
 	o.incoming = nil
+	o.gathering.written(0)
 	o.written.refuse(err)
 	o.parked.refuse(err)
 }
