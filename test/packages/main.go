@@ -45,6 +45,8 @@ var cases = []struct {
 	{"builder", "rpm and the archive's installer enable the service in a chroot, under a strict umask", (*suite).imageBuilder},
 	{"three", "three nodes are upgraded in the same minute under load", (*suite).three},
 	{"rpm", "the same with rpm and dnf", (*suite).rpm},
+	{"journal-deb", "a downgrade or a removal with apt leaves no live commit journal to the older version", (*suite).journalDeb},
+	{"journal-rpm", "the same with rpm", (*suite).journalRPM},
 	{"signed", "apt and dnf install from the signed repositories", (*suite).signed},
 	{"archive", "the archive's installer installs, upgrades and removes", (*suite).archive},
 	{"kubernetes", "three pods of the manifests run from the image, and one comes back with another address", (*suite).kubernetes},
