@@ -89,6 +89,10 @@ check: ## Run lint, test-long, race and 100 seeds of the simulation
 sim-long: ## Run 1,000 seeds of the simulation, 60 virtual seconds each
 	test/check/sim 1000 60
 
+.PHONY: sim-journal
+sim-journal: ## Run 1,000 short seeds of the simulation with power cuts and a tiny commit journal
+	test/check/sim 1000 4 1 TestJournal
+
 .PHONY: fuzz-smoke
 fuzz-smoke: ## Run every fuzz target for FUZZTIME (default 20s)
 	test/check/fuzz $(FUZZTIME)

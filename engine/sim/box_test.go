@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cairn/engine/broker"
+	"cairn/engine/broker/seglog"
 	"cairn/engine/broker/topics"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
@@ -77,6 +78,11 @@ type process struct {
 	link  *link
 	doors map[int]*door // by port
 	left  string        // a directory to be removed when it is closed
+	// logDir is nil until a replica is open.
+	logDir *seglog.Dir
+	// syncCuts are asked at each sync whether the power fails. cutAt is the file at which it did.
+	syncCuts []func(name string) bool
+	cutAt    string
 	// closing: it is being closed; closed: nothing of it is left.
 	closing, closed bool
 	restartDue      bool   // a timer will kill it, even after the faults have ended
@@ -287,6 +293,9 @@ func (b *box) end(told bool) *process {
 		}
 	}
 	b.w.net.ended(p, told)
+	if k := b.w.kafka; k != nil {
+		k.journals.ended(p)
+	}
 	return p
 }
 
@@ -305,10 +314,16 @@ func (b *box) crash(tail powercut.Tail, d powercut.Damage, told bool) {
 	if err := powercut.Copy(b.dir, next, tail, d); err != nil {
 		b.w.failf("box %d: %v", b.id, err)
 	}
+	if k := b.w.kafka; k != nil {
+		k.journals.checkEntries(b, p)
+	}
 	if told {
 		b.mem = b.mem.CrashAll()
 	} else {
 		b.mem = b.mem.Crash(b.w.rand())
+		if k := b.w.kafka; k != nil {
+			k.journals.afterPowerCut(b, p)
+		}
 	}
 	p.close()
 	p.left = b.dir

@@ -3,7 +3,7 @@
 // clock is virtual, and one seed determines the behavior of the network, the disks and the clients.
 // The package contains only tests.
 //
-// There are three kinds of run:
+// There are four kinds of run:
 //
 //   - TestSeeds runs nodes without a broker, with ZooKeeper clients. Package history checks what
 //     the clients observed.
@@ -13,6 +13,9 @@
 //     offline for longer than delete.retention.ms, and no deleted or aborted record may reappear in
 //     a compacted topic (kafkaoutage_test.go). Other seeds flip bits in files (logflips_test.go,
 //     ownflips_test.go), or use a small budget for client state (clientstate_test.go).
+//   - TestJournal is TestBrokers with frequent power cuts, also in the middle of a sync and of a
+//     replay. In both, the commit journal has only a few blocks (journal_test.go), and each power
+//     cut is followed by a check that the node has kept what it had flushed (recovery_test.go).
 //   - TestFounding starts nodes that know only a join secret and the expected cluster size. They
 //     bootstrap a cluster over TLS while connections fail and power is cut. The run then continues
 //     like TestSeeds.
@@ -48,4 +51,5 @@
 //	go test ./engine/sim -run TestSeeds -sim.seeds=500 -sim.from=1 -sim.seconds=20
 //	go test ./engine/sim -run TestFounding -sim.seeds=200 -sim.seconds=2
 //	test/check/sim 1000 60                        TestBrokers on all CPUs: make sim-long
+//	test/check/sim 1000 4 1 TestJournal           TestJournal on all CPUs: make sim-journal
 package sim

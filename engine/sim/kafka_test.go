@@ -21,6 +21,7 @@ func TestBrokers(t *testing.T) {
 		total["deletions"] += w.kafka.deletions
 		total["transactions committed"] += w.kafka.commits
 		w.kafka.outages.count(total)
+		w.kafka.journals.count(total)
 		w.churn.count(total)
 	})
 }

@@ -32,7 +32,9 @@ const (
 
 // withOutages turns them on for a seed's share.
 func withOutages(cfg config) config {
-	if cfg.brokers && cfg.seed%outageEvery == 0 {
+	if cfg.journal { // compaction needs barriers in the journal, and these runs must stay short
+		cfg.outages = cfg.seed%outageEvery == 0
+	} else if cfg.brokers && cfg.seed%outageEvery == 0 {
 		cfg.outages, cfg.seconds = true, max(cfg.seconds, outageSeconds)
 	}
 	return cfg
@@ -66,7 +68,9 @@ func (o *outages) start() {
 		return
 	}
 	o.writer = newKeyWriter(o.w)
-	o.next(time.Second)
+	if !o.w.cfg.journal {
+		o.next(time.Second)
+	}
 }
 
 // next takes a node away soon: it is killed, or cut off while it runs.

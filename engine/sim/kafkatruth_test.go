@@ -27,6 +27,7 @@ type kafka struct {
 	reader       *reader
 	transactions map[string]*transaction
 	admin        *admin
+	journals     *journals
 	outages      *outages         // nil in a run without
 	ids          map[int64]string // whose a producer id is
 	looked       map[*replica.Replica]*replica.View
@@ -93,7 +94,7 @@ func newKafka(w *world) *kafka {
 			}
 		}
 	}
-	k.outages = newOutages(w)
+	k.outages, k.journals = newOutages(w), newJournals(w)
 	k.transactions, k.topics = map[string]*transaction{}, append(k.topics, "t")
 	k.atomic = []partitionName{{"t", 0}, {"t", 1}}
 	all := slices.Concat(k.partitions, k.atomic)
@@ -225,6 +226,7 @@ func (k *kafka) look(b *box) {
 	for _, r := range k.all {
 		v, old := r.View(), k.looked[r]
 		k.looked[r] = v
+		k.journals.watch(b.proc, v)
 		k.changed(b, r, old, v)
 		k.outages.changed(b, r, old, v)
 	}
@@ -295,7 +297,7 @@ func (k *kafka) promised(b *box, p partitionName, v *replica.View) {
 	}
 	for _, id := range topic.Partitions[p.partition].ISR {
 		other := k.w.boxes[uint64(id)]
-		if other.proc == nil || other.proc.doomed {
+		if other.proc == nil || other.proc.doomed || other == k.journals.damaged {
 			continue
 		}
 		r := other.proc.replicaOf(p)

@@ -29,7 +29,7 @@ type ownFile struct {
 
 // start turns the fault on for a third of the seeds.
 func (o *ownFlips) start(f *faults) {
-	if cfg := &f.w.cfg; cfg.seed%3 == 1 && !cfg.power && cfg.bug == nil {
+	if cfg := &f.w.cfg; cfg.seed%3 == 1 && !cfg.power && !cfg.journal && cfg.bug == nil {
 		o.f, o.hit = f, map[ownFile]bool{}
 		o.schedule()
 	}

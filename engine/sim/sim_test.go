@@ -69,8 +69,8 @@ func (w *world) report(t *testing.T) {
 }
 
 // eachSeed runs what the flags ask for, in worlds of one kind. count adds what a run has to tell to
-// the total.
-func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]int)) {
+// the total, which is returned.
+func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]int)) map[string]int {
 	total := map[string]int{}
 	began := time.Now()
 	cfg.seconds, cfg.trace = *seconds, *traces != ""
@@ -78,7 +78,9 @@ func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]in
 	if cfg.founds && n == seedsDefault {
 		n = foundingSeeds
 	}
-	if testing.Short() {
+	if testing.Short() && cfg.journal {
+		n = min(n, 2)
+	} else if testing.Short() {
 		n = min(n, shortSeeds)
 	}
 	for seed := *from; seed < *from+uint64(n); seed++ {
@@ -99,11 +101,14 @@ func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]in
 		})
 	}
 	t.Logf("%d seeds of %d s in %v: %v", n, *seconds, time.Since(began).Round(time.Millisecond), total)
+	return total
 }
 
 // testName is the test that runs such a world for any seed.
 func (w *world) testName() string {
 	switch {
+	case w.cfg.journal:
+		return "TestJournal"
 	case w.kafka != nil:
 		return "TestBrokers"
 	case w.founding != nil:

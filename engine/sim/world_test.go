@@ -89,6 +89,8 @@ type config struct {
 	power bool
 	// brokers: the boxes have the broker's wing, and Kafka's clients use it.
 	brokers bool
+	// journal: the faults are mostly power cuts, aimed at the commit journal. See journal_test.go.
+	journal bool
 	// outages: nodes also stay away for long, while compaction purges. See kafkaoutage_test.go.
 	outages bool
 	// founds: the boxes know a secret and how many they are, and found a cluster.
@@ -236,6 +238,9 @@ func (w *world) step() {
 	}
 	w.wires = slices.DeleteFunc(w.wires, (*wire).over)
 	w.net.collect()
+	if w.kafka != nil {
+		w.kafka.journals.finishSyncCuts()
+	}
 	w.reap()
 	for _, id := range w.ids {
 		w.look(w.boxes[id])
