@@ -15,7 +15,7 @@ const quietAfter = 2 * time.Second
 // quietFactor is the probe interval of a quiet lane, as a multiple of probeInterval. The result
 // must stay well below liveMax for an urgent lane and below idleMax for a bulk lane, which released
 // builds enforce too.
-var quietFactor = [kinds]time.Duration{kindBulk: 4, kindUrgent: 2}
+var quietFactor = [kinds]int{kindBulk: 4, kindUrgent: 2}
 
 // prober schedules the probes on one connection of a lane. Waking the process costs far more CPU
 // time than a probe, so the prober avoids wake-ups:
@@ -44,7 +44,7 @@ type prober struct {
 func newProber(k kind, origin time.Time, used *atomic.Bool, history probes) *prober {
 	now, interval := time.Now(), probeInterval[k]
 	return &prober{
-		interval: interval, quietInterval: quietFactor[k] * interval, origin: origin, used: used,
+		interval: interval, quietInterval: time.Duration(quietFactor[k]) * interval, origin: origin, used: used,
 		timer: time.NewTimer(interval), answers: make(chan struct{}, 1),
 		probes: history, last: now, busyUntil: now.Add(quietAfter), notify: true,
 	}

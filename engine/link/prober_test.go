@@ -63,7 +63,7 @@ func TestQuietLanesProbeLessOften(t *testing.T) {
 			}
 		}
 	})
-	if quiet := quietFactor[kindBulk] * probeInterval[kindBulk]; quiet > idleMax/2 {
+	if quiet := time.Duration(quietFactor[kindBulk]) * probeInterval[kindBulk]; quiet > idleMax/2 {
 		t.Errorf("a quiet bulk lane is probed every %v, but closed after %v", quiet, idleMax)
 	}
 }
