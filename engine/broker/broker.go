@@ -274,6 +274,7 @@ func (b *Broker) openLogs() error {
 	if err := b.openDirs(); err != nil {
 		return err
 	}
+	followCommitInterval(b)
 	shards := replica.ShardsConfig{
 		Count: max(b.cfg.CPUs, 1), QueueMax: b.cfg.Limits.Storage.ShardQueueMax,
 		StageBytesMax: b.cfg.Limits.Storage.StageBytesMax, WaitersMax: b.cfg.Limits.Storage.WaitersMax,

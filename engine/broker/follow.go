@@ -36,10 +36,8 @@ func (b *Broker) openFetcher() error {
 	return nil
 }
 
-// replicaDeps returns the dependencies of the event loops (shards) that run the replicas. It also
-// applies the commit interval to the log directories, before any replica can write to them.
+// replicaDeps returns the dependencies of the event loops (shards) that run the replicas.
 func (b *Broker) replicaDeps() replica.Deps {
-	followCommitInterval(b)
 	deps := replica.Deps{Runtime: b.deps.Runtime, Observer: b.deps.Observer, Budget: b.clientState.Budget, Moved: func() { b.topics.Moved() },
 		Failed: func(r *replica.Replica) { b.topics.Failed(r) }, Outdated: func(r *replica.Replica) { b.topics.Outdated(r) }}
 	if b.fetcher != nil {

@@ -16,6 +16,8 @@ const (
 	// restFactor is the pause after a background task, as a multiple of the task's duration.
 	// Background writes thus take a third of the device's time, and commits get the rest.
 	restFactor = 2
+	// restMax bounds that pause, so that dirty pages do not pile up after a long task.
+	restMax = time.Second
 	// taskRetry is the pause after a background task that could not run, as on a full disk.
 	taskRetry = 10 * time.Second
 )
@@ -193,6 +195,6 @@ func (c *committer) onTaskEnded(now time.Duration, m *commitMessage) {
 	case m.failed:
 		c.restUntil = now + taskRetry
 	case c.pacer.Slow() && (kind == writeBehindTask || kind == syncTask && !c.urgent):
-		c.restUntil = now + restFactor*(now-c.taskBegan)
+		c.restUntil = now + min(restFactor*(now-c.taskBegan), restMax)
 	}
 }
