@@ -20,7 +20,7 @@ import (
 // This file holds the complete configuration of every server.
 
 var (
-	cairnProgram = program{need: "cairn", client: librdkafka, settle: 6 * time.Second, // its first checkpoint
+	cairnProgram = program{need: "cairn", client: librdkafka, settle: 12 * time.Second, // a log's first checkpoint takes up to 10 s
 		start: func(ctx context.Context, o *options, c *cluster) error { return startCairn(ctx, o.cairn, c) }}
 	releaseProgram = program{need: "release", client: librdkafka,
 		start: func(ctx context.Context, o *options, c *cluster) error { return startCairn(ctx, o.release, c) }}

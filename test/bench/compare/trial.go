@@ -19,6 +19,8 @@ const (
 	recordTimeout, partitionTimeout = 4 * time.Second, 4 * time.Millisecond
 	// leadIn is the unmeasured load before each trial, which lets a server adapt to the disk's speed.
 	leadIn = 300 * time.Millisecond
+	// partitionSettle is added to a program's settle time for each partition of a new topic.
+	partitionSettle = 8 * time.Millisecond
 	// idleSettle is the time between the last record and the measurement of idle nodes.
 	idleSettle = 15 * time.Second
 )
@@ -153,8 +155,8 @@ func (b *bench) prepare(ctx context.Context, c *cluster, s *stream.Stream, send 
 		return err
 	}
 	if r.card {
-		if r.duration == wearDuration && r.kind == repeated {
-			pause(ctx, b.scale(c.program.settle))
+		if r.duration == wearDuration && c.program.settle > 0 {
+			pause(ctx, b.scale(c.program.settle+time.Duration(r.partitions)*partitionSettle))
 		}
 		if _, err := c.syncedUsage(); err != nil {
 			return err
