@@ -322,6 +322,13 @@ func (f *fetch) readView(p *fetchPart, left int, atLeastOne bool) (err error) {
 	if f.r.conn.isPeer() {
 		return f.readFollower(p, left, atLeastOne)
 	}
+	if p.offset > v.End && !v.Leader && p.topic != nil {
+		// A leader that has restarted may have lost the end of its log. Clients still take it for the
+		// leader until the next election, and would reset their positions after OFFSET_OUT_OF_RANGE.
+		if cp := p.topic.Partition(p.partition); cp != nil && (cp.Leader == f.s.cfg.BrokerID || cp.LeaderEpoch != v.LeaderEpoch) {
+			return partition.ErrNotLeader
+		}
+	}
 	if p.lastFetchedEpoch >= 0 && f.version >= 12 {
 		parted, err := v.Diverging(p.lastFetchedEpoch, p.offset)
 		if err != nil {
