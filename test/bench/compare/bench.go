@@ -123,11 +123,13 @@ func (b *bench) measureRow(ctx context.Context, r row) (cells []*results.Cell) {
 		for round, active := 0, true; active; round++ {
 			active = false
 			turn(round, func(i int, c *cluster) error {
-				probe, long := r, false
-				if probe.rate, long = searches[i].Next(); probe.rate == 0 {
+				rate, long := searches[i].Next()
+				if rate == 0 {
 					return nil
 				}
-				if active = true; !long {
+				probe := r
+				probe.rate, active = rate, true
+				if !long {
 					probe.duration = probeDuration
 				}
 				sample, sustained, err := b.trial(ctx, c, r.systems[i], probe)
