@@ -329,6 +329,9 @@ func (k *kafka) written(b *box, p partitionName, t *truth, old, v *replica.View)
 		if seglog.IsFiller(h) && h.LastOffset() < t.deleting {
 			return nil // the batch was corrupt here, and the others had deleted it
 		}
+		if seglog.IsFiller(h) && b == k.journals.damaged && h.BaseOffset >= t.high[h.LeaderEpoch] {
+			return nil // the journal lost records that were never acknowledged, and a truncation follows
+		}
 		at, is := place{h.LeaderEpoch, h.BaseOffset}, stamp{h.CRC, h.Length, b.id}
 		if was, ok := t.written[at]; ok && (was.crc != is.crc || was.length != is.length) {
 			return fmt.Errorf("boxes %d and %d have batches that differ in epoch %d at %d", was.box, b.id, at.epoch, at.offset)
