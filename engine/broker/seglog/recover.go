@@ -464,8 +464,10 @@ func (d *Dir) finishSwap(path string, f foundFiles) error {
 		if base < low || base >= high {
 			continue
 		}
-		// Keep a segment that extends beyond the swapped-in range.
-		if end, err := d.endOf(path+"/"+offsetName(base)+suffixLog, base); err != nil || end > high {
+		// Keep a segment that extends beyond the swapped-in range. If another segment starts at the end
+		// of that range, any batches beyond it are left from a truncation that did not become durable.
+		_, followed := f.logs[high]
+		if end, err := d.endOf(path+"/"+offsetName(base)+suffixLog, base); err != nil || end > high && !followed {
 			if err != nil {
 				return err
 			}
