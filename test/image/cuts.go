@@ -18,8 +18,10 @@ const (
 
 // againMax is how long a machine may take from the kernel's start until it serves after a power cut,
 // given how long its first start took. Most of both is the emulated kernel's boot, whose speed depends
-// on the host.
-func againMax(first time.Duration) time.Duration { return max(15*time.Second, first*7/4) }
+// on the host. The first start had no partitions, so each partition to recover adds to the limit.
+func againMax(first time.Duration, partitions int) time.Duration {
+	return max(15*time.Second, first*7/4) + first*time.Duration(partitions)/100
+}
 
 // open are settings by which clients need no login; how clients log in is shown elsewhere.
 const open = "lan = true\nkafka-listen = \":9092\"\nzookeeper-listen = \":2181\"\n"
@@ -46,7 +48,7 @@ func (s *suite) cuts(ctx context.Context, dir string) error {
 	if err := together(ctx, machines); err != nil {
 		return err
 	}
-	limit := againMax(machines[0].Alone())
+	limit := againMax(machines[0].Alone(), manyPartitions)
 	l, err := startLoad(ctx, machines, manyPartitions)
 	if err != nil {
 		return err
