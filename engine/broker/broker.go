@@ -296,7 +296,7 @@ func (b *Broker) openLogs() error {
 	b.topics = topics.New(cfg, topics.Deps{
 		Runtime: b.deps.Runtime, Observer: b.deps.Observer, Catalog: b.catalog, Dirs: b.opened(), Shards: b.shards,
 		GoodClock: b.deps.GoodClock, Led: b.led, Follow: b.followPartition, Offline: b.partitionsOffline, Opened: b.register,
-		Care: &b.care, ReadIntact: intactBatches{b}.read,
+		Care: &b.care, ReadIntact: intactBatches{b}.read, LossSettled: b.updateRegistrationAsync,
 	})
 	b.onClose("topics", b.topics.Close)
 	return nil

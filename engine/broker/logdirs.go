@@ -196,14 +196,17 @@ func (b *Broker) offlineNow() map[catalog.UUID][]int32 {
 
 // outdated reports whether r, a broker's entry in the cluster metadata, belongs to this run of this
 // broker and needs an update. It does if a log directory has failed, filled up or regained space,
-// or if the offline partitions or the disk usage have changed.
+// if the loss of a journal's commits is settled, or if the offline partitions or the disk usage have
+// changed.
 func (b *Broker) outdated(r *catalog.Broker) bool {
 	return r != nil && r.Incarnation == b.incarnation && (r.UsedTenths != int(b.usedTenths.Load()) || !maps.EqualFunc(r.Offline, b.offlineNow(), slices.Equal[[]int32]) || slices.ContainsFunc(b.dirs, func(d logDir) bool {
 		if d.dir == nil {
 			return false
 		}
-		id, full := catalog.UUID(d.dir.ID()), d.dir.Full()
-		return d.dir.Failed() != nil && r.HasDirectory(id) || slices.ContainsFunc(r.LogDirs, func(l catalog.LogDir) bool { return l.ID == id && l.Full != full })
+		id, full, incomplete := catalog.UUID(d.dir.ID()), d.dir.Full(), d.dir.Journal.Loss().Pending()
+		return d.dir.Failed() != nil && r.HasDirectory(id) || slices.ContainsFunc(r.LogDirs, func(l catalog.LogDir) bool {
+			return l.ID == id && (l.Full != full || l.Incomplete != incomplete)
+		})
 	}))
 }
 

@@ -203,19 +203,19 @@ func (s *Snapshot) ReplicaFull(p *Partition, broker int32) bool {
 
 // Forgetful reports whether a broker's replica may have lost acknowledged records in an unclean
 // shutdown (KIP-966). Such a replica cannot be trusted to be complete, even if it is in the ISR or
-// ELR. The result is true if the broker has registered again since the partition's state was
-// written, and one of these holds:
+// ELR. The result is true if one of these holds:
 //
-//   - The topic acknowledges writes before they are flushed (cairn.durability=replicated), and the
-//     broker's previous run did not end with a clean shutdown.
-//   - The replica's log directory is LogDir.Incomplete.
+//   - The topic acknowledges writes before they are flushed (cairn.durability=replicated), the
+//     broker's previous run did not end with a clean shutdown, and the broker has registered again
+//     since the partition's state was written.
+//   - The replica's log directory is LogDir.Incomplete. This holds until the broker withdraws the
+//     flag, because a state that was written after the registration may have been planned before it.
 func (s *Snapshot) Forgetful(t *Topic, p *Partition, broker int32) bool {
-	b := s.Broker(broker)
-	if b == nil || p.StateZxid >= b.Epoch {
+	b, dir := s.Broker(broker), p.Directory(broker)
+	if b == nil {
 		return false
 	}
-	dir := p.Directory(broker)
-	return !b.CleanStop && !t.Settings.Flushed ||
+	return p.StateZxid < b.Epoch && !b.CleanStop && !t.Settings.Flushed ||
 		slices.ContainsFunc(b.LogDirs, func(d LogDir) bool { return d.Incomplete && (d.ID == dir || dir.Reserved()) })
 }
 

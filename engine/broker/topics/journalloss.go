@@ -17,8 +17,9 @@ import (
 //  1. The broker registers with catalog.LogDir.Incomplete.
 //  2. The controller removes the directory's replicas from the ISR and ELR, unless no other replica
 //     would remain (catalog.Snapshot.Forgetful). They catch up like any other follower.
-//  3. Once the controller has dealt with every replica, the loss is settled. It is reported until an
-//     administrator accepts it, but only for the topics in which no other replica could take over.
+//  3. Once the controller has dealt with every replica, the loss is settled, and the broker withdraws
+//     the flag. The loss is reported until an administrator accepts it, but only for the topics in
+//     which no other replica could take over.
 
 // journalLoss follows the controller's decisions about the replicas of one log directory.
 type journalLoss struct {
@@ -54,6 +55,9 @@ func (o *owner) followJournalLosses() {
 		case loss.Pending():
 			if x.decided(o) && x.dir.Journal.SettleLoss(x.kept) == nil {
 				x.report(o.reports, loss)
+				if o.deps.LossSettled != nil {
+					o.deps.LossSettled()
+				}
 			}
 		case loss != nil:
 			for _, topic := range loss.Topics {
@@ -80,13 +84,11 @@ func (x *journalLoss) decided(o *owner) bool {
 		if dir := cp.Directory(self); !dir.Reserved() && dir != catalog.UUID(x.dir.ID()) {
 			return true
 		}
-		if o.applied.Forgetful(t, cp, self) {
-			return false
+		intact := func(broker int32) bool { return !o.applied.Forgetful(t, cp, broker) }
+		if slices.ContainsFunc(cp.ISR, intact) || slices.ContainsFunc(cp.ELR, intact) {
+			return false // the controller has yet to remove this replica
 		}
-		// A replica in the ISR of another leader has already caught up, or is truncated to that log.
-		if leader := o.applied.LeaderOf(cp); leader == self || leader == catalog.NoLeader {
-			x.kept = append(x.kept, t.Name)
-		}
+		x.kept = append(x.kept, t.Name)
 		return true
 	})
 	return len(x.undecided) == 0

@@ -83,6 +83,9 @@ type Deps struct {
 	// offline. The broker registers with the cluster only then, because the controller needs the
 	// logs' leader epochs to elect leaders.
 	Opened func()
+	// LossSettled is called on the Topics goroutine when a log directory is no longer
+	// catalog.LogDir.Incomplete. It must not block. It may be nil.
+	LossSettled func()
 }
 
 // Care holds switches that throttle background work while the machine is under resource pressure.
