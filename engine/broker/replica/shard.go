@@ -212,7 +212,7 @@ func (s *shard) settle(r *Replica) {
 		s.write(r)
 	}
 	if o.state.Flushed() < o.state.End() && o.config.Durability == partition.Flushed {
-		s.flush(r)
+		s.flush(r, o.behind)
 	}
 	if o.changed {
 		r.publish()
@@ -225,14 +225,14 @@ func (s *shard) settle(r *Replica) {
 }
 
 // flush requests a flush unless a flush is already in flight. When a flush completes, shard.settle
-// requests the next if needed.
-func (s *shard) flush(r *Replica) {
+// requests the next if needed. background is true if no producer waits for the flush.
+func (s *shard) flush(r *Replica, background bool) {
 	o := &r.own
 	if o.err != nil || o.flushing {
 		return
 	}
 	o.flushing = true
-	o.log.Flush(o.behind, func(end int64, err error) {
+	o.log.Flush(background, func(end int64, err error) {
 		s.inbox.Post(message{kind: msgFlushed, replica: r, offset: end, err: err})
 	})
 }

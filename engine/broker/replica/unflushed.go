@@ -20,8 +20,6 @@ func (s *shard) flushIfDue(r *Replica) {
 	if o.unflushed++; o.unflushed < unflushedTicks || o.flushing {
 		return
 	}
-	o.unflushed, o.flushing = 0, true
-	o.log.Flush(true, func(end int64, err error) {
-		s.inbox.Post(message{kind: msgFlushed, replica: r, offset: end, err: err})
-	})
+	o.unflushed = 0
+	s.flush(r, true)
 }

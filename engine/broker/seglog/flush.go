@@ -66,7 +66,7 @@ func (l *Log) requestFlush(sealed bool) {
 }
 
 // flush syncs the dirty segments in order, then the other dirty files, then the directories. It
-// runs on the syncer's goroutines, in a journal checkpoint, or on the goroutine that writes the log.
+// runs on the syncer's goroutines, or on the goroutine that writes the log.
 func (j *flushJob) flush() (int64, error) {
 	l := j.l
 	l.flushing.Lock()

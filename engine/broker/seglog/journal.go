@@ -49,8 +49,8 @@ type Journal struct {
 	// that ends below that offset is corrupt. Dir.mu protects the map.
 	replayed offsets
 
-	// working is held while a background task runs, so that close can wait for it. mu may be taken
-	// while working is held.
+	// working is held by the background tasks that use the journal's files, so that close can wait
+	// for them. mu may be taken while working is held.
 	working sync.Mutex
 	// mu is held during every write to the journal, and protects the fields below. Log.flushing and
 	// Dir.checkpointing may be taken while mu is held.

@@ -26,10 +26,10 @@ func (d *Dir) readMeta() error {
 	}
 	meta, err := parseProperties(name, text)
 	if err != nil || state != trailerIntact && meta["directory.id"] == "" {
-		spare, has, _ := readText(d.fs, d.cfg.Path+"/"+nameMetaCopy, metaSizeMax)
+		spare, intact := readMetaCopy(d.fs, d.cfg.Path)
 		// Deleting the file gives the directory a new identity, but must not discard a live journal.
 		wanted := text != nil || bytes.Contains(spare, []byte(journalVersion))
-		if wanted && (has == trailerIntact || has == trailerCorrected) {
+		if wanted && intact {
 			text, state = spare, trailerCorrected
 			meta, err = parseProperties(name, text)
 		}
@@ -85,6 +85,12 @@ func (d *Dir) readMeta() error {
 		return err
 	}
 	return syncDir(d.fs, d.cfg.Path)
+}
+
+// readMetaCopy reads the backup copy of meta.properties, and reports whether its checksum matches.
+func readMetaCopy(fs vfs.FS, path string) (text []byte, intact bool) {
+	text, state, _ := readText(fs, path+"/"+nameMetaCopy, metaSizeMax) // an unreadable copy is not intact
+	return text, state == trailerIntact || state == trailerCorrected
 }
 
 func metaVersion(journaling bool) string {

@@ -24,7 +24,7 @@ func peekMeta(fs vfs.FS, path string) (properties, error) {
 	}
 	meta, err := parseProperties(path+"/"+nameMeta, text)
 	if err != nil || state != trailerIntact && meta["directory.id"] == "" {
-		if spare, has, _ := readText(fs, path+"/"+nameMetaCopy, metaSizeMax); has == trailerIntact || has == trailerCorrected {
+		if spare, intact := readMetaCopy(fs, path); intact {
 			return parseProperties(path+"/"+nameMetaCopy, spare)
 		}
 	}

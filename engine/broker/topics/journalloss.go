@@ -1,14 +1,13 @@
 package topics
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/seglog"
 	"cairn/engine/internal/damage"
 	"cairn/engine/internal/logrepair"
+	"cairn/engine/internal/plural"
 )
 
 // If corruption has destroyed a commit of a log directory's journal (seglog.JournalLoss), any log
@@ -97,23 +96,12 @@ func (x *journalLoss) decided(o *owner) bool {
 func (x *journalLoss) report(to *reports, loss *seglog.JournalLoss) {
 	if len(x.kept) > 0 {
 		to.observer.Log.Error("records may be lost: the commit journal was corrupt, and no other in-sync replica could take over",
-			"directory", x.dir.Path(), "topics", listTopics(slices.Compact(x.kept)))
+			"directory", x.dir.Path(), "topics", plural.List(slices.Compact(x.kept)))
 		return
 	}
 	to.ended(seglog.TopicPartition{}, loss.Corruption(), logrepair.Outcome{
 		State: damage.Repaired, Detail: "the directory's replicas have left the ISR, and copy any missing records from the other replicas",
 	})
-}
-
-// topicsListedMax is how many topics a report names.
-const topicsListedMax = 10
-
-func listTopics(names []string) string {
-	list := strings.Join(names[:min(len(names), topicsListedMax)], ", ")
-	if more := len(names) - topicsListedMax; more > 0 {
-		list += fmt.Sprintf(" and %d more", more)
-	}
-	return list
 }
 
 // journalReports returns a report for each directory that has a loss.
@@ -127,7 +115,7 @@ func journalReports(dirs []*seglog.Dir) (all []damage.Report) {
 			"so they do not become leader while another in-sync replica exists"}
 		if loss.Settled {
 			out = logrepair.Outcome{State: damage.Lost, Detail: "no other in-sync replica could take over, so the latest records of these topics may be lost: " +
-				listTopics(loss.Topics) + ". Run `cairn scrub --accept-loss TOPIC` for each of them to clear this report"}
+				plural.List(loss.Topics) + ". Run `cairn scrub --accept-loss TOPIC` for each of them to clear this report"}
 		}
 		all = append(all, reportOf(seglog.TopicPartition{}, loss.Corruption(), out))
 	}

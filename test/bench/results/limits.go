@@ -44,7 +44,7 @@ var targets = []struct {
 // sendLagMax is the delay of the load generator, in milliseconds, above which latencies are suspect.
 const sendLagMax = 10
 
-// Checks judges the run against all of cairn's limits.
+// Checks compares the run with all of cairn's limits.
 func (f *File) Checks() (all []Check) {
 	for _, t := range targets {
 		c := f.cell(t.row, Cairn, 1)
@@ -73,7 +73,7 @@ func (f *File) Checks() (all []Check) {
 		pair("Three idle nodes: CPU time ÷ release 1fd5b15", "idle", Release, 3, cpu, 0.5, false))
 }
 
-// absolute judges the median of a cell's trials.
+// absolute checks the median of a cell's trials.
 func absolute(name string, c *Cell, of figure, limit float64) Check {
 	check := Check{Name: name, Limit: limit}
 	if c == nil {
@@ -89,7 +89,7 @@ func absolute(name string, c *Cell, of figure, limit float64) Check {
 	return check
 }
 
-// ratio judges a ÷ b. With ten or more pairs of trials, it also gives a confidence interval.
+// ratio checks a ÷ b. With ten or more pairs of trials, it also gives a confidence interval.
 func ratio(name string, a, b *Cell, of figure, limit float64) Check {
 	check := Check{Name: name, Limit: limit}
 	if a == nil || b == nil {

@@ -1,5 +1,5 @@
 // Package results holds the figures of one run of the comparison benchmark. It stores them as JSON,
-// judges them against cairn's limits, and renders them as Markdown tables and SVG plots.
+// checks them against cairn's limits, and renders them as Markdown tables and SVG plots.
 //
 // Everything that the manual shows is derived from a File, so a reader can check each figure.
 package results

@@ -54,7 +54,7 @@ func TestReport(t *testing.T) {
 		}
 	}
 	if strings.Contains(report, "Card, 50 records/s, 64 partitions") {
-		t.Error("a failed cell was judged")
+		t.Error("a failed cell was checked")
 	}
 	if t.Failed() {
 		t.Log(report)
