@@ -50,6 +50,14 @@ func (h *heldReplicas) count() int {
 	return len(h.held)
 }
 
+// stopHolding passes on the held appends, and all later ones.
+func (h *heldReplicas) stopHolding() {
+	h.mu.Lock()
+	h.hold = false
+	h.mu.Unlock()
+	h.release(false)
+}
+
 // release lets go of what is held, the last first if backwards.
 func (h *heldReplicas) release(backwards bool) {
 	h.mu.Lock()

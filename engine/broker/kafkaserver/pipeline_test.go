@@ -90,9 +90,10 @@ func TestFullPipelinesLeaveMemoryForOtherRequests(t *testing.T) {
 	for _, c := range producers {
 		_ = c.conn.Close()
 	}
+	// The server still reads the requests that it has received, so later appends must not be held.
+	held.stopHolding()
 	r.wait("an empty budget after the connections have closed", func() bool {
-		held.release(false)
-		return r.budget.used.Load() == 0 && r.pipelining.Load() == 0
+		return r.open.Load() == 1 && r.budget.used.Load() == 0 && r.pipelining.Load() == 0
 	})
 }
 

@@ -144,15 +144,16 @@ func (r *rig) stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()
 	r.Stop(ctx)
-	if used, _ := r.budget.load(); used != 0 {
-		r.t.Errorf("%d bytes of requests are still counted after the end", used)
-	}
 	for _, rep := range r.replicas {
 		done := make(chan struct{})
 		rep.Close(false, func(error) { close(done) })
 		<-done
 	}
 	r.shards.Close()
+	// An append of a closed connection holds its memory until the replica completes it.
+	if used, _ := r.budget.load(); used != 0 {
+		r.t.Errorf("%d bytes of requests are still counted after the end", used)
+	}
 	_ = r.dir.Close()
 	r.syncer.Close()
 }
