@@ -81,6 +81,9 @@ var bans = []ban{
 	{"cairn/engine/internal/scrub", "cairn/engine/ensemble", "it is given a function that verifies the node's own files"},
 	{"cairn/engine/broker/seglog", "cairn/engine/internal/logrepair", "the log is repaired from above"},
 	{"cairn/engine/internal", "cairn/engine/node", "node assembles; a component gets only what it uses, through its Deps"},
+	{"cairn/engine/internal/services/host", "cairn/engine/broker", "it is given a Server, and uses it as a client"},
+	{"cairn/engine/internal/services/api", "cairn/engine/broker/kafkaserver", "routes use Kafka as the caller, through package host"},
+	{"cairn/engine/internal/services/api", "cairn/engine/ensemble/zkserver", "routes use ZooKeeper as the caller, through package host"},
 	{"cairn/engine/console", "cairn/engine/internal", "the console takes routes and knows no feature"},
 	{"cairn/cmd/cairn-image", "cairn/engine", "it also runs on Windows and macOS, where the engine does not build"},
 	{"cairn/platform/appliance/kmodule", "cairn/platform", "the image builder imports it on every system"},
@@ -99,7 +102,7 @@ var bans = []ban{
 // libraries that both may use.
 var services = []string{
 	"accounts", "admin", "backup", "bind", "cluster", "endpoints", "health", "hostmon", "httpjson", "local", "metastore", "restart", "security",
-	"transport", "zkconfig", "zkservice",
+	"services", "transport", "zkconfig", "zkservice",
 }
 
 func serviceBans() (list []ban) {
@@ -144,8 +147,9 @@ var one = map[string][]string{
 	"github.com/pierrec/lz4":            {"cairn/engine/broker/batch"},
 	"github.com/spf13/cobra":            {"cairn/cmd/cairn", "cairn/cmd/cairn-image"},
 	"github.com/go-zookeeper/zk":        {"cairn/cmd/cairn"},
-	"github.com/twmb/franz-go/pkg/kadm": {"cairn/cmd/cairn"},
-	"github.com/twmb/franz-go/pkg/kgo":  {"cairn/cmd/cairn"},
+	"github.com/twmb/franz-go/pkg/kadm": {"cairn/cmd/cairn", "cairn/engine/internal/services/..."},
+	"github.com/twmb/franz-go/pkg/kgo":  {"cairn/cmd/cairn", "cairn/engine/internal/services/..."},
+	"github.com/danielgtaylor/huma":     {"cairn/engine/internal/services/api"},
 	"filippo.io/age":                    {"cairn/cmd/cairn/internal/backupfile"},
 	"github.com/anishathalye/porcupine": {"cairn/engine/sim/history"},
 }
@@ -298,11 +302,17 @@ func TestPurePackagesDoNoIO(t *testing.T) {
 	}
 }
 
+// matches reports whether a package matches a pattern, which may end in "/...".
+func matches(name, pattern string) bool {
+	prefix, below := strings.CutSuffix(pattern, "/...")
+	return name == pattern || below && within(name, prefix)
+}
+
 func TestOneImporterForEachModule(t *testing.T) {
 	for name, p := range load(t) {
 		for _, imported := range p.imports {
 			for module, importers := range one {
-				if within(imported, module) && !slices.Contains(importers, name) {
+				if within(imported, module) && !slices.ContainsFunc(importers, func(pattern string) bool { return matches(name, pattern) }) {
 					t.Errorf("%s imports %s, which belongs to %v alone", name, imported, importers)
 				}
 			}

@@ -53,6 +53,12 @@
 //	internal/transport      connects the ensemble and the broker to the link
 //	internal/bind           opens listeners that a reconfiguration can move
 //	internal/httpjson       helpers for JSON routes
+//	internal/services       assembles the features that are clients of Kafka and ZooKeeper
+//	  services/host         clients inside the node that act as a principal
+//	  services/api          /api/v1: the route table, sessions, validation, errors, OpenAPI
+//	    api/kafkaapi        its routes for topics, records, groups, ACLs and quotas
+//	    api/znodeapi        its routes for znodes
+//	    api/nodeapi         its routes for the cluster, its nodes and its users
 //
 // The ensemble:
 //

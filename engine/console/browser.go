@@ -49,13 +49,13 @@ func isListed(host string, names []string) bool {
 }
 
 // checkHost refuses a browser's request for a host name that another site could control.
-func (g *guard) checkHost(r *http.Request) *refusal {
+func (g *guard) checkHost(r *http.Request) *Refusal {
 	host := hostName(r.Host)
 	if _, err := netip.ParseAddr(host); err == nil || isListed(host, []string{"localhost", "*.localhost"}) ||
 		g.HostNames != nil && isListed(host, g.HostNames()) {
 		return nil
 	}
-	return &refusal{http.StatusForbidden, fmt.Sprintf("browsers may not use the host name %.255q for this node, as a protection against DNS rebinding: "+
+	return &Refusal{http.StatusForbidden, fmt.Sprintf("browsers may not use the host name %.255q for this node, as a protection against DNS rebinding: "+
 		"use the node's IP address, or add the name to the node's http-hosts setting", host)}
 }
 
@@ -89,7 +89,7 @@ func initiatorOf(r *http.Request) initiator {
 
 // checkBrowser refuses DNS rebinding and cross-site requests. A link on another site, such as a
 // dashboard, may still lead to a route that only shows a status.
-func (g *guard) checkBrowser(s *Section, r *http.Request) *refusal {
+func (g *guard) checkBrowser(s *Section, r *http.Request) *Refusal {
 	if g.Trusted || !fromBrowser(r.Header) {
 		return nil
 	}
@@ -103,7 +103,7 @@ func (g *guard) checkBrowser(s *Section, r *http.Request) *refusal {
 	case by == trustedInitiator, by == unknownInitiator && reads, followsLink:
 		return nil
 	}
-	return &refusal{http.StatusForbidden, "cross-origin requests are not allowed"}
+	return &Refusal{http.StatusForbidden, "cross-origin requests are not allowed"}
 }
 
 // WithSideEffects wraps a handler that changes state, or is expensive, even for a GET request. The

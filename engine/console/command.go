@@ -1,6 +1,9 @@
 package console
 
-import "net/http"
+import (
+	"mime"
+	"net/http"
+)
 
 // Command is the handler of an HTTP route that changes state or reveals a secret. Until the
 // cluster's first user exists, the route serves only clients on the node's own machine. To keep web
@@ -14,7 +17,8 @@ const commandElsewhere = "the cluster has no users yet, so it accepts this comma
 
 // ServeHTTP implements http.Handler.
 func (f Command) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.Method != http.MethodPost || r.Header.Get("Origin") != "" || r.Header.Get("Content-Type") != "application/json" {
+	mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // empty after an error
+	if r.Method != http.MethodPost || r.Header.Get("Origin") != "" || mediaType != "application/json" {
 		http.Error(w, "expected a POST request with Content-Type application/json and no Origin header", http.StatusMethodNotAllowed)
 		return
 	}

@@ -37,6 +37,9 @@ type Section struct {
 	// request to a streaming route has no overall timeout, as long as data keeps flowing. With 0,
 	// the console's default limits on size and time apply.
 	StreamBytesMax int64
+	// Router, if not nil, replaces Handler with one that has many routes. That handler limits the
+	// body itself, and must call the Gate before it serves a request.
+	Router func(Gate) http.Handler
 }
 
 // Config configures a console.
@@ -103,6 +106,10 @@ func Open(cfg Config) (*Console, error) {
 	}
 	mux, guard := http.NewServeMux(), newGuard(&cfg)
 	for _, s := range cfg.Sections {
+		if s.Router != nil {
+			mux.Handle(s.Path, s.Router(guard.admit))
+			continue
+		}
 		if _, command := s.Handler.(Command); command {
 			s.Here = commandElsewhere
 		}

@@ -41,30 +41,21 @@ func newGuard(cfg *Config) *guard {
 // hides whether a password was hashed, which would reveal that the user exists.
 const throttledDelay = 100 * time.Millisecond
 
-// refusal is the response to a request that is denied.
-type refusal struct {
-	status int
-	reason string
-}
-
 // protect wraps a route's handler so that only authorized requests reach it.
 func (g *guard) protect(s *Section, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if g.Trusted {
-			r.RemoteAddr = "127.0.0.1:0" // handlers treat the client as local
-		}
-		role, no := g.admit(s, r)
+		login, no := g.admit(s, r, Claim{})
 		if no != nil {
-			switch no.status {
+			switch no.Status {
 			case http.StatusUnauthorized:
 				w.Header().Set("WWW-Authenticate", `Basic realm="cairn", charset="UTF-8"`)
 			case http.StatusTooManyRequests:
 				w.Header().Set("Retry-After", "5")
 			}
-			http.Error(w, no.reason, no.status)
+			http.Error(w, no.Reason, no.Status)
 			return
 		}
-		h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), roleKey{}, role)))
+		h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), roleKey{}, login.Role)))
 	})
 }
 
@@ -75,63 +66,71 @@ type roleKey struct{}
 // routes for Everybody, which authenticate no client.
 func IsAdmin(r *http.Request) bool { return r.Context().Value(roleKey{}) == access.Admin }
 
-// admit returns the client's role if the request is authorized and within the connection limit.
-func (g *guard) admit(s *Section, r *http.Request) (access.Role, *refusal) {
+// admit implements Gate.
+func (g *guard) admit(s *Section, r *http.Request, claim Claim) (Login, *Refusal) {
 	if no := g.checkBrowser(s, r); no != nil {
-		return access.NoRole, no
+		return Login{}, no
 	}
-	role, no := g.authorize(s, r, addressOf(r))
+	login, no := g.authorize(s, r, claim)
 	if no == nil && s.For != Everybody && !promote(r.Context()) {
-		no = &refusal{http.StatusServiceUnavailable, "too many connections"}
+		no = &Refusal{http.StatusServiceUnavailable, "too many connections"}
 	}
-	return role, no
+	login.Encrypted = secured(r.Context()) != nil
+	return login, no
 }
 
-func (g *guard) authorize(s *Section, r *http.Request, from netip.Addr) (access.Role, *refusal) {
-	switch {
+func (g *guard) authorize(s *Section, r *http.Request, claim Claim) (Login, *Refusal) {
+	from := addressOf(r)
+	switch local := from.IsLoopback() && !claim.Proxied; {
 	case g.Trusted:
-		return access.Admin, nil
-	case g.Passwords == nil || !g.Passwords.Needed() && (from.IsLoopback() || !g.Closed) && (g.LoginRequired == nil || !g.LoginRequired()):
-		if s.Here != "" && !from.IsLoopback() {
-			return access.NoRole, &refusal{http.StatusForbidden, s.Here}
+		r.RemoteAddr = "127.0.0.1:0" // handlers treat the client as local
+		return Login{Role: access.Admin}, nil
+	case g.Passwords == nil || !g.Passwords.Needed() && (local || !g.Closed) && (g.LoginRequired == nil || !g.LoginRequired()):
+		if s.Here != "" && !local {
+			return Login{}, &Refusal{http.StatusForbidden, s.Here}
 		}
-		return access.NoRole, nil
+		return Login{}, nil
 	case s.For == Everybody:
-		return access.NoRole, nil
+		return Login{}, nil
 	}
-	who, no := g.authenticate(r, from)
+	who, no := g.authenticate(r, from, claim)
 	if no != nil {
-		return access.NoRole, no
+		return Login{}, no
 	}
 	role := g.Passwords.RoleOf(who)
 	if role != access.Admin && (role != access.Viewer || s.For != Viewers) && s.For != Users {
-		return role, &refusal{http.StatusForbidden, fmt.Sprintf("user %s may not do this: it requires the role %s", who.Name, s.For)}
+		return Login{}, &Refusal{http.StatusForbidden, fmt.Sprintf("user %s may not do this: it requires the role %s", who.Name, s.For)}
 	}
-	return role, nil
+	return Login{User: &who, Role: role}, nil
 }
 
-// authenticate identifies the client by its password or, if it sent none, by its certificate.
-func (g *guard) authenticate(r *http.Request, from netip.Addr) (access.Client, *refusal) {
+// authenticate identifies the client by its password, its session or its certificate, in that order.
+func (g *guard) authenticate(r *http.Request, from netip.Addr, claim Claim) (access.Client, *Refusal) {
 	over := secured(r.Context())
 	if over == nil && !from.IsLoopback() {
 		// A remote client is using plain HTTP. Do not respond with 401, because the client would
 		// then send its password in plaintext.
 		if g.TLS != nil {
-			return access.Client{}, &refusal{http.StatusForbidden, "this needs a login, and plain HTTP would expose the password on the network: use https://, or pass --user and --ca to cairn's commands"}
+			return access.Client{}, &Refusal{http.StatusForbidden, "this needs a login, and plain HTTP would expose the password on the network: use https://, or pass --user and --ca to cairn's commands"}
 		}
-		return access.Client{}, &refusal{http.StatusForbidden, "this needs a login, which this port accepts only from the node's own machine: run the command there"}
+		return access.Client{}, &Refusal{http.StatusForbidden, "this needs a login, which this port accepts only from the node's own machine: run the command there"}
 	}
 	name, password, sent := basicAuth(r)
-	if !sent {
+	switch {
+	case claim.Name != "":
+		name, password = claim.Name, claim.Password
+	case !sent && claim.Session != nil:
+		return *claim.Session, nil
+	case !sent:
 		if over != nil && g.Certificate != nil {
 			switch who, err := g.Certificate(over.ConnectionState()); {
 			case err != nil:
-				return access.Client{}, &refusal{http.StatusUnauthorized, "this needs a login, and the login by certificate failed: " + err.Error()}
+				return access.Client{}, &Refusal{http.StatusUnauthorized, "this needs a login, and the login by certificate failed: " + err.Error()}
 			case who != nil:
 				return *who, nil
 			}
 		}
-		return access.Client{}, &refusal{http.StatusUnauthorized, "this needs a login: pass --user to the cairn command. Or run the command on the node's machine as root or as a member of the group cairn, without --http or CAIRN_HTTP, so that it uses the Unix socket"}
+		return access.Client{}, &Refusal{http.StatusUnauthorized, "this needs a login: pass --user to the cairn command. Or run the command on the node's machine as root or as a member of the group cairn, without --http or CAIRN_HTTP, so that it uses the Unix socket"}
 	}
 	began := time.Now()
 	who, err := g.Passwords.Check(from, name, password)
@@ -146,9 +145,9 @@ func (g *guard) authenticate(r *http.Request, from netip.Addr) (access.Client, *
 	}
 	if errors.Is(err, access.ErrGuessed) {
 		time.Sleep(throttledDelay - time.Since(began))
-		return who, &refusal{http.StatusTooManyRequests, "too many wrong passwords from this address: try again in a few seconds"}
+		return who, &Refusal{http.StatusTooManyRequests, "too many wrong passwords from this address: try again in a few seconds"}
 	}
-	return who, &refusal{http.StatusUnauthorized, "the user or the password is wrong"}
+	return who, &Refusal{http.StatusUnauthorized, "the user or the password is wrong"}
 }
 
 // String returns the role that the audience requires.

@@ -24,6 +24,8 @@ const (
 	// Raft is the ensemble's protocol, and Broker is the Kafka broker's.
 	Raft Protocol = iota
 	Broker
+	// Service carries the connections that a node's services open for their clients.
+	Service
 	protocols
 )
 

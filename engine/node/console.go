@@ -8,6 +8,7 @@ import (
 	"cairn/engine/console"
 	"cairn/engine/internal/admin"
 	"cairn/engine/internal/local"
+	"cairn/engine/internal/services"
 	"cairn/platform/discovery"
 	"cairn/platform/door"
 )
@@ -32,7 +33,11 @@ func (n *Node) sections() []console.Section {
 
 // openConsole opens the Unix socket and the HTTP port.
 func (n *Node) openConsole() error {
-	sections := n.sections()
+	all := services.Open(services.Config{NodeID: n.id.Number, ClusterID: n.id.Cluster, Version: n.cfg.Version, Limits: n.cfg.Limits}, services.Deps{
+		Clock: n.deps.Clock, Observer: n.deps.Observer, Accounts: n.accounts, Broker: n.broker, ZooKeeper: n.zookeeper, Pipes: n.pipes,
+	})
+	defer n.onClose("services", all.Close) // they close first, so that no stream holds up the HTTP servers
+	sections := append(n.sections(), all.Section())
 	n.openSocket(sections)
 	if n.cfg.HTTP == "" {
 		return nil

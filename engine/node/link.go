@@ -57,7 +57,7 @@ func (n *Node) openLink() error {
 	if err != nil {
 		return err
 	}
-	n.link = l
+	n.link, n.pipes = l, transport.NewPipes(l)
 	n.raft = transport.NewRaft(l, func(request []byte) []byte {
 		if response := n.security.HandlePeerRequest(request); response != nil || !n.started.Load() { // n.health may not be set yet
 			return response

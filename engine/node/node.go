@@ -50,6 +50,7 @@ type Node struct {
 	link         Link               // nil on a standalone node
 	linkListener *door.Door         // nil on a standalone node and in the simulation
 	raft         *transport.Raft    // nil on a standalone node
+	pipes        *transport.Pipes   // nil on a standalone node
 	brokers      *peer.Peers        // nil on a standalone node, or if Kafka is disabled
 	spool        *spool.Spool
 	cluster      *cluster.Manager

@@ -1,9 +1,6 @@
 package node
 
 import (
-	"path"
-
-	"cairn/engine/ensemble/raftlog"
 	"cairn/engine/internal/zkconfig"
 	"cairn/engine/internal/zkservice"
 )
@@ -35,7 +32,7 @@ func (n *Node) startZooKeeper() error {
 	n.onClose("zookeeper server", n.zookeeper.Stop)
 	return n.zookeeper.Start(zkservice.Deps{
 		Ensemble: n.ensemble, Spool: n.spool, Accounts: n.accounts, Clock: n.deps.Clock, Random: n.deps.Random,
-		ClockSynchronised: n.clockSynchronised, DirSizes: n.ensembleDirSizes, Policy: &n.policy,
+		ClockSynchronised: n.clockSynchronised, DirSizes: zkservice.DirSizes(n.deps.FS, n.ensembleConfig().Dir), Policy: &n.policy,
 	})
 }
 
@@ -46,17 +43,4 @@ func (n *Node) zooKeeperConfig() zkservice.Config {
 		Limits: n.cfg.Limits.ZooKeeper, SlowRequests: n.cfg.SlowRequests,
 		NodeID: n.id.Number, DataDir: n.cfg.Data, Built: builtAt, Adjust: n.cfg.adjust.ZooKeeper,
 	}
-}
-
-// ensembleDirSizes returns the sizes in bytes of the ensemble's snapshots and of its log. A
-// directory that cannot be read counts as empty.
-func (n *Node) ensembleDirSizes() (snapshots, log int64) {
-	sum := func(dir string) (bytes int64) {
-		files, _ := n.deps.FS.List(path.Join(n.ensembleConfig().Dir, dir))
-		for _, f := range files {
-			bytes += f.Size
-		}
-		return bytes
-	}
-	return sum(raftlog.Directories[1]), sum(raftlog.Directories[0])
 }

@@ -105,7 +105,7 @@ func (s *Server) nodes(c *conn, snap *catalog.Snapshot) []node {
 		if b.ID == s.cfg.BrokerID {
 			n.host, n.port = c.advertised()
 			self = true
-		} else if c.listener == localListener {
+		} else if c.listener == localListener || c.listener == delegatedListener {
 			n.host, n.port = LocalHost(b.ID), localPort
 		} else {
 			e, ok := c.endpointOf(b)

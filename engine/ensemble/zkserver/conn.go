@@ -25,6 +25,9 @@ const inputBytes = 4 << 10
 type origin struct {
 	remote  netip.AddrPort
 	trusted bool // connected through the node's unix socket; needs no login
+	// delegated means that a service of this node has connected for one of its own clients (ServeAs).
+	// confidential means that such a connection counts as encrypted.
+	delegated, confidential bool
 }
 
 // conn is a client connection. The goroutine that runs serve is its reader, and a second goroutine
@@ -136,7 +139,7 @@ func (c *conn) serve() {
 	}
 	<-written
 	c.s.deps.Ensemble.Detach(c.session.Load(), c)
-	if c.leaving || c.unauthenticated {
+	if c.leaving || c.unauthenticated || c.delegated {
 		c.s.deps.Ensemble.CloseLocal(c.session.Load())
 	}
 	c.mu.Lock()

@@ -174,6 +174,8 @@ func (c *conn) open(q *jute.ConnectRequest) error {
 	case q.SessionID == 0 && c.enforced():
 		c.unauthenticated = true
 		c.s.deps.Ensemble.OpenLocal(q.TimeoutMs, c, done)
+	case c.delegated:
+		c.s.deps.Ensemble.OpenLocal(q.TimeoutMs, c, done)
 	case q.SessionID == 0:
 		c.s.deps.Ensemble.CreateSession(q.TimeoutMs, c, done)
 	default:

@@ -31,7 +31,7 @@ func (c *conn) user() (name string) {
 
 func (c *conn) encrypted() bool {
 	_, ok := c.nc.(*tls.Conn)
-	return ok
+	return ok || c.confidential
 }
 
 // checkPolicy returns an error if the security policy forbids serving the connection as it is now.

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/access"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/spool"
@@ -86,6 +87,7 @@ type Service struct {
 
 	spool      *spool.Spool
 	policy     *policy.Live
+	users      *access.Users
 	server     *zkserver.Server
 	keys       *keystore.Keys     // nil if zoo.cfg names no key store or trust store
 	stopReload context.CancelFunc // set together with keys
@@ -135,7 +137,7 @@ func Listen(cfg Config, binder bind.Binder, observer *observe.Observer, listenEr
 
 // Start creates the server and begins accepting connections. Call Stop even if Start fails.
 func (s *Service) Start(deps Deps) error {
-	s.spool, s.policy = deps.Spool, deps.Policy
+	s.spool, s.policy, s.users = deps.Spool, deps.Policy, deps.Accounts.Users
 	secure, err := s.openTLS(deps)
 	if err != nil {
 		return err

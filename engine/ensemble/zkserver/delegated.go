@@ -1,0 +1,44 @@
+package zkserver
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+
+	"cairn/engine/access"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/internal/policy"
+)
+
+// ServeAs serves a connection that a service of this node has opened for the principal. ACLs and
+// the security policy apply as they do to a TCP client that has logged in with SASL. The caller
+// checks that the principal could reach a listener.
+//
+// The session is local to this server and ends with the connection, so that reading causes no disk
+// write.
+func (s *Server) ServeAs(nc net.Conn, p *policy.Principal) {
+	c := newConn(s, nc, netip.AddrPortFrom(p.Host(), 0))
+	c.delegated, c.confidential, c.trusted = true, p.User != nil || p.Encrypted, p.Owner
+	user := s.canLogIn(p)
+	if p.Owner || user && slices.Contains(s.cfg.SuperUsers, p.User.Name) {
+		c.addID(jute.ID{Scheme: jute.SchemeSuper})
+	}
+	if user {
+		c.addID(jute.ID{Scheme: jute.SchemeSASL, ID: p.User.Name})
+		if c.addUser(*p.User) != nil {
+			_ = nc.Close() // the user was deleted
+			return
+		}
+	}
+	s.serve(c)
+}
+
+// canLogIn reports whether the principal's credentials would work on a ZooKeeper port. If not, the
+// principal counts as an anonymous client.
+func (s *Server) canLogIn(p *policy.Principal) bool {
+	if p.User == nil {
+		return false
+	}
+	user, ok := s.deps.Users.Find(p.User.Name)
+	return ok && (p.Certified || user.ZooKeeper() || user.Role() == access.Admin)
+}

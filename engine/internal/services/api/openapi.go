@@ -1,0 +1,82 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"reflect"
+	"strconv"
+	"sync"
+
+	"github.com/danielgtaylor/huma/v2"
+)
+
+// configureHuma sets huma's global options.
+var configureHuma = sync.OnceFunc(func() { huma.DefaultArrayNullable, huma.ValidateStrictCasing = false, true })
+
+func newOpenAPI() *huma.OpenAPI {
+	configureHuma()
+	return &huma.OpenAPI{
+		OpenAPI: "3.1.0",
+		Info: &huma.Info{Title: "cairn", Version: "1", Description: "The HTTP API of a cairn node. " +
+			"64-bit integers are decimal strings. The extension x-access gives each operation's access rule."},
+		// The URL is relative to the document, so that it holds behind a reverse proxy's sub-path.
+		Servers: []*huma.Server{{URL: "."}},
+		Components: &huma.Components{
+			Schemas: huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer),
+			SecuritySchemes: map[string]*huma.SecurityScheme{
+				"basic":       {Type: "http", Scheme: "basic", Description: "A cluster user. Browsers use the cookie of POST /session instead."},
+				"certificate": {Type: "mutualTLS", Description: "A client certificate that the cluster's CA has issued."},
+			},
+		},
+	}
+}
+
+func (t *Table) schemaOf(of reflect.Type, hint string) *huma.Schema {
+	return t.openAPI.Components.Schemas.Schema(of, true, hint)
+}
+
+// document adds an operation to the OpenAPI document. The content is that of a successful response.
+func (t *Table) document(op *operation, content map[string]*huma.MediaType) {
+	problem := map[string]*huma.MediaType{problemType: {Schema: t.schemaOf(reflect.TypeFor[Problem](), "")}}
+	o := &huma.Operation{
+		OperationID: op.ID, Method: op.Method, Path: op.Path, Tags: []string{op.Tag}, Summary: op.Summary, Description: op.Description,
+		Responses: map[string]*huma.Response{
+			strconv.Itoa(op.Status): {Description: http.StatusText(op.Status), Content: content},
+			"default":               {Description: "An error", Content: problem},
+		},
+		Extensions: map[string]any{"x-access": op.Access.String()},
+	}
+	if op.Access != Public {
+		o.Security = []map[string][]string{{"basic": {}}, {"certificate": {}}, {}} // the last is for a cluster without users
+	}
+	for _, p := range op.input.parameters {
+		o.Parameters = append(o.Parameters, &p.Param)
+	}
+	switch in := op.input; {
+	case in.schema != nil:
+		o.RequestBody = &huma.RequestBody{Required: !in.optional, Content: map[string]*huma.MediaType{"application/json": {Schema: in.schema}}}
+	case in.body != nil:
+		o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{}}
+		for _, mediaType := range op.Consumes {
+			o.RequestBody.Content[mediaType] = &huma.MediaType{Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}
+		}
+	}
+	t.openAPI.AddOperation(o)
+}
+
+// document is an encoded OpenAPI document.
+type document struct{ json.RawMessage }
+
+// Schema implements huma.SchemaProvider.
+func (document) Schema(huma.Registry) *huma.Schema { return &huma.Schema{Type: huma.TypeObject} }
+
+func (t *Table) addOpenAPI() {
+	encode := sync.OnceValues(func() ([]byte, error) { return json.Marshal(t.openAPI) })
+	Handle(t, Route{
+		ID: "getOpenAPI", Method: http.MethodGet, Path: "/openapi.json", Tag: "API", Summary: "Get the OpenAPI 3.1 document", Access: Public,
+	}, func(context.Context, *struct{}) (document, error) {
+		text, err := encode()
+		return document{text}, err
+	})
+}

@@ -1,0 +1,145 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/internal/policy"
+	"cairn/engine/internal/services/host"
+)
+
+const problemType = "application/problem+json"
+
+// Problem is the body of every error response.
+type Problem struct {
+	Status  int32           `json:"status" doc:"The HTTP status."`
+	Code    string          `json:"code" doc:"A stable name for programs. Errors of Kafka and ZooKeeper have their own names in snake case."`
+	Message string          `json:"message" doc:"An explanation for people."`
+	Details []ProblemDetail `json:"details,omitempty"`
+}
+
+// ProblemDetail is one fault of an invalid request.
+type ProblemDetail struct {
+	Location string `json:"location" doc:"The invalid part of the request, such as query.limit or body.name."`
+	Message  string `json:"message"`
+}
+
+// Error implements error.
+func (p *Problem) Error() string { return p.Message }
+
+// Errorf returns a problem with a formatted message.
+func Errorf(status int, code, format string, args ...any) *Problem {
+	return &Problem{Status: int32(status), Code: code, Message: fmt.Sprintf(format, args...)}
+}
+
+// Invalid returns a problem with status 400.
+func Invalid(format string, args ...any) *Problem {
+	return Errorf(http.StatusBadRequest, "invalid_request", format, args...)
+}
+
+// WithStatus returns a problem with the error's message and the generic code of the status.
+func WithStatus(status int, err error) *Problem {
+	code := "internal_error"
+	switch status {
+	case http.StatusBadRequest:
+		code = "invalid_request"
+	case http.StatusUnauthorized:
+		code = "unauthenticated"
+	case http.StatusForbidden:
+		code = "forbidden"
+	case http.StatusNotFound:
+		code = "not_found"
+	case http.StatusConflict:
+		code = "conflict"
+	case http.StatusRequestEntityTooLarge:
+		code = "too_large"
+	case http.StatusTooManyRequests:
+		code = "too_many_requests"
+	case http.StatusNotImplemented:
+		code = "disabled"
+	case http.StatusServiceUnavailable:
+		code = "unavailable"
+	}
+	return Errorf(status, code, "%v", err)
+}
+
+// ProblemOf converts an error to the response that describes it. The message is that of the whole
+// error chain.
+func ProblemOf(err error) *Problem {
+	if p, ok := errors.AsType[*Problem](err); ok {
+		return &Problem{p.Status, p.Code, err.Error(), p.Details}
+	}
+	if e, ok := errors.AsType[*kerr.Error](err); ok {
+		return Errorf(kafkaStatus(e), strings.ToLower(e.Message), "%v", err)
+	}
+	if e, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return WithStatus(http.StatusRequestEntityTooLarge, fmt.Errorf("the request body exceeds this route's limit of %d bytes", e.Limit))
+	}
+	if e, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(e.Errs) > 0 {
+		p := ProblemOf(e.Errs[0].Err)
+		p.Message = err.Error()
+		return p
+	}
+	switch {
+	case errors.Is(err, policy.ErrNoListener):
+		return Errorf(http.StatusForbidden, "no_listener", "%v", err)
+	case errors.Is(err, host.ErrRevoked):
+		return WithStatus(http.StatusUnauthorized, err)
+	case errors.Is(err, host.ErrDisabled):
+		return WithStatus(http.StatusNotImplemented, err)
+	case errors.Is(err, host.ErrBusy):
+		return Errorf(http.StatusServiceUnavailable, "busy", "%v", err)
+	case isTemporary(err):
+		return WithStatus(http.StatusServiceUnavailable, err)
+	}
+	return WithStatus(http.StatusInternalServerError, err)
+}
+
+func isTemporary(err error) bool {
+	for _, target := range [...]error{
+		context.DeadlineExceeded, context.Canceled, io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, net.ErrClosed, errTimeout,
+		kgo.ErrClientClosed, kgo.ErrRecordTimeout, kgo.ErrRecordRetries, host.ErrClosed, host.ErrUnreachable, policy.ErrStarting,
+	} {
+		if errors.Is(err, target) {
+			return true
+		}
+	}
+	_, network := errors.AsType[net.Error](err)
+	return network || kgo.IsRetryableBrokerErr(err)
+}
+
+// kafkaStatus returns the HTTP status for one of Kafka's errors.
+func kafkaStatus(e *kerr.Error) int {
+	switch e {
+	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.UnknownMemberID, kerr.UnknownProducerID:
+		return http.StatusNotFound
+	case kerr.TopicAlreadyExists, kerr.NonEmptyGroup, kerr.GroupSubscribedToTopic, kerr.ReassignmentInProgress, kerr.NoReassignmentInProgress,
+		kerr.RebalanceInProgress, kerr.IllegalGeneration, kerr.StaleMemberEpoch, kerr.ConcurrentTransactions, kerr.InvalidTxnState, kerr.ProducerFenced,
+		kerr.InvalidProducerEpoch, kerr.SecurityDisabled, kerr.TopicDeletionDisabled, kerr.ElectionNotNeeded:
+		return http.StatusConflict
+	case kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.OffsetMetadataTooLarge:
+		return http.StatusRequestEntityTooLarge
+	case kerr.ThrottlingQuotaExceeded:
+		return http.StatusTooManyRequests
+	case kerr.UnknownServerError, kerr.CorruptMessage:
+		return http.StatusInternalServerError
+	}
+	switch {
+	case strings.HasSuffix(e.Message, "_AUTHORIZATION_FAILED"):
+		return http.StatusForbidden
+	case strings.HasSuffix(e.Message, "_NOT_FOUND"):
+		return http.StatusNotFound
+	case e.Retriable, e == kerr.BrokerNotAvailable:
+		return http.StatusServiceUnavailable
+	}
+	return http.StatusBadRequest
+}

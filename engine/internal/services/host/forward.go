@@ -1,0 +1,183 @@
+package host
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"cairn/engine/internal/policy"
+	"cairn/engine/limits"
+)
+
+// A connection to another node's broker uses the link protocol link.Service. It starts with a
+// greeting from the dialing node and a verdict from the other node. Each is a 2-byte big-endian length
+// followed by JSON. If the verdict has no error, the Kafka protocol follows.
+//
+// A node refuses a greeting with an unknown field, because that field might restrict the principal.
+
+const (
+	handshakeTimeout = 10 * time.Second
+	// userLagMax is how long a node waits for a user or password that the dialing node knows already.
+	userLagMax = 2 * time.Second
+)
+
+// ErrUnreachable means that a connection to another node's broker could not be opened.
+var ErrUnreachable = errors.New("broker unavailable")
+
+type greeting struct {
+	Principal policy.Principal `json:"principal"`
+	User      string           `json:"user,omitempty"`
+	Stamp     []byte           `json:"stamp"`
+}
+
+type verdict struct {
+	Error string `json:"error,omitempty"`
+	// Refused means that the principal lacks access, so that a retry would not help.
+	Refused bool `json:"refused,omitempty"`
+}
+
+// refusal is another node's policy.ErrNoListener.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+func (refusal) Unwrap() error   { return policy.ErrNoListener }
+
+// forward connects to another node's broker as the lease's principal.
+func (l *Lease) forward(ctx context.Context, node int32) (net.Conn, error) {
+	c, err := l.host.dial(ctx, node)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+	p := l.request.Principal
+	var v verdict
+	err = errors.Join(c.SetDeadline(time.Now().Add(handshakeTimeout)), writeMessage(c, greeting{p, p.Name(), l.stamp[:]}))
+	if err == nil {
+		err = errors.Join(readMessage(c, &v), c.SetDeadline(time.Time{}))
+	}
+	switch {
+	case err != nil:
+		err = fmt.Errorf("%w: connect to node %d: %w", ErrUnreachable, node, err)
+	case v.Refused:
+		err = refusal(v.Error)
+	case v.Error != "":
+		err = fmt.Errorf("%w: node %d: %s", ErrUnreachable, node, v.Error)
+	default:
+		return c, nil
+	}
+	_ = c.Close() // the error above says more
+	return nil, err
+}
+
+// dial calls Deps.Dial, which takes no context, but returns as soon as ctx ends.
+func (h *Host) dial(ctx context.Context, node int32) (net.Conn, error) {
+	if h.deps.Dial == nil || node <= 0 {
+		return nil, fmt.Errorf("there is no node %d", node)
+	}
+	type result struct {
+		conn net.Conn
+		err  error
+	}
+	done := make(chan result)
+	go func() {
+		c, err := h.deps.Dial(uint64(node))
+		select {
+		case done <- result{c, err}:
+		case <-ctx.Done():
+			if err == nil {
+				_ = c.Close() // nothing has been sent on it
+			}
+		}
+	}()
+	select {
+	case r := <-done:
+		return r.conn, r.err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// ServeForwarded serves a connection that the host of another node has opened. The caller must have
+// authenticated that node, and closes the connection afterwards.
+func (h *Host) ServeForwarded(c net.Conn) {
+	open := h.forwarded.Add(1)
+	defer h.forwarded.Add(-1)
+	_ = c.SetDeadline(time.Now().Add(handshakeTimeout)) // if this fails, so will the read
+	p, err := h.admitForwarded(c)
+	if err == nil && open > limits.ForwardedConnectionsMax {
+		err = ErrBusy
+	}
+	var v verdict
+	if err != nil {
+		v = verdict{Error: err.Error(), Refused: errors.Is(err, policy.ErrNoListener)}
+	}
+	if errors.Join(err, writeMessage(c, v), c.SetDeadline(time.Time{})) == nil {
+		h.deps.Kafka.ServeAs(c, p)
+	}
+}
+
+// admitForwarded reads a greeting, and checks its principal against this node's users and listeners.
+func (h *Host) admitForwarded(c net.Conn) (*policy.Principal, error) {
+	var g greeting
+	if err := readMessage(c, &g); err != nil {
+		return nil, fmt.Errorf("invalid greeting: %w", err)
+	}
+	if h.deps.Kafka == nil {
+		return nil, fmt.Errorf("the broker is %w", ErrDisabled)
+	}
+	p := &g.Principal
+	p.Forwarded = true
+	if p.Address.IsLoopback() {
+		// The client runs on the other node's machine, so its own connection would come from there.
+		from, ok := c.RemoteAddr().(*net.TCPAddr)
+		if p.Proxied = p.Proxied || !ok; !p.Proxied {
+			p.Address = from.AddrPort().Addr().Unmap()
+		}
+	}
+	if g.User != "" {
+		if !h.awaitUser(&g) {
+			return nil, fmt.Errorf("%w: node %d does not know this login of user %q", policy.ErrNoListener, h.cfg.NodeID, g.User)
+		}
+	}
+	return p, h.deps.Kafka.Admits(p)
+}
+
+// awaitUser sets the principal's user once this node has the same credentials for that user as the
+// dialing node. It returns false if that does not happen soon.
+func (h *Host) awaitUser(g *greeting) bool {
+	for began := time.Now(); time.Since(began) < userLagMax && h.ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+		user := h.deps.Users.Called(g.User)
+		if stamp := h.StampOf(g.User, g.Principal.Certified); user.IsUser() && string(stamp[:]) == string(g.Stamp) {
+			g.Principal.User = &user
+			return true
+		}
+	}
+	return false
+}
+
+func writeMessage(w io.Writer, v any) error {
+	b, err := json.Marshal(v)
+	if err == nil {
+		_, err = w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(b))), b...))
+	}
+	return err
+}
+
+// readMessage reads one message, and no byte beyond it.
+func readMessage(r io.Reader, v any) error {
+	var length [2]byte
+	if _, err := io.ReadFull(r, length[:]); err != nil {
+		return err
+	}
+	body := io.LimitReader(r, int64(binary.BigEndian.Uint16(length[:])))
+	d := json.NewDecoder(body)
+	d.DisallowUnknownFields()
+	err := d.Decode(v)
+	_, drained := io.Copy(io.Discard, body)
+	return errors.Join(err, drained)
+}

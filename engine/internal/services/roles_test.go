@@ -1,0 +1,68 @@
+package services_test
+
+import (
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"cairn/engine/internal/services/api"
+)
+
+// statuses are the expected statuses of a request on securedCluster, by caller. User is bob, who has
+// no role and no ACL.
+type statuses struct{ Anonymous, User, Viewer, Admin int }
+
+// row is a request for one route. It is sent by each caller, in the order of the fields of statuses.
+type row struct {
+	ID string
+	// Path is relative to /api/v1. The method comes from the route.
+	Path string
+	Body any
+	Want statuses
+	// Prepare, if not nil, runs once before the requests.
+	Prepare func(c *cluster)
+}
+
+var coreRows = []row{
+	{ID: "getOpenAPI", Path: "/openapi.json", Want: statuses{200, 200, 200, 200}},
+	{ID: "getSession", Path: "/session", Want: statuses{401, 200, 200, 200}},
+	{ID: "logIn", Path: "/session", Body: api.Login{User: "bob", Password: password}, Want: statuses{200, 200, 200, 200}},
+	{ID: "logOut", Path: "/session", Want: statuses{204, 204, 204, 204}},
+}
+
+func TestEachRoleOnEachRoute(t *testing.T) {
+	rows := slices.Concat(coreRows, kafkaRows)
+	// The rows create fixed names, so repeated runs need a node of their own.
+	c := newCluster(t, clusterOptions{Settings: authorizer, Users: true})
+	routes := map[string]route{}
+	for _, r := range readOpenAPI(c).routes() {
+		routes[r.OperationID] = r
+		if !slices.ContainsFunc(rows, func(x row) bool { return x.ID == r.OperationID }) {
+			t.Errorf("route %s (%s %s) has no row in the table of roles", r.OperationID, r.method, r.path)
+		}
+	}
+	for _, x := range rows {
+		t.Run(x.ID, func(t *testing.T) {
+			c, r := &cluster{t, c.machines}, routes[x.ID]
+			if path, _, _ := strings.Cut(x.Path, "?"); !r.matches(path) {
+				t.Fatalf("%s does not match the route's path %q", path, r.path)
+			}
+			if x.Prepare != nil {
+				x.Prepare(c)
+			}
+			wants := []int{x.Want.Anonymous, x.Want.User, x.Want.Viewer, x.Want.Admin}
+			for i, h := range []client{c.anonymous(), c.as("bob"), c.as("viewer"), c.as("admin")} {
+				response := h.send(r.method, api.Prefix+x.Path, x.Body)
+				if response.StatusCode != wants[i] {
+					body := []byte("a stream")
+					if response.Header.Get("Content-Type") != api.LinesType {
+						body, _ = io.ReadAll(response.Body)
+					}
+					t.Errorf("%s %s as %q: status %d, want %d: %.500s", r.method, x.Path, h.user, response.StatusCode, wants[i], body)
+				}
+				_ = response.Body.Close()
+			}
+		})
+	}
+}
