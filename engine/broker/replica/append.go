@@ -23,16 +23,14 @@ func (s *shard) write(r *Replica) {
 	o.incoming = o.incoming[:0]
 	o.gathering.written(len(incoming))
 	var staged []*AppendRequest // a subslice of incoming
-	first := 0
+	first, stagedBytes := 0, 0
 	at := o.state.End()
-	s.scratch = s.scratch[:0]
 	flush := func(upTo int) {
 		if len(staged) > 0 {
 			s.commit(r, staged)
 		}
-		first, staged, o.before = upTo, nil, nil
+		first, staged, stagedBytes, o.before = upTo, nil, 0, nil
 		at = o.state.End()
-		s.scratch = s.scratch[:0]
 	}
 	for i, a := range incoming {
 		// A transaction marker gets a write of its own. A data batch updates the producer state as
@@ -42,10 +40,10 @@ func (s *shard) write(r *Replica) {
 		if marker {
 			flush(i)
 		}
-		if len(staged) > 0 && (len(s.scratch)+len(a.Batch) > s.cfg.StageBytesMax || s.startsSegment(r, a, at)) {
+		if len(staged) > 0 && (stagedBytes+len(a.Batch) > s.cfg.StageBytesMax || s.startsSegment(r, a, at, stagedBytes)) {
 			flush(i)
 		}
-		rolls := len(staged) == 0 && s.startsSegment(r, a, at)
+		rolls := len(staged) == 0 && s.startsSegment(r, a, at, 0)
 		if rolls {
 			o.before = o.state.Producers.MarshalSnapshot(nil)
 		}
@@ -61,7 +59,7 @@ func (s *shard) write(r *Replica) {
 			s.refuseOrRepeat(r, a, err)
 			continue
 		}
-		s.scratch = append(s.scratch, a.Batch...)
+		stagedBytes += len(a.Batch)
 		staged = incoming[first : i+1]
 		at = a.end
 		if rolls || marker {
@@ -81,8 +79,8 @@ func isMarker(a *AppendRequest) bool {
 }
 
 // startsSegment reports whether the log would roll a new segment if the append were written at the
-// given offset, after the appends that are already buffered.
-func (s *shard) startsSegment(r *Replica, a *AppendRequest, at int64) bool {
+// given offset, after stagedBytes of appends that are already buffered.
+func (s *shard) startsSegment(r *Replica, a *AppendRequest, at int64, stagedBytes int) bool {
 	h, err := batch.Parse(a.Batch)
 	if err != nil {
 		return false // prepare will reject it
@@ -91,7 +89,7 @@ func (s *shard) startsSegment(r *Replica, a *AppendRequest, at int64) bool {
 	if r.own.config.LogAppendTime {
 		h.MaxTimestamp = s.now.UnixMilli()
 	}
-	return !r.own.log.Takes(&h, len(s.scratch), s.now)
+	return !r.own.log.Takes(&h, stagedBytes, s.now)
 }
 
 // producersAt returns a snapshot of the producer state at the log end offset. The log calls it when
@@ -241,13 +239,16 @@ func (s *shard) checkMarker(r *Replica, a *AppendRequest, h *batch.Header, b []b
 	return r.own.state.Producers.CheckMarker(h, marker.CoordinatorEpoch, a.Bumps)
 }
 
-// commit writes the buffered appends, which are concatenated in s.scratch, and queues them to wait
-// for acknowledgement.
+// commit writes the buffered appends with one call, and queues them to wait for acknowledgement.
 func (s *shard) commit(r *Replica, staged []*AppendRequest) {
 	o := &r.own
-	b := s.scratch
-	if len(staged) == 1 {
-		b = staged[0].Batch
+	b := staged[0].Batch
+	if len(staged) > 1 {
+		s.scratch = s.scratch[:0]
+		for _, a := range staged {
+			s.scratch = append(s.scratch, a.Batch...)
+		}
+		b = s.scratch
 	}
 	o.writing = true
 	info, err := o.log.Append(s.now, b)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -85,6 +86,9 @@ type Broker struct {
 	static   *Static
 	all, own map[string]string
 	defaults *Topic // the settings of a topic without overrides
+	// parsed maps the name of each setting that has been read to its *parsed value. Some settings
+	// are read for every request.
+	parsed sync.Map
 }
 
 // NewBroker combines static and dynamic settings. The map named all holds the cluster-wide dynamic
@@ -111,6 +115,15 @@ func (b *Broker) standard(name string) (value string, source Source, ok bool) {
 // value returns the valid value of highest precedence for a setting. The result is null if the
 // setting has no value.
 func (b *Broker) value(name string) parsed {
+	if p, ok := b.parsed.Load(name); ok {
+		return *p.(*parsed)
+	}
+	p := b.resolve(name)
+	b.parsed.Store(name, &p)
+	return p
+}
+
+func (b *Broker) resolve(name string) parsed {
 	d := brokerDefinitions[name]
 	if d == nil {
 		panic("settings: no broker setting " + name)
