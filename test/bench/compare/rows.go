@@ -173,7 +173,7 @@ func fastRows() []row {
 
 // releaseRows have many short rounds, because their limits are as small as the machine's noise.
 func releaseRows() []row {
-	pair, four := []system{cairn, release}, []system{cairn, cairn.times(3), release, release.times(3)}
+	pair, replicas := []system{cairn, release}, []system{cairn, cairn.times(3)}
 	raw := func(id, title string, systems []system, rounds, partitions, recordBytes int, load rawLoad) row {
 		return row{id: id, table: "release", title: title, scenario: scenario{"release", false, 1}, systems: systems, rounds: rounds,
 			client: rawFrames, partitions: partitions, recordBytes: recordBytes, raw: load}
@@ -183,8 +183,8 @@ func releaseRows() []row {
 	return []row{
 		raw("release-sync", "One record of 100 bytes in flight", pair, 20, 1, 100, rawLoad{batchRecords: 1, connections: 1, window: 1, requests: 3000}),
 		raw("release-bulk", bulkTitle, pair, 20, 3, 1024, bulk),
-		raw("replication-bulk", bulkTitle, four, 3, 3, 1024, bulk),
-		raw("replication-small", "Single records of 1 KiB, 6 connections × 10 in flight", four, 3, 3, 1024,
+		raw("replication-bulk", bulkTitle, replicas, 10, 3, 1024, bulk),
+		raw("replication-small", "Single records of 1 KiB, 6 connections × 10 in flight", replicas, 10, 3, 1024,
 			rawLoad{batchRecords: 1, connections: 6, window: 10, requests: 40000}),
 	}
 }
