@@ -55,6 +55,7 @@
 //	internal/httpjson       helpers for JSON routes
 //	internal/services       assembles the features that are clients of Kafka and ZooKeeper
 //	  services/host         clients inside the node that act as a principal
+//	  services/records      reads, searches, exports and produces records in bounded memory
 //	  services/api          /api/v1: the route table, sessions, validation, errors, OpenAPI
 //	    api/kafkaapi        its routes for topics, records, groups, ACLs and quotas
 //	    api/znodeapi        its routes for znodes

@@ -1,0 +1,235 @@
+package records
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"cairn/engine/limits"
+)
+
+// Query describes one page of records.
+type Query struct {
+	Ranges []Range
+	// Newest reads the ranges from their ends, and returns the newest record first.
+	Newest bool
+	// Limit is the maximum number of records, at least 1.
+	Limit  int
+	Filter Filter
+	// BytesMax truncates keys, values and header values, if it is positive. The filter sees them whole.
+	BytesMax int
+	Budget   Budget
+}
+
+// Budget limits how much one call reads. A call always makes progress, so it can exceed its budget
+// by a little for each partition.
+type Budget struct {
+	Bytes int64
+	Time  time.Duration
+}
+
+// DefaultBudget is the budget of one HTTP request.
+var DefaultBudget = Budget{Bytes: limits.RecordScanBytes, Time: limits.RecordScanTime}
+
+// Page is the result of a Query.
+type Page struct {
+	// Records are in offset order within each partition. Partitions are merged by timestamp.
+	Records []Record
+	// Rest is what the next page has to read. A page can be empty although Rest is not.
+	Rest []Range
+	// ScannedRecords and ScannedBytes count what was read, including records that did not match.
+	ScannedRecords, ScannedBytes int64
+}
+
+// Page reads the first records of the ranges that match the filter.
+//
+//  1. Each partition gets an equal share of the remaining budget, and yields a run: its first
+//     matching records, up to a page of them.
+//  2. The run is merged into the page, and the page is cut to its limits.
+//  3. The range of a partition whose records were cut is rewound to the first of those records.
+//
+// So at most two pages are in memory, however many partitions there are.
+func (rd *Reader) Page(ctx context.Context, q Query) (Page, error) {
+	rest := slices.DeleteFunc(slices.Clone(q.Ranges), Range.empty)
+	start, recordsBefore, bytesBefore := time.Now(), rd.records, rd.bytes
+	var page []ranked
+	cutAt := int64(math.MaxInt64) // the lowest rank that was cut from the page
+	for i := range rest {
+		left := int64(len(rest) - i)
+		s := share{rd: rd, bytesEnd: math.MaxInt64}
+		if q.Filter.Text != "" || q.Filter.Key != nil { // without a filter, the limit bounds the work
+			s.bytesEnd = rd.bytes + (q.Budget.Bytes-(rd.bytes-bytesBefore))/left
+			s.deadline = time.Now().Add((q.Budget.Time - time.Since(start)) / time.Duration(left))
+		}
+		take := rd.takeOldest
+		if q.Newest {
+			take = rd.takeNewest
+		}
+		run, err := take(ctx, &rest[i], &q, s)
+		if err != nil {
+			return Page{}, err
+		}
+		page = merge(page, rank(run, i, q.Newest))
+		keep := fitting(page, q.Limit, cutAt)
+		for _, cut := range page[keep:] {
+			cutAt = min(cutAt, cut.rank)
+			if r := &rest[cut.source]; q.Newest {
+				r.End = max(r.End, cut.Offset+1)
+			} else {
+				r.Start = min(r.Start, cut.Offset)
+			}
+		}
+		page = slices.Delete(page, keep, len(page))
+	}
+	out := Page{Rest: slices.DeleteFunc(rest, Range.empty), ScannedRecords: rd.records - recordsBefore, ScannedBytes: rd.bytes - bytesBefore}
+	for _, r := range page {
+		out.Records = append(out.Records, r.Record)
+	}
+	return out, nil
+}
+
+// share is one partition's part of a budget.
+type share struct {
+	rd       *Reader
+	bytesEnd int64
+	deadline time.Time // zero for none
+}
+
+func (s share) spent() bool {
+	return s.rd.bytes >= s.bytesEnd || !s.deadline.IsZero() && !time.Now().Before(s.deadline)
+}
+
+// run is a sequence of records of one partition.
+type run struct {
+	records []Record
+	bytes   int
+}
+
+func (r *run) add(rec Record) { r.records, r.bytes = append(r.records, rec), r.bytes+rec.memory() }
+
+// full reports whether the run fills a page.
+func (r *run) full(limit int) bool {
+	return len(r.records) >= limit || r.bytes >= limits.RecordPageBytes
+}
+
+// takeOldest returns the first matching records of a range, and advances the range's start.
+func (rd *Reader) takeOldest(ctx context.Context, r *Range, q *Query, s share) ([]Record, error) {
+	var found run
+	var checked int64 // rd.bytes when the share was last checked
+	err := rd.Scan(ctx, r, func(rec *Record) error {
+		if q.Filter.Match(rec) {
+			found.add(rec.clone(q.BytesMax))
+		}
+		if found.full(q.Limit) {
+			return errStop
+		}
+		if checked == 0 {
+			checked = rd.bytes
+		} else if rd.bytes-checked >= fetchBytesMin {
+			if checked = rd.bytes; s.spent() {
+				return errStop
+			}
+		}
+		return nil
+	})
+	if err != nil && err != errStop {
+		return nil, err
+	}
+	return found.records, nil
+}
+
+// windowBytes is the size at which takeNewest stops widening its window.
+const windowBytes = 4 << 20
+
+// takeNewest returns the last matching records of a range, newest first, and moves the range's end
+// back. A log can only be read forward, so it scans windows of offsets, starting at the end. A
+// window that turns out far too large, because records were larger in the past, is abandoned for a
+// smaller one.
+func (rd *Reader) takeNewest(ctx context.Context, r *Range, q *Query, s share) ([]Record, error) {
+	var found run
+	for width := int64(q.Limit); !r.empty(); {
+		start := max(r.Start, r.End-width)
+		window, before := Range{r.Partition, start, r.End}, rd.bytes
+		last := run{bytes: found.bytes}
+		err := rd.Scan(ctx, &window, func(rec *Record) error {
+			if q.Filter.Match(rec) {
+				last.add(rec.clone(q.BytesMax))
+			}
+			// Drop the oldest match while the newer ones fill the page without it.
+			for len(last.records) > 1 && (len(found.records)+len(last.records) > q.Limit || last.bytes-last.records[0].memory() >= limits.RecordPageBytes) {
+				start, last.bytes = last.records[0].Offset+1, last.bytes-last.records[0].memory()
+				last.records[0], last.records = Record{}, last.records[1:]
+			}
+			if rd.bytes-before > 4*windowBytes && !window.empty() {
+				return errStop
+			}
+			return nil
+		})
+		if err == errStop {
+			width = max(min(width/8, window.End-window.Start), 1)
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		slices.Reverse(last.records)
+		found.records, found.bytes, r.End = append(found.records, last.records...), last.bytes, start
+		if found.full(q.Limit) || rd.bytes-before >= fetchBytesMin && s.spent() {
+			break
+		}
+		if rd.bytes-before < windowBytes {
+			width = min(4*width, r.End-r.Start)
+		}
+	}
+	return found.records, nil
+}
+
+// ranked is a record with its place in the page.
+type ranked struct {
+	Record
+	rank   int64
+	source int // the index of its range
+}
+
+// rank ranks a run by timestamp. Timestamps can go backward within a partition, but a page must keep
+// the partition's order, so a record never ranks before its predecessor.
+func rank(records []Record, source int, newest bool) []ranked {
+	out := make([]ranked, len(records))
+	highest := int64(math.MinInt64)
+	for i, r := range records {
+		own := r.Timestamp
+		if newest {
+			own = ^own // reverses the order, and cannot overflow
+		}
+		highest = max(highest, own)
+		out[i] = ranked{r, highest, source}
+	}
+	return out
+}
+
+// merge merges two lists that are ordered by rank. At equal ranks, a comes first.
+func merge(a, b []ranked) []ranked {
+	out := make([]ranked, 0, len(a)+len(b))
+	for len(a) > 0 && len(b) > 0 {
+		if a[0].rank <= b[0].rank {
+			out, a = append(out, a[0]), a[1:]
+		} else {
+			out, b = append(out, b[0]), b[1:]
+		}
+	}
+	return append(append(out, a...), b...)
+}
+
+// fitting returns how many leading records fit in a page. None may rank after a record that was cut
+// earlier.
+func fitting(page []ranked, limit int, cutAt int64) int {
+	bytes := 0
+	for i := range page {
+		if i == limit || bytes >= limits.RecordPageBytes || page[i].rank > cutAt {
+			return i
+		}
+		bytes += page[i].memory()
+	}
+	return len(page)
+}

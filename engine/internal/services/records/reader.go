@@ -1,0 +1,170 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/limits"
+)
+
+// fetchBytesMin is the size of a range's first fetch. Each further fetch doubles it, so that reading
+// a few records from each of many partitions stays cheap.
+const fetchBytesMin = 16 << 10
+
+// errStop ends a scan early, after the current record.
+var errStop = errors.New("stop the scan")
+
+// fetcher fetches stored batches. Topic implements it, and tests fake it.
+type fetcher interface {
+	fetch(ctx context.Context, partition int32, offset int64, bytesMax int32) (*kmsg.FetchResponseTopicPartition, error)
+}
+
+// Reader reads the records of one topic. It is not safe for concurrent use.
+type Reader struct {
+	source   fetcher
+	streamer *batch.Streamer
+	// records and bytes count what has been read. Bytes are counted after decompression.
+	records, bytes int64
+}
+
+// Scan calls visit for each record of a range, in order, and advances the range's start past the
+// visited records. The Record is borrowed until visit returns. An error from visit ends the scan and
+// is returned. Records that are deleted during the scan are skipped.
+func (rd *Reader) Scan(ctx context.Context, r *Range, visit func(*Record) error) error {
+	for size := int32(fetchBytesMin); !r.empty(); size = min(2*size, limits.RecordFetchBytes) {
+		if err := rd.step(ctx, r, size, visit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// step is the part of Scan that handles one fetch. It always advances the range, unless it fails.
+func (rd *Reader) step(ctx context.Context, r *Range, size int32, visit func(*Record) error) error {
+	fetched, err := rd.source.fetch(ctx, r.Partition, r.Start, size)
+	if err != nil {
+		return err
+	}
+	before := r.Start
+	r.Start = max(r.Start, fetched.LogStartOffset)
+	aborted := newAbortedFilter(fetched.AbortedTransactions)
+	scan := batch.Scan(fetched.RecordBatches)
+	for !r.empty() && scan.Next() {
+		h := scan.Header()
+		if h.BaseOffset >= r.End {
+			r.Start = r.End
+			break
+		}
+		if !aborted.skips(h, scan.Bytes()) && h.NextOffset() > r.Start {
+			if err := rd.visitBatch(ctx, r, h, scan.Bytes(), visit); err != nil {
+				return err
+			}
+		}
+		r.Start = max(r.Start, h.NextOffset())
+	}
+	if err := scan.Err(); err != nil {
+		return fmt.Errorf("read partition %d at offset %d: %w", r.Partition, r.Start, err)
+	}
+	if r.Start == before && size < limits.RecordFetchBytes && len(fetched.RecordBatches) > 0 {
+		return rd.step(ctx, r, limits.RecordFetchBytes, visit) // the response ended before the offset
+	}
+	if r.Start == before || r.Start > r.End {
+		r.Start = r.End // the log has no further record in the range
+	}
+	return nil
+}
+
+// errRangeEnd ends the walk of a batch that extends past the range.
+var errRangeEnd = errors.New("end of the range")
+
+func (rd *Reader) visitBatch(ctx context.Context, r *Range, h *batch.Header, whole []byte, visit func(*Record) error) error {
+	var rec Record
+	var stopped error // an error that is not the batch's fault
+	deliver := func() error {
+		rd.records++
+		rd.bytes += int64(rec.Size) + recordOverhead
+		r.Start = rec.Offset + 1
+		stopped = visit(&rec)
+		return stopped
+	}
+	err := batch.VerifyCRC(whole)
+	if err == nil {
+		err = rd.streamer.Walk(h, whole, limits.RecordBytesMax, func(stored *batch.Record, omitted int) error {
+			offset := h.BaseOffset + int64(stored.OffsetDelta)
+			switch stopped = ctx.Err(); {
+			case stopped != nil:
+				return stopped
+			case offset >= r.End:
+				return errRangeEnd
+			case offset < r.Start:
+				return nil
+			}
+			rec = Record{Partition: r.Partition, Offset: offset, Timestamp: stored.Timestamp(h), Headers: rec.Headers[:0]}
+			rec.load(stored, omitted)
+			return deliver()
+		})
+	}
+	if stopped != nil || err == nil || err == errRangeEnd || r.empty() || r.Start > h.LastOffset() {
+		return stopped
+	}
+	// Brokers store compressed batches without validating them, so a faulty producer can leave one
+	// that no consumer can decode. It must not hide the rest of the topic.
+	last := min(h.LastOffset(), r.End-1)
+	rec = Record{
+		Partition: r.Partition, Offset: last, Timestamp: h.MaxTimestamp,
+		Unreadable: fmt.Sprintf("offsets %d to %d cannot be decoded: %v", max(r.Start, h.BaseOffset), last, err),
+	}
+	return deliver()
+}
+
+// load sets the record's contents.
+func (r *Record) load(stored *batch.Record, omitted int) {
+	switch {
+	case omitted > 0:
+		r.Size = omitted
+		r.Unreadable = fmt.Sprintf("the record decompresses to %d bytes, and the HTTP API reads at most %d; use `cairn consume`", omitted, limits.RecordBytesMax)
+	case stored.HeaderCount() > limits.RecordHeadersMax:
+		r.Size = len(stored.Key) + len(stored.Value) + 2*stored.HeaderCount()
+		r.Unreadable = fmt.Sprintf("the record has %d headers, and the HTTP API reads at most %d; use `cairn consume`", stored.HeaderCount(), limits.RecordHeadersMax)
+	default:
+		r.Key, r.Value, r.Size = stored.Key, stored.Value, len(stored.Key)+len(stored.Value)
+		for _, h := range stored.Headers() {
+			r.Headers = append(r.Headers, Header(h))
+			r.Size += len(h.Key) + len(h.Value)
+		}
+	}
+}
+
+// abortedFilter finds the batches of a fetch response that a consumer does not show: control
+// batches, and those of the aborted transactions that the response lists.
+type abortedFilter struct {
+	upcoming []kmsg.FetchResponseTopicPartitionAbortedTransaction // by first offset
+	active   map[int64]bool                                       // by producer id
+}
+
+func newAbortedFilter(aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction) *abortedFilter {
+	slices.SortFunc(aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
+		return cmp.Compare(a.FirstOffset, b.FirstOffset)
+	})
+	return &abortedFilter{upcoming: aborted, active: map[int64]bool{}}
+}
+
+// skips must see every batch of the response, in order.
+func (f *abortedFilter) skips(h *batch.Header, whole []byte) bool {
+	for len(f.upcoming) > 0 && f.upcoming[0].FirstOffset <= h.LastOffset() {
+		f.active[f.upcoming[0].ProducerID], f.upcoming = true, f.upcoming[1:]
+	}
+	if !h.Attributes.Control() {
+		return h.Count == 0 || h.Attributes.Transactional() && f.active[h.ProducerID]
+	}
+	if marker, err := batch.ReadMarker(h, whole); err == nil && marker.Type == batch.Abort {
+		delete(f.active, h.ProducerID)
+	}
+	return true
+}

@@ -1,0 +1,35 @@
+package records
+
+import (
+	"context"
+	"sync"
+
+	"cairn/engine/broker/batch"
+)
+
+// Readers bounds the memory of a node's reads, by limiting how many run at once. No caller holds a
+// Reader while it waits for an HTTP client, so a slow client cannot block the others.
+type Readers struct {
+	slots chan struct{}
+	// streamers keeps the decoders' buffers between the requests of a search. The garbage collector
+	// frees them when they are no longer used.
+	streamers sync.Pool
+}
+
+// NewReaders returns Readers that run up to n reads at once.
+func NewReaders(n int) *Readers {
+	return &Readers{slots: make(chan struct{}, n), streamers: sync.Pool{New: func() any { return new(batch.Streamer) }}}
+}
+
+// Use waits for its turn, and calls f with a Reader that is valid until f returns.
+func (rs *Readers) Use(ctx context.Context, t *Topic, f func(*Reader) error) error {
+	select {
+	case rs.slots <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() { <-rs.slots }()
+	streamer := rs.streamers.Get().(*batch.Streamer)
+	defer rs.streamers.Put(streamer)
+	return f(&Reader{source: t, streamer: streamer})
+}

@@ -1,0 +1,140 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math/bits"
+	"slices"
+	"time"
+
+	"cairn/engine/limits"
+)
+
+// Point summarizes the values in one interval of time.
+type Point struct {
+	Timestamp      int64 // of the interval's first value
+	Count          int64
+	Min, Mean, Max float64
+}
+
+func (p Point) plus(q Point) Point {
+	if p.Count == 0 {
+		return q
+	}
+	sum := Point{Timestamp: min(p.Timestamp, q.Timestamp), Count: p.Count + q.Count, Min: min(p.Min, q.Min), Max: max(p.Max, q.Max)}
+	weight := float64(q.Count) / float64(sum.Count)
+	sum.Mean = min(max(p.Mean*(1-weight)+q.Mean*weight, sum.Min), sum.Max) // a plain sum could overflow
+	return sum
+}
+
+// downsampler reduces values to a bounded number of points. Its intervals are aligned and a power
+// of two milliseconds long, so that it can double them without knowing the span of time in advance.
+// Only intervals with values count, so a few records from 1970 do not flatten a plot.
+type downsampler struct {
+	pointsMax int // at least 2
+	shift     uint
+	points    map[int64]Point // by timestamp >> shift
+}
+
+func (d *downsampler) add(timestamp int64, v float64) {
+	d.points[timestamp>>d.shift] = d.points[timestamp>>d.shift].plus(Point{timestamp, 1, v, v, v})
+	for len(d.points) > d.pointsMax {
+		d.shift++
+		wider := make(map[int64]Point, len(d.points))
+		for interval, p := range d.points {
+			wider[interval>>1] = wider[interval>>1].plus(p)
+		}
+		d.points = wider
+	}
+}
+
+// SeriesQuery describes a numeric field over time.
+type SeriesQuery struct {
+	Ranges []Range
+	Field  Field
+	Filter Filter
+	// FromTime and ToTime exclude the records in Ranges whose timestamps are out of order.
+	FromTime, ToTime *int64
+	// Points is the maximum number of points, at least 2.
+	Points int
+	Budget Budget
+}
+
+// Series is the result of a SeriesQuery.
+type Series struct {
+	Points []Point
+	// IntervalMillis is the length of the interval that each point summarizes.
+	IntervalMillis int64
+	// Sampled is set if the budget did not suffice to read every record.
+	Sampled bool
+	// ScannedRecords were read. Of those that matched the filter, SkippedRecords had no number.
+	ScannedRecords, SkippedRecords int64
+}
+
+// Series reads a field from the records, and downsamples it by their timestamps.
+//
+// The ranges are divided into strata, which are read a fetch at a time in rounds. Whenever the budget
+// ends, the records that were read are spread evenly over the ranges.
+func (rd *Reader) Series(ctx context.Context, q SeriesQuery) (Series, error) {
+	d := downsampler{pointsMax: q.Points, points: map[int64]Point{}}
+	var out Series
+	s := share{rd: rd, bytesEnd: rd.bytes + q.Budget.Bytes, deadline: time.Now().Add(q.Budget.Time)}
+	var stepEnd int64
+	visit := func(r *Record) error {
+		out.ScannedRecords++
+		if q.Filter.Match(r) && (q.FromTime == nil || r.Timestamp >= *q.FromTime) && (q.ToTime == nil || r.Timestamp < *q.ToTime) {
+			if v, ok := q.Field.number(r.Value); ok {
+				d.add(r.Timestamp, v)
+			} else {
+				out.SkippedRecords++
+			}
+		}
+		if rd.bytes >= stepEnd {
+			return errStop
+		}
+		return nil
+	}
+	strata := stratify(q.Ranges)
+	for size := int32(fetchBytesMin); len(strata) > 0 && !out.Sampled; size = min(4*size, limits.RecordFetchBytes) {
+		for i := range strata {
+			if out.Sampled = out.ScannedRecords > 0 && s.spent(); out.Sampled {
+				break
+			}
+			stepEnd = rd.bytes + 8*int64(size) // a compressed batch can hold far more than its size
+			if err := rd.step(ctx, &strata[i], size, visit); err != nil && err != errStop {
+				return Series{}, err
+			}
+		}
+		strata = slices.DeleteFunc(strata, Range.empty)
+	}
+	out.Points = slices.SortedFunc(maps.Values(d.points), func(a, b Point) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
+	out.IntervalMillis = 1 << min(d.shift, 62)
+	return out, nil
+}
+
+// A stratum has at least stratumMin offsets, because neighbouring strata fetch the same batch twice.
+const (
+	strataMax  = 1024
+	stratumMin = 500
+)
+
+// stratify divides ranges into strata of about equal length. Every prefix of the result is spread
+// evenly over the ranges: the strata are in bit-reversed order.
+func stratify(ranges []Range) []Range {
+	length := max(Count(ranges)/strataMax+1, stratumMin)
+	var inOrder []Range
+	for _, r := range ranges {
+		for ; !r.empty(); r.Start += length {
+			inOrder = append(inOrder, Range{r.Partition, r.Start, min(r.Start+length, r.End)})
+		}
+	}
+	width := bits.Len(uint(len(inOrder)))
+	strata := make([]Range, 0, len(inOrder))
+	for i := range uint64(1) << width {
+		if j := bits.Reverse64(i) >> (64 - width); j < uint64(len(inOrder)) {
+			strata = append(strata, inOrder[j])
+		}
+	}
+	return strata
+}

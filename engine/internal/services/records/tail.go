@@ -1,0 +1,96 @@
+package records
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"cairn/engine/limits"
+)
+
+const (
+	// tailInterval is how often an idle tail asks for the end offsets. Polling takes one request for
+	// each leader and no goroutine, where long fetches would need a goroutine and a buffer for each.
+	tailInterval = 200 * time.Millisecond
+	// tailRefreshInterval is how often a tail looks for new partitions.
+	tailRefreshInterval = 3 * time.Second
+)
+
+// Tail follows the ends of partitions.
+type Tail struct {
+	Topic   *Topic
+	Readers *Readers
+	// Positions holds, as its Start, the next offset of each partition. It is ordered by partition.
+	Positions []Range
+	// AllPartitions makes the tail also follow partitions that are added later.
+	AllPartitions bool
+	// Filter and BytesMax are as in Query.
+	Filter   Filter
+	BytesMax int
+}
+
+// Follow calls send with the records that arrive, until ctx ends or a call fails. During the call,
+// Positions are just past those records. A slow send delays the tail, and loses nothing.
+func (t *Tail) Follow(ctx context.Context, send func([]Record) error) error {
+	for refreshed := time.Now(); ; {
+		if t.AllPartitions && time.Since(refreshed) >= tailRefreshInterval {
+			if err := t.Topic.retry(ctx, func() error { return t.Topic.refresh(ctx) }); err != nil {
+				return err
+			}
+			refreshed = time.Now()
+		}
+		if err := t.catchUp(ctx, send); err != nil {
+			return err
+		}
+		select {
+		case <-time.After(tailInterval):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// catchUp sends the records up to the current end offsets.
+func (t *Tail) catchUp(ctx context.Context, send func([]Record) error) error {
+	for p := int32(len(t.Positions)); t.AllPartitions && p < t.Topic.Partitions(); p++ {
+		t.Positions = append(t.Positions, Range{Partition: p})
+	}
+	partitions := make([]int32, len(t.Positions))
+	for i, r := range t.Positions {
+		partitions[i] = r.Partition
+	}
+	ends, err := t.Topic.offsets(ctx, partitions, latest)
+	if err != nil {
+		return err
+	}
+	rest := slices.Clone(t.Positions)
+	for i := range rest {
+		rest[i].End = ends[rest[i].Partition]
+	}
+	for Count(rest) > 0 {
+		var page Page
+		err := t.Readers.Use(ctx, t.Topic, func(rd *Reader) (err error) {
+			page, err = rd.Page(ctx, Query{Ranges: rest, Limit: limits.RecordPageMax, Filter: t.Filter, BytesMax: t.BytesMax, Budget: DefaultBudget})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		rest = page.Rest
+		for i, unread := 0, rest; i < len(t.Positions); i++ {
+			r := &t.Positions[i]
+			if len(unread) > 0 && unread[0].Partition == r.Partition {
+				r.Start, unread = unread[0].Start, unread[1:]
+			} else {
+				r.Start = max(r.Start, ends[r.Partition])
+			}
+			r.End = r.Start
+		}
+		if len(page.Records) > 0 {
+			if err := send(page.Records); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

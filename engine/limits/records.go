@@ -1,0 +1,31 @@
+package limits
+
+import "time"
+
+// The limits of the HTTP API's routes for records. They do not depend on the node's memory: one
+// read holds a fetch response, a decoder's window of up to 8 MiB, one record and one page.
+const (
+	// RecordFetchBytes is the most that a read fetches at a time. A larger batch is fetched on its
+	// own.
+	RecordFetchBytes = 512 << 10
+	// RecordBytesMax is the size of the largest record that a read decompresses.
+	RecordBytesMax = 2 << 20
+	// RecordPageMax is the maximum number of records in a page. The routes' schemas repeat it.
+	RecordPageMax = 1000
+	// RecordPageBytes is the size of keys, values and headers at which a page ends early. A larger
+	// record gets a page of its own.
+	RecordPageBytes = 1 << 20
+	// RecordScanBytes and RecordScanTime limit how much one request for a search or a series reads.
+	RecordScanBytes = 256 << 20
+	RecordScanTime  = 700 * time.Millisecond
+	// RecordHeadersMax is the maximum number of headers that a read loads for one record. A loaded
+	// header takes up to 20 times its stored size.
+	RecordHeadersMax = 10_000
+	// ProduceBodyBytesMax limits the body of a request that produces records. It has space
+	// for a value of 1 MB that consists of JSON escapes.
+	ProduceBodyBytesMax = 8 << 20
+)
+
+// RecordReadsMax is how many requests for records a node with the given memory works on at once.
+// Further requests wait.
+func RecordReadsMax(memory uint64) int { return int(clamp(memory/(64<<20), 1, 8)) }
