@@ -147,8 +147,9 @@ func TestOutOfOrderWhereNobodyIsHeard(t *testing.T) {
 func TestValidateCompressed(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 1, "cairn.validate.compressed", "true", "max.message.bytes", "10000000")
-	c := r.dial()
 	zip := func(o *batch.Options) { o.Codec = batch.Gzip }
+	bomb := batchOf(zip, string(make([]byte, r.limits.OpenBatchBytesMax+1))) // slow; the connection's deadline must not include it
+	c := r.dial()
 	if p := c.tryProduce(9, produceRequest("t", 0, -1, batchOf(zip, "a", "b"))); p.ErrorCode != 0 {
 		t.Error(p.ErrorCode)
 	}
@@ -157,7 +158,6 @@ func TestValidateCompressed(t *testing.T) {
 	if p := c.tryProduce(9, produceRequest("t", 0, -1, fixCRC(garbage))); p.ErrorCode != 2 {
 		t.Error(p.ErrorCode)
 	}
-	bomb := batchOf(zip, string(make([]byte, r.limits.OpenBatchBytesMax+1)))
 	if p := c.tryProduce(9, produceRequest("t", 0, -1, bomb)); p.ErrorCode != 10 {
 		t.Error(p.ErrorCode)
 	}
