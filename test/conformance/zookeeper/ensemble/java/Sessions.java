@@ -79,7 +79,9 @@ final class Sessions {
         Ensemble.order("kill", 2);
         Ensemble.order("await", 3, "read-only");
         Client fresh = Client.open(10_000, true, 3);
-        Ensemble.that(fresh.zk.getState() == States.CONNECTEDREADONLY && fresh.saw(KeeperState.ConnectedReadOnly), fresh.zk.getState(), fresh.states);
+        Ensemble.that(fresh.zk.getState() == States.CONNECTEDREADONLY, fresh.zk.getState(), fresh.states);
+        // The client delivers the event on another thread, after it has changed its state.
+        Ensemble.until("the read-only event", () -> fresh.saw(KeeperState.ConnectedReadOnly));
         // (The client is slow to say that its connection is lost.)
         Ensemble.until("the session of all servers is sent away", () -> c.zk.getState() == States.CONNECTING);
         Ensemble.that(new String(Ensemble.again(() -> fresh.zk.getData(path, false, null))).equals("there"), "the data");
