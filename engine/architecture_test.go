@@ -121,6 +121,7 @@ var pure = []string{
 	"cairn/engine/ensemble/quorum", "cairn/engine/ensemble/repair",
 	"cairn/engine/access", "cairn/engine/access/acl", "cairn/engine/access/authority", "cairn/engine/ordered", "cairn/engine/limits", "cairn/engine/strain", "cairn/engine/doctor", "cairn/engine/formation", "cairn/engine/invariant", "cairn/engine/rollout", "cairn/engine/sim/history",
 	"cairn/engine/internal/bitflip", "cairn/engine/internal/damage", "cairn/engine/internal/plural", "cairn/engine/internal/policy",
+	"cairn/cmd/cairn/internal/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/cmd/cairn/internal/replicas",
 }
 
 var impure = []string{"os", "syscall", "math/rand", "math/rand/v2", "log", "log/slog", "os/exec"}

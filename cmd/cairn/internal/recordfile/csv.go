@@ -1,0 +1,196 @@
+package recordfile
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+// columnsMax is the maximum number of columns of a CSV file. Excel has the same limit.
+const columnsMax = 16384
+
+// CSVOptions override what is detected in a CSV file. The zero value detects everything.
+type CSVOptions struct {
+	// Delimiter separates the cells. It must satisfy ValidDelimiter.
+	Delimiter rune
+	// Decimal is the decimal separator of numbers: '.' or ','.
+	Decimal rune
+	// HeaderLine is the line of the header row. The lines above it are skipped.
+	HeaderLine int
+	// Columns names the columns. Unless HeaderLine is also set, the file then has no header row.
+	Columns []string
+	// Text lists the columns whose cells stay strings, whatever they contain.
+	Text []string
+	// KeepTotals accepts a last row that seems to hold totals.
+	KeepTotals bool
+}
+
+func (o CSVOptions) isSet() bool {
+	return o.Delimiter != 0 || o.Decimal != 0 || o.HeaderLine != 0 || o.Columns != nil || o.Text != nil || o.KeepTotals
+}
+
+// table is the layout of a CSV file.
+type table struct {
+	dialect dialect
+	skipped int // rows above the table
+	header  row // has no cells if the file has no header row
+	columns []column
+}
+
+// openTable reads the whole file, because every cell of a column can affect the column's type.
+func openTable(text text, o CSVOptions) (*table, error) {
+	t := &table{}
+	t.dialect, t.skipped = detectDialect(text.head, o)
+	if err := t.readHeader(text, o); err != nil {
+		return nil, err
+	}
+	var last row
+	err := t.rows(text.reader(nil), func(r row) error {
+		last = r
+		for i := range t.columns {
+			t.columns[i].observe(r.line, r.cells[i], o.Decimal)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	hasNumbers := slices.ContainsFunc(t.columns, func(c column) bool { return c.numbers > 0 })
+	if hasNumbers && !o.KeepTotals && isTotals(last) {
+		return nil, errorAt(last.line, "the last row seems to hold totals, not data; delete the row, or produce it too with --csv-keep-totals")
+	}
+	return t, settle(t.columns, t.dialect.delimiter, o.Decimal)
+}
+
+func (t *table) readHeader(text text, o CSVOptions) error {
+	if o.Columns == nil || o.HeaderLine > 0 {
+		err := t.dialect.rows(text.reader(nil), func(r row) error {
+			t.header = r
+			return io.EOF
+		})
+		switch {
+		case err == nil && o.HeaderLine > 0:
+			return errorAt(o.HeaderLine, "--csv-header-line: the file has no row on or after this line")
+		case err != io.EOF:
+			return err // nil for an empty file
+		case o.HeaderLine == 0:
+			if err := checkHeader(t.header); err != nil {
+				return err
+			}
+		}
+	}
+	names, line := o.Columns, max(t.header.line, 1)
+	if names == nil {
+		names = t.header.cells[:t.header.width()]
+	}
+	if len(names) > columnsMax {
+		return errorAt(line, "the table has %d columns, and the limit is %d", len(names), columnsMax)
+	}
+	seen := map[string]bool{}
+	for i, name := range names {
+		if name = strings.TrimSpace(name); name == "" && i == 0 {
+			name = "index" // pandas and R leave the name of this column empty
+		}
+		if seen[name] && name != "" {
+			return errorAt(line, "two columns have the name %s; rename one, or use --csv-columns with --csv-header-line %d", excerpt(name), line)
+		}
+		seen[name] = true
+		t.columns = append(t.columns, column{name: name, forceText: slices.Contains(o.Text, name) || slices.Contains(o.Text, "*")})
+	}
+	for _, name := range o.Text {
+		if !seen[name] && name != "*" {
+			return errorAt(line, "--csv-text: no column has the name %q; names are case-sensitive", name)
+		}
+	}
+	return nil
+}
+
+// rows calls yield for every data row. Such a row has a cell for each column.
+func (t *table) rows(text io.Reader, yield func(row) error) error {
+	return t.dialect.rows(text, func(r row) error {
+		// Concatenated files repeat the header row.
+		if r.line == t.header.line || len(t.columns) > 1 && t.repeatsHeader(r) {
+			return nil
+		}
+		if len(r.cells) < len(t.columns) || r.width() > len(t.columns) {
+			return t.wrongWidth(r)
+		}
+		for i := range t.columns {
+			if t.columns[i].name == "" && r.cells[i] != "" {
+				return errorAt(r.line, "column %d has the value %s but no name; if line %d is not the header row, use --csv-header-line",
+					i+1, excerpt(r.cells[i]), t.dialect.firstLine)
+			}
+		}
+		return yield(r)
+	})
+}
+
+func (t *table) repeatsHeader(r row) bool {
+	return len(r.cells) == len(t.header.cells) && strings.TrimPrefix(r.cells[0], "\ufeff") == t.header.cells[0] &&
+		slices.Equal(r.cells[1:], t.header.cells[1:])
+}
+
+func (t *table) wrongWidth(r row) error {
+	cells, advice := len(r.cells), "is the row cut off, or not part of the table?"
+	if cells > len(t.columns) {
+		cells, advice = r.width(), "quote the cells that contain the delimiter, or use --csv-delimiter or --csv-header-line"
+	}
+	return errorAt(r.line, "the number of cells is %d, but the number of columns is %d (delimiter %q, table from line %d); %s",
+		cells, len(t.columns), string(t.dialect.delimiter), t.dialect.firstLine, advice)
+}
+
+// each yields every row as a JSON object, with the fields in the order of the columns.
+func (t *table) each(text io.Reader, yield func(Record) error) error {
+	var object bytes.Buffer
+	encoder := json.NewEncoder(&object)
+	encoder.SetEscapeHTML(false)
+	quote := func(s string) {
+		_ = encoder.Encode(s)             // a string always encodes
+		object.Truncate(object.Len() - 1) // Encode appends a newline
+	}
+	return t.rows(text, func(r row) error {
+		object.Reset()
+		object.WriteByte('{')
+		for i := range t.columns {
+			c := &t.columns[i]
+			if c.name == "" {
+				continue
+			} else if object.Len() > 1 {
+				object.WriteByte(',')
+			}
+			quote(c.name)
+			object.WriteByte(':')
+			if literal, ok := c.literal(r.cells[i]); ok {
+				object.WriteString(literal)
+			} else {
+				quote(r.cells[i])
+			}
+		}
+		object.WriteByte('}')
+		return yield(Record{Line: r.line, Value: bytes.Clone(object.Bytes())})
+	})
+}
+
+// notes describes the layout and the types of the columns.
+func (t *table) notes() (notes []string) {
+	if t.skipped > 0 {
+		notes = append(notes, fmt.Sprintf("skipping the text above the header row, which is on line %d", t.header.line))
+	}
+	const shown = 30
+	var list []string
+	for i := range t.columns {
+		if c := &t.columns[i]; c.name != "" {
+			list = append(list, excerpt(c.name)+" "+c.describe())
+		}
+	}
+	if more := len(list) - shown; more > 0 {
+		list = append(list[:shown], fmt.Sprintf("%d more", more))
+	}
+	if len(list) > 0 {
+		notes = append(notes, "columns: "+strings.Join(list, ", "))
+	}
+	return notes
+}

@@ -1,0 +1,86 @@
+package recordfile
+
+import (
+	"net/netip"
+	"strings"
+	"unicode/utf8"
+)
+
+// parseNumber converts a number as a spreadsheet writes it to JSON. It keeps every digit, because
+// it never converts to floating point. The decimal separator is '.' or ','. The other of those two,
+// an apostrophe or a space may separate thousands.
+func parseNumber(cell string, decimal rune) (number string, ok bool) {
+	sign, rest := "", cell
+	switch first, size := utf8.DecodeRuneInString(cell); first {
+	case '-', '−':
+		sign, rest = "-", cell[size:]
+	case '+':
+		rest = cell[size:]
+	}
+	exponent := ""
+	if i := strings.IndexAny(rest, "eE"); i >= 0 {
+		rest, exponent = rest[:i], rest[i:]
+		if digits := exponent[1:]; !isDigits(digits) && !(len(digits) > 1 && strings.Contains("+-", digits[:1]) && isDigits(digits[1:])) {
+			return "", false
+		}
+	}
+	whole, fraction, hasFraction := strings.Cut(rest, string(decimal))
+	if hasFraction && !isDigits(fraction) {
+		return "", false
+	}
+	if whole == "" && hasFraction {
+		whole = "0"
+	}
+	if !isDigits(whole) {
+		if whole, ok = joinThousands(whole, hasFraction); !ok {
+			return "", false
+		}
+	}
+	if len(whole) > 1 && whole[0] == '0' {
+		return "", false
+	}
+	if hasFraction {
+		return sign + whole + "." + fraction + exponent, true
+	}
+	return sign + whole + exponent, true
+}
+
+// joinThousands removes the thousands separators from the whole part of a number. It does not
+// accept text that is more likely an IP address or, with plain spaces, a telephone number.
+func joinThousands(whole string, hasFraction bool) (string, bool) {
+	i := strings.IndexAny(whole, ".,'’ \u00a0\u202f")
+	if i < 1 || i > 3 || !isDigits(whole[:i]) || whole[0] == '0' {
+		return "", false
+	}
+	separator, _ := utf8.DecodeRuneInString(whole[i:])
+	if !hasFraction && (separator == ' ' || separator == '.' && isIPAddress(whole)) {
+		return "", false
+	}
+	groups := strings.Split(whole, string(separator))
+	for _, group := range groups[1:] {
+		if len(group) != 3 || !isDigits(group) {
+			return "", false
+		}
+	}
+	return strings.Join(groups, ""), true
+}
+
+func isIPAddress(text string) bool {
+	_, err := netip.ParseAddr(text)
+	return err == nil
+}
+
+// isCode reports whether a cell is an identifier that only looks like a number: digits with a
+// leading zero, or an international telephone number.
+func isCode(cell string) bool {
+	return len(cell) > 1 && cell[0] == '0' && isDigits(cell) || len(cell) > 8 && cell[0] == '+' && isDigits(cell[1:])
+}
+
+func isDigits(s string) bool {
+	for i := range len(s) {
+		if s[i] < '0' || s[i] > '9' {
+			return false
+		}
+	}
+	return s != ""
+}
