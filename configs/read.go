@@ -129,7 +129,7 @@ var kubernetesMade = regexp.MustCompile(`^CAIRN_(.+_)?(SERVICE_HOST|SERVICE_PORT
 var notSettings = []string{
 	"config",
 	"auth", "bootstrap", "ca", "cert", "http", "password-file", "servers", "user", // used by client commands
-	"ca-password-file", "cert-password-file",
+	"ca-password-file", "cert-password-file", "context",
 	"binary", "cache", "debian-mirror", "gpg-key", "minisign-key", "minisign-password", // used by build and test scripts
 }
 

@@ -51,6 +51,10 @@ func advice(err error) string {
 		return "`cairn group list` shows the existing groups. Names are case-sensitive."
 	case is(kerr.SecurityDisabled):
 		return "ACLs are disabled. `cairn security enable` enforces them on all nodes. To create ACLs before they are enforced, run `cairn security enable --transition`."
+	case is(kerr.DelegationTokenAuthDisabled):
+		return "Delegation tokens require delegation.token.secret.key on every node, and a clock that is synchronized by NTP or marked as correct with --clock trusted."
+	case is(kerr.DelegationTokenRequestNotAllowed):
+		return "Use --user or --cert to log in. A client that is anonymous, or has logged in with a token, cannot manage tokens."
 	case is(zk.ErrNoAuth):
 		return "Use --user to log in as an authorized user. Access depends on the znode's ACL, and under /cairn on the user's role."
 	// The client library has no error value for this code, so match its message.
@@ -76,7 +80,7 @@ func explainRefusal(ctx context.Context, client *kgo.Client, r *kgo.Record, err 
 	for _, c := range topic.Configs {
 		if c.Key == "cleanup.policy" && strings.Contains(c.MaybeValue(), "compact") {
 			return fmt.Errorf("%w A record has no key, but a topic with cleanup.policy=%s requires keys: "+
-				"write records as KEY:VALUE and use --key-separator :", err, c.MaybeValue())
+				"use --key, or write records as KEY:VALUE and use --key-separator :", err, c.MaybeValue())
 		}
 	}
 	return err

@@ -35,7 +35,7 @@ var web = func() *http.Client {
 
 // addBootstrap adds the --bootstrap flag and the login flags to a command and its subcommands.
 func addBootstrap(c *cobra.Command) {
-	c.PersistentFlags().Var(newServers("CAIRN_BOOTSTRAP", "9092", false), "bootstrap", "Kafka bootstrap servers, as a comma-separated list of host:port [env: CAIRN_BOOTSTRAP]")
+	c.PersistentFlags().VarP(newServers("CAIRN_BOOTSTRAP", "9092", false), "bootstrap", "b", "Kafka bootstrap servers, as a comma-separated list of host:port [env: CAIRN_BOOTSTRAP]")
 	addLogin(c)
 }
 

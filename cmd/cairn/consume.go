@@ -1,7 +1,7 @@
 package main
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,50 +20,48 @@ import (
 
 func consumeCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "consume TOPIC…", Short: "Consume records and print one per line, until interrupted or --max is reached",
-		Args:    cobra.MinimumNArgs(1),
-		Example: "  cairn consume sensors --from start --max 10\n  cairn consume logs --group shipper",
+		Use: "consume TOPIC…", Short: "Consume records and print one per line, until interrupted or a limit is reached",
+		Args: cobra.MinimumNArgs(1),
+		Example: "  cairn consume sensors --from start --max 10\n" +
+			"  cairn consume sensors --last 5 --format '%p:%o %k %v\\n'\n" +
+			"  cairn consume sensors --from 2h --to-end\n" +
+			"  cairn consume sensors --to-end --committed --json > sensors.jsonl\n" +
+			"  cairn consume logs --group shipper",
 	}
 	addBootstrap(c)
-	from := c.Flags().String("from", "end", "where to begin reading a partition that has no committed offset: start or end")
-	group := c.Flags().String("group", "", "consume as a member of this consumer group, and commit the offsets of printed records")
-	most := c.Flags().Int("max", 0, "stop after this many records; 0 means no limit")
-	idle := c.Flags().Duration("idle", 0, "stop if no record arrives for this long, such as 5s; time during which a partition is unavailable does not count")
-	keys := c.Flags().Bool("keys", false, "print the key and a tab before each value")
-	committed := c.Flags().Bool("committed", false, "use read_committed isolation: skip aborted transactions and wait for open ones")
-	c.RunE = func(c *cobra.Command, topics []string) error {
-		r := consumer{errs: c.ErrOrStderr(), topics: topics, most: *most, idle: *idle, keys: *keys, commit: *group != ""}
-		opts := []kgo.Opt{kgo.ConsumeTopics(topics...), kgo.WithLogger(&r.retryLog), kgo.WithHooks(&r.fetchTracker)}
-		switch *from {
-		case "start":
-			opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-		case "end":
-			opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
-		default:
-			return usage("--from %q, want start or end", *from)
-		}
-		if *committed {
-			opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-		}
-		if *group != "" {
-			opts = append(opts, kgo.ConsumerGroup(*group), kgo.DisableAutoCommit(), kgo.OnPartitionsAssigned(r.fetchTracker.assign),
-				kgo.OnPartitionsRevoked(r.fetchTracker.revoke), kgo.OnPartitionsLost(r.fetchTracker.revoke))
-		}
-		if *idle > 0 {
-			opts = append(opts, kgo.FetchMaxWait(max(min(fetchWait, *idle/2), time.Millisecond)))
-		}
-		client, err := kafka(c, opts...)
+	r, f := &consumer{}, c.Flags()
+	from := f.String("from", "end", "where to begin reading a partition that has no committed offset: "+positionForms+"; with --to-end, the default is start")
+	beginning := f.Bool("from-beginning", false, "the same as --from start")
+	f.Int64Var(&r.last, "last", 0, "print the last N records of each partition, and stop unless --follow is set")
+	follow := f.Bool("follow", false, "with --last, keep printing new records")
+	f.Int32SliceVarP(&r.partitions, "partition", "p", nil, "read only these partitions, as a comma-separated list (default: all)")
+	f.BoolVarP(&r.toEnd, "to-end", "e", false, "stop after the records that exist when the command starts")
+	f.StringVarP(&r.group, "group", "g", "", "consume as a member of this consumer group, and commit the offsets of printed records")
+	f.IntVarP(&r.most, "max", "n", 0, "stop after this many records; 0 means no limit")
+	f.DurationVar(&r.idle, "idle", 0, "stop if no record arrives for this long, such as 5s; time during which a partition is unavailable does not count")
+	keys := f.Bool("keys", false, "print the key and a tab before each value")
+	format := f.StringP("format", "f", "", `layout of each record, as in rpk: %v value, %k key, %t topic, %p partition, %o offset, %d timestamp, %h{%k=%v } headers, \n newline`)
+	f.BoolVar(&r.committed, "committed", false, "use read_committed isolation: skip aborted transactions and wait for open ones")
+	c.RunE = func(c *cobra.Command, topics []string) (err error) {
+		err = exclusive(c, []string{"from", "from-beginning", "last"}, []string{"group", "last"}, []string{"group", "partition"},
+			[]string{"to-end", "follow"}, []string{"format", "keys"}, []string{"format", "json"})
 		if err != nil {
 			return err
 		}
-		defer client.Close()
-		ctx, cancel := signal.NotifyContext(c.Context(), syscall.SIGINT, syscall.SIGTERM)
-		defer cancel()
-		r.client, r.out = client, newPrinter(c)
-		if err := r.begin(ctx); err != nil {
+		if f.Changed("last") && r.last < 1 {
+			return usage("--last %d, want 1 or more", r.last)
+		}
+		if r.toEnd = r.toEnd || r.last > 0 && !*follow; *beginning || r.last > 0 || r.toEnd && !f.Changed("from") {
+			*from = "start"
+		}
+		if r.from, err = parsePosition("from", *from); err != nil {
 			return err
 		}
-		return r.all(ctx)
+		if r.printer, err = newRecordPrinter(newPrinter(c), *format, *keys); err != nil {
+			return err
+		}
+		r.errs, r.topics = c.ErrOrStderr(), slices.Compact(slices.Sorted(slices.Values(topics)))
+		return r.run(c)
 	}
 	return c
 }
@@ -80,19 +78,93 @@ const (
 	silenceMax = 15 * time.Second
 )
 
-// consumer polls records and prints them.
+// consumer reads records and prints them.
 type consumer struct {
+	// The flags of the command:
+	topics           []string
+	partitions       []int32 // nil for all
+	group            string
+	from             position
+	last             int64
+	most             int
+	idle             time.Duration
+	toEnd, committed bool
+
 	client       *kgo.Client
 	retryLog     retryLogger
 	fetchTracker fetchTracker
-	out          printer
+	printer      *recordPrinter
 	errs         io.Writer
-	topics       []string
-	most         int
-	idle         time.Duration
-	keys         bool
-	commit       bool
 	count        int
+	// spans is what a member of a group reads with --to-end, unless the group has committed offsets.
+	spans map[topicPartition]span
+}
+
+// subscribes reports whether the client finds the partitions and their start offsets by itself. It
+// then also reads the topics and partitions that are created later.
+func (r *consumer) subscribes() bool {
+	return r.group != "" || !r.toEnd && r.partitions == nil && r.last == 0 && (r.from.kind == atStart || r.from.kind == atEnd)
+}
+
+func (r *consumer) clientOptions() []kgo.Opt {
+	opts := []kgo.Opt{kgo.WithLogger(&r.retryLog), kgo.WithHooks(&r.fetchTracker)}
+	if r.subscribes() {
+		opts = append(opts, kgo.ConsumeTopics(r.topics...), kgo.ConsumeResetOffset(r.from.clientOffset()))
+	}
+	if r.toEnd || r.last > 0 {
+		opts = append(opts, kgo.MetadataMinAge(retryPause)) // so that a retry finds the new leader
+	}
+	if r.committed {
+		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	if r.group != "" {
+		opts = append(opts, kgo.ConsumerGroup(r.group), kgo.DisableAutoCommit(), kgo.OnPartitionsAssigned(r.fetchTracker.assign),
+			kgo.OnPartitionsRevoked(r.fetchTracker.revoke), kgo.OnPartitionsLost(r.fetchTracker.revoke))
+	}
+	if r.idle > 0 {
+		opts = append(opts, kgo.FetchMaxWait(max(min(fetchWait, r.idle/2), time.Millisecond)))
+	} else if r.toEnd {
+		opts = append(opts, kgo.FetchMaxWait(fetchWait))
+	}
+	return opts
+}
+
+func (r *consumer) run(c *cobra.Command) (err error) {
+	if r.client, err = kafka(c, r.clientOptions()...); err != nil {
+		return err
+	}
+	defer r.client.Close()
+	ctx, cancel := signal.NotifyContext(c.Context(), syscall.SIGINT, syscall.SIGTERM)
+	defer cancel()
+	err = r.read(ctx)
+	if ctx.Err() != nil && r.toEnd {
+		err = errors.New("interrupted before the end: the output is incomplete")
+	}
+	return cmp.Or(err, r.printer.flush())
+}
+
+func (r *consumer) read(ctx context.Context) error {
+	if r.subscribes() && !r.toEnd {
+		if err := r.begin(ctx); err != nil {
+			return err
+		}
+		return r.poll(ctx)
+	}
+	spans, err := r.plan(ctx)
+	switch {
+	case err != nil:
+		return err
+	case r.group != "":
+		r.spans = map[topicPartition]span{}
+		for _, s := range spans {
+			r.spans[s.topicPartition] = s
+		}
+	case r.toEnd:
+		return r.printSpans(ctx, spans)
+	default:
+		r.assign(ctx, spans)
+	}
+	return r.poll(ctx)
 }
 
 // begin warns about topics that do not exist. For a consumer without a group, it also marks all
@@ -111,16 +183,14 @@ func (r *consumer) begin(ctx context.Context) error {
 		}
 		all[t.Topic] = t.Partitions.Numbers()
 	}
-	if !r.commit {
+	if r.group == "" {
 		r.fetchTracker.assign(ctx, r.client, all)
 	}
 	return nil
 }
 
-func (r *consumer) all(ctx context.Context) error {
-	w := bufio.NewWriterSize(r.out.w, 64<<10)
-	defer func() { _ = w.Flush() }()
-	r.out.w = w
+// poll prints the records that the client fetches.
+func (r *consumer) poll(ctx context.Context) error {
 	start, last := time.Now(), time.Now()
 	waits, leader := stall{}, leaderOf(r.client)
 	window, pollTime := silenceMax, pollTime
@@ -149,6 +219,11 @@ func (r *consumer) all(ctx context.Context) error {
 			if r.idle > 0 && all && now.Sub(later(last, read)) >= r.idle {
 				break
 			}
+			if r.toEnd && all {
+				if done, err := r.groupAtEnd(ctx, true); done || err != nil {
+					return err
+				}
+			}
 			if err := r.reportStall(ctx, &waits, time.Since(start), !all); err != nil {
 				return err
 			}
@@ -158,12 +233,17 @@ func (r *consumer) all(ctx context.Context) error {
 		if err := r.print(fetches); err != nil {
 			return err
 		}
-		if err := w.Flush(); err != nil {
+		if err := r.printer.flush(); err != nil {
 			return err // the program that reads the output has exited
 		}
-		if r.commit {
+		if r.group != "" {
 			if err := r.commitPrinted(ctx); err != nil {
 				return fmt.Errorf("commit: %w", err)
+			}
+		}
+		if r.toEnd {
+			if done, err := r.groupAtEnd(ctx, false); done || err != nil {
+				return err
 			}
 		}
 	}
@@ -183,11 +263,12 @@ func rejoins(err error) bool {
 	return kafka.Retriable || slices.Contains([]*kerr.Error{kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress}, kafka)
 }
 
-// reportStall periodically prints why partitions are unreadable. With --idle, it returns an error
-// if the stall lasts too long, because a successful exit would suggest that all records were read.
+// reportStall periodically prints why partitions are unreadable. With --idle or --to-end, it
+// returns an error if the stall lasts too long, because a successful exit would suggest that all
+// records were read.
 func (r *consumer) reportStall(ctx context.Context, waits *stall, now time.Duration, stalled bool) error {
 	limit := time.Duration(0)
-	if r.idle > 0 {
+	if r.idle > 0 || r.toEnd {
 		limit = max(giveUpAfter, r.idle)
 	}
 	report, over := waits.step(now, stalled, limit)
@@ -219,34 +300,12 @@ func (r *consumer) pollLimit() int {
 	return min(r.most-r.count, 10000)
 }
 
-func (r *consumer) print(fetches kgo.Fetches) error {
-	for i := fetches.RecordIter(); !i.Done(); r.count++ {
-		record := i.Next()
-		var err error
-		switch {
-		case r.out.json:
-			o := map[string]any{"topic": record.Topic, "partition": record.Partition, "offset": record.Offset,
-				"timestamp": record.Timestamp.UnixMilli(), "key": record.Key, "value": record.Value}
-			if len(record.Headers) > 0 {
-				o["headers"] = headers(record.Headers)
-			}
-			err = r.out.object(o)
-		case r.keys:
-			_, err = fmt.Fprintf(r.out.w, "%s\t%s\n", r.out.payload(record.Key), r.out.payload(record.Value))
-		default:
-			_, err = fmt.Fprintf(r.out.w, "%s\n", r.out.payload(record.Value))
+func (r *consumer) print(fetches kgo.Fetches) (err error) {
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+		for i := 0; i < len(p.Records) && err == nil; i++ {
+			err = r.printer.print(&p.FetchPartition, p.Records[i])
+			r.count++
 		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func headers(list []kgo.RecordHeader) []map[string]any {
-	out := make([]map[string]any, len(list))
-	for i, h := range list {
-		out[i] = map[string]any{"key": h.Key, "value": h.Value}
-	}
-	return out
+	})
+	return err
 }

@@ -101,6 +101,18 @@ func (r *fetchTracker) since(leader func(topic string, partition int32) int32, n
 	return at, true
 }
 
+// assignment returns the assigned partitions. Its second result is false during a rebalance.
+func (r *fetchTracker) assignment() (list []topicPartition, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for topic, partitions := range r.partitionsByTopic {
+		for _, p := range partitions {
+			list = append(list, topicPartition{topic, p})
+		}
+	}
+	return list, r.assigned
+}
+
 // leaderOf returns a function that looks up a partition's leader in the client's cached metadata.
 // The function returns -1 if there is no leader.
 func leaderOf(client *kgo.Client) func(string, int32) int32 {

@@ -27,10 +27,12 @@ func wanted(kind string, err error) string {
 	switch {
 	case strings.HasPrefix(kind, "int") && errors.Is(err, strconv.ErrRange):
 		return "a smaller number"
+	case kind == "int32Slice":
+		return "a comma-separated list of integers"
 	case strings.HasPrefix(kind, "int"):
 		return "an integer"
 	case kind == "duration":
-		return "a duration such as 30s or 5m"
+		return "a duration such as 30s, 5m or 7d"
 	case kind == "bool":
 		return "true or false"
 	}

@@ -12,10 +12,10 @@ import (
 )
 
 func groupCommand() *cobra.Command {
-	c := &cobra.Command{Use: "group", Short: "List, describe, reset and delete consumer groups"}
+	c := &cobra.Command{Use: "group", Short: "List, describe, reset, configure and delete consumer groups"}
 	addBootstrap(c)
 	group(c)
-	c.AddCommand(groupList(), groupDescribe(), groupReset(), groupDelete())
+	c.AddCommand(groupList(), groupDescribe(), groupReset(), groupDelete(), groupSettings(), groupAlter())
 	return c
 }
 
@@ -99,54 +99,44 @@ func describeGroup(out printer, g kadm.DescribedGroupLag) error {
 func groupReset() *cobra.Command {
 	c := &cobra.Command{
 		Use: "reset GROUP", Short: "Reset the committed offsets of a group that has no active members", Args: cobra.ExactArgs(1),
-		Example: "  cairn group reset readers --topic sensors --to start",
+		Example: "  cairn group reset readers --topic sensors --to start\n  cairn group reset readers --topic sensors --to '2026-03-14 08:00' --dry-run",
 	}
 	topic := c.Flags().String("topic", "", "topic whose offsets to reset")
-	to := c.Flags().String("to", "", "where the group resumes reading each partition: start (earliest offset) or end (latest offset)")
+	to := c.Flags().String("to", "", "where the group resumes reading each partition: "+positionForms)
 	offset := c.Flags().Int64("offset", -1, "offset to commit for every partition, instead of --to; if it is out of range for a partition, that partition's start or end offset is used")
+	partitions := c.Flags().Int32SliceP("partition", "p", nil, "reset only these partitions, as a comma-separated list (default: all)")
+	dryRun := c.Flags().Bool("dry-run", false, "print the new offsets without committing them")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if c.Flags().Changed("offset") && *offset < 0 {
 			return usage("--offset %d, want 0 or more", *offset)
 		}
 		if *topic == "" || (*to == "") == (*offset < 0) {
-			return usage("specify --topic and exactly one of --to start, --to end or --offset N")
+			return usage("specify --topic and exactly one of --to start, --to end, --to TIME or --offset N")
 		}
-		adm, err := admin(c)
+		target, err := position{kind: atOffset, offset: *offset}, error(nil)
+		if *to != "" {
+			if target, err = parsePosition("to", *to); err != nil {
+				return err
+			}
+		}
+		client, err := kafka(c)
 		if err != nil {
 			return err
 		}
-		defer adm.Close()
-		var listed kadm.ListedOffsets
-		switch *to {
-		case "start":
-			listed, err = adm.ListStartOffsets(c.Context(), *topic)
-		case "end", "":
-			listed, err = adm.ListEndOffsets(c.Context(), *topic)
-		default:
-			return usage("--to %q, want start or end", *to)
-		}
-		if err == nil {
-			err = listed.Error()
-		}
+		defer client.Close()
+		spans, err := listSpans(c.Context(), client, []string{*topic}, *partitions, target, false)
 		if err != nil {
-			return fmt.Errorf("read the offsets of %s: %w", *topic, err)
+			return err
 		}
-		offsets := listed.Offsets()
-		if *to == "" {
-			starts, err := adm.ListStartOffsets(c.Context(), *topic)
-			if err == nil {
-				err = starts.Error()
-			}
-			if err != nil {
-				return fmt.Errorf("read the offsets of %s: %w", *topic, err)
-			}
-			offsets = make(kadm.Offsets)
-			listed.Each(func(end kadm.ListedOffset) {
-				start, _ := starts.Lookup(end.Topic, end.Partition)
-				offsets.AddOffset(end.Topic, end.Partition, min(max(*offset, start.Offset), end.Offset), -1)
-			})
+		var offsets kadm.Offsets
+		for _, s := range spans {
+			offsets.AddOffset(s.topic, s.partition, s.from, -1)
 		}
-		err = adm.CommitAllOffsets(c.Context(), args[0], offsets)
+		if *dryRun {
+			note(c, "these offsets were not committed (--dry-run)")
+		} else {
+			err = kadm.NewClient(client).CommitAllOffsets(c.Context(), args[0], offsets)
+		}
 		if errors.Is(err, kerr.UnknownMemberID) {
 			return fmt.Errorf("group %s has active members: stop them before you reset its offsets; `cairn group describe %[1]s` lists them", args[0])
 		}

@@ -24,6 +24,7 @@ func addLogin(c *cobra.Command) {
 	if f.Lookup("user") != nil {
 		return
 	}
+	f.String("context", "", contextHelp)
 	f.String("user", os.Getenv("CAIRN_USER"), "name of the user to log in as [env: CAIRN_USER]")
 	f.String("password-file", os.Getenv("CAIRN_PASSWORD_FILE"), "file that contains the password for --user; without this file, the command prompts for the password [env: CAIRN_PASSWORD_FILE]")
 	f.String("cert", os.Getenv("CAIRN_CERT"), "key store (PEM, PKCS12 or JKS) that contains the private key and client certificate for logging in with mutual TLS; --ca must also be set [env: CAIRN_CERT]")
@@ -68,13 +69,10 @@ func loginOf(c *cobra.Command) (login, error) {
 
 type loginKey struct{}
 
-// loginFile returns the file with the password of --user. It looks only at persistent flags,
-// because commands that set another user's password have a local flag of the same name.
+// loginFile returns the file with the password of --user.
 func loginFile(c *cobra.Command) string {
-	for ; c != nil; c = c.Parent() {
-		if f := c.PersistentFlags().Lookup("password-file"); f != nil {
-			return f.Value.String()
-		}
+	if f := connectionFlag(c, "password-file"); f != nil {
+		return f.Value.String()
 	}
 	return ""
 }

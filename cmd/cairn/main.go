@@ -56,13 +56,17 @@ func rootCommand() *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Version:       version,
+
+		PersistentPreRunE: applyContext,
 	}
 	root.PersistentFlags().Bool("json", false, "print machine-readable JSON, one value per line")
 	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(startCommand(), topicCommand(), groupCommand(), produceCommand(), consumeCommand(), zkCommand(), clusterCommand(), machineCommand(), joinCommand(), securityCommand(), userCommand(), aclCommand(), quotaCommand(), clientConfigCommand(),
+		brokerCommand(), transactionCommand(), tokenCommand(), contextCommand(),
 		dataCommand(), dumpCommand(), backupCommand(), restoreCommand(), doctorCommand(), scrubCommand(), probeCommand(), tuneCommand(), versionCommand())
 	group(root)
 	checkArgs(root)
+	acceptHabits(root)
 	return root
 }
 

@@ -91,7 +91,7 @@ func settingsPage() string {
 	p.row("`[kafka]` table in the file", "", "", "Kafka broker settings, listed below.")
 
 	p.say("\n## Kafka broker settings\n")
-	p.prose("Put broker settings in the `[kafka]` table of the configuration file. A *static* setting takes effect at the next start. A *dynamic* setting can also be changed at run time with `kafka-configs.sh --entity-type brokers`.")
+	p.prose("Put broker settings in the `[kafka]` table of the configuration file. A *static* setting takes effect at the next start. A *dynamic* setting can also be changed at run time with `cairn broker alter` or `kafka-configs.sh --entity-type brokers`.")
 	one, three := brokerSettings(1), brokerSettings(3)
 	p.table("setting | default | update mode | meaning")
 	var idle []string

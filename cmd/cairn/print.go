@@ -70,6 +70,13 @@ func (p printer) object(v any) error {
 	return err
 }
 
+// note writes a remark to standard error, unless the command has --quiet.
+func note(c *cobra.Command, format string, args ...any) {
+	if quiet, _ := c.Flags().GetBool("quiet"); !quiet {
+		_, _ = fmt.Fprintln(c.ErrOrStderr(), "cairn:", plaintext.EscapeText(fmt.Sprintf(format, args...)))
+	}
+}
+
 // losslessJSON converts the byte slices and strings of a map so that JSON encoding loses nothing.
 // Byte slices become strings, and a nil slice becomes null. JSON replaces invalid UTF-8 with
 // U+FFFD, so such a value is also stored in base64, under its name with the suffix _base64.

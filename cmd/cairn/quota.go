@@ -66,7 +66,7 @@ func (o quotaEntityFlags) entity(args []string) (kadm.ClientQuotaEntity, []strin
 func quotaSet() *cobra.Command {
 	c := &cobra.Command{
 		Use: "set [USER] QUOTA=VALUE…", Short: "Set Kafka client quotas", Args: cobra.MinimumNArgs(1),
-		Example: "  cairn quota set sensor-7 producer_byte_rate=100000 consumer_byte_rate=200000\n" +
+		Example: "  cairn quota set sensor-7 producer_byte_rate=100KB consumer_byte_rate=200000\n" +
 			"  cairn quota set --client-id '*' request_percentage=25\n  cairn quota set --ip '*' connection_creation_rate=10",
 	}
 	of := addQuotaEntityFlags(c)
@@ -78,7 +78,7 @@ func quotaSet() *cobra.Command {
 		var ops []kadm.AlterClientQuotaOp
 		for _, arg := range args {
 			name, text, _ := strings.Cut(arg, "=")
-			value, err := strconv.ParseFloat(text, 64)
+			value, err := strconv.ParseFloat(withoutUnit(name, text), 64)
 			if _, is := quota.KindOf(name); !is || err != nil {
 				return usage("invalid quota %q: want QUOTA=NUMBER, where QUOTA is one of %s", arg, strings.Join(quota.Names[:], ", "))
 			}

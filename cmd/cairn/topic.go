@@ -10,15 +10,18 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/broker/settings"
+	"cairn/platform/plaintext"
+	"cairn/platform/terminal"
 )
 
 func topicCommand() *cobra.Command {
 	c := &cobra.Command{Use: "topic", Short: "Create, list, describe, change and delete topics"}
 	addBootstrap(c)
 	group(c)
-	c.AddCommand(topicCreate(), topicList(), topicDescribe(), topicAlter(), topicDelete(), topicTrim(), topicRecover())
+	c.AddCommand(topicCreate(), topicList(), topicDescribe(), topicAlter(), topicDelete(), topicTrim(), topicReassign(), topicRecover())
 	return c
 }
 
@@ -79,6 +82,7 @@ func assignments(texts []string) (map[string]*string, error) {
 		if !ok || name == "" {
 			return nil, usage("--config %q, want setting=value", text)
 		}
+		value = withoutUnit(name, value)
 		m[name] = &value
 	}
 	return m, nil
@@ -178,12 +182,14 @@ func describeTopic(c *cobra.Command, adm *kadm.Client, t kadm.TopicDetail, confi
 
 func topicAlter() *cobra.Command {
 	c := &cobra.Command{
-		Use: "alter TOPIC", Short: "Change a topic's settings or add partitions", Args: cobra.ExactArgs(1),
-		Example: "  cairn topic alter sensors --config retention.ms=3600000 --partitions 6",
+		Use: "alter TOPIC", Short: "Change a topic's settings or replication factor, or add partitions", Args: cobra.ExactArgs(1),
+		Example: "  cairn topic alter sensors --config retention.ms=7d --partitions 6\n  cairn topic alter sensors --replicas 3 --wait",
 	}
 	partitions := c.Flags().Int("partitions", 0, "increase the number of partitions to this value")
 	set := c.Flags().StringArray("config", nil, "topic setting as name=value (repeatable)")
 	unset := c.Flags().StringArray("unset", nil, "topic setting to reset to its default (repeatable)")
+	factor := c.Flags().Int("replicas", 0, "change the replication factor to this value, by adding or removing replicas")
+	move := addReassignFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		var changes []kadm.AlterConfig
 		configs, err := assignments(*set)
@@ -196,16 +202,27 @@ func topicAlter() *cobra.Command {
 		for _, name := range *unset {
 			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 		}
-		if len(changes) == 0 && *partitions == 0 {
-			return usage("nothing to change: use --config, --unset or --partitions")
+		switch other := firstSet(c, "throttle", "wait"); {
+		case c.Flags().Changed("replicas") && *factor < 1:
+			return usage("--replicas %d, want 1 or more", *factor)
+		case *factor == 0 && other != "":
+			return usage("--%s requires --replicas", other)
+		case len(changes) == 0 && *partitions == 0 && *factor == 0:
+			return usage("nothing to change: use --config, --unset, --partitions or --replicas")
 		}
-		adm, err := admin(c)
+		if err := move.parse(c); err != nil {
+			return err
+		}
+		client, err := kafka(c)
 		if err != nil {
 			return err
 		}
-		defer adm.Close()
-		if err := alterTopic(c.Context(), adm, args[0], changes, *partitions); err != nil {
+		defer client.Close()
+		if err := alterTopic(c.Context(), kadm.NewClient(client), args[0], changes, *partitions); err != nil {
 			return err
+		}
+		if move.client, move.topic = client, args[0]; *factor > 0 {
+			return move.resize(*factor)
 		}
 		return newPrinter(c).result("", map[string]any{"topic": args[0], "altered": true})
 	}
@@ -269,15 +286,21 @@ func topicTrim() *cobra.Command {
 	c := &cobra.Command{Use: "trim TOPIC", Short: "Delete the records of one partition before an offset", Args: cobra.ExactArgs(1)}
 	partition := c.Flags().Int32("partition", 0, "partition whose records to delete")
 	before := c.Flags().Int64("before", -1, "delete the records before this offset; -1 deletes all records up to the high watermark")
+	yes := c.Flags().Bool("yes", false, "do not ask for confirmation; the command asks only on a terminal, and only without --before")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		adm, err := admin(c)
+		client, err := kafka(c)
 		if err != nil {
 			return err
 		}
-		defer adm.Close()
+		defer client.Close()
+		if !c.Flags().Changed("before") && !*yes && terminal.Is(c.InOrStdin()) {
+			if *before, err = confirmTrim(c, client, topicPartition{args[0], *partition}); err != nil {
+				return err
+			}
+		}
 		var offsets kadm.Offsets
 		offsets.AddOffset(args[0], *partition, *before, -1)
-		responses, err := adm.DeleteRecords(c.Context(), offsets)
+		responses, err := kadm.NewClient(client).DeleteRecords(c.Context(), offsets)
 		if err != nil {
 			return fmt.Errorf("trim %s: %w", args[0], err)
 		}
@@ -294,6 +317,21 @@ func topicTrim() *cobra.Command {
 		return nil
 	}
 	return c
+}
+
+// confirmTrim asks whether to delete all records of a partition. It returns the end offset that the
+// question showed, so that records that arrive in the meantime stay.
+func confirmTrim(c *cobra.Command, client *kgo.Client, p topicPartition) (int64, error) {
+	spans, err := listSpans(c.Context(), client, []string{p.topic}, []int32{p.partition}, position{kind: atStart}, false)
+	if err != nil {
+		return 0, err
+	}
+	s := spans[0]
+	question := fmt.Sprintf("Delete all records of %s (offsets %d to %d)?", plaintext.EscapeName(p.String()), s.from, s.to-1)
+	if s.from < s.to && !confirm(c, question) {
+		return 0, errors.New("no records were deleted; use --before to delete only the older records")
+	}
+	return s.to, nil
 }
 
 // effectOf returns the EFFECT column: whether the setting has an effect in cairn. It uses the same

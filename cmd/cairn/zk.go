@@ -16,7 +16,7 @@ func zkCommand() *cobra.Command {
 	c.PersistentFlags().String("auth", "", "user:password for ZooKeeper's digest authentication")
 	addLogin(c)
 	group(c)
-	c.AddCommand(zkGet(), zkList(), zkSet(), zkCreate(), zkDelete(), zkStat(), zkWatch())
+	c.AddCommand(zkGet(), zkList(), zkSet(), zkCreate(), zkDelete(), zkStat(), zkWatch(), zkGetACL(), zkSetACL())
 	return c
 }
 
@@ -111,6 +111,12 @@ func zkCreate() *cobra.Command {
 	c := &cobra.Command{Use: "create PATH [DATA]", Short: "Create a znode", Args: cobra.RangeArgs(1, 2)}
 	sequence := c.Flags().BoolP("sequential", "s", false, "create a sequential znode, whose name ends in a sequence number")
 	parents := c.Flags().BoolP("parents", "p", false, "also create any missing parent znodes")
+	aclText := c.Flags().String("acl", "world:anyone:cdrwa", "ACL of the znode, but not of its parents, as a comma-separated list of SCHEME:ID:PERMISSIONS")
+	var acl []zk.ACL
+	c.PreRunE = func(*cobra.Command, []string) (err error) {
+		acl, err = parseZKACL(*aclText)
+		return err
+	}
 	c.RunE = zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
 		var data []byte
 		if len(args) == 2 {
@@ -125,7 +131,7 @@ func zkCreate() *cobra.Command {
 		if *sequence {
 			flags = zk.FlagSequence
 		}
-		path, err := conn.Create(args[0], data, flags, zk.WorldACL(zk.PermAll))
+		path, err := conn.Create(args[0], data, flags, acl)
 		if err != nil {
 			return err
 		}

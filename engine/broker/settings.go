@@ -117,7 +117,7 @@ func minInSyncDiffers(file string, s *catalog.Snapshot) (settings.Unkept, bool) 
 	return settings.Unkept{
 		Name: "min.insync.replicas", Grave: want > is,
 		Why: fmt.Sprintf("the cluster-wide value is %d, but this node's configuration file says %d: change the cluster-wide value with "+
-			"kafka-configs.sh --alter --entity-type brokers --entity-default --add-config min.insync.replicas=%d, or edit the file", is, want, want),
+			"`cairn broker alter --config min.insync.replicas=%d`, or edit the file", is, want, want),
 	}, want != is
 }
 

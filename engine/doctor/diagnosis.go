@@ -105,7 +105,7 @@ func Diagnose(f *Facts) []Finding {
 		d.topics(f.Catalog)
 	}
 	if f.Late.Count > 0 {
-		d.addf(Bad, "hanging transactions block read_committed consumers in %s: %s; abort them with kafka-transactions.sh",
+		d.addf(Bad, "hanging transactions block read_committed consumers in %s: %s; find and abort them with `cairn transaction hanging` and `cairn transaction abort`",
 			plural.Count(f.Late.Count, "partition"), f.Late)
 	}
 	if f.Long.Count > 0 {

@@ -176,7 +176,7 @@ var brokerNotes = map[string]note{
 	"log.segment.bytes":                                           {Effective, "The default for the topic setting segment.bytes."},
 	"log.segment.delete.delay.ms":                                 {NoEffect, "cairn deletes a removed segment's files as soon as no read uses them, to free space on small disks."},
 	"message.max.bytes":                                           {Effective, "The default for the topic setting max.message.bytes."},
-	"min.insync.replicas":                                         {Effective, "The cluster-wide default for the topic setting min.insync.replicas. The initial value comes from the configuration of the node that bootstraps the cluster. To change the value later, set it for all brokers with kafka-configs.sh."},
+	"min.insync.replicas":                                         {Effective, "The cluster-wide default for the topic setting min.insync.replicas. The initial value comes from the configuration of the node that bootstraps the cluster. To change the value later, set it for all brokers with `cairn broker alter`."},
 	"node.id":                                                     {NoEffect, "The id of this broker. cairn takes it from --node, or from the data directory."},
 	"num.partitions":                                              {Effective, "The number of partitions of a topic that is created without a partition count."},
 	"offset.metadata.max.bytes":                                   {Effective, "The maximum size of the metadata of a committed offset, in bytes."},

@@ -1,0 +1,181 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"cairn/cmd/cairn/internal/contexts"
+)
+
+// A context supplies the connection flags that the command line and the environment leave open:
+//
+//  1. --context selects a context. Other flags override its settings; the environment is ignored.
+//  2. Otherwise, an address in a flag or a variable means that no context applies. So a script keeps
+//     its target, and a context's password never goes to another server.
+//  3. Otherwise CAIRN_CONTEXT, or else the current context, applies. Flags and variables override
+//     its identity and its CA.
+
+const contextHelp = "name of the context that supplies the addresses and credentials, or none (see cairn context) [env: CAIRN_CONTEXT]"
+
+// contextStore returns the directory of this user's contexts.
+func contextStore() (contexts.Store, error) {
+	dir, err := os.UserConfigDir()
+	if err != nil {
+		return "", fmt.Errorf("find the directory for contexts: %w", err)
+	}
+	return contexts.Store(filepath.Join(dir, "cairn")), nil
+}
+
+// connectionFlag returns one of the flags of addBootstrap, addHTTP and addLogin, or nil. It ignores
+// local flags, because `user create` has a --password-file of its own.
+func connectionFlag(c *cobra.Command, name string) *pflag.Flag {
+	for ; c != nil; c = c.Parent() {
+		if f := c.PersistentFlags().Lookup(name); f != nil {
+			return f
+		}
+	}
+	return nil
+}
+
+// variableOf returns the name of a connection flag's environment variable.
+func variableOf(flag string) string {
+	return "CAIRN_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
+// firstVariable returns the first of the flags' environment variables that is set, or "".
+func firstVariable(flags ...string) string {
+	for _, flag := range flags {
+		if os.Getenv(variableOf(flag)) != "" {
+			return variableOf(flag)
+		}
+	}
+	return ""
+}
+
+// applyContext sets the connection flags from the selected context, if there is one.
+func applyContext(c *cobra.Command, _ []string) error {
+	flag := connectionFlag(c, "context")
+	if flag == nil || c.HasSubCommands() {
+		return nil
+	}
+	if flag.Changed && flag.Value.String() == "" {
+		return usage("--context is empty, want the name of a context, or %s", contexts.None)
+	}
+	name, err := flag.Value.String(), error(nil)
+	if !flag.Changed {
+		name, err = implicitContext(c)
+	}
+	if err != nil || name == "" || name == contexts.None {
+		return err
+	}
+	store, settings, err := loadContext(name)
+	if err != nil {
+		return err
+	}
+	if err := applyAddresses(c, name, settings); err != nil {
+		return err
+	}
+	applyUnless(c, settings, contexts.TrustFlags, flag.Changed, "ca")
+	applyUnless(c, settings, contexts.IdentityFlags, flag.Changed, "user", "cert")
+	if loginFile(c) == store.PasswordPath(name) {
+		return store.CheckPassword(name)
+	}
+	return nil
+}
+
+// implicitContext returns the name of the context for a command without --context, or "".
+func implicitContext(c *cobra.Command) (string, error) {
+	name, address := os.Getenv("CAIRN_CONTEXT"), firstVariable(contexts.AddressFlags...)
+	switch {
+	case name == contexts.None, firstSet(c, contexts.AddressFlags...) != "", targetsOwnNode(c):
+		return "", nil
+	case name != "" && address != "":
+		return "", usage("CAIRN_CONTEXT and %s are both set: unset one of them, or use --context", address)
+	case name != "":
+		return name, nil
+	case address != "", os.Getenv("CAIRN_DATA") != "":
+		return "", nil
+	}
+	store, err := contextStore()
+	if err != nil {
+		return "", nil //nolint:nilerr // a user without a home directory has no contexts
+	}
+	f, err := store.Load()
+	if _, statErr := os.Stat(store.Path()); errors.Is(statErr, fs.ErrPermission) {
+		return "", nil // HOME is another user's, as after su
+	}
+	return f.Current, err
+}
+
+// targetsOwnNode reports whether a command finds its node in another way than by an address: on
+// this machine, in a data directory, or with the join secret.
+func targetsOwnNode(c *cobra.Command) bool {
+	data, _ := c.Flags().GetString("data")
+	return c.Name() == "join" || data != "" || c.Flags().Changed("secret-file")
+}
+
+func loadContext(name string) (contexts.Store, contexts.Context, error) {
+	store, err := contextStore()
+	if err != nil {
+		return "", nil, err
+	}
+	f, err := store.Load()
+	if err != nil {
+		return "", nil, err
+	}
+	settings, ok := f.Contexts[name]
+	if !ok {
+		return "", nil, unknownContext(name)
+	}
+	return store, settings, nil
+}
+
+func unknownContext(name string) error {
+	return usage("context %q does not exist; `cairn context list` shows the existing contexts", name)
+}
+
+// applyAddresses sets the address flags. If the context lacks the address that the command needs,
+// it returns an error, because the default address may belong to a different cluster.
+func applyAddresses(c *cobra.Command, name string, settings contexts.Context) error {
+	for _, flag := range contexts.AddressFlags {
+		f := connectionFlag(c, flag)
+		switch {
+		case f == nil || f.Changed:
+		case settings[flag] != "":
+			if err := c.Flags().Set(flag, settings[flag]); err != nil {
+				return usage("context %s: %w", name, err)
+			}
+		case flag != "bootstrap" || connectionFlag(c, "http") == nil: // doctor needs only --http
+			return usage("context %s has no address for this command: add it with `cairn context set %[1]s --%s HOST`, or use --context %s", name, flag, contexts.None)
+		}
+	}
+	return nil
+}
+
+// applyUnless sets a group of flags from a context, unless one of the overriding flags or its
+// variable is set. With explicit, which stands for --context, variables are ignored.
+func applyUnless(c *cobra.Command, settings contexts.Context, group []string, explicit bool, overriding ...string) {
+	if slices.ContainsFunc(overriding, func(flag string) bool {
+		return connectionFlag(c, flag).Changed || !explicit && firstVariable(flag) != ""
+	}) {
+		settings = nil
+	}
+	for _, flag := range group {
+		f, value := connectionFlag(c, flag), settings[flag]
+		if !explicit {
+			value = cmp.Or(os.Getenv(variableOf(flag)), value)
+		}
+		if !f.Changed {
+			_ = f.Value.Set(value) // these flags accept any string
+		}
+	}
+}

@@ -1,0 +1,219 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/recordfile"
+)
+
+const (
+	// spoolBytesMax is the maximum size of a pipe given as --file, which is copied to a temporary file.
+	spoolBytesMax = 1 << 30
+	// progressFromBytes is the size from which a file is large enough to show progress.
+	progressFromBytes = 4 << 20
+	// batchBytesDefault is the size limit of a batch if the topic's own limit is unknown.
+	batchBytesDefault = 1 << 20
+)
+
+// inputFile is the file of produce --file.
+type inputFile struct {
+	*recordfile.File
+	name   string // for messages
+	handle *os.File
+	size   int64
+}
+
+// openInput opens --file, and detects its format.
+func openInput(c *cobra.Command, flags *recordFlags) (_ *inputFile, err error) {
+	in := &inputFile{name: flags.file}
+	if flags.file == "-" {
+		in.name = "standard input"
+		in.handle, in.size, err = spool(c.InOrStdin())
+	} else {
+		in.handle, in.size, err = openSeekable(flags.file)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--file: %w", err)
+	}
+	if in.File, err = recordfile.Open(flags.file, in.handle, in.size, flags.options); err != nil {
+		err = in.rejected(err)
+	} else {
+		err = flags.checkFormat(in.Format)
+	}
+	if err != nil {
+		in.close()
+		return nil, err
+	}
+	for _, text := range in.Notes {
+		note(c, "%s: %s", in.name, text)
+	}
+	return in, nil
+}
+
+func (in *inputFile) close() { _ = in.handle.Close() } // read-only or temporary
+
+// rejected describes an error that was found before any record was produced.
+func (in *inputFile) rejected(err error) error {
+	if errors.As(err, new(*recordfile.Error)) {
+		return fmt.Errorf("%s, %w (nothing was produced)", in.name, err)
+	}
+	return fmt.Errorf("%s: %w (nothing was produced)", in.name, err)
+}
+
+// openSeekable opens a file so that it can be read several times.
+func openSeekable(name string) (*os.File, int64, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, 0, err
+	}
+	info, err := f.Stat()
+	if err == nil && info.Mode().IsRegular() && info.Size() > 0 { // files in /proc have no size
+		return f, info.Size(), nil
+	}
+	defer func() { _ = f.Close() }() // read-only
+	if err != nil {
+		return nil, 0, err
+	}
+	if info.IsDir() {
+		return nil, 0, fmt.Errorf("%s is a directory", name)
+	}
+	return spool(f)
+}
+
+// spool copies a stream to a temporary file that has no name, and so disappears with the process.
+func spool(r io.Reader) (*os.File, int64, error) {
+	f, err := os.CreateTemp("", "cairn-produce")
+	if err != nil {
+		return nil, 0, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
+	}
+	var size int64
+	if err = os.Remove(f.Name()); err == nil {
+		size, err = io.Copy(f, io.LimitReader(r, spoolBytesMax+1))
+	}
+	if err == nil && size > spoolBytesMax {
+		err = errors.New("a pipe is limited to 1 GiB; save the input to a file, or omit --file to stream it")
+	}
+	if err != nil {
+		return nil, 0, errors.Join(err, f.Close())
+	}
+	return f, size, nil
+}
+
+// each is like File.Each, and shows the progress of a large file.
+func (in *inputFile) each(c *cobra.Command, activity string, yield func(recordfile.Record) error) error {
+	if in.size < progressFromBytes {
+		return in.Each(nil, yield)
+	}
+	meter := newProgressMeter(c, activity)
+	err := in.Each(func(bytes int64) { meter.update(bytes, float64(bytes)/float64(in.size)) }, yield)
+	meter.finish(err)
+	return err
+}
+
+// check reads the whole file, and returns an error if the topic would reject one of the records.
+func (in *inputFile) check(c *cobra.Command, flags *recordFlags, topic topicLimits) error {
+	var records int
+	var highest int32 // partition
+	err := in.each(c, "Checking", func(r recordfile.Record) error {
+		records++
+		record := flags.record(r)
+		highest = max(highest, record.Partition)
+		if cause := topic.objection(record); cause != "" {
+			return &recordfile.Error{Line: r.Line, Cause: cause}
+		}
+		return nil
+	})
+	switch fix := "or use --repartition"; {
+	case err != nil:
+	case records == 0:
+		note(c, "%s has no records", in.name)
+	case flags.partition >= 0 && topic.partitions > 0 && int(highest) >= topic.partitions:
+		err = fmt.Errorf("--partition %d: topic %s has only %s", highest, topic.name, count(topic.partitions, "partition"))
+	case flags.partition >= 0 || int(highest) < max(topic.partitions, 1):
+	case topic.partitions == 0:
+		err = fmt.Errorf("the records need %d partitions: run `cairn topic create %s --partitions %[1]d` first, %[3]s", int64(highest)+1, topic.name, fix)
+	default:
+		err = fmt.Errorf("the records need %d partitions, but topic %s has %d: run `cairn topic alter %[2]s --partitions %[1]d`, %[4]s",
+			int64(highest)+1, topic.name, topic.partitions, fix)
+	}
+	if err != nil {
+		return in.rejected(err)
+	}
+	return nil
+}
+
+// topicLimits are the properties of a topic that can make it reject a record.
+type topicLimits struct {
+	name       string
+	partitions int // 0 if the topic does not exist
+	batchBytes int32
+	compacted  bool
+}
+
+// describeLimits returns a topic's limits. It assumes the default settings if the topic does not
+// exist, or if the user is not authorized to read its settings.
+func describeLimits(ctx context.Context, client *kgo.Client, name string) (topicLimits, error) {
+	limits := topicLimits{name: name, batchBytes: batchBytesDefault}
+	adm := kadm.NewClient(client) // not closed here, because it shares the caller's client
+	topics, err := adm.ListTopicsWithInternal(ctx, name)
+	if err == nil {
+		err = topics.Error()
+	}
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return limits, nil
+	} else if err != nil {
+		return limits, fmt.Errorf("describe topic %s: %w", name, err)
+	}
+	limits.partitions = len(topics[name].Partitions)
+	configs, _ := adm.DescribeTopicConfigs(ctx, name)
+	topic, _ := configs.On(name, nil)
+	for _, setting := range topic.Configs {
+		switch setting.Key {
+		case "cleanup.policy":
+			limits.compacted = strings.Contains(setting.MaybeValue(), "compact")
+		case "max.message.bytes":
+			if n, err := strconv.Atoi(setting.MaybeValue()); err == nil {
+				limits.batchBytes = int32(min(n, 2*recordfile.TextBytesMax))
+			}
+		}
+	}
+	return limits, nil
+}
+
+// objection returns the reason why the topic would reject a record, or "".
+func (t topicLimits) objection(r *kgo.Record) string {
+	if t.compacted && r.Key == nil {
+		return "the record has no key, but topic " + t.name + " is compacted; use --key-field, --key-separator or --key"
+	}
+	if size := batchSize(r); size > int(t.batchBytes) {
+		return fmt.Sprintf("the record needs %d bytes, but max.message.bytes of topic %s allows %d", size, t.name, t.batchBytes)
+	}
+	return ""
+}
+
+// batchSize returns the size of an uncompressed batch that holds only r.
+func batchSize(r *kgo.Record) int {
+	const batchHeader, attributesAndDeltas = 61, 3
+	varint := func(n int) (size int) {
+		for size = 1; n >= 64; n >>= 7 {
+			size++
+		}
+		return size
+	}
+	size := attributesAndDeltas + varint(len(r.Key)) + len(r.Key) + varint(len(r.Value)) + len(r.Value) + varint(len(r.Headers))
+	for _, h := range r.Headers {
+		size += varint(len(h.Key)) + len(h.Key) + varint(len(h.Value)) + len(h.Value)
+	}
+	return batchHeader + varint(size) + size
+}

@@ -1,0 +1,188 @@
+package main
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/recordfile"
+)
+
+// recordFlags are the flags of produce that say how the input becomes records.
+type recordFlags struct {
+	file, format, encoding string
+	key, keyField          string
+	separator              string
+	headerTexts            []string
+	tombstone, repartition bool
+	partition              int32
+	delimiter, decimal     string
+	csv                    recordfile.CSVOptions
+
+	// The fields below are set by parse.
+	hasKey  bool
+	headers []kgo.RecordHeader
+	options recordfile.Options
+}
+
+func addRecordFlags(c *cobra.Command) *recordFlags {
+	r, f := &recordFlags{}, c.Flags()
+	f.StringVarP(&r.key, "key", "k", "", "key of every record")
+	f.StringVar(&r.separator, "key-separator", "", `string that separates the key from the value in each line; \t stands for a tab (default: records have no key)`)
+	f.StringVar(&r.keyField, "key-field", "", "CSV column or top-level JSON field whose value becomes the record's key")
+	f.StringArrayVarP(&r.headerTexts, "header", "H", nil, "header to add to every record, as name=value or name:value; a name alone has a null value (repeatable)")
+	f.BoolVarP(&r.tombstone, "tombstone", "Z", false, "produce a null value for --key, or for each key given as an argument or a line; with --key-separator, only empty values become null")
+	f.Int32VarP(&r.partition, "partition", "p", -1, "partition to write all records to; with -1, the producer chooses the partitions")
+	f.BoolVar(&r.repartition, "repartition", false, "ignore the partitions of exported records, and let the producer choose the partitions by key")
+	f.StringVar(&r.file, "file", "", "file to read the records from, or - for standard input; the whole file is checked before any record is produced")
+	f.StringVar(&r.format, "input-format", string(recordfile.Auto), "format of the input: lines, jsonl, json, csv, records (the output of consume --json), or auto, which detects the format of --file")
+	f.StringVar(&r.encoding, "encoding", "", "character encoding of --file, such as windows-1250, or binary to keep the bytes of each line (default: detected)")
+	f.StringVar(&r.delimiter, "csv-delimiter", "", "character that separates the cells, or tab (default: detected)")
+	f.StringVar(&r.decimal, "csv-decimal", "", "decimal separator of numbers: point or comma (default: detected)")
+	f.IntVar(&r.csv.HeaderLine, "csv-header-line", 0, "number of the line that has the column names (default: detected)")
+	f.StringSliceVar(&r.csv.Columns, "csv-columns", nil, "comma-separated column names, for a file without a header row")
+	f.StringArrayVar(&r.csv.Text, "csv-text", nil, "column whose cells stay strings even if they look like numbers, or * for all columns (repeatable)")
+	f.BoolVar(&r.csv.KeepTotals, "csv-keep-totals", false, "produce the last row even if it seems to hold totals")
+	return r
+}
+
+// parse validates the flags, given the VALUE arguments.
+func (r *recordFlags) parse(c *cobra.Command, values []string) error {
+	r.hasKey = c.Flags().Changed("key")
+	if err := exclusive(c, []string{"key", "key-separator", "key-field"}, []string{"partition", "repartition"}); err != nil {
+		return err
+	}
+	for _, text := range r.headerTexts {
+		h := kgo.RecordHeader{Key: text}
+		if i := strings.IndexAny(text, "=:"); i >= 0 {
+			h = kgo.RecordHeader{Key: text[:i], Value: []byte(text[i+1:])}
+		}
+		if h.Key == "" {
+			return usage("--header %q, want name=value", text)
+		}
+		r.headers = append(r.headers, h)
+	}
+	if err := r.parseFileOptions(); err != nil {
+		return err
+	}
+	format := r.options.Format
+	switch {
+	case c.Flags().Changed("file") && r.file == "":
+		return usage("--file is empty, want the name of a file, or - for standard input")
+	case r.tombstone && r.hasKey && (len(values) > 0 || r.file != "" || format != recordfile.Auto):
+		return usage("--key with --tombstone produces one record without a value: omit the values, --file and --input-format")
+	case len(values) > 0 && (r.file != "" || format != recordfile.Auto):
+		return usage("VALUE arguments cannot be combined with --file or --input-format")
+	case r.file != "":
+		return nil
+	case format == recordfile.CSV:
+		return usage("--input-format csv requires --file; use --file - for standard input")
+	case r.keyField != "" && !r.streamsJSON():
+		return usage("--key-field requires --file or --input-format jsonl")
+	}
+	for _, name := range []string{"encoding", "csv-delimiter", "csv-decimal", "csv-header-line", "csv-columns", "csv-text", "csv-keep-totals"} {
+		if c.Flags().Changed(name) {
+			return usage("--%s requires --file; use --file - for standard input", name)
+		}
+	}
+	return r.checkFormat(format)
+}
+
+func (r *recordFlags) parseFileOptions() error {
+	r.options = recordfile.Options{Format: recordfile.Format(strings.ToLower(r.format)), KeyField: r.keyField, CSV: r.csv}
+	if !slices.Contains(recordfile.Formats, r.options.Format) {
+		return usage("--input-format %q, want lines, jsonl, json, csv, records or auto", r.format)
+	}
+	var ok bool
+	if r.options.Encoding, ok = recordfile.EncodingName(r.encoding); !ok && r.encoding != "" {
+		return usage("--encoding %q, want one of %s; save a file in any other encoding as UTF-8", r.encoding, strings.Join(recordfile.Encodings(), ", "))
+	}
+	if r.options.CSV.Decimal, ok = map[string]rune{"": 0, "point": '.', ".": '.', "comma": ',', ",": ','}[r.decimal]; !ok {
+		return usage("--csv-decimal %q, want point or comma", r.decimal)
+	}
+	switch delimiter, size := utf8.DecodeRuneInString(r.delimiter); {
+	case r.delimiter == "":
+	case r.delimiter == "tab" || r.delimiter == `\t`:
+		r.options.CSV.Delimiter = '\t'
+	case size == len(r.delimiter) && recordfile.ValidDelimiter(delimiter):
+		r.options.CSV.Delimiter = delimiter
+	default:
+		return usage("--csv-delimiter %q, want tab, or one character that is not a quote or a line break", r.delimiter)
+	}
+	if r.csv.HeaderLine < 0 {
+		return usage("--csv-header-line %d, want 1 or more", r.csv.HeaderLine)
+	}
+	return nil
+}
+
+// streamsJSON reports whether the requested format is a kind of JSON.
+func (r *recordFlags) streamsJSON() bool {
+	return slices.Contains([]recordfile.Format{recordfile.JSONLines, recordfile.JSON, recordfile.Export}, r.options.Format)
+}
+
+// checkFormat rejects the flags that do not apply to the input's format.
+func (r *recordFlags) checkFormat(format recordfile.Format) error {
+	lines := format == recordfile.Lines || format == recordfile.Auto
+	switch {
+	case r.separator != "" && !lines:
+		return usage("--key-separator applies to lines, but the input format is %s: use --key-field or --input-format lines", format)
+	case r.tombstone && !lines && r.keyField == "":
+		return usage("--tombstone needs keys, but the input format is %s: use --key-field or --input-format lines", format)
+	}
+	return nil
+}
+
+// record applies the flags to a record of the input. A negative partition lets the producer choose.
+func (r *recordFlags) record(in recordfile.Record) *kgo.Record {
+	out := &kgo.Record{Key: in.Key, Value: in.Value, Partition: r.partition}
+	switch {
+	case r.hasKey:
+		out.Key = []byte(r.key)
+	case r.separator != "":
+		if key, value, ok := cutKey(in.Value, r.separator); ok {
+			out.Key, out.Value = key, value
+		}
+	case r.tombstone && r.keyField == "":
+		out.Key = in.Value
+	}
+	if r.tombstone && (r.separator == "" || len(out.Value) == 0) {
+		out.Value = nil
+	}
+	for _, h := range in.Headers {
+		out.Headers = append(out.Headers, kgo.RecordHeader(h))
+	}
+	out.Headers = append(out.Headers, r.headers...)
+	if in.Partition != nil && r.partition < 0 && !r.repartition {
+		out.Partition = *in.Partition
+	}
+	if in.Timestamp != nil {
+		out.Timestamp = time.UnixMilli(*in.Timestamp)
+	}
+	return out
+}
+
+// cutKey splits a line at the first separator. The separator \t matches a tab as well as those two
+// characters, because shells do not convert it.
+func cutKey(line []byte, separator string) (key, value []byte, found bool) {
+	key, value, found = bytes.Cut(line, []byte(separator))
+	if separator == `\t` && bytes.IndexByte(key, '\t') >= 0 {
+		return bytes.Cut(line, []byte("\t"))
+	}
+	return key, value, found
+}
+
+// exclusive returns a usage error if the command line has two flags of the same set.
+func exclusive(c *cobra.Command, sets ...[]string) error {
+	for _, set := range sets {
+		given := slices.DeleteFunc(slices.Clone(set), func(name string) bool { return !c.Flags().Changed(name) })
+		if len(given) > 1 {
+			return usage("--%s cannot be combined with --%s", given[0], given[1])
+		}
+	}
+	return nil
+}

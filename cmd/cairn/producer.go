@@ -1,0 +1,190 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/recordfile"
+)
+
+// producer writes records and counts acknowledgements. It stops at the first failure.
+type producer struct {
+	client   *kgo.Client
+	retryLog *retryLogger
+	errs     io.Writer
+	topic    string
+	// timeout is how long pending records may wait without any acknowledgement. If the streams
+	// field is true, the timeout applies only after the end of the input, so that a log shipper
+	// survives a long cluster outage.
+	timeout time.Duration
+	streams bool
+
+	mu    sync.Mutex // protects the fields below; nothing is called while it is held
+	sent  int
+	acked int
+	ended bool // the input has ended
+	err   error
+	// refused is the record whose failure is stored in the err field.
+	refused *kgo.Record
+}
+
+// run connects, checks the input if it is a file, produces the records and reports their number.
+func (p *producer) run(in *input, opts ...kgo.Opt) (err error) {
+	c := in.c
+	var batchBytes atomic.Int32 // the client reads it when it first produces to the topic
+	batchBytes.Store(batchBytesDefault)
+	opts = append(opts, kgo.AllowAutoTopicCreation(), kgo.WithLogger(p.retryLog), kgo.MaxBufferedBytes(bufferedBytesMax),
+		kgo.ProducerBatchMaxBytesFn(func(string) int32 { return batchBytes.Load() }))
+	format := in.flags.options.Format
+	if in.file != nil {
+		format = in.file.Format
+	}
+	if in.flags.partition >= 0 || format == recordfile.Export && !in.flags.repartition {
+		opts = append(opts, kgo.RecordPartitioner(givenPartitions()))
+	}
+	if p.client, err = kafka(c, opts...); err != nil {
+		return err
+	}
+	defer p.client.Close()
+	if in.file != nil || format == recordfile.Export {
+		limits, err := describeLimits(c.Context(), p.client, p.topic)
+		if err == nil && in.file != nil {
+			err = in.file.check(c, in.flags, limits)
+		}
+		if err != nil {
+			return err
+		}
+		batchBytes.Store(limits.batchBytes + batchLengthBytes)
+	}
+	n, err := p.all(c.Context(), in)
+	err = explainRefusal(c.Context(), p.client, p.refusal(), err)
+	if out := newPrinter(c); out.json {
+		_ = out.object(map[string]any{"topic": p.topic, "acknowledged": n})
+	} else {
+		_, _ = fmt.Fprintf(c.ErrOrStderr(), "%s acknowledged\n", count(n, "record"))
+	}
+	return err
+}
+
+// batchLengthBytes is the size of the length field before a batch in a Produce request. The client
+// counts this field toward its limit on a batch, and the broker does not.
+const batchLengthBytes = 4
+
+// givenPartitions returns a partitioner that keeps a record's partition, unless it is negative.
+func givenPartitions() kgo.Partitioner {
+	return kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
+		byKey := kgo.StickyKeyPartitioner(nil).ForTopic(topic)
+		return func(r *kgo.Record, partitions int) int {
+			if r.Partition >= 0 {
+				return int(r.Partition)
+			}
+			return byKey.Partition(r, partitions)
+		}
+	})
+}
+
+func (p *producer) all(ctx context.Context, in *input) (int, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go p.watch(ctx, cancel)
+	read := make(chan error, 1)
+	go func() { // in a goroutine, because a read of standard input cannot be canceled
+		read <- in.each("Producing", func(r *kgo.Record) error {
+			if err := cmp.Or(p.failure(), ctx.Err()); err != nil {
+				return err
+			}
+			p.send(ctx, r)
+			return nil
+		})
+	}()
+	var readErr error
+	select {
+	case readErr = <-read:
+		p.mu.Lock()
+		p.ended = true
+		p.mu.Unlock()
+	case <-ctx.Done():
+	}
+	flushErr := p.client.Flush(ctx)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, err := range []error{context.Cause(ctx), p.err, readErr, flushErr} {
+		if err != nil {
+			return p.acked, fmt.Errorf("produce to %s: %w", p.topic, err)
+		}
+	}
+	return p.acked, nil
+}
+
+// watch periodically prints why records are not acknowledged, and cancels the command when the
+// timeout expires.
+func (p *producer) watch(ctx context.Context, end context.CancelCauseFunc) {
+	start, acked := time.Now(), 0
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for s := (stall{}); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		p.mu.Lock()
+		waiting, progress, limit := p.sent-p.acked, p.acked > acked, p.limit()
+		acked = p.acked
+		p.mu.Unlock()
+		report, over := s.step(time.Since(start), waiting > 0 && !progress, limit)
+		if !report && !over {
+			continue
+		}
+		why := stallReason(ctx, p.client, p.retryLog, p.topic)
+		if over {
+			end(fmt.Errorf("%s not acknowledged within %v, and may or may not have been written: %s; run `cairn doctor` for details",
+				count(waiting, "record"), p.timeout, why))
+			return
+		}
+		_, _ = fmt.Fprintf(p.errs, "cairn: waiting for %s to be acknowledged: %s\n", count(waiting, "record"), why)
+	}
+}
+
+// limit returns the timeout that currently applies, or 0 for none. The caller holds p.mu.
+func (p *producer) limit() time.Duration {
+	if p.streams && !p.ended {
+		return 0
+	}
+	return p.timeout
+}
+
+func (p *producer) send(ctx context.Context, r *kgo.Record) {
+	r.Topic = p.topic
+	p.mu.Lock()
+	p.sent++
+	p.mu.Unlock()
+	p.client.Produce(ctx, r, func(r *kgo.Record, err error) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if err == nil {
+			p.acked++
+		} else if p.err == nil {
+			p.err, p.refused = err, r
+		}
+	})
+}
+
+func (p *producer) failure() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.err
+}
+
+func (p *producer) refusal() *kgo.Record {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.refused
+}
