@@ -24,7 +24,7 @@ var (
 		start: func(ctx context.Context, o *options, c *cluster) error { return startCairn(ctx, o.cairn, c) }}
 	releaseProgram = program{need: "release", client: librdkafka,
 		start: func(ctx context.Context, o *options, c *cluster) error { return startCairn(ctx, o.release, c) }}
-	kafkaProgram = program{need: "kafka", client: librdkafka, warmUp: 30 * time.Second, settle: time.Second, start: startKafka}
+	kafkaProgram = program{need: "kafka", client: librdkafka, warmUp: 45 * time.Second, settle: time.Second, start: startKafka}
 	natsProgram  = program{need: "nats",
 		start: func(ctx context.Context, o *options, c *cluster) error { return startNATS(ctx, o.nats, c, "") }}
 	natsSyncProgram = program{need: "nats",
@@ -35,7 +35,7 @@ var (
 		start: func(ctx context.Context, o *options, c *cluster) error {
 			return startEnsemble(ctx, fleet.Cairn(o.cairn, "--memory", "512MiB"), c)
 		}}
-	zooKeeperProgram = program{need: "zookeeper", client: goZookeeper, warmUp: 15 * time.Second,
+	zooKeeperProgram = program{need: "zookeeper", client: goZookeeper, warmUp: 25 * time.Second,
 		start: func(ctx context.Context, o *options, c *cluster) error {
 			return startEnsemble(ctx, fleet.ZooKeeper(o.zookeeper, "-Xmx512m", noPerfData), c)
 		}}
