@@ -15,6 +15,8 @@ import (
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/kafkaapi"
 	"cairn/engine/internal/services/records"
+	"cairn/engine/limits"
+	"cairn/engine/node"
 )
 
 // firstTimestamp is recent enough for the default retention.
@@ -100,6 +102,9 @@ func TestAwkwardRecordsSurviveProduceReadAndExport(t *testing.T) {
 	values := [][]byte{
 		[]byte(`{"id":9223372036854775807}`), []byte("<script>\x00\x1b[2J\u009b\r\n"), {0xff, 0xc0, 'a'}, {}, nil, []byte("=1+1"), bytes.Repeat([]byte{1}, 1_000_000),
 	}
+	if testing.Short() {
+		values[6] = values[6][:1000]
+	}
 	var batch kafkaapi.RecordBatch
 	for _, v := range values {
 		short := v[:min(len(v), 50)]
@@ -126,12 +131,15 @@ func TestAwkwardRecordsSurviveProduceReadAndExport(t *testing.T) {
 			exported = []byte(*line.Value)
 		}
 		sent, got := batch.Records[i], read[i]
-		if !reflect.DeepEqual([]any{consumed[i].Value, exported, got.Key, got.Value, got.Headers}, []any{v, v, sent.Key, sent.Value, sent.Headers}) ||
+		decode := func(b *api.Bytes) []byte { return must(b.Decode())(t) }
+		key, h := decode(sent.Key), got.Headers
+		if !reflect.DeepEqual([][]byte{consumed[i].Value, exported, decode(got.Value)}, [][]byte{v, v, v}) ||
+			!reflect.DeepEqual([][]byte{decode(got.Key), decode(h[0].Value), decode(&h[1].Key), decode(h[1].Value)}, [][]byte{key, key, {0xfe}, nil}) ||
 			produced[i].Offset != api.Int64(i) || produced[i].TimestampMs != got.TimestampMs || line.Timestamp != consumed[i].Timestamp.UnixMilli() {
 			t.Errorf("record %d (%.40q) has changed", i, v)
 		}
 	}
-	if r := h.readAll(topic + "/records?from_offset=6&truncate=100")[0]; !r.Truncated || len(*r.Value.Text) != 100 || r.SizeBytes < 1_000_000 {
+	if r := h.readAll(topic + "/records?from_offset=6&truncate=100")[0]; !r.Truncated || len(must(r.Value.Decode())(t)) != 100 || int(r.SizeBytes) < len(values[6]) {
 		t.Errorf("truncated: %+v", r)
 	}
 	table := h.do("GET", topic+"/export?format=csv&fields=id&to_offset=6", nil).want(200)
@@ -163,8 +171,17 @@ func TestProduceValueAsADeviceSendsIt(t *testing.T) {
 	}
 	h.do("POST", topic+"/value", "").wantError(400, "invalid_request")
 	h.do("POST", topic+"/value?partition=5", "1").wantError(404, "unknown_topic_or_partition")
-	for _, size := range []int{2 << 20, 7 << 20} {
-		h.do("POST", topic+"/value", `"`+strings.Repeat("x", size)+`"`).wantError(413, "message_too_large")
+}
+
+func TestLargeValuesAreRefusedOnASmallNode(t *testing.T) {
+	skipIfShort(t)
+	c := newCluster(t, clusterOptions{Configure: func(_ int, cfg *node.Config, _ *node.Deps) { cfg.Limits = limits.Derive(64 << 20) }})
+	h := c.anonymous().with("Content-Type", "application/octet-stream")
+	_, topic := c.anonymous().newTopic(1, nil)
+	for _, size := range []int{2 << 20, 7 << 20} { // above max.message.bytes, and above the size of a request
+		if p := h.do("POST", topic+"/value", make([]byte, size)).wantError(413, "message_too_large"); !strings.HasPrefix(p.Message, "nothing was stored") {
+			t.Error(p.Message)
+		}
 	}
 }
 
@@ -189,6 +206,9 @@ func TestProduceReportsWhichRecordsFailed(t *testing.T) {
 }
 
 func TestProduceTheLargestBatch(t *testing.T) {
+	if testing.Short() {
+		t.Skip("moves 13,000 records")
+	}
 	h := openCluster(t).anonymous()
 	_, topic := h.newTopic(1, nil)
 	h.produceNumbers(topic, 0, 3000) // the timestamps stay in the past

@@ -60,7 +60,7 @@ func Open(cfg Config, deps Deps) *Services {
 		deps.Pipes.Serve(s.host.ServeForwarded)
 	}
 	routes := func(t *api.Table) {
-		kafkaapi.Routes(t, cfg.Limits.Memory)
+		kafkaapi.Routes(t, &cfg.Limits)
 	}
 	s.api = api.New(api.Config{NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Routes: routes}, api.Deps{
 		Host: s.host, Users: deps.Accounts.Users, Log: deps.Observer.Log, Now: func() time.Duration { return deps.Clock.Now().Mono },

@@ -8,13 +8,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
+	"cairn/engine/broker/batch"
 	"cairn/platform/plaintext"
 )
 
@@ -24,27 +24,22 @@ type Exporter interface {
 	Flush() error
 }
 
-// Export writes the matching records of the ranges, one partition after another.
-func (rs *Readers) Export(ctx context.Context, t *Topic, ranges []Range, filter Filter, e Exporter) error {
+// Export writes the matching records of the ranges, one partition after another. It waits for the
+// Exporter in the middle of a batch, so it has a Reader of its own instead of one from Readers.
+func (t *Topic) Export(ctx context.Context, ranges []Range, filter Filter, e Exporter) error {
+	rd := Reader{source: t, streamer: new(batch.Streamer)}
 	for _, r := range ranges {
-		for rest := []Range{r}; len(rest) > 0; {
-			var page Page
-			err := rs.Use(ctx, t, func(rd *Reader) (err error) {
-				page, err = rd.Page(ctx, Query{Ranges: rest, Limit: math.MaxInt32, Filter: filter, Budget: DefaultBudget})
-				return err
-			})
-			if err != nil {
-				return err
+		err := rd.Scan(ctx, &r, func(rec *Record) error {
+			switch {
+			case rec.Unreadable != "":
+				return &UnreadableError{*rec}
+			case filter.Match(rec):
+				return e.Write(rec)
 			}
-			for i := range page.Records {
-				if page.Records[i].Unreadable != "" {
-					return &UnreadableError{page.Records[i]}
-				}
-				if err := e.Write(&page.Records[i]); err != nil {
-					return err
-				}
-			}
-			rest = page.Rest
+			return nil
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return e.Flush()

@@ -165,6 +165,9 @@ func liveHeap() int64 {
 }
 
 func TestSearchOfHighlyCompressedBatchesNeedsLittleMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("decompresses hundreds of megabytes")
+	}
 	for _, codec := range []batch.Codec{batch.Gzip, batch.LZ4, batch.Zstd} {
 		log := newEndlessLog(codec, 24, bytes.Repeat([]byte("x"), 1<<20))
 		for _, newest := range []bool{false, true} {

@@ -19,9 +19,10 @@ import (
 const AnyPartition = -1
 
 const (
-	// batchBytes is the size up to which records share a batch. It is well below the smallest request
-	// size that a node accepts.
+	// batchBytes is the size up to which records share a batch.
 	batchBytes = 512 << 10
+	// requestOverhead exceeds the size of a Produce request without its batch.
+	requestOverhead = 1 << 10
 	// produceTimeoutMillis is how long a leader may wait for its followers.
 	produceTimeoutMillis = 10_000
 )
@@ -38,7 +39,7 @@ type Outcome struct {
 
 // Produce appends records with acks=all, and returns an Outcome for each. It uses their Partition,
 // Timestamp, Key, Value and Headers. It fails as a whole, with nothing sent, only for a partition
-// that does not exist.
+// that does not exist. requestBytesMax is the brokers' limit on the size of a request.
 //
 // A record with a key gets the partition that Kafka's Java client would choose. The others share one
 // random partition, which keeps them in order. Once a record has failed, later records of its
@@ -46,7 +47,7 @@ type Outcome struct {
 //
 // The producer is not idempotent: a producer id for each HTTP request would flood the brokers with
 // producer state. So a retry after a change of leader can store a record twice.
-func (t *Topic) Produce(ctx context.Context, records []Record) ([]Outcome, error) {
+func (t *Topic) Produce(ctx context.Context, records []Record, requestBytesMax int) ([]Outcome, error) {
 	outcomes := make([]Outcome, len(records))
 	byPartition := map[int32][]int{}
 	byKey, keyless := kgo.StickyKeyPartitioner(nil).ForTopic(t.Name), t.randomPartition()
@@ -63,7 +64,7 @@ func (t *Topic) Produce(ctx context.Context, records []Record) ([]Outcome, error
 		outcomes[i].Partition, byPartition[p] = p, append(byPartition[p], i)
 	}
 	for _, p := range slices.Sorted(maps.Keys(byPartition)) {
-		t.producePartition(ctx, p, byPartition[p], records, outcomes)
+		t.producePartition(ctx, p, byPartition[p], records, outcomes, requestBytesMax-requestOverhead)
 	}
 	return outcomes, nil
 }
@@ -80,11 +81,14 @@ func (t *Topic) randomPartition() int32 {
 }
 
 // producePartition appends the records at the given indexes, in order, and sets their outcomes.
-func (t *Topic) producePartition(ctx context.Context, partition int32, indexes []int, records []Record, outcomes []Outcome) {
+func (t *Topic) producePartition(ctx context.Context, partition int32, indexes []int, records []Record, outcomes []Outcome, batchBytesMax int) {
 	for countMax := len(indexes); len(indexes) > 0; {
 		encoded, n, err := encode(records, indexes[:min(countMax, len(indexes))])
 		var stored kmsg.ProduceResponseTopicPartition
 		uncertain := false
+		if err == nil && len(encoded) > batchBytesMax { // a broker would close the connection without a response
+			err = fmt.Errorf("%d bytes exceed the node's limit of %d: %w", len(encoded), batchBytesMax, kerr.MessageTooLarge)
+		}
 		if err == nil {
 			stored, uncertain, err = t.append(ctx, partition, encoded)
 		}

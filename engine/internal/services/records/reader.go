@@ -71,8 +71,8 @@ func (rd *Reader) step(ctx context.Context, r *Range, size int32, visit func(*Re
 	if err := scan.Err(); err != nil {
 		return fmt.Errorf("read partition %d at offset %d: %w", r.Partition, r.Start, err)
 	}
-	if r.Start == before && size < limits.RecordFetchBytes && len(fetched.RecordBatches) > 0 {
-		return rd.step(ctx, r, limits.RecordFetchBytes, visit) // the response ended before the offset
+	if r.Start == before && len(fetched.RecordBatches) > 0 {
+		return fmt.Errorf("read partition %d at offset %d: the response ends before that offset", r.Partition, r.Start)
 	}
 	if r.Start == before || r.Start > r.End {
 		r.Start = r.End // the log has no further record in the range

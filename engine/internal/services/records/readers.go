@@ -7,8 +7,8 @@ import (
 	"cairn/engine/broker/batch"
 )
 
-// Readers bounds the memory of a node's reads, by limiting how many run at once. No caller holds a
-// Reader while it waits for an HTTP client, so a slow client cannot block the others.
+// Readers bounds the memory of a node's reads, by limiting how many run at once. No caller may hold
+// its Reader while it waits for an HTTP client, so a slow client cannot block the others.
 type Readers struct {
 	slots chan struct{}
 	// streamers keeps the decoders' buffers between the requests of a search. The garbage collector

@@ -52,8 +52,12 @@ func (t *Tail) Follow(ctx context.Context, send func([]Record) error) error {
 
 // catchUp sends the records up to the current end offsets.
 func (t *Tail) catchUp(ctx context.Context, send func([]Record) error) error {
-	for p := int32(len(t.Positions)); t.AllPartitions && p < t.Topic.Partitions(); p++ {
-		t.Positions = append(t.Positions, Range{Partition: p})
+	added := int32(0)
+	if n := len(t.Positions); n > 0 {
+		added = t.Positions[n-1].Partition + 1
+	}
+	for ; t.AllPartitions && added < t.Topic.Partitions(); added++ {
+		t.Positions = append(t.Positions, Range{Partition: added})
 	}
 	partitions := make([]int32, len(t.Positions))
 	for i, r := range t.Positions {

@@ -196,8 +196,9 @@ func (t *Topic) listOffsets(ctx context.Context, leader int32, partitions []int3
 	return nil
 }
 
-// fetch returns stored batches from an offset on. If the records at that offset have been deleted,
-// the result has no batches, and a LogStartOffset above the offset.
+// fetch returns stored batches from an offset on, which must be below an end offset that a leader has
+// reported. If the records at that offset have been deleted, the result has no batches, and a
+// LogStartOffset above the offset.
 func (t *Topic) fetch(ctx context.Context, partition int32, offset int64, bytesMax int32) (p *kmsg.FetchResponseTopicPartition, err error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxBytes, req.IsolationLevel = bytesMax, t.isolation()
@@ -219,6 +220,13 @@ func (t *Topic) fetch(ctx context.Context, partition int32, offset int64, bytesM
 		p = &resp.Topics[0].Partitions[0]
 		if p.ErrorCode == kerr.OffsetOutOfRange.Code && p.LogStartOffset > offset {
 			return nil
+		}
+		visible := p.HighWatermark
+		if t.Committed {
+			visible = p.LastStableOffset
+		}
+		if p.ErrorCode == 0 && offset >= visible {
+			return kerr.OffsetNotAvailable // a new leader's high watermark has not caught up yet
 		}
 		return kerr.ErrorForCode(p.ErrorCode)
 	})

@@ -49,7 +49,7 @@ type produceInput struct {
 	Body RecordBatch
 }
 
-func produceRecords(ctx context.Context, client *kgo.Client, in *produceInput) (Produced, error) {
+func (s *service) produceRecords(ctx context.Context, client *kgo.Client, in *produceInput) (Produced, error) {
 	list, now := make([]records.Record, len(in.Body.Records)), time.Now().UnixMilli()
 	for i := range in.Body.Records {
 		var err error
@@ -57,7 +57,7 @@ func produceRecords(ctx context.Context, client *kgo.Client, in *produceInput) (
 			return Produced{}, api.Invalid("records[%d]: %v; nothing was produced", i, err)
 		}
 	}
-	return produce(ctx, client, in.Topic, list)
+	return s.produce(ctx, client, in.Topic, list)
 }
 
 func (n *NewRecord) decode(now int64) (r records.Record, err error) {
@@ -95,7 +95,7 @@ type produceValueInput struct {
 	RawBody     []byte
 }
 
-func produceValue(ctx context.Context, client *kgo.Client, in *produceValueInput) (ProducedRecord, error) {
+func (s *service) produceValue(ctx context.Context, client *kgo.Client, in *produceValueInput) (ProducedRecord, error) {
 	now := time.Now()
 	r := records.Record{Partition: records.AnyPartition, Timestamp: now.UnixMilli(), Value: in.RawBody}
 	if in.Partition != nil {
@@ -117,7 +117,7 @@ func produceValue(ctx context.Context, client *kgo.Client, in *produceValueInput
 	if err != nil {
 		return ProducedRecord{}, err
 	}
-	produced, err := produce(ctx, client, in.Topic, []records.Record{r})
+	produced, err := s.produce(ctx, client, in.Topic, []records.Record{r})
 	if err != nil {
 		return ProducedRecord{}, err
 	}
@@ -142,12 +142,12 @@ func checkJSON(body []byte) ([]byte, error) {
 	return nil, api.Invalid("the body is not one JSON document: line %d: %v; %s", line, err, advice)
 }
 
-func produce(ctx context.Context, client *kgo.Client, name string, list []records.Record) (Produced, error) {
+func (s *service) produce(ctx context.Context, client *kgo.Client, name string, list []records.Record) (Produced, error) {
 	topic, err := openTopic(ctx, client, name)
 	if err != nil {
 		return Produced{}, err
 	}
-	outcomes, err := topic.Produce(ctx, list)
+	outcomes, err := topic.Produce(ctx, list, s.requestBytesMax)
 	if err != nil {
 		return Produced{}, recordsProblem(err)
 	}

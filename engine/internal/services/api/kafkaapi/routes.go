@@ -19,12 +19,16 @@ import (
 const recordsTimeout = 25 * time.Second
 
 // service holds what the routes for records share.
-type service struct{ readers *records.Readers }
+type service struct {
+	readers *records.Readers
+	// requestBytesMax is the size of the largest request that a broker accepts.
+	requestBytesMax int
+}
 
-// Routes adds the routes to the table. memory is the node's memory in bytes.
-func Routes(t *api.Table, memory uint64) {
+// Routes adds the routes to the table.
+func Routes(t *api.Table, l *limits.Limits) {
 	topicRoutes(t)
-	recordRoutes(t, &service{records.NewReaders(limits.RecordReadsMax(memory))})
+	recordRoutes(t, &service{records.NewReaders(limits.RecordReadsMax(l.Memory)), l.Kafka.FrameBytesMax})
 	groupRoutes(t)
 	transactionRoutes(t)
 	clusterRoutes(t)
@@ -63,16 +67,16 @@ func recordRoutes(t *api.Table, s *service) {
 	value := route("produceValue", "POST", "/value", "Produce the request body as one record",
 		"A JSON body is validated, and stored as UTF-8. Any other body is stored byte for byte. Responds once every in-sync replica has the record.")
 	value.Consumes = []string{"application/json", "text/plain", "application/octet-stream"}
-	handle(t, value, produceValue)
+	handle(t, value, s.produceValue)
 	handle(t, route("produceRecords", "POST", "/records", "Produce records",
-		"Responds once every in-sync replica has the records. If only some are stored, the error has the code partially_produced, and its details list the others."), produceRecords)
+		"Responds once every in-sync replica has the records. If only some are stored, the error has the code partially_produced, and its details list the others."), s.produceRecords)
 	handle(t, route("readRecords", "GET", "/records", "Read or search records",
 		"One request of a search reads for less than a second. Follow the cursor to continue, and stop following it to cancel."), s.readRecords)
 	handle(t, route("readSeries", "GET", "/series", "Read a numeric JSON field over time", "Reduces the values to points for a plot, by the records' timestamps."), s.readSeries)
 	stream := routesOf("Records")
 	api.HandleStream(t, stream("tailRecords", "GET", "/topics/{topic}/tail", "Follow new records", "Streams until the client disconnects."), s.tailRecords)
 	api.HandleDownload(t, stream("exportRecords", "GET", "/topics/{topic}/export", "Export records as JSON Lines or CSV",
-		"Writes the partitions one after another, up to their end offsets at the time of the request."), []string{api.LinesType, csvType}, s.exportRecords)
+		"Writes the partitions one after another, up to their end offsets at the time of the request."), []string{api.LinesType, csvType}, exportRecords)
 }
 
 func groupRoutes(t *api.Table) {

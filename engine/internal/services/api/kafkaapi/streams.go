@@ -69,7 +69,7 @@ type exportInput struct {
 	Fields []string `query:"fields" maxItems:"100" doc:"Fields of JSON values that get CSV columns of their own, separated by commas, such as temperature,position.x."`
 }
 
-func (s *service) exportRecords(ctx context.Context, in *exportInput, out *api.Download) error {
+func exportRecords(ctx context.Context, in *exportInput, out *api.Download) error {
 	if len(in.Fields) > 0 && in.Format != "csv" {
 		return api.Invalid("fields needs format=csv")
 	}
@@ -98,7 +98,7 @@ func (s *service) exportRecords(ctx context.Context, in *exportInput, out *api.D
 	if in.Format == "csv" {
 		w.contentType, w.name, exporter = csvType+"; charset=utf-8", topic.Name+".csv", records.NewCSV(w, fields)
 	}
-	if err := s.readers.Export(ctx, topic, ranges, in.filter(), exporter); err != nil {
+	if err := topic.Export(ctx, ranges, in.filter(), exporter); err != nil {
 		return recordsProblem(err)
 	}
 	w.start()

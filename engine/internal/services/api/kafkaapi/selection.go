@@ -1,0 +1,114 @@
+package kafkaapi
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/records"
+)
+
+// RecordFilter holds the parameters that select records by partition and contents.
+type RecordFilter struct {
+	TopicPath
+	Partitions []int32 `query:"partition" doc:"Partitions, separated by commas. Default: all."`
+	Search     string  `query:"search" maxLength:"1000" doc:"Only records with this text in their key, value or headers."`
+	MatchCase  bool    `query:"match_case" doc:"Distinguish upper and lower case in the search."`
+	Key        string  `query:"key" doc:"Only records with exactly this key."`
+	Isolation  string  `query:"isolation" enum:"read_uncommitted,read_committed" default:"read_uncommitted" doc:"read_committed skips aborted transactions, and stops at open ones."`
+}
+
+func (f *RecordFilter) filter() records.Filter {
+	filter := records.Filter{Text: f.Search, MatchCase: f.MatchCase}
+	if f.Key != "" {
+		filter.Key = []byte(f.Key)
+	}
+	return filter
+}
+
+// open opens the topic, and checks that the caller may read it. Without the check, a caller who may
+// only describe the topic would be refused no earlier than its first record arrives.
+func (f *RecordFilter) open(ctx context.Context, client *kgo.Client) (*records.Topic, error) {
+	topic, err := openTopic(ctx, client, f.Topic)
+	if err != nil {
+		return nil, err
+	}
+	topic.Committed = f.Isolation == "read_committed"
+	return topic, topic.CheckRead()
+}
+
+// RecordBounds holds the parameters that select records by offset and time.
+type RecordBounds struct {
+	FromOffset *int64 `query:"from_offset" minimum:"0" doc:"The first offset to read, in each selected partition."`
+	ToOffset   *int64 `query:"to_offset" minimum:"0" doc:"The offset before which to stop. Default: the end."`
+	FromTime   string `query:"from_time" doc:"The time at which to start: milliseconds since the epoch, RFC 3339, or a duration before now such as -15m."`
+	ToTime     string `query:"to_time" doc:"The time before which to stop, in the same forms."`
+}
+
+func (b *RecordBounds) selection(partitions []int32) (s records.Selection, err error) {
+	s = records.Selection{Partitions: partitions, FromOffset: b.FromOffset, ToOffset: b.ToOffset}
+	now := time.Now()
+	if s.FromTime, err = parseTime("from_time", b.FromTime, now); err == nil {
+		s.ToTime, err = parseTime("to_time", b.ToTime, now)
+	}
+	return s, err
+}
+
+// parseTime parses a parameter into milliseconds since the epoch. It returns nil for empty text.
+func parseTime(name, text string, now time.Time) (*int64, error) {
+	if text == "" {
+		return nil, nil
+	}
+	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
+		return &ms, nil
+	}
+	if ago, err := time.ParseDuration(text); err == nil && ago < 0 {
+		return new(max(now.Add(ago).UnixMilli(), 0)), nil
+	}
+	if len(text) > len(time.DateOnly) {
+		// Accept a space for the T, and the space that an unescaped + in a URL becomes.
+		date, clock := text[:len(time.DateOnly)], text[len(time.DateOnly)+1:]
+		if t, err := time.Parse(time.RFC3339, date+"T"+strings.ReplaceAll(clock, " ", "+")); err == nil {
+			return new(max(t.UnixMilli(), 0)), nil
+		}
+	}
+	return nil, api.Invalid("%s is %q; want milliseconds since the epoch, a time with a zone such as 2026-01-31T12:00:00Z, or a duration before now such as -15m", name, text)
+}
+
+// openRanges opens the topic, and returns the selected offsets.
+func openRanges(ctx context.Context, client *kgo.Client, f *RecordFilter, s records.Selection) (*records.Topic, []records.Range, error) {
+	topic, err := f.open(ctx, client)
+	if err != nil {
+		return nil, nil, err
+	}
+	ranges, err := topic.Ranges(ctx, s)
+	return topic, ranges, recordsProblem(err)
+}
+
+func openTopic(ctx context.Context, client *kgo.Client, name string) (*records.Topic, error) {
+	topic, err := records.Open(ctx, client, name)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return nil, &brokerError{"topic " + name + " does not exist", err}
+	}
+	return topic, err
+}
+
+// recordsProblem gives the errors of package records their status codes.
+func recordsProblem(err error) error {
+	switch {
+	case errors.As(err, new(*records.PartitionError)):
+		return &brokerError{err.Error(), kerr.UnknownTopicOrPartition}
+	case errors.As(err, new(*records.UnreadableError)):
+		return api.Errorf(http.StatusConflict, "unreadable_record", "%v", err)
+	case errors.Is(err, records.ErrCursor):
+		return api.Invalid("%v", err)
+	}
+	return err
+}
