@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +17,7 @@ import (
 	"cairn/engine/broker/seglog"
 	"cairn/engine/broker/settings"
 	"cairn/engine/datadir"
+	"cairn/platform/plaintext"
 	"cairn/platform/relocate"
 	"cairn/platform/vfs"
 )
@@ -38,7 +40,7 @@ func dataReplay() *cobra.Command {
 		if err != nil {
 			return &exitError{exitUsage, err}
 		}
-		return replayJournals(newPrinter(c), data, dirs)
+		return replayJournals(newPrinter(c), c.ErrOrStderr(), data, dirs)
 	}
 	return c
 }
@@ -71,9 +73,15 @@ func logDirsOf(c *cobra.Command) (data string, dirs []string, err error) {
 }
 
 // replayJournals replays the live journals. An error in one log directory does not stop the others.
-func replayJournals(out printer, data string, dirs []string) error {
-	if _, err := os.Stat(filepath.Join(data, datadir.File)); err != nil {
+func replayJournals(out printer, warnings io.Writer, data string, dirs []string) error {
+	// The package scripts take "is not a node's data directory" to mean that no journal can exist.
+	switch _, err := os.Stat(filepath.Join(data, datadir.File)); {
+	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return fmt.Errorf("%s is not a node's data directory; pass the node's --data or --config: %w", data, err)
+	case errors.Is(err, os.ErrPermission):
+		return fmt.Errorf("cannot read the data directory: %w; run this command as the node's user, or with sudo", err)
+	case err != nil:
+		return fmt.Errorf("cannot read the data directory: %w", err)
 	}
 	var lock io.Closer
 	err := relocate.AsOwner(data, datadir.File, func() (err error) {
@@ -89,8 +97,23 @@ func replayJournals(out printer, data string, dirs []string) error {
 	var failures []error
 	for _, dir := range dirs {
 		failures = append(failures, replayJournal(out, dir))
+		if text := absenceWarning(data, dir); text != "" {
+			_, _ = fmt.Fprintln(warnings, "cairn: warning:", plaintext.EscapeText(text))
+		}
 	}
 	return errors.Join(failures...)
+}
+
+// absenceWarning returns a warning if there is no log directory at dir, because a live journal may
+// then be somewhere else. That is not an error: the node may never have used the directory.
+func absenceWarning(data, dir string) string {
+	if _, err := os.Stat(filepath.Join(dir, "meta.properties")); !errors.Is(err, os.ErrNotExist) {
+		return ""
+	}
+	if dir == filepath.Join(data, broker.TopicsDir) {
+		return "found no log directory at " + dir + ". If the node sets log.dirs, run this command again with the node's --config."
+	}
+	return "found no log directory at " + dir + ". If its disk is not mounted, mount the disk and run this command again."
 }
 
 func replayJournal(out printer, dir string) error {

@@ -59,13 +59,51 @@ func TestDataReplay(t *testing.T) {
 		{"data replay --data " + s.data, exitFailed, "", "a node is running"},
 		{"data replay --data " + logs, exitFailed, "", "is not a node's data directory"},
 		{dump, exitOK, "crc_ok:true", "cairn data replay"},
-		{"data replay --config " + config, exitOK, "absent does not exist: nothing to replay\n" + logs + ": replayed the commit journal\n", ""},
-		{"data replay --json --config " + config, exitOK, `"directory":"` + logs + `","replayed":false`, ""},
+		{"data replay --config " + config, exitOK, "absent does not exist: nothing to replay\n" + logs + ": replayed the commit journal\n", "absent. If its disk is not mounted"},
+		{"data replay --data " + data, exitOK, "nothing to replay", "If the node sets log.dirs"},
+		{"data replay --json --config " + config, exitOK, `"directory":"` + logs + `","replayed":false`, "absent. If its disk is not mounted"},
 		{dump, exitOK, "crc_ok:true", ""},
 	} {
 		r := cairn("", strings.Fields(step.line)...)
 		if r.code != step.code || !strings.Contains(r.out, step.out) || !strings.Contains(r.errs, step.errs) || step.errs == "" && r.errs != "" {
 			t.Errorf("got %+v, want %+v", r, step)
 		}
+	}
+}
+
+func TestDataReplayWarnsOnlyWithoutALogDirectory(t *testing.T) {
+	t.Parallel()
+	mountPoint := t.TempDir()
+	if text := absenceWarning("/data", mountPoint); !strings.Contains(text, "not mounted") {
+		t.Errorf("the warning for an empty mount point is %q", text)
+	}
+	if err := os.WriteFile(filepath.Join(mountPoint, "meta.properties"), []byte("version=1\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if text := absenceWarning("/data", mountPoint); text != "" {
+		t.Errorf("the warning for a log directory is %q", text)
+	}
+}
+
+// The package scripts skip the replay if the directory "is not a node's data directory".
+func TestDataReplayDoesNotMistakeAnUnreadableDirectoryForAnEmptyOne(t *testing.T) {
+	t.Parallel()
+	data, want := t.TempDir(), "cannot read the data directory"
+	// A link to itself is unreadable even for root.
+	if err := os.Symlink("box.toml", filepath.Join(data, "box.toml")); err != nil {
+		t.Fatal(err)
+	}
+	if r := cairn("", "data", "replay", "--data", data); r.code != exitFailed || !strings.Contains(r.errs, want) {
+		t.Errorf("got %+v, want %q", r, want)
+	}
+	if os.Geteuid() == 0 {
+		return
+	}
+	denied := filepath.Join(data, "denied")
+	if err := os.Mkdir(denied, 0o400); err != nil {
+		t.Fatal(err)
+	}
+	if r := cairn("", "data", "replay", "--data", denied); r.code != exitFailed || !strings.Contains(r.errs, "with sudo") {
+		t.Errorf("got %+v, want advice to use sudo", r)
 	}
 }
