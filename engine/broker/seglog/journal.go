@@ -3,6 +3,7 @@ package seglog
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 	"sync"
@@ -51,7 +52,8 @@ type Journal struct {
 
 	// working is held by the background tasks that use the journal's files, so that close can wait
 	// for them. mu may be taken while working is held.
-	working sync.Mutex
+	working  sync.Mutex
+	replaced bool // see replaceIfDenied; protected by working
 	// mu is held during every write to the journal, and protects the fields below. Log.flushing and
 	// Dir.checkpointing may be taken while mu is held.
 	mu    sync.Mutex
@@ -166,11 +168,11 @@ func (j *Journal) start() (bool, error) {
 		return false, errNotNow
 	}
 	if ready, err := j.cfg.Prepare(); err != nil || !ready {
-		return false, j.check("create the commit journal", err)
+		return false, j.replaceIfDenied("create the commit journal", err)
 	}
 	files, err := j.cfg.Open()
 	if err != nil {
-		return false, j.check("open the commit journal", err)
+		return false, j.replaceIfDenied("open the commit journal", err)
 	}
 	if err := j.mark(true); err != nil {
 		files.Close()
@@ -181,6 +183,18 @@ func (j *Journal) start() (bool, error) {
 	j.mu.Unlock()
 	j.active.Store(true)
 	return true, nil
+}
+
+// replaceIfDenied handles an error of start. Files that the node may not write, such as those that
+// root has restored from a backup, hold no entries yet. So they are deleted, and the next step
+// creates them again. That is tried only once. The caller holds j.working.
+func (j *Journal) replaceIfDenied(what string, err error) error {
+	if !errors.Is(err, fs.ErrPermission) || j.replaced {
+		return j.check(what, err)
+	}
+	j.replaced = true
+	j.d.log.Warn("replacing the files of the empty commit journal, because they are not writable", "error", err)
+	return j.check("replace the commit journal", j.cfg.Remove())
 }
 
 // check fails the directory for any error except a write that found no space, which is possible on

@@ -2,6 +2,7 @@ package seglog
 
 import (
 	"errors"
+	"io/fs"
 	"testing"
 	"time"
 
@@ -134,6 +135,42 @@ func TestATornBaseOffsetIsNoCorruption(t *testing.T) {
 		l, err = again.dir.Open(testTP, r.cfg)
 		if torn && (err != nil || l.View().EndOffset() != int64(records)) || !torn && !errors.Is(err, ErrCorrupt) {
 			t.Errorf("base offset %d: Open returned %v", records, err)
+		}
+	}
+}
+
+// deniedJournal refuses to open the second journal file until that file has been removed.
+type deniedJournal struct {
+	vfs.FS
+	removed, always bool
+}
+
+func (d *deniedJournal) Open(name string, mode vfs.Mode) (vfs.File, error) {
+	if name == "/data/"+journal.Name+"1" && (!d.removed || d.always) {
+		return nil, fs.ErrPermission
+	}
+	return d.FS.Open(name, mode)
+}
+
+func (d *deniedJournal) Remove(name string) error {
+	d.removed = d.removed || name == "/data/"+journal.Name+"1"
+	return d.FS.Remove(name)
+}
+
+func TestAnEmptyJournalThatIsNotWritableIsReplacedOnce(t *testing.T) {
+	for _, always := range []bool{false, true} {
+		r, err := newRig(t, &deniedJournal{FS: vfs.NewMem(), always: always}, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		j := &r.dir.Journal
+		j.cfg.FileBytes = journalBlocksLeast * journal.BlockBytes
+		started := false
+		for step := 0; step < 20 && !started && err == nil; step++ {
+			started, err = j.start()
+		}
+		if failed := r.dir.Failed() != nil; started == always || failed != always {
+			t.Errorf("new files are denied too: %v; started: %v; error: %v", always, started, err)
 		}
 	}
 }

@@ -68,6 +68,17 @@ func (c Config) Prepare() (ready bool, err error) {
 	return true, synced(c.FS.SyncDir(c.Dir))
 }
 
+// Remove deletes the files, including those that Prepare has not completed. The journal must not
+// hold entries.
+func (c Config) Remove() error {
+	for _, name := range [...]string{c.name(0), c.name(1), c.name(0) + ".tmp", c.name(1) + ".tmp"} {
+		if err := c.FS.Remove(name); err != nil && !errors.Is(err, vfs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
 // fill extends a file with zeros, and reports whether it has reached its size. Preallocation would
 // not be enough: the first write to a preallocated block changes file system metadata.
 func (c Config) fill(name string) (full bool, err error) {
