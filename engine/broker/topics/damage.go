@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -106,12 +107,20 @@ func reportOf(tp seglog.TopicPartition, cause *seglog.CorruptionError, out logre
 
 func (r *reports) found(tp seglog.TopicPartition, cause *seglog.CorruptionError) {
 	r.detected.Inc()
-	r.observer.Log.Error("corruption detected", "topic", tp.Topic, "partition", tp.Partition, "file", cause.File, "position", cause.Position, "cause", cause.Err)
+	logFor(r.observer.Log, tp).Error("corruption detected", "file", cause.File, "position", cause.Position, "cause", cause.Err)
+}
+
+// logFor adds the partition to a logger, unless the corrupt file belongs to a whole log directory.
+func logFor(log *slog.Logger, tp seglog.TopicPartition) *slog.Logger {
+	if tp.Topic == "" {
+		return log
+	}
+	return log.With("topic", tp.Topic, "partition", tp.Partition)
 }
 
 // ended logs and counts the outcome of a repair attempt.
 func (r *reports) ended(tp seglog.TopicPartition, cause *seglog.CorruptionError, out logrepair.Outcome) {
-	log := r.observer.Log.With("topic", tp.Topic, "partition", tp.Partition, "file", cause.File, "detail", out.Detail)
+	log := logFor(r.observer.Log, tp).With("file", cause.File, "detail", out.Detail)
 	switch out.State {
 	case damage.Repaired:
 		r.fixed.Inc()

@@ -2,10 +2,12 @@ package topics
 
 import (
 	"slices"
+	"strings"
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/seglog"
 	"cairn/engine/internal/damage"
+	"cairn/engine/internal/journal"
 	"cairn/engine/internal/logrepair"
 	"cairn/engine/internal/plural"
 )
@@ -114,12 +116,22 @@ func journalReports(dirs []*seglog.Dir) (all []damage.Report) {
 		out := logrepair.Outcome{State: damage.Waiting, Detail: "partitions in this log directory may lack their latest records, " +
 			"so they do not become leader while another in-sync replica exists"}
 		if loss.Settled {
-			out = logrepair.Outcome{State: damage.Lost, Detail: "no other in-sync replica could take over, so the latest records of these topics may be lost: " +
-				plural.List(loss.Topics) + ". Run `cairn scrub --accept-loss TOPIC` for each of them to clear this report"}
+			out = logrepair.Outcome{State: damage.Lost, Detail: lostTopics(loss.Topics, dir.Path())}
 		}
 		all = append(all, reportOf(seglog.TopicPartition{}, loss.Corruption(), out))
 	}
 	return all
+}
+
+// lostTopics describes a settled loss in a log directory. The administrator must accept the loss for
+// each topic, so a shortened list says where to find the other names.
+func lostTopics(topics []string, dir string) string {
+	list := plural.List(topics)
+	if list != strings.Join(topics, ", ") {
+		list += " (" + dir + "/" + journal.Name + "lost lists them all)"
+	}
+	return "no other in-sync replica could take over, so the latest records of these topics may be lost: " + list +
+		". Run `cairn scrub --accept-loss TOPIC` for each of them to clear this report"
 }
 
 // AcceptJournalLoss removes a topic from the reports of corrupt commit journals, and returns what
