@@ -56,6 +56,7 @@
 //	internal/services       assembles the features that are clients of Kafka and ZooKeeper
 //	  services/host         clients inside the node that act as a principal
 //	  services/records      reads, searches, exports and produces records in bounded memory
+//	  services/history      the main metrics of the last 24 hours, in memory
 //	  services/api          /api/v1: the route table, sessions, validation, errors, OpenAPI
 //	    api/kafkaapi        its routes for topics, records, groups, ACLs and quotas
 //	    api/znodeapi        its routes for znodes

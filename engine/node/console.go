@@ -7,14 +7,16 @@ import (
 	"cairn/engine/access"
 	"cairn/engine/console"
 	"cairn/engine/internal/admin"
+	"cairn/engine/internal/backup"
 	"cairn/engine/internal/local"
 	"cairn/engine/internal/services"
+	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/platform/discovery"
 	"cairn/platform/door"
 )
 
 // sections lists the HTTP routes of all components, in the order of the index page.
-func (n *Node) sections() []console.Section {
+func (n *Node) sections(backups *backup.Service) []console.Section {
 	all := []console.Section{n.health.MetricsSection(), n.endpoints.Section()}
 	all = append(all, n.health.Sections()...)
 	all = append(all, admin.Cluster(n.cluster, n.ensemble, n.health.Conditions)...)
@@ -22,7 +24,7 @@ func (n *Node) sections() []console.Section {
 		all = append(all, admin.Rebalance(n.broker)...)
 	}
 	all = append(all, admin.Scrub(n.scrub)...)
-	all = slices.Concat(all, n.accounts.Sections(), admin.Security(n.security), n.backups().Sections())
+	all = slices.Concat(all, n.accounts.Sections(), admin.Security(n.security), backups.Sections())
 	all = append(all, console.Profiles())
 	all = append(all, n.deps.Sections...)
 	if n.zookeeper != nil {
@@ -33,11 +35,16 @@ func (n *Node) sections() []console.Section {
 
 // openConsole opens the Unix socket and the HTTP port.
 func (n *Node) openConsole() error {
-	all := services.Open(services.Config{NodeID: n.id.Number, ClusterID: n.id.Cluster, Version: n.cfg.Version, Limits: n.cfg.Limits}, services.Deps{
-		Clock: n.deps.Clock, Observer: n.deps.Observer, Accounts: n.accounts, Broker: n.broker, ZooKeeper: n.zookeeper, Pipes: n.pipes,
+	backups := n.backups()
+	cfg := services.Config{NodeID: n.id.Number, ClusterID: n.id.Cluster, Version: n.cfg.Version, Limits: n.cfg.Limits, History: n.cfg.HTTP != ""}
+	all := services.Open(cfg, services.Deps{
+		Observer: n.deps.Observer, ZooKeeper: n.zookeeper, Pipes: n.pipes, Node: nodeapi.Node{
+			Clock: n.deps.Clock, Accounts: n.accounts, Cluster: n.cluster, Ensemble: n.ensemble, Health: n.health,
+			Machine: n.host.Sample, Backups: backups, Broker: n.broker,
+		},
 	})
 	defer n.onClose("services", all.Close) // they close first, so that no stream holds up the HTTP servers
-	sections := append(n.sections(), all.Section())
+	sections := append(n.sections(backups), all.Section())
 	n.openSocket(sections)
 	if n.cfg.HTTP == "" {
 		return nil

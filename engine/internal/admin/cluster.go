@@ -24,6 +24,7 @@ import (
 	"cairn/engine/internal/health"
 	"cairn/engine/internal/httpjson"
 	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/services/api"
 	"cairn/platform/identity"
 )
 
@@ -100,6 +101,7 @@ func Bootstrap(waitingFor func() string, refused func() bool) []console.Section 
 			return doctor.Report{Findings: []doctor.Finding{{Grade: grade, Text: trouble()}}}
 		})},
 		{Path: "/healthz", Handler: httpjson.Probe(func() error { return nil })},
+		api.Unavailable(fail),
 		{Path: "/", Handler: httpjson.Probe(fail)}, // /readyz and all other paths
 	}
 }

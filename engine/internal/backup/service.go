@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math"
 	"net"
@@ -27,6 +28,15 @@ import (
 // busyWait is how long a request waits for the node's previous backup or restore to end. An operation
 // whose client was just interrupted needs a moment to notice that.
 const busyWait = 3 * time.Second
+
+// The system properties that disable backups and restores if they are false.
+const (
+	backupProperty  = "zookeeper.admin.snapshot.enabled"
+	restoreProperty = "zookeeper.admin.restore.enabled"
+)
+
+// ErrDisabled means that a system property of zoo.cfg disables the operation.
+var ErrDisabled = errors.New("this operation is disabled")
 
 // Config configures a Service.
 type Config struct {
@@ -73,10 +83,9 @@ func New(cfg Config, deps Deps) *Service {
 
 // Sections returns the HTTP routes.
 func (s *Service) Sections() []console.Section {
-	const snapshots, restores = "zookeeper.admin.snapshot.enabled", "zookeeper.admin.restore.enabled"
 	return []console.Section{
-		{Path: "/backup", StreamBytesMax: 1 << 10, Handler: s.guard(snapshots, "application/json", s.serveBackup)},
-		{Path: "/restore", StreamBytesMax: math.MaxInt64, Handler: s.guard(restores, "application/octet-stream", s.serveRestore)},
+		{Path: "/backup", StreamBytesMax: 1 << 10, Handler: s.guard(backupProperty, "application/json", s.serveBackup)},
+		{Path: "/restore", StreamBytesMax: math.MaxInt64, Handler: s.guard(restoreProperty, "application/octet-stream", s.serveRestore)},
 		{Path: "/restore/cancel", StreamBytesMax: 1 << 10, Handler: s.guard("", "application/json", s.serveCancel)},
 	}
 }
@@ -95,22 +104,62 @@ func (s *Service) guard(property, contentType string, serve func(http.ResponseWr
 		case r.Method != http.MethodPost || r.Header.Get("Origin") != "" || r.Header.Get("Content-Type") != contentType:
 			httpjson.WriteStatus(w, fmt.Errorf("expected a POST request with Content-Type %s and no Origin header", contentType), http.StatusMethodNotAllowed)
 			return
-		case property != "" && s.cfg.Properties[property] == "false":
-			httpjson.WriteStatus(w, fmt.Errorf("this operation is disabled by %s=false", property), http.StatusForbidden)
+		}
+		if err := s.begin(property); errors.Is(err, ErrDisabled) {
+			httpjson.WriteStatus(w, err, http.StatusForbidden)
+			return
+		} else if err != nil {
+			httpjson.WriteStatus(w, err, http.StatusConflict)
 			return
 		}
-		select {
-		case s.busy <- struct{}{}:
-			defer func() { <-s.busy }()
-		case <-time.After(busyWait):
-			httpjson.WriteStatus(w, errors.New("this node is running another backup or restore: retry when that has finished"), http.StatusConflict)
-			return
-		}
+		defer s.end()
 		if err := serve(w, r); err != nil {
 			s.deps.Log.Warn("a full backup or restore failed", "route", r.URL.Path, "error", err)
 			httpjson.WriteStatus(w, err, http.StatusConflict)
 		}
 	})
+}
+
+// begin starts an operation, unless the given system property disables it or another one is running.
+func (s *Service) begin(property string) error {
+	if property != "" && s.cfg.Properties[property] == "false" {
+		return fmt.Errorf("%w by %s=false", ErrDisabled, property)
+	}
+	select {
+	case s.busy <- struct{}{}:
+		return nil
+	case <-time.After(busyWait):
+		return errors.New("this node is running another backup or restore: retry when that has finished")
+	}
+}
+
+func (s *Service) end() { <-s.busy }
+
+// Write writes a full backup. The caller must have checked that the client is an admin; its address
+// is for the log.
+func (s *Service) Write(ctx context.Context, w io.Writer, remote string) error {
+	if err := s.begin(backupProperty); err != nil {
+		return err
+	}
+	defer s.end()
+	e, err := s.beginExport(ctx)
+	if err != nil {
+		return err
+	}
+	defer e.close()
+	return s.send(ctx, e, w, remote)
+}
+
+// send writes an export to w. An error is also reported inside the stream.
+func (s *Service) send(ctx context.Context, e *export, w io.Writer, remote string) error {
+	out := archive.NewWriter(w)
+	if err := e.write(ctx, out); err != nil {
+		s.deps.Log.Warn("a full backup failed", "remote", remote, "error", err)
+		_ = out.Fail(err) // the client may have disconnected
+		return err
+	}
+	s.deps.Log.Info("sent a full backup", "remote", remote, "topics", len(e.manifest.Topics))
+	return nil
 }
 
 // serveBackup streams a backup. Once the stream has begun, an error is reported inside the stream.
@@ -122,13 +171,7 @@ func (s *Service) serveBackup(w http.ResponseWriter, r *http.Request) error {
 	defer e.close()
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Cache-Control", "no-store")
-	out := archive.NewWriter(w)
-	if err := e.write(r.Context(), out); err != nil {
-		s.deps.Log.Warn("a full backup failed", "remote", r.RemoteAddr, "error", err)
-		_ = out.Fail(err) // the client may have disconnected
-		return nil
-	}
-	s.deps.Log.Info("sent a full backup", "remote", r.RemoteAddr, "topics", len(e.manifest.Topics))
+	_ = s.send(r.Context(), e, w, r.RemoteAddr) // the stream and the log have the error
 	return nil
 }
 

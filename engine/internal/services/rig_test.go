@@ -294,6 +294,6 @@ func must[T any](value T, err error) func(*testing.T) T {
 func skipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("starts its own nodes")
+		t.Skip("too slow for -short")
 	}
 }

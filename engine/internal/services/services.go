@@ -9,14 +9,15 @@ import (
 
 	"cairn/engine/broker"
 	"cairn/engine/console"
-	"cairn/engine/internal/accounts"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/kafkaapi"
+	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/engine/internal/services/api/znodeapi"
+	"cairn/engine/internal/services/history"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/transport"
 	"cairn/engine/internal/zkservice"
 	"cairn/engine/limits"
-	"cairn/platform/clock"
 	"cairn/platform/observe"
 )
 
@@ -25,42 +26,39 @@ type Config struct {
 	NodeID             int32
 	ClusterID, Version string
 	Limits             limits.Limits
+	// History records the node's main metrics every minute.
+	History bool
 }
 
 // Deps are the components of the node that the services use.
 type Deps struct {
-	Clock     clock.Clock
+	// Node has the components that the API manages. Open sets its other fields.
+	nodeapi.Node
 	Observer  *observe.Observer
-	Accounts  *accounts.Accounts
-	Broker    *broker.Broker     // nil if Kafka is disabled
 	ZooKeeper *zkservice.Service // nil if ZooKeeper is disabled
 	Pipes     *transport.Pipes   // nil on a standalone node
 }
 
 // Services are the running services of one node.
 type Services struct {
-	host *host.Host
-	api  *api.API
+	host    *host.Host
+	history *history.History
+	api     *api.API
 }
 
 // Open creates the services, and begins to serve the connections that other nodes forward.
 func Open(cfg Config, deps Deps) *Services {
-	servers := host.Deps{Users: deps.Accounts.Users}
-	if deps.Broker != nil {
-		servers.Kafka = broker.ServerOf(deps.Broker)
-	}
+	hostConfig := host.Config{NodeID: cfg.NodeID, Limits: limits.ServicesOf(cfg.Limits)}
 	if deps.ZooKeeper != nil {
-		servers.ZooKeeper = deps.ZooKeeper
+		hostConfig.ZooKeeperFrameBytesMax = deps.ZooKeeper.FrameBytesMax()
 	}
-	if deps.Pipes != nil {
-		servers.Dial = deps.Pipes.Dial
-	}
-	s := &Services{host: host.New(host.Config{NodeID: cfg.NodeID, Limits: limits.ServicesOf(cfg.Limits)}, servers)}
-	if deps.Pipes != nil {
-		deps.Pipes.Serve(s.host.ServeForwarded)
-	}
+	s := &Services{host: openHost(hostConfig, &deps), history: openHistory(&cfg, &deps)}
+	n := &deps.Node
+	n.ID, n.ClusterID, n.Version, n.ZooKeeper, n.History = cfg.NodeID, cfg.ClusterID, cfg.Version, deps.ZooKeeper != nil, s.history
 	routes := func(t *api.Table) {
 		kafkaapi.Routes(t, &cfg.Limits)
+		znodeapi.Routes(t, znodeapi.Config{FrameBytesMax: hostConfig.ZooKeeperFrameBytesMax, ImportBytesMax: hostConfig.Limits.ImportBytesMax})
+		nodeapi.Routes(t, n)
 	}
 	s.api = api.New(api.Config{NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Routes: routes}, api.Deps{
 		Host: s.host, Users: deps.Accounts.Users, Log: deps.Observer.Log, Now: func() time.Duration { return deps.Clock.Now().Mono },
@@ -68,11 +66,46 @@ func Open(cfg Config, deps Deps) *Services {
 	return s
 }
 
+func openHost(cfg host.Config, deps *Deps) *host.Host {
+	servers := host.Deps{Users: deps.Accounts.Users}
+	if deps.Broker != nil {
+		servers.Kafka = broker.ServerOf(deps.Broker)
+	}
+	if deps.ZooKeeper != nil {
+		servers.ZooKeeper = deps.ZooKeeper
+	}
+	if deps.Pipes == nil {
+		return host.New(cfg, servers)
+	}
+	servers.Dial = deps.Pipes.Dial
+	h := host.New(cfg, servers)
+	deps.Pipes.Serve(h.ServeForwarded)
+	return h
+}
+
+func openHistory(cfg *Config, deps *Deps) *history.History {
+	sources := history.Deps{Clock: deps.Clock, Metrics: deps.Observer.Metrics, Machine: deps.Machine}
+	if b, id := deps.Broker, cfg.NodeID; b != nil {
+		sources.Kafka = func() (k history.Kafka) {
+			k.ReceivedBytes, k.ReceivedRecords, k.SentBytes = broker.Traffic(b)
+			partitions := b.Catalog().Health(id)
+			k.Offline, k.UnderReplicated = partitions.OfflinePartitions, partitions.UnderReplicated
+			return k
+		}
+	}
+	h := history.New(sources)
+	if cfg.History {
+		h.Start()
+	}
+	return h
+}
+
 // Section returns the services' HTTP route.
 func (s *Services) Section() console.Section { return s.api.Section() }
 
-// Close ends the requests and streams in progress.
+// Close ends the requests and streams in progress, and stops recording metrics.
 func (s *Services) Close() error {
 	s.host.Close()
+	s.history.Close()
 	return nil
 }

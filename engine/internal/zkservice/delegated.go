@@ -36,3 +36,6 @@ func (s *Service) ServeAs(c net.Conn, p *policy.Principal) {
 	}
 	s.server.ServeAs(c, p)
 }
+
+// FrameBytesMax returns the effective limit on the size of a request (jute.maxbuffer).
+func (s *Service) FrameBytesMax() int { return s.serverConfig().Limits.FrameBytesMax }

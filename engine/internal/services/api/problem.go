@@ -96,6 +96,8 @@ func ProblemOf(err error) *Problem {
 		return WithStatus(http.StatusUnauthorized, err)
 	case errors.Is(err, host.ErrDisabled):
 		return WithStatus(http.StatusNotImplemented, err)
+	case errors.Is(err, host.ErrTooLarge):
+		return WithStatus(http.StatusRequestEntityTooLarge, err)
 	case errors.Is(err, host.ErrBusy):
 		return Errorf(http.StatusServiceUnavailable, "busy", "%v", err)
 	case isTemporary(err):

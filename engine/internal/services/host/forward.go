@@ -26,8 +26,8 @@ const (
 	userLagMax = 2 * time.Second
 )
 
-// ErrUnreachable means that a connection to another node's broker could not be opened.
-var ErrUnreachable = errors.New("broker unavailable")
+// ErrUnreachable means that a connection to a server could not be opened, or has been lost.
+var ErrUnreachable = errors.New("server unavailable")
 
 type greeting struct {
 	Principal policy.Principal `json:"principal"`

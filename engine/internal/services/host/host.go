@@ -47,6 +47,8 @@ type Server interface {
 type Config struct {
 	NodeID int32
 	Limits limits.Services
+	// ZooKeeperFrameBytesMax is the ZooKeeper server's limit on the size of a request.
+	ZooKeeperFrameBytesMax int
 }
 
 // Deps are the dependencies of a Host.

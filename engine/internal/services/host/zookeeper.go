@@ -16,17 +16,21 @@ import (
 // sessionTimeout is the session timeout that a client asks for. The server may change it.
 const sessionTimeout = 30 * time.Second
 
+// ErrTooLarge means that a request exceeds Session.FrameBytesMax.
+var ErrTooLarge = errors.New("the request is too large for ZooKeeper")
+
 // Session is a ZooKeeper session on this node's server. It is local to that server, so opening and
 // closing it cause no disk write. It does not reconnect. One goroutine at a time may call its methods.
 //
-// The usual Go client, go-zookeeper, lacks persistent watches and multiRead.
+// The usual Go client, go-zookeeper, lacks persistent watches.
 type Session struct {
-	ctx     context.Context // ends when the connection closes
-	fail    context.CancelCauseFunc
-	conn    net.Conn // a net.Pipe, whose concurrent writes do not interleave
-	xid     int32
-	replies chan reply
-	events  chan jute.WatcherEvent
+	ctx           context.Context // ends when the connection closes
+	fail          context.CancelCauseFunc
+	conn          net.Conn // a net.Pipe, whose concurrent writes do not interleave
+	xid           int32
+	frameBytesMax int
+	replies       chan reply
+	events        chan jute.WatcherEvent
 }
 
 type reply struct {
@@ -36,13 +40,13 @@ type reply struct {
 
 // ZooKeeper opens a session as the lease's principal. It ends with ctx or with the lease.
 //
-// The error is jute.ConnectionLoss if the server accepts no sessions, as is the case without a quorum.
+// The error wraps ErrUnreachable if the server accepts no sessions, as is the case without a quorum.
 func (l *Lease) ZooKeeper(ctx context.Context) (*Session, error) {
 	if l.request.Protocol != ZooKeeper {
 		return nil, errors.New("this lease is not for ZooKeeper")
 	}
 	near, far := net.Pipe()
-	s := &Session{conn: near, replies: make(chan reply), events: make(chan jute.WatcherEvent, 16)}
+	s := &Session{conn: near, frameBytesMax: l.host.cfg.ZooKeeperFrameBytesMax, replies: make(chan reply), events: make(chan jute.WatcherEvent, 16)}
 	s.ctx, s.fail = context.WithCancelCause(ctx)
 	context.AfterFunc(s.ctx, func() { _ = near.Close() }) // closing a pipe cannot fail
 	if err := l.onEnd(func() { s.fail(nil) }); err != nil {
@@ -51,11 +55,11 @@ func (l *Lease) ZooKeeper(ctx context.Context) (*Session, error) {
 	go l.host.deps.ZooKeeper.ServeAs(far, &l.request.Principal)
 
 	request := jute.ConnectRequest{TimeoutMs: int32(sessionTimeout.Milliseconds()), Passwd: make([]byte, 16), ReadOnly: true, HasReadOnly: true}
-	s.send(request.Append)
+	s.send(frame(request.Append))
 	in := bufio.NewReader(near)
 	r, err := readFrame(in)
 	if err != nil {
-		s.fail(fmt.Errorf("ZooKeeper accepts no sessions, probably because this node has no quorum: %w", jute.ConnectionLoss))
+		s.fail(fmt.Errorf("%w: ZooKeeper accepts no sessions, probably because this node has no quorum", ErrUnreachable))
 		return nil, context.Cause(s.ctx)
 	}
 	var response jute.ConnectResponse
@@ -66,14 +70,19 @@ func (l *Lease) ZooKeeper(ctx context.Context) (*Session, error) {
 }
 
 // Call sends a request and returns a reader of the response's body. The function appends the
-// request's body. The error is a jute.Code, or the cause with which the session has ended.
+// request's body. The error is a jute.Code, wraps ErrTooLarge, or is the cause with which the session
+// has ended.
 func (s *Session) Call(op jute.OpCode, body func([]byte) []byte) (*jute.Reader, error) {
 	s.xid = s.xid%(1<<30) + 1
 	header := jute.RequestHeader{Xid: s.xid, Op: op}
 	if op == jute.OpAuth {
 		header.Xid = jute.XidAuth
 	}
-	s.send(func(b []byte) []byte { return body(header.Append(b)) })
+	request := frame(func(b []byte) []byte { return body(header.Append(b)) })
+	if size := len(request) - 4; size > s.frameBytesMax { // the server would close the connection
+		return nil, fmt.Errorf("%w: it has %d bytes, and jute.maxbuffer allows %d", ErrTooLarge, size, s.frameBytesMax)
+	}
+	s.send(request)
 	select {
 	case r := <-s.replies:
 		if r.code != jute.OK {
@@ -96,12 +105,17 @@ func (s *Session) NextEvent() (jute.WatcherEvent, error) {
 	}
 }
 
-// send writes one frame. After an error the connection is closed, which the reader reports.
-func (s *Session) send(content func([]byte) []byte) {
+// FrameBytesMax returns the server's limit on the size of a request (jute.maxbuffer).
+func (s *Session) FrameBytesMax() int { return s.frameBytesMax }
+
+// send ignores errors, which mean that the connection is closed. The reader reports that.
+func (s *Session) send(frame []byte) { _, _ = s.conn.Write(frame) }
+
+func frame(content func([]byte) []byte) []byte {
 	b, start := jute.AppendFrame(nil)
 	b = content(b)
 	jute.EndFrame(b, start)
-	_, _ = s.conn.Write(b)
+	return b
 }
 
 func (s *Session) ping(interval time.Duration) {
@@ -109,7 +123,7 @@ func (s *Session) ping(interval time.Duration) {
 	for ticks := time.Tick(interval); ; {
 		select {
 		case <-ticks:
-			s.send(header.Append)
+			s.send(frame(header.Append))
 		case <-s.ctx.Done():
 			return
 		}
@@ -117,7 +131,7 @@ func (s *Session) ping(interval time.Duration) {
 }
 
 func (s *Session) receive(in io.Reader) {
-	defer s.fail(fmt.Errorf("ZooKeeper has closed the session: %w", jute.ConnectionLoss))
+	defer s.fail(fmt.Errorf("%w: ZooKeeper has closed the session; a change may still take effect", ErrUnreachable))
 	for {
 		r, err := readFrame(in)
 		if err != nil {
@@ -149,7 +163,7 @@ func readFrame(in io.Reader) (*jute.Reader, error) {
 	if _, err := io.ReadFull(in, length[:]); err != nil {
 		return nil, err
 	}
-	frame := make([]byte, binary.BigEndian.Uint32(length[:]))
-	_, err := io.ReadFull(in, frame)
-	return jute.NewReader(frame), err
+	b := make([]byte, binary.BigEndian.Uint32(length[:]))
+	_, err := io.ReadFull(in, b)
+	return jute.NewReader(b), err
 }

@@ -1,0 +1,84 @@
+// Package nodeapi has the routes of the HTTP API for the cluster, its nodes and its users. They call
+// the same methods as the unversioned routes, and are authorized by role. The wire types are their
+// own, so that the engine's types may change.
+//
+// The package has no state, and starts goroutines only to serve a request.
+package nodeapi
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"cairn/engine/access"
+	"cairn/engine/broker"
+	"cairn/engine/ensemble"
+	"cairn/engine/internal/accounts"
+	"cairn/engine/internal/backup"
+	"cairn/engine/internal/cluster"
+	"cairn/engine/internal/health"
+	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/history"
+	"cairn/engine/strain"
+	"cairn/platform/clock"
+)
+
+// Node is what the routes know of the node.
+type Node struct {
+	ID                 int32
+	ClusterID, Version string
+	ZooKeeper          bool // whether ZooKeeper is enabled
+
+	Clock    clock.Clock
+	Accounts *accounts.Accounts
+	Cluster  *cluster.Manager
+	Ensemble *ensemble.Ensemble
+	Health   *health.Reporter
+	Machine  func() strain.Machine
+	History  *history.History
+	Backups  *backup.Service
+	Broker   *broker.Broker // nil if Kafka is disabled
+}
+
+// Routes adds the routes to the table.
+func Routes(t *api.Table, n *Node) {
+	n.addStatusRoutes(t)
+	n.addMemberRoutes(t)
+	n.addRebalanceRoutes(t)
+	n.addUserRoutes(t)
+}
+
+// problemOf gives a status to the error of a change. As on the unversioned routes, an error that is not
+// known to be temporary means that the cluster's state does not allow the change.
+func problemOf(err error) error {
+	if _, ok := errors.AsType[*api.Problem](err); ok || err == nil {
+		return err
+	}
+	for _, temporary := range [...]error{
+		context.DeadlineExceeded, context.Canceled, metastore.ErrTimeout, access.ErrAgain,
+		ensemble.ErrNoQuorum, ensemble.ErrUncertain, ensemble.ErrFull, ensemble.ErrClosed, ensemble.ErrFailed, ensemble.ErrNotLeader,
+	} {
+		if errors.Is(err, temporary) {
+			return api.WithStatus(http.StatusServiceUnavailable, err)
+		}
+	}
+	switch {
+	case errors.Is(err, access.ErrUnknown):
+		return api.Errorf(http.StatusNotFound, "user_not_found", "%v", err)
+	case errors.Is(err, access.ErrExists):
+		return api.Errorf(http.StatusConflict, "user_exists", "%v", err)
+	case errors.Is(err, backup.ErrDisabled):
+		return api.WithStatus(http.StatusForbidden, err)
+	}
+	return api.WithStatus(http.StatusConflict, err)
+}
+
+// convert maps a slice, and never returns nil.
+func convert[From, To any](list []From, f func(From) To) []To {
+	out := make([]To, len(list))
+	for i, item := range list {
+		out[i] = f(item)
+	}
+	return out
+}
