@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -203,6 +204,9 @@ func unlessStopped(ctx context.Context, log *slog.Logger, err error) error {
 	return nil
 }
 
+// descriptorsAdvised is a limit on open files with which the commit journal can hold 800 partitions.
+const descriptorsAdvised = 4096
+
 // nodeConfig converts the settings into a node.Config.
 func nodeConfig(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	facts, err := host.Read()
@@ -217,6 +221,14 @@ func nodeConfig(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 		memory = facts.MemoryBytes / 4 // leave the rest to the page cache and other programs
 	}
 	bounds := limits.Derive(memory)
+	var files syscall.Rlimit // the Go runtime has raised the soft limit already
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
+		bounds.Storage.FitDescriptors(files.Cur)
+	}
+	if files.Cur > 0 && files.Cur < descriptorsAdvised {
+		log.Warn("the limit on open files is low, which slows writes to many partitions; raise it with `ulimit -Hn` or LimitNOFILE",
+			"limit", files.Cur, "advised", descriptorsAdvised)
+	}
 	if err := bounds.Check(); err != nil {
 		return node.Config{}, err
 	}

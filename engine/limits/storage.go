@@ -72,10 +72,19 @@ func deriveStorage(memory uint64) Storage {
 	}
 }
 
+// FitDescriptors lowers OpenFilesMax for a process that may have only the given number of open
+// files. Up to eight times OpenFilesMax files can be in use at once, and connections need the rest.
+func (s *Storage) FitDescriptors(descriptors uint64) {
+	s.OpenFilesMax = int(clamp(descriptors/10, openFilesLeast, uint64(s.OpenFilesMax)))
+}
+
+// openFilesLeast is the smallest valid OpenFilesMax.
+const openFilesLeast = 16
+
 func (s Storage) check(memory uint64) error {
 	switch {
-	case s.OpenFilesMax < 16:
-		return fmt.Errorf("the limit on open segment files (%d) must be at least 16", s.OpenFilesMax)
+	case s.OpenFilesMax < openFilesLeast:
+		return fmt.Errorf("the limit on open segment files (%d) must be at least %d", s.OpenFilesMax, openFilesLeast)
 	case s.DirtyBytesMax < 1<<20:
 		return fmt.Errorf("the checkpoint interval (%d bytes) must be at least 1 MiB, to limit flash wear", s.DirtyBytesMax)
 	case s.JournalBytes < 0 || s.JournalEntryBytesMax < 0:

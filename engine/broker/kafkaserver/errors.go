@@ -51,6 +51,7 @@ var errorCodes = []struct {
 	// A full disk gets the same code as in Kafka. Unlike in Kafka, the log directory stays online,
 	// so a retry may succeed.
 	{seglog.ErrFull, kerr.KafkaStorageError.Code},
+	{seglog.ErrTooManyFiles, kerr.KafkaStorageError.Code},
 	{seglog.ErrFailed, kerr.KafkaStorageError.Code},
 	{seglog.ErrCorrupt, kerr.KafkaStorageError.Code},
 	{seglog.ErrClosed, kerr.NotLeaderForPartition.Code},

@@ -80,6 +80,7 @@ func TestErrorTable(t *testing.T) {
 	for err, code := range map[error]int16{
 		nil: 0, fmt.Errorf("read: %w", seglog.ErrOutOfRange): 1, &batch.RecordError{Err: batch.ErrInvalid}: 87,
 		&seglog.CorruptionError{Err: errors.New("x")}: 56, fmt.Errorf("create: %w", kerr.TopicAlreadyExists): 36, errors.New("never seen"): -1,
+		fmt.Errorf("append: %w", seglog.ErrTooManyFiles): 56,
 	} {
 		if got := r.codeOf(err); got != code {
 			t.Errorf("%v: %d, want %d", err, got, code)

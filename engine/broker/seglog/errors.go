@@ -12,6 +12,9 @@ var (
 	// ErrFull means that the device is full, apart from reserved space. Nothing was written, and
 	// the append may be retried when space has been freed.
 	ErrFull = errors.New("log directory full")
+	// ErrTooManyFiles means that too many logs have unsynced writes to open another segment. Nothing
+	// was written, and a retry succeeds once those logs are flushed.
+	ErrTooManyFiles = vfs.ErrCacheFull
 	// ErrCorrupt means that data known to be durable is corrupt. Every such error is a
 	// *CorruptionError.
 	ErrCorrupt = errors.New("corrupt log")
