@@ -99,8 +99,8 @@ func Diagnose(f *Facts) []Finding {
 	d.corruption(f.Scrubs)
 	if f.Catalog != nil && f.Cluster.Leader != 0 { // without a raft leader, the metadata may be stale
 		d.restore(f.Catalog)
+		d.brokers(f.Catalog) // a failed disk is the cause of the partitions' findings, so it comes first
 		d.partitions(f.Catalog)
-		d.brokers(f.Catalog)
 		d.unreachable(f.Cluster, f.Catalog)
 		d.topics(f.Catalog)
 	}

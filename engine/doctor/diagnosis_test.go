@@ -142,3 +142,14 @@ func TestDiagnosis(t *testing.T) {
 		}
 	}
 }
+
+// The advice for partitions without a replica discards data, so their cause must be read first.
+func TestFailedLogDirectoryPrecedesItsPartitions(t *testing.T) {
+	f := wellFacts()
+	failed := catalog.EncodeBroker(&catalog.Broker{ID: 2, LogDirs: []catalog.LogDir{{ID: catalog.UUID{12}, Path: "/data", Failed: true}}})
+	f.Catalog = catalog.Project(replacedDisks(), catalog.Batch{Zxid: 30, Changes: []catalog.Change{{Path: catalog.BrokerPath(2), Czxid: 12, Data: failed}}})
+	found := Diagnose(f)
+	if len(found) < 2 || !strings.Contains(found[0].Text, "cannot use its log directory") || !strings.Contains(found[1].Text, "no leader") {
+		t.Errorf("findings: %+v", found)
+	}
+}
