@@ -247,7 +247,7 @@ func (r *consumer) poll(ctx context.Context) error {
 			}
 		}
 	}
-	return nil
+	return nil //nolint:nilerr // an interrupt is the normal way to stop consuming
 }
 
 // rejoins reports whether the client rejoins its group automatically after err. If rejoining takes

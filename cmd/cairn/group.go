@@ -113,7 +113,8 @@ func groupReset() *cobra.Command {
 		if *topic == "" || (*to == "") == (*offset < 0) {
 			return usage("specify --topic and exactly one of --to start, --to end, --to TIME or --offset N")
 		}
-		target, err := position{kind: atOffset, offset: *offset}, error(nil)
+		target := position{kind: atOffset, offset: *offset}
+		var err error
 		if *to != "" {
 			if target, err = parsePosition("to", *to); err != nil {
 				return err

@@ -80,7 +80,8 @@ func zkSetACL() *cobra.Command {
 		return errors.Join(err, exclusive(c, []string{"recursive", "version"}))
 	}
 	c.RunE = zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
-		changed, err := 1, error(nil)
+		changed := 1
+		var err error
 		if *recursive {
 			changed, err = setACLBelow(conn, args[0], acl)
 		} else {
