@@ -23,6 +23,7 @@ type Login struct {
 	User      *access.Client
 	Role      access.Role
 	Encrypted bool
+	Certified bool // User has authenticated with a client certificate
 }
 
 // Refusal is the response to a request that is denied.

@@ -93,7 +93,12 @@ func (g *guard) authorize(s *Section, r *http.Request, claim Claim) (Login, *Ref
 	case s.For == Everybody:
 		return Login{}, nil
 	}
-	who, no := g.authenticate(r, from, claim)
+	name, password, sent := basicAuth(r)
+	if claim.Name == "" && sent {
+		claim.Name, claim.Password, claim.Session = name, password, nil
+	}
+	certified := !sent && claim.Name == "" && claim.Session == nil
+	who, no := g.authenticate(r, from, claim, certified)
 	if no != nil {
 		return Login{}, no
 	}
@@ -101,11 +106,11 @@ func (g *guard) authorize(s *Section, r *http.Request, claim Claim) (Login, *Ref
 	if role != access.Admin && (role != access.Viewer || s.For != Viewers) && s.For != Users {
 		return Login{}, &Refusal{http.StatusForbidden, fmt.Sprintf("user %s may not do this: it requires the role %s", who.Name, s.For)}
 	}
-	return Login{User: &who, Role: role}, nil
+	return Login{User: &who, Role: role, Certified: certified}, nil
 }
 
-// authenticate identifies the client by its password, its session or its certificate, in that order.
-func (g *guard) authenticate(r *http.Request, from netip.Addr, claim Claim) (access.Client, *Refusal) {
+// authenticate identifies the client by its certificate, or else by the claim's password or session.
+func (g *guard) authenticate(r *http.Request, from netip.Addr, claim Claim, byCertificate bool) (access.Client, *Refusal) {
 	over := secured(r.Context())
 	if over == nil && !from.IsLoopback() {
 		// A remote client is using plain HTTP. Do not respond with 401, because the client would
@@ -115,13 +120,10 @@ func (g *guard) authenticate(r *http.Request, from netip.Addr, claim Claim) (acc
 		}
 		return access.Client{}, &Refusal{http.StatusForbidden, "this needs a login, which this port accepts only from the node's own machine: run the command there"}
 	}
-	name, password, sent := basicAuth(r)
 	switch {
-	case claim.Name != "":
-		name, password = claim.Name, claim.Password
-	case !sent && claim.Session != nil:
+	case claim.Name == "" && claim.Session != nil:
 		return *claim.Session, nil
-	case !sent:
+	case byCertificate:
 		if over != nil && g.Certificate != nil {
 			switch who, err := g.Certificate(over.ConnectionState()); {
 			case err != nil:
@@ -133,7 +135,7 @@ func (g *guard) authenticate(r *http.Request, from netip.Addr, claim Claim) (acc
 		return access.Client{}, &Refusal{http.StatusUnauthorized, "this needs a login: pass --user to the cairn command. Or run the command on the node's machine as root or as a member of the group cairn, without --http or CAIRN_HTTP, so that it uses the Unix socket"}
 	}
 	began := time.Now()
-	who, err := g.Passwords.Check(from, name, password)
+	who, err := g.Passwords.Check(from, claim.Name, claim.Password)
 	if err == nil {
 		return who, nil
 	}

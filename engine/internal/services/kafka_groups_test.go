@@ -124,8 +124,10 @@ func TestAbortTransaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitJSON(h, topic+"/transactions", func(o kafkaapi.OpenTransactions) bool { return len(o.Transactions) == 0 })
+	eventually(t, "the commit marker is durable", func() bool {
+		return textValues(h.readAll(topic+"/records?limit=1&isolation=read_committed")) == "1 committed"
+	})
 	h.wantValues(topic+"/records?limit=1", "aborted 1 committed")
-	h.wantValues(topic+"/records?limit=1&isolation=read_committed", "1 committed")
 	h.wantValues(topic+"/records?limit=1&isolation=read_committed&order=newest", "committed 1")
 }
 

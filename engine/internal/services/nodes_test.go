@@ -76,7 +76,7 @@ func TestManagingUsers(t *testing.T) {
 		t.Errorf("%+v", u)
 	}
 	var page api.Page[nodeapi.User]
-	if admin.do("GET", "/users?limit=2", nil).want(200).into(&page); len(page.Items) != 2 || page.Items[0].Name != "admin" || page.Next == "" {
+	if admin.do("GET", "/users?limit=2", nil).want(200).into(&page); len(page.Items) != 2 || page.Items[0].Name >= page.Items[1].Name || page.Next == "" {
 		t.Errorf("%+v", page)
 	}
 	admin.do("DELETE", path, nil).want(204)

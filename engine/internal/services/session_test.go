@@ -3,6 +3,7 @@ package services_test
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net"
@@ -133,6 +134,16 @@ func TestLoggingInWithACertificate(t *testing.T) {
 	c.owner().do("POST", "/users/"+user+"/certificates?revoke_others=true", nil).want(201)
 	events.wantEnd("unauthenticated")
 	h.do("GET", "/session", nil).wantError(401, "unauthenticated")
+}
+
+// ZooKeeper's AdminServer commands may send a header of their own before the Basic credentials.
+func TestAPasswordInASecondHeaderIsNoCertificate(t *testing.T) {
+	t.Parallel()
+	h := securedCluster(t).anonymous().with("Authorization", "ip")
+	h.header.Add("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte("bob:"+password)))
+	if s := h.session(); s.User != "bob" || s.Method == "certificate" {
+		t.Errorf("%+v", s)
+	}
 }
 
 func TestOtherSitesAreRefused(t *testing.T) {

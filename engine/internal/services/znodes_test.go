@@ -134,6 +134,8 @@ func TestReadingZnodesWritesNothing(t *testing.T) {
 	c := newCluster(t, clusterOptions{Configure: withoutKafka})
 	e := c.node(1).Rooms(t).Ensemble
 	c.anonymous().createZnode("/a", "")
+	created := c.anonymous().getZnode("/a")
+	eventually(t, "the status includes the write", func() bool { return e.Status().Zxid >= int64(created.Stat.Czxid) })
 	before := e.Status().Zxid
 	for range 20 {
 		c.anonymous().getZnode("/a")

@@ -64,11 +64,9 @@ func ZooKeeperSession(ctx context.Context) (*host.Session, error) {
 // identify authenticates the request, checks the access rule, and sets c.caller.
 func (a *API) identify(c *call, rule Access, claim console.Claim) error {
 	r := c.request.Clone(c.request.Context()) // the gate removes the password
-	_, _, password := r.BasicAuth()
-	password = password || claim.Name != ""
 	claim.Proxied = isProxied(r)
 	token := ""
-	if !password {
+	if _, _, basic := r.BasicAuth(); !basic && claim.Name == "" {
 		token, claim.Session = a.findSession(r)
 	}
 	login, no := c.gate(rule.section(), r, claim)
@@ -76,7 +74,7 @@ func (a *API) identify(c *call, rule Access, claim console.Claim) error {
 		return WithStatus(no.Status, errors.New(no.Reason))
 	}
 	p := policy.Principal{
-		User: login.User, Certified: login.User != nil && !password && token == "", Owner: login.User == nil && login.Role == access.Admin,
+		User: login.User, Certified: login.Certified, Owner: login.User == nil && login.Role == access.Admin,
 		Encrypted: login.Encrypted,
 	}
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero address reaches only listeners on all interfaces
@@ -88,8 +86,8 @@ func (a *API) identify(c *call, rule Access, claim console.Claim) error {
 	return nil
 }
 
-// isProxied reports whether a request shows signs of a reverse proxy. The signs can only take rights
-// away, so a client gains nothing by forging them. The addresses in such headers are never trusted.
+// isProxied reports whether a request shows signs of a reverse proxy. A local client that forges them
+// is treated like a client on an unknown machine. The addresses in such headers are never trusted.
 func isProxied(r *http.Request) bool {
 	for name := range r.Header {
 		if name == "Forwarded" || name == "Via" || name == "X-Real-Ip" || strings.HasPrefix(name, "X-Forwarded-") {

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/internal/policy"
 )
 
 // retryTime is how long a request to a partition's leader is retried. It covers an election.
@@ -141,7 +143,7 @@ func (t *Topic) ask(ctx context.Context, broker int32, req kmsg.Request) (kmsg.R
 		return resp, nil
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
-	case errors.Is(err, kgo.ErrClientClosed):
+	case errors.Is(err, kgo.ErrClientClosed), errors.Is(err, policy.ErrNoListener):
 		return nil, err
 	}
 	return nil, fmt.Errorf("node %d does not respond (%w): %w", broker, err, kerr.BrokerNotAvailable)
