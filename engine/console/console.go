@@ -39,7 +39,7 @@ type Section struct {
 	StreamBytesMax int64
 	// Router, if not nil, replaces Handler with one that has many routes. That handler limits the
 	// body itself, and must call the Gate before it serves a request.
-	Router func(Gate) http.Handler
+	Router Router
 }
 
 // Config configures a console.
@@ -107,7 +107,7 @@ func Open(cfg Config) (*Console, error) {
 	mux, guard := http.NewServeMux(), newGuard(&cfg)
 	for _, s := range cfg.Sections {
 		if s.Router != nil {
-			mux.Handle(s.Path, s.Router(guard.admit))
+			mux.Handle(s.Path, s.Router.Handler(guard.admit))
 			continue
 		}
 		if _, command := s.Handler.(Command); command {

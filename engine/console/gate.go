@@ -10,6 +10,10 @@ import (
 // checks for browsers and the connection limit.
 type Gate func(*Section, *http.Request, Claim) (Login, *Refusal)
 
+// Router creates the handler of a section that has many routes. It is an interface and not a function,
+// so that Section stays comparable.
+type Router interface{ Handler(Gate) http.Handler }
+
 // Claim is what the caller of a Gate knows about a client, besides the request's headers.
 type Claim struct {
 	Name, Password string         // from a login form; if set, they replace Basic authentication

@@ -127,7 +127,7 @@ func TestSessionsExpireAndAreLimited(t *testing.T) {
 // handlerWith returns an API that admits every caller.
 func handlerWith(routes func(*Table)) http.Handler {
 	a := New(Config{Routes: routes}, Deps{Log: observe.Discard().Log, Now: func() time.Duration { return 0 }})
-	return a.Section().Router(func(*console.Section, *http.Request, console.Claim) (console.Login, *console.Refusal) {
+	return a.Handler(func(*console.Section, *http.Request, console.Claim) (console.Login, *console.Refusal) {
 		return console.Login{}, nil
 	})
 }

@@ -61,11 +61,14 @@ type gateKey struct{}
 
 // Section returns the console's route for the whole API.
 func (a *API) Section() console.Section {
-	return console.Section{Path: Prefix + "/", Title: "the HTTP API; openapi.json describes it", Router: func(gate console.Gate) http.Handler {
-		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			a.table().mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), gateKey{}, gate)))
-		})
-	}}
+	return console.Section{Path: Prefix + "/", Title: "the HTTP API; openapi.json describes it", Router: a}
+}
+
+// Handler implements console.Router.
+func (a *API) Handler(gate console.Gate) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		a.table().mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), gateKey{}, gate)))
+	})
 }
 
 // Unavailable returns a route that responds to every request of the API with status 503 and the error.
