@@ -38,6 +38,9 @@ func acceptHabits(root *cobra.Command) {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			if f.Value.Type() == "duration" {
 				f.Value = longDuration{f.Value}
+				if f.DefValue == "0s" {
+					f.DefValue = "0" // the help omits this default, but recognizes "0s" only in pflag's own type
+				}
 			}
 		})
 		for _, sub := range c.Commands() {

@@ -89,7 +89,10 @@ func (c commands) facts(f Facts) {
 		f["command cairn "+path] = "there"
 		for _, flag := range slices.Concat(one.flags, one.inherited) {
 			where := fmt.Sprintf("flag --%s of cairn %s", flag.name, path)
-			f[where] = fmt.Sprintf("%s -%s", flag.kind, flag.short)
+			f[where] = flag.kind
+			if flag.short != "" { // a flag may gain a shorthand, but not lose or change one
+				f["shorthand of "+where] = flag.short
+			}
 			f["default of "+where] = flag.fallback
 		}
 	}
