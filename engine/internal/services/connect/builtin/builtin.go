@@ -1,0 +1,19 @@
+// Package builtin lists the connector types that cairn includes. It starts no goroutine.
+package builtin
+
+import (
+	"cairn/engine/internal/services/connect/task"
+)
+
+// Types returns the connector types. The runtime calls it when it first needs a type.
+func Types() []*task.Type {
+	var types []*task.Type
+
+	// Replication between clusters.
+
+	// Logs.
+
+	// MQTT and HTTP.
+
+	return types
+}

@@ -1,0 +1,113 @@
+package task
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/platform/clock"
+)
+
+// Errors of State.Commit.
+var (
+	// ErrFenced means that another task owns the state now, or that the connector was deleted. Run
+	// must return without sending anything more.
+	ErrFenced = errors.New("another node has taken over this task")
+	// ErrStateTooLarge means that a change exceeds a limit of engine/limits. Nothing was written.
+	ErrStateTooLarge = errors.New("the task's state is too large")
+)
+
+// Env is what the runtime gives to one call of Run, Test or AlterOffsets. It is safe for concurrent
+// use.
+type Env struct {
+	// Name is the connector's name.
+	Name   string
+	Config Config
+	// ClusterID and NodeID identify this cluster and this node.
+	ClusterID string
+	NodeID    int32
+	Clock     clock.Clock
+	// Log names the connector in each line, and masks its secrets.
+	Log *slog.Logger
+	// MemoryBytes is the memory that the task may fill with records. It is at least 4 MiB.
+	MemoryBytes int
+	State       State
+	// Meters outlive a restart of the task on this node.
+	Meters *Meters
+
+	// Kafka returns a new client of this cluster with full access. The options override the defaults.
+	// Broker(id).Request sends a raw request to one broker. The client is closed when the call that
+	// got this Env returns, and stays usable until then.
+	Kafka func(...kgo.Opt) (*kgo.Client, error)
+	// NodeCertificate returns this node's certificate from the cluster's CA, which it creates if needed.
+	NodeCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
+	// Fail ends the context of Run, and makes the error the cause of the task's failure.
+	Fail func(error)
+
+	mu          sync.Mutex // protects report; nothing is called while it is held
+	report      func() Report
+	deadLetters deadLetters
+}
+
+// State is a task's durable key-value store in the replicated tree. A task has loaded all of it when
+// it starts, and is its only writer. It survives a restart, a pause, a change of the configuration
+// and a failover. It is deleted with the connector, and backups omit it.
+type State interface {
+	// Get returns the value of a key, or nil. The caller must not modify it.
+	Get(key string) []byte
+	// Keys returns all keys in order.
+	Keys() []string
+	// Commit applies a change atomically and durably. It waits for as long as the cluster has no
+	// quorum. A change that alters nothing writes nothing. If the context ends first, the change may
+	// still take effect, and later commits fail.
+	Commit(context.Context, Change) error
+}
+
+// Change is one atomic write of a task's state. The State keeps the slices.
+type Change struct {
+	// Put sets keys, which may be any strings but the empty one. A nil value deletes its key.
+	Put map[string][]byte
+}
+
+// Go runs f on a new goroutine of the group. A panic in f fails the task instead of the node.
+func (e *Env) Go(group *sync.WaitGroup, f func()) {
+	group.Go(func() {
+		defer e.Recover()
+		f()
+	})
+}
+
+// Recover turns a panic into a failure of the task. Defer it in every goroutine and callback that
+// Go has not started.
+func (e *Env) Recover() {
+	if p := recover(); p != nil {
+		e.Log.Error("a connector panicked", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+		e.Fail(fmt.Errorf("internal error: %v", p))
+	}
+}
+
+// OnReport sets the function that describes the running task. The runtime calls it from other
+// goroutines for each status request and each run of the doctor, so it must not block.
+func (e *Env) OnReport(f func() Report) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.report = f
+}
+
+// Report returns the task's current report.
+func (e *Env) Report() (r Report) {
+	e.mu.Lock()
+	f := e.report
+	e.mu.Unlock()
+	if f == nil {
+		return r
+	}
+	defer e.Recover()
+	return f()
+}

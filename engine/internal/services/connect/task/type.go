@@ -1,0 +1,92 @@
+// Package task is the contract between the connector runtime and the connector types. A type
+// describes itself with a [Type], and the runtime calls it with an [Env]. The package also has the
+// parts that several types share: settings, TLS, topic creation and a durable producer.
+//
+// The runtime owns the goroutine on which a task runs. This package must not import the runtime or
+// any type.
+package task
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+)
+
+// Type describes a kind of connector. A type's package builds it in a function, so that an unused
+// type takes no memory.
+type Type struct {
+	// Name is the value of the connector.class setting, and Doc describes the type in a sentence.
+	Name, Doc string
+	Direction Direction
+	Placement Placement
+	// Settings are the type's own settings. The runtime adds the common ones.
+	Settings []Setting
+
+	// Validate, if not nil, checks what a Setting cannot express. It is called only if every single
+	// value is valid. It must not do I/O. It returns an error of Invalid, or several of them joined.
+	Validate func(Config) error
+	// Test, if not nil, checks connections and permissions, and changes nothing. The Env's state is
+	// empty and read-only. The connector may be running at the same time.
+	Test func(context.Context, *Env) []Check
+	// Run does the work until the context ends, and returns only after its goroutines have ended.
+	// If it returns earlier, the runtime shows the error and calls it again after a backoff, unless
+	// the error wraps Permanent. An outage of a remote system should be reported, not returned.
+	Run func(context.Context, *Env) error
+
+	// Offsets, if not nil, returns the positions that a task's state holds.
+	Offsets func(Config, State) ([]Offset, error)
+	// AlterOffsets, if not nil, stores the given positions while the connector is stopped. An Offset
+	// whose Offset field is nil resets that partition. An error of Invalid rejects the request.
+	AlterOffsets func(context.Context, *Env, []Offset) error
+}
+
+// Direction tells which way a connector's records flow.
+type Direction string
+
+// The directions, with Kafka Connect's names.
+const (
+	Source Direction = "source" // into this cluster's topics
+	Sink   Direction = "sink"   // out of this cluster's topics
+)
+
+// Placement tells where the tasks of a connector run. A connector from cairn.toml runs only on nodes
+// whose file defines it.
+type Placement string
+
+// The placements.
+const (
+	// Once is one task in the cluster, which fails over with its state.
+	Once Placement = "once"
+	// EveryNode is one task on each node, each with its own state.
+	EveryNode Placement = "every-node"
+	// Machine is like EveryNode, but only cairn.toml can define such a connector.
+	Machine Placement = "machine"
+)
+
+// Check is one result of Type.Test.
+type Check struct {
+	// Name says what was checked, such as "connect to kafka.example.com:9092".
+	Name string
+	// Err is nil if the check has passed.
+	Err error
+	// Note is optional information, such as the remote system's version or a warning.
+	Note string
+}
+
+// Offset is a position in Kafka Connect's format. Both fields are JSON objects. A sink uses
+// {"kafka_topic":"t","kafka_partition":0} and {"kafka_offset":7}.
+type Offset struct {
+	Partition json.RawMessage `json:"partition"`
+	Offset    json.RawMessage `json:"offset"`
+}
+
+// ErrPermanent matches the errors of Permanent.
+var ErrPermanent = errors.New("a retry cannot help")
+
+type permanent struct{ error }
+
+func (p permanent) Unwrap() []error { return []error{p.error, ErrPermanent} }
+
+// Permanent marks an error of Run that needs an operator. The task stays failed until it is
+// restarted or reconfigured.
+func Permanent(err error) error { return permanent{err} }
