@@ -116,6 +116,12 @@ func checkRedirect(next *http.Request, previous []*http.Request) error {
 	return nil
 }
 
+// PublicRoots returns the root CAs for a connection to a server on the internet.
+func PublicRoots() *x509.CertPool {
+	system, _ := x509.SystemCertPool() // after an error, the embedded CAs apply
+	return publicRoots(system)
+}
+
 // publicRoots returns the operating system's root CAs. If the system has none, as in cairn's disk
 // and container images, it returns Mozilla's root CAs, which are embedded in the binary.
 //
