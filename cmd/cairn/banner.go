@@ -27,6 +27,9 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 			}
 		}
 	}
+	if a := at["http"]; a != nil {
+		fmt.Fprintf(&b, "  %-10s http://%s/ui/\n", "Console", localAddress(a))
+	}
 	var try []string
 	if a := at["kafka"]; a != nil || cfg.AsksLogin("kafka-listen") || n.Secured() && at[node.KafkaLogin] != nil {
 		flag := ""
@@ -64,12 +67,21 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 // clientFlag returns the flag that a command on this machine needs to reach a listener, or "" if
 // the listener has the default address.
 func clientFlag(name string, listener net.Addr, usual string) string {
+	address := localAddress(listener)
+	if address == "" || address == "127.0.0.1:"+usual {
+		return ""
+	}
+	return " --" + name + " " + address
+}
+
+// localAddress returns the host:port at which this machine reaches a listener, or "" if it has none.
+func localAddress(listener net.Addr) string {
 	host, port, err := net.SplitHostPort(listener.String())
+	if err != nil {
+		return ""
+	}
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
 	}
-	if err != nil || host == "127.0.0.1" && port == usual {
-		return ""
-	}
-	return " --" + name + " " + net.JoinHostPort(host, port)
+	return net.JoinHostPort(host, port)
 }

@@ -16,6 +16,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"cairn/engine/access"
@@ -200,8 +202,16 @@ func (c *Console) Close() error {
 	return nil
 }
 
+// index lists the sections. If one of them is the web console, it redirects browsers there.
 func index(sections []Section) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	const web = "ui/" // relative, so that it holds below a reverse proxy's sub-path
+	hasWeb := slices.ContainsFunc(sections, func(s Section) bool { return s.Path == "/"+web })
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if hasWeb && fromBrowser(r.Header) && strings.Contains(r.Header.Get("Accept"), "text/html") {
+			w.Header().Set("Location", web)
+			w.WriteHeader(http.StatusFound)
+			return
+		}
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		for _, s := range sections {
 			if s.Title != "" {

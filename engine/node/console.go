@@ -44,7 +44,7 @@ func (n *Node) openConsole() error {
 		},
 	})
 	defer n.onClose("services", all.Close) // they close first, so that no stream holds up the HTTP servers
-	sections := append(n.sections(backups), all.Section())
+	sections := append(n.sections(backups), all.Sections()...)
 	n.openSocket(sections)
 	if n.cfg.HTTP == "" {
 		return nil

@@ -15,6 +15,7 @@ import (
 	"cairn/engine/internal/services/api/znodeapi"
 	"cairn/engine/internal/services/history"
 	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/services/ui"
 	"cairn/engine/internal/transport"
 	"cairn/engine/internal/zkservice"
 	"cairn/engine/limits"
@@ -100,8 +101,8 @@ func openHistory(cfg *Config, deps *Deps) *history.History {
 	return h
 }
 
-// Section returns the services' HTTP route.
-func (s *Services) Section() console.Section { return s.api.Section() }
+// Sections returns the services' HTTP routes.
+func (s *Services) Sections() []console.Section { return append(ui.Sections(), s.api.Section()) }
 
 // Close ends the requests and streams in progress, and stops recording metrics.
 func (s *Services) Close() error {

@@ -1,0 +1,22 @@
+// Runs the *.test.ts files below a directory in one process. Node.js 20 cannot load TypeScript itself.
+import { readdirSync } from 'node:fs'
+import { buildSync } from 'esbuild'
+
+process.chdir(import.meta.dirname)
+const dir = process.argv[2]
+const imports = readdirSync(dir, { recursive: true })
+  .filter((name) => name.endsWith('.test.ts'))
+  .sort()
+  .map((name) => `import './${dir}/${name}'`)
+const outfile = `./.run/${dir}.js`
+buildSync({
+  stdin: { contents: imports.join('\n'), resolveDir: '.' },
+  outfile,
+  bundle: true,
+  packages: 'external',
+  platform: 'node',
+  format: 'esm',
+  sourcemap: 'inline',
+})
+process.setSourceMapsEnabled(true)
+await import(outfile)

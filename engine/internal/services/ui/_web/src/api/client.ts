@@ -1,0 +1,169 @@
+import { Store, stored } from '../lib/store'
+import type { Problem, Routes } from './schema'
+
+export type RouteName = keyof Routes
+export type Result<R extends RouteName> = Routes[R]['result']
+export type Args<R extends RouteName> = Routes[R]['args'] & Extras
+
+interface Extras {
+  signal?: AbortSignal
+  headers?: Record<string, string>
+  /** A body that is sent as it is. */
+  raw?: Blob | string
+  contentType?: string
+}
+
+type AnyArgs = Extras & { path?: object; query?: object; body?: unknown }
+
+/** The routes that return one page of a list. */
+export type ListRoute = { [R in RouteName]: Result<R> extends { items: unknown[]; total: number } ? R : never }[RouteName]
+export type Item<R extends ListRoute> = Result<R> extends { items: (infer T)[] } ? T : never
+
+/** The API's URL is relative to the page, so that it holds below a reverse proxy's sub-path. */
+export const base = new URL('../api/v1/', location.href)
+
+/** The session's second half. The cookie alone is not enough, because browsers send it to every port of a host. */
+export const secret = stored(`cairn.session ${base.pathname}`)
+
+/** Counts the responses that have asked for a login. */
+export const unauthenticated = new Store(0)
+
+export class ApiError extends Error {
+  /** 0 if the node did not respond. */
+  readonly status: number
+  readonly code: string
+  readonly details: NonNullable<Problem['details']>
+
+  constructor(problem: Problem) {
+    super(problem.message)
+    this.status = problem.status
+    this.code = problem.code
+    this.details = problem.details ?? []
+  }
+}
+
+export const hasStatus = (error: unknown, status: number) => error instanceof ApiError && error.status === status
+
+export const unreachable = () =>
+  new ApiError({
+    status: 0,
+    code: 'unreachable',
+    message: 'this node does not respond: check that it is running, or open the console of another node',
+  })
+
+/** Returns the error for a response. A reverse proxy's errors are not JSON. */
+export function errorOf(status: number, body: string): ApiError {
+  try {
+    const problem = JSON.parse(body)
+    if (typeof problem.message === 'string') return new ApiError({ ...problem, status })
+  } catch {}
+  const text = body.startsWith('<') ? '' : body.trim().slice(0, 300)
+  return new ApiError({ status, code: 'http_error', message: text || `the request failed with HTTP status ${status}` })
+}
+
+function resolve(route: RouteName, args: AnyArgs): { method: string; path: string } {
+  const [method = '', pattern = ''] = route.split(' ')
+  const values = new Map(Object.entries(args.path ?? {}))
+  const path = pattern.replace(/\{(\w+)\}/g, (_, name) => {
+    const value = String(values.get(name))
+    if (value !== '.' && value !== '..') return encodeURIComponent(value)
+    // The browser would resolve such a segment, and send the request to another route.
+    throw new ApiError({
+      status: 400,
+      code: 'invalid_request',
+      message: `a browser cannot address the name "${value}": use the command line`,
+    })
+  })
+  const pairs = Object.entries(args.query ?? {}).filter(([, value]) => value !== undefined && String(value) !== '')
+  const query = new URLSearchParams(pairs.map(([name, value]) => [name, String(value)])).toString()
+  return { method, path: query ? `${path}?${query}` : path }
+}
+
+export const sessionHeaders = (): Record<string, string> => ({
+  'X-Requested-With': 'cairn',
+  ...(secret.get() && { 'X-Cairn-Session': secret.get() }),
+})
+
+/** Turns a network failure into an ApiError. */
+async function overNetwork<T>(promise: Promise<T>, signal?: AbortSignal): Promise<T> {
+  try {
+    return await promise
+  } catch (error) {
+    throw signal?.aborted ? error : unreachable()
+  }
+}
+
+async function send(route: RouteName, args: AnyArgs): Promise<Response> {
+  const { method, path } = resolve(route, args)
+  const body = args.raw ?? (args.body === undefined ? undefined : JSON.stringify(args.body))
+  const headers = {
+    ...sessionHeaders(),
+    ...(body !== undefined && { 'Content-Type': args.contentType ?? 'application/json' }),
+    ...args.headers,
+  }
+  const response = await overNetwork(
+    fetch(new URL(`.${path}`, base), { method, headers, body, signal: args.signal, cache: 'no-store' }),
+    args.signal,
+  )
+  if (response.ok) return response
+  if (response.status === 401 && !route.endsWith(' /session')) unauthenticated.set(unauthenticated.value + 1)
+  throw errorOf(response.status, await overNetwork(response.text(), args.signal))
+}
+
+/** Sends a request, and returns the response's body as text. */
+export async function text<R extends RouteName>(route: R, args: Args<R>): Promise<string> {
+  return overNetwork((await send(route, args)).text(), args.signal)
+}
+
+export async function api<R extends RouteName>(route: R, ...[args]: object extends Args<R> ? [Args<R>?] : [Args<R>]): Promise<Result<R>> {
+  const body = await text(route, (args ?? {}) as Args<R>)
+  return (body ? JSON.parse(body) : undefined) as Result<R>
+}
+
+/** Returns the items of all pages. */
+export async function all<R extends ListRoute>(route: R, args?: Args<R>): Promise<Item<R>[]> {
+  const items: Item<R>[] = []
+  let after: string | undefined
+  do {
+    const page = JSON.parse(await text(route, { ...args, query: { limit: 1000, ...(args as AnyArgs)?.query, after } } as Args<R>))
+    items.push(...page.items)
+    after = page.next
+  } while (after)
+  return items
+}
+
+/** Reads a stream of JSON Lines until it ends. */
+export async function stream<R extends RouteName>(route: R, args: Args<R>, onItem: (item: Result<R>) => void, onOpen?: () => void) {
+  const response = await send(route, args)
+  onOpen?.()
+  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader()
+  let rest = ''
+  while (reader) {
+    const { done, value } = await overNetwork(reader.read(), args.signal)
+    if (done) return
+    const lines = value.split('\n')
+    lines[0] = rest + lines[0]
+    rest = lines.pop() ?? ''
+    for (const line of lines.filter(Boolean)) {
+      const item = JSON.parse(line)
+      if (item.error?.status === 401) unauthenticated.set(unauthenticated.value + 1)
+      if (item.error) throw new ApiError(item.error)
+      onItem(item)
+    }
+  }
+}
+
+function click(url: string, name: string) {
+  Object.assign(document.createElement('a'), { href: url, download: name }).click()
+}
+
+export function save(content: Blob | string, name: string) {
+  const url = URL.createObjectURL(new Blob([content], { type: 'application/octet-stream' }))
+  click(url, name)
+  setTimeout(() => URL.revokeObjectURL(url), 60_000)
+}
+
+/** Starts a download. The browser writes it to disk as it arrives, and shows its progress. */
+export async function download<R extends RouteName>(route: R, args: Args<R>, name: string) {
+  save(await overNetwork((await send(route, args)).blob(), args.signal), name)
+}

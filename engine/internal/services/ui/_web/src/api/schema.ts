@@ -1,0 +1,165 @@
+// Code generated from the OpenAPI document by TestReferenceTypesOfTheConsole. DO NOT EDIT.
+
+export type Bytes = { base64?: string; text?: string }
+export type ClusterEvent = { text: string; time_ms: string }
+export type ClusterInvitation = { address?: string; restarting?: boolean; secret?: string }
+export type ClusterInviting = { address?: string; listen?: string }
+export type ClusterJoining = { address: string; listen?: string; port?: number; secret: string }
+export type ClusterLeader = { node: number }
+export type ClusterNode = { address?: string; alive: boolean; behind?: string; id: number; role: string; state: string; summary?: NodeSummary; version?: string }
+export type ClusterStatus = { events: Array<ClusterEvent>; id: string; kafka: boolean; leader?: number; node: number; nodes: Array<ClusterNode>; quorum: boolean; ready: boolean; trouble?: string; version: string; zookeeper: boolean }
+export type DoctorReport = { findings: Array<Finding>; healthy: boolean }
+export type Finding = { grade: "bad" | "note" | "ok"; text: string }
+export type Group = { lag?: string; member_count: number; name: string; protocol_type: string; state: string; topics: Array<string>; type: string }
+export type GroupDetail = { assignor?: string; lag?: string; member_count: number; members: Array<GroupMember>; name: string; partitions: Array<GroupPartition>; protocol_type: string; state: string; topics: Array<string>; type: string }
+export type GroupMember = { assignment: Array<TopicPartitions>; client_id: string; host: string; id: string; instance_id?: string }
+export type GroupPartition = { committed_offset?: string; end_offset?: string; lag?: string; member?: string; partition: number; start_offset?: string; topic: string }
+export type HangingTransaction = { partition: number; start_offset: string | number }
+export type KafkaACL = { host?: string; operation: "all" | "read" | "write" | "create" | "delete" | "alter" | "describe" | "cluster_action" | "describe_configs" | "alter_configs" | "idempotent_write" | "create_tokens" | "describe_tokens" | "two_phase_commit"; pattern?: "literal" | "prefixed"; permission?: "allow" | "deny"; principal: string; resource_name?: string; resource_type: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user" }
+export type KafkaACLs = { acls: Array<KafkaACL> }
+export type Login = { password: string; user: string }
+export type MetricHistory = { interval_seconds: number; node: number; series: Array<MetricSeries>; times: Array<number> }
+export type MetricSeries = { name: string; unit: string; values: Array<number | null> }
+export type NewRecord = { headers?: Array<RecordHeader>; key?: Bytes; partition?: number; timestamp_ms?: string | number; tombstone?: boolean; value?: Bytes }
+export type NodeDisk = { flush_seconds: number; free_bytes: string; path: string; total_bytes: string }
+export type NodeEviction = { also_revoked: Array<number>; ca_keys: number; delegation_tokens: number; password_hashes: number; zookeeper_users: Array<string> }
+export type NodeFlash = { kind: string; life_left_seconds?: number; life_used_percent?: number; name: string; spare?: string; written_bytes_per_day?: string }
+export type NodeMachine = { disks: Array<NodeDisk>; flash: Array<NodeFlash>; memory_available_bytes?: string; memory_limit_bytes?: string; memory_own_bytes?: string; memory_total_bytes?: string; node: number; sensors: Array<NodeSensor>; under_voltage: boolean }
+export type NodeSensor = { celsius: number; name: string; throttles_at_celsius?: number }
+export type NodeSummary = { clock_ahead_ms: string; clock_synchronised: boolean; disk_used_percent: number; http?: string; kafka?: string; leaders: number; log_dir_failed: boolean; needed_by?: string; replicas: number; zookeeper?: string }
+export type OffsetChange = { from?: string; lag: string; partition: number; to: string; topic: string }
+export type OffsetReset = { dry_run?: boolean; offset?: string | number; shift?: string | number; timestamp_ms?: string | number; to: "earliest" | "latest" | "offset" | "time" | "shift"; topics?: Array<TopicPartitions> }
+export type OffsetResetResult = { applied: boolean; member_count: number; partitions: Array<OffsetChange> }
+export type OpenTransaction = { id?: string; last_write_ms: string; partition: number; producer_epoch: number; producer_id: string; start_offset: string }
+export type OpenTransactions = { transactions: Array<OpenTransaction> }
+export type PageGroup = { items: Array<Group>; next?: string; total: number }
+export type PageKafkaACL = { items: Array<KafkaACL>; next?: string; total: number }
+export type PageQuota = { items: Array<Quota>; next?: string; total: number }
+export type PageTopic = { items: Array<Topic>; next?: string; total: number }
+export type PageTransaction = { items: Array<Transaction>; next?: string; total: number }
+export type PageUser = { items: Array<User>; next?: string; total: number }
+export type PageZnodeChild = { items: Array<ZnodeChild>; next?: string; total: number }
+export type PartitionCountChange = { partition_count: number }
+export type Problem = { code: string; details?: Array<ProblemDetail>; message: string; status: number }
+export type ProblemDetail = { location: string; message: string }
+export type Produced = { records: Array<ProducedRecord> }
+export type ProducedRecord = { offset: string; partition: number; timestamp_ms: string }
+export type Quota = { client_id?: string; ip?: string; limits: { [key: string]: number }; user?: string }
+export type QuotaChange = { client_id?: string; ip?: string; set?: { [key: string]: number }; unset?: Array<string>; user?: string }
+export type RebalanceAbsence = { away_seconds: number; directory?: string; left_seconds: number; node: number }
+export type RebalanceControl = { paused: boolean }
+export type RebalanceMove = { adding: Array<number>; in_sync: Array<number>; partition: number; removing: Array<number>; replicas: Array<number>; topic: string }
+export type RebalanceStatus = { absent: Array<RebalanceAbsence>; events: Array<ClusterEvent>; moving: Array<RebalanceMove>; moving_count: number; moving_max: number; paused: boolean; waiting: Array<RebalanceWaiting>; waiting_count: number }
+export type RebalanceWaiting = { in_sync: Array<number>; lost: Array<number>; partition: number; reason: string; replicas: Array<number>; topic: string; wanted_replicas: number }
+export type Record = { headers?: Array<RecordHeader>; key?: Bytes; offset: string; partition: number; size_bytes: number; timestamp_ms: string; truncated?: boolean; unreadable?: string; value?: Bytes }
+export type RecordBatch = { records: Array<NewRecord> }
+export type RecordHeader = { key: Bytes; value?: Bytes }
+export type RecordPage = { items: Array<Record>; next?: string; remaining: string; scanned_bytes: string; scanned_records: string }
+export type ReplicaChange = { from: Array<number>; partition: number; to: Array<number> }
+export type ReplicationChange = { dry_run?: boolean; replication_factor: number }
+export type ReplicationPlan = { partitions: Array<ReplicaChange> }
+export type Series = { interval_ms: string; points: Array<SeriesPoint>; sampled: boolean; scanned_records: string; skipped_records: string }
+export type SeriesPoint = { count: string; max: number; mean: number; min: number; timestamp_ms: string }
+export type Session = { local: boolean; method: "anonymous" | "password" | "certificate" | "cookie" | "socket"; node: number; role?: "viewer" | "admin"; user?: string }
+export type Setting = { doc?: string; has_effect: boolean; inherited?: string; name: string; read_only: boolean; sensitive: boolean; source: "topic" | "node" | "cluster" | "file" | "default"; type: string; value?: string }
+export type Settings = { node?: number; settings: Array<Setting> }
+export type SettingsChange = { dry_run?: boolean; set?: { [key: string]: string }; unset?: Array<string> }
+export type StreamError = { error: Problem }
+export type TailEvent = { next: string; records: Array<Record> }
+export type Topic = { id: string; internal: boolean; name: string; offline_partitions: number; partition_count: number; records?: string; replication_factor: number; size_bytes?: string; under_replicated_partitions: number }
+export type TopicCreated = { id: string; name: string; partition_count?: number; replication_factor?: number }
+export type TopicCreation = { name: string; partition_count?: number; replication_factor?: number; settings?: { [key: string]: string } }
+export type TopicDetail = { id: string; internal: boolean; name: string; offline_partitions: number; partition_count: number; partitions: Array<TopicPartition>; records?: string; replication_factor: number; size_bytes?: string; under_replicated_partitions: number }
+export type TopicPartition = { end_offset?: string; leader?: number; leader_epoch: number; partition: number; replicas: Array<TopicReplica>; size_bytes?: string; start_offset?: string }
+export type TopicPartitions = { partitions?: Array<number>; topic: string }
+export type TopicReplica = { in_sync: boolean; move?: "adding" | "removing"; node: number; offline: boolean; size_bytes?: string }
+export type Transaction = { id: string; producer_epoch: number; producer_id: string; started_ms?: string; state: string; timeout_ms: string; topics: Array<TopicPartitions> }
+export type Trim = { all?: boolean; before_offset?: string | number; before_timestamp_ms?: string | number; dry_run?: boolean; partitions?: Array<number> }
+export type TrimResult = { partitions: Array<TrimmedPartition> }
+export type TrimmedPartition = { deleted: string; partition: number; start_offset: string }
+export type User = { certificate: boolean; mechanisms: Array<string>; name: string; role: "none" | "viewer" | "admin"; zookeeper: boolean }
+export type UserCertificate = { ca: string; key: string }
+export type UserCreation = { name: string; password: string; role?: "none" | "viewer" | "admin"; zookeeper?: boolean }
+export type UserUpdate = { password?: string; role?: "none" | "viewer" | "admin"; zookeeper?: boolean }
+export type Znode = { data?: Bytes; path: string; stat: ZnodeStat }
+export type ZnodeACE = { id: string; permissions: Array<"read" | "write" | "create" | "delete" | "admin">; scheme: string }
+export type ZnodeACL = { acl: Array<ZnodeACE>; version: number }
+export type ZnodeChild = { name: string; stat?: ZnodeStat }
+export type ZnodeCreation = { acl?: Array<ZnodeACE>; container?: boolean; data?: Bytes; parents?: boolean; path: string; sequential?: boolean; ttl_ms?: string | number }
+export type ZnodeDeletion = { deleted: number }
+export type ZnodeEvent = { path: string; type: "created" | "deleted" | "data_changed" | "children_changed" }
+export type ZnodeExport = { acl?: Array<ZnodeACE>; data?: Bytes; path: string }
+export type ZnodeImport = { created: number; skipped: number; updated: number }
+export type ZnodeMatch = { in_data: boolean; in_name: boolean; path: string }
+export type ZnodeSearch = { denied: number; items: Array<ZnodeMatch>; next?: string; scanned: number }
+export type ZnodeStat = { aversion: number; ctime_ms: string; cversion: number; czxid: string; data_length: number; ephemeral_owner: string; mtime_ms: string; mzxid: string; num_children: number; pzxid: string; version: number }
+export type ZnodeUpdate = { data?: Bytes; version: number }
+
+export interface Routes {
+  "DELETE /acls": { args: { query: { principal: string; operation: "all" | "read" | "write" | "create" | "delete" | "alter" | "describe" | "cluster_action" | "describe_configs" | "alter_configs" | "idempotent_write" | "create_tokens" | "describe_tokens" | "two_phase_commit"; resource_type: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user"; resource_name?: string; pattern?: "literal" | "prefixed"; permission?: "allow" | "deny"; host?: string } }; result: undefined }
+  "GET /acls": { args: { query?: { limit?: number | string; after?: string; principal?: string; resource_type?: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user"; resource_name?: string } }; result: PageKafkaACL }
+  "POST /acls": { args: { body: KafkaACLs }; result: undefined }
+  "POST /backup": { args: {  }; result: undefined }
+  "GET /cluster": { args: {  }; result: ClusterStatus }
+  "POST /cluster/invitation": { args: { body?: ClusterInviting }; result: ClusterInvitation }
+  "POST /cluster/join": { args: { body: ClusterJoining }; result: undefined }
+  "PUT /cluster/leader": { args: { body: ClusterLeader }; result: undefined }
+  "DELETE /cluster/nodes/{id}": { args: { path: { id: number | string } }; result: undefined }
+  "POST /cluster/nodes/{id}/eviction": { args: { path: { id: number | string } }; result: NodeEviction }
+  "GET /doctor": { args: {  }; result: DoctorReport }
+  "GET /groups": { args: { query?: { limit?: number | string; after?: string; filter?: string } }; result: PageGroup }
+  "DELETE /groups/{group}": { args: { path: { group: string } }; result: undefined }
+  "GET /groups/{group}": { args: { path: { group: string } }; result: GroupDetail }
+  "DELETE /groups/{group}/offsets/{topic}": { args: { path: { group: string; topic: string }; query?: { partition?: Array<number | string> } }; result: undefined }
+  "POST /groups/{group}/reset": { args: { path: { group: string }; body: OffsetReset }; result: OffsetResetResult }
+  "GET /machine": { args: {  }; result: NodeMachine }
+  "GET /machine/history": { args: { query?: { minutes?: number | string } }; result: MetricHistory }
+  "GET /openapi.json": { args: {  }; result: {  } }
+  "DELETE /quotas": { args: { query?: { user?: string; client_id?: string; ip?: string } }; result: undefined }
+  "GET /quotas": { args: { query?: { limit?: number | string; after?: string } }; result: PageQuota }
+  "PATCH /quotas": { args: { body: QuotaChange }; result: undefined }
+  "GET /rebalance": { args: {  }; result: RebalanceStatus }
+  "PUT /rebalance": { args: { body: RebalanceControl }; result: undefined }
+  "DELETE /session": { args: {  }; result: undefined }
+  "GET /session": { args: {  }; result: Session }
+  "POST /session": { args: { body: Login }; result: Session }
+  "GET /settings": { args: { query?: { node?: number | string } }; result: Settings }
+  "PATCH /settings": { args: { query?: { node?: number | string }; body: SettingsChange }; result: undefined }
+  "GET /topics": { args: { query?: { limit?: number | string; after?: string; filter?: string; internal?: boolean } }; result: PageTopic }
+  "POST /topics": { args: { body: TopicCreation }; result: TopicCreated }
+  "DELETE /topics/{topic}": { args: { path: { topic: string } }; result: undefined }
+  "GET /topics/{topic}": { args: { path: { topic: string } }; result: TopicDetail }
+  "GET /topics/{topic}/export": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; format?: "jsonl" | "csv"; fields?: Array<string> } }; result: undefined }
+  "POST /topics/{topic}/partitions": { args: { path: { topic: string }; body: PartitionCountChange }; result: undefined }
+  "GET /topics/{topic}/records": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; order?: "oldest" | "newest"; limit?: number | string; after?: string; truncate?: number | string } }; result: RecordPage }
+  "POST /topics/{topic}/records": { args: { path: { topic: string }; body: RecordBatch }; result: Produced }
+  "PUT /topics/{topic}/replication-factor": { args: { path: { topic: string }; body: ReplicationChange }; result: ReplicationPlan }
+  "GET /topics/{topic}/series": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; field?: string; points?: number | string } }; result: Series }
+  "GET /topics/{topic}/settings": { args: { path: { topic: string } }; result: Settings }
+  "PATCH /topics/{topic}/settings": { args: { path: { topic: string }; body: SettingsChange }; result: undefined }
+  "GET /topics/{topic}/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; isolation?: "read_uncommitted" | "read_committed"; last?: number | string; after?: string; truncate?: number | string } }; result: TailEvent }
+  "GET /topics/{topic}/transactions": { args: { path: { topic: string } }; result: OpenTransactions }
+  "POST /topics/{topic}/transactions/abort": { args: { path: { topic: string }; body: HangingTransaction }; result: undefined }
+  "POST /topics/{topic}/trim": { args: { path: { topic: string }; body: Trim }; result: TrimResult }
+  "POST /topics/{topic}/value": { args: { path: { topic: string }; query?: { key?: string; partition?: number | string; time?: string } }; result: ProducedRecord }
+  "GET /transactions": { args: { query?: { limit?: number | string; after?: string; filter?: string; open?: boolean } }; result: PageTransaction }
+  "GET /transactions/{id}": { args: { path: { id: string } }; result: Transaction }
+  "POST /transactions/{id}/abort": { args: { path: { id: string } }; result: undefined }
+  "GET /users": { args: { query?: { limit?: number | string; after?: string } }; result: PageUser }
+  "POST /users": { args: { body: UserCreation }; result: User }
+  "DELETE /users/{name}": { args: { path: { name: string } }; result: undefined }
+  "GET /users/{name}": { args: { path: { name: string } }; result: User }
+  "PATCH /users/{name}": { args: { path: { name: string }; body: UserUpdate }; result: User }
+  "POST /users/{name}/certificates": { args: { path: { name: string }; query?: { revoke_others?: boolean } }; result: UserCertificate }
+  "DELETE /znodes": { args: { query: { path: string; version?: number | string; recursive?: boolean } }; result: ZnodeDeletion }
+  "GET /znodes": { args: { query: { path: string } }; result: Znode }
+  "POST /znodes": { args: { body: ZnodeCreation }; result: Znode }
+  "PUT /znodes": { args: { query: { path: string }; body: ZnodeUpdate }; result: Znode }
+  "GET /znodes/acl": { args: { query: { path: string } }; result: ZnodeACL }
+  "PUT /znodes/acl": { args: { query: { path: string }; body: ZnodeACL }; result: Znode }
+  "GET /znodes/children": { args: { query: { path: string; limit?: number | string; after?: string; contains?: string } }; result: PageZnodeChild }
+  "GET /znodes/export": { args: { query: { path: string; skip_denied?: boolean } }; result: ZnodeExport }
+  "POST /znodes/import": { args: { query: { path: string; existing?: "fail" | "skip" | "overwrite"; acls?: boolean; dry_run?: boolean } }; result: ZnodeImport }
+  "GET /znodes/search": { args: { query: { path: string; text: string; in?: "name" | "data" | "all"; limit?: number | string; scan_max?: number | string; after?: string } }; result: ZnodeSearch }
+  "GET /znodes/watch": { args: { query: { path: string; recursive?: boolean } }; result: ZnodeEvent }
+}

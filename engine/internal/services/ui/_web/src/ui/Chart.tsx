@@ -1,0 +1,150 @@
+import 'uplot/dist/uPlot.min.css'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import uPlot from 'uplot'
+import { compact, dateTime, missing } from '../lib/format'
+import { useStore } from '../lib/store'
+import { theme } from '../lib/theme'
+import { Text } from './Text'
+
+export interface Series {
+  label: string
+  values: (number | null)[]
+  /** An index into the palette. The default is the series' own index. */
+  color?: number
+}
+
+interface ChartProps {
+  label: string
+  /** Unix seconds, ascending. */
+  times: number[]
+  series: Series[]
+  format?: (value: number) => string
+  height?: number
+  /** The indexes of an upper and a lower series, which are drawn as one shaded range. */
+  band?: [number, number]
+  /** Whether the axis includes 0. */
+  zero?: boolean
+  max?: number
+  /** Called with Unix seconds when the user drags across the chart. */
+  onZoom?: (from: number, to: number) => void
+}
+
+const paletteSize = 6
+const colorOf = (s: Series, i: number) => `--series-${(s.color ?? i) % paletteSize}`
+
+function timeLabel(seconds: number, step: number): string {
+  const text = dateTime(seconds * 1000, true)
+  if (step >= 86_400 || (step >= 3600 && text.includes(' 00:00'))) return text.slice(step >= 28 * 86_400 ? 0 : 5, 10)
+  return step >= 60 ? text.slice(11, 16) : step >= 1 ? text.slice(11, 19) : text.slice(14)
+}
+
+/** Returns the indexes of values without neighbors, which a line would not show. */
+function isolated(plot: uPlot, series: number): number[] {
+  const values = plot.data[series] ?? []
+  return Array.from(values, (_, i) => i).filter((i) => values[i] != null && values[i - 1] == null && values[i + 1] == null)
+}
+
+function options(current: () => ChartProps, width: number, onHover: (index?: number) => void): uPlot.Options {
+  const { series, band, zero = true, max, height = 180, onZoom } = current()
+  const style = getComputedStyle(document.documentElement)
+  const color = (name: string) => style.getPropertyValue(name).trim()
+  const axis = { stroke: color('--muted'), font: `11px ${color('--sans')}`, ticks: { show: false }, gap: 6 }
+  const format = (value: number) => (current().format ?? compact)(value)
+  function range(_: uPlot, low: number | null, high: number | null): uPlot.Range.MinMax {
+    if (low === null || high === null || (low === 0 && high === 0)) return [0, max ?? 1]
+    const [from, to] = uPlot.rangeNum(zero ? Math.min(low, 0) : low, zero ? Math.max(high, 0) : high, 0.1, true)
+    return [zero && low >= 0 ? 0 : from, max ?? to]
+  }
+  function zoom(plot: uPlot) {
+    const { left, width } = plot.select
+    if (width > 4) current().onZoom?.(plot.posToVal(left, 'x'), plot.posToVal(left + width, 'x'))
+    plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false)
+  }
+  return {
+    width,
+    height,
+    padding: [8, 16, 0, 0],
+    legend: { show: false },
+    cursor: { y: false, drag: { x: !!onZoom, y: false, setScale: false }, points: { size: 7 } },
+    scales: { x: { range: (_, from, to) => (current().times.length === 1 ? [from - 60, from + 60] : [from, to]) }, y: { range } },
+    axes: [
+      {
+        ...axis,
+        size: 26,
+        space: 80,
+        grid: { show: false },
+        values: (_, ticks, _axis, _space, step) => ticks.map((t) => timeLabel(t, step)),
+      },
+      {
+        ...axis,
+        space: 32,
+        grid: { stroke: color('--line'), width: 1 },
+        size: (_, labels) => 14 + 6.5 * Math.max(3, ...(labels ?? []).map((text) => text.length)),
+        values: (_, ticks) => ticks.map(format),
+      },
+    ],
+    series: [
+      {},
+      ...series.map((s, i): uPlot.Series => {
+        const stroke = color(colorOf(s, band?.includes(i) ? 0 : i))
+        if (band?.includes(i)) return { stroke: `${stroke}55`, width: 0.5, points: { show: false } }
+        return {
+          stroke,
+          width: 1.5,
+          fill: series.length === 1 && zero ? `${stroke}1a` : undefined,
+          points: { show: false, filter: isolated, size: 5, fill: stroke },
+        }
+      }),
+    ],
+    bands: band && [{ series: [band[0] + 1, band[1] + 1], fill: `${color('--series-0')}26` }],
+    hooks: { setCursor: [(plot) => onHover(plot.cursor.idx ?? undefined)], setSelect: [zoom] },
+  }
+}
+
+/** A line chart over time. Its legend shows the values under the pointer, or else the latest ones. */
+export function Chart(props: ChartProps) {
+  const { label, times, series, band, format = compact, height = 180 } = props
+  const box = useRef<HTMLDivElement>(null)
+  const plot = useRef<uPlot | undefined>(undefined)
+  const latest = useRef(props)
+  latest.current = props
+  const [hovered, setHovered] = useState<number>()
+  const data = (): uPlot.AlignedData => [latest.current.times, ...latest.current.series.map((s) => s.values)]
+  const shape = JSON.stringify([useStore(theme), series.map(colorOf), band, height, props.zero, props.max])
+
+  useLayoutEffect(() => {
+    const element = box.current as HTMLElement
+    const chart = new uPlot(
+      options(() => latest.current, element.clientWidth, setHovered),
+      data(),
+      element,
+    )
+    plot.current = chart
+    const observer = new ResizeObserver(() => element.clientWidth !== chart.width && chart.setSize({ width: element.clientWidth, height }))
+    observer.observe(element)
+    return () => {
+      observer.disconnect()
+      chart.destroy()
+    }
+  }, [shape])
+  useEffect(() => plot.current?.setData(data()), [times, series])
+
+  const time = hovered === undefined ? undefined : times[hovered]
+  return (
+    <figure class="chart">
+      <div ref={box} role="img" aria-label={label} style={{ height: `${height}px` }} />
+      <figcaption>
+        {series.map((s, i) => {
+          const value = hovered === undefined ? s.values.findLast((v) => v !== null) : s.values[hovered]
+          return (
+            <span key={s.label}>
+              <i class={band?.includes(i) ? 'faint' : undefined} style={{ background: `var(${colorOf(s, band?.includes(i) ? 0 : i)})` }} />
+              <Text value={s.label} /> <b>{value == null ? missing : format(value)}</b>
+            </span>
+          )
+        })}
+        {time !== undefined && <time>{dateTime(time * 1000)}</time>}
+      </figcaption>
+    </figure>
+  )
+}

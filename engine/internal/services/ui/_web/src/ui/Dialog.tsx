@@ -1,0 +1,132 @@
+import type { ComponentChildren } from 'preact'
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { useAction } from '../api/hooks'
+import { place } from '../lib/router'
+import { Store, useStore } from '../lib/store'
+import { visible } from '../lib/text'
+import { Button } from './Button'
+import { TextField } from './Form'
+import { ErrorNotice } from './Status'
+import { Text } from './Text'
+
+interface DialogProps {
+  title: string
+  onClose: () => void
+  wide?: boolean
+  children?: ComponentChildren
+}
+
+function Modal({ title, onClose, wide, children }: DialogProps) {
+  const ref = useRef<HTMLDialogElement>(null)
+  const id = useId()
+  useLayoutEffect(() => {
+    const opener = document.activeElement as HTMLElement | null
+    const dialog = ref.current
+    dialog?.showModal()
+    dialog?.querySelector<HTMLElement>('.dialog-body :is(input, select, textarea):enabled')?.focus()
+    return () => {
+      dialog?.close()
+      opener?.focus()
+    }
+  }, [])
+  return (
+    <dialog
+      ref={ref}
+      class={wide ? 'wide' : undefined}
+      aria-labelledby={id}
+      onClose={(event) => event.currentTarget.isConnected && onClose()}
+    >
+      <div class="dialog-head">
+        <h2 id={id}>
+          <Text value={title} />
+        </h2>
+        <Button kind="quiet" small icon="close" label="Close dialog" onClick={onClose} />
+      </div>
+      {children}
+    </dialog>
+  )
+}
+
+export function Dialog({ footer, children, ...modal }: DialogProps & { footer?: ComponentChildren }) {
+  return (
+    <Modal {...modal}>
+      <div class="dialog-body">{children}</div>
+      <div class="dialog-foot">{footer ?? <Button onClick={modal.onClose}>Close</Button>}</div>
+    </Modal>
+  )
+}
+
+interface FormDialogProps extends DialogProps {
+  submit: string
+  danger?: boolean
+  disabled?: boolean
+  /** The dialog closes afterwards, unless this throws or returns false. */
+  onSubmit: () => Promise<unknown>
+}
+
+export function FormDialog({ submit, danger, disabled, onSubmit, children, ...modal }: FormDialogProps) {
+  const action = useAction(async () => (await onSubmit()) === false || modal.onClose())
+  return (
+    <Modal {...modal}>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault()
+          action.run()
+        }}
+      >
+        <div class="dialog-body">{children}</div>
+        <div class="dialog-foot">
+          <ErrorNotice error={action.error} />
+          <Button onClick={modal.onClose}>Cancel</Button>
+          <Button type="submit" kind={danger ? 'danger' : 'primary'} busy={action.busy} disabled={disabled}>
+            {submit}
+          </Button>
+        </div>
+      </form>
+    </Modal>
+  )
+}
+
+interface Confirmation {
+  title: string
+  body?: ComponentChildren
+  action: string
+  /** Text that the user must type first. */
+  typed?: string
+  run?: () => Promise<unknown>
+}
+
+const pending = new Store<(Confirmation & { settle: (confirmed: boolean) => void }) | undefined>(undefined)
+
+/** Asks before a destructive action, and runs it. The result says whether it has succeeded. */
+export function confirm(confirmation: Confirmation): Promise<boolean> {
+  return new Promise((resolve) => {
+    const settle = (confirmed: boolean) => {
+      if (pending.value?.settle === settle) pending.set(undefined)
+      resolve(confirmed)
+    }
+    pending.set({ ...confirmation, settle })
+  })
+}
+
+place.subscribe(() => pending.value?.settle(false))
+
+function Confirm({ title, body, action, typed, run, settle }: NonNullable<typeof pending.value>) {
+  const [text, setText] = useState('')
+  async function submit() {
+    await run?.()
+    settle(true)
+  }
+  const unconfirmed = typed !== undefined && text !== typed && text.trim() !== visible(typed).trim()
+  return (
+    <FormDialog title={title} submit={action} danger disabled={unconfirmed} onClose={() => settle(false)} onSubmit={submit}>
+      {typeof body === 'string' ? <p>{visible(body)}</p> : body}
+      {typed !== undefined && <TextField label={`Type ${visible(typed)} to confirm`} mono value={text} onInput={setText} />}
+    </FormDialog>
+  )
+}
+
+export function Confirmations() {
+  const current = useStore(pending)
+  return current ? <Confirm {...current} /> : null
+}

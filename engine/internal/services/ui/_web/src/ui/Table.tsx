@@ -1,0 +1,150 @@
+import { type ComponentChildren, Fragment } from 'preact'
+import { useState } from 'preact/hooks'
+import type { Paging } from '../api/hooks'
+import { count } from '../lib/format'
+import { Button } from './Button'
+import { Icon } from './Icon'
+import { Empty } from './Status'
+
+type SortKey = string | number | bigint | undefined
+
+export interface Column<T> {
+  title: string
+  cell: (row: T) => ComponentChildren
+  sort?: (row: T) => SortKey
+  numeric?: boolean
+  /** Hidden on phones. */
+  wide?: boolean
+  /** Takes the remaining width, and cuts longer text. */
+  grow?: boolean
+  /** Holds buttons. Only screen readers get the title. */
+  actions?: boolean
+}
+
+interface TableProps<T> {
+  label: string
+  rows: T[]
+  rowKey: (row: T) => string
+  columns: (Column<T> | false | undefined)[]
+  empty?: ComponentChildren
+  sort?: { by: string; descending?: boolean }
+  pageSize?: number
+  /** Set if the rows are one page of a list that the node pages. */
+  pages?: Paging
+  /** The content of an expanded row. */
+  detail?: (row: T) => ComponentChildren
+}
+
+const collator = new Intl.Collator('en', { numeric: true })
+
+function sorted<T>(rows: T[], key: (row: T) => SortKey, descending?: boolean): T[] {
+  const compare = (a: SortKey, b: SortKey) => {
+    if (a === undefined || b === undefined) return Number(a === undefined) - Number(b === undefined) // always last
+    const order = typeof a === 'string' && typeof b === 'string' ? collator.compare(a, b) : Number(a > b) - Number(a < b)
+    return descending ? -order : order
+  }
+  const keyed = rows.map((row) => ({ row, key: key(row) }))
+  return keyed.sort((a, b) => compare(a.key, b.key)).map(({ row }) => row)
+}
+
+const classOf = <T,>(c: Column<T>) => (['numeric', 'wide', 'grow', 'actions'] as const).filter((name) => c[name]).join(' ') || undefined
+
+export function Table<T>({ label, rows, rowKey, empty, pageSize = 50, pages, detail, ...props }: TableProps<T>) {
+  const [order, setOrder] = useState(props.sort)
+  const [wantedPage, setPage] = useState(0)
+  const [expanded, setExpanded] = useState<string[]>([])
+  if (rows.length === 0 && !pages?.previous) return <>{empty ?? <Empty title="Nothing to show" />}</>
+
+  const columns = props.columns.filter((c) => !!c)
+  const key = columns.find((c) => c.title === order?.by)?.sort
+  const ordered = key ? sorted(rows, key, order?.descending) : rows
+  const page = Math.min(wantedPage, Math.ceil(rows.length / pageSize) - 1)
+  const shown = pages ? ordered : ordered.slice(page * pageSize, (page + 1) * pageSize)
+  const paging = pages ?? {
+    skipped: page * pageSize,
+    total: rows.length,
+    previous: page > 0 ? () => setPage(page - 1) : undefined,
+    next: (page + 1) * pageSize < rows.length ? () => setPage(page + 1) : undefined,
+  }
+  const toggle = (id: string) => setExpanded(expanded.includes(id) ? expanded.filter((other) => other !== id) : [...expanded, id])
+
+  function heading(c: Column<T>) {
+    const active = order?.by === c.title
+    function sortByColumn() {
+      setOrder({ by: c.title, descending: active ? !order?.descending : c.numeric })
+      setPage(0)
+    }
+    return (
+      <th key={c.title} scope="col" class={classOf(c)} aria-sort={active ? (order?.descending ? 'descending' : 'ascending') : undefined}>
+        {c.sort ? (
+          <button type="button" onClick={sortByColumn}>
+            {c.title}
+            {active && <Icon name={order?.descending ? 'down' : 'up'} />}
+          </button>
+        ) : (
+          <span class={c.actions ? 'sr' : undefined}>{c.title}</span>
+        )}
+      </th>
+    )
+  }
+
+  function line(row: T) {
+    const id = rowKey(row)
+    const open = expanded.includes(id)
+    // The row's button serves the keyboard. A click elsewhere in the row is a shortcut for it.
+    const onClick = (event: MouseEvent) =>
+      (event.target as Element).closest('a, button, input, dialog') || String(getSelection()) || toggle(id)
+    return (
+      <Fragment key={id}>
+        <tr class={detail && (open ? 'expandable open' : 'expandable')} onClick={detail && onClick}>
+          {detail && (
+            <td class="expander">
+              <Button kind="quiet" small icon={open ? 'down' : 'right'} label="Details" expanded={open} onClick={() => toggle(id)} />
+            </td>
+          )}
+          {columns.map((c) => (
+            <td key={c.title} class={classOf(c)}>
+              {c.cell(row)}
+            </td>
+          ))}
+        </tr>
+        {detail && open && (
+          <tr class="detail">
+            <td colSpan={columns.length + 1}>
+              <div>{detail(row)}</div>
+            </td>
+          </tr>
+        )}
+      </Fragment>
+    )
+  }
+
+  return (
+    <>
+      <div class="table" tabIndex={0} role="group" aria-label={`${label} table`}>
+        <table aria-label={label}>
+          <thead>
+            <tr>
+              {detail && (
+                <th scope="col" class="expander">
+                  <span class="sr">Details</span>
+                </th>
+              )}
+              {columns.map(heading)}
+            </tr>
+          </thead>
+          <tbody>{shown.map(line)}</tbody>
+        </table>
+      </div>
+      {(paging.previous || paging.next) && (
+        <div class="pager">
+          <span>
+            {count(paging.skipped + Math.min(shown.length, 1))}–{count(paging.skipped + shown.length)} of {count(paging.total)}
+          </span>
+          <Button small icon="left" label="Previous page" disabled={!paging.previous} onClick={paging.previous} />
+          <Button small icon="right" label="Next page" disabled={!paging.next} onClick={paging.next} />
+        </div>
+      )}
+    </>
+  )
+}

@@ -1,0 +1,64 @@
+import { useState } from 'preact/hooks'
+import { count, dateTime } from '../lib/format'
+import { hidden, mark } from '../lib/text'
+import { Button } from './Button'
+
+/** More marks than this are plain text, so that binary data does not become a million elements. */
+const styledMarksMax = 2000
+
+function marked(text: string, multiline: boolean) {
+  const kept = (c: string) => multiline && (c === '\n' || c === '\t')
+  const parts = []
+  let plain = ''
+  for (const [i, part] of text.split(hidden).entries()) {
+    if (i % 2 === 0 || kept(part)) plain += part
+    else if (parts.length >= 2 * styledMarksMax) plain += mark(part)
+    else {
+      parts.push(plain, <span class="mark">{mark(part)}</span>)
+      plain = ''
+    }
+  }
+  return [...parts, plain]
+}
+
+/** Shows text from users. Hidden characters become marks, and its direction cannot affect its neighbors. */
+export function Text({ value }: { value: string }) {
+  return <bdi dir="ltr">{marked(value, false)}</bdi>
+}
+
+/** Shows a message of the node, in which `backticks` enclose a command. */
+export function Message({ text }: { text: string }) {
+  return <>{text.split(/`([^`]+)`/).map((part, i) => (i % 2 ? <code>{marked(part, false)}</code> : marked(part, true)))}</>
+}
+
+const charactersMax = 65_536
+
+export function Code({ value, label, nowrap }: { value: string; label: string; nowrap?: boolean }) {
+  const [whole, setWhole] = useState(false)
+  const cut = !whole && value.length > charactersMax
+  return (
+    <div class="code">
+      <pre class={nowrap ? 'unwrapped' : undefined} tabIndex={0} role="group" aria-label={label}>
+        {marked(cut ? value.slice(0, charactersMax) : value, true)}
+      </pre>
+      {cut && (
+        <div class="inline muted">
+          {count(value.length - charactersMax)} more characters
+          <Button small onClick={() => setWhole(true)}>
+            Show all
+          </Button>
+        </div>
+      )}
+    </div>
+  )
+}
+
+export function Time({ ms, millis }: { ms: string | number; millis?: boolean }) {
+  const date = new Date(Number(ms))
+  const iso = Number.isNaN(date.getTime()) ? undefined : date.toISOString()
+  return (
+    <time class="nowrap" dateTime={iso} title={iso}>
+      {dateTime(ms, millis)}
+    </time>
+  )
+}
