@@ -26,6 +26,10 @@ run: build ## Build and start a single node in ./cairn-data (ARGS="…" adds fla
 build: ## Build bin/cairn, a static binary for this machine
 	$(BUILD) -o bin/cairn ./cmd/cairn
 
+.PHONY: console
+console: ## Rebuild the web console's committed bundle after a change of its source; needs Node.js
+	test/check/console build
+
 .PHONY: install
 install: build ## Copy bin/cairn to PREFIX/bin (default /usr/local), below DESTDIR if that is set
 	install -d '$(DESTDIR)$(PREFIX)/bin'

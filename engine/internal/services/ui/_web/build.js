@@ -1,6 +1,7 @@
 // Builds the console into ../dist. With --check, it only verifies that ../dist is up to date.
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { buildSync } from 'esbuild'
 
@@ -38,7 +39,7 @@ function isCurrent(name, content) {
   }
 }
 
-process.chdir(import.meta.dirname)
+process.chdir(fileURLToPath(new URL('.', import.meta.url)))
 mkdirSync(dist, { recursive: true })
 const files = build()
 const outdated = [...files].filter(([name, content]) => !isCurrent(name, content)).map(([name]) => name)

@@ -1,8 +1,9 @@
 // Runs the *.test.ts files below a directory in one process. Node.js 20 cannot load TypeScript itself.
 import { readdirSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
 
-process.chdir(import.meta.dirname)
+process.chdir(fileURLToPath(new URL('.', import.meta.url)))
 const dir = process.argv[2]
 const imports = readdirSync(dir, { recursive: true })
   .filter((name) => name.endsWith('.test.ts'))
