@@ -120,7 +120,7 @@ var pure = []string{
 	"cairn/engine/broker/catalog", "cairn/engine/ensemble/jute", "cairn/engine/ensemble/znode", "cairn/engine/ensemble/keeper", "cairn/engine/ensemble/zkdata",
 	"cairn/engine/ensemble/quorum", "cairn/engine/ensemble/repair",
 	"cairn/engine/access", "cairn/engine/access/acl", "cairn/engine/access/authority", "cairn/engine/ordered", "cairn/engine/limits", "cairn/engine/strain", "cairn/engine/doctor", "cairn/engine/formation", "cairn/engine/invariant", "cairn/engine/rollout", "cairn/engine/sim/history",
-	"cairn/engine/internal/bitflip", "cairn/engine/internal/damage", "cairn/engine/internal/plural", "cairn/engine/internal/policy",
+	"cairn/engine/internal/bitflip", "cairn/engine/internal/damage", "cairn/engine/internal/hold", "cairn/engine/internal/plural", "cairn/engine/internal/policy",
 	"cairn/cmd/cairn/internal/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/cmd/cairn/internal/replicas",
 }
 

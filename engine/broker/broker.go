@@ -369,6 +369,7 @@ const stopTime = 3 * time.Second
 func (b *Broker) Begin(done func()) {
 	b.settled = done
 	b.watchSpace()
+	b.topics.FollowHolds(b.deps.Tree)
 	b.catalog.Follow(b.deps.Tree)
 	b.deps.Follows()
 	b.server.Begin()
@@ -480,6 +481,9 @@ func (b *Broker) ServeLocal(c net.Conn) { b.server.ServeLocal(c) }
 
 // ServerOf returns the broker's server for Kafka clients.
 func ServerOf(b *Broker) *kafkaserver.Server { return b.server }
+
+// TopicsOf returns the broker's partitions, and its connection to other brokers (Deps.Peers).
+func TopicsOf(b *Broker) (*topics.Topics, *peer.Peers) { return b.topics, b.deps.Peers }
 
 // Door describes an open listener.
 type Door struct {

@@ -11,6 +11,7 @@ import (
 	"cairn/engine/broker/fetcher"
 	"cairn/engine/broker/peer"
 	"cairn/engine/broker/trim"
+	"cairn/engine/internal/hold"
 )
 
 // Requests from the controller to brokers. Request names and JSON fields must stay as in the first
@@ -41,6 +42,7 @@ func (b *Broker) handlers() *peer.Handlers {
 				b.topics.Dropped(q.Topic, func() { done(nothing{}, nil) })
 			}),
 			trim.Name:               peer.Answer(b.trim.Followed),
+			hold.QueryName:          peer.Answer(b.topics.Unsent),
 			rpcForward:              peer.Answer(b.handleForward),
 			rpcJoin:                 peer.Answer(b.handleJoin),
 			rpcMark:                 peer.Answer(b.handleMark),

@@ -48,6 +48,7 @@
 //     supersede no others.
 //   - While a follower copies the compacted part of the log, tombstones and markers are kept
 //     longer.
+//   - A retention hold ends the dirty part early, or has the pass keep some records (Work.Spare).
 //   - A corrupt batch ends the pass.
 //   - A truncation of the log also ends the pass, because it may have removed the records that
 //     superseded others.

@@ -36,6 +36,9 @@ type Work struct {
 	// set while a follower is copying the log, because removing them would force the follower to
 	// start over.
 	KeepPurgeable bool
+	// Spare lists offset ranges [from, to) whose committed records are all kept. The caller must not
+	// store such a pass's CleanedTo, because a kept record may be superseded.
+	Spare [][2]int64
 }
 
 // Done counts the work that a pass has done.
@@ -70,7 +73,7 @@ type Pass struct {
 func NewPass(w Work) *Pass {
 	p := &Pass{w: w}
 	p.rules = rules{producers: w.Producers, now: w.Now, horizon: w.Now.Ms + w.Settings.DeleteRetention.Milliseconds(), end: w.Look.Dirty}
-	p.rules.keep = w.KeepPurgeable
+	p.rules.keep, p.rules.spare = w.KeepPurgeable, w.Spare
 	p.rules.latest = NewOffsetMap(w.Look.Limit-w.Look.Dirty, w.Bounds.MapBytesMax, w.Bounds.MapLoad)
 	return p
 }

@@ -23,8 +23,9 @@ type rules struct {
 	// later tombstones are then kept too: that batch may hold a record of a deleted key, which
 	// would reappear if its tombstone were removed.
 	unseen bool
-	keep   bool  // keep expired tombstones and markers; see Work.KeepPurgeable
-	purged int64 // offset after the last tombstone or marker removed; see Pass.Purged
+	keep   bool       // keep expired tombstones and markers; see Work.KeepPurgeable
+	purged int64      // offset after the last tombstone or marker removed; see Pass.Purged
+	spare  [][2]int64 // see Work.Spare
 }
 
 // fate says what compaction does with a batch as a whole.
@@ -80,7 +81,7 @@ func (r *rules) lastOfProducer(h *batch.Header) bool {
 func (r *rules) record(h *batch.Header, rec *batch.Record) bool {
 	offset := h.BaseOffset + int64(rec.OffsetDelta)
 	switch {
-	case offset >= r.end:
+	case offset >= r.end, r.spared(offset):
 		return true
 	case rec.Key == nil:
 		return false
@@ -88,6 +89,15 @@ func (r *rules) record(h *batch.Header, rec *batch.Record) bool {
 		return false
 	}
 	return rec.Value != nil || r.unseen || !r.purge(h, offset)
+}
+
+func (r *rules) spared(offset int64) bool {
+	for _, s := range r.spare {
+		if s[0] <= offset && offset < s[1] {
+			return true
+		}
+	}
+	return false
 }
 
 // needsHorizon reports whether a batch should get its delete horizon now. It is called for batches

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -277,7 +278,12 @@ func (r *Replica) SetConfig(c *Config) {
 // true, meaning that the wall clock is trustworthy. The done callback receives a description of the
 // removed segments.
 func (r *Replica) Retain(goodClock bool, done func(seglog.Removed, error)) {
-	r.shard.inbox.Post(message{kind: msgRetain, replica: r, good: goodClock, removed: done})
+	r.RetainBelow(goodClock, math.MaxInt64, done)
+}
+
+// RetainBelow is like Retain, but keeps every segment that has an offset at or beyond limit.
+func (r *Replica) RetainBelow(goodClock bool, limit int64, done func(seglog.Removed, error)) {
+	r.shard.inbox.Post(message{kind: msgRetain, replica: r, good: goodClock, offset: limit, removed: done})
 }
 
 // Trim deletes whole segments below offset, to keep the log directory within its disk space limit.

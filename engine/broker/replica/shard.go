@@ -435,7 +435,7 @@ func (s *shard) onRemove(r *Replica, m *message) {
 	if m.kind == msgTrim {
 		removed, err = o.log.TrimTo(s.now, m.offset, bound)
 	} else {
-		removed, err = o.log.Retention(s.now, m.good, bound)
+		removed, err = o.log.Retention(s.now, m.good, min(bound, m.offset))
 		if o.config.ProducerExpiration > 0 {
 			o.state.Producers.Expire(s.now.Mono, o.config.ProducerExpiration)
 		}

@@ -86,17 +86,27 @@ func (d *Dir) views() []View {
 // It returns nothing if deletions already planned will meet these goals, or if nothing more may be
 // deleted. Age is based on record timestamps, but a segment never counts as older than an earlier
 // segment of the same log.
-func (d *Dir) PlanBudget() ([]Trim, error) {
+func (d *Dir) PlanBudget() ([]Trim, error) { return Unsent(nil).PlanBudget(d) }
+
+// excess returns how many bytes must be deleted to meet the goals of Dir.PlanBudget, beyond those
+// that are about to be unlinked (going). It is negative if there is room.
+func excess(d *Dir, u Usage, going int64) int64 {
+	return max(u.Logs-u.Budget, d.kept(u.Total)+d.reserve(u.Total)-int64(min(u.Free, 1<<62))-going)
+}
+
+// PlanBudget is like Dir.PlanBudget, but selects segments with unsent records only after all others.
+func (unsent Unsent) PlanBudget(d *Dir) ([]Trim, error) {
 	u, err := d.Usage()
 	if err != nil {
 		return nil, err
 	}
 	planned, going := d.pendingTrims()
-	need := max(u.Logs-u.Budget, d.kept(u.Total)+d.reserve(u.Total)-int64(min(u.Free, 1<<62))-going)
+	need := excess(d, u, going)
 	if need <= 0 {
 		return nil, nil
 	}
 	type candidate struct {
+		unsent bool
 		age    int64
 		view   int
 		before int64
@@ -108,7 +118,7 @@ func (d *Dir) PlanBudget() ([]Trim, error) {
 		if !v.removable {
 			continue
 		}
-		age, until := int64(math.MinInt64), planned[v.log]
+		age, until, sent := int64(math.MinInt64), planned[v.log], unsent.sentBelow(&v)
 		for j, s := range v.segs[:len(v.segs)-1] {
 			if v.segs[j+1].base <= until {
 				need -= s.size
@@ -119,11 +129,15 @@ func (d *Dir) PlanBudget() ([]Trim, error) {
 				break // the segment is already being removed
 			}
 			age = max(age, newest.timestamp)
-			all = append(all, candidate{age, i, v.segs[j+1].base, s.size})
+			all = append(all, candidate{v.segs[j+1].base > sent, age, i, v.segs[j+1].base, s.size})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b candidate) int {
 		switch {
+		case a.unsent && !b.unsent:
+			return 1
+		case b.unsent && !a.unsent:
+			return -1
 		case a.age != b.age:
 			return cmp.Compare(a.age, b.age)
 		case a.view != b.view:

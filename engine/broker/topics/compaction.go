@@ -48,6 +48,9 @@ type compaction struct {
 	replica *replica.Replica // the replica when the pass began; a repair closes it and opens another
 	ready   *seglog.Rewrite
 	over    bool
+
+	cleaned    int64 // where the dirty part begins
+	beyondHold bool  // the pass compacts unsent records; see holding.limitCompactions
 }
 
 // scanResult is the result of scanning the compacted logs of a directory.
@@ -148,6 +151,7 @@ func (o *owner) compactScan(c *compactor) {
 		o.compactSoon()
 		return
 	}
+	o.holding.limitCompactions(c.dir, all)
 	c.busy = true
 	found := &scanResult{}
 	o.deps.Runtime.Spawn("scan compacted logs", func() { found.run(all) },
@@ -164,7 +168,7 @@ func (o *owner) compactionOf(p *part, v *replica.View) *compaction {
 		s.LagMax = -1
 	}
 	good := o.deps.GoodClock != nil && o.deps.GoodClock(o.now)
-	return &compaction{part: p, replica: p.replica, begun: o.now, work: compact.Work{
+	return &compaction{part: p, replica: p.replica, begun: o.now, cleaned: v.Log.Cleaned(), work: compact.Work{
 		View: v.Log, Settings: s, Now: compact.Time{Ms: o.now.UnixMilli(), Good: good},
 		KeepPurgeable: p.copiers.hold(o.now.Mono, settings.Milliseconds("log.cleaner.backoff.ms"), p.replica.BeingCopied()),
 		Look:          compact.Look{Limit: v.LastStable}, // scanResult.run fills in the other fields
@@ -181,7 +185,7 @@ func (o *owner) compactionOf(p *part, v *replica.View) *compaction {
 func (l *scanResult) run(all []*compaction) {
 	for _, x := range all {
 		w := &x.work
-		look, err := compact.Examine(w.View, w.View.Cleaned(), w.Look.Limit, w.Settings, w.Now)
+		look, err := compact.Examine(w.View, x.cleaned, w.Look.Limit, w.Settings, w.Now)
 		if err != nil {
 			l.bad, l.errs = append(l.bad, x.part), append(l.errs, err)
 			continue
@@ -275,7 +279,7 @@ func (o *owner) compactStep(c *compactor) {
 }
 
 // errCompactionCanceled means that the partition should no longer be compacted.
-var errCompactionCanceled = errors.New("partition is closed or no longer has the compact cleanup policy")
+var errCompactionCanceled = errors.New("partition is closed, held, or no longer has the compact cleanup policy")
 
 // replicaClosed reports whether the replica was closed, for example for a repair, since the
 // compaction began.
@@ -283,7 +287,7 @@ func (x *compaction) replicaClosed() bool { return x.part.replica != x.replica }
 
 func (o *owner) compactCanceled(x *compaction) bool {
 	return o.stopping != nil || o.parts[x.part.tp] != x.part || x.part.phase != phaseOpen || x.replicaClosed() ||
-		!x.part.topic.Settings.Compact
+		!x.part.topic.Settings.Compact || o.holding.overtakes(x)
 }
 
 // compactRate is log.cleaner.io.max.bytes.per.second.
@@ -305,7 +309,7 @@ func (o *owner) onCompacted(c *compactor, err error) {
 	switch {
 	case err != nil:
 		o.compactEnd(c, err)
-	case x.replicaClosed():
+	case x.replicaClosed(), o.holding.overtakes(x):
 		o.compactEnd(c, errCompactionCanceled)
 	case x.ready != nil:
 		c.busy = true
@@ -314,7 +318,7 @@ func (o *owner) onCompacted(c *compactor, err error) {
 		})
 	case x.over:
 		c.busy = true
-		x.part.replica.Compacted(x.work.View, x.pass.CleanedTo(), func(err error) { o.inbox.Post(message{kind: msgCompactOver, compactor: c, err: err}) })
+		x.part.replica.Compacted(x.work.View, x.cleanedTo(), func(err error) { o.inbox.Post(message{kind: msgCompactOver, compactor: c, err: err}) })
 	}
 }
 

@@ -307,7 +307,7 @@ func (o *owner) closePart(p *part) {
 		p.replica.Stop(o.now.Mono+closeTime, closed)
 		return
 	}
-	p.replica.Close(p.remove, closed)
+	o.holding.close(p, closed)
 }
 
 // closeTime limits how long shutdown spends closing logs cleanly. Each log takes about 100 ms on a
@@ -383,6 +383,7 @@ func (o *owner) stop(stopped func(error)) {
 	}
 	o.queue = nil
 	o.stopTimestampScans()
+	o.holding.stop()
 	for _, p := range o.sorted() {
 		switch p.phase {
 		case phaseOpen:
@@ -395,7 +396,8 @@ func (o *owner) stop(stopped func(error)) {
 }
 
 func (o *owner) finishStop() {
-	if o.opening == 0 && o.closing == 0 && o.repairs.running == nil && !o.sweeping && len(o.timestampScans) == 0 && o.stopping != nil && o.compactStop() {
+	if o.opening == 0 && o.closing == 0 && o.repairs.running == nil && !o.sweeping && len(o.timestampScans) == 0 && !o.holding.counting &&
+		o.stopping != nil && o.compactStop() {
 		stopped := o.stopping
 		o.stopping = func(error) {}
 		stopped(o.stopErr)

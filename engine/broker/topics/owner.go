@@ -38,6 +38,7 @@ const (
 	msgRepaired
 	msgAwaitRepairs
 	msgRetryRepairs
+	msgHolds // calls the settled function
 	msgCompactScanned
 	msgCompactProducers
 	msgCompacted
@@ -87,6 +88,7 @@ type part struct {
 	topicID  catalog.UUID
 	phase    phase
 	remove   bool // no longer assigned here: close it and delete its files as soon as possible
+	deleted  bool // set with remove if the whole topic is deleted
 	replica  *replica.Replica
 	err      error
 	leading  bool                 // Replica.Lead was called for the current epoch and has not failed
@@ -107,6 +109,7 @@ type part struct {
 	uncleanable bool
 	recopy      // see outdated.go
 	damage      partDamage
+	beyondHold  compactedBeyondHold
 }
 
 // following holds the arguments of the last Deps.Follow call for a partition. The zero value means
@@ -148,6 +151,7 @@ type owner struct {
 	compactors     []*compactor
 	compacted      compactMetrics
 	repairs        repairs
+	holding        holding
 	reports        *reports
 	journalLosses  []*journalLoss
 
@@ -167,6 +171,7 @@ func newOwner(cfg Config, deps Deps, t *table) *owner {
 	}
 	o.repairs, o.reports = repairs{owner: o, stop: make(chan struct{})}, newReports(deps.Observer)
 	o.reports.dirs, o.journalLosses = deps.Dirs, findJournalLosses(deps.Dirs, o.reports)
+	o.holding.owner, t.holds.node = o, cfg.BrokerID
 	m := deps.Observer.Metrics
 	o.removedBytes = m.Counter("cairn_log_removed_bytes_total")
 	for _, dir := range deps.Dirs {
@@ -222,6 +227,8 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 			o.dropping = append(o.dropping, *m)
 		case msgCorrupt, msgRepaired, msgAwaitRepairs, msgRetryRepairs:
 			o.repairs.onMessage(m)
+		case msgHolds:
+			m.settled()
 		default:
 			o.onCompaction(m)
 		}
@@ -238,6 +245,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	o.notifyDropped()
 	o.notifyLeaderWaiters()
 	wake := o.timers()
+	o.holding.startDue()
 	if retryAt > 0 && retryAt < wake {
 		return retryAt
 	}
@@ -350,6 +358,7 @@ func (o *owner) sorted() []*part {
 func (o *owner) dropTopic(t *catalog.Topic) {
 	for i := range t.Partitions {
 		if p := o.parts[seglog.TopicPartition{Topic: t.Name, Partition: int32(i)}]; p != nil && p.topicID == t.ID {
+			p.deleted = true
 			o.removePart(p)
 		}
 	}

@@ -17,20 +17,24 @@ func (o *owner) retain() {
 	good := o.deps.GoodClock != nil && o.deps.GoodClock(o.now)
 	for _, p := range o.sorted() {
 		if p.phase == phaseOpen {
-			p.replica.Retain(good, o.onRemoval(p))
+			o.holding.retain(p, good)
 		}
 	}
 	o.budget()
+	if len(o.holding.queue) == 0 {
+		o.holding.tidy()
+	}
 }
 
 // budget deletes the oldest segments in log directories that exceed their disk budget, the space
-// that their logs may use. Every deletion is counted in a metric; the warning is rate-limited.
+// that their logs may use. Segments with unsent records go last. Every deletion is counted in a
+// metric; the warning is rate-limited.
 func (o *owner) budget() {
 	for _, dir := range o.deps.Dirs {
 		if dir.Failed() != nil {
 			continue
 		}
-		trims, err := dir.PlanBudget()
+		trims, err := unsentOf(o.holding.table(), o.applied).PlanBudget(dir)
 		if err != nil {
 			o.deps.Observer.Log.Error("cannot check the disk budget of a log directory", "directory", dir.Path(), "error", err)
 			continue
@@ -49,7 +53,7 @@ func (o *owner) budget() {
 			}
 			o.budgetRemoved(dir).Add(int(trim.Bytes))
 			removed := o.onRemoval(p)
-			p.replica.Trim(trim.Before, func(r seglog.Removed, err error) {
+			o.holding.trim(p, trim.Before, func(r seglog.Removed, err error) {
 				trim.Over()
 				removed(r, err)
 			})

@@ -50,7 +50,7 @@ func (o *owner) onTimestampsScanned(p *part) {
 		return
 	}
 	if p.phase == phaseOpen {
-		p.replica.Retain(o.deps.GoodClock != nil && o.deps.GoodClock(o.now), o.onRemoval(p))
+		o.holding.retain(p, o.deps.GoodClock != nil && o.deps.GoodClock(o.now))
 	}
 	if len(o.timestampScans) > 0 {
 		o.startTimestampScan()

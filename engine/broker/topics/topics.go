@@ -2,6 +2,7 @@ package topics
 
 import (
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -110,15 +111,18 @@ type Topics struct {
 	catalog *catalog.Catalog
 	broker  int32
 	reports *reports
+	holding *holding // only to post to it
+	log     *slog.Logger
 
 	closing sync.Once
 	result  error // the result of Close
 }
 
-// table maps topics and partition indexes to replicas, for Lookup.
+// table maps topics and partition indexes to replicas, for Lookup. It also has the retention holds.
 type table struct {
 	mu     sync.RWMutex // protects topics; no other lock is taken while it is held
 	topics map[string][]entry
+	holds  holdTable
 }
 
 // entry is the result of Lookup for one partition.
@@ -181,7 +185,7 @@ func New(cfg Config, deps Deps) *Topics {
 	t := &Topics{table: table{topics: make(map[string][]entry)}, catalog: deps.Catalog, broker: cfg.BrokerID}
 	o := newOwner(cfg, deps, &t.table)
 	t.inbox = mailbox.New[message](deps.Runtime, "topics", 1<<16, o)
-	o.inbox, t.reports = t.inbox, o.reports
+	o.inbox, t.reports, t.holding, t.log = t.inbox, o.reports, &o.holding, deps.Observer.Log
 	deps.Catalog.OnChange(func(_, _ *catalog.Snapshot) { t.inbox.Post(message{kind: msgCatalog}) })
 	return t
 }

@@ -38,6 +38,8 @@ type Env struct {
 	// MemoryBytes is the memory that the task may fill with records. It is at least 4 MiB.
 	MemoryBytes int
 	State       State
+	// Holder is nil unless the type has Holds and the call is Run.
+	Holder Holder
 	// Meters outlive a restart of the task on this node.
 	Meters *Meters
 

@@ -10,6 +10,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+
+	"cairn/engine/internal/hold"
 )
 
 // Type describes a kind of connector. A type's package builds it in a function, so that an unused
@@ -32,6 +34,10 @@ type Type struct {
 	// If it returns earlier, the runtime shows the error and calls it again after a backoff, unless
 	// the error wraps Permanent. An outage of a remote system should be reported, not returned.
 	Run func(context.Context, *Env) error
+
+	// Holds, if not nil, returns the local topics that the connector delivers. Retention keeps their
+	// unsent records from the connector's creation to its deletion. Only for Placement Once.
+	Holds func(Config) hold.Selector
 
 	// Offsets, if not nil, returns the positions that a task's state holds.
 	Offsets func(Config, State) ([]Offset, error)
