@@ -26,7 +26,7 @@ func NewEnv(t testing.TB, typ *task.Type, settings map[string]string, brokers ..
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &task.Env{
+	env := &task.Env{
 		Name: "test", Config: config, ClusterID: "test-cluster", NodeID: 1, Clock: clock.System(), MemoryBytes: 4 << 20,
 		Log: slog.New(slog.NewTextHandler(t.Output(), nil)), State: &State{}, Meters: &task.Meters{},
 		Kafka: func(options ...kgo.Opt) (*kgo.Client, error) {
@@ -42,6 +42,10 @@ func NewEnv(t testing.TB, typ *task.Type, settings map[string]string, brokers ..
 		NodeCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, errors.New("this test has no CA") },
 		Fail:            func(err error) { t.Errorf("the task failed: %v", err) },
 	}
+	if typ.Holds != nil {
+		env.Holder = &Holder{env: env}
+	}
+	return env
 }
 
 // Start calls the type's Run on a new goroutine. stop ends the task, closes its Kafka clients, and
