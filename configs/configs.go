@@ -36,6 +36,10 @@ type Config struct {
 	// HTTPHosts lists the host names by which web browsers may reach the HTTP listener, besides IP
 	// addresses, localhost and the machine's own names. Other clients may use any name.
 	HTTPHosts HostList `toml:"http-hosts"`
+	// HTTPData says who may use topics and znodes through the HTTP listener: "admins", or "all" clients
+	// that Kafka or ZooKeeper would accept. Empty means "all" for a new data directory, and "admins" with
+	// ZooCfg or for a directory of a release that served no data over HTTP.
+	HTTPData string `toml:"http-data"`
 	// KafkaAdvertise is the host:port advertised to Kafka clients. Empty means the address that the
 	// client connected to.
 	KafkaAdvertise string `toml:"kafka-advertise"`
@@ -138,7 +142,7 @@ func (c *Config) strings() map[string]*string {
 		"data": &c.Data, "kafka-listen": &c.KafkaListen, "zookeeper-listen": &c.ZooKeeperListen, "http-listen": &c.HTTPListen,
 		"kafka-advertise": &c.KafkaAdvertise, "zoo-cfg": &c.ZooCfg, "roles": &c.Roles, "log-level": &c.LogLevel,
 		"memory": &c.Memory, "clock": &c.Clock, "link-listen": &c.LinkListen,
-		"slow-requests": &c.SlowRequests, "secret-file": &c.SecretFile,
+		"slow-requests": &c.SlowRequests, "secret-file": &c.SecretFile, "http-data": &c.HTTPData,
 	}
 }
 
@@ -247,6 +251,9 @@ func (c *Config) Finish() error {
 	}
 	if c.Clock != "" && c.Clock != "trusted" {
 		return fmt.Errorf("clock is %q, want trusted or an empty value", c.Clock)
+	}
+	if c.HTTPData != "" && c.HTTPData != "admins" && c.HTTPData != "all" {
+		return fmt.Errorf("http-data is %q, want admins or all", c.HTTPData)
 	}
 	if _, err := c.MemoryBytes(); err != nil {
 		return err

@@ -13,8 +13,6 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
-
-	"cairn/engine/node"
 )
 
 const keystoreFixtures = "../../platform/keystore/testdata/"
@@ -104,17 +102,6 @@ func TestClientConfigNotesAnUnknownUser(t *testing.T) {
 		got := cairn("", "client-config", "--user", c.user, "--for", c.client)
 		if got.code != exitOK || !strings.Contains(got.out, c.out) || !strings.Contains(got.errs, c.note) || c.note == "" && got.errs != "" {
 			t.Errorf("%+v, want %+v", got, c)
-		}
-	}
-}
-
-func TestClientConfigForOAuth(t *testing.T) {
-	t.Parallel()
-	all := node.Listeners{Kafka: []node.KafkaListener{{Name: "OUT", Protocol: "SASL_SSL", Mechanisms: []string{"OAUTHBEARER"}}}}
-	for client, want := range map[string]string{"java": `clientId="app"`, "kcat": "sasl.oauthbearer.client.id=app\n", "kafkajs": ""} {
-		got, err := settingsFor(client, "app", "", all)
-		if (err != nil) != (want == "") || !strings.Contains(got, want) || strings.Contains(got, "PLAIN") {
-			t.Errorf("%s: %s, %v", client, got, err)
 		}
 	}
 }

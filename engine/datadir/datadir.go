@@ -43,6 +43,9 @@ type Identity struct {
 	// release, Strict is false: the node starts anyway and lists the ignored settings. An upgrade
 	// therefore never prevents a node from starting.
 	Strict bool
+	// HTTPData means that the release that created the directory served data on its HTTP port. In any
+	// other directory, that port may have been opened on the assumption that it serves none.
+	HTTPData bool
 }
 
 // File is the name of the identity file in the data directory, and fileBytesMax is its maximum
@@ -117,6 +120,8 @@ func parse(text string) (Identity, error) {
 			id.Cluster = value
 		case "settings":
 			id.Strict = value == "strict"
+		case "http":
+			id.HTTPData = value == "data"
 		}
 	}
 	switch {
@@ -129,8 +134,8 @@ func parse(text string) (Identity, error) {
 }
 
 func makeIdentity(fs vfs.FS, dir string, number int32) (Identity, error) {
-	id := Identity{format: Format, Number: number, Cluster: newClusterID(), Strict: true}
-	text := fmt.Sprintf("# Who this node is. Written once by cairn; do not copy it to another node.\nformat = %d\nid = %d\ncluster = %q\nsettings = \"strict\"\n",
+	id := Identity{format: Format, Number: number, Cluster: newClusterID(), Strict: true, HTTPData: true}
+	text := fmt.Sprintf("# Who this node is. Written once by cairn; do not copy it to another node.\nformat = %d\nid = %d\ncluster = %q\nsettings = \"strict\"\nhttp = \"data\"\n",
 		id.format, id.Number, id.Cluster)
 	return id, Protected.Write(fs, dir, []byte(text))
 }

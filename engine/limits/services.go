@@ -41,6 +41,13 @@ const (
 	// that of one user. At either limit, the least recently used session ends.
 	APISessionsMax        = 512
 	APISessionsPerUserMax = 16
+	// APITicketsMax is the maximum number of unused download tickets on a node, and APITicketsPerCallerMax
+	// that of one caller. At either limit, the oldest ticket expires. APITicketAgeMax is their lifetime.
+	APITicketsMax          = 64
+	APITicketsPerCallerMax = 8
+	APITicketAgeMax        = time.Minute
+	// ServiceAnswerBytesMax is the maximum size of another node's response to a query.
+	ServiceAnswerBytesMax = 4 << 20
 	// A login session ends after APISessionIdleMax without a request, or APISessionAgeMax after the
 	// login.
 	APISessionIdleMax = 12 * time.Hour

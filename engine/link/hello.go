@@ -141,6 +141,11 @@ const (
 	verdictDouble   // another live process uses the same node id and key
 )
 
+// Is makes the refusal of an unknown protocol match errors.ErrUnsupported.
+func (v verdict) Is(target error) bool {
+	return v == verdictProtocol && target == errors.ErrUnsupported
+}
+
 // Error describes the verdict from the point of view of the dialing node.
 func (v verdict) Error() string {
 	switch v {

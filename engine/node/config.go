@@ -41,6 +41,8 @@ type Config struct {
 	HTTP string
 	// HTTPHosts are the names by which browsers may reach that listener, besides the node's own.
 	HTTPHosts []string
+	// HTTPData is the setting http-data: "admins", "all", or empty to let the data directory decide.
+	HTTPData string
 	// HTTPLogin requires remote HTTP clients to log in even before the first user exists.
 	HTTPLogin bool
 	// HeedSettings matters only for a data directory created by cairn's first release. That release

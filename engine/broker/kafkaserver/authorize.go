@@ -40,6 +40,8 @@ type principal struct {
 	acl.Client
 	role  access.Role
 	under *authorizer // the authorizer for which Client was computed, or nil for none
+	// aliases are further identities whose Deny ACLs apply. Their Allow ACLs do not.
+	aliases []acl.Client
 }
 
 // hasFullAccess reports whether the client is another node or uses the Unix socket.
@@ -243,6 +245,9 @@ func (c *conn) principal() *principal {
 	}
 	p.Client = config.Client(name, c.clientAddr)
 	p.Super = p.Super || p.role == access.Admin
+	if c.login.delegator != nil {
+		p.restrict(s, c.login.delegator, config)
+	}
 	c.identity.Store(p)
 	if s.principals.changes.Load() != changes {
 		c.identity.Store(nil) // a user changed meanwhile, so the identity just cached may be stale

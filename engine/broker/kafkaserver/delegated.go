@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cairn/engine/access"
+	"cairn/engine/access/acl"
 	"cairn/engine/internal/policy"
 )
 
@@ -67,6 +68,40 @@ func (s *Server) accepts(l *listener, p *policy.Principal) bool {
 	return ok && slices.ContainsFunc(l.config.Login, func(m string) bool { return m == access.Plain || slices.Contains(user.Mechanisms(), m) })
 }
 
+// knowsUser reports whether the principal could authenticate as its user on a listener that it reaches.
+// If not, its own connection would be anonymous, and ACLs for the user would not allow it anything.
+func (s *Server) knowsUser(p *policy.Principal) bool {
+	if p.User == nil || p.Local() || s.deps.Users.RoleOf(*p.User) == access.Admin {
+		return p.User != nil
+	}
+	anyListener := s.deps.Policy.Get().Exists() // under a policy, every listener accepts SASL
+	return slices.ContainsFunc(s.listeners, func(l *listener) bool {
+		cfg := &l.config
+		byCertificate := p.Certified && (cfg.CertificateLogin || cfg.TLS != nil && cfg.TLS.Config().ClientAuth != tls.NoClientCert)
+		return (anyListener || len(cfg.Login) > 0 || byCertificate) && p.Reaches(l.door.Address()) && s.accepts(l, p)
+	})
+}
+
+// restrict adds the restrictions of a service's client to the identity of its connection. These are
+// the user's role and Deny ACLs, even if the connection is anonymous, and the Deny ACLs of all
+// addresses that the client may have.
+func (who *principal) restrict(s *Server, p *policy.Principal, config *acl.Config) {
+	names := []string{who.Principal}
+	if p.User != nil && who.Principal != acl.UserPrefix+p.User.Name {
+		names = append(names, acl.UserPrefix+p.User.Name)
+		if s.deps.Users.RoleOf(*p.User) == access.Viewer {
+			who.role = access.Viewer
+		}
+	}
+	for _, name := range names {
+		for _, host := range p.Hosts() {
+			if name != who.Principal || host != p.Host() {
+				who.aliases = append(who.aliases, config.Client(name, host))
+			}
+		}
+	}
+}
+
 // ServeAs serves a connection that a service has opened for the principal, or closes the connection
 // if Admits fails. ACLs, roles, quotas and the security policy apply as they do to a TCP client.
 // ServeAs returns when the connection closes, at the latest when the server stops.
@@ -83,6 +118,8 @@ func (s *Server) ServeAs(nc net.Conn, p *policy.Principal) {
 	c.localHost, c.localPort, c.clientAddr = LocalHost(s.cfg.BrokerID), localPort, p.Host()
 	c.login.known = func() bool { return true } // the service limits its connections
 	c.login.encrypted = p.User != nil || p.Encrypted
-	c.login.who.Store(p.User)
+	if c.login.delegator = p; s.knowsUser(p) {
+		c.login.who.Store(p.User)
+	}
 	s.serve(c)
 }

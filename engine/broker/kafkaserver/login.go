@@ -10,6 +10,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/broker/wire"
+	"cairn/engine/internal/policy"
 	"cairn/platform/sockio"
 )
 
@@ -20,6 +21,7 @@ type login struct {
 	// mechanisms are the SASL mechanisms that the client may use, or nil if it does not use SASL.
 	mechanisms   []string
 	unauthorized unauthorized
+	delegator    *policy.Principal // the client for which a service has opened the connection, or nil
 
 	attempt *access.Login                 // the SASL exchange in progress, or nil
 	raw     bool                          // SASL messages arrive without Kafka request headers (SaslHandshake version 0)

@@ -39,6 +39,11 @@ func (who *principal) judge(acls *acl.Set, o acl.Operation, t acl.ResourceType, 
 	v := acl.AllowedByDefault
 	if who.under != nil {
 		v = acls.Judge(&who.Client, o, t, name)
+		for i := range who.aliases {
+			if !who.Super && acls.Judge(&who.aliases[i], o, t, name) == acl.DeniedByACL {
+				return acl.DeniedByACL
+			}
+		}
 	}
 	if v == acl.AllowedByDefault && who.role == access.Viewer && isChange(o, t) {
 		return acl.DeniedByDefault

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"math"
+	"mime"
 	"net"
 	"net/http"
 	"path"
@@ -95,13 +96,14 @@ func (s *Service) Sections() []console.Section {
 // The property argument names the system property that disables the route.
 func (s *Service) guard(property, contentType string, serve func(http.ResponseWriter, *http.Request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // empty after an error
 		switch {
 		case !console.IsAdmin(r):
 			httpjson.WriteStatus(w, errors.New("a full backup or restore requires an admin: run the command on a node's machine as root or as a member "+
 				"of the group cairn, without --http (if the node was started with --data, set CAIRN_DATA to that directory); "+
 				"or create an admin with `cairn user create NAME --role admin` and pass --user"), http.StatusForbidden)
 			return
-		case r.Method != http.MethodPost || r.Header.Get("Origin") != "" || r.Header.Get("Content-Type") != contentType:
+		case r.Method != http.MethodPost || r.Header.Get("Origin") != "" || mediaType != contentType:
 			httpjson.WriteStatus(w, fmt.Errorf("expected a POST request with Content-Type %s and no Origin header", contentType), http.StatusMethodNotAllowed)
 			return
 		}

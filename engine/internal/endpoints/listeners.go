@@ -1,5 +1,5 @@
-// Package endpoints tells clients and other machines where to connect. It serves GET /listeners and
-// builds the node's mDNS announcements.
+// Package endpoints tells clients and other machines where to connect. It serves GET /listeners,
+// writes ready settings for client libraries, and builds the node's mDNS announcements.
 //
 // It has no mutable state, starts no goroutine and opens no socket: cmd/cairn sends the
 // announcements.

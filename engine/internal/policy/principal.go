@@ -35,6 +35,8 @@ type Principal struct {
 	Encrypted bool `json:"encrypted,omitempty"`
 	// Via is the address of this node to which the client has connected.
 	Via netip.Addr `json:"-"`
+	// Relay is the address of the node that has forwarded a proxied client on its own machine.
+	Relay netip.Addr `json:"-"`
 	// Forwarded means that the client has connected to another node, which has admitted it.
 	Forwarded bool `json:"-"`
 }
@@ -60,6 +62,18 @@ func (p *Principal) Host() netip.Addr {
 		return netip.IPv4Unspecified()
 	}
 	return p.Address.WithZone("")
+}
+
+// Hosts returns the addresses whose Deny ACLs apply: Host, and those from which the client may really
+// connect. Any client can pretend to be a proxy, and must gain nothing by it.
+func (p *Principal) Hosts() []netip.Addr {
+	hosts := []netip.Addr{p.Host()}
+	for _, a := range [...]netip.Addr{p.Address, p.Relay} {
+		if a = a.WithZone(""); a.IsValid() && a != hosts[0] {
+			hosts = append(hosts, a)
+		}
+	}
+	return hosts
 }
 
 // Reaches reports whether the client could connect to a listener that is bound to the given address.

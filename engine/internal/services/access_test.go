@@ -201,7 +201,10 @@ func (h client) awaitProduce(topic string, partition int) (r *result) {
 func TestTheCallerKeepsItsNameAndAddressOnOtherNodes(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	c := newCluster(t, clusterOptions{Nodes: 3, Users: true, Settings: authorizer, Configure: func(_ int, cfg *node.Config, deps *node.Deps) { bindTo("0.0.0.0", cfg, deps) }})
+	c := newCluster(t, clusterOptions{Nodes: 3, Users: true, Settings: authorizer, Configure: func(_ int, cfg *node.Config, deps *node.Deps) {
+		bindTo("0.0.0.0", cfg, deps)
+		cfg.Kafka.Settings["listeners"] = "SASL_PLAINTEXT://0.0.0.0:0"
+	}})
 	c.createSpreadTopic("t", 3)
 	c.allow("alice", remoteClient, "t")
 	alice := c.as("alice").remote().overTLS()

@@ -29,6 +29,8 @@ type Config struct {
 	Limits             limits.Limits
 	// History records the node's main metrics every minute.
 	History bool
+	// DataForAll lets HTTP clients other than admins use Kafka and ZooKeeper.
+	DataForAll bool
 }
 
 // Deps are the components of the node that the services use.
@@ -38,6 +40,7 @@ type Deps struct {
 	Observer  *observe.Observer
 	ZooKeeper *zkservice.Service // nil if ZooKeeper is disabled
 	Pipes     *transport.Pipes   // nil on a standalone node
+	Sections  []console.Section  // the routes that the program adds, such as those of the image
 }
 
 // Services are the running services of one node.
@@ -56,12 +59,14 @@ func Open(cfg Config, deps Deps) *Services {
 	s := &Services{host: openHost(hostConfig, &deps), history: openHistory(&cfg, &deps)}
 	n := &deps.Node
 	n.ID, n.ClusterID, n.Version, n.ZooKeeper, n.History = cfg.NodeID, cfg.ClusterID, cfg.Version, deps.ZooKeeper != nil, s.history
+	n.Appliance = applianceOf(deps.Sections)
+	n.Connect(s.host)
 	routes := func(t *api.Table) {
 		kafkaapi.Routes(t, &cfg.Limits)
 		znodeapi.Routes(t, znodeapi.Config{FrameBytesMax: hostConfig.ZooKeeperFrameBytesMax, ImportBytesMax: hostConfig.Limits.ImportBytesMax})
 		nodeapi.Routes(t, n)
 	}
-	s.api = api.New(api.Config{NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Routes: routes}, api.Deps{
+	s.api = api.New(api.Config{NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Appliance: n.Appliance != nil, DataForAll: cfg.DataForAll, Routes: routes}, api.Deps{
 		Host: s.host, Users: deps.Accounts.Users, Log: deps.Observer.Log, Now: func() time.Duration { return deps.Clock.Now().Mono },
 	})
 	return s

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -19,12 +20,14 @@ import (
 	"cairn/engine/internal/services/api/nodeapi"
 )
 
-// loggedIn returns a client that has the session cookie of a user.
+// loggedIn returns a client that has the session cookie and secret of a user.
 func (h client) loggedIn(user string) client {
 	h.c.t.Helper()
 	r := h.do("POST", "/session", api.Login{User: user, Password: password}).want(200)
 	cookie := must(http.ParseSetCookie(r.Header.Get("Set-Cookie")))(h.c.t)
-	return h.with("Cookie", cookie.Name+"="+cookie.Value)
+	var s api.Session
+	r.into(&s)
+	return h.with("Cookie", cookie.Name+"="+cookie.Value).with(api.SecretHeader, s.Secret)
 }
 
 // overTLS returns a client that uses HTTPS, and verifies the node with the cluster's CA.
@@ -90,6 +93,28 @@ func TestLoggingInAndOut(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	openCluster(t).anonymous().do("POST", "/session", api.Login{User: "admin", Password: password}).wantError(409, "no_login_needed")
+}
+
+// Browsers send the cookie to every server on the node's host, so it must be of no use alone.
+func TestASessionNeedsItsCookieAndItsSecret(t *testing.T) {
+	t.Parallel()
+	c := securedCluster(t)
+	admin, bob := c.anonymous().loggedIn("admin"), c.anonymous().loggedIn("bob")
+	for _, half := range []client{admin.with(api.SecretHeader, ""), admin.with("Cookie", ""), admin.with(api.SecretHeader, bob.header.Get(api.SecretHeader))} {
+		half.do("GET", "/session", nil).wantError(401, "unauthenticated")
+		var state api.LoginState
+		if half.do("GET", "/session/state", nil).want(200).into(&state); !state.LoginRequired || state.Session != nil {
+			t.Errorf("%+v", state)
+		}
+		half.do("DELETE", "/session", nil).want(204)
+	}
+	if s := admin.session(); s.User != "admin" || s.Secret != "" {
+		t.Errorf("%+v", s)
+	}
+	name := func(h client) string { return strings.Split(h.header.Get("Cookie"), "=")[0] }
+	if other := c.anonymous().with("Host", "127.0.0.1:1").loggedIn("bob"); name(other) == name(bob) {
+		t.Errorf("two ports share the cookie %s", name(bob))
+	}
 }
 
 func TestRevokingALoginEndsItsAccess(t *testing.T) {
@@ -173,14 +198,18 @@ func TestASessionWorksBelowAProxysSubPath(t *testing.T) {
 	defer proxy.Close()
 	browser := proxy.Client()
 	browser.Jar = must(cookiejar.New(nil))(t)
+	var login api.Session
 	send := func(method, path, body string) string {
 		request := must(http.NewRequest(method, proxy.URL+"/site/7/api/v1"+path, strings.NewReader(body)))(t)
-		request.Header = http.Header{"Content-Type": {"application/json"}, "Origin": {proxy.URL}, "Sec-Fetch-Site": {"same-origin"}}
+		request.Header = http.Header{"Content-Type": {"application/json"}, "Origin": {proxy.URL}, "Sec-Fetch-Site": {"same-origin"}, api.SecretHeader: {login.Secret}}
 		r := must(browser.Do(request))(t)
 		defer r.Body.Close()
 		return fmt.Sprint(r.StatusCode, " ", string(must(io.ReadAll(r.Body))(t)))
 	}
-	send("POST", "/session", fmt.Sprintf(`{"user":"admin","password":%q}`, password))
+	response := send("POST", "/session", fmt.Sprintf(`{"user":"admin","password":%q}`, password))
+	if err := json.Unmarshal([]byte(strings.TrimPrefix(response, "200 ")), &login); err != nil {
+		t.Fatal(response)
+	}
 	if got := send("GET", "/session", ""); !strings.Contains(got, `"method":"cookie","local":false`) {
 		t.Error(got)
 	}

@@ -96,7 +96,9 @@ func TestCountValuesNeverCountsTooFew(t *testing.T) {
 
 func TestSessionsExpireAndAreLimited(t *testing.T) {
 	var s sessions
-	add := func(name string, now time.Duration) string { return s.add(access.Vouched(name), host.Stamp{}, now) }
+	add := func(name string, now time.Duration) string {
+		return tokenOf(s.add(access.Vouched(name), host.Stamp{}, now))
+	}
 	valid := func(token string, now time.Duration) bool { _, ok := s.use(token, now); return ok }
 	idle, busy := add("idle", 0), add("busy", 0)
 	for now := time.Duration(0); now <= limits.APISessionAgeMax; now += limits.APISessionIdleMax {

@@ -32,6 +32,7 @@ type call struct {
 	gate    console.Gate
 	caller  Caller
 	token   string      // of the session with which the caller has authenticated, or ""
+	ticket  *ticket     // the ticket that stands for this request, or nil
 	lease   *host.Lease // nil unless the route uses Kafka or ZooKeeper
 }
 

@@ -25,7 +25,7 @@ func newOpenAPI() *huma.OpenAPI {
 		Components: &huma.Components{
 			Schemas: huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer),
 			SecuritySchemes: map[string]*huma.SecurityScheme{
-				"basic":       {Type: "http", Scheme: "basic", Description: "A cluster user. Browsers use the cookie of POST /session instead."},
+				"basic":       {Type: "http", Scheme: "basic", Description: "A cluster user. Browsers use the cookie and secret of POST /session instead."},
 				"certificate": {Type: "mutualTLS", Description: "A client certificate that the cluster's CA has issued."},
 			},
 		},

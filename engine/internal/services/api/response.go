@@ -219,7 +219,7 @@ func HandleDownload[In any](t *Table, r Route, mediaTypes []string, handler func
 	for _, mediaType := range mediaTypes {
 		content[mediaType] = &huma.MediaType{}
 	}
-	t.add(&operation{Route: r, stream: true, call: func(ctx context.Context, out *response, in any) error {
+	t.add(&operation{Route: r, stream: true, download: true, call: func(ctx context.Context, out *response, in any) error {
 		return handler(ctx, in.(*In), &Download{out})
 	}}, reflect.TypeFor[In](), content)
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -21,6 +22,10 @@ var errTimeout = errors.New("the request timed out, possibly because a node is d
 type Config struct {
 	NodeID    int32
 	ClusterID string
+	// Appliance means that the node runs the cairn image.
+	Appliance bool
+	// DataForAll lets callers other than admins use the routes for Kafka and ZooKeeper.
+	DataForAll bool
 	// Routes adds all routes. It is called on the first request.
 	Routes func(*Table)
 }
@@ -40,6 +45,7 @@ type API struct {
 	deps     Deps
 	table    func() *Table
 	sessions sessions
+	tickets  tickets
 	logLimit observe.Seldom
 }
 
@@ -47,10 +53,11 @@ type API struct {
 func New(cfg Config, deps Deps) *API {
 	a := &API{cfg: cfg, deps: deps}
 	a.table = sync.OnceValue(func() *Table {
-		t := &Table{mux: http.NewServeMux(), serve: a.serve, openAPI: newOpenAPI()}
+		t := &Table{mux: http.NewServeMux(), files: http.NewServeMux(), serve: a.serve, openAPI: newOpenAPI()}
 		t.mux.HandleFunc("/", t.serveUnknown)
 		t.addOpenAPI()
 		a.addSessionRoutes(t)
+		a.addTicketRoutes(t)
 		cfg.Routes(t)
 		return t
 	})
@@ -124,6 +131,9 @@ func (a *API) run(op *operation, c *call) error {
 	if err := a.identify(c, op.Access, console.Claim{}); err != nil {
 		return err
 	}
+	if c.ticket != nil && c.ticket.user != c.caller.Name() {
+		return errTicket
+	}
 	if r.ContentLength > op.BodyBytesMax {
 		return &http.MaxBytesError{Limit: op.BodyBytesMax}
 	}
@@ -138,7 +148,7 @@ func (a *API) run(op *operation, c *call) error {
 		ctx = c.lease.Context()
 	}
 	if r.ContentLength != 0 && op.Timeout > writeTimeout {
-		_ = c.out.control.SetReadDeadline(time.Now().Add(op.Timeout)) // if this fails, so will the read
+		r.Body = &slowBody{ReadCloser: r.Body, control: c.out.control, end: time.Now().Add(op.Timeout)}
 	}
 	in, err := op.input.bind(r)
 	if err != nil {
@@ -165,7 +175,28 @@ func (a *API) run(op *operation, c *call) error {
 	return err
 }
 
+// slowBody is a request body that may take until the route's timeout, as long as data keeps arriving.
+type slowBody struct {
+	io.ReadCloser
+	control *http.ResponseController
+	end     time.Time
+	err     error // after the body has ended, a deadline would cancel the request's context
+}
+
+// Read implements io.Reader.
+func (b *slowBody) Read(p []byte) (n int, _ error) {
+	if b.err == nil {
+		_ = b.control.SetReadDeadline(time.Now().Add(min(writeTimeout, time.Until(b.end)))) // if this fails, so will the read
+		n, b.err = b.ReadCloser.Read(p)
+	}
+	return n, b.err
+}
+
 func (a *API) lease(op *operation, c *call) (*host.Lease, error) {
+	if !a.cfg.DataForAll && c.caller.Role != access.Admin {
+		return nil, Errorf(http.StatusForbidden, "http_data_disabled", "this node serves topics and znodes over HTTP only to admins, "+
+			"so that a port that was opened for metrics exposes no data: log in as an admin, or set http-data = \"all\" (--http-data all) and restart the node")
+	}
 	q := host.Request{Principal: c.caller.Principal, Protocol: host.Kafka, Stream: op.stream}
 	if op.Access == ZooKeeper {
 		q.Protocol = host.ZooKeeper

@@ -74,6 +74,9 @@ type Route struct {
 	Timeout time.Duration
 	// Consumes lists the media types of a RawBody, for the OpenAPI document.
 	Consumes []string
+	// File, if not empty, is the name under which a browser saves a stream. It allows download tickets,
+	// as every route of HandleDownload does.
+	File string
 }
 
 // None is the result of a route that responds without a body.
@@ -82,6 +85,7 @@ type None struct{}
 // Table is the list of routes.
 type Table struct {
 	mux     *http.ServeMux
+	files   *http.ServeMux // the routes for which tickets are issued
 	serve   func(*operation, http.ResponseWriter, *http.Request)
 	openAPI *huma.OpenAPI
 }
@@ -89,8 +93,9 @@ type Table struct {
 // operation is a registered route.
 type operation struct {
 	Route
-	input  *input
-	stream bool
+	input    *input
+	stream   bool
+	download bool
 	// call runs the handler and writes a successful response. The argument in is a pointer to the
 	// handler's input type.
 	call func(ctx context.Context, out *response, in any) error
@@ -138,5 +143,8 @@ func (t *Table) add(op *operation, in reflect.Type, content map[string]*huma.Med
 	op.BodyBytesMax = cmp.Or(op.BodyBytesMax, limits.APISmallBodyBytesMax)
 	op.input = newInput(t.openAPI.Components.Schemas, in, op.ID)
 	t.document(op, content)
+	if op.download || op.File != "" {
+		t.files.Handle(op.Method+" "+op.Path, fileRoute{op})
+	}
 	t.mux.HandleFunc(op.Method+" "+Prefix+op.Path, func(w http.ResponseWriter, r *http.Request) { t.serve(op, w, r) })
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"time"
 
@@ -16,7 +17,8 @@ import (
 
 // A connection to another node's broker uses the link protocol link.Service. It starts with a
 // greeting from the dialing node and a verdict from the other node. Each is a 2-byte big-endian length
-// followed by JSON. If the verdict has no error, the Kafka protocol follows.
+// followed by JSON. If the verdict has no error, the Kafka protocol follows, or the response
+// to the greeting's query (query.go).
 //
 // A node refuses a greeting with an unknown field, because that field might restrict the principal.
 
@@ -33,12 +35,16 @@ type greeting struct {
 	Principal policy.Principal `json:"principal"`
 	User      string           `json:"user,omitempty"`
 	Stamp     []byte           `json:"stamp"`
+	// Query, if not nil, replaces the fields above.
+	Query *query `json:"query,omitempty"`
 }
 
 type verdict struct {
 	Error string `json:"error,omitempty"`
 	// Refused means that the principal lacks access, so that a retry would not help.
 	Refused bool `json:"refused,omitempty"`
+	// Unsupported means that the node does not know the query.
+	Unsupported bool `json:"unsupported,omitempty"`
 }
 
 // refusal is another node's policy.ErrNoListener.
@@ -56,7 +62,7 @@ func (l *Lease) forward(ctx context.Context, node int32) (net.Conn, error) {
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 	p := l.request.Principal
 	var v verdict
-	err = errors.Join(c.SetDeadline(time.Now().Add(handshakeTimeout)), writeMessage(c, greeting{p, p.Name(), l.stamp[:]}))
+	err = errors.Join(c.SetDeadline(time.Now().Add(handshakeTimeout)), writeMessage(c, greeting{Principal: p, User: p.Name(), Stamp: l.stamp[:]}))
 	if err == nil {
 		err = errors.Join(readMessage(c, &v), c.SetDeadline(time.Time{}))
 	}
@@ -108,9 +114,19 @@ func (h *Host) ServeForwarded(c net.Conn) {
 	open := h.forwarded.Add(1)
 	defer h.forwarded.Add(-1)
 	_ = c.SetDeadline(time.Now().Add(handshakeTimeout)) // if this fails, so will the read
-	p, err := h.admitForwarded(c)
-	if err == nil && open > limits.ForwardedConnectionsMax {
+	var g greeting
+	var p *policy.Principal
+	err := readMessage(c, &g)
+	switch {
+	case err != nil:
+		err = fmt.Errorf("invalid greeting: %w", err)
+	case g.Query != nil:
+		h.serveQuery(c, g.Query)
+		return
+	case open > limits.ForwardedConnectionsMax:
 		err = ErrBusy
+	default:
+		p, err = h.admitForwarded(c, &g)
 	}
 	var v verdict
 	if err != nil {
@@ -121,12 +137,8 @@ func (h *Host) ServeForwarded(c net.Conn) {
 	}
 }
 
-// admitForwarded reads a greeting, and checks its principal against this node's users and listeners.
-func (h *Host) admitForwarded(c net.Conn) (*policy.Principal, error) {
-	var g greeting
-	if err := readMessage(c, &g); err != nil {
-		return nil, fmt.Errorf("invalid greeting: %w", err)
-	}
+// admitForwarded checks a greeting's principal against this node's users and listeners.
+func (h *Host) admitForwarded(c net.Conn, g *greeting) (*policy.Principal, error) {
 	if h.deps.Kafka == nil {
 		return nil, fmt.Errorf("the broker is %w", ErrDisabled)
 	}
@@ -135,12 +147,17 @@ func (h *Host) admitForwarded(c net.Conn) (*policy.Principal, error) {
 	if p.Address.IsLoopback() {
 		// The client runs on the other node's machine, so its own connection would come from there.
 		from, ok := c.RemoteAddr().(*net.TCPAddr)
-		if p.Proxied = p.Proxied || !ok; !p.Proxied {
+		switch {
+		case !ok:
+			p.Proxied = true
+		case p.Proxied:
+			p.Relay = from.AddrPort().Addr().Unmap()
+		default:
 			p.Address = from.AddrPort().Addr().Unmap()
 		}
 	}
 	if g.User != "" {
-		if !h.awaitUser(&g) {
+		if !h.awaitUser(g) {
 			return nil, fmt.Errorf("%w: node %d does not know this login of user %q", policy.ErrNoListener, h.cfg.NodeID, g.User)
 		}
 	}
@@ -162,6 +179,9 @@ func (h *Host) awaitUser(g *greeting) bool {
 
 func writeMessage(w io.Writer, v any) error {
 	b, err := json.Marshal(v)
+	if len(b) > math.MaxUint16 {
+		return fmt.Errorf("a message of %d bytes is too large", len(b))
+	}
 	if err == nil {
 		_, err = w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(b))), b...))
 	}

@@ -66,6 +66,7 @@ type Host struct {
 	deps              Deps
 	requests, streams *slots
 	forwarded         atomic.Int32 // open connections from other nodes
+	answers           sync.Map     // the name of a query → its Answer
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc

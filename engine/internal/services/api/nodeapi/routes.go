@@ -16,6 +16,7 @@ import (
 	"cairn/engine/internal/accounts"
 	"cairn/engine/internal/backup"
 	"cairn/engine/internal/cluster"
+	"cairn/engine/internal/endpoints"
 	"cairn/engine/internal/health"
 	"cairn/engine/internal/metastore"
 	"cairn/engine/internal/services/api"
@@ -30,20 +31,27 @@ type Node struct {
 	ClusterID, Version string
 	ZooKeeper          bool // whether ZooKeeper is enabled
 
-	Clock    clock.Clock
-	Accounts *accounts.Accounts
-	Cluster  *cluster.Manager
-	Ensemble *ensemble.Ensemble
-	Health   *health.Reporter
-	Machine  func() strain.Machine
-	History  *history.History
-	Backups  *backup.Service
-	Broker   *broker.Broker // nil if Kafka is disabled
+	Clock     clock.Clock
+	Accounts  *accounts.Accounts
+	Cluster   *cluster.Manager
+	Ensemble  *ensemble.Ensemble
+	Health    *health.Reporter
+	Machine   func() strain.Machine
+	History   *history.History
+	Backups   *backup.Service
+	Broker    *broker.Broker // nil if Kafka is disabled
+	Endpoints *endpoints.Directory
+	Appliance *Appliance // nil unless the node runs the cairn image
+
+	peers Peers
 }
 
 // Routes adds the routes to the table.
 func Routes(t *api.Table, n *Node) {
 	n.addStatusRoutes(t)
+	n.addMachineRoutes(t)
+	n.addApplianceRoutes(t)
+	n.addClientRoutes(t)
 	n.addMemberRoutes(t)
 	n.addRebalanceRoutes(t)
 	n.addUserRoutes(t)

@@ -51,6 +51,7 @@ func Routes(t *api.Table, cfg Config) {
 
 	r = route("exportZnodes", http.MethodGet, "/export", "Export a subtree as JSON Lines")
 	r.Description = "Ephemeral znodes are left out, and so are /zookeeper and /cairn in an export of the root. The export is not a snapshot."
+	r.File = "znodes.jsonl"
 	api.HandleStream(t, r, export)
 	r = route("importZnodes", http.MethodPost, "/import", "Import an exported subtree")
 	r.Description = "The whole file is checked before anything is written. The writes are not atomic."

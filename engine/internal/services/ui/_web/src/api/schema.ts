@@ -1,6 +1,15 @@
 // Code generated from the OpenAPI document by TestReferenceTypesOfTheConsole. DO NOT EDIT.
 
+export type ApplianceFailure = { version: string; why: string }
+export type ApplianceReset = { keep_settings: boolean }
+export type ApplianceSettings = { text: string }
+export type ApplianceStatus = { board: string; failure?: ApplianceFailure; kept: boolean; network: string; settings_rollback_seconds?: number; slot: string; time_ms: string; time_source?: string; trial?: string; up_seconds: number; update_bytes_max: string; version: string }
+export type ApplianceTime = { time_ms: string | number }
 export type Bytes = { base64?: string; text?: string }
+export type ClientChoices = { kafka: Array<string>; listeners: Array<ClientListener>; zookeeper: Array<string> }
+export type ClientListener = { name: string; protocol: string }
+export type ClientSettings = { needs_ca: boolean; note?: string; text: string }
+export type ClusterCA = { pem: string }
 export type ClusterEvent = { text: string; time_ms: string }
 export type ClusterInvitation = { address?: string; restarting?: boolean; secret?: string }
 export type ClusterInviting = { address?: string; listen?: string }
@@ -9,6 +18,8 @@ export type ClusterLeader = { node: number }
 export type ClusterNode = { address?: string; alive: boolean; behind?: string; id: number; role: string; state: string; summary?: NodeSummary; version?: string }
 export type ClusterStatus = { events: Array<ClusterEvent>; id: string; kafka: boolean; leader?: number; node: number; nodes: Array<ClusterNode>; quorum: boolean; ready: boolean; trouble?: string; version: string; zookeeper: boolean }
 export type DoctorReport = { findings: Array<Finding>; healthy: boolean }
+export type DownloadRequest = { method?: "GET" | "POST"; path: string }
+export type DownloadTicket = { expires_seconds: number; url: string }
 export type Finding = { grade: "bad" | "note" | "ok"; text: string }
 export type Group = { lag?: string; member_count: number; name: string; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupDetail = { assignor?: string; lag?: string; member_count: number; members: Array<GroupMember>; name: string; partitions: Array<GroupPartition>; protocol_type: string; state: string; topics: Array<string>; type: string }
@@ -18,13 +29,16 @@ export type HangingTransaction = { partition: number; start_offset: string | num
 export type KafkaACL = { host?: string; operation: "all" | "read" | "write" | "create" | "delete" | "alter" | "describe" | "cluster_action" | "describe_configs" | "alter_configs" | "idempotent_write" | "create_tokens" | "describe_tokens" | "two_phase_commit"; pattern?: "literal" | "prefixed"; permission?: "allow" | "deny"; principal: string; resource_name?: string; resource_type: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user" }
 export type KafkaACLs = { acls: Array<KafkaACL> }
 export type Login = { password: string; user: string }
+export type LoginState = { error?: Problem; login_required: boolean; session?: Session }
 export type MetricHistory = { interval_seconds: number; node: number; series: Array<MetricSeries>; times: Array<number> }
 export type MetricSeries = { name: string; unit: string; values: Array<number | null> }
 export type NewRecord = { headers?: Array<RecordHeader>; key?: Bytes; partition?: number; timestamp_ms?: string | number; tombstone?: boolean; value?: Bytes }
 export type NodeDisk = { flush_seconds: number; free_bytes: string; path: string; total_bytes: string }
 export type NodeEviction = { also_revoked: Array<number>; ca_keys: number; delegation_tokens: number; password_hashes: number; zookeeper_users: Array<string> }
 export type NodeFlash = { kind: string; life_left_seconds?: number; life_used_percent?: number; name: string; spare?: string; written_bytes_per_day?: string }
-export type NodeMachine = { disks: Array<NodeDisk>; flash: Array<NodeFlash>; memory_available_bytes?: string; memory_limit_bytes?: string; memory_own_bytes?: string; memory_total_bytes?: string; node: number; sensors: Array<NodeSensor>; under_voltage: boolean }
+export type NodeMachine = { appliance?: boolean; disks: Array<NodeDisk>; flash: Array<NodeFlash>; memory_available_bytes?: string; memory_limit_bytes?: string; memory_own_bytes?: string; memory_total_bytes?: string; node: number; sensors: Array<NodeSensor>; under_voltage: boolean }
+export type NodeMachineResult = { error?: Problem; machine?: NodeMachine; node: number }
+export type NodeMachines = { nodes: Array<NodeMachineResult> }
 export type NodeSensor = { celsius: number; name: string; throttles_at_celsius?: number }
 export type NodeSummary = { clock_ahead_ms: string; clock_synchronised: boolean; disk_used_percent: number; http?: string; kafka?: string; leaders: number; log_dir_failed: boolean; needed_by?: string; replicas: number; zookeeper?: string }
 export type OffsetChange = { from?: string; lag: string; partition: number; to: string; topic: string }
@@ -60,7 +74,7 @@ export type ReplicationChange = { dry_run?: boolean; replication_factor: number 
 export type ReplicationPlan = { partitions: Array<ReplicaChange> }
 export type Series = { interval_ms: string; points: Array<SeriesPoint>; sampled: boolean; scanned_records: string; skipped_records: string }
 export type SeriesPoint = { count: string; max: number; mean: number; min: number; timestamp_ms: string }
-export type Session = { local: boolean; method: "anonymous" | "password" | "certificate" | "cookie" | "socket"; node: number; role?: "viewer" | "admin"; user?: string }
+export type Session = { appliance?: boolean; local: boolean; method: "anonymous" | "password" | "certificate" | "cookie" | "socket"; node: number; role?: "viewer" | "admin"; secret?: string; user?: string }
 export type Setting = { doc?: string; has_effect: boolean; inherited?: string; name: string; read_only: boolean; sensitive: boolean; source: "topic" | "node" | "cluster" | "file" | "default"; type: string; value?: string }
 export type Settings = { node?: number; settings: Array<Setting> }
 export type SettingsChange = { dry_run?: boolean; set?: { [key: string]: string }; unset?: Array<string> }
@@ -99,7 +113,20 @@ export interface Routes {
   "DELETE /acls": { args: { query: { principal: string; operation: "all" | "read" | "write" | "create" | "delete" | "alter" | "describe" | "cluster_action" | "describe_configs" | "alter_configs" | "idempotent_write" | "create_tokens" | "describe_tokens" | "two_phase_commit"; resource_type: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user"; resource_name?: string; pattern?: "literal" | "prefixed"; permission?: "allow" | "deny"; host?: string } }; result: undefined }
   "GET /acls": { args: { query?: { limit?: number | string; after?: string; principal?: string; resource_type?: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user"; resource_name?: string } }; result: PageKafkaACL }
   "POST /acls": { args: { body: KafkaACLs }; result: undefined }
+  "GET /appliance": { args: {  }; result: ApplianceStatus }
+  "GET /appliance/log": { args: {  }; result: undefined }
+  "POST /appliance/power-off": { args: {  }; result: undefined }
+  "POST /appliance/reboot": { args: {  }; result: undefined }
+  "POST /appliance/reset": { args: { body: ApplianceReset }; result: undefined }
+  "GET /appliance/settings": { args: {  }; result: ApplianceSettings }
+  "PUT /appliance/settings": { args: { body: ApplianceSettings }; result: undefined }
+  "POST /appliance/settings/confirmation": { args: {  }; result: undefined }
+  "PUT /appliance/time": { args: { body: ApplianceTime }; result: undefined }
+  "POST /appliance/update": { args: {  }; result: undefined }
   "POST /backup": { args: {  }; result: undefined }
+  "GET /ca": { args: {  }; result: ClusterCA }
+  "GET /clients": { args: {  }; result: ClientChoices }
+  "GET /clients/{client}": { args: { path: { client: string }; query?: { user?: string; listener?: string } }; result: ClientSettings }
   "GET /cluster": { args: {  }; result: ClusterStatus }
   "POST /cluster/invitation": { args: { body?: ClusterInviting }; result: ClusterInvitation }
   "POST /cluster/join": { args: { body: ClusterJoining }; result: undefined }
@@ -107,13 +134,16 @@ export interface Routes {
   "DELETE /cluster/nodes/{id}": { args: { path: { id: number | string } }; result: undefined }
   "POST /cluster/nodes/{id}/eviction": { args: { path: { id: number | string } }; result: NodeEviction }
   "GET /doctor": { args: {  }; result: DoctorReport }
+  "POST /downloads": { args: { body: DownloadRequest }; result: DownloadTicket }
+  "GET /downloads/{ticket}": { args: { path: { ticket: string } }; result: undefined }
   "GET /groups": { args: { query?: { limit?: number | string; after?: string; filter?: string } }; result: PageGroup }
   "DELETE /groups/{group}": { args: { path: { group: string } }; result: undefined }
   "GET /groups/{group}": { args: { path: { group: string } }; result: GroupDetail }
   "DELETE /groups/{group}/offsets/{topic}": { args: { path: { group: string; topic: string }; query?: { partition?: Array<number | string> } }; result: undefined }
   "POST /groups/{group}/reset": { args: { path: { group: string }; body: OffsetReset }; result: OffsetResetResult }
-  "GET /machine": { args: {  }; result: NodeMachine }
-  "GET /machine/history": { args: { query?: { minutes?: number | string } }; result: MetricHistory }
+  "GET /machine": { args: { query?: { node?: number | string } }; result: NodeMachine }
+  "GET /machine/history": { args: { query?: { node?: number | string; minutes?: number | string } }; result: MetricHistory }
+  "GET /machines": { args: {  }; result: NodeMachines }
   "GET /openapi.json": { args: {  }; result: {  } }
   "DELETE /quotas": { args: { query?: { user?: string; client_id?: string; ip?: string } }; result: undefined }
   "GET /quotas": { args: { query?: { limit?: number | string; after?: string } }; result: PageQuota }
@@ -123,6 +153,7 @@ export interface Routes {
   "DELETE /session": { args: {  }; result: undefined }
   "GET /session": { args: {  }; result: Session }
   "POST /session": { args: { body: Login }; result: Session }
+  "GET /session/state": { args: {  }; result: LoginState }
   "GET /settings": { args: { query?: { node?: number | string } }; result: Settings }
   "PATCH /settings": { args: { query?: { node?: number | string }; body: SettingsChange }; result: undefined }
   "GET /topics": { args: { query?: { limit?: number | string; after?: string; filter?: string; internal?: boolean } }; result: PageTopic }

@@ -1,15 +1,13 @@
-package main
+package endpoints
 
 import (
 	"fmt"
 	"strings"
-
-	"cairn/engine/node"
 )
 
 // zookeeperSettings are the connection settings of a ZooKeeper client, independent of its library.
 type zookeeperSettings struct {
-	node.ZooKeeperListener
+	ZooKeeperListener
 	user string // empty if the client does not authenticate
 }
 
@@ -28,7 +26,9 @@ func (z zookeeperSettings) remarks(comment string) string {
 
 // zookeeperForms maps each ZooKeeper client to the function that renders its settings. Sources: the
 // arguments of KazooClient (2.11), and DigestLoginModule and ZKClientConfig of Apache ZooKeeper.
-var zookeeperForms = map[string]func(zookeeperSettings) string{"kazoo": kazooSettings, "zkcli": zkcliSettings}
+func zookeeperForms() map[string]func(zookeeperSettings) string {
+	return map[string]func(zookeeperSettings) string{"kazoo": kazooSettings, "zkcli": zkcliSettings}
+}
 
 func kazooSettings(z zookeeperSettings) string {
 	var b strings.Builder

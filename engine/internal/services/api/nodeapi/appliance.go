@@ -1,0 +1,201 @@
+package nodeapi
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"cairn/engine/internal/services/api"
+	"cairn/platform/appliance/status"
+	"cairn/platform/plaintext"
+)
+
+const (
+	jsonType = "application/json"
+	// updateTimeout allows an update of the maximum size over a link of 500 kbit/s.
+	updateTimeout = 30 * time.Minute
+)
+
+// Appliance is the machine of a node that runs the cairn image. The image's init process gives the node
+// only the handlers of its unversioned routes, so the API calls these handlers.
+type Appliance struct{ pages map[string]http.Handler }
+
+// ApplianceOf returns the appliance that has supplied the handlers, which are keyed by path. It returns
+// nil if they are not those of an appliance.
+func ApplianceOf(pages map[string]http.Handler) *Appliance {
+	if pages[status.Machine] == nil || pages[status.Update] == nil {
+		return nil
+	}
+	return &Appliance{pages}
+}
+
+// pageResponse records the response of one of the appliance's handlers.
+type pageResponse struct {
+	bytes.Buffer
+	header http.Header
+	status int
+}
+
+func (r *pageResponse) Header() http.Header    { return r.header }
+func (r *pageResponse) WriteHeader(status int) { r.status = status }
+
+// call returns the body of a page's successful response. The receiver may be nil.
+func (a *Appliance) call(ctx context.Context, method, path, contentType string, body io.Reader) ([]byte, error) {
+	if a == nil || a.pages[path] == nil {
+		return nil, api.Errorf(http.StatusNotFound, "not_appliance", "this node does not run the cairn image")
+	}
+	request, err := http.NewRequestWithContext(ctx, method, path, body)
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Content-Type", contentType)
+	response := &pageResponse{header: http.Header{}, status: http.StatusOK}
+	if a.pages[path].ServeHTTP(response, request); response.status == http.StatusOK {
+		return response.Bytes(), nil
+	}
+	var refusal struct{ Error string }
+	_ = json.Unmarshal(response.Bytes(), &refusal) // otherwise the body is plain text
+	return nil, api.WithStatus(response.status, errors.New(cmp.Or(refusal.Error, strings.TrimSpace(response.String()))))
+}
+
+func (a *Appliance) get(ctx context.Context, path string) ([]byte, error) {
+	return a.call(ctx, http.MethodGet, path, "", http.NoBody)
+}
+
+func (a *Appliance) post(ctx context.Context, path string, value any) (api.None, error) {
+	body, err := json.Marshal(value)
+	if err == nil {
+		_, err = a.call(ctx, http.MethodPost, path, jsonType, bytes.NewReader(body))
+	}
+	return api.None{}, err
+}
+
+func (n *Node) addApplianceRoutes(t *api.Table) {
+	a := n.Appliance
+	route := func(id, method, path, summary, description string) api.Route {
+		return api.Route{ID: id, Method: method, Path: "/appliance" + path, Summary: summary, Description: description, Tag: "The image", Access: api.Admins}
+	}
+	command := func(page string) func(context.Context, *struct{}) (api.None, error) {
+		return func(ctx context.Context, _ *struct{}) (api.None, error) { return a.post(ctx, page, struct{}{}) }
+	}
+	r := route("getAppliance", http.MethodGet, "", "Describe this machine's version, updates and network", "On other installations, these routes give status 404.")
+	r.Access = api.Viewers
+	api.Handle(t, r, a.describe)
+	api.HandleDownload(t, route("getApplianceLog", http.MethodGet, "/log", "Get the log of the kernel and cairn since boot", ""), []string{"text/plain"}, a.log)
+
+	r = route("updateAppliance", http.MethodPost, "/update", "Install an update file", "The machine boots the new version, and rolls back unless it works.")
+	r.BodyBytesMax, r.Timeout, r.Consumes = status.UpdateBytesMax+1<<20, updateTimeout, []string{status.UpdateType}
+	api.Handle(t, r, a.update)
+
+	api.Handle(t, route("getApplianceSettings", http.MethodGet, "/settings", "Get this machine's cairn.toml", "The file may hold the join secret."), a.settings)
+	r = route("setApplianceSettings", http.MethodPut, "/settings", "Try a new cairn.toml", "The node restarts, and rolls back unless the settings are confirmed.")
+	r.BodyBytesMax = plaintext.BytesMax
+	api.Handle(t, r, a.trySettings)
+	api.Handle(t, route("confirmApplianceSettings", http.MethodPost, "/settings/confirmation", "Keep the new cairn.toml", ""), command(status.Confirm))
+
+	api.Handle(t, route("rebootAppliance", http.MethodPost, "/reboot", "Reboot this machine", ""), command(status.Restart))
+	api.Handle(t, route("powerOffAppliance", http.MethodPost, "/power-off", "Power this machine off", ""), command(status.Off))
+	api.Handle(t, route("resetAppliance", http.MethodPost, "/reset", "Erase this machine's data, and reboot", ""), a.reset)
+	api.Handle(t, route("setApplianceTime", http.MethodPut, "/time", "Set this machine's clock", ""), a.setTime)
+}
+
+// ApplianceStatus is the state of a machine that runs the cairn image.
+type ApplianceStatus struct {
+	Version        string            `json:"version"`
+	Board          string            `json:"board" doc:"The board type that an update must match."`
+	Slot           string            `json:"slot" doc:"The slot of the running version: a, b or none."`
+	Kept           bool              `json:"kept" doc:"False while a new version is on trial."`
+	Trial          string            `json:"trial,omitempty" doc:"What the version on trial is waiting for."`
+	Failure        *ApplianceFailure `json:"failure,omitempty"`
+	Network        string            `json:"network" doc:"One line for each network interface."`
+	Rollback       int32             `json:"settings_rollback_seconds,omitempty" doc:"The time until unconfirmed settings are rolled back."`
+	Up             int32             `json:"up_seconds"`
+	Time           api.Int64         `json:"time_ms"`
+	TimeSource     string            `json:"time_source,omitempty" doc:"What last set the clock: ntp, cluster or admin."`
+	UpdateBytesMax api.Int64         `json:"update_bytes_max"`
+}
+
+// ApplianceFailure describes the last update, if it was rolled back.
+type ApplianceFailure struct {
+	Version string `json:"version"`
+	Why     string `json:"why"`
+}
+
+func (a *Appliance) describe(ctx context.Context, _ *struct{}) (ApplianceStatus, error) {
+	var s status.Status
+	body, err := a.get(ctx, status.Machine)
+	if err == nil {
+		err = json.Unmarshal(body, &s)
+	}
+	out := ApplianceStatus{
+		Version: s.Version, Board: s.Board, Slot: s.Slot, Kept: s.Kept, Trial: s.Trial, Network: s.Network, Rollback: int32(s.Undone), Up: int32(s.Up),
+		Time: api.Int64(s.Time.UnixMilli()), TimeSource: s.TimeSource, UpdateBytesMax: status.UpdateBytesMax,
+	}
+	if f := s.Failure; f != nil {
+		out.Failure = &ApplianceFailure{f.Version, f.Why}
+	}
+	return out, err
+}
+
+func (a *Appliance) log(ctx context.Context, _ *struct{}, out *api.Download) error {
+	text, err := a.get(ctx, status.Log)
+	if err == nil {
+		out.Start("text/plain; charset=utf-8", "cairn.log")
+		_, err = out.Write(text)
+	}
+	return err
+}
+
+func (a *Appliance) update(ctx context.Context, in *struct{ RawBody io.Reader }) (api.None, error) {
+	_, err := a.call(ctx, http.MethodPost, status.Update, status.UpdateType, in.RawBody)
+	if err != nil && a != nil {
+		_, _ = io.Copy(io.Discard, in.RawBody) // a browser reads the response only after it has sent the file
+	}
+	return api.None{}, err
+}
+
+// ApplianceSettings is a machine's cairn.toml.
+type ApplianceSettings struct {
+	Text string `json:"text"`
+}
+
+func (a *Appliance) settings(ctx context.Context, _ *struct{}) (ApplianceSettings, error) {
+	file, err := a.get(ctx, status.Settings)
+	if err == nil {
+		file, err = api.Text(file) // an editor may have saved it as UTF-16
+	}
+	return ApplianceSettings{string(file)}, err
+}
+
+func (a *Appliance) trySettings(ctx context.Context, in *struct{ Body ApplianceSettings }) (api.None, error) {
+	_, err := a.call(ctx, http.MethodPost, status.Settings, status.SettingsType, strings.NewReader(in.Body.Text))
+	return api.None{}, err
+}
+
+// ApplianceReset is the body of a request for a factory reset.
+type ApplianceReset struct {
+	KeepSettings bool `json:"keep_settings" doc:"Whether cairn.toml survives the reset."`
+}
+
+func (a *Appliance) reset(ctx context.Context, in *struct{ Body ApplianceReset }) (api.None, error) {
+	return a.post(ctx, status.Reset, status.Erasing{KeepSettings: in.Body.KeepSettings})
+}
+
+// ApplianceTime is the body of a request to set the clock.
+type ApplianceTime struct {
+	Time api.Int64 `json:"time_ms"`
+}
+
+func (a *Appliance) setTime(ctx context.Context, in *struct{ Body ApplianceTime }) (api.None, error) {
+	const yearTenThousand = 253402300800000 // JSON cannot hold later times
+	if in.Body.Time < 0 || in.Body.Time >= yearTenThousand {
+		return api.None{}, api.Invalid("time_ms is %d, want the milliseconds since 1970", in.Body.Time)
+	}
+	return a.post(ctx, status.Time, status.TimeRequest{Time: time.UnixMilli(int64(in.Body.Time)).UTC()})
+}
