@@ -47,6 +47,11 @@ func (e *example) keepFirst(line int, cell string) {
 // placeholder matches what spreadsheets, databases and people write for a missing number.
 var placeholder = regexp.MustCompile(`^(?i:n/?a|nan|null|none|-|–|\\N|#(N/A|NV|DIV/0!|VALUE!|REF!|NUM!|NULL!|NAME\?))$`)
 
+// isPlaceholder takes a cell that is not empty. It spares most cells the regular expression.
+func isPlaceholder(cell string) bool {
+	return len(cell) <= len("#DIV/0!") && strings.IndexByte("nN-–\\#", cell[0]) >= 0 && placeholder.MatchString(cell)
+}
+
 // observe records a cell. The decimal separator is 0 if it is not known yet.
 func (c *column) observe(line int, cell string, decimal rune) {
 	cell = strings.TrimSpace(cell)
@@ -72,7 +77,7 @@ func (c *column) observe(line int, cell string, decimal rune) {
 		default:
 			c.ambiguousComma.keepFirst(line, cell)
 		}
-	case len(cell) <= len("#DIV/0!") && placeholder.MatchString(cell):
+	case isPlaceholder(cell):
 		c.placeholders++
 	case strings.EqualFold(cell, "true"), strings.EqualFold(cell, "false"):
 		c.booleans++
@@ -164,7 +169,7 @@ func (c *column) literal(cell string) (string, bool) {
 	} else if number, ok := parseNumber(cell, c.decimal); ok {
 		return number, true
 	}
-	return "null", cell == "" || placeholder.MatchString(cell)
+	return "null", cell == "" || isPlaceholder(cell)
 }
 
 // withUnit matches the excerpt of a number with a currency or a unit, such as "$5" or "21.5 °C".

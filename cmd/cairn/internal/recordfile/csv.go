@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // columnsMax is the maximum number of columns of a CSV file. Excel has the same limit.
@@ -142,36 +143,62 @@ func (t *table) wrongWidth(r row) error {
 		cells, len(t.columns), string(t.dialect.delimiter), t.dialect.firstLine, advice)
 }
 
-// each yields every row as a JSON object, with the fields in the order of the columns.
-func (t *table) each(text io.Reader, yield func(Record) error) error {
-	var object bytes.Buffer
-	encoder := json.NewEncoder(&object)
-	encoder.SetEscapeHTML(false)
-	quote := func(s string) {
-		_ = encoder.Encode(s)             // a string always encodes
-		object.Truncate(object.Len() - 1) // Encode appends a newline
+// each yields every row as a JSON object, with the fields in the order of the columns. Unless keyField
+// is empty, the key is that field's value, as withKeyField would find it in the object.
+func (t *table) each(text io.Reader, keyField string, yield func(Record) error) error {
+	key := slices.IndexFunc(t.columns, func(c column) bool { return c.name == keyField && keyField != "" })
+	slowYield := withKeyField(keyField, yield) // it parses the object again, and explains a missing key
+	names := make([][]byte, len(t.columns))
+	for i := range t.columns {
+		names[i] = append(appendQuoted(nil, t.columns[i].name), ':')
 	}
+	var object []byte
 	return t.rows(text, func(r row) error {
-		object.Reset()
-		object.WriteByte('{')
+		record := Record{Line: r.line}
+		object = append(object[:0], '{')
 		for i := range t.columns {
-			c := &t.columns[i]
+			c, cell := &t.columns[i], r.cells[i]
 			if c.name == "" {
 				continue
-			} else if object.Len() > 1 {
-				object.WriteByte(',')
+			} else if len(object) > 1 {
+				object = append(object, ',')
 			}
-			quote(c.name)
-			object.WriteByte(':')
-			if literal, ok := c.literal(r.cells[i]); ok {
-				object.WriteString(literal)
+			object = append(object, names[i]...)
+			literal, ok := c.literal(cell)
+			if ok {
+				object, cell = append(object, literal...), literal
 			} else {
-				quote(r.cells[i])
+				object = appendQuoted(object, cell)
+			}
+			if i == key && !(ok && literal == "null") && utf8.ValidString(cell) {
+				record.Key = []byte(cell)
 			}
 		}
-		object.WriteByte('}')
-		return yield(Record{Line: r.line, Value: bytes.Clone(object.Bytes())})
+		object = append(object, '}')
+		if record.Value = bytes.Clone(object); record.Key == nil {
+			return slowYield(record)
+		}
+		return yield(record)
 	})
+}
+
+// appendQuoted appends a JSON string. Most cells need no escape, and the encoder is slow to start.
+func appendQuoted(b []byte, s string) []byte {
+	plain := true
+	for _, r := range s {
+		if r < ' ' || r == '"' || r == '\\' || r == utf8.RuneError || r == '\u2028' || r == '\u2029' {
+			plain = false
+			break
+		}
+	}
+	if plain {
+		return append(append(append(b, '"'), s...), '"')
+	}
+	buffer := bytes.NewBuffer(b)
+	encoder := json.NewEncoder(buffer)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(s) // a string always encodes
+	return bytes.TrimSuffix(buffer.Bytes(), []byte("\n"))
 }
 
 // notes describes the layout and the types of the columns.

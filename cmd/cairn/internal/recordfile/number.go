@@ -10,6 +10,49 @@ import (
 // it never converts to floating point. The decimal separator is '.' or ','. The other of those two,
 // an apostrophe or a space may separate thousands.
 func parseNumber(cell string, decimal rune) (number string, ok bool) {
+	switch shapeOf(cell, decimal) {
+	case notANumber:
+		return "", false
+	case jsonNumber:
+		return cell, true
+	}
+	return convertNumber(cell, decimal)
+}
+
+// shape is what a quick look at a cell reveals.
+type shape int
+
+const (
+	possibleNumber shape = iota
+	notANumber
+	jsonNumber // needs no conversion
+)
+
+// shapeOf decides the common cases of parseNumber in one pass.
+func shapeOf(cell string, decimal rune) shape {
+	digits, points, others := strings.TrimPrefix(cell, "-"), 0, 0
+	for i := range len(digits) {
+		switch c := digits[i]; {
+		case c >= '0' && c <= '9':
+		case c == '.':
+			points++
+		case c >= utf8.RuneSelf, c == ',', c == '\'', c == ' ', c == '+', c == '-', c == 'e', c == 'E':
+			others++
+		default:
+			return notANumber
+		}
+	}
+	switch {
+	case others > 0, digits == "", points > 1, points == 1 && decimal != '.':
+	case digits[0] == '.', digits[len(digits)-1] == '.':
+	case digits[0] != '0', len(digits) == 1, digits[1] == '.':
+		return jsonNumber
+	}
+	return possibleNumber
+}
+
+// convertNumber is parseNumber for any cell.
+func convertNumber(cell string, decimal rune) (number string, ok bool) {
 	sign, rest := "", cell
 	switch first, size := utf8.DecodeRuneInString(cell); first {
 	case '-', '−':

@@ -139,11 +139,10 @@ func (o Options) check(f Format) error {
 // file's bytes read so far.
 func (f *File) Each(progress func(bytes int64), yield func(Record) error) error {
 	r := f.text.reader(progress)
-	yield = withKeyField(f.keyField, yield)
 	if f.Format == CSV {
-		return f.table.each(r, yield)
+		return f.table.each(r, f.keyField, yield)
 	}
-	return each(r, f.Format, yield)
+	return each(r, f.Format, withKeyField(f.keyField, yield))
 }
 
 // Stream is like File.Each for UTF-8 input that can be read only once. It yields each record as
