@@ -71,6 +71,11 @@ func startCommand() *cobra.Command {
 	f.String("slow-requests", "", "log every request that takes longer than this duration, such as 500ms, and show how long each processing stage took")
 	check := f.Bool("check", false, "validate the settings and exit")
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		if name, _ := c.Flags().GetString("config"); name == "" {
+			if info, err := os.Stat("cairn.toml"); err == nil && !info.IsDir() {
+				note(c, "cairn.toml in the working directory is not read: to use it, pass --config cairn.toml")
+			}
+		}
 		cfg, err := configuration(c)
 		if err == nil && *check {
 			err = printCheck(newPrinter(c), cfg)
