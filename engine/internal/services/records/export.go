@@ -14,7 +14,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"cairn/engine/broker/batch"
 	"cairn/platform/plaintext"
 )
 
@@ -27,7 +26,7 @@ type Exporter interface {
 // Export writes the matching records of the ranges, one partition after another. It waits for the
 // Exporter in the middle of a batch, so it has a Reader of its own instead of one from Readers.
 func (t *Topic) Export(ctx context.Context, ranges []Range, filter Filter, e Exporter) error {
-	rd := Reader{source: t, streamer: new(batch.Streamer)}
+	rd := new(buffers).reader(t)
 	for _, r := range ranges {
 		err := rd.Scan(ctx, &r, func(rec *Record) error {
 			switch {

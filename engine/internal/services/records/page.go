@@ -144,30 +144,34 @@ const windowBytes = 4 << 20
 
 // takeNewest returns the last matching records of a range, newest first, and moves the range's end
 // back. A log can only be read forward, so it scans windows of offsets, starting at the end. A
-// window that turns out far too large, because records were larger in the past, is abandoned for a
-// smaller one.
+// window that turns out far too large, because its records are large or many of them match, is
+// abandoned for a smaller one.
 func (rd *Reader) takeNewest(ctx context.Context, r *Range, q *Query, s share) ([]Record, error) {
 	var found run
 	for width := int64(q.Limit); !r.empty(); {
 		start := max(r.Start, r.End-width)
 		window, before := Range{r.Partition, start, r.End}, rd.bytes
-		last := run{bytes: found.bytes}
+		last, dropped := run{bytes: found.bytes}, 0
 		err := rd.Scan(ctx, &window, func(rec *Record) error {
 			if q.Filter.Match(rec) {
 				last.add(rec.clone(q.BytesMax))
 			}
 			// Drop the oldest match while the newer ones fill the page without it.
 			for len(last.records) > 1 && (len(found.records)+len(last.records) > q.Limit || last.bytes-last.records[0].memory() >= limits.RecordPageBytes) {
+				dropped += last.records[0].memory()
 				start, last.bytes = last.records[0].Offset+1, last.bytes-last.records[0].memory()
 				last.records[0], last.records = Record{}, last.records[1:]
 			}
-			if rd.bytes-before > 4*windowBytes && !window.empty() {
+			if (rd.bytes-before > 4*windowBytes || dropped > limits.RecordPageBytes/2) && !window.empty() {
 				return errStop
 			}
 			return nil
 		})
 		if err == errStop {
-			width = max(min(width/8, window.End-window.Start), 1)
+			if width = min(width/8, window.End-window.Start); dropped > 0 {
+				width = min(width, int64(len(last.records)))
+			}
+			width = max(width, 1)
 			continue
 		}
 		if err != nil {

@@ -20,7 +20,7 @@ const fetchBytesMin = 16 << 10
 // errStop ends a scan early, after the current record.
 var errStop = errors.New("stop the scan")
 
-// fetcher fetches stored batches. Topic implements it, and tests fake it.
+// fetcher fetches stored batches, which are valid until its next call. Tests fake it.
 type fetcher interface {
 	fetch(ctx context.Context, partition int32, offset int64, bytesMax int32) (*kmsg.FetchResponseTopicPartition, error)
 }

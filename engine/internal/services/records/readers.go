@@ -11,14 +11,24 @@ import (
 // its Reader while it waits for an HTTP client, so a slow client cannot block the others.
 type Readers struct {
 	slots chan struct{}
-	// streamers keeps the decoders' buffers between the requests of a search. The garbage collector
-	// frees them when they are no longer used.
-	streamers sync.Pool
+	// buffers keeps *buffers between the requests of a search. The garbage collector frees them when
+	// they are no longer used.
+	buffers sync.Pool
+}
+
+// buffers is the memory that a Reader reuses.
+type buffers struct {
+	streamer batch.Streamer
+	frame    []byte // the last fetch response
+}
+
+func (b *buffers) reader(t *Topic) *Reader {
+	return &Reader{source: topicFetcher{t, &b.frame}, streamer: &b.streamer}
 }
 
 // NewReaders returns Readers that run up to n reads at once.
 func NewReaders(n int) *Readers {
-	return &Readers{slots: make(chan struct{}, n), streamers: sync.Pool{New: func() any { return new(batch.Streamer) }}}
+	return &Readers{slots: make(chan struct{}, n), buffers: sync.Pool{New: func() any { return new(buffers) }}}
 }
 
 // Use waits for its turn, and calls f with a Reader that is valid until f returns.
@@ -29,7 +39,7 @@ func (rs *Readers) Use(ctx context.Context, t *Topic, f func(*Reader) error) err
 		return ctx.Err()
 	}
 	defer func() { <-rs.slots }()
-	streamer := rs.streamers.Get().(*batch.Streamer)
-	defer rs.streamers.Put(streamer)
-	return f(&Reader{source: t, streamer: streamer})
+	b := rs.buffers.Get().(*buffers)
+	defer rs.buffers.Put(b)
+	return f(b.reader(t))
 }

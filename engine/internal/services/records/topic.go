@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,11 +35,14 @@ type Topic struct {
 	id         [16]byte
 	operations int32   // a bit for each ACL operation that the client is allowed
 	leaders    []int32 // by partition; -1 if there is no leader
+	// addresses and conns are by broker ID.
+	addresses map[int32]string
+	conns     map[int32]*fetchConn
 }
 
 // Open looks up a topic. It never creates one. The error wraps the broker's *kerr.Error.
 func Open(ctx context.Context, client *kgo.Client, name string) (*Topic, error) {
-	t := &Topic{Name: name, client: client}
+	t := &Topic{Name: name, client: client, addresses: map[int32]string{}, conns: map[int32]*fetchConn{}}
 	return t, t.refresh(ctx)
 }
 
@@ -65,6 +69,9 @@ func (t *Topic) refresh(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", t.Name, err)
+	}
+	for _, b := range resp.Brokers {
+		t.addresses[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	}
 	found := resp.Topics[0]
 	t.id, t.operations, t.leaders = found.TopicID, found.AuthorizedOperations, make([]int32, len(found.Partitions))
@@ -132,21 +139,28 @@ func temporary(err error) bool {
 	return kerr.IsRetriable(err) || errors.Is(err, kerr.BrokerNotAvailable) || errors.As(err, &network) || errors.Is(err, io.EOF)
 }
 
-// ask sends a request to a broker. A broker that does not respond is reported as BrokerNotAvailable.
+// ask sends a request to a broker.
 func (t *Topic) ask(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	if broker < 0 {
 		return nil, kerr.LeaderNotAvailable
 	}
 	resp, err := t.client.Broker(int(broker)).Request(ctx, req)
-	switch {
-	case err == nil:
-		return resp, nil
-	case ctx.Err() != nil:
-		return nil, ctx.Err()
-	case errors.Is(err, kgo.ErrClientClosed), errors.Is(err, policy.ErrNoListener):
-		return nil, err
+	if err != nil {
+		return nil, unanswered(ctx, broker, err)
 	}
-	return nil, fmt.Errorf("node %d does not respond (%w): %w", broker, err, kerr.BrokerNotAvailable)
+	return resp, nil
+}
+
+// unanswered returns the error for a request without a response. It is BrokerNotAvailable if a retry
+// can succeed.
+func unanswered(ctx context.Context, broker int32, err error) error {
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.Is(err, kgo.ErrClientClosed), errors.Is(err, policy.ErrNoListener):
+		return err
+	}
+	return fmt.Errorf("node %d does not respond (%w): %w", broker, err, kerr.BrokerNotAvailable)
 }
 
 func (t *Topic) isolation() int8 {
@@ -196,44 +210,4 @@ func (t *Topic) listOffsets(ctx context.Context, leader int32, partitions []int3
 		}
 	}
 	return nil
-}
-
-// fetch returns stored batches from an offset on, which must be below an end offset that a leader has
-// reported. If the records at that offset have been deleted, the result has no batches, and a
-// LogStartOffset above the offset.
-func (t *Topic) fetch(ctx context.Context, partition int32, offset int64, bytesMax int32) (p *kmsg.FetchResponseTopicPartition, err error) {
-	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes, req.IsolationLevel = bytesMax, t.isolation()
-	wanted := kmsg.NewFetchRequestTopicPartition()
-	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = partition, offset, bytesMax
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Name, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
-	err = t.retry(ctx, func() error {
-		raw, err := t.ask(ctx, t.leaders[partition], req)
-		if err != nil {
-			return err
-		}
-		resp := raw.(*kmsg.FetchResponse)
-		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-				return err
-			}
-			return kerr.ThrottlingQuotaExceeded // Kafka's throttled response is empty
-		}
-		p = &resp.Topics[0].Partitions[0]
-		if p.ErrorCode == kerr.OffsetOutOfRange.Code && p.LogStartOffset > offset {
-			return nil
-		}
-		visible := p.HighWatermark
-		if t.Committed {
-			visible = p.LastStableOffset
-		}
-		if p.ErrorCode == 0 && offset >= visible {
-			return kerr.OffsetNotAvailable // a new leader's high watermark has not caught up yet
-		}
-		return kerr.ErrorForCode(p.ErrorCode)
-	})
-	if err != nil {
-		return nil, fmt.Errorf("read %s-%d at offset %d: %w", t.Name, partition, offset, err)
-	}
-	return p, nil
 }
