@@ -58,6 +58,7 @@
 //	  services/records      reads, searches, exports and produces records in bounded memory
 //	  services/history      the main metrics of the last 24 hours, in memory
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
+//	  services/lag          the lag of consumer groups over the last 24 hours, in memory
 //	  services/api          /api/v1: the route table, sessions, validation, errors, OpenAPI
 //	    api/kafkaapi        its routes for topics, records, groups, ACLs and quotas
 //	    api/znodeapi        its routes for znodes

@@ -35,6 +35,7 @@ var kafkaRows = []row{
 	{ID: "resetOffsets", Path: "/groups/roles/reset", Body: `{"to":"latest"}`, Want: reading, Prepare: prepareGroup},
 	{ID: "listGroups", Path: "/groups", Want: anyUser, Prepare: prepareGroup},
 	{ID: "describeGroup", Path: "/groups/roles", Want: reading, Prepare: prepareGroup},
+	{ID: "getLagHistory", Path: "/groups/roles/lag", Want: reading, Prepare: prepareGroup},
 	{ID: "deleteOffsets", Path: "/groups/roles/offsets/roles", Want: changing, Prepare: prepareGroup},
 	{ID: "deleteGroup", Path: "/groups/roles", Want: changing, Prepare: prepareGroup},
 

@@ -15,6 +15,7 @@ import (
 	"cairn/engine/internal/services/api/znodeapi"
 	"cairn/engine/internal/services/history"
 	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/services/lag"
 	"cairn/engine/internal/services/ui"
 	"cairn/engine/internal/transport"
 	"cairn/engine/internal/zkservice"
@@ -27,7 +28,7 @@ type Config struct {
 	NodeID             int32
 	ClusterID, Version string
 	Limits             limits.Limits
-	// History records the node's main metrics every minute.
+	// History records the node's main metrics every minute, and the lag of consumer groups.
 	History bool
 	// DataForAll lets HTTP clients other than admins use Kafka and ZooKeeper.
 	DataForAll bool
@@ -47,6 +48,7 @@ type Deps struct {
 type Services struct {
 	host    *host.Host
 	history *history.History
+	lag     *lag.Recorder
 	api     *api.API
 }
 
@@ -57,12 +59,13 @@ func Open(cfg Config, deps Deps) *Services {
 		hostConfig.ZooKeeperFrameBytesMax = deps.ZooKeeper.FrameBytesMax()
 	}
 	s := &Services{host: openHost(hostConfig, &deps), history: openHistory(&cfg, &deps)}
+	s.lag = openLag(&cfg, &deps, s.host)
 	n := &deps.Node
 	n.ID, n.ClusterID, n.Version, n.ZooKeeper, n.History = cfg.NodeID, cfg.ClusterID, cfg.Version, deps.ZooKeeper != nil, s.history
 	n.Appliance = applianceOf(deps.Sections)
 	n.Connect(s.host)
 	routes := func(t *api.Table) {
-		kafkaapi.Routes(t, &cfg.Limits)
+		kafkaapi.Routes(t, &cfg.Limits, s.lag)
 		znodeapi.Routes(t, znodeapi.Config{FrameBytesMax: hostConfig.ZooKeeperFrameBytesMax, ImportBytesMax: hostConfig.Limits.ImportBytesMax})
 		nodeapi.Routes(t, n)
 	}
@@ -113,5 +116,6 @@ func (s *Services) Sections() []console.Section { return append(ui.Sections(), s
 func (s *Services) Close() error {
 	s.host.Close()
 	s.history.Close()
+	s.lag.Close()
 	return nil
 }

@@ -77,6 +77,10 @@ func (r *response) write(status int, p []byte, flush bool) error {
 func (r *response) writeEmpty(status int) { _ = r.write(status, nil, false) }
 
 func (r *response) writeJSON(status int, contentType string, value any) error {
+	if body, ok := value.(LargeBody); ok {
+		r.writeLarge(status, contentType, body)
+		return nil
+	}
 	line, err := Line(value)
 	if err != nil {
 		return err

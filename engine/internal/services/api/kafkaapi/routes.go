@@ -3,7 +3,8 @@
 //
 // Every handler is a Kafka client that runs as the caller. The brokers authorize and throttle it, so
 // this package decides nothing about access, and must not read a broker's state in any other way.
-// Its only state is the bound on concurrent reads. Its goroutines end with their request.
+// The lag history is served only for what the brokers have just shown to the caller.
+// The package's only state is the bound on concurrent reads. Its goroutines end with their request.
 package kafkaapi
 
 import (
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/lag"
 	"cairn/engine/internal/services/records"
 	"cairn/engine/limits"
 )
@@ -18,18 +20,20 @@ import (
 // recordsTimeout leaves a read or a write the time to wait for a leader election.
 const recordsTimeout = 25 * time.Second
 
-// service holds what the routes for records share.
+// service holds what the routes share.
 type service struct {
+	lag     *lag.Recorder
 	readers *records.Readers
 	// requestBytesMax is the size of the largest request that a broker accepts.
 	requestBytesMax int
 }
 
 // Routes adds the routes to the table.
-func Routes(t *api.Table, l *limits.Limits) {
+func Routes(t *api.Table, l *limits.Limits, history *lag.Recorder) {
+	s := &service{history, records.NewReaders(limits.RecordReadsMax(l.Memory)), l.Kafka.FrameBytesMax}
 	topicRoutes(t)
-	recordRoutes(t, &service{records.NewReaders(limits.RecordReadsMax(l.Memory)), l.Kafka.FrameBytesMax})
-	groupRoutes(t)
+	recordRoutes(t, s)
+	groupRoutes(t, s)
 	transactionRoutes(t)
 	clusterRoutes(t)
 }
@@ -79,10 +83,12 @@ func recordRoutes(t *api.Table, s *service) {
 		"Writes the partitions one after another, up to their end offsets at the time of the request."), []string{api.LinesType, csvType}, exportRecords)
 }
 
-func groupRoutes(t *api.Table) {
+func groupRoutes(t *api.Table, s *service) {
 	route := routesOf("Groups")
 	handle(t, route("listGroups", "GET", "/groups", "List consumer groups with their lag", ""), listGroups)
 	handle(t, route("describeGroup", "GET", "/groups/{group}", "Describe a group's members, offsets and lag", ""), describeGroup)
+	handle(t, route("getLagHistory", "GET", "/groups/{group}/lag", "Read a group's lag over the last 24 hours",
+		"Every node samples all groups, and keeps the samples in memory until it restarts."), s.lagHistory)
 	handle(t, route("deleteGroup", "DELETE", "/groups/{group}", "Delete a group and its offsets", "The group must have no members."), deleteGroup)
 	handle(t, route("resetOffsets", "POST", "/groups/{group}/reset", "Reset a group's offsets, or preview a reset", "The group must have no members, except for a preview."), resetOffsets)
 	handle(t, route("deleteOffsets", "DELETE", "/groups/{group}/offsets/{topic}", "Delete a group's offsets for a topic", "No member may be subscribed to the topic."), deleteOffsets)

@@ -28,6 +28,8 @@ export type GroupPartition = { committed_offset?: string; end_offset?: string; l
 export type HangingTransaction = { partition: number; start_offset: string | number }
 export type KafkaACL = { host?: string; operation: "all" | "read" | "write" | "create" | "delete" | "alter" | "describe" | "cluster_action" | "describe_configs" | "alter_configs" | "idempotent_write" | "create_tokens" | "describe_tokens" | "two_phase_commit"; pattern?: "literal" | "prefixed"; permission?: "allow" | "deny"; principal: string; resource_name?: string; resource_type: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user" }
 export type KafkaACLs = { acls: Array<KafkaACL> }
+export type LagHistory = { interval_seconds: number; now: number; peak_interval_seconds: number; times: Array<number>; topics: Array<LagSeries>; untracked: Array<string> }
+export type LagSeries = { topic: string; values: Array<number | null> }
 export type Login = { password: string; user: string }
 export type LoginState = { error?: Problem; login_required: boolean; session?: Session }
 export type MetricHistory = { interval_seconds: number; node: number; series: Array<MetricSeries>; times: Array<number> }
@@ -136,9 +138,10 @@ export interface Routes {
   "GET /doctor": { args: {  }; result: DoctorReport }
   "POST /downloads": { args: { body: DownloadRequest }; result: DownloadTicket }
   "GET /downloads/{ticket}": { args: { path: { ticket: string } }; result: undefined }
-  "GET /groups": { args: { query?: { limit?: number | string; after?: string; filter?: string } }; result: PageGroup }
+  "GET /groups": { args: { query?: { limit?: number | string; after?: string; filter?: string; topic?: string } }; result: PageGroup }
   "DELETE /groups/{group}": { args: { path: { group: string } }; result: undefined }
   "GET /groups/{group}": { args: { path: { group: string } }; result: GroupDetail }
+  "GET /groups/{group}/lag": { args: { path: { group: string } }; result: LagHistory }
   "DELETE /groups/{group}/offsets/{topic}": { args: { path: { group: string; topic: string }; query?: { partition?: Array<number | string> } }; result: undefined }
   "POST /groups/{group}/reset": { args: { path: { group: string }; body: OffsetReset }; result: OffsetResetResult }
   "GET /machine": { args: { query?: { node?: number | string } }; result: NodeMachine }
