@@ -20,7 +20,7 @@ export type ListRoute = { [R in RouteName]: Result<R> extends { items: unknown[]
 export type Item<R extends ListRoute> = Result<R> extends { items: (infer T)[] } ? T : never
 
 /** The API's URL is relative to the page, so that it holds below a reverse proxy's sub-path. */
-export const base = new URL('../api/v1/', location.href)
+const base = new URL('../api/v1/', location.href)
 
 /** The session's second half. The cookie alone is not enough, because browsers send it to every port of a host. */
 export const secret = stored(`cairn.session ${base.pathname}`)
@@ -44,7 +44,7 @@ export class ApiError extends Error {
 
 export const hasStatus = (error: unknown, status: number) => error instanceof ApiError && error.status === status
 
-export const unreachable = () =>
+const unreachable = () =>
   new ApiError({
     status: 0,
     code: 'unreachable',
@@ -52,7 +52,7 @@ export const unreachable = () =>
   })
 
 /** Returns the error for a response. A reverse proxy's errors are not JSON. */
-export function errorOf(status: number, body: string): ApiError {
+function errorOf(status: number, body: string): ApiError {
   try {
     const problem = JSON.parse(body)
     if (typeof problem.message === 'string') return new ApiError({ ...problem, status })
@@ -79,7 +79,7 @@ function resolve(route: RouteName, args: AnyArgs): { method: string; path: strin
   return { method, path: query ? `${path}?${query}` : path }
 }
 
-export const sessionHeaders = (): Record<string, string> => ({
+const sessionHeaders = (): Record<string, string> => ({
   'X-Requested-With': 'cairn',
   ...(secret.get() && { 'X-Cairn-Session': secret.get() }),
 })
@@ -153,6 +153,25 @@ export async function stream<R extends RouteName>(route: R, args: Args<R>, onIte
   }
 }
 
+/** Sends a file, and reports the share that has been sent. Only XMLHttpRequest can do that over HTTP/1.1. */
+export function upload(route: RouteName, file: Blob, onProgress: (ratio: number) => void, signal: AbortSignal): Promise<void> {
+  const { method, path } = resolve(route, {})
+  return new Promise((done, fail) => {
+    const request = new XMLHttpRequest()
+    request.open(method, new URL(`.${path}`, base))
+    for (const [name, value] of Object.entries({ ...sessionHeaders(), 'Content-Type': 'application/octet-stream' }))
+      request.setRequestHeader(name, value)
+    request.upload.onprogress = (event) => onProgress(event.loaded / (event.total || 1))
+    request.onloadend = () => {
+      if (request.status === 0) fail(unreachable())
+      else if (request.status >= 300) fail(errorOf(request.status, request.responseText))
+      else done()
+    }
+    signal.addEventListener('abort', () => request.abort())
+    request.send(file)
+  })
+}
+
 function click(url: string, name: string) {
   Object.assign(document.createElement('a'), { href: url, download: name }).click()
 }
@@ -165,5 +184,11 @@ export function save(content: Blob | string, name: string) {
 
 /** Starts a download. The browser writes it to disk as it arrives, and shows its progress. */
 export async function download<R extends RouteName>(route: R, args: Args<R>, name: string) {
-  save(await overNetwork((await send(route, args)).blob(), args.signal), name)
+  const { method, path } = resolve(route, args)
+  const ticket = await api('POST /downloads', {
+    body: { method: method as 'GET' | 'POST', path },
+    headers: args.headers,
+    signal: args.signal,
+  })
+  click(new URL(ticket.url, base).href, name)
 }

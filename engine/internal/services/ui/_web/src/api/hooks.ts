@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { type Args, api, type ListRoute, type Result, type RouteName } from './client'
 
 export interface Query<T> {
@@ -10,35 +10,47 @@ export interface Query<T> {
   reload: () => void
 }
 
-/** Loads a value whenever deps change, and again after each interval while the page is visible. */
+/**
+ * Loads a value whenever deps change, and again after each interval while the page is visible. A reload
+ * waits for a request in progress instead of cancelling it, so frequent reloads still give results.
+ */
 export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, deps: unknown[], intervalMs?: number): Query<T> {
   const key = JSON.stringify(deps)
   const [state, setState] = useState<{ key?: string; data?: T; error?: unknown }>({})
-  const [round, setRound] = useState(0)
   const latest = useRef(load)
   latest.current = load
-  useEffect(() => {
+  const reload = useRef(() => {})
+  useLayoutEffect(() => {
     const controller = new AbortController()
     const { signal } = controller
     let timer: ReturnType<typeof setTimeout>
+    let running = false
+    let again = false
     const poll = () => (document.hidden ? document.addEventListener('visibilitychange', run, { once: true, signal }) : run())
     async function run() {
+      again = running
+      if (running || signal.aborted) return
+      running = true
+      clearTimeout(timer)
       try {
         const data = await latest.current(signal)
         if (!signal.aborted) setState({ key, data })
       } catch (error) {
         if (!signal.aborted) setState((old) => ({ key, error, data: old.key === key ? old.data : undefined }))
       }
-      if (intervalMs && !signal.aborted) timer = setTimeout(poll, intervalMs)
+      running = false
+      if (again) run()
+      else if (intervalMs && !signal.aborted) timer = setTimeout(poll, intervalMs)
     }
+    reload.current = run
     run()
     return () => {
       controller.abort()
       clearTimeout(timer)
     }
-  }, [key, round, intervalMs])
+  }, [key, intervalMs])
   const loading = state.key !== key
-  return { data: state.data, error: loading ? undefined : state.error, loading, reload: () => setRound((n) => n + 1) }
+  return { data: state.data, error: loading ? undefined : state.error, loading, reload: () => void reload.current() }
 }
 
 export function useQuery<R extends RouteName>(route: R, args: Args<R>, intervalMs?: number): Query<Result<R>> {

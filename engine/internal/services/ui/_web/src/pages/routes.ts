@@ -1,5 +1,31 @@
 import type { Route } from '../lib/router'
+import { Appliance } from './cluster/Appliance'
+import { BrokerSettings } from './cluster/BrokerSettings'
+import { Node } from './cluster/Node'
+import { Nodes } from './cluster/Nodes'
+import { Overview } from './cluster/Overview'
 import { kafkaRoutes } from './kafka/routes'
+import { Acls } from './security/Acls'
+import { Clients } from './security/Clients'
+import { Quotas } from './security/Quotas'
+import { Users } from './security/Users'
+import { Znodes } from './znodes/Znodes'
 
 /** All pages, in the order of the navigation. */
-export const routes: Route[] = [...kafkaRoutes]
+export const routes: Route[] = [
+  { path: '/', page: Overview, nav: { group: 'Cluster', label: 'Overview', icon: 'overview' } },
+  { path: '/nodes', page: Nodes, nav: { group: 'Cluster', label: 'Nodes', icon: 'nodes', shown: (caller) => caller.viewer } },
+  { path: '/nodes/:node/:tab?', page: Node },
+  {
+    path: '/machine/:tab?',
+    page: Appliance,
+    nav: { group: 'Cluster', label: 'This machine', icon: 'chip', shown: (caller) => caller.viewer && !!caller.appliance },
+  },
+  ...kafkaRoutes,
+  { path: '/settings', page: BrokerSettings, nav: { group: 'Kafka', label: 'Broker settings', icon: 'sliders' } },
+  { path: '/znodes', page: Znodes, nav: { group: 'ZooKeeper', label: 'Znodes', icon: 'znodes' } },
+  { path: '/users', page: Users, nav: { group: 'Access', label: 'Users', icon: 'users', shown: (caller) => caller.admin } },
+  { path: '/acls', page: Acls, nav: { group: 'Access', label: 'ACLs', icon: 'shield' } },
+  { path: '/quotas', page: Quotas, nav: { group: 'Access', label: 'Quotas', icon: 'gauge' } },
+  { path: '/clients', page: Clients, nav: { group: 'Access', label: 'Client settings', icon: 'code' } },
+]

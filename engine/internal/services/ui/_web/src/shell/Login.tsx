@@ -1,7 +1,8 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { api, secret } from '../api/client'
+import { ApiError, api, secret } from '../api/client'
 import { useAction } from '../api/hooks'
+import type { Problem } from '../api/schema'
 import { Button, ErrorNotice, Notice, TextField } from '../ui'
 
 /** The frame of what is shown before there is a session. */
@@ -21,23 +22,27 @@ export function Gate({ title, children }: { title: string; children: ComponentCh
   )
 }
 
-export function Login({ expired, onDone }: { expired: boolean; onDone: () => void }) {
+export function Login({ expired, refusal, onDone }: { expired: boolean; refusal?: Problem; onDone: () => void }) {
   const [user, setUser] = useState('')
   const [password, setPassword] = useState('')
   const login = useAction(async () => {
-    const session: object = await api('POST /session', { body: { user: user.trim(), password } })
-    secret.set('secret' in session ? String(session.secret) : '')
+    const session = await api('POST /session', { body: { user: user.trim(), password } })
+    secret.set(session.secret ?? '')
     onDone()
   })
-  if (!isSecureContext) {
-    // The node would refuse the password, but only after it has crossed the network.
+  if (refusal?.status === 403) {
+    // The node would refuse a password, but only after it has crossed the network unencrypted.
     return (
-      <Gate title="Log in to cairn">
-        <p>This connection is not encrypted. The node accepts passwords from other machines only over HTTPS, on the same port.</p>
-        <a class="button primary" href={location.href.replace(/^http:/, 'https:')}>
-          Continue with HTTPS
-        </a>
-        <p class="hint">Your browser shows a warning until it trusts the cluster's CA.</p>
+      <Gate title="This connection accepts no login">
+        <ErrorNotice error={new ApiError(refusal)} />
+        {location.protocol === 'http:' && (
+          <>
+            <a class="button primary" href={location.href.replace('http:', 'https:')}>
+              Continue with HTTPS
+            </a>
+            <p class="hint">Your browser shows a warning until it trusts the cluster's CA.</p>
+          </>
+        )}
       </Gate>
     )
   }

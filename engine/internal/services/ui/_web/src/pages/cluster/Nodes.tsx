@@ -1,0 +1,139 @@
+import { useState } from 'preact/hooks'
+import { api, download } from '../../api/client'
+import { useQuery } from '../../api/hooks'
+import type { ClusterNode, ClusterStatus, NodeEviction } from '../../api/schema'
+import { capitalize, dateTime, plural } from '../../lib/format'
+import { useSession } from '../../lib/session'
+import { Button, Card, confirm, Dialog, FormDialog, Load, Menu, Message, Notice, Page, Text, toast } from '../../ui'
+import { AddNode, JoinCluster } from './Joining'
+import { NodeTable } from './NodeTable'
+import { Rebalancing } from './Rebalancing'
+
+const isStandalone = (cluster: ClusterStatus) => cluster.nodes.length === 1 && !cluster.nodes[0]?.address
+
+export function Nodes() {
+  const { admin } = useSession()
+  const cluster = useQuery('GET /cluster', {}, 3000)
+  const [dialog, setDialog] = useState<'add' | 'join' | 'backup'>()
+  const [evicted, setEvicted] = useState<NodeEviction>()
+  const close = () => setDialog(undefined)
+  const status = cluster.data
+
+  async function lead(node: ClusterNode) {
+    await api('PUT /cluster/leader', { body: { node: node.id } })
+    toast(`Asked node ${node.id} to lead`)
+    cluster.reload()
+  }
+  const remove = (node: ClusterNode) =>
+    confirm({
+      title: `Remove node ${node.id}?`,
+      body: (
+        <>
+          <p>
+            The cluster revokes the node's key, and re-creates its replicas on other nodes. Records that have no other replica are lost.
+          </p>
+          {node.alive && <Notice tone="warn">Node {node.id} is still running. Stop it first.</Notice>}
+        </>
+      ),
+      action: 'Remove node',
+      typed: String(node.id),
+      run: async () => {
+        await api('DELETE /cluster/nodes/{id}', { path: { id: node.id } })
+        toast(`Removed node ${node.id}`)
+        cluster.reload()
+      },
+    })
+  const evict = (node: ClusterNode) =>
+    confirm({
+      title: `Evict node ${node.id}?`,
+      body: 'Use this for a stolen machine. The cluster removes the node, revokes its key, and replaces the join secret. Records that have no other replica are lost.',
+      action: 'Evict node',
+      typed: String(node.id),
+      run: async () => {
+        setEvicted(await api('POST /cluster/nodes/{id}/eviction', { path: { id: node.id } }))
+        cluster.reload()
+      },
+    })
+  const menu = (node: ClusterNode) => (
+    <Menu
+      label={`Actions for node ${node.id}`}
+      items={[
+        admin && node.alive && node.state === 'follower' && { label: 'Make leader', onSelect: () => lead(node) },
+        admin && node.id !== status?.node && { label: 'Remove', danger: true, onSelect: () => remove(node) },
+        admin && node.id !== status?.node && { label: 'Evict', danger: true, onSelect: () => evict(node) },
+      ]}
+    />
+  )
+  const actions = admin && status && (
+    <>
+      <Button icon="download" onClick={() => setDialog('backup')}>
+        Back up
+      </Button>
+      {isStandalone(status) && <Button onClick={() => setDialog('join')}>Join a cluster</Button>}
+      <Button kind="primary" icon="plus" onClick={() => setDialog('add')}>
+        Add node
+      </Button>
+    </>
+  )
+  return (
+    <Page title="Nodes" actions={actions}>
+      <Load query={cluster}>
+        {(data) => (
+          <>
+            {data.trouble && (
+              <Notice tone={data.quorum ? 'warn' : 'bad'}>
+                <Message text={capitalize(data.trouble)} />
+              </Notice>
+            )}
+            <Card flush>
+              <NodeTable cluster={data} actions={menu} />
+            </Card>
+            <Rebalancing cluster={data} />
+          </>
+        )}
+      </Load>
+      {dialog === 'add' && status && <AddNode cluster={status} standalone={isStandalone(status)} onClose={close} />}
+      {dialog === 'join' && <JoinCluster onClose={close} />}
+      {dialog === 'backup' && <Backup onClose={close} />}
+      {evicted && <AfterEviction eviction={evicted} onClose={() => setEvicted(undefined)} />}
+    </Page>
+  )
+}
+
+function Backup({ onClose }: { onClose: () => void }) {
+  const start = () => download('POST /backup', {}, `backup-${dateTime(Date.now()).slice(0, 10)}.cairn`)
+  return (
+    <FormDialog title="Back up the cluster" submit="Download backup" onClose={onClose} onSubmit={start}>
+      <p>
+        <Message text="The file holds the topics with their records, the group offsets, znodes, users, ACLs and quotas. `cairn restore` loads it into a new cluster." />
+      </p>
+      <Notice tone="warn">
+        The file is not encrypted, and contains the CA's private key and the password hashes. Keep it as safe as a password.
+      </Notice>
+    </FormDialog>
+  )
+}
+
+function AfterEviction({ eviction, onClose }: { eviction: NodeEviction; onClose: () => void }) {
+  const { also_revoked, ca_keys, password_hashes, zookeeper_users, delegation_tokens } = eviction
+  return (
+    <Dialog title="The node is evicted" onClose={onClose}>
+      <p>The join secret has been replaced. The node's disk still holds its records and all znodes.</p>
+      <ul class="steps">
+        {ca_keys > 0 && (
+          <li>
+            <Message text="It holds the CA's private key. Replace the CA with `cairn security rotate-ca`." />
+          </li>
+        )}
+        {password_hashes > 0 && <li>It holds the password hashes of {plural(password_hashes, 'user')}. Change the passwords.</li>}
+        {zookeeper_users.length > 0 && (
+          <li>
+            Change these first, because their ZooKeeper hash works like the password: <Text value={zookeeper_users.join(', ')} />.
+          </li>
+        )}
+        {delegation_tokens > 0 && <li>It holds {plural(delegation_tokens, 'delegation token')}. Revoke the tokens.</li>}
+        {also_revoked.length > 0 && <li>Nodes that had joined but never started were revoked too: {also_revoked.join(', ')}.</li>}
+      </ul>
+    </Dialog>
+  )
+}

@@ -1,0 +1,124 @@
+import './cluster.css'
+import { useQuery } from '../../api/hooks'
+import type { ClusterStatus, DoctorReport, Finding } from '../../api/schema'
+import { capitalize, count, missing, plural, rate, seconds } from '../../lib/format'
+import { href } from '../../lib/router'
+import { useSession } from '../../lib/session'
+import { Card, Empty, Icon, Load, Message, Page, Stat, Stats } from '../../ui'
+import { recent } from './history'
+import { Metrics, useHistory } from './Metrics'
+import { NodeTable } from './NodeTable'
+
+export function Overview() {
+  if (useSession().viewer) return <ClusterOverview />
+  return (
+    <Page title="Overview">
+      <Card>
+        <Empty icon="shield" title="The cluster's status needs the viewer role" action={<a href={href(['topics'])}>Go to the topics</a>}>
+          You can use the topics, groups and znodes that ACLs allow you.
+        </Empty>
+      </Card>
+    </Page>
+  )
+}
+
+function ClusterOverview() {
+  const cluster = useQuery('GET /cluster', {}, 5000)
+  const doctor = useQuery('GET /doctor', {}, 5000)
+  const status = cluster.data
+  return (
+    <Page title="Overview" description={status && `Cluster ${status.id} · cairn ${status.version} · as seen by node ${status.node}`}>
+      {cluster.error === undefined && <Load query={doctor}>{(report) => <Health report={report} />}</Load>}
+      <Load query={cluster}>{(data) => <Activity cluster={data} />}</Load>
+    </Page>
+  )
+}
+
+const grades = {
+  bad: { tone: 'bad', icon: 'alert', name: 'Problem' },
+  note: { tone: 'info', icon: 'info', name: 'Note' },
+  ok: { tone: 'ok', icon: 'check', name: 'Passed' },
+} as const
+
+function Findings({ findings }: { findings: Finding[] }) {
+  return (
+    <ul class="findings">
+      {findings.map(({ grade, text }) => (
+        <li key={text}>
+          <span class={grades[grade].tone} role="img" aria-label={grades[grade].name}>
+            <Icon name={grades[grade].icon} />
+          </span>
+          <span>
+            <Message text={capitalize(text)} />
+          </span>
+        </li>
+      ))}
+    </ul>
+  )
+}
+
+function Health({ report }: { report: DoctorReport }) {
+  const [problems = [], notes = [], passed = []] = ['bad', 'note', 'ok'].map((grade) => report.findings.filter((f) => f.grade === grade))
+  return (
+    <section class={`card health ${report.healthy ? 'healthy' : 'unhealthy'}`}>
+      <Icon name={report.healthy ? 'ok' : 'alert'} />
+      <h2 aria-live="polite">
+        {report.healthy ? 'The cluster is healthy' : `${plural(problems.length, 'problem needs', 'problems need')} attention`}
+      </h2>
+      {problems.length > 0 && <Findings findings={problems} />}
+      <details>
+        <summary>
+          {plural(passed.length, 'check')} passed{notes.length > 0 && `, ${plural(notes.length, 'note')}`}
+        </summary>
+        <Findings findings={[...notes, ...passed]} />
+      </details>
+    </section>
+  )
+}
+
+function Activity({ cluster }: { cluster: ClusterStatus }) {
+  const up = cluster.nodes.filter((n) => n.summary || n.id === cluster.node)
+  const history = useHistory(up.map((n) => n.id))
+  const alive = cluster.nodes.filter((n) => n.alive).length
+  function show(metric: string, combine: (...values: number[]) => number, format: (value: number) => string) {
+    const values = history.data ? recent(history.data, metric) : []
+    return values.length > 0 ? format(combine(...values)) : missing
+  }
+  const sum = (...values: number[]) => values.reduce((a, b) => a + b, 0)
+  const total = (field: 'leaders' | 'replicas') => sum(...cluster.nodes.map((n) => n.summary?.[field] ?? 0))
+  return (
+    <>
+      <Stats>
+        <Stat
+          label="Nodes up"
+          value={`${alive} of ${cluster.nodes.length}`}
+          tone={!cluster.quorum ? 'bad' : alive < cluster.nodes.length ? 'warn' : undefined}
+          hint={cluster.quorum ? `Node ${cluster.leader} leads` : 'No quorum'}
+        />
+        {cluster.kafka && (
+          <>
+            <Stat label="Partitions online" value={count(total('leaders'))} hint={plural(total('replicas'), 'replica')} />
+            <Stat
+              label="Produced"
+              value={show('kafka_received_bytes', sum, rate)}
+              hint={show('kafka_received_records', sum, (n) => `${count(Math.round(n))} records/s`)}
+            />
+            <Stat label="Consumed" value={show('kafka_sent_bytes', sum, rate)} hint="All nodes" />
+            <Stat label="Produce latency" value={show('kafka_produce_p99', Math.max, seconds)} hint="p99, slowest node" />
+          </>
+        )}
+        {cluster.zookeeper && (
+          <Stat
+            label="ZooKeeper reads"
+            value={show('zookeeper_reads', sum, (n) => `${count(Math.round(n))}/s`)}
+            hint={show('zookeeper_writes', sum, (n) => `${count(Math.round(n))} writes/s`)}
+          />
+        )}
+      </Stats>
+      <Card flush>
+        <NodeTable cluster={cluster} />
+      </Card>
+      <Metrics history={history} />
+    </>
+  )
+}

@@ -1,0 +1,74 @@
+import { api, save } from '../../api/client'
+import { useQuery } from '../../api/hooks'
+import type { ClientChoices } from '../../api/schema'
+import { capitalize } from '../../lib/format'
+import { useParam } from '../../lib/router'
+import { useSession } from '../../lib/session'
+import { Button, Card, Code, Copy, Load, Message, Notice, Page, Select, Toolbar } from '../../ui'
+import { useUserNames } from './names'
+
+export function Clients() {
+  const choices = useQuery('GET /clients', {})
+  return (
+    <Page title="Client settings" description="What a client needs to connect to this cluster.">
+      <Load query={choices}>{(data) => <Chooser choices={data} />}</Load>
+    </Page>
+  )
+}
+
+function Chooser({ choices }: { choices: ClientChoices }) {
+  const clients = [...choices.kafka, ...choices.zookeeper]
+  const [client, setClient] = useParam('client', clients.includes('java') ? 'java' : clients[0])
+  const [user, setUser] = useParam('user', useSession().user)
+  const [listener, setListener] = useParam('listener')
+  const users = [...new Set([...(useUserNames() ?? []), user])].filter(Boolean)
+  const kafka = choices.kafka.includes(client)
+  const settings = useQuery('GET /clients/{client}', { path: { client }, query: { user, listener: kafka ? listener : undefined } })
+  const saveCA = async () => save((await api('GET /ca')).pem, 'ca.pem')
+  return (
+    <>
+      <Toolbar>
+        <Select
+          label="Client"
+          value={client}
+          onChange={setClient}
+          options={clients.map((c) => [c, `${choices.kafka.includes(c) ? 'Kafka' : 'ZooKeeper'}: ${c}`] as const)}
+        />
+        {users.length > 0 && <Select label="User" value={user} onChange={setUser} options={users.map((u) => [u, u] as const)} />}
+        {kafka && choices.listeners.length > 1 && (
+          <Select
+            label="Listener"
+            value={listener}
+            onChange={setListener}
+            options={[['', 'The most secure'], ...choices.listeners.map((l) => [l.name, l.name] as const)]}
+          />
+        )}
+      </Toolbar>
+      <Load query={settings}>
+        {({ text, note, needs_ca }) => (
+          <Card
+            title={client}
+            description="The settings never contain a password."
+            actions={
+              <>
+                {needs_ca && (
+                  <Button small icon="download" onClick={saveCA}>
+                    ca.pem
+                  </Button>
+                )}
+                <Copy text={text} label="Copy the settings" />
+              </>
+            }
+          >
+            {note && (
+              <Notice tone="warn">
+                <Message text={capitalize(note)} />
+              </Notice>
+            )}
+            <Code label="Settings" value={text} />
+          </Card>
+        )}
+      </Load>
+    </>
+  )
+}

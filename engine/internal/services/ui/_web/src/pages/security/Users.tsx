@@ -1,0 +1,207 @@
+import { useState } from 'preact/hooks'
+import { all, api, save } from '../../api/client'
+import { useLoad } from '../../api/hooks'
+import type { User, UserCertificate } from '../../api/schema'
+import { missing } from '../../lib/format'
+import { href, navigate, useParam } from '../../lib/router'
+import { useSession } from '../../lib/session'
+import {
+  Badge,
+  Button,
+  Card,
+  Checkbox,
+  confirm,
+  Dialog,
+  Empty,
+  FormDialog,
+  Load,
+  Menu,
+  Notice,
+  Page,
+  SearchField,
+  Select,
+  Table,
+  Text,
+  TextField,
+  Toolbar,
+  toast,
+} from '../../ui'
+
+const roles = {
+  none: { label: 'No role', hint: 'For applications and devices. ACLs decide what the user may do.' },
+  viewer: { label: 'Viewer', hint: "May see the cluster's status and metrics. Reading records needs ACLs." },
+  admin: { label: 'Admin', hint: 'May do everything, whatever the ACLs say.' },
+}
+
+const logins = (u: User) => [...u.mechanisms, ...(u.zookeeper ? ['ZooKeeper'] : []), ...(u.certificate ? ['Certificate'] : [])].join(', ')
+
+export function Users() {
+  const caller = useSession()
+  const users = useLoad((signal) => all('GET /users', { signal }), [], 10_000)
+  const [filter, setFilter] = useParam('filter')
+  const [dialog, setDialog] = useState<{ kind: 'edit'; user?: User } | { kind: 'certificate'; user: User }>()
+  function close() {
+    setDialog(undefined)
+    users.reload()
+  }
+  const remove = ({ name }: User) =>
+    confirm({
+      title: `Delete user ${name}?`,
+      body: `The user's connections are closed, and its certificates and tokens stop working.${name === caller.user ? ' This is your own user.' : ''}`,
+      action: 'Delete user',
+      run: async () => {
+        await api('DELETE /users/{name}', { path: { name } })
+        toast(`Deleted user ${name}`)
+        users.reload()
+      },
+    })
+  const menu = (user: User) => (
+    <Menu
+      label={`Actions for ${user.name}`}
+      items={[
+        { label: 'Change role or password', onSelect: () => setDialog({ kind: 'edit', user }) },
+        { label: 'Issue certificate', onSelect: () => setDialog({ kind: 'certificate', user }) },
+        { label: 'Show ACLs', onSelect: () => navigate(href(['acls'], { filter: `User:${user.name}` })) },
+        { label: 'Show client settings', onSelect: () => navigate(href(['clients'], { user: user.name })) },
+        { label: 'Delete', danger: true, onSelect: () => remove(user) },
+      ]}
+    />
+  )
+  const create = users.data && (
+    <Button kind="primary" icon="plus" onClick={() => setDialog({ kind: 'edit' })}>
+      Create user
+    </Button>
+  )
+  const none = (
+    <Empty icon="users" title="No users yet">
+      Without users, the console needs no login. Create an admin first.
+    </Empty>
+  )
+  return (
+    <Page title="Users" actions={create}>
+      <Load query={users}>
+        {(data) => (
+          <>
+            <Toolbar>
+              <SearchField label="Filter users" value={filter} onInput={setFilter} />
+            </Toolbar>
+            <Card flush>
+              <Table
+                label="Users"
+                rows={data.filter((u) => u.name.toLowerCase().includes(filter.trim().toLowerCase()))}
+                rowKey={(u) => u.name}
+                sort={{ by: 'Name' }}
+                empty={data.length === 0 ? none : <Empty title="No user matches" />}
+                columns={[
+                  {
+                    title: 'Name',
+                    grow: true,
+                    sort: (u) => u.name,
+                    cell: (u) => (
+                      <>
+                        <b>
+                          <Text value={u.name} />
+                        </b>{' '}
+                        {u.name === caller.user && <span class="muted">(you)</span>}
+                      </>
+                    ),
+                  },
+                  {
+                    title: 'Role',
+                    sort: (u) => u.role,
+                    cell: (u) => <Badge tone={u.role === 'none' ? 'neutral' : 'info'}>{roles[u.role].label}</Badge>,
+                  },
+                  { title: 'Logs in with', wide: true, cell: (u) => <span class="muted">{logins(u) || missing}</span> },
+                  { title: 'Actions', actions: true, cell: menu },
+                ]}
+              />
+            </Card>
+          </>
+        )}
+      </Load>
+      {dialog?.kind === 'edit' && <EditUser user={dialog.user} first={users.data?.length === 0} onClose={close} />}
+      {dialog?.kind === 'certificate' && <IssueCertificate user={dialog.user} onClose={close} />}
+    </Page>
+  )
+}
+
+function EditUser({ user, first, onClose }: { user?: User; first: boolean; onClose: () => void }) {
+  const own = useSession().user === user?.name && !!user
+  const [name, setName] = useState('')
+  const [role, setRole] = useState<User['role']>(user?.role ?? (first ? 'admin' : 'none'))
+  const [password, setPassword] = useState('')
+  const [repeated, setRepeated] = useState('')
+  const [zookeeper, setZooKeeper] = useState(user?.zookeeper ?? false)
+  async function submit() {
+    if (password !== repeated) throw new Error('the two passwords differ')
+    if (user) await api('PATCH /users/{name}', { path: { name: user.name }, body: { role, password: password || undefined, zookeeper } })
+    else await api('POST /users', { body: { name: name.trim(), role, password, zookeeper } })
+    toast(user ? `Changed user ${user.name}` : `Created user ${name.trim()}`)
+  }
+  const secret = { type: 'password', autocomplete: 'new-password', required: !user || (zookeeper && !user.zookeeper) } as const
+  return (
+    <FormDialog
+      title={user ? `Change user ${user.name}` : 'Create user'}
+      submit={user ? 'Save' : 'Create'}
+      onClose={onClose}
+      onSubmit={submit}
+    >
+      {!user && <TextField label="Name" required value={name} onInput={setName} />}
+      <Select
+        label="Role"
+        value={role}
+        onChange={setRole}
+        disabled={first}
+        hint={roles[role].hint}
+        options={(['none', 'viewer', 'admin'] as const).map((r) => [r, roles[r].label] as const)}
+      />
+      <TextField
+        {...secret}
+        label="Password"
+        minLength={8}
+        hint={user ? 'Leave this empty to keep the password.' : 'At least 8 characters.'}
+        value={password}
+        onInput={setPassword}
+      />
+      <TextField {...secret} label="Repeat the password" value={repeated} onInput={setRepeated} />
+      <Checkbox
+        label="May log in to ZooKeeper"
+        hint="The cluster then stores a hash that works like the password."
+        checked={zookeeper}
+        onChange={setZooKeeper}
+      />
+      {first && <Notice tone="warn">Once a user exists, the console and the HTTP port require a login, also for metrics.</Notice>}
+      {own && role !== 'admin' && <Notice tone="warn">You will no longer be able to manage users.</Notice>}
+    </FormDialog>
+  )
+}
+
+function IssueCertificate({ user, onClose }: { user: User; onClose: () => void }) {
+  const [revoke, setRevoke] = useState(false)
+  const [issued, setIssued] = useState<UserCertificate>()
+  async function issue() {
+    setIssued(await api('POST /users/{name}/certificates', { path: { name: user.name }, query: { revoke_others: revoke } }))
+    return false
+  }
+  if (issued) {
+    return (
+      <Dialog title={`Certificate for ${user.name}`} onClose={onClose}>
+        <Notice tone="warn">Download the private key now. The cluster keeps no copy.</Notice>
+        <div class="inline">
+          <Button kind="primary" icon="download" onClick={() => save(issued.key, `${user.name}.pem`)}>
+            Key and certificate
+          </Button>
+          <Button icon="download" onClick={() => save(issued.ca, 'ca.pem')}>
+            CA certificate
+          </Button>
+        </div>
+      </Dialog>
+    )
+  }
+  return (
+    <FormDialog title={`Issue a certificate for ${user.name}`} submit="Issue" danger={revoke} onClose={onClose} onSubmit={issue}>
+      <p>A client that has the certificate and its key logs in as this user, without a password.</p>
+      {user.certificate && <Checkbox label="Revoke the user's earlier certificates" checked={revoke} onChange={setRevoke} />}
+    </FormDialog>
+  )
+}
