@@ -101,6 +101,8 @@ type Config struct {
 	SlowRequests string `toml:"slow-requests"`
 	// Kafka holds broker settings under Kafka's own names, such as log.retention.hours.
 	Kafka map[string]any `toml:"kafka"`
+	// Connector holds a table of settings for each connector, such as [connector.cloud].
+	Connector any `toml:"connector"`
 
 	// Unkept lists the ignored settings: those that are set but have no effect. Finish fills it in.
 	Unkept []Unkept `toml:"-"`
@@ -158,7 +160,7 @@ func (c *Config) switches() map[string]*bool {
 func Names() []string {
 	c := Defaults()
 	names := slices.AppendSeq(slices.Collect(maps.Keys(c.strings())), maps.Keys(c.switches()))
-	names = append(names, "kafka", "join", "box", "node", "expect", "http-hosts")
+	names = append(names, "kafka", "connector", "join", "box", "node", "expect", "http-hosts")
 	slices.Sort(names)
 	return names
 }
@@ -197,6 +199,9 @@ func (c *Config) Set(name, value string) error {
 	if name == "http-hosts" {
 		c.HTTPHosts, c.given[name] = HostList{value}, true // split later, by cleanHosts
 		return nil
+	}
+	if name == "connector" {
+		return errors.New("a connector is a table of settings: set them under [connector.NAME] in the configuration file")
 	}
 	if name == "kafka" {
 		return errors.New("kafka is a table of broker settings: set them under [kafka] in the configuration file")

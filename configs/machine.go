@@ -55,7 +55,7 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 		return s, fmt.Errorf("line %d: write %s in quotes", wrong.Position.Line, wrong.LastKey)
 	}
 	if err != nil {
-		return s, err
+		return s, hideConnectorValue(err)
 	}
 	known := keysOf(reflect.TypeFor[applianceSettings](), "")
 	for _, key := range meta.Undecoded() {

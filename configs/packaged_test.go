@@ -20,11 +20,11 @@ func TestThePackagedSettingsAreWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	examples := []string{"join", "node", "link-listen", "secret-file", "log.retention.hours"} // their lines say no default
+	examples := []string{"join", "node", "link-listen", "secret-file", "log.retention.hours", "connector", "type", "listen", "topic"} // their lines say no default
 	var named []string
 	var defaults strings.Builder
 	for line := range strings.Lines(string(packaged)) {
-		setting := regexp.MustCompile(`^#?(?:\[(\w+)\]|"?([a-z.-]+)"? = .*)\n$`).FindStringSubmatch(line)
+		setting := regexp.MustCompile(`^#?(?:\[(\w+)(?:\.\w+)?\]|"?([a-z.-]+)"? = .*)\n$`).FindStringSubmatch(line)
 		if setting == nil {
 			continue
 		}

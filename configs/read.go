@@ -48,7 +48,7 @@ func textOf(file []byte) (string, error) {
 func (c *Config) read(text string) error {
 	meta, err := toml.Decode(text, c)
 	if err != nil {
-		return err
+		return hideConnectorValue(err)
 	}
 	var all map[string]any
 	if _, err := toml.Decode(text, &all); err != nil {
@@ -60,8 +60,8 @@ func (c *Config) read(text string) error {
 	// The TOML decoder matches keys case-insensitively but reports them as written, so the
 	// comparisons below ignore case.
 	for _, key := range meta.Undecoded() {
-		if strings.EqualFold(key[0], "kafka") {
-			continue // keys in [kafka] are validated later, by the broker
+		if strings.EqualFold(key[0], "kafka") || strings.EqualFold(key[0], "connector") {
+			continue // these tables are validated later, by the node
 		}
 		return cmp.Or(belongsInKafka(key), unknown("setting", key.String(), Names()))
 	}
@@ -71,7 +71,8 @@ func (c *Config) read(text string) error {
 			c.Box, c.given["box"] = c.Node, true
 		}
 	}
-	return nil
+	_, err = c.ConnectorSettings()
+	return err
 }
 
 // checkCase rejects keys that differ only in case and have different values, in a table and its

@@ -84,6 +84,9 @@ var bans = []ban{
 	{"cairn/engine/internal/services/host", "cairn/engine/broker", "it is given a Server, and uses it as a client"},
 	{"cairn/engine/internal/services/api", "cairn/engine/broker/kafkaserver", "routes use Kafka as the caller, through package host"},
 	{"cairn/engine/internal/services/api", "cairn/engine/ensemble/zkserver", "routes use ZooKeeper as the caller, through package host"},
+	{"cairn", "cairn/engine/internal/services/connect/connecttest", "it is for tests and is not shipped"},
+	{"cairn", "cairn/engine/internal/services/connect/task/tasktest", "it is for tests and is not shipped"},
+	{"cairn/engine/internal/services/connect/task", "cairn/engine/ensemble", "a connector type gets its state through Env"},
 	{"cairn/engine/console", "cairn/engine/internal", "the console takes routes and knows no feature"},
 	{"cairn/cmd/cairn-image", "cairn/engine", "it also runs on Windows and macOS, where the engine does not build"},
 	{"cairn/platform/appliance/kmodule", "cairn/platform", "the image builder imports it on every system"},
@@ -243,12 +246,15 @@ func receiver(e ast.Expr) string {
 
 func within(path, prefix string) bool { return path == prefix || strings.HasPrefix(path, prefix+"/") }
 
+// rigs start whole nodes for the tests of other packages. A ban keeps them out of shipped code.
+var rigs = []string{"cairn/engine/internal/services/connect/connecttest"}
+
 func TestArrowsRunDown(t *testing.T) {
 	all := slices.Concat(bans, serviceBans())
 	for name, p := range load(t) {
 		for _, imported := range p.imports {
 			for _, b := range all {
-				if !within(name, b.from) || !within(imported, b.to) {
+				if !within(name, b.from) || !within(imported, b.to) || slices.Contains(rigs, name) {
 					continue
 				}
 				t.Errorf("%s imports %s: %s", name, imported, b.why)

@@ -59,6 +59,12 @@
 //	  services/history      the main metrics of the last 24 hours, in memory
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
 //	  services/lag          the lag of consumer groups over the last 24 hours, in memory
+//	  services/connect      the connector runtime: placement, fencing, restarts, status
+//	    connect/task        the contract of a connector type, and the parts that types share
+//	    connect/stored      the znodes of connectors
+//	    connect/builtin     the list of connector types
+//	    connect/wiring      connects the runtime to the node's components
+//	    connect/connecttest runs connectors on real nodes; for tests only
 //	  services/api          /api/v1: the route table, sessions, validation, errors, OpenAPI
 //	    api/kafkaapi        its routes for topics, records, groups, ACLs and quotas
 //	    api/znodeapi        its routes for znodes

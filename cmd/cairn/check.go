@@ -70,16 +70,22 @@ func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 	return checked, configs.DistinctPorts(checked.Listeners)
 }
 
-// machineFiles validates the key store files that are named in the settings. It runs on machines
-// that boot the cairn image. The cairn-image tool cannot do this check, because the files exist
-// only on the machine.
+// machineFiles validates the connectors, and the key store files that are named in the settings. It
+// runs on machines that boot the cairn image. The cairn-image tool cannot do this check, because the
+// connector types and the files exist only on the machine.
 func machineFiles(cfg *configs.Config) error {
-	if !cfg.HasRole(configs.RoleKafka) || cfg.KafkaListen == "" {
-		return nil
+	connectors, err := cfg.ConnectorSettings()
+	if err != nil {
+		return err
 	}
-	asked, err := kafkaConfig(cfg)
-	if err == nil {
-		_, err = broker.Check(*asked, 0, true)
+	nc := node.Config{Connectors: connectors}
+	if cfg.HasRole(configs.RoleKafka) && cfg.KafkaListen != "" {
+		if nc.Kafka, err = kafkaConfig(cfg); err != nil {
+			return err
+		}
+		if _, err := broker.Check(*nc.Kafka, 0, true); err != nil {
+			return err
+		}
 	}
-	return err
+	return node.CheckConnectors(nc)
 }

@@ -260,6 +260,9 @@ func nodeConfig(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 		Version: version, Data: data, HTTP: cfg.HTTPListen, HTTPHosts: cfg.HTTPHosts, HTTPData: cfg.HTTPData, HTTPLogin: cfg.AsksLogin("http-listen"), PublicMetrics: cfg.PublicMetrics, HeedSettings: cfg.HeedSettings,
 		Limits: bounds, CPUs: facts.CPUs, ClockTrusted: cfg.Clock == "trusted", SlowRequests: slow,
 	}
+	if nc.Connectors, err = cfg.ConnectorSettings(); err != nil {
+		return nc, err
+	}
 	if cfg.ZooCfg != "" {
 		nc.HTTPData = cmp.Or(nc.HTTPData, "admins") // the port was ZooKeeper's AdminServer, which serves no znodes
 		return zooConfig(nc, cfg, log)

@@ -83,6 +83,8 @@ type Facts struct {
 	// transactional IDs and groups use on each broker that responded.
 	Limits      []Limit
 	ClientState []budget.Usage
+	// Connectors holds the findings of the connector runtime.
+	Connectors []Finding
 }
 
 // LongTransaction is how long a transaction may be open before it is reported.
@@ -111,6 +113,7 @@ func Diagnose(f *Facts) []Finding {
 	if f.Long.Count > 0 {
 		d.addf(Note, "read_committed consumers are blocked by %s open for over a minute: %s", plural.Count(f.Long.Count, "transaction"), f.Long)
 	}
+	d.found = append(d.found, f.Connectors...)
 	d.security(f.Security)
 	d.settings(f)
 	d.space(f)

@@ -9,7 +9,7 @@ const (
 	// ConnectorSettingsMax is the maximum number of a connector's settings, and
 	// ConnectorConfigBytesMax that of the bytes in their names and values.
 	ConnectorSettingsMax    = 200
-	ConnectorConfigBytesMax = 256 << 10
+	ConnectorConfigBytesMax = 128 << 10
 
 	// TaskStateKeysMax is the maximum number of keys in a task's state, and TaskStateBytesMax the
 	// maximum size of all its values. TaskChangeBytesMax limits the values of one commit.

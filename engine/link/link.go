@@ -26,6 +26,8 @@ const (
 	Broker
 	// Service carries the connections that a node's services open for their clients.
 	Service
+	// Connect carries the requests between the nodes' connector runtimes.
+	Connect
 	protocols
 )
 

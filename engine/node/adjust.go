@@ -8,6 +8,7 @@ import (
 	"cairn/engine/ensemble/zkserver"
 	"cairn/engine/internal/damage"
 	"cairn/engine/internal/scrub"
+	"cairn/engine/internal/services/connect/wiring"
 )
 
 // Adjust lets a simulation change the configurations that a node builds for its components. A nil
@@ -16,6 +17,7 @@ type Adjust struct {
 	Ensemble  func(*ensemble.Config)
 	ZooKeeper func(*zkserver.Config)
 	Broker    broker.Adjust
+	Connect   *wiring.Hook
 }
 
 // helper is satisfied by testing.TB. Config.With and Node.Rooms take a helper as an argument, so

@@ -10,6 +10,7 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/broker/settings"
 	"cairn/engine/datadir"
+	"cairn/engine/internal/services/connect/wiring"
 	"cairn/engine/internal/zkconfig"
 	"cairn/engine/internal/zkservice"
 	"cairn/platform/observe"
@@ -26,13 +27,16 @@ type Checked struct {
 	Warnings []string
 }
 
+// CheckConnectors is the part of Check that validates Config.Connectors.
+func CheckConnectors(cfg Config) error { return wiring.Check(cfg.Connectors, cfg.Kafka != nil) }
+
 // Check validates a configuration and the files that it names, in the same way as Open. It writes
 // nothing, takes no lock and opens no port, so it works while the node runs. A data directory whose
 // identity cannot be read is treated as new.
 func Check(cfg Config, fs vfs.FS) (Checked, error) {
 	n := newNode(cfg, Deps{FS: fs, Observer: observe.Discard()})
 	c := Checked{Listeners: map[string]string{}}
-	if err := errors.Join(n.checkDataDir(), n.checkIdentity()); err != nil {
+	if err := errors.Join(n.checkDataDir(), n.checkIdentity(), CheckConnectors(cfg)); err != nil {
 		return c, err
 	}
 	if err := n.checkZooCfg(); err != nil {

@@ -38,8 +38,9 @@ func (n *Node) openConsole() error {
 	backups := n.backups()
 	cfg := services.Config{NodeID: n.id.Number, ClusterID: n.id.Cluster, Version: n.cfg.Version, Limits: n.cfg.Limits, History: n.cfg.HTTP != ""}
 	cfg.DataForAll = n.cfg.HTTPData == "all" || n.cfg.HTTPData == "" && n.id.HTTPData
+	cfg.Connect.Files, cfg.Connect.Hook = n.cfg.Connectors, n.cfg.adjust.Connect
 	all := services.Open(cfg, services.Deps{
-		Observer: n.deps.Observer, ZooKeeper: n.zookeeper, Pipes: n.pipes, Sections: n.deps.Sections, Node: nodeapi.Node{
+		Observer: n.deps.Observer, ZooKeeper: n.zookeeper, Pipes: n.pipes, Ready: n.ready, Sections: n.deps.Sections, Node: nodeapi.Node{
 			Clock: n.deps.Clock, Accounts: n.accounts, Cluster: n.cluster, Ensemble: n.ensemble, Health: n.health,
 			Machine: n.host.Sample, Backups: backups, Broker: n.broker, Endpoints: n.endpoints,
 		},

@@ -43,6 +43,7 @@ func readState(store *metastore.Store) (all []archive.Znode, err error) {
 				all = append(all, archive.Znode{Path: p, Data: rows[p]})
 			}
 		}
+		all = append(all, connectorZnodes(t)...)
 		for _, p := range stateZnodes {
 			if data, _, _ := t.Peek(p); len(data) > 0 {
 				all = append(all, archive.Znode{Path: p, Data: data})
@@ -82,7 +83,19 @@ func planState(saved []archive.Znode, store *metastore.Store, usersMax int) (*st
 	if err != nil {
 		return nil, err
 	}
-	return mergeState(current, saved, usersMax)
+	var taken []string
+	if err := store.View(func(t *znode.Tree) { taken = connectorNames(t) }); err != nil {
+		return nil, err
+	}
+	s, err := mergeState(current, saved, usersMax)
+	if err != nil {
+		return nil, err
+	}
+	last := s.changes // they include the CA and the policy, which must be written last
+	s.changes = nil
+	err = s.mergeConnectors(saved, taken)
+	s.changes = append(s.changes, last...)
+	return s, err
 }
 
 func mergeState(current, saved []archive.Znode, usersMax int) (*state, error) {
@@ -159,7 +172,7 @@ func validateState(saved []archive.Znode) error {
 			err = accounts.ValidateCA(z.Data)
 		case z.Path == policy.Path:
 			_, err = policy.Parse(z.Data)
-		case !jute.ValidPath(z.Path) || !slices.Contains(stateTables, path.Dir(z.Path)):
+		case !jute.ValidPath(z.Path) || !slices.Contains(slices.Concat(stateTables, connectorTables[:]), path.Dir(z.Path)):
 			err = errors.New("it does not belong in a backup of this release")
 		}
 		if err != nil {

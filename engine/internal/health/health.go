@@ -91,6 +91,12 @@ type Reporter struct {
 // New returns a Reporter. It holds no resources and needs no Close.
 func New(cfg Config, deps Deps) *Reporter { return &Reporter{cfg, deps} }
 
+// Add extends Deps.Metrics and Deps.Facts, for a component that opens after the Reporter. It must be
+// called before the routes are served.
+func (r *Reporter) Add(metrics func(io.Writer), facts FactSource) {
+	r.deps.Metrics, r.deps.Facts = append(r.deps.Metrics, metrics), append(r.deps.Facts, facts)
+}
+
 // Sections returns the routes /healthz, /readyz and /doctor.
 func (r *Reporter) Sections() []console.Section {
 	diagnose := func(*http.Request) doctor.Report { return doctor.Report{Findings: doctor.Diagnose(r.Facts())} }

@@ -1,5 +1,5 @@
 // Package services assembles the features that are clients of Kafka and ZooKeeper inside the node:
-// the service host, and the HTTP API on top of it.
+// the service host, the connector runtime, and the HTTP API on top of them.
 //
 // It only wires, and starts no goroutine.
 package services
@@ -13,6 +13,8 @@ import (
 	"cairn/engine/internal/services/api/kafkaapi"
 	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/engine/internal/services/api/znodeapi"
+	"cairn/engine/internal/services/connect"
+	"cairn/engine/internal/services/connect/wiring"
 	"cairn/engine/internal/services/history"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/lag"
@@ -30,6 +32,7 @@ type Config struct {
 	Limits             limits.Limits
 	// History records the node's main metrics every minute, and the lag of consumer groups.
 	History bool
+	Connect wiring.Config
 	// DataForAll lets HTTP clients other than admins use Kafka and ZooKeeper.
 	DataForAll bool
 }
@@ -41,6 +44,7 @@ type Deps struct {
 	Observer  *observe.Observer
 	ZooKeeper *zkservice.Service // nil if ZooKeeper is disabled
 	Pipes     *transport.Pipes   // nil on a standalone node
+	Ready     <-chan struct{}    // closed when the node has started
 	Sections  []console.Section  // the routes that the program adds, such as those of the image
 }
 
@@ -50,6 +54,7 @@ type Services struct {
 	history *history.History
 	lag     *lag.Recorder
 	api     *api.API
+	connect *connect.Runtime
 }
 
 // Open creates the services, and begins to serve the connections that other nodes forward.
@@ -64,6 +69,7 @@ func Open(cfg Config, deps Deps) *Services {
 	n.ID, n.ClusterID, n.Version, n.ZooKeeper, n.History = cfg.NodeID, cfg.ClusterID, cfg.Version, deps.ZooKeeper != nil, s.history
 	n.Appliance = applianceOf(deps.Sections)
 	n.Connect(s.host)
+	s.connect = wiring.Open(cfg.Connect, wiring.Deps{Node: n, Limits: cfg.Limits, Log: deps.Observer.Log, Pipes: deps.Pipes, Ready: deps.Ready})
 	routes := func(t *api.Table) {
 		kafkaapi.Routes(t, &cfg.Limits, s.lag)
 		znodeapi.Routes(t, znodeapi.Config{FrameBytesMax: hostConfig.ZooKeeperFrameBytesMax, ImportBytesMax: hostConfig.Limits.ImportBytesMax})
@@ -112,9 +118,10 @@ func openHistory(cfg *Config, deps *Deps) *history.History {
 // Sections returns the services' HTTP routes.
 func (s *Services) Sections() []console.Section { return append(ui.Sections(), s.api.Section()) }
 
-// Close ends the requests and streams in progress, and stops recording metrics.
+// Close ends the requests and streams in progress, stops the connectors, and stops recording metrics.
 func (s *Services) Close() error {
 	s.host.Close()
+	s.connect.Close()
 	s.history.Close()
 	s.lag.Close()
 	return nil

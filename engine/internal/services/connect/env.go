@@ -1,0 +1,201 @@
+package connect
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/internal/services/connect/task"
+)
+
+// errorBytesMax limits the text of an error in a status.
+const errorBytesMax = 2000
+
+// call calls a function of a connector type with a new Env, and releases the Env afterwards. A panic
+// becomes an error. If the function has called Env.Fail, that error is the result.
+func (r *Runtime) call(ctx context.Context, name string, config task.Config, state task.State, meters *task.Meters, f func(context.Context, *task.Env) error) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	clients := r.newClients(name)
+	defer clients.close()
+	// Closing the clients releases a task that waits for a broker although its context has ended.
+	defer context.AfterFunc(ctx, func() {
+		if task.Sleep(clients.ctx, stopTimeout) {
+			clients.close()
+		}
+	})()
+	env := &task.Env{
+		Name: name, Config: config, ClusterID: r.cfg.ClusterID, NodeID: r.cfg.NodeID, Clock: r.deps.Clock, Log: r.logger(name, config),
+		MemoryBytes: r.cfg.Limits.TaskBytes, State: state, Meters: meters,
+		Kafka: clients.open, NodeCertificate: r.deps.NodeCertificate, Fail: fail,
+	}
+	err := func() error {
+		defer env.Recover()
+		return f(ctx, env)
+	}()
+	if cause := context.Cause(ctx); cause != nil && (err != nil || cause != ctx.Err()) { //nolint:errorlint // Fail sets a different value
+		return cause
+	}
+	return err
+}
+
+// describe returns an error's text, without secrets and of limited length.
+func describe(err error, config task.Config) string { return shorten(config.Redact(err.Error())) }
+
+func shorten(text string) string {
+	if len(text) > errorBytesMax {
+		text = text[:errorBytesMax] + "…"
+	}
+	return strings.ToValidUTF8(text, "?")
+}
+
+// clients are the Kafka clients of one Env.
+type clients struct {
+	runtime *Runtime
+	id      string
+	ctx     context.Context
+	cancel  context.CancelFunc
+
+	mu  sync.Mutex // protects all; nothing but kgo.NewClient is called while it is held
+	all map[*kgo.Client]bool
+}
+
+func (r *Runtime) newClients(name string) *clients {
+	c := &clients{runtime: r, id: "cairn-connect-" + name, all: map[*kgo.Client]bool{}}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
+}
+
+// open implements task.Env.Kafka. The client's metadata names broker N as node-N:1.
+func (c *clients) open(options ...kgo.Opt) (*kgo.Client, error) {
+	const fetchBytes = 1 << 20
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ctx.Err() != nil {
+		return nil, kgo.ErrClientClosed
+	}
+	client, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(fmt.Sprintf("node-%d:1", c.runtime.cfg.NodeID)), kgo.Dialer(c.runtime.dialKafka), kgo.WithContext(c.ctx),
+		kgo.ClientID(c.id), kgo.DisableClientMetrics(), kgo.WithHooks(c), kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(time.Duration(tries)*50*time.Millisecond, time.Second) }),
+		kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxPartitionBytes(fetchBytes), kgo.DisableFetchSessions(),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
+	}, options...)...)
+	if err != nil {
+		return nil, fmt.Errorf("create a Kafka client: %w", err)
+	}
+	c.all[client] = true
+	return client, nil
+}
+
+// OnClientClosed implements kgo.HookClientClosed.
+func (c *clients) OnClientClosed(client *kgo.Client) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.all, client)
+}
+
+func (c *clients) close() {
+	c.mu.Lock()
+	c.cancel()
+	all := c.all
+	c.all = nil
+	c.mu.Unlock()
+	for client := range all {
+		client.Close()
+	}
+}
+
+func (r *Runtime) dialKafka(ctx context.Context, _, address string) (net.Conn, error) {
+	node, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimPrefix(address, "node-"), ":1"), 10, 32)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%q is not a broker of this cluster", address)
+	case int32(node) != r.cfg.NodeID:
+		return dial(ctx, r.deps.Kafka.Dial, int32(node))
+	}
+	near, far := net.Pipe()
+	go r.deps.Kafka.Serve(far)
+	return near, nil
+}
+
+// dial calls a function of the link, which takes no context, but returns as soon as ctx ends.
+func dial(ctx context.Context, open func(uint64) (net.Conn, error), node int32) (net.Conn, error) {
+	if open == nil || node <= 0 {
+		return nil, fmt.Errorf("there is no node %d", node)
+	}
+	type result struct {
+		conn net.Conn
+		err  error
+	}
+	done := make(chan result)
+	go func() {
+		conn, err := open(uint64(node))
+		select {
+		case done <- result{conn, err}:
+		case <-ctx.Done():
+			if err == nil {
+				_ = conn.Close() // nothing has been sent on it
+			}
+		}
+	}()
+	select {
+	case r := <-done:
+		if r.err != nil {
+			return nil, &net.OpError{Op: "dial", Net: "link", Err: r.err} // kgo retries only errors of this type
+		}
+		return r.conn, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (r *Runtime) logger(name string, config task.Config) *slog.Logger {
+	return slog.New(redactingHandler{r.deps.Log.With("connector", name).Handler(), config})
+}
+
+// redactingHandler masks a connector's secrets in its log lines.
+type redactingHandler struct {
+	slog.Handler
+	config task.Config
+}
+
+func (h redactingHandler) Handle(ctx context.Context, record slog.Record) error {
+	clean := slog.NewRecord(record.Time, record.Level, h.config.Redact(record.Message), record.PC)
+	record.Attrs(func(a slog.Attr) bool {
+		clean.AddAttrs(h.redact(a))
+		return true
+	})
+	return h.Handler.Handle(ctx, clean)
+}
+
+func (h redactingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	clean := make([]slog.Attr, len(attrs))
+	for i, a := range attrs {
+		clean[i] = h.redact(a)
+	}
+	return redactingHandler{h.Handler.WithAttrs(clean), h.config}
+}
+
+func (h redactingHandler) WithGroup(name string) slog.Handler {
+	return redactingHandler{h.Handler.WithGroup(name), h.config}
+}
+
+func (h redactingHandler) redact(a slog.Attr) slog.Attr {
+	value := a.Value.Resolve()
+	text := value.String()
+	if b, ok := value.Any().([]byte); ok {
+		text = string(b)
+	}
+	if clean := h.config.Redact(text); clean != text {
+		return slog.String(a.Key, clean)
+	}
+	return a
+}

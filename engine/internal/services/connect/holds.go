@@ -1,0 +1,83 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/internal/plural"
+	"cairn/engine/internal/services/connect/stored"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/holder"
+)
+
+func (c *connector) holds() bool { return c.typ != nil && c.typ.Holds != nil }
+
+// holdOps returns the operations that create or update a connector's retention hold, if it has one.
+func holdOps(c *connector) []jute.Op {
+	if !c.holds() {
+		return nil
+	}
+	config, _ := c.typ.Parse(c.values(), true) // only the masks of a connector from cairn.toml can be invalid
+	return holder.PutOps(c.name, c.typ.Holds(config))
+}
+
+// releaseOps returns the operations that delete a connector's retention hold, if it has one.
+func releaseOps(c *connector) []jute.Op {
+	if !c.Held {
+		return nil
+	}
+	return holder.DeleteOps(c.name)
+}
+
+// restoreHolds creates the holds of the connectors that have come from a backup.
+func (r *Runtime) restoreHolds(ctx context.Context, s *snapshot) (err error) {
+	for _, c := range s.byName() {
+		if c.holds() && !c.Held {
+			d := c.Definition
+			d.Held = true
+			err = errors.Join(err, r.store.Write(ctx, append(holdOps(c), setOp(c.path(), stored.Marshal(d), c.version))...))
+		}
+	}
+	return err
+}
+
+// attachHolder gives a task the means to move its hold, and returns the function that ends that.
+func (r *Runtime) attachHolder(c *connector, env *task.Env) (detach func()) {
+	if !c.holds() {
+		return func() {}
+	}
+	h := r.deps.Kafka.Holds.Open(c.name)
+	env.Holder = h
+	return h.Close
+}
+
+// rewindHold makes a hold keep all records, because its positions may be beyond the new offsets. The
+// task moves the hold forward again when it runs.
+func (r *Runtime) rewindHold(ctx context.Context, c *connector) error {
+	if !c.Held {
+		return nil
+	}
+	return unavailable(r.store.Write(ctx, append([]jute.Op{c.check()}, append(releaseOps(c), holdOps(c)...)...)...))
+}
+
+// addBacklog adds the backlog to the status of a task that does not run, and so cannot report it.
+func (r *Runtime) addBacklog(ctx context.Context, c *connector, t *TaskStatus) {
+	if !c.Held {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	backlog, err := r.deps.Kafka.Holds.Backlog(ctx, c.name, nil)
+	if err != nil {
+		return // the status is useful without it
+	}
+	t.Counters.BacklogRecords, t.Counters.BacklogBytes = backlog.Offsets, backlog.Bytes
+	if backlog.Offsets > 0 {
+		t.Summary = fmt.Sprintf("retention keeps %s for it", plural.Count(backlog.Offsets, "unsent record"))
+	}
+	if backlog.Lost > 0 {
+		t.Findings = append(t.Findings, task.Finding{Bad: true, Text: plural.Count(backlog.Lost, "unsent record") + " had to be deleted while it was not running"})
+	}
+}

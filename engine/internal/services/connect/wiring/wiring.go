@@ -1,0 +1,101 @@
+// Package wiring connects the connector runtime to the built-in types and to the components of a node.
+// It only wires, and starts no goroutine.
+package wiring
+
+import (
+	"errors"
+	"log/slog"
+
+	"cairn/engine/doctor"
+	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/plural"
+	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/engine/internal/services/connect"
+	"cairn/engine/internal/services/connect/builtin"
+	"cairn/engine/internal/services/holder"
+	"cairn/engine/internal/transport"
+	"cairn/engine/limits"
+)
+
+// Check validates the connectors of cairn.toml. kafka tells whether the node serves Kafka.
+func Check(files map[string]map[string]string, kafka bool) error {
+	switch {
+	case len(files) == 0:
+		return nil
+	case !kafka:
+		return errors.New("connectors need Kafka, which this node does not serve: remove the [connector] tables, or add kafka to roles")
+	}
+	return connect.CheckFiles(builtin.Types(), files)
+}
+
+// Config is the part of a node's configuration that concerns only connectors.
+type Config struct {
+	// Files has the settings of the connectors in cairn.toml, by name.
+	Files map[string]map[string]string
+	Hook  *Hook // nil except in tests
+}
+
+// Deps are the components of the node.
+type Deps struct {
+	*nodeapi.Node
+	Limits limits.Limits
+	Log    *slog.Logger
+	Pipes  *transport.Pipes // nil on a standalone node
+	Ready  <-chan struct{}  // closed when the node has started
+}
+
+// Open opens the runtime, and adds it to the node's metrics and to `cairn doctor`.
+func Open(cfg Config, deps Deps) *connect.Runtime {
+	c := connect.Config{NodeID: deps.ID, ClusterID: deps.ClusterID, Limits: limits.ConnectOf(deps.Limits), Types: builtin.Types, Files: cfg.Files}
+	d := connect.Deps{
+		Ensemble: deps.Ensemble, Clock: deps.Clock, Log: deps.Log, Ready: deps.Ready,
+		MayStoreSecrets: deps.Cluster.MayStoreSecrets, NodeCertificate: deps.Accounts.CA.NodeCertificate,
+	}
+	if b := deps.Broker; b != nil {
+		d.Kafka = &connect.Kafka{Catalog: b.Catalog, Serve: b.ServeLocal, Holds: holder.New(metastore.New(deps.Ensemble), b)}
+		if deps.Pipes != nil {
+			d.Kafka.Dial, d.DialPeer = deps.Pipes.DialKafka, deps.Pipes.DialConnect
+		}
+	}
+	r := cfg.Hook.open(c, d)
+	if d.DialPeer != nil {
+		deps.Pipes.ServeConnect(r.ServePeer)
+	}
+	deps.Health.Add(r.WriteMetrics, func() func(*doctor.Facts) {
+		findings := findingsOf(r)
+		return func(f *doctor.Facts) { f.Connectors = findings }
+	})
+	return r
+}
+
+func findingsOf(r *connect.Runtime) (list []doctor.Finding) {
+	found, healthy := r.Findings()
+	for _, f := range found {
+		grade := doctor.Note
+		if f.Bad {
+			grade = doctor.Bad
+		}
+		list = append(list, doctor.Finding{Grade: grade, Text: f.Text})
+	}
+	if healthy > 0 {
+		list = append(list, doctor.Finding{Grade: doctor.Fine, Text: plural.Count(healthy, "connector") + plural.Choose(healthy, " runs", " run") + " without problems"})
+	}
+	return list
+}
+
+// Hook lets a test change the configuration of the connector runtime, and get the runtime.
+type Hook struct {
+	Configure func(*connect.Config)
+	Opened    func(*connect.Runtime)
+}
+
+// open opens the runtime. The hook may be nil.
+func (h *Hook) open(cfg connect.Config, deps connect.Deps) *connect.Runtime {
+	if h == nil {
+		return connect.Open(cfg, deps)
+	}
+	h.Configure(&cfg)
+	r := connect.Open(cfg, deps)
+	h.Opened(r)
+	return r
+}
