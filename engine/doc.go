@@ -42,6 +42,7 @@
 //	internal/accounts       storage and HTTP routes for users, delegation tokens and the CA
 //	internal/security       stores and changes the security policy; checks joining nodes
 //	internal/backup         full backup and restore of a running cluster
+//	  backup/ownstate       the part for cairn's own znodes: users, ACLs, connectors, the CA
 //	internal/health         /healthz, /readyz, /doctor, /metrics and the summary of each node
 //	internal/hostmon        samples the machine, and reduces the load under resource pressure
 //	internal/endpoints      /listeners and the mDNS announcements

@@ -9,7 +9,7 @@
 //
 // A backup has these steps:
 //
-//  1. Copy the clients' znodes and cairn's own state (state.go).
+//  1. Copy the clients' znodes and cairn's own state (package ownstate).
 //  2. Pause compaction. Pause transaction commits, read the committed offsets and the offset range
 //     of each partition, and resume commits (point.go). This is the consistency point.
 //  3. Fetch each range, and keep the committed records without their producer ids (export.go,
@@ -24,6 +24,6 @@
 //  4. Create the topics without retention and compaction (topics.go). Append the records at their
 //     original offsets (load.go, pack.go).
 //  5. Apply the log start offsets, the topics' own settings and the committed offsets.
-//  6. Write the ACLs, quotas and users. Then write the CA and the security policy, and delete the
-//     marker, in one transaction (state.go).
+//  6. Write the ACLs, quotas, users and connectors. Then write the CA and the security policy, and
+//     delete the marker, in one transaction (package ownstate).
 package backup

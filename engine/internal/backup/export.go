@@ -13,6 +13,7 @@ import (
 
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/internal/archive"
+	"cairn/engine/internal/backup/ownstate"
 )
 
 // pauseRenewal is how often the pause of compaction is repeated. That keeps its connections from
@@ -53,7 +54,7 @@ func (s *Service) beginExport(ctx context.Context) (_ *export, err error) {
 		}
 	}()
 	e.manifest.Header = archive.Header{Time: s.now(), Release: s.cfg.Release, Znodes: tree.Nodes}
-	if e.manifest.State, err = readState(s.deps.Store); err != nil {
+	if e.manifest.State, err = ownstate.Read(s.deps.Store); err != nil {
 		return nil, err
 	}
 	if s.deps.Kafka == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/internal/archive"
+	"cairn/engine/internal/backup/ownstate"
 )
 
 // restoreOptions holds the parameters of a restore request.
@@ -25,7 +26,7 @@ type restoreOptions struct {
 type restore struct {
 	*Service
 	in     *archive.Reader
-	state  *state
+	state  *ownstate.State
 	marker *marker
 	// changed is true once the restore may have changed more than the marker.
 	changed bool
@@ -77,10 +78,10 @@ func (r *restore) check(ctx context.Context, body io.Reader, opts restoreOptions
 	if err := r.deps.CheckRelease(ctx); err != nil {
 		return err
 	}
-	if r.state, err = planState(m.State, r.deps.Store, r.cfg.Limits.ClientState.UsersMax); err != nil {
+	if r.state, err = ownstate.Plan(m.State, r.deps.Store, r.cfg.Limits.ClientState.UsersMax); err != nil {
 		return err
 	}
-	r.notes = r.state.notes
+	r.notes = r.state.Notes
 	if r.brokers == nil {
 		if len(m.Topics) > 0 {
 			return errors.New("the backup has topics, but this node does not serve Kafka: send the backup to a node that does")
@@ -133,7 +134,7 @@ func (r *restore) run(ctx context.Context) error {
 		return err
 	}
 	r.notes = append(r.notes, r.in.Notes...)
-	if err := r.state.write(ctx, r.marker); err != nil {
+	if err := r.state.Write(ctx, r.marker.write, r.marker.release); err != nil {
 		return err
 	}
 	r.announce(ctx, r.brokers)

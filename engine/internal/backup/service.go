@@ -20,6 +20,7 @@ import (
 	"cairn/engine/ensemble/spool"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/archive"
+	"cairn/engine/internal/backup/ownstate"
 	"cairn/engine/internal/httpjson"
 	"cairn/engine/internal/metastore"
 	"cairn/engine/limits"
@@ -229,7 +230,7 @@ func (s *Service) restoring() (unfinished bool, err error) {
 // checkNoKafka is for a node that does not serve Kafka. It fails if the cluster has topics.
 func (s *Service) checkNoKafka() error {
 	topics := 0
-	err := s.deps.Store.View(func(t *znode.Tree) { topics = len(children(t, path.Dir(catalog.TopicPath("any")))) })
+	err := s.deps.Store.View(func(t *znode.Tree) { topics = len(ownstate.Children(t, path.Dir(catalog.TopicPath("any")))) })
 	if err == nil && topics > 0 {
 		return errors.New("the cluster has topics, but this node does not serve Kafka: use a node that does")
 	}

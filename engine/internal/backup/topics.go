@@ -13,6 +13,7 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/backup/ownstate"
 	"cairn/engine/internal/metastore"
 )
 
@@ -87,7 +88,7 @@ func skipProducerIDs(ctx context.Context, b *brokers, m *marker, id int64) error
 		return err
 	}
 	block := catalog.EncodeProducerIDBlock(catalog.ProducerIDBlock{Broker: b.NodeID, Start: id, End: id})
-	return m.write(ctx, func(t *znode.Tree) []jute.Op { return put(t, catalog.ProducerIDBlockPath, block) })
+	return m.write(ctx, func(t *znode.Tree) []jute.Op { return ownstate.Put(t, catalog.ProducerIDBlockPath, block) })
 }
 
 // createTopics creates the topics with their settings for loading, and returns their ids.

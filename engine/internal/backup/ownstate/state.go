@@ -1,4 +1,7 @@
-package backup
+// Package ownstate reads cairn's own znodes for a full backup, and merges them into a cluster for a
+// restore: users, ACLs, quotas, group settings, connectors, the CA and the security policy. It starts no
+// goroutine, and writes only through the functions that it is given.
+package ownstate
 
 import (
 	"bytes"
@@ -34,11 +37,11 @@ const (
 	changeBytesMax = 256 << 10
 )
 
-// readState reads cairn's own znodes from one version of the tree.
-func readState(store *metastore.Store) (all []archive.Znode, err error) {
+// Read reads cairn's own znodes from one version of the tree.
+func Read(store *metastore.Store) (all []archive.Znode, err error) {
 	err = store.View(func(t *znode.Tree) {
 		for _, table := range stateTables {
-			rows := children(t, table)
+			rows := Children(t, table)
 			for _, p := range slices.Sorted(maps.Keys(rows)) {
 				all = append(all, archive.Znode{Path: p, Data: rows[p]})
 			}
@@ -53,8 +56,8 @@ func readState(store *metastore.Store) (all []archive.Znode, err error) {
 	return all, err
 }
 
-// children returns the data of a znode's children, by path. The caller must not modify the data.
-func children(t *znode.Tree, parent string) map[string][]byte {
+// Children returns the data of a znode's children, by path. The caller must not modify the data.
+func Children(t *znode.Tree, parent string) map[string][]byte {
 	found := map[string][]byte{}
 	t.Walk(parent, func(p string, data []byte, _ jute.Stat) bool {
 		if path.Dir(p) == parent {
@@ -65,10 +68,11 @@ func children(t *znode.Tree, parent string) map[string][]byte {
 	return found
 }
 
-// state is the list of changes that restore cairn's own znodes.
-type state struct {
+// State is the list of changes that restore cairn's own znodes.
+type State struct {
 	changes []change
-	notes   []string
+	// Notes tell the operator what the restore does differently.
+	Notes []string
 }
 
 // change writes or deletes one znode.
@@ -77,9 +81,9 @@ type change struct {
 	remove bool
 }
 
-// planState validates cairn's own znodes from a backup, and compares them with the cluster's.
-func planState(saved []archive.Znode, store *metastore.Store, usersMax int) (*state, error) {
-	current, err := readState(store)
+// Plan validates cairn's own znodes from a backup, and compares them with the cluster's.
+func Plan(saved []archive.Znode, store *metastore.Store, usersMax int) (*State, error) {
+	current, err := Read(store)
 	if err != nil {
 		return nil, err
 	}
@@ -98,11 +102,11 @@ func planState(saved []archive.Znode, store *metastore.Store, usersMax int) (*st
 	return s, err
 }
 
-func mergeState(current, saved []archive.Znode, usersMax int) (*state, error) {
+func mergeState(current, saved []archive.Znode, usersMax int) (*State, error) {
 	if err := validateState(saved); err != nil {
 		return nil, err
 	}
-	s := new(state)
+	s := new(State)
 	for _, table := range stateTables {
 		have, want := rowsOf(current, table), rowsOf(saved, table)
 		if table == accounts.UsersPath {
@@ -135,11 +139,11 @@ func dataOf(all []archive.Znode, p string) []byte {
 }
 
 // mergePolicy restores the security policy. It never relaxes a requirement that the cluster has.
-func (s *state) mergePolicy(current, saved []archive.Znode) error {
+func (s *State) mergePolicy(current, saved []archive.Znode) error {
 	had, data := dataOf(current, policy.Path), dataOf(saved, policy.Path)
 	if data == nil {
 		if had == nil && len(rowsOf(saved, accounts.UsersPath)) > 0 {
-			s.notes = append(s.notes, "the backup has users but no security policy, so each node's configuration decides whether clients must authenticate; check `cairn security status`")
+			s.Notes = append(s.Notes, "the backup has users but no security policy, so each node's configuration decides whether clients must authenticate; check `cairn security status`")
 		}
 		return nil
 	}
@@ -148,7 +152,7 @@ func (s *state) mergePolicy(current, saved []archive.Znode) error {
 		existing, _ := policy.Parse(had) // an invalid policy counts as the strictest one
 		if merged := wanted.Union(existing); merged != wanted {
 			wanted, data = merged, merged.Marshal()
-			s.notes = append(s.notes, "this cluster's security policy was stricter than the backup's, and keeps its requirements; see `cairn security status`")
+			s.Notes = append(s.Notes, "this cluster's security policy was stricter than the backup's, and keeps its requirements; see `cairn security status`")
 		}
 	}
 	if wanted.Active() && len(rowsOf(saved, accounts.UsersPath).admins())+len(rowsOf(current, accounts.UsersPath).admins()) == 0 {
@@ -184,7 +188,7 @@ func validateState(saved []archive.Znode) error {
 
 // mergeUsers checks the users that the cluster has after the restore. If the backup's users would
 // replace the cluster's last admin, it removes those admins from want, so that they stay unchanged.
-func (s *state) mergeUsers(have, want rows, usersMax int) error {
+func (s *State) mergeUsers(have, want rows, usersMax int) error {
 	merged := maps.Clone(have)
 	maps.Copy(merged, want)
 	if len(merged) > max(usersMax, len(have)) {
@@ -193,16 +197,16 @@ func (s *state) mergeUsers(have, want rows, usersMax int) error {
 	if len(merged.admins()) == 0 {
 		for _, key := range have.admins() {
 			delete(want, key)
-			s.notes = append(s.notes, fmt.Sprintf("user %q was not restored, because the cluster would have been left without an admin", key))
+			s.Notes = append(s.Notes, fmt.Sprintf("user %q was not restored, because the cluster would have been left without an admin", key))
 		}
 	}
 	return nil
 }
 
-// write applies the changes, and releases the marker in the same transaction as the last changes.
+// Write applies the changes, the last of them with release, which also deletes the restore's marker.
 // That transaction is made as large as possible. Most restores then have a single one, so that an
 // interrupted restore can be repeated with the same password and CA certificate.
-func (s *state) write(ctx context.Context, m *marker) error {
+func (s *State) Write(ctx context.Context, write, release func(context.Context, func(*znode.Tree) []jute.Op) error) error {
 	var parts [][]change // the last part first
 	for rest := s.changes; len(rest) > 0 || len(parts) == 0; {
 		first := len(rest)
@@ -212,9 +216,9 @@ func (s *state) write(ctx context.Context, m *marker) error {
 		parts, rest = append(parts, rest[first:]), rest[:first]
 	}
 	for i, part := range slices.Backward(parts) {
-		apply := m.write
+		apply := write
 		if i == 0 {
-			apply = m.release
+			apply = release
 		}
 		if err := apply(ctx, func(t *znode.Tree) []jute.Op { return operations(t, part) }); err != nil {
 			return fmt.Errorf("restore the users, ACLs and CA: %w", err)
@@ -227,7 +231,7 @@ func (s *state) write(ctx context.Context, m *marker) error {
 func operations(t *znode.Tree, changes []change) (ops []jute.Op) {
 	for _, c := range changes {
 		if !c.remove {
-			ops = append(ops, put(t, c.Path, c.Data)...)
+			ops = append(ops, Put(t, c.Path, c.Data)...)
 		} else if _, _, exists := t.Peek(c.Path); exists {
 			ops = append(ops, jute.Op{Type: jute.OpDelete, Path: c.Path, Version: -1})
 		}
@@ -235,8 +239,8 @@ func operations(t *znode.Tree, changes []change) (ops []jute.Op) {
 	return ops
 }
 
-// put returns the operations that give a znode the data, unless it already has that data.
-func put(t *znode.Tree, p string, data []byte) []jute.Op {
+// Put returns the operations that give a znode the data, unless it already has that data.
+func Put(t *znode.Tree, p string, data []byte) []jute.Op {
 	switch old, stat, exists := t.Peek(p); {
 	case !exists:
 		return []jute.Op{{Type: znode.OpEnsure, Path: path.Dir(p)}, {Type: jute.OpCreate2, Path: p, Data: data, ACL: metastore.OpenACL}}

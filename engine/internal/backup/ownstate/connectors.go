@@ -1,4 +1,4 @@
-package backup
+package ownstate
 
 import (
 	"fmt"
@@ -20,7 +20,7 @@ var connectorTables = [...]string{stored.Secrets, stored.Definitions}
 
 // connectorZnodes returns the znodes of the connectors, except for those of cairn.toml.
 func connectorZnodes(t *znode.Tree) (all []archive.Znode) {
-	definitions, secrets := children(t, stored.Definitions), children(t, stored.Secrets)
+	definitions, secrets := Children(t, stored.Definitions), Children(t, stored.Secrets)
 	for _, p := range slices.Sorted(maps.Keys(definitions)) {
 		if secret := stored.Secrets + strings.TrimPrefix(p, stored.Definitions); !stored.FromFile(definitions[p]) {
 			all = append(all, archive.Znode{Path: secret, Data: secrets[secret]}, archive.Znode{Path: p, Data: definitions[p]})
@@ -31,12 +31,12 @@ func connectorZnodes(t *znode.Tree) (all []archive.Znode) {
 
 // mergeConnectors adds the changes that restore a backup's connectors. A connector that the cluster
 // has already stays as it is. taken lists the names of those connectors.
-func (s *state) mergeConnectors(saved []archive.Znode, taken []string) error {
+func (s *State) mergeConnectors(saved []archive.Znode, taken []string) error {
 	definitions := rowsOf(saved, stored.Definitions)
 	var restored []string
 	for _, name := range definitions.Keys() {
 		if slices.Contains(taken, name) {
-			s.notes = append(s.notes, fmt.Sprintf("connector %s was not restored, because the cluster has a connector of that name", name))
+			s.Notes = append(s.Notes, fmt.Sprintf("connector %s was not restored, because the cluster has a connector of that name", name))
 			continue
 		}
 		for _, table := range connectorTables {
@@ -54,14 +54,14 @@ func (s *state) mergeConnectors(saved []archive.Znode, taken []string) error {
 	case total > limits.ConnectorsMax:
 		return fmt.Errorf("the cluster would have %d connectors, but the limit is %d: delete some first", total, limits.ConnectorsMax)
 	default:
-		s.notes = append(s.notes, "these connectors were restored without their positions, and do not run until `cairn connect resume NAME`: "+strings.Join(restored, ", "))
+		s.Notes = append(s.Notes, "these connectors were restored without their positions, and do not run until `cairn connect resume NAME`: "+strings.Join(restored, ", "))
 	}
 	return nil
 }
 
 // connectorNames returns the names of the connectors in a tree.
 func connectorNames(t *znode.Tree) (names []string) {
-	for p := range children(t, stored.Definitions) {
+	for p := range Children(t, stored.Definitions) {
 		names = append(names, strings.TrimPrefix(p, stored.Definitions+"/"))
 	}
 	return names
