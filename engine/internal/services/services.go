@@ -13,7 +13,6 @@ import (
 	"cairn/engine/internal/services/api/kafkaapi"
 	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/engine/internal/services/api/znodeapi"
-	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/wiring"
 	"cairn/engine/internal/services/history"
 	"cairn/engine/internal/services/host"
@@ -54,7 +53,7 @@ type Services struct {
 	history *history.History
 	lag     *lag.Recorder
 	api     *api.API
-	connect *connect.Runtime
+	connect *wiring.Runtime
 }
 
 // Open creates the services, and begins to serve the connections that other nodes forward.

@@ -28,6 +28,9 @@ func Check(files map[string]map[string]string, kafka bool) error {
 	return connect.CheckFiles(builtin.Types(), files)
 }
 
+// Runtime is the result of Open.
+type Runtime = connect.Runtime
+
 // Config is the part of a node's configuration that concerns only connectors.
 type Config struct {
 	// Files has the settings of the connectors in cairn.toml, by name.

@@ -1,0 +1,30 @@
+package kafkaapi
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/internal/policy"
+	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/services/lag"
+)
+
+// LagSampler returns the function lag.Deps.Use. It samples with full access, and the route that serves
+// the history authorizes each caller.
+func LagSampler(h *host.Host, metadata func() *catalog.Snapshot) func(context.Context, func(lag.Source)) {
+	return func(ctx context.Context, f func(lag.Source)) {
+		if metadata().Topic(catalog.GroupOffsetsTopic) == nil {
+			return // the first group creates the topic
+		}
+		lease, err := h.Begin(ctx, host.Request{Principal: policy.Principal{Owner: true}, Protocol: host.Kafka})
+		if err != nil {
+			return // the history shows a gap
+		}
+		defer lease.End()
+		if client, err := lease.Kafka(kgo.ClientID("cairn-lag")); err == nil {
+			f(LagSource{Client: client})
+		}
+	}
+}
