@@ -30,6 +30,8 @@ var kafkaRows = []row{
 	{ID: "readRecords", Path: "/topics/roles/records", Want: reading, Prepare: prepareTopic},
 	{ID: "readSeries", Path: "/topics/roles/series", Want: reading, Prepare: prepareTopic},
 	{ID: "tailRecords", Path: "/topics/roles/tail", Want: reading, Prepare: prepareTopic},
+	{ID: "readLogs", Path: "/topics/roles/logs", Want: reading, Prepare: prepareTopic},
+	{ID: "tailLogs", Path: "/topics/roles/logs/tail", Want: reading, Prepare: prepareTopic},
 	{ID: "exportRecords", Path: "/topics/roles/export", Want: reading, Prepare: prepareTopic},
 
 	{ID: "resetOffsets", Path: "/groups/roles/reset", Body: `{"to":"latest"}`, Want: reading, Prepare: prepareGroup},

@@ -15,6 +15,8 @@ type Filter struct {
 	MatchCase bool
 	// Key must equal the record's key, unless it is nil.
 	Key []byte
+	// Where must return true for the record, unless it is nil.
+	Where func(*Record) bool
 
 	needle, folded []byte
 }
@@ -25,7 +27,7 @@ func (f *Filter) Match(r *Record) bool {
 	switch {
 	case r.Unreadable != "":
 		return true
-	case f.Key != nil && (r.Key == nil || !bytes.Equal(f.Key, r.Key)):
+	case f.Key != nil && (r.Key == nil || !bytes.Equal(f.Key, r.Key)), f.Where != nil && !f.Where(r):
 		return false
 	case f.Text == "" || f.contains(r.Value) || f.contains(r.Key):
 		return true

@@ -58,7 +58,7 @@ func (rd *Reader) Page(ctx context.Context, q Query) (Page, error) {
 	for i := range rest {
 		left := int64(len(rest) - i)
 		s := share{rd: rd, bytesEnd: math.MaxInt64}
-		if q.Filter.Text != "" || q.Filter.Key != nil { // without a filter, the limit bounds the work
+		if q.Filter.Text != "" || q.Filter.Key != nil || q.Filter.Where != nil { // without a filter, the limit bounds the work
 			s.bytesEnd = rd.bytes + (q.Budget.Bytes-(rd.bytes-bytesBefore))/left
 			s.deadline = time.Now().Add((q.Budget.Time - time.Since(start)) / time.Duration(left))
 		}

@@ -1,0 +1,303 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os/signal"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/quantity"
+	"cairn/platform/plaintext"
+)
+
+const (
+	// logLinesDefault is the number of entries printed without --since or --lines.
+	logLinesDefault = 100
+	// logLinesMax bounds --lines, whose entries are held in memory to reverse their order.
+	logLinesMax = 100_000
+	logPageMax  = 1000
+	// logSilenceMax is how long a request may stay silent. A node sends an empty line every 15 s on
+	// an idle stream.
+	logSilenceMax = time.Minute
+)
+
+func logsCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "logs TOPIC", Short: "Search and follow the log entries in a topic",
+		Long: "Prints the entries that the connectors syslog, journal, file and node-log have collected,\n" +
+			"oldest first. The node filters the entries, so only matching ones cross the network.",
+		Args: cobra.ExactArgs(1),
+		Example: "  cairn logs logs\n" +
+			"  cairn logs logs --since 1h --host 'press-*' --severity warning\n" +
+			"  cairn logs logs --app sshd --grep 'invalid user' -f",
+	}
+	addHTTP(c)
+	f := c.Flags()
+	f.String("since", "", "print all entries from this time on: an age such as 1h or 7d, or a time such as '2026-03-14 08:00' (local)")
+	f.String("until", "", "print only entries before this time")
+	hosts := f.StringSlice("host", nil, "print only entries of these hosts or IP addresses; * stands for any text")
+	apps := f.StringSlice("app", nil, "print only entries of these programs or systemd units; * stands for any text")
+	severity := f.StringP("severity", "p", "", "print only this severity and worse: emerg, alert, crit, err, warning, notice, info or debug")
+	grep := f.StringP("grep", "g", "", "print only entries that contain this text; case is ignored unless the text has a capital letter")
+	lines := f.IntP("lines", "n", 0, "print only the last N matching entries (default: 100, or all with --since)")
+	follow := f.BoolP("follow", "f", false, "keep printing new entries")
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		if err := exclusive(c, []string{"until", "follow"}); err != nil {
+			return err
+		}
+		if *lines < 0 || *lines > logLinesMax {
+			return usage("--lines %d, want 0 to %d; use --since for more", *lines, logLinesMax)
+		}
+		r := &logReader{path: "/api/v1/topics/" + url.PathEscape(args[0]) + "/logs", errs: c.ErrOrStderr(), printer: newPrinter(c), query: url.Values{
+			"host": {strings.Join(*hosts, ",")}, "app": {strings.Join(*apps, ",")}, "severity": {*severity},
+			"search": {*grep}, "match_case": {strconv.FormatBool(*grep != strings.ToLower(*grep))},
+		}}
+		for _, bound := range [][2]string{{"since", "from_time"}, {"until", "to_time"}} {
+			if text, _ := f.GetString(bound[0]); f.Changed(bound[0]) {
+				t, err := quantity.Time(text, time.Now())
+				if err != nil {
+					return usage("--%s %q, want an age such as 1h or 7d, or a time such as '2026-03-14 08:00'", bound[0], text)
+				}
+				r.query.Set(bound[1], strconv.FormatInt(max(t.UnixMilli(), 0), 10))
+			}
+		}
+		if r.node, err = consoleOf(c); err != nil {
+			return err
+		}
+		if !f.Changed("lines") {
+			if *lines = logLinesDefault; f.Changed("since") {
+				*lines = -1
+			}
+		}
+		ctx, cancel := signal.NotifyContext(c.Context(), syscall.SIGINT, syscall.SIGTERM)
+		defer cancel()
+		return r.run(ctx, *lines, *follow)
+	}
+	return c
+}
+
+// logEntry is an entry as the HTTP API returns it.
+type logEntry struct {
+	Partition                int32
+	Offset                   int64 `json:"offset,string"`
+	TimestampMs              int64 `json:"timestamp_ms,string"`
+	Host, Severity, App, PID string
+	Message                  struct {
+		Text   string
+		Base64 []byte
+	}
+	Fields     map[string]string
+	Unreadable string
+}
+
+// logResponse is a page, or a line of a tail.
+type logResponse struct {
+	Items, Entries []logEntry
+	Next, Tail     string
+	Error          *logProblem
+}
+
+// logProblem is an error of the HTTP API.
+type logProblem struct {
+	Status  int
+	Message string
+}
+
+func (p *logProblem) Error() string { return p.Message }
+
+// logReader prints the entries of a topic that match a query.
+type logReader struct {
+	node    *consoleClient
+	path    string
+	query   url.Values
+	printer printer
+	errs    io.Writer
+}
+
+// run prints the last entries, or all if lines is negative, and then follows new ones if asked to.
+func (r *logReader) run(ctx context.Context, lines int, follow bool) error {
+	cursor, err := r.printStored(ctx, lines)
+	if err == nil && follow {
+		err = r.follow(ctx, cursor)
+	}
+	switch {
+	case ctx.Err() == nil:
+		return err
+	case follow:
+		return nil
+	}
+	return errors.New("interrupted before the end: the output is incomplete")
+}
+
+// printStored returns the cursor of the entries that follow the printed ones.
+func (r *logReader) printStored(ctx context.Context, lines int) (tail string, _ error) {
+	var last []logEntry
+	page := url.Values{"order": {"oldest"}, "limit": {strconv.Itoa(logPageMax)}}
+	for {
+		if lines >= 0 {
+			page.Set("order", "newest")
+			page.Set("limit", strconv.Itoa(min(max(lines-len(last), 1), logPageMax)))
+		}
+		err := r.get(ctx, r.path, page, func(p *logResponse) error {
+			tail = cmp.Or(tail, p.Tail)
+			if page.Set("after", p.Next); lines < 0 {
+				return r.print(p.Items)
+			}
+			last = append(last, p.Items...)
+			return nil
+		})
+		if err != nil {
+			return "", err
+		}
+		if page.Get("after") == "" || lines >= 0 && len(last) >= lines {
+			break
+		}
+	}
+	last = last[:min(len(last), max(lines, 0))]
+	slices.Reverse(last)
+	return tail, r.print(last)
+}
+
+// follow prints new entries. After a broken connection or a restart of the node, it resumes where it
+// stopped.
+func (r *logReader) follow(ctx context.Context, cursor string) error {
+	for reported := false; ; reported = true {
+		var printErr error
+		err := r.get(ctx, r.path+"/tail", url.Values{"after": {cursor}}, func(event *logResponse) error {
+			cursor, reported, printErr = event.Next, false, r.print(event.Entries)
+			return printErr
+		})
+		var problem *logProblem
+		if printErr != nil || ctx.Err() != nil || errors.As(err, &problem) && problem.Status < http.StatusInternalServerError {
+			return err
+		}
+		if !reported {
+			_, _ = fmt.Fprintf(r.errs, "cairn: reconnecting: %s\n", plaintext.EscapeText(cmp.Or(err, io.ErrUnexpectedEOF).Error()))
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// watchedReader restarts a timer whenever data arrives. Time between reads does not count, because
+// the output may be waiting for a pager.
+type watchedReader struct {
+	io.Reader
+	timer *time.Timer
+}
+
+func (w watchedReader) Read(b []byte) (int, error) {
+	w.timer.Reset(logSilenceMax)
+	defer w.timer.Stop()
+	return w.Reader.Read(b)
+}
+
+// get sends a request with the query and further parameters, and calls each for every JSON value of
+// the response.
+func (r *logReader) get(ctx context.Context, route string, more url.Values, each func(*logResponse) error) error {
+	query := url.Values{}
+	for _, values := range []url.Values{r.query, more} {
+		for name, value := range values {
+			if value[0] != "" {
+				query[name] = value
+			}
+		}
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	silence := time.AfterFunc(logSilenceMax, func() { cancel(fmt.Errorf("no response for %v", logSilenceMax)) })
+	defer silence.Stop()
+	resp, err := r.node.do(ctx, http.MethodGet, route+"?"+query.Encode(), nil, nil)
+	if err != nil {
+		return unreachable("cairn's HTTP API", r.node.at, "--http", err)
+	}
+	defer func() { _ = resp.Body.Close() }() // read-only
+	if resp.StatusCode != http.StatusOK {
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
+		problem := &logProblem{}
+		if json.Unmarshal(body, problem) != nil || problem.Message == "" {
+			problem = &logProblem{resp.StatusCode, fmt.Sprintf("%s responds with %s: %s", r.node.at, resp.Status, strings.TrimSpace(string(body)))}
+		}
+		return problem
+	}
+	for decoder := json.NewDecoder(watchedReader{resp.Body, silence}); ; {
+		var value logResponse
+		switch err := decoder.Decode(&value); {
+		case err == io.EOF:
+			return nil
+		case err != nil:
+			return fmt.Errorf("read from %s: %w", r.node.at, err)
+		case value.Error != nil:
+			return value.Error
+		}
+		if err := each(&value); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *logReader) print(entries []logEntry) error {
+	w, p := bufio.NewWriter(r.printer.w), r.printer
+	p.w = w
+	for _, e := range entries {
+		if !p.json {
+			_, _ = w.WriteString(e.line()) // Flush returns the error
+		} else if err := p.object(e.object()); err != nil {
+			return err
+		}
+	}
+	return w.Flush()
+}
+
+func (e *logEntry) message() string { return e.Message.Text + string(e.Message.Base64) }
+
+// line formats an entry for people. It is escaped for pipes too, since these usually end in a
+// terminal. Further lines of a message are indented, so that they cannot pass for entries.
+func (e *logEntry) line() string {
+	source := cmp.Or(e.App, e.Fields["unit"])
+	if file := e.Fields["file"]; source == "" && file != "" {
+		source = path.Base(file)
+	}
+	if e.PID != "" {
+		source += "[" + e.PID + "]"
+	}
+	message := strings.TrimPrefix(strings.TrimRight(strings.ReplaceAll(e.message(), "\r\n", "\n"), "\r\n\x00"), "\ufeff")
+	if e.Unreadable != "" {
+		message = "(" + e.Unreadable + ")"
+	}
+	name := func(text string) string { return plaintext.EscapeName(cmp.Or(text, "-")) }
+	return fmt.Sprintf("%s %s %s %s: %s\n", time.UnixMilli(e.TimestampMs).Format("2006-01-02 15:04:05.000"),
+		name(e.Host), name(e.Severity), name(source), strings.ReplaceAll(plaintext.EscapeText(message), "\n", "\n    "))
+}
+
+func (e *logEntry) object() map[string]any {
+	o := map[string]any{
+		"time": time.UnixMilli(e.TimestampMs).UTC().Format("2006-01-02T15:04:05.000Z"), "partition": e.Partition, "offset": e.Offset, "message": e.message(),
+	}
+	for name, value := range map[string]string{"host": e.Host, "severity": e.Severity, "app": e.App, "pid": e.PID, "unreadable": e.Unreadable} {
+		if value != "" {
+			o[name] = value
+		}
+	}
+	if len(e.Fields) > 0 {
+		o["fields"] = e.Fields
+	}
+	return o
+}
