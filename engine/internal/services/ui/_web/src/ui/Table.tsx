@@ -2,6 +2,7 @@ import { type ComponentChildren, Fragment } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Paging } from '../api/hooks'
 import { count } from '../lib/format'
+import { setParams, useParam } from '../lib/router'
 import { Button } from './Button'
 import { Icon } from './Icon'
 import { Empty } from './Status'
@@ -21,18 +22,24 @@ export interface Column<T> {
   actions?: boolean
 }
 
+type Order = { by: string; descending?: boolean }
+
 interface TableProps<T> {
   label: string
   rows: T[]
   rowKey: (row: T) => string
   columns: (Column<T> | false | undefined)[]
   empty?: ComponentChildren
-  sort?: { by: string; descending?: boolean }
+  sort?: Order
+  /** Keeps the order and the page in the URL's parameters sort and page. One table on a page can do that. */
+  linked?: boolean
   pageSize?: number
   /** Set if the rows are one page of a list that the node pages. */
   pages?: Paging
   /** The content of an expanded row. */
   detail?: (row: T) => ComponentChildren
+  /** The key of a row that is expanded at first. */
+  open?: string
 }
 
 const collator = new Intl.Collator('en', { numeric: true })
@@ -47,12 +54,26 @@ function sorted<T>(rows: T[], key: (row: T) => SortKey, descending?: boolean): T
   return keyed.sort((a, b) => compare(a.key, b.key)).map(({ row }) => row)
 }
 
+/** Holds a table's order and its page, which counts from 0. */
+function useView(initial: Order | undefined, linked?: boolean) {
+  const [own, setOwn] = useState({ order: initial, wantedPage: 0 })
+  const [sort] = useParam('sort')
+  const [page] = useParam('page')
+  if (!linked) return { ...own, show: (order: Order | undefined, wantedPage: number) => setOwn({ order, wantedPage }) }
+  return {
+    order: sort ? { by: sort.replace(/^-/, ''), descending: sort.startsWith('-') } : initial,
+    wantedPage: Math.max(Number.parseInt(page, 10) || 1, 1) - 1,
+    show: (order: Order | undefined, to: number) =>
+      setParams({ sort: order ? `${order.descending ? '-' : ''}${order.by}` : '', page: to > 0 ? String(to + 1) : '' }),
+  }
+}
+
 const classOf = <T,>(c: Column<T>) => (['numeric', 'wide', 'grow', 'actions'] as const).filter((name) => c[name]).join(' ') || undefined
 
 export function Table<T>({ label, rows, rowKey, empty, pageSize = 50, pages, detail, ...props }: TableProps<T>) {
-  const [order, setOrder] = useState(props.sort)
-  const [wantedPage, setPage] = useState(0)
-  const [expanded, setExpanded] = useState<string[]>([])
+  const { order, wantedPage, show } = useView(props.sort, props.linked)
+  const setPage = (page: number) => show(order, page)
+  const [expanded, setExpanded] = useState(props.open === undefined ? [] : [props.open])
   if (rows.length === 0 && !pages?.previous) return <>{empty ?? <Empty title="Nothing to show" />}</>
 
   const columns = props.columns.filter((c) => !!c)
@@ -70,10 +91,7 @@ export function Table<T>({ label, rows, rowKey, empty, pageSize = 50, pages, det
 
   function heading(c: Column<T>) {
     const active = order?.by === c.title
-    function sortByColumn() {
-      setOrder({ by: c.title, descending: active ? !order?.descending : c.numeric })
-      setPage(0)
-    }
+    const sortByColumn = () => show({ by: c.title, descending: active ? !order?.descending : c.numeric }, 0)
     return (
       <th key={c.title} scope="col" class={classOf(c)} aria-sort={active ? (order?.descending ? 'descending' : 'ascending') : undefined}>
         {c.sort ? (

@@ -1,0 +1,145 @@
+import { useState } from 'preact/hooks'
+import { api } from '../../api/client'
+import { useQuery } from '../../api/hooks'
+import type { GroupDetail, GroupPartition } from '../../api/schema'
+import { count } from '../../lib/format'
+import { href, navigate, type PageProps } from '../../lib/router'
+import { Button, Card, confirm, Empty, Load, Menu, Page, Stat, Stats, Table, Text, toast } from '../../ui'
+import { big, ranges } from './input'
+import { LagChart } from './LagChart'
+import { amount, none, refreshMs, State, TopicLink } from './parts'
+import { ResetOffsets } from './Reset'
+
+export function GroupPage({ params }: PageProps) {
+  const name = params.group ?? ''
+  const query = useQuery('GET /groups/{group}', { path: { group: name } }, refreshMs)
+  const group = query.data
+  const [resetting, setResetting] = useState(false)
+  const remove = async () => {
+    const deleted = await confirm({
+      title: `Delete group ${name}?`,
+      body: 'This deletes its committed offsets. Consumers that join it later start where auto.offset.reset says.',
+      action: 'Delete group',
+      run: () => api('DELETE /groups/{group}', { path: { group: name } }),
+    })
+    if (!deleted) return
+    toast('Group deleted')
+    navigate(href(['groups']))
+  }
+  const actions = group && (
+    <>
+      <Button icon="refresh" disabled={group.topics.length === 0} onClick={() => setResetting(true)}>
+        Reset offsets
+      </Button>
+      <Menu label="Group actions" items={[{ label: 'Delete group', danger: true, onSelect: remove }]} />
+    </>
+  )
+  return (
+    <Page title={name} crumbs={[['Consumer groups', href(['groups'])]]} badge={group && <State name={group.state} />} actions={actions}>
+      <Load query={query}>
+        {(g) => (
+          <>
+            <Stats>
+              <Stat label="Lag" value={amount(g.lag)} hint={g.lag === undefined ? 'A partition has no leader' : undefined} />
+              <Stat label="Members" value={count(g.member_count)} />
+              <Stat label="Partitions" value={count(g.partitions.length)} />
+              <Stat label="Protocol" value={g.type} hint={g.assignor && <Text value={g.assignor} />} />
+            </Stats>
+            {g.topics.length > 0 && <LagChart group={g} />}
+            <Offsets group={g} onChange={query.reload} />
+            <Members group={g} />
+          </>
+        )}
+      </Load>
+      {resetting && group && <ResetOffsets group={group} onClose={() => setResetting(false)} onDone={query.reload} />}
+    </Page>
+  )
+}
+
+function Offsets({ group, onChange }: { group: GroupDetail; onChange: () => void }) {
+  const clients = new Map(group.members.map((m) => [m.id, m.client_id || m.id]))
+  const forget = async (topic: string) => {
+    const deleted = await confirm({
+      title: `Delete the offsets for ${topic}?`,
+      body: 'The group forgets its position in every partition of this topic. The records stay.',
+      action: 'Delete offsets',
+      run: () => api('DELETE /groups/{group}/offsets/{topic}', { path: { group: group.name, topic } }),
+    })
+    if (deleted) onChange()
+  }
+  const menu = (p: GroupPartition) => [
+    {
+      label: 'Show unread records',
+      onSelect: () =>
+        navigate(href(['topics', p.topic, 'records'], { start: 'offset', partition: p.partition, offset: p.committed_offset ?? '0' })),
+    },
+    { label: "Delete this topic's offsets", danger: true, onSelect: () => forget(p.topic) },
+  ]
+  return (
+    <Card title="Offsets" flush>
+      <Table
+        label="Offsets"
+        rows={group.partitions}
+        rowKey={(p) => `${p.partition} ${p.topic}`}
+        sort={{ by: 'Lag', descending: true }}
+        linked
+        pageSize={20}
+        empty={<Empty title="No committed offsets" />}
+        columns={[
+          { title: 'Topic', grow: true, sort: (p) => p.topic, cell: (p) => <TopicLink name={p.topic} /> },
+          { title: 'Partition', numeric: true, sort: (p) => p.partition, cell: (p) => p.partition },
+          {
+            title: 'Client',
+            wide: true,
+            sort: (p) => p.member,
+            cell: (p) => <span class="kafka-key">{p.member ? <Text value={clients.get(p.member) ?? ''} /> : none}</span>,
+          },
+          { title: 'Committed', numeric: true, wide: true, sort: (p) => big(p.committed_offset), cell: (p) => amount(p.committed_offset) },
+          { title: 'End offset', numeric: true, wide: true, sort: (p) => big(p.end_offset), cell: (p) => amount(p.end_offset) },
+          { title: 'Lag', numeric: true, sort: (p) => big(p.lag), cell: (p) => amount(p.lag) },
+          { title: 'Actions', actions: true, cell: (p) => <Menu label={`Actions for ${p.topic}-${p.partition}`} items={menu(p)} /> },
+        ]}
+      />
+    </Card>
+  )
+}
+
+function Members({ group }: { group: GroupDetail }) {
+  return (
+    <Card title="Members" flush>
+      <Table
+        label="Members"
+        rows={group.members}
+        rowKey={(m) => m.id}
+        pageSize={20}
+        empty={<Empty title="No members">No consumer of this group is running.</Empty>}
+        columns={[
+          {
+            title: 'Client',
+            sort: (m) => m.client_id,
+            cell: (m) => (
+              <span class="kafka-key">
+                <Text value={m.client_id} />
+              </span>
+            ),
+          },
+          { title: 'Host', wide: true, sort: (m) => m.host, cell: (m) => m.host.replace(/^\//, '') },
+          {
+            title: 'Assignment',
+            grow: true,
+            cell: (m) => <Text value={m.assignment.map((t) => `${t.topic} (${ranges(t.partitions ?? [])})`).join('; ') || 'None'} />,
+          },
+          {
+            title: 'Member ID',
+            wide: true,
+            cell: (m) => (
+              <span class="mono muted kafka-id">
+                <Text value={m.instance_id ?? m.id} />
+              </span>
+            ),
+          },
+        ]}
+      />
+    </Card>
+  )
+}

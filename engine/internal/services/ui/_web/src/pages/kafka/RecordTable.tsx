@@ -1,0 +1,131 @@
+import { api } from '../../api/client'
+import { useLoad } from '../../api/hooks'
+import type { Bytes, Record as KafkaRecord } from '../../api/schema'
+import { preview } from '../../lib/bytes'
+import { bytes, count } from '../../lib/format'
+import { href } from '../../lib/router'
+import { Badge, BytesView, Facts, Load, Notice, Table, Text, Time } from '../../ui'
+import { tailItemsMax } from './reading'
+
+/** Shows bytes on one line, and tells null from empty. */
+export function Glimpse({ of }: { of?: Bytes }) {
+  if (!of || of.text === '') return <span class="muted">{of ? 'empty' : 'null'}</span>
+  return (
+    <span class="mono">
+      <Text value={preview(of)} />
+    </span>
+  )
+}
+
+function Value({ record: r }: { record: KafkaRecord }) {
+  if (r.unreadable) return <Badge tone="bad">Unreadable</Badge>
+  return r.value ? <Glimpse of={r.value} /> : <Badge tone="warn">Tombstone</Badge>
+}
+
+export function RecordTable({ topic, records, open }: { topic: string; records: KafkaRecord[]; open?: string }) {
+  return (
+    <Table
+      label="Records"
+      rows={records}
+      rowKey={(r) => `${r.partition}:${r.offset}`}
+      pageSize={tailItemsMax}
+      open={open}
+      detail={(r) => (r.truncated ? <WholeRecord topic={topic} at={r} /> : <RecordDetail topic={topic} record={r} />)}
+      columns={[
+        { title: 'Time', wide: true, cell: (r) => <Time millis ms={r.timestamp_ms} /> },
+        { title: 'Partition', numeric: true, wide: true, cell: (r) => r.partition },
+        {
+          title: 'Offset',
+          numeric: true,
+          cell: (r) => (
+            <>
+              <span class="muted kafka-phone">{r.partition}: </span>
+              {count(r.offset)}
+            </>
+          ),
+        },
+        {
+          title: 'Key',
+          wide: true,
+          cell: (r) => (
+            <span class="kafka-key">
+              <Glimpse of={r.key} />
+            </span>
+          ),
+        },
+        { title: 'Value', grow: true, cell: (r) => <Value record={r} /> },
+        { title: 'Size', numeric: true, wide: true, cell: (r) => bytes(r.size_bytes) },
+      ]}
+    />
+  )
+}
+
+/** Loads a record without truncation, and shows it. */
+export function WholeRecord({ topic, at }: { topic: string; at: { partition: number; offset: string } }) {
+  const query = { partition: [at.partition], from_offset: at.offset, to_offset: String(BigInt(at.offset) + 1n) }
+  const page = useLoad((signal) => api('GET /topics/{topic}/records', { path: { topic }, query, signal }), [at.partition, at.offset])
+  return (
+    <Load query={page}>
+      {({ items: [record] }) =>
+        record ? <RecordDetail topic={topic} record={record} /> : <Notice tone="warn">This record has been deleted.</Notice>
+      }
+    </Load>
+  )
+}
+
+const Part = ({ label, of }: { label: string; of: Bytes }) => (
+  <div class="kafka-part">
+    <strong>{label}</strong>
+    <BytesView label={label} bytes={of} />
+  </div>
+)
+
+function RecordDetail({ topic, record: r }: { topic: string; record: KafkaRecord }) {
+  const link = href(['topics', topic, 'records'], { start: 'offset', partition: r.partition, offset: r.offset })
+  const headers = (r.headers ?? []).map((header, i) => ({ ...header, id: String(i) }))
+  return (
+    <div class="kafka-record">
+      <div class="stack">
+        {r.unreadable && <Notice tone="bad">{r.unreadable}</Notice>}
+        {r.value && <Part label="Value" of={r.value} />}
+        {!r.value && !r.unreadable && <Notice tone="info">The value is null. In a compacted topic, this tombstone deletes the key.</Notice>}
+        {r.key && <Part label="Key" of={r.key} />}
+      </div>
+      <div class="stack">
+        <Facts
+          items={[
+            [
+              'Position',
+              <a key="link" href={link}>
+                Partition {r.partition}, offset {r.offset}
+              </a>,
+            ],
+            ['Time', <Time key="time" millis ms={r.timestamp_ms} />],
+            ['Timestamp', r.timestamp_ms],
+            ['Size', `${count(r.size_bytes)} B`],
+          ]}
+        />
+        {headers.length > 0 && (
+          <Table
+            label={`Headers of partition ${r.partition}, offset ${r.offset}`}
+            rows={headers}
+            rowKey={(h) => h.id}
+            pageSize={10}
+            detail={(h) => <BytesView label="Header value" bytes={h.value} />}
+            columns={[
+              {
+                title: 'Header',
+                cell: (h) => (
+                  <span class="kafka-key">
+                    <Glimpse of={h.key} />
+                  </span>
+                ),
+              },
+              { title: 'Value', grow: true, cell: (h) => <Glimpse of={h.value} /> },
+            ]}
+          />
+        )}
+      </div>
+    </div>
+  )
+}

@@ -1,0 +1,116 @@
+import { useState } from 'preact/hooks'
+import { api, stream } from '../../api/client'
+import type { Record as KafkaRecord } from '../../api/schema'
+import { Button, Checkbox, Empty, Notice, Select } from '../../ui'
+import { Export } from './Export'
+import { integer } from './input'
+import { PartitionSelect, TimeField } from './parts'
+import { RecordTable } from './RecordTable'
+import { Follower, Scanner } from './readers'
+import { pageItems } from './reading'
+import { hourAgo, ParamField, select, usePartitions, useValue } from './selection'
+import type { ReaderProps } from './Topic'
+
+/** A list shows this many bytes of each value. An opened record is loaded whole. */
+const truncate = 1024
+
+const starts: [string, string][] = [
+  ['newest', 'Newest first'],
+  ['oldest', 'Oldest first'],
+  ['offset', 'From an offset'],
+  ['time', 'From a time'],
+  ['live', 'Live tail'],
+]
+
+export function Records({ name, topic, version }: ReaderProps) {
+  const start = useValue('start', 'newest')
+  const offset = useValue('offset')
+  const time = useValue('time')
+  const { selected, partition, notice } = usePartitions(topic)
+  const committed = useValue('committed') !== ''
+  const filter = {
+    partition,
+    search: useValue('search'),
+    match_case: useValue('case') !== '',
+    key: useValue('key'),
+    isolation: committed ? ('read_committed' as const) : undefined,
+  }
+  const [exporting, setExporting] = useState(false)
+  let bounds = {}
+  let problem = ''
+  try {
+    bounds = start === 'offset' && offset ? { from_offset: integer('The offset', offset) } : start === 'time' ? { from_time: time } : {}
+  } catch (e) {
+    problem = (e as Error).message
+  }
+  const path = { topic: name }
+  const searching = filter.search !== '' || filter.key !== ''
+  const key = JSON.stringify([start, bounds, filter])
+  const table = (records: KafkaRecord[]) => (
+    <RecordTable topic={name} records={records} open={start === 'offset' ? `${selected}:${offset}` : undefined} />
+  )
+  const whole = !searching && !committed && start !== 'offset' && start !== 'time'
+  const list =
+    start === 'live' ? (
+      <Follower<KafkaRecord>
+        key={key}
+        noun="record"
+        table={table}
+        follow={(after, signal, receive) =>
+          stream('GET /topics/{topic}/tail', { path, query: { ...filter, truncate, after, last: pageItems }, signal }, (e) =>
+            receive(e.records, e.next),
+          )
+        }
+      />
+    ) : (
+      <Scanner<KafkaRecord>
+        key={`${version} ${key}`}
+        noun="record"
+        table={table}
+        searching={searching}
+        read={(after, limit, signal) =>
+          api('GET /topics/{topic}/records', {
+            path,
+            query: { ...filter, ...bounds, order: start === 'newest' ? 'newest' : 'oldest', truncate, after, limit },
+            signal,
+          })
+        }
+        empty={
+          whole ? (
+            <Empty title="No records yet">Produce a record, or choose the live tail to wait for one.</Empty>
+          ) : (
+            <Empty title="No record matches" />
+          )
+        }
+      />
+    )
+  return (
+    <>
+      <div class="kafka-filters">
+        <Select
+          label="Show"
+          value={start}
+          options={starts}
+          onChange={(start) => select({ start, offset: '', time: start === 'time' ? hourAgo() : '' })}
+        />
+        {start === 'offset' && <ParamField name="offset" label="Offset" placeholder="0" />}
+        {start === 'time' && <TimeField label="Time" value={time} onChange={(time) => select({ time })} />}
+        <PartitionSelect partitions={topic?.partition_count ?? 0} value={selected} onChange={(partition) => select({ partition })} />
+        <ParamField name="key" label="Key" placeholder="Any" />
+        <div class="kafka-grow">
+          <ParamField name="search" label="Search" placeholder="Key, value, header" />
+        </div>
+        <div class="kafka-options">
+          <Checkbox label="Match case" checked={filter.match_case} onChange={(on) => select({ case: on ? '1' : '' })} />
+          <Checkbox label="Committed only" checked={committed} onChange={(on) => select({ committed: on ? '1' : '' })} />
+          <Button icon="download" disabled={problem !== ''} onClick={() => setExporting(true)}>
+            Export
+          </Button>
+        </div>
+      </div>
+      {notice}
+      {problem ? <Notice tone="warn">{problem}</Notice> : list}
+      {exporting && <Export topic={name} query={{ ...filter, ...bounds }} onClose={() => setExporting(false)} />}
+    </>
+  )
+}

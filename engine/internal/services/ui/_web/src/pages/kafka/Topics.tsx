@@ -1,0 +1,181 @@
+import { useState } from 'preact/hooks'
+import { all, api } from '../../api/client'
+import { useLoad } from '../../api/hooks'
+import type { Topic } from '../../api/schema'
+import { count } from '../../lib/format'
+import { href, navigate, setParams, useParam } from '../../lib/router'
+import {
+  Badge,
+  Button,
+  Card,
+  Checkbox,
+  Empty,
+  FormDialog,
+  Load,
+  Page,
+  Row,
+  SearchField,
+  Select,
+  Stat,
+  Stats,
+  Table,
+  TextArea,
+  TextField,
+  Toolbar,
+  toast,
+} from '../../ui'
+import { big, settingLines, sum } from './input'
+import { amount, refreshMs, size, TopicLink } from './parts'
+
+export function TopicHealth({ topic }: { topic: Topic }) {
+  if (topic.offline_partitions > 0) return <Badge tone="bad">{count(topic.offline_partitions)} offline</Badge>
+  if (topic.under_replicated_partitions > 0) return <Badge tone="warn">{count(topic.under_replicated_partitions)} under-replicated</Badge>
+  return <Badge tone="ok">Healthy</Badge>
+}
+
+export function TopicsPage() {
+  const [filter] = useParam('filter')
+  const [internal, setInternal] = useParam('internal', '')
+  const [creating, setCreating] = useState(false)
+  // All topics are loaded, so that they can be sorted by size and filtered at once.
+  const query = useLoad((signal) => all('GET /topics', { query: { internal: true }, signal }), [], 2 * refreshMs)
+  const create = (
+    <Button kind="primary" icon="plus" onClick={() => setCreating(true)}>
+      Create topic
+    </Button>
+  )
+  return (
+    <Page title="Topics" actions={create}>
+      <Load query={query}>
+        {(every) => {
+          const topics = every.filter((t) => internal !== '' || !t.internal)
+          const sized = topics.some((t) => t.size_bytes !== undefined)
+          return (
+            <>
+              <Stats>
+                <Stat label="Topics" value={count(topics.length)} />
+                <Stat label="Partitions" value={count(topics.reduce((n, t) => n + t.partition_count, 0))} />
+                <Stat label="Records" value={count(sum(topics.map((t) => t.records)))} />
+                <Stat label="Size of one copy" value={size(sized ? String(sum(topics.map((t) => t.size_bytes))) : undefined)} />
+              </Stats>
+              <Toolbar>
+                <SearchField label="Filter topics" value={filter} onInput={(filter) => setParams({ filter, page: '' })} />
+                <Checkbox label="Show internal topics" checked={internal !== ''} onChange={(on) => setInternal(on ? '1' : '')} />
+              </Toolbar>
+              <TopicTable
+                topics={topics.filter((t) => t.name.toLowerCase().includes(filter.trim().toLowerCase()))}
+                filtered={topics.length > 0}
+              />
+            </>
+          )
+        }}
+      </Load>
+      {creating && <CreateTopic onClose={() => setCreating(false)} />}
+    </Page>
+  )
+}
+
+function TopicTable({ topics, filtered }: { topics: Topic[]; filtered: boolean }) {
+  return (
+    <Card flush>
+      <Table
+        label="Topics"
+        rows={topics}
+        rowKey={(t) => t.name}
+        sort={{ by: 'Name' }}
+        linked
+        empty={
+          filtered ? (
+            <Empty title="No topic matches the filter" />
+          ) : (
+            <Empty title="No topics yet">Create a topic to store records. Topics that your ACLs hide are not listed.</Empty>
+          )
+        }
+        columns={[
+          { title: 'Name', grow: true, sort: (t) => t.name, cell: (t) => <TopicLink name={t.name} /> },
+          {
+            title: 'Status',
+            sort: (t) => t.offline_partitions * 1e6 + t.under_replicated_partitions,
+            cell: (t) => <TopicHealth topic={t} />,
+          },
+          { title: 'Partitions', numeric: true, wide: true, sort: (t) => t.partition_count, cell: (t) => count(t.partition_count) },
+          { title: 'Replicas', numeric: true, wide: true, sort: (t) => t.replication_factor, cell: (t) => t.replication_factor },
+          { title: 'Records', numeric: true, wide: true, sort: (t) => big(t.records), cell: (t) => amount(t.records) },
+          { title: 'Size', numeric: true, sort: (t) => big(t.size_bytes), cell: (t) => size(t.size_bytes) },
+        ]}
+      />
+    </Card>
+  )
+}
+
+const hourMs = 3_600_000
+const retentions: [string, string][] = [
+  ['', 'Cluster default'],
+  [`${hourMs}`, '1 hour'],
+  [`${24 * hourMs}`, '1 day'],
+  [`${7 * 24 * hourMs}`, '7 days'],
+  [`${30 * 24 * hourMs}`, '30 days'],
+  [`${365 * 24 * hourMs}`, '1 year'],
+  ['-1', 'No time limit'],
+]
+const policies: [string, string][] = [
+  ['', 'Cluster default'],
+  ['delete', 'Delete old records'],
+  ['compact', 'Keep the last record of each key'],
+  ['compact,delete', 'Both'],
+]
+
+function CreateTopic({ onClose }: { onClose: () => void }) {
+  const [name, setName] = useState('')
+  const [partitions, setPartitions] = useState('')
+  const [replicas, setReplicas] = useState('')
+  const [retention, setRetention] = useState('')
+  const [policy, setPolicy] = useState('')
+  const [other, setOther] = useState('')
+  const submit = async () => {
+    const settings = {
+      ...(retention && { 'retention.ms': retention }),
+      ...(policy && { 'cleanup.policy': policy }),
+      ...settingLines(other),
+    }
+    const created = await api('POST /topics', {
+      body: {
+        name: name.trim(),
+        partition_count: Number(partitions) || undefined,
+        replication_factor: Number(replicas) || undefined,
+        settings,
+      },
+    })
+    toast('Topic created')
+    navigate(href(['topics', created.name]))
+  }
+  return (
+    <FormDialog title="Create topic" submit="Create" onClose={onClose} onSubmit={submit}>
+      <TextField label="Name" required value={name} onInput={setName} hint="Letters, digits, dots, hyphens and underscores." />
+      <Row>
+        <TextField label="Partitions" type="number" min={1} placeholder="Cluster default" value={partitions} onInput={setPartitions} />
+        <TextField
+          label="Replication factor"
+          type="number"
+          min={1}
+          placeholder="Automatic, up to 3"
+          value={replicas}
+          onInput={setReplicas}
+        />
+      </Row>
+      <Row>
+        <Select label="Retention" value={retention} onChange={setRetention} options={retentions} />
+        <Select label="Cleanup" value={policy} onChange={setPolicy} options={policies} />
+      </Row>
+      <TextArea
+        label="Other settings"
+        mono
+        rows={2}
+        placeholder="retention.bytes=1000000000"
+        value={other}
+        onInput={setOther}
+        hint="One name=value on each line."
+      />
+    </FormDialog>
+  )
+}

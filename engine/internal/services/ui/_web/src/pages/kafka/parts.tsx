@@ -1,0 +1,67 @@
+// Small pieces that several Kafka pages share.
+
+import { useState } from 'preact/hooks'
+import { bytes, count } from '../../lib/format'
+import { href } from '../../lib/router'
+import { Badge, Select, Text, TextField } from '../../ui'
+import { fromLocalInput, toLocalInput } from './input'
+
+/** How often lists and figures are refreshed, in milliseconds. */
+export const refreshMs = 5000
+
+export const none = <span class="muted">–</span>
+
+/** Shows an exact count, or a dash if it is unknown. */
+export const amount = (n?: string) => (n === undefined ? none : count(n))
+
+export const size = (n?: string) => (n === undefined ? none : bytes(Number(n)))
+
+export const TopicLink = ({ name }: { name: string }) => (
+  <a href={href(['topics', name])}>
+    <Text value={name} />
+  </a>
+)
+
+/** Links to the first topics of a list. */
+export function TopicLinks({ names }: { names: string[] }) {
+  const shown = names.slice(0, 3)
+  if (names.length === 0) return none
+  return (
+    <span class="kafka-links">
+      {shown.map((name) => (
+        <TopicLink key={name} name={name} />
+      ))}
+      {names.length > shown.length && <span class="muted">and {count(names.length - shown.length)} more</span>}
+    </span>
+  )
+}
+
+/** Shows Kafka's name for the state of a group or a transaction. */
+export function State({ name }: { name: string }) {
+  const settled = ['Empty', 'Dead', 'CompleteAbort', ''].includes(name) ? 'neutral' : 'warn'
+  const tone = name === 'Stable' || name === 'CompleteCommit' ? 'ok' : name === 'Ongoing' ? 'info' : settled
+  return <Badge tone={tone}>{name || 'Unknown'}</Badge>
+}
+
+type Input = { value: string; onChange: (value: string) => void }
+
+/** Selects one partition. The empty value stands for `any`. */
+export function PartitionSelect({ partitions, any = 'All', value, onChange }: Input & { partitions: number; any?: string }) {
+  const numbers = Array.from({ length: partitions }, (_, i) => String(i))
+  if (value !== '' && !numbers.includes(value)) numbers.push(value)
+  return (
+    <Select label="Partition" value={value} onChange={onChange} options={[['', any], ...numbers.map((n): [string, string] => [n, n])]} />
+  )
+}
+
+/** Edits milliseconds since the epoch as a time in the browser's zone. */
+export function TimeField({ label, value, onChange, required }: Input & { label: string; required?: boolean }) {
+  // A year that is half typed is no valid time yet, and must not clear the input.
+  const [typed, setTyped] = useState('')
+  const input = (text: string) => {
+    setTyped(text)
+    onChange(fromLocalInput(text))
+  }
+  const shown = fromLocalInput(typed) === value ? typed : toLocalInput(value)
+  return <TextField label={label} type="datetime-local" step={1} required={required} value={shown} onInput={input} />
+}

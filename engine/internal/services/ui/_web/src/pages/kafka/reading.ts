@@ -1,0 +1,44 @@
+// The loops that read pages and follow streams, for records and for log entries. They know no
+// component, and hold a bounded number of items.
+
+export const pageItems = 50
+export const tailItemsMax = 200
+/** A search pauses after this many requests, of which each scans for less than a second. */
+export const scanRequestsMax = 30
+
+export type Batch<T> = { items: T[]; next?: string; remaining: string; scanned_records: string }
+
+export type Scan<T> = {
+  items: T[]
+  /** The cursor from which the scan, or the next page, continues. */
+  next?: string
+  scanned: number
+  remaining?: number
+  /** `full` has a next page, and `paused` can be continued. */
+  state: 'running' | 'paused' | 'full' | 'complete'
+}
+
+/** Follows cursors until a page is full, the range ends, or the scan has used its requests. */
+export async function scan<T>(
+  from: Scan<T>,
+  read: (after: string | undefined, limit: number) => Promise<Batch<T>>,
+  report: (s: Scan<T>) => void,
+) {
+  let s: Scan<T> = { ...from, state: 'running' }
+  for (let requests = 1; s.state === 'running'; requests++) {
+    const batch = await read(s.next, pageItems - s.items.length)
+    const items = [...s.items, ...batch.items]
+    const unfinished = requests < scanRequestsMax ? 'running' : 'paused'
+    const state = !batch.next ? 'complete' : items.length >= pageItems ? 'full' : unfinished
+    s = { items, next: batch.next, scanned: s.scanned + Number(batch.scanned_records), remaining: Number(batch.remaining), state }
+    report(s)
+  }
+}
+
+/** Puts items, which are oldest first, before the kept ones, which are newest first. */
+export function prepend<T>(kept: T[], arrived: T[]): T[] {
+  return [...arrived.slice(-tailItemsMax).reverse(), ...kept].slice(0, tailItemsMax)
+}
+
+/** Reports whether a request that failed with an HTTP status can succeed later. 0 is a network error. */
+export const isTemporary = (status: number) => status === 0 || status === 429 || status >= 502

@@ -1,0 +1,97 @@
+//go:build console
+
+package console
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// kafkaArguments are the arguments of the controls that act as Kafka clients.
+type kafkaArguments struct{ Topic, Group, ID string }
+
+// consumers holds the running consumer of each group.
+var consumers = map[string]*kgo.Client{}
+
+func init() {
+	for name, do := range map[string]func(context.Context, *cluster, kafkaArguments) error{
+		"join": join, "close": closeConsumer, "begin": beginTransaction, "haystack": produceHaystack, "sampled": awaitLagSample,
+	} {
+		controls["/kafka/"+name] = func(c *cluster, body []byte) (any, error) {
+			var a kafkaArguments
+			if err := json.Unmarshal(body, &a); err != nil {
+				return nil, err
+			}
+			ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+			defer cancel()
+			return nil, do(ctx, c, a)
+		}
+	}
+}
+
+// kafka returns a client of a node's Kafka port, which is closed at the end of the test.
+func (c *cluster) kafka(id int, options ...kgo.Opt) (*kgo.Client, error) {
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.nodes[id-1].Kafka), kgo.MetadataMinAge(100*time.Millisecond))...)
+	if err == nil {
+		c.t.Cleanup(client.Close)
+	}
+	return client, err
+}
+
+// join adds a member that never commits.
+func join(_ context.Context, c *cluster, a kafkaArguments) (err error) {
+	consumers[a.Group], err = c.kafka(1, kgo.ClientID("invoicer"), kgo.ConsumerGroup(a.Group), kgo.ConsumeTopics(a.Topic), kgo.DisableAutoCommit())
+	return err
+}
+
+func closeConsumer(ctx context.Context, _ *cluster, a kafkaArguments) error {
+	return consumers[a.Group].LeaveGroupContext(ctx)
+}
+
+// beginTransaction produces one record, and leaves its transaction open.
+func beginTransaction(ctx context.Context, c *cluster, a kafkaArguments) error {
+	client, err := c.kafka(1, kgo.TransactionalID(a.ID), kgo.TransactionTimeout(10*time.Minute))
+	if err != nil {
+		return err
+	}
+	if err := c.await("a transaction begins", client.BeginTransaction); err != nil {
+		return err
+	}
+	return client.ProduceSync(ctx, &kgo.Record{Topic: a.Topic, Value: []byte("undecided")}).FirstErr()
+}
+
+// produceHaystack produces more than one request of a search reads. It takes little space, because it
+// is compressed.
+func produceHaystack(ctx context.Context, c *cluster, a kafkaArguments) error {
+	client, err := c.kafka(1, kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	if err != nil {
+		return err
+	}
+	hay := bytes.Repeat([]byte("hay "), 225_000)
+	records := make([]*kgo.Record, 340)
+	for i := range records {
+		records[i] = &kgo.Record{Topic: a.Topic, Value: hay}
+	}
+	return client.ProduceSync(ctx, records...).FirstErr()
+}
+
+// awaitLagSample waits until node 2 has sampled a group's lag.
+func awaitLagSample(_ context.Context, c *cluster, a kafkaArguments) error {
+	return c.await("the lag is sampled", func() error {
+		var history struct{ Topics []struct{ Values []*float64 } }
+		if err := c.call(2, "GET", "/groups/"+url.PathEscape(a.Group)+"/lag", nil, &history); err != nil {
+			return err
+		}
+		if len(history.Topics) == 0 || !slices.ContainsFunc(history.Topics[0].Values, func(v *float64) bool { return v != nil }) {
+			return errors.New("no sample yet")
+		}
+		return nil
+	})
+}
