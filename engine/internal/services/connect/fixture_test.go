@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -19,6 +20,7 @@ import (
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/node"
+	"cairn/platform/unixsocket"
 )
 
 const password = `s3cret "of" the/test`
@@ -34,8 +36,9 @@ type run struct {
 // rig is a cluster with three types, "once", "every" and "machine", whose tasks the test controls.
 type rig struct {
 	*connecttest.Cluster
-	t    *testing.T
-	runs chan *run
+	t      *testing.T
+	runs   chan *run
+	socket string // of node 1
 	// files has each node's cairn.toml at its next start.
 	files map[int]map[string]map[string]string
 }
@@ -51,12 +54,16 @@ func newRig(t *testing.T, nodes int, files map[int]map[string]map[string]string)
 
 func startRig(t *testing.T, nodes int, files map[int]map[string]map[string]string) *rig {
 	t.Helper()
-	r := &rig{t: t, runs: make(chan *run, 1000), files: files}
+	r := &rig{t: t, runs: make(chan *run, 1000), files: files, socket: socketPath(t)}
 	once := r.probe("once", task.Once)
 	once.Holds = func(task.Config) hold.Selector { return hold.Selector{Topics: []string{"held"}} }
 	r.Cluster = connecttest.Start(t, connecttest.Options{
 		Nodes: nodes, Types: []*task.Type{once, r.probe("every", task.EveryNode), r.probe("machine", task.Machine)},
-		Configure: func(id int, cfg *node.Config, _ *node.Deps) { cfg.Connectors = r.files[id] },
+		Configure: func(id int, cfg *node.Config, deps *node.Deps) {
+			if cfg.Connectors = r.files[id]; id == 1 {
+				deps.Socket = func() (net.Listener, error) { return unixsocket.Listen(r.socket) }
+			}
+		},
 	})
 	return r
 }
