@@ -18,7 +18,7 @@ func explainAdvertised(dial dialFunc, bootstrap []string) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !slices.Contains(bootstrap, address) {
-			err = fmt.Errorf("%w (the cluster advertises %s for a node; if that node is running behind NAT or in a container, "+
+			err = fmt.Errorf("%w (the cluster advertises %s for a node; `cairn doctor` tells whether that node is down; if it is running behind NAT or in a container, "+
 				"start it with --kafka-advertise or CAIRN_KAFKA_ADVERTISE set to an address that clients can reach)", err, address)
 		}
 		return conn, err

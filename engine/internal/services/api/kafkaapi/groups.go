@@ -17,7 +17,7 @@ import (
 
 // GroupPath is the group in a route's path.
 type GroupPath struct {
-	Group string `path:"group" maxLength:"8000" doc:"The group's ID, percent-encoded."`
+	Group string `path:"group" doc:"The group's ID, percent-encoded."`
 }
 
 // Group summarizes a consumer group.

@@ -39,6 +39,9 @@ func handle[In, Out any](t *api.Table, r api.Route, handler func(context.Context
 		if err != nil {
 			return out, err
 		}
+		if c, ok := any(in).(coordinated); ok {
+			awaitCoordinator(ctx, client, c)
+		}
 		return handler(ctx, client, in)
 	})
 }

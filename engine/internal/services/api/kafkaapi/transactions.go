@@ -18,7 +18,7 @@ import (
 
 // TransactionPath is the transactional ID in a route's path.
 type TransactionPath struct {
-	ID string `path:"id" maxLength:"8000" doc:"The transactional ID, percent-encoded."`
+	ID string `path:"id" doc:"The transactional ID, percent-encoded."`
 }
 
 // Transaction is the state of a transactional ID.

@@ -55,6 +55,6 @@ func Routes(t *api.Table, cfg Config) {
 	api.HandleStream(t, r, export)
 	r = route("importZnodes", http.MethodPost, "/import", "Import an exported subtree")
 	r.Description = "The whole file is checked before anything is written. The writes are not atomic."
-	r.Timeout, r.BodyBytesMax, r.Consumes = bulkTimeout, cfg.ImportBytesMax, []string{api.LinesType}
+	r.Timeout, r.BodyBytesMax, r.Consumes = bulkTimeout, cfg.ImportBytesMax, []string{api.LinesType, "application/octet-stream"}
 	api.Handle(t, r, (&importer{busy: make(chan struct{}, 1)}).serve)
 }
