@@ -1,0 +1,8 @@
+// Package httpapi tests the HTTP API and the command line on real nodes, as the manual describes them:
+//
+//   - Schemathesis generates requests from the OpenAPI document.
+//   - The shell examples of docs/http-kafka.md and docs/command-line.md run as they are printed.
+//   - Nodes join and are evicted, and backups and exports are read back.
+//
+// The suite is behind the build tag httpapi. Run it with test/httpapi/run, which installs the tools.
+package httpapi
