@@ -32,6 +32,11 @@ func (r *release) writeParts(a arch) error {
 	for _, m := range info.Deps {
 		parts = append(parts, component{"library", m.Path, m.Version, "pkg:golang/" + m.Path + "@" + m.Version})
 	}
+	console, err := r.consoleParts()
+	if err != nil {
+		return err
+	}
+	parts = append(parts, console...)
 	list := struct {
 		Format   string `json:"bomFormat"`
 		Spec     string `json:"specVersion"`

@@ -98,7 +98,11 @@ func (r *release) writeLicences() error {
 			return fmt.Errorf("module %s has no licence", m.Path)
 		}
 	}
-	return r.write("licences.gz", zipped([]byte(all.String())))
+	console, err := r.consoleLicences()
+	if err != nil {
+		return err
+	}
+	return r.write("licences.gz", zipped(append([]byte(all.String()), console...)))
 }
 
 // writeManual converts a page of docs/reference into a manual page.

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -85,7 +86,7 @@ func (c *cluster) form() {
 	c.must(c.await("node 1 invites", func() error {
 		err := c.call(1, "POST", "/cluster/invitation", map[string]any{"address": address, "listen": address}, &invitation)
 		if err == nil && invitation.Secret == "" {
-			return fmt.Errorf("the node is restarting")
+			return errors.New("the node is restarting")
 		}
 		return err
 	}))
@@ -151,6 +152,16 @@ func (c *cluster) start(id int) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
 	return n.Start(ctx)
+}
+
+// startSpare starts the fourth node with an empty data directory.
+func (c *cluster) startSpare() error {
+	spare := c.nodes[members]
+	spare.Kill()
+	if err := os.RemoveAll(spare.Data()); err != nil {
+		return err
+	}
+	return c.start(members + 1)
 }
 
 // call sends a request to a node's API as the admin, and decodes the response into result unless that is nil.

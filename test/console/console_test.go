@@ -37,6 +37,7 @@ var controls = map[string]control{
 	"/start":   onNode((*cluster).start),
 	"/kill":    onNode(func(c *cluster, id int) error { c.nodes[id-1].Kill(); return nil }),
 	"/whole":   func(c *cluster, _ []byte) (any, error) { return nil, c.awaitWhole() },
+	"/spare":   func(c *cluster, _ []byte) (any, error) { return nil, c.startSpare() },
 	"/address": func(c *cluster, _ []byte) (any, error) { return c.freeAddress(), nil },
 }
 

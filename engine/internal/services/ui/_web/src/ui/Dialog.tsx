@@ -8,6 +8,7 @@ import { Button } from './Button'
 import { TextField } from './Form'
 import { ErrorNotice } from './Status'
 import { Text } from './Text'
+import { toastError } from './Toast'
 
 interface DialogProps {
   title: string
@@ -65,10 +66,20 @@ interface FormDialogProps extends DialogProps {
 }
 
 export function FormDialog({ submit, danger, disabled, onSubmit, children, ...modal }: FormDialogProps) {
-  const action = useAction(async () => (await onSubmit()) === false || modal.onClose())
+  const form = useRef<HTMLFormElement>(null)
+  // The user may close the dialog while its request runs, and must still learn of a failure.
+  const action = useAction(async () => {
+    try {
+      if ((await onSubmit()) !== false && form.current) modal.onClose()
+    } catch (error) {
+      if (form.current) throw error
+      toastError(error)
+    }
+  })
   return (
     <Modal {...modal}>
       <form
+        ref={form}
         onSubmit={(event) => {
           event.preventDefault()
           action.run()
@@ -128,5 +139,6 @@ function Confirm({ title, body, action, typed, run, settle }: NonNullable<typeof
 
 export function Confirmations() {
   const current = useStore(pending)
+  useLayoutEffect(() => () => pending.value?.settle(false), []) // the session has ended
   return current ? <Confirm {...current} /> : null
 }

@@ -160,11 +160,19 @@ export function SearchField({ label, value, onInput }: { label: string; value: s
   const [typed, setTyped] = useState(value)
   const report = useRef(onInput)
   report.current = onInput
-  useEffect(() => setTyped(value), [value])
+  const known = useRef(value)
+  if (value !== known.current) {
+    known.current = value // the page has changed the value, as on a navigation
+    setTyped(value)
+  }
   useEffect(() => {
-    const timer = setTimeout(() => typed !== value && report.current(typed), 200)
+    if (typed === known.current) return
+    const timer = setTimeout(() => {
+      report.current(typed)
+      known.current = typed
+    }, 200)
     return () => clearTimeout(timer)
-  }, [typed, value])
+  }, [typed])
   return (
     <div class="search">
       <Icon name="search" />

@@ -42,7 +42,7 @@ export function SettingsTable({ settings, own, onChange }: Props) {
   const value = (s: Setting) => (
     <>
       <span class="mono">{s.sensitive ? '••••••' : <Text value={s.value || missing} />}</span>{' '}
-      <span class="muted">{explain(s.name, s.value)}</span>
+      <span class="muted">{explain(s.name, s.value).replace(/.+/, '($&)')}</span>
     </>
   )
   const actions = (s: Setting) =>
@@ -72,7 +72,8 @@ export function SettingsTable({ settings, own, onChange }: Props) {
               sort: (s) => s.name,
               cell: (s) => (
                 <span class="breakable" title={s.doc}>
-                  <span class="mono">{s.name}</span> {!s.has_effect && <Badge>No effect</Badge>}
+                  <span class="mono">{s.name.split(/(?<=\.)/).map((part) => [part, <wbr key={part} />])}</span>{' '}
+                  {!s.has_effect && <Badge>No effect</Badge>}
                 </span>
               ),
             },

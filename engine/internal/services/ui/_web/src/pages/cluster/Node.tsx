@@ -5,7 +5,7 @@ import { href, type PageProps } from '../../lib/router'
 import { Card, Empty, Facts, Load, Meter, Notice, Page, Table, Tabs, Text } from '../../ui'
 import { SettingsEditor } from './BrokerSettings'
 import { celsius, Metrics, useHistory } from './Metrics'
-import { NodeState } from './NodeTable'
+import { NodeState, usedOf } from './NodeTable'
 
 export function Node({ params }: PageProps) {
   const cluster = useQuery('GET /cluster', {}, 5000)
@@ -33,7 +33,11 @@ export function Node({ params }: PageProps) {
     )
   }
   return (
-    <Page title={`Node ${params.node}`} crumbs={[['Nodes', href(['nodes'])]]} badge={node && <NodeState node={node} />}>
+    <Page
+      title={`Node ${params.node}`}
+      crumbs={[['Nodes', href(['nodes'])]]}
+      badge={node && <NodeState node={node} quorum={cluster.data?.quorum} />}
+    >
       <Load query={cluster}>{content}</Load>
     </Page>
   )
@@ -117,7 +121,7 @@ function Storage({ machine }: { machine: NodeMachine }) {
                 </span>
               ),
             },
-            { title: 'Used', cell: (d) => <Meter label="Disk used" value={1 - Number(d.free_bytes) / (Number(d.total_bytes) || 1)} /> },
+            { title: 'Used', cell: (d) => <Meter label="Disk used" value={usedOf(d)} /> },
             { title: 'Free', numeric: true, cell: (d) => bytes(d.free_bytes) },
             { title: 'Size', numeric: true, wide: true, cell: (d) => bytes(d.total_bytes) },
             { title: 'Flush latency', numeric: true, wide: true, cell: (d) => (d.flush_seconds ? seconds(d.flush_seconds) : missing) },

@@ -1,19 +1,26 @@
 import type { ComponentChildren } from 'preact'
 import { useQuery } from '../../api/hooks'
-import type { ClusterNode, ClusterStatus } from '../../api/schema'
+import type { ClusterNode, ClusterStatus, NodeDisk } from '../../api/schema'
 import { bytes, count, missing, words } from '../../lib/format'
 import { href } from '../../lib/router'
 import { Badge, Meter, Table, Text } from '../../ui'
 import { celsius } from './Metrics'
 
-export function NodeState({ node }: { node: ClusterNode }) {
+/** A removed node stays in the list for half a minute, so that it can learn of its removal. */
+export const isRemoved = (node: ClusterNode) => node.state === 'leaving'
+
+export function NodeState({ node, quorum }: { node: ClusterNode; quorum?: boolean }) {
+  if (isRemoved(node)) return <Badge>Removed</Badge>
   if (!node.alive) return <Badge tone="bad">Unreachable</Badge>
   if (node.summary?.log_dir_failed) return <Badge tone="bad">Disk failed</Badge>
+  if (!quorum) return <Badge tone="warn">No quorum</Badge>
   const settled = ['leader', 'follower', 'observer'].includes(node.state)
   return <Badge tone={settled ? 'ok' : 'warn'}>{words(node.state || 'up')}</Badge>
 }
 
 const highest = (values: (number | undefined)[] = []) => values.filter((v) => v !== undefined).sort((a, b) => b - a)[0]
+
+export const usedOf = (disk: NodeDisk) => 1 - Number(disk.free_bytes) / (Number(disk.total_bytes) || 1)
 
 const unknown = <span class="muted">{missing}</span>
 
@@ -39,7 +46,7 @@ export function NodeTable({ cluster, actions }: { cluster: ClusterStatus; action
           title: 'State',
           cell: (r) => (
             <>
-              <NodeState node={r.node} /> {r.machine?.under_voltage && <Badge tone="bad">Low voltage</Badge>}
+              <NodeState node={r.node} quorum={cluster.quorum} /> {r.machine?.under_voltage && <Badge tone="bad">Low voltage</Badge>}
             </>
           ),
         },
@@ -59,7 +66,14 @@ export function NodeTable({ cluster, actions }: { cluster: ClusterStatus; action
         {
           title: 'Disk',
           cell: (r) =>
-            r.node.summary ? <Meter label={`Disk of node ${r.node.id}`} value={r.node.summary.disk_used_percent / 100} /> : unknown,
+            r.node.summary ? (
+              <Meter
+                label={`Disk of node ${r.node.id}`}
+                value={highest(r.machine?.disks.map(usedOf)) ?? r.node.summary.disk_used_percent / 100}
+              />
+            ) : (
+              unknown
+            ),
         },
         {
           title: 'Flash wear',

@@ -6,7 +6,7 @@ import { capitalize, dateTime, plural } from '../../lib/format'
 import { useSession } from '../../lib/session'
 import { Button, Card, confirm, Dialog, FormDialog, Load, Menu, Message, Notice, Page, Text, toast } from '../../ui'
 import { AddNode, JoinCluster } from './Joining'
-import { NodeTable } from './NodeTable'
+import { isRemoved, NodeTable } from './NodeTable'
 import { Rebalancing } from './Rebalancing'
 
 const isStandalone = (cluster: ClusterStatus) => cluster.nodes.length === 1 && !cluster.nodes[0]?.address
@@ -59,7 +59,7 @@ export function Nodes() {
       label={`Actions for node ${node.id}`}
       items={[
         admin && node.alive && node.state === 'follower' && { label: 'Make leader', onSelect: () => lead(node) },
-        admin && node.id !== status?.node && { label: 'Remove', danger: true, onSelect: () => remove(node) },
+        admin && node.id !== status?.node && !isRemoved(node) && { label: 'Remove', danger: true, onSelect: () => remove(node) },
         admin && node.id !== status?.node && { label: 'Evict', danger: true, onSelect: () => evict(node) },
       ]}
     />

@@ -7,7 +7,7 @@ import { useSession } from '../../lib/session'
 import { Card, Empty, Icon, Load, Message, Page, Stat, Stats } from '../../ui'
 import { recent } from './history'
 import { Metrics, useHistory } from './Metrics'
-import { NodeTable } from './NodeTable'
+import { isRemoved, NodeTable } from './NodeTable'
 
 export function Overview() {
   if (useSession().viewer) return <ClusterOverview />
@@ -27,7 +27,7 @@ function ClusterOverview() {
   const doctor = useQuery('GET /doctor', {}, 5000)
   const status = cluster.data
   return (
-    <Page title="Overview" description={status && `Cluster ${status.id} · cairn ${status.version} · as seen by node ${status.node}`}>
+    <Page title="Overview" description={status && `Cluster ${status.id}, as seen by node ${status.node}`}>
       {cluster.error === undefined && <Load query={doctor}>{(report) => <Health report={report} />}</Load>}
       <Load query={cluster}>{(data) => <Activity cluster={data} />}</Load>
     </Page>
@@ -79,7 +79,8 @@ function Health({ report }: { report: DoctorReport }) {
 function Activity({ cluster }: { cluster: ClusterStatus }) {
   const up = cluster.nodes.filter((n) => n.summary || n.id === cluster.node)
   const history = useHistory(up.map((n) => n.id))
-  const alive = cluster.nodes.filter((n) => n.alive).length
+  const members = cluster.nodes.filter((n) => !isRemoved(n))
+  const alive = members.filter((n) => n.alive).length
   function show(metric: string, combine: (...values: number[]) => number, format: (value: number) => string) {
     const values = history.data ? recent(history.data, metric) : []
     return values.length > 0 ? format(combine(...values)) : missing
@@ -91,8 +92,8 @@ function Activity({ cluster }: { cluster: ClusterStatus }) {
       <Stats>
         <Stat
           label="Nodes up"
-          value={`${alive} of ${cluster.nodes.length}`}
-          tone={!cluster.quorum ? 'bad' : alive < cluster.nodes.length ? 'warn' : undefined}
+          value={`${alive} of ${members.length}`}
+          tone={!cluster.quorum ? 'bad' : alive < members.length ? 'warn' : undefined}
           hint={cluster.quorum ? `Node ${cluster.leader} leads` : 'No quorum'}
         />
         {cluster.kafka && (

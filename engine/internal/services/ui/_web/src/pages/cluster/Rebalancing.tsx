@@ -46,7 +46,7 @@ export function Rebalancing({ cluster }: { cluster: ClusterStatus }) {
             label="Recent automatic actions"
             rows={events}
             pageSize={10}
-            rowKey={(e) => e.time_ms + e.text}
+            rowKey={(e) => String(events.indexOf(e))}
             columns={[
               { title: 'Time', cell: (e) => <Time ms={e.time_ms} /> },
               {

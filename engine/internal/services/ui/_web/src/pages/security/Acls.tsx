@@ -50,7 +50,8 @@ export function Acls() {
   const acls = useLoad((signal) => all('GET /acls', { signal }), [], 10_000)
   const [filter, setFilter] = useParam('filter')
   const [creating, setCreating] = useState(false)
-  const describe = (acl: KafkaACL) => `${acl.permission} ${acl.principal} ${acl.operation} on ${describeResource(acl)}`
+  const describe = (acl: KafkaACL) =>
+    `${acl.permission} ${acl.principal} ${acl.operation} on ${describeResource(acl)}${acl.host === '*' ? '' : ` from ${acl.host}`}`
   const remove = (acl: KafkaACL) =>
     confirm({
       title: 'Delete this ACL?',
@@ -92,6 +93,7 @@ export function Acls() {
         </span>
       )}{' '}
       {a.pattern === 'prefixed' && <Badge>Prefix</Badge>}
+      {a.host !== '*' && <Text value={` from ${a.host}`} />}
     </span>
   )
   return (
@@ -125,7 +127,7 @@ export function Acls() {
                     cell: (a) => <Badge tone={a.permission === 'deny' ? 'bad' : 'ok'}>{words(`${a.permission} ${a.operation}`)}</Badge>,
                   },
                   { title: 'Resource', grow: true, sort: describeResource, cell: resource },
-                  { title: 'Host', cell: (a) => (a.host === '*' ? <span class="muted">Any</span> : <Text value={a.host ?? ''} />) },
+
                   {
                     title: 'Actions',
                     actions: true,

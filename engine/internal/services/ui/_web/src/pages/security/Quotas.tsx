@@ -65,7 +65,7 @@ export function Quotas() {
               columns={[
                 {
                   title: 'Applies to',
-                  grow: true,
+
                   sort: describe,
                   cell: (q) => (
                     <b class="wrap">

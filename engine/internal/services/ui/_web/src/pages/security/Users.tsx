@@ -95,11 +95,10 @@ export function Users() {
                 columns={[
                   {
                     title: 'Name',
-                    grow: true,
                     sort: (u) => u.name,
                     cell: (u) => (
                       <>
-                        <b>
+                        <b class="wrap">
                           <Text value={u.name} />
                         </b>{' '}
                         {u.name === caller.user && <span class="muted">(you)</span>}

@@ -7,6 +7,7 @@ import { bytes, count, missing, plural } from '../../lib/format'
 import { navigate, useParam } from '../../lib/router'
 import { useSession } from '../../lib/session'
 import { Store, useStore } from '../../lib/store'
+import { visible } from '../../lib/text'
 import {
   Badge,
   Button,
@@ -142,13 +143,13 @@ function Browser(target: Target) {
 }
 
 function PathField({ path }: { path: string }) {
-  const [typed, setTyped] = useState(path)
+  const [typed, setTyped] = useState(visible(path))
   return (
     <form
       class="path-form"
       onSubmit={(event) => {
         event.preventDefault()
-        navigate(linkTo(normalize(typed)))
+        if (typed !== visible(path)) navigate(linkTo(normalize(typed)))
       }}
     >
       <TextField bare mono label="Go to path" value={typed} onInput={setTyped} />

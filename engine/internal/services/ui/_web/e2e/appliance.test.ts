@@ -1,0 +1,77 @@
+// These routes exist only on the image, so the browser gets them from a stand-in. The type check keeps
+// the stand-in's responses in line with the API.
+import assert from 'node:assert/strict'
+import type { ApplianceSettings, ApplianceStatus } from '../src/api/schema'
+import { test } from './harness'
+
+test('machine: log, update, settings and reboot', async (t) => {
+  t.allow(409)
+  const status: ApplianceStatus = {
+    version: '1.4.0',
+    board: 'pi',
+    slot: 'a',
+    kept: true,
+    network: 'eth0 192.168.1.10/24 (DHCP)',
+    up_seconds: 93_000,
+    time_ms: String(Date.now()),
+    time_source: 'ntp',
+    update_bytes_max: '1000',
+  }
+  const settings: ApplianceSettings = { text: 'lan = true\n' }
+  const log = `${Array.from({ length: 5000 }, (_, i) => `[${i}.000] INFO routine line`).join('\n')}\nWARN <b>disk</b> \x1b[31mslow\n`
+  const changes: string[] = []
+  await t.open('/nowhere')
+  await t.page.route('**/api/v1/session/state', async (route) => {
+    const json = await (await route.fetch()).json()
+    await route.fulfill({ json: { ...json, session: { ...json.session, appliance: true } } })
+  })
+  await t.page.route(/\/api\/v1\/appliance/, (route) => {
+    const request = route.request()
+    const path = request.url().replace(/.*appliance/, '')
+    if (request.method() === 'GET')
+      return route.fulfill(path === '/log' ? { body: log } : { json: path === '/settings' ? settings : status })
+    if (path === '/update' && !changes.includes('refused')) {
+      changes.push('refused')
+      return route.fulfill({ status: 409, json: { status: 409, code: 'conflict', message: 'the signature is invalid' } })
+    }
+    changes.push(path === '/settings' ? request.postDataJSON().text : path)
+    status.settings_rollback_seconds = path === '/settings' ? 300 : undefined
+    return route.fulfill({ status: 204 })
+  })
+  await t.page.reload()
+  await t.link('This machine').click()
+  await t.see('1 d 1 h')
+  await t.check('machine')
+
+  await t.link('Log').click()
+  await t.see('WARN <b>disk</b> \\x1b[31mslow')
+  await t.see('of 5,001 lines')
+  await t.check('machine-log')
+  await t.field('Filter lines').fill('[17.000]')
+  await t.see(/^\[17.000] INFO routine line$/)
+
+  await t.button('Update').click()
+  const choose = (size: number) =>
+    t.field('Update file').setInputFiles({ name: 'cairn.update', mimeType: 'application/octet-stream', buffer: Buffer.alloc(size) })
+  await choose(2000)
+  await t.button('Install and reboot').click()
+  await t.see('an update has at most 1 kB')
+  await choose(500)
+  await t.button('Install and reboot').click()
+  await t.see('The signature is invalid')
+  await t.submit('Install and reboot')
+
+  await t.link('Settings').click()
+  await t.field('cairn.toml').fill('lan = false\n')
+  await t.button('Apply').click()
+  await t.submit('Apply and restart')
+  await t.button('Keep settings').click()
+  await t.gone('rolled back in')
+  await t.choose('More actions', 'Factory reset')
+  assert.ok(await t.button('Erase and reboot').isDisabled())
+  await t.button('Cancel').click()
+  await t.choose('More actions', 'Reboot')
+  await t.submit('Reboot')
+  assert.deepEqual(changes, ['refused', '/update', 'lan = false\n', '/settings/confirmation', '/reboot'])
+  await t.page.unrouteAll({ behavior: 'ignoreErrors' })
+})
