@@ -154,6 +154,7 @@ var one = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kadm": {"cairn/cmd/cairn", "cairn/engine/internal/services/..."},
 	"github.com/twmb/franz-go/pkg/kgo":  {"cairn/cmd/cairn", "cairn/engine/internal/services/..."},
 	"github.com/danielgtaylor/huma":     {"cairn/engine/internal/services/api"},
+	"github.com/eclipse":                {"cairn/engine/internal/services/connect/mqtt/mqttclient"},
 	"filippo.io/age":                    {"cairn/cmd/cairn/internal/backupfile"},
 	"github.com/anishathalye/porcupine": {"cairn/engine/sim/history"},
 }

@@ -64,10 +64,17 @@
 //	    connect/task        the contract of a connector type, and the parts that types share
 //	    connect/stored      the znodes of connectors
 //	    connect/builtin     the list of connector types
+//	    connect/sink        reads topics for a type that delivers at least once, and keeps positions
+//	    connect/peer        dials a type's remote server, and tracks its outages
+//	    connect/httpsink    the type http-sink
+//	    connect/mqtt        the types mqtt-source and mqtt-sink
+//	      mqtt/mqttclient   one connection in MQTT 3.1.1 or 5, in bounded memory
 //	    connect/wiring      connects the runtime to the node's components
 //	    connect/connecttest runs connectors on real nodes; for tests only
 //	  services/api          /api/v1: the route table, sessions, validation, errors, OpenAPI
 //	    api/kafkaapi        its routes for topics, records, groups, ACLs and quotas
+//	    api/connectapi      its routes for connectors
+//	    api/connectrest     Kafka Connect's REST API at /connect
 //	    api/znodeapi        its routes for znodes
 //	    api/nodeapi         its routes for the cluster, its nodes and its users
 //

@@ -128,10 +128,10 @@ func (r *Record) load(stored *batch.Record, omitted int) {
 	switch {
 	case omitted > 0:
 		r.Size = omitted
-		r.Unreadable = fmt.Sprintf("the record decompresses to %d bytes, and the HTTP API reads at most %d; use `cairn consume`", omitted, limits.RecordBytesMax)
+		r.Unreadable = fmt.Sprintf("the record decompresses to %d bytes, and the node loads at most %d; use `cairn consume`", omitted, limits.RecordBytesMax)
 	case stored.HeaderCount() > limits.RecordHeadersMax:
 		r.Size = len(stored.Key) + len(stored.Value) + 2*stored.HeaderCount()
-		r.Unreadable = fmt.Sprintf("the record has %d headers, and the HTTP API reads at most %d; use `cairn consume`", stored.HeaderCount(), limits.RecordHeadersMax)
+		r.Unreadable = fmt.Sprintf("the record has %d headers, and the node loads at most %d; use `cairn consume`", stored.HeaderCount(), limits.RecordHeadersMax)
 	default:
 		r.Key, r.Value, r.Size = stored.Key, stored.Value, len(stored.Key)+len(stored.Value)
 		for _, h := range stored.Headers() {

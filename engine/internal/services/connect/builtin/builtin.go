@@ -2,6 +2,8 @@
 package builtin
 
 import (
+	"cairn/engine/internal/services/connect/httpsink"
+	"cairn/engine/internal/services/connect/mqtt"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -14,6 +16,7 @@ func Types() []*task.Type {
 	// Logs.
 
 	// MQTT and HTTP.
+	types = append(types, mqtt.Source(), mqtt.Sink(), httpsink.Type())
 
 	return types
 }

@@ -1,0 +1,309 @@
+package httpsink_test
+
+import (
+	"compress/gzip"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/internal/services/connect"
+	"cairn/engine/internal/services/connect/connecttest"
+	"cairn/engine/internal/services/connect/httpsink"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/task/tasktest"
+)
+
+// request is what the server has seen, with the values of a body in the format lines.
+type request struct {
+	path, key string
+	values    []string
+	status    int
+}
+
+type server struct {
+	*httptest.Server
+	mu       sync.Mutex
+	requests []request
+	respond  func(w http.ResponseWriter, r *request) int // called with mu held
+}
+
+func newServer(t *testing.T, respond func(http.ResponseWriter, *request) int) *server {
+	s := &server{respond: respond}
+	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		from, err := io.Reader(r.Body), error(nil)
+		if r.Header.Get("Content-Encoding") == "gzip" {
+			if from, err = gzip.NewReader(from); err != nil {
+				return
+			}
+		}
+		body, err := io.ReadAll(from)
+		if err != nil {
+			return // the task has stopped
+		}
+		seen := request{r.URL.Path, r.Header.Get("Idempotency-Key"), strings.Fields(string(body)), http.StatusOK}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.respond != nil {
+			seen.status = s.respond(w, &seen)
+		}
+		s.requests = append(s.requests, seen)
+		w.WriteHeader(seen.status)
+		_, _ = io.WriteString(w, "you sent "+r.Header.Get("Authorization")+" to "+r.URL.String())
+	}))
+	t.Cleanup(s.Close)
+	return s
+}
+
+func (s *server) seen() []request {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.requests)
+}
+
+func (s *server) acceptAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.respond = nil
+}
+
+// await waits until the server has accepted n values, and returns them. It ignores a repeated key.
+func (s *server) await(t *testing.T, n int) (values []string) {
+	t.Helper()
+	connecttest.Eventually(t, fmt.Sprintf("the server has accepted %d values", n), func() bool {
+		values = nil
+		keys := map[string]bool{}
+		for _, r := range s.seen() {
+			if r.status == http.StatusOK && !keys[r.key] {
+				keys[r.key], values = true, append(values, r.values...)
+			}
+		}
+		return len(values) >= n
+	})
+	return values
+}
+
+func (s *server) want(t *testing.T, want ...string) {
+	t.Helper()
+	if got := s.await(t, len(want)); !slices.Equal(got, want) {
+		t.Fatalf("the server has accepted %.300v, want %.300v", fmt.Sprint(got), fmt.Sprint(want))
+	}
+}
+
+func refuse(http.ResponseWriter, *request) int { return http.StatusServiceUnavailable }
+
+// rig is a subtest's view of the shared node.
+type rig struct {
+	*testing.T
+	c     *connecttest.Cluster
+	kafka *kgo.Client
+	topic string
+}
+
+func (r *rig) check(_ any, err error) {
+	r.Helper()
+	if err != nil {
+		r.Fatal(err)
+	}
+}
+
+func (r *rig) createTopic() {
+	r.check(kadm.NewClient(r.kafka).CreateTopic(r.Context(), 1, 1, nil, r.topic))
+}
+
+func (r *rig) produce(values ...string) {
+	var all []*kgo.Record
+	for _, v := range values {
+		all = append(all, &kgo.Record{Topic: r.topic, Value: []byte(v)})
+	}
+	r.check(nil, r.kafka.ProduceSync(r.Context(), all...).FirstErr())
+}
+
+func (r *rig) settings(s *server, more ...string) map[string]string {
+	settings := map[string]string{"url": s.URL, "topics": r.topic, "format": "lines", "linger.ms": "0", task.DeadLettersSetting: "dead-" + r.topic}
+	for pair := range slices.Chunk(more, 2) {
+		settings[pair[0]] = pair[1]
+	}
+	return settings
+}
+
+func (r *rig) await(done func(*connect.TaskStatus) bool) {
+	r.c.Await(1, r.topic, func(s connect.Status) bool { return len(s.Tasks) == 1 && done(&s.Tasks[0]) })
+}
+
+func TestDelivery(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
+	c := connecttest.Start(t, connecttest.Options{})
+	for name, test := range map[string]func(*rig){
+		"retries": retriesKeepOrderAndKey, "rejections": onlyRejectedRecordsAreDeadLetters, "restart": aNewTaskRepeatsTheSameRequest,
+		"losses": lossesAreCounted, "transactions": onlyCommittedRecordsAreSent, "offsets": offsetsCanBeChanged, "partitions": manyPartitionsInOrder,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := &rig{t, c, c.Kafka(1), name}
+			r.createTopic()
+			test(r)
+		})
+	}
+}
+
+func retriesKeepOrderAndKey(r *rig) {
+	failures := []int{http.StatusTemporaryRedirect, http.StatusUnauthorized, http.StatusTooManyRequests}
+	s := newServer(r.T, func(w http.ResponseWriter, _ *request) (status int) {
+		if len(failures) == 0 {
+			return http.StatusOK
+		}
+		w.Header().Set("Location", "/elsewhere")
+		status, failures = failures[0], failures[1:]
+		return status
+	})
+	r.produce("a", "b", "c")
+	r.c.Create(r.topic, "http-sink", r.settings(s, "url", s.URL+"/{topic}/{partition}", "batch.max.records", "2", "compression.type", "gzip"))
+	s.want(r.T, "a", "b", "c")
+	seen := s.seen()
+	for i, q := range seen {
+		if q.path != "/retries/0" || (q.key == seen[0].key) != (i < 4) {
+			r.Errorf("request %d: %+v", i, q)
+		}
+	}
+}
+
+func onlyRejectedRecordsAreDeadLetters(r *rig) {
+	s := newServer(r.T, func(_ http.ResponseWriter, q *request) int {
+		if slices.Contains(q.values, "bad") {
+			return http.StatusUnprocessableEntity
+		}
+		return http.StatusOK
+	})
+	r.produce("a", "two\nlines", "b", "bad", "\xff", strings.Repeat("0", 900_000), "c")
+	r.c.Create(r.topic, "http-sink", r.settings(s, "url", s.URL+"/{secret}", "url.secret", "s3cret/a b", "username", "u", "password", "s3cret-password"))
+	s.want(r.T, "a", "b", "\xff", strings.Repeat("0", 900_000), "c")
+	letters := r.c.Consume("dead-"+r.topic, 2)
+	if len(letters) != 2 || string(letters[0].Value) != "two\nlines" || string(letters[1].Value) != "bad" {
+		r.Fatalf("dead letters: %v", letters)
+	}
+	if reason := string(letters[1].Headers[1].Value); !strings.HasSuffix(reason, `"you sent Basic [hidden] to /[hidden]"`) || strings.Contains(r.c.Log(), "s3cret") {
+		r.Errorf("a secret is visible; the reason is %s", reason)
+	}
+}
+
+// The second task finds more records, and still repeats the first one's request. Idle, it writes nothing.
+func aNewTaskRepeatsTheSameRequest(r *rig) {
+	s, typ := newServer(r.T, refuse), httpsink.Type()
+	r.produce("a", "b")
+	first := tasktest.NewEnv(r.T, typ, r.settings(s), r.c.Address(1, "kafka"))
+	stop, _ := tasktest.Start(r.T, typ, first)
+	connecttest.Eventually(r.T, "a request has failed", func() bool { return len(s.seen()) > 0 })
+	state := first.State.(*tasktest.State).TakeOver()
+	_ = stop() // it is fenced
+	r.produce("c")
+	s.acceptAll()
+	start := func() func() error {
+		env := tasktest.NewEnv(r.T, typ, r.settings(s), r.c.Address(1, "kafka"))
+		env.State = state
+		stop, _ := tasktest.Start(r.T, typ, env)
+		connecttest.Eventually(r.T, "the position is stored", func() bool {
+			offsets, _ := typ.Offsets(env.Config, state)
+			return string(offsets[0].Offset) == `{"kafka_offset":3}` && len(env.Meters.Topics()) > 0
+		})
+		return stop
+	}
+	r.check(nil, start()())
+	s.want(r.T, "a", "b", "c")
+	if seen := s.seen(); seen[len(seen)-2].key != seen[0].key {
+		r.Errorf("the repeated request has another key: %+v", seen)
+	}
+	commits := state.Commits()
+	if r.check(nil, start()()); state.Commits() != commits {
+		r.Errorf("an idle task has written %d times", state.Commits()-commits)
+	}
+}
+
+func lossesAreCounted(r *rig) {
+	s, admin := newServer(r.T, nil), kadm.NewClient(r.kafka)
+	r.produce("a")
+	r.c.Create(r.topic, "http-sink", r.settings(s))
+	r.await(func(t *connect.TaskStatus) bool { return t.Counters.Records == 1 })
+	r.check(nil, r.c.Runtime(1).SetTarget(r.Context(), r.topic, connect.Paused))
+	r.c.Await(1, r.topic, connecttest.In(connect.Paused))
+	r.produce("lost", "lost", "b")
+	r.check(admin.DeleteRecords(r.Context(), kadm.Offsets{r.topic: {0: {Topic: r.topic, At: 3}}}))
+	r.check(nil, r.c.Runtime(1).SetTarget(r.Context(), r.topic, connect.Running))
+	s.want(r.T, "a", "b")
+	r.await(func(t *connect.TaskStatus) bool { return t.Counters.Lost == 2 && t.Counters.Records == 2 })
+
+	r.check(admin.DeleteTopic(r.Context(), r.topic))
+	connecttest.Eventually(r.T, "the topic is created again", func() bool {
+		_, err := admin.CreateTopic(r.Context(), 1, 1, nil, r.topic)
+		return err == nil
+	})
+	r.kafka = r.c.Kafka(1)
+	r.produce("a") // the same value at the same offset needs another key
+	s.want(r.T, "a", "b", "a")
+}
+
+func onlyCommittedRecordsAreSent(r *rig) {
+	s := newServer(r.T, nil)
+	r.produce("before")
+	r.c.Create(r.topic, "http-sink", r.settings(s, "start.from", "latest"))
+	connecttest.Eventually(r.T, "the connector has a position", func() bool {
+		offsets, _ := r.c.Runtime(1).Offsets(r.Context(), r.topic)
+		return len(offsets) > 0
+	})
+	r.kafka = r.c.Kafka(1, kgo.TransactionalID(r.topic))
+	for _, value := range []string{"a", "aborted", "b"} {
+		r.check(nil, r.kafka.BeginTransaction())
+		r.produce(value)
+		r.check(nil, r.kafka.EndTransaction(r.Context(), value != "aborted"))
+	}
+	s.want(r.T, "a", "b")
+}
+
+func offsetsCanBeChanged(r *rig) {
+	s, runtime := newServer(r.T, nil), r.c.Runtime(1)
+	r.produce("a", "b")
+	r.c.Create(r.topic, "http-sink", r.settings(s, "format", "raw"))
+	want := []string{"a", "b"}
+	for offset, again := range map[int][]string{1: {"b"}, 99: {"a", "b"}} {
+		s.want(r.T, want...)
+		r.check(nil, runtime.SetTarget(r.Context(), r.topic, connect.Stopped))
+		r.check(nil, runtime.AlterOffsets(r.Context(), r.topic, []task.Offset{{
+			Partition: json.RawMessage(`{"kafka_topic":"offsets","kafka_partition":"0"}`), Offset: fmt.Appendf(nil, `{"kafka_offset":%d}`, offset),
+		}}))
+		r.check(nil, runtime.SetTarget(r.Context(), r.topic, connect.Running))
+		want = append(want, again...)
+	}
+	s.want(r.T, want...)
+}
+
+func manyPartitionsInOrder(r *rig) {
+	const partitions, each = 6, 3000
+	s := newServer(r.T, nil)
+	r.c.Create(r.topic, "http-sink", r.settings(s, "topics", "partition?,partitions-*"))
+	r.check(kadm.NewClient(r.kafka).CreateTopic(r.Context(), partitions, 1, nil, "partitions-later"))
+	producer, padding := r.c.Kafka(1, kgo.RecordPartitioner(kgo.ManualPartitioner())), strings.Repeat("x", 100)
+	for i := range partitions * each {
+		value := fmt.Appendf(nil, "%d:%d:%s", i%partitions, i/partitions, padding)
+		producer.Produce(r.Context(), &kgo.Record{Topic: "partitions-later", Partition: int32(i % partitions), Value: value}, nil)
+	}
+	r.await(func(t *connect.TaskStatus) bool { return t.Counters.Records == partitions*each })
+	next := map[string]int{}
+	for _, value := range s.await(r.T, partitions*each) {
+		parts := strings.Split(value, ":")
+		if parts[1] != strconv.Itoa(next[parts[0]]) {
+			r.Fatalf("partition %s: got record %s, want %d", parts[0], parts[1], next[parts[0]])
+		}
+		next[parts[0]]++
+	}
+}

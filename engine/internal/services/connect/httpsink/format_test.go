@@ -1,0 +1,88 @@
+package httpsink
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/records"
+)
+
+// Whatever the values are, a body has one element for each record that the format accepts.
+func TestValuesCannotChangeTheStructureOfABody(t *testing.T) {
+	values := rapid.OneOf(rapid.SliceOf(rapid.Byte()), rapid.Map(
+		rapid.SampledFrom([]string{`1,2`, `],[`, "{\n \"a\": 1\r\n}\n", "a\nb", "m v=1\n", `"\xff"`, "\uFEFF{}", ""}), func(s string) []byte { return []byte(s) }))
+	rapid.Check(t, func(t *rapid.T) {
+		f := rapid.SampledFrom([]format{recordsFormat, jsonFormat, linesFormat}).Draw(t, "format")
+		var items []item
+		for _, value := range rapid.SliceOfN(values, 1, 5).Draw(t, "values") {
+			r := &records.Record{Value: value}
+			if encoded, err := f.encode("t", r); err == nil {
+				items = append(items, item{r, encoded})
+			} else if f == recordsFormat {
+				t.Fatal(err)
+			}
+		}
+		if len(items) == 0 {
+			return
+		}
+		body := f.join(items)
+		count := bytes.Count(body, []byte("\n"))
+		if f != linesFormat {
+			var elements []json.RawMessage
+			if err := json.Unmarshal(body, &elements); err != nil {
+				t.Fatal(err)
+			}
+			count = len(elements)
+		}
+		if count != len(items) {
+			t.Fatalf("%d elements for %d records: %q", count, len(items), body)
+		}
+	})
+}
+
+func TestRecordsFormat(t *testing.T) {
+	got, _ := recordsFormat.encode("t", &records.Record{Offset: 7, Timestamp: 9, Value: []byte{0xff}, Headers: []records.Header{{Key: "h", Value: []byte{}}}})
+	if want := `{"topic":"t","partition":0,"offset":7,"timestamp_ms":9,"key":null,"value":null,"value_base64":"/w==","headers":[{"key":"h","value":""}]}`; string(got) != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestVerdicts(t *testing.T) {
+	for want, statuses := range map[verdict][]int{accepted: {200, 202, 204}, retry: {301, 307, 401, 403, 404, 407, 408, 429, 500, 503}, rejected: {400, 409, 413, 415, 422}} {
+		for _, status := range statuses {
+			if got := verdictOf(status); got != want {
+				t.Errorf("status %d: verdict %d, want %d", status, got, want)
+			}
+		}
+	}
+}
+
+func TestRetryAfter(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"7": 7 * time.Second, "": 0, "-1": 0, "soon": 0, "99999999999999999999": retryAfterMax,
+		"Mon, 02 Jan 2006 15:04:35 GMT": 30 * time.Second, "Mon, 02 Jan 2006 15:00:00 GMT": 0,
+	} {
+		if got := retryAfter(http.Header{"Retry-After": {text}, "Date": {"Mon, 02 Jan 2006 15:04:05 GMT"}}, time.Unix(0, 0)); got != want {
+			t.Errorf("%q: %v, want %v", text, got, want)
+		}
+	}
+}
+
+func TestWrongSettingsAreNamed(t *testing.T) {
+	for _, c := range [][2]string{
+		{"url", "example.com/in"}, {"url", "http://u:p@example.com"}, {"url", "http://{topic}.example.com/"}, {"url", "http://example.com/{key}"},
+		{"url.secret", "unused"}, {"header.X-A", "a\r\nX-B: b"}, {"header.X A", "a"}, {"header.content-length", "1"}, {"token", "a\nb"}, {"content.type", "a\nb"},
+	} {
+		values := map[string]string{"url": "http://example.com/{topic}", "topics": "t"}
+		values[c[0]] = c[1]
+		if _, err := Type().Parse(values, false); len(task.SettingErrors(err)) != 1 || task.SettingErrors(err)[0].Setting != c[0] {
+			t.Errorf("%s=%q: %v", c[0], c[1], err)
+		}
+	}
+}

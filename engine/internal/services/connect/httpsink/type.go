@@ -1,0 +1,161 @@
+// Package httpsink is the connector type http-sink, which sends the records of topics to an HTTP
+// server: in batches, in order for each partition, and at least once. Package sink reads the topics.
+//
+// A task sends one request at a time, on the goroutine of Run.
+package httpsink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"cairn/engine/internal/services/connect/peer"
+	"cairn/engine/internal/services/connect/sink"
+	"cairn/engine/internal/services/connect/task"
+)
+
+const (
+	urlSetting         = "url"
+	urlSecretSetting   = "url.secret"
+	methodSetting      = "method"
+	formatSetting      = "format"
+	contentTypeSetting = "content.type"
+	headerPrefix       = "header."
+	usernameSetting    = "username"
+	passwordSetting    = "password"
+	tokenSetting       = "token"
+	compressionSetting = "compression.type"
+	recordsSetting     = "batch.max.records"
+	bytesSetting       = "batch.max.bytes"
+	lingerSetting      = "linger.ms"
+	timeoutSetting     = "request.timeout.ms"
+)
+
+// Type returns the connector type.
+func Type() *task.Type {
+	return sink.Define(&task.Type{
+		Name: "http-sink", Doc: "Sends records to an HTTP server in batches, in order and at least once.",
+		Settings: append([]task.Setting{
+			{Name: urlSetting, Required: true, Destination: true, Check: checkURL, Doc: "The http:// or https:// URL. Its path and query may contain {topic}, {partition} and {secret}."},
+			{Name: urlSecretSetting, Secret: true, Doc: "The text for {secret} in the URL, such as a webhook's token."},
+			{Name: methodSetting, Default: http.MethodPost, OneOf: []string{http.MethodPost, http.MethodPut, http.MethodPatch}, Doc: "The request method."},
+			{Name: formatSetting, Default: string(recordsFormat), OneOf: []string{string(recordsFormat), string(jsonFormat), string(linesFormat), string(rawFormat)}, Doc: "The body: " +
+				"a JSON array of whole records, a JSON array of the values, one value per line, or one value per request."},
+			{Name: contentTypeSetting, Check: checkHeaderValue, Doc: "The Content-Type header. The default depends on the format."},
+			{Name: headerPrefix, Secret: true, Check: checkHeaderValue, Doc: "A further request header, as in header.X-Api-Key."},
+			{Name: usernameSetting, Doc: "The user for Basic authentication."},
+			{Name: passwordSetting, Secret: true, Doc: "The password for Basic authentication."},
+			{Name: tokenSetting, Secret: true, Check: checkHeaderValue, Doc: "A bearer token."},
+			{Name: compressionSetting, Default: "none", OneOf: []string{"none", "gzip"}, Doc: "The Content-Encoding of the body."},
+			{Name: recordsSetting, Kind: task.Int, Default: "500", Min: 1, Max: 100_000, Doc: "The maximum number of records in a request."},
+			{Name: bytesSetting, Kind: task.Bytes, Default: "256KiB", Min: 1, Max: 1 << 20, Doc: "The maximum size of the records in a request, before encoding. A larger record is sent alone."},
+			{Name: lingerSetting, Kind: task.Duration, Default: "1000", Max: int64(time.Hour), Doc: "How long records gather after a request, unless there is a backlog."},
+			{Name: timeoutSetting, Kind: task.Duration, Default: "60000", Min: int64(100 * time.Millisecond), Doc: "The time after which a request is retried."},
+		}, task.ClientTLSSettings()...),
+		Validate: validate, Test: test, Run: run,
+	})
+}
+
+// expandURL fills in a URL's placeholders. The secret may span several segments of the path.
+func expandURL(template, topic, partition, secret string) string {
+	secret = strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(secret))
+	return strings.NewReplacer("{topic}", topic, "{partition}", partition, "{secret}", secret).Replace(strings.TrimSpace(template))
+}
+
+func checkURL(template string) error {
+	// No host can contain a brace, so a placeholder cannot choose the server.
+	if _, err := peer.ParseURL(template, "http", "https"); err != nil {
+		return err
+	}
+	if strings.ContainsAny(expandURL(template, "", "", ""), "{} ") {
+		return errors.New("the only placeholders are {topic}, {partition} and {secret}; percent-encode other braces, and spaces")
+	}
+	return nil
+}
+
+func checkHeaderValue(value string) error {
+	if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) {
+		return errors.New("a header cannot contain line breaks or other control characters")
+	}
+	return nil
+}
+
+func checkHeaderName(name string) error {
+	if strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }) {
+		return errors.New("this is not a valid header name")
+	}
+	reserved := []string{"Connection", "Content-Encoding", "Content-Length", "Content-Type", "Host", idempotencyHeader, "Te", "Trailer", "Transfer-Encoding", "Upgrade"}
+	if slices.Contains(reserved, http.CanonicalHeaderKey(name)) {
+		return fmt.Errorf("the connector sets this header itself; see the settings %s and %s", contentTypeSetting, compressionSetting)
+	}
+	return nil
+}
+
+func validate(c task.Config) error {
+	errs := []error{task.ValidateTLS(c)}
+	refuse := func(wrong bool, setting, message string) {
+		if wrong {
+			errs = append(errs, task.Invalid(setting, "%s", message))
+		}
+	}
+	for name := range c.Prefixed(headerPrefix) {
+		if err := checkHeaderName(name); err != nil {
+			refuse(true, headerPrefix+name, err.Error())
+		}
+		refuse(strings.EqualFold(name, "Authorization") && (c.Has(usernameSetting) || c.Has(tokenSetting)), headerPrefix+name, "username and token also set this header")
+	}
+	u, _ := peer.ParseURL(c.String(urlSetting), "http", "https") // checkURL has accepted it
+	secure := task.UsesTLSSettings(c)
+	refuse(secure != "" && u.Scheme != "https", secure, "this setting needs a URL that begins with https://")
+	refuse(strings.Contains(c.String(urlSetting), "{secret}") != c.Has(urlSecretSetting), urlSecretSetting, "this setting and {secret} in the URL need each other")
+	refuse(c.Has(passwordSetting) && !c.Has(usernameSetting), usernameSetting, "a password needs a user")
+	refuse(strings.Contains(c.String(usernameSetting), ":"), usernameSetting, "Basic authentication allows no colon in the user's name")
+	refuse(c.Has(tokenSetting) && c.Has(usernameSetting), tokenSetting, "use either a token, or username and password")
+	return errors.Join(errs...)
+}
+
+func run(ctx context.Context, env *task.Env) error {
+	s, err := newSender(env)
+	if err != nil {
+		return err
+	}
+	defer s.client.CloseIdleConnections()
+	c := env.Config
+	return sink.Run(ctx, env, sink.Target{
+		RecordsMax: int(c.Int(recordsSetting)), BytesMax: int(c.Int(bytesSetting)), Linger: c.Duration(lingerSetting),
+		Repeatable: true, Deliver: s.deliver, Report: s.peer.Report,
+	})
+}
+
+// test sends a HEAD request, because any request with records could have an effect.
+func test(ctx context.Context, env *task.Env) []task.Check {
+	topics := sink.CheckTopics(ctx, env)
+	s, err := newSender(env)
+	if err != nil {
+		return []task.Check{topics, {Name: "load the TLS settings", Err: err}}
+	}
+	defer s.client.CloseIdleConnections()
+	topic := "test"
+	if names := env.Config.List("topics"); len(names) > 0 && task.CheckTopic(names[0]) == nil {
+		topic = names[0]
+	}
+	reply, err := s.request(ctx, http.MethodHead, s.urlOf(topic, 0), "", nil)
+	checks := []task.Check{topics, {Name: "connect to " + s.peer.Name, Err: env.ExplainTLS(err)}}
+	if err != nil {
+		return checks
+	}
+	access := task.Check{Name: "send a HEAD request"}
+	switch status := reply.status; {
+	case status/100 == 2:
+	case status == http.StatusUnauthorized, status == http.StatusForbidden, status/100 == 3, status/100 == 5 && status != http.StatusNotImplemented:
+		access.Err = reply.asError()
+	default:
+		access.Note = fmt.Sprintf("status %d; the server may accept only %s, so the path and the permissions are not verified", status, env.Config.String(methodSetting))
+	}
+	return append(checks, access)
+}

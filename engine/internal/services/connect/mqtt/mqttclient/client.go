@@ -1,0 +1,164 @@
+// Package mqttclient is one connection to an MQTT broker, in version 3.1.1 or 5. It gives Eclipse
+// Paho's two clients one interface, and adds what a connector needs of them:
+//
+//   - A message is acknowledged only when the caller says so.
+//   - Memory is bounded, whatever the broker sends (inlet.go).
+//   - An oversized or malformed message is delivered with a fault. It does not end the connection,
+//     because the broker would send it again on the next one.
+//
+// A Client does not reconnect, and keeps no message after its connection ends. The broker's session
+// and the connector's position are the only state. Its goroutines end with Close.
+package mqttclient
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+)
+
+// Version is a protocol version, as numbered in the CONNECT packet.
+type Version uint8
+
+// The supported versions.
+const (
+	V311 Version = 4
+	V5   Version = 5
+)
+
+// responseTimeout limits the wait for the broker's response to a packet.
+const responseTimeout = time.Minute
+
+var (
+	// ErrRejected means that the broker will never accept this message.
+	ErrRejected = errors.New("the MQTT broker rejects the message")
+	// ErrVersion means that the broker does not speak the requested protocol version.
+	ErrVersion = errors.New("the MQTT broker does not support this protocol version")
+
+	errClosed  = errors.New("the MQTT connection was closed")
+	errTimeout = errors.New("the MQTT broker did not respond within a minute")
+)
+
+// Config configures a connection.
+type Config struct {
+	Version                      Version
+	ClientID, Username, Password string
+	KeepAlive                    time.Duration
+	// SessionExpiry is how long the broker keeps the session after the connection ends. With 0, the
+	// session is clean. Version 3.1.1 has no expiry, so there any other value means forever.
+	SessionExpiry time.Duration
+	// PacketBytesMax is the size above which an incoming message gets a Fault.
+	PacketBytesMax int
+	// WindowMessages and WindowBytes limit the incoming messages that are not yet acknowledged. At
+	// either limit, the client stops reading from the network.
+	WindowMessages, WindowBytes int
+}
+
+// Property is a user property of MQTT 5.
+type Property struct{ Name, Value string }
+
+// Message is an application message. Version 3.1.1 has only the first four fields.
+type Message struct {
+	Topic   string
+	Payload []byte
+	QoS     byte
+	Retain  bool
+
+	ContentType, ResponseTopic string
+	CorrelationData            []byte
+	Properties                 []Property
+}
+
+// Delivery is a message from the broker. The receiver owns its bytes.
+type Delivery struct {
+	Message
+	// Fault, if not nil, says why the message is incomplete. Payload then has what could be kept.
+	Fault error
+
+	cost int // its share of the window
+	ack  func()
+}
+
+// Receipt waits until the broker has acknowledged a message. For QoS 0, it waits until the message
+// has been written to the network.
+type Receipt func(context.Context) error
+
+// protocol is one of Paho's clients.
+type protocol interface {
+	connect(ctx context.Context) (sessionPresent bool, err error)
+	subscribe(ctx context.Context, filter string, qos byte) (granted byte, err error)
+	unsubscribe(ctx context.Context, filter string) error
+	publish(ctx context.Context, m *Message) (Receipt, error)
+	disconnect()
+}
+
+// Client is a connection. Publish must not be called concurrently with itself.
+type Client struct {
+	// SessionPresent reports whether the broker has resumed an earlier session.
+	SessionPresent bool
+
+	conn     *conn
+	protocol protocol
+}
+
+// Connect speaks MQTT on a network connection, and takes ownership of it. The context applies only
+// to the handshake.
+func Connect(ctx context.Context, network net.Conn, cfg Config) (*Client, error) {
+	c := &Client{conn: newConn(network, &cfg)}
+	if cfg.Version == V5 {
+		c.protocol = newV5(c.conn, &cfg)
+	} else {
+		c.protocol = newV311(c.conn, &cfg)
+	}
+	var err error
+	if c.SessionPresent, err = c.protocol.connect(ctx); err != nil {
+		c.conn.fail(err)
+		return nil, err
+	}
+	return c, nil
+}
+
+// Deliveries returns the incoming messages, in order. The channel is never closed. The broker may
+// send a session's messages before it responds to Subscribe, so receive them concurrently.
+func (c *Client) Deliveries() <-chan *Delivery { return c.conn.deliveries }
+
+// Ack acknowledges a delivery. MQTT requires acknowledgements in the order of delivery.
+func (c *Client) Ack(d *Delivery) {
+	d.ack()
+	c.conn.inlet.window.release(d.cost)
+}
+
+// Subscribe subscribes to a topic filter, and returns the QoS that the broker has granted.
+func (c *Client) Subscribe(ctx context.Context, filter string, qos byte) (byte, error) {
+	return c.protocol.subscribe(ctx, filter, qos)
+}
+
+// Unsubscribe removes a topic filter from the session.
+func (c *Client) Unsubscribe(ctx context.Context, filter string) error {
+	return c.protocol.unsubscribe(ctx, filter)
+}
+
+// Publish sends a message without waiting for its acknowledgement. Messages are sent in the order
+// of the calls. The error, or that of the receipt, wraps ErrRejected if a retry is pointless.
+func (c *Client) Publish(ctx context.Context, m *Message) (Receipt, error) {
+	if err := CheckTopic(m.Topic); err != nil {
+		return nil, errors.Join(ErrRejected, err)
+	}
+	// A write can block for as long as the broker does not read.
+	defer context.AfterFunc(ctx, func() { c.conn.fail(context.Cause(ctx)) })()
+	return c.protocol.publish(ctx, m)
+}
+
+// Done is closed when the connection has ended.
+func (c *Client) Done() <-chan struct{} { return c.conn.ctx.Done() }
+
+// Err returns why the connection has ended, or nil.
+func (c *Client) Err() error { return context.Cause(c.conn.ctx) }
+
+// Close sends the pending acknowledgements and disconnects, within a few seconds.
+func (c *Client) Close() {
+	giveUp := time.AfterFunc(2*closeTimeout, func() { c.conn.fail(errClosed) })
+	defer giveUp.Stop()
+	c.protocol.disconnect()
+	c.conn.fail(errClosed)
+}

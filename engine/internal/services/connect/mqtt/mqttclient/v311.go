@@ -1,0 +1,113 @@
+package mqttclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/url"
+
+	mqtt "github.com/eclipse/paho.mqtt.golang"
+	"github.com/eclipse/paho.mqtt.golang/packets"
+)
+
+// v311 is Paho's client for MQTT 3.1.1.
+type v311 struct {
+	conn   *conn
+	client mqtt.Client
+}
+
+func newV311(c *conn, cfg *Config) *v311 {
+	o := mqtt.NewClientOptions().AddBroker("tcp://broker:1883"). // not dialed
+									SetCustomOpenConnectionFn(func(*url.URL, mqtt.ClientOptions) (net.Conn, error) { return c, nil })
+	o.SetProtocolVersion(uint(V311)).SetClientID(cfg.ClientID).SetUsername(cfg.Username).SetPassword(cfg.Password)
+	o.SetCleanSession(cfg.SessionExpiry == 0).SetKeepAlive(cfg.KeepAlive).SetPingTimeout(cfg.KeepAlive).SetConnectTimeout(responseTimeout)
+	o.SetAutoReconnect(false).SetAutoAckDisabled(true).SetOrderMatters(true).SetStore(noStore{})
+	o.Logger = slog.New(slog.DiscardHandler)
+	o.SetConnectionLostHandler(func(_ mqtt.Client, err error) { c.fail(err) })
+	o.SetDefaultPublishHandler(func(_ mqtt.Client, m mqtt.Message) {
+		c.deliver(Message{Topic: m.Topic(), Payload: m.Payload(), QoS: m.Qos(), Retain: m.Retained()}, m.Ack)
+	})
+	return &v311{c, mqtt.NewClient(o)}
+}
+
+func (v *v311) wait(ctx context.Context, token mqtt.Token) error {
+	if _, err := await(ctx, v.conn, token.Done()); err != nil {
+		return err
+	}
+	if err := token.Error(); err != nil {
+		return v.conn.explain(ctx, err)
+	}
+	return nil
+}
+
+func (v *v311) connect(ctx context.Context) (bool, error) {
+	token := v.client.Connect()
+	if _, err := await(ctx, v.conn, token.Done()); err != nil {
+		v.conn.fail(err)
+		<-token.Done()
+		v.disconnect() // the handshake may have succeeded just now
+		return false, err
+	}
+	switch err := token.Error(); {
+	case errors.Is(err, packets.ErrorNetworkError):
+		return false, err
+	case err != nil:
+		return false, fmt.Errorf("the MQTT broker refused the connection: %w", err)
+	case !v.client.IsConnected() && token.(*mqtt.ConnectToken).ReturnCode() != packets.Accepted:
+		return false, errors.New("the MQTT broker refused the connection")
+	}
+	return token.(*mqtt.ConnectToken).SessionPresent(), nil
+}
+
+func (v *v311) subscribe(ctx context.Context, filter string, qos byte) (byte, error) {
+	token := v.client.Subscribe(filter, qos, nil)
+	if err := v.wait(ctx, token); err != nil {
+		return 0, err
+	}
+	for _, granted := range token.(*mqtt.SubscribeToken).Result() {
+		if granted <= 2 {
+			return granted, nil
+		}
+	}
+	return 0, errors.New("the MQTT broker refused the subscription")
+}
+
+func (v *v311) unsubscribe(ctx context.Context, filter string) error {
+	return v.wait(ctx, v.client.Unsubscribe(filter))
+}
+
+func (v *v311) publish(_ context.Context, m *Message) (Receipt, error) {
+	if err := context.Cause(v.conn.ctx); err != nil {
+		return nil, err
+	}
+	token := v.client.Publish(m.Topic, m.QoS, m.Retain, m.Payload)
+	select {
+	case <-token.Done():
+		if err := token.Error(); err != nil {
+			return nil, err // later messages must not overtake this one
+		}
+	default:
+	}
+	qos := m.QoS
+	return func(ctx context.Context) error {
+		if err := v.wait(ctx, token); err != nil || qos > 0 {
+			return err
+		}
+		return v.conn.flush()
+	}, nil
+}
+
+func (v *v311) disconnect() { v.client.Disconnect(uint(closeTimeout.Milliseconds())) }
+
+// noStore keeps no packets. Paho needs them only to resend after it has reconnected by itself.
+type noStore struct{}
+
+func (noStore) Open()                             {}
+func (noStore) Put(string, packets.ControlPacket) {}
+func (noStore) Get(string) packets.ControlPacket  { return nil }
+func (noStore) All() []string                     { return nil }
+func (noStore) Del(string)                        {}
+func (noStore) Close()                            {}
+func (noStore) Reset()                            {}

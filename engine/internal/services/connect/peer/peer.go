@@ -1,0 +1,141 @@
+// Package peer is a connector's view of a remote server: it dials with the task's meters, and keeps
+// track of an outage for the backoff and the status. It starts no goroutine.
+package peer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"cairn/engine/internal/services/connect/task"
+	"cairn/platform/discovery"
+)
+
+const (
+	// DialTimeout limits the TCP handshake, and also the TLS handshake.
+	DialTimeout = 30 * time.Second
+	// outageGrace is how long an outage lasts before it counts as a problem.
+	outageGrace = time.Minute
+)
+
+// ParseURL parses the URL of a server. Its errors do not quote the text, which may contain a password.
+func ParseURL(text string, schemes ...string) (*url.URL, error) {
+	u, err := url.Parse(strings.TrimSpace(text))
+	switch {
+	case err != nil || u.Hostname() == "" || !slices.Contains(schemes, u.Scheme):
+		return nil, fmt.Errorf("expected a URL that begins with %s:// and a host name", strings.Join(schemes, "://, "))
+	case u.User != nil:
+		return nil, errors.New("the URL must not contain credentials; use the settings username and password, which are masked")
+	}
+	if port, err := strconv.ParseUint(u.Port(), 10, 16); u.Port() != "" && (err != nil || port == 0) {
+		return nil, errors.New("the port must be between 1 and 65535")
+	}
+	return u, nil
+}
+
+// Peer is a remote server. It is safe for concurrent use.
+type Peer struct {
+	// Name is the server's scheme and address. It is shown to viewers, so it has no path.
+	Name string
+	env  *task.Env
+
+	mu       sync.Mutex // protects the fields below
+	reached  bool       // an attempt has succeeded
+	err      error      // the latest failure of the current outage
+	since    time.Duration
+	failures int
+}
+
+// New returns the peer at a URL.
+func New(env *task.Env, u *url.URL) *Peer { return &Peer{Name: u.Scheme + "://" + u.Host, env: env} }
+
+// Dial opens a connection that counts in the task's meters. It also resolves mDNS names.
+func (p *Peer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
+	defer cancel()
+	c, err := new(discovery.Network).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	p.env.Meters.Connections.Add(1)
+	return &meteredConn{Conn: c, meters: p.env.Meters}, nil
+}
+
+type meteredConn struct {
+	net.Conn
+	meters *task.Meters
+	closed sync.Once
+}
+
+// Read implements io.Reader.
+func (c *meteredConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.meters.NetworkBytes.Add(int64(n))
+	return n, err
+}
+
+// Write implements io.Writer.
+func (c *meteredConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	c.meters.NetworkBytes.Add(int64(n))
+	return n, err
+}
+
+// Close implements io.Closer.
+func (c *meteredConn) Close() error {
+	c.closed.Do(func() { c.meters.Connections.Add(-1) })
+	return c.Conn.Close()
+}
+
+// Succeeded ends an outage.
+func (p *Peer) Succeeded() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err != nil {
+		p.env.Log.Info("the remote server works again", "server", p.Name, "failures", p.failures)
+	}
+	p.reached, p.err, p.failures = true, nil, 0
+}
+
+// Failed records a failure, and waits for the backoff, or for delayMin if that is longer. It returns
+// false if the context ends.
+func (p *Peer) Failed(ctx context.Context, err error, delayMin time.Duration) bool {
+	if ctx.Err() != nil {
+		return false
+	}
+	p.env.Meters.Retries.Add(1)
+	err = p.env.ExplainTLS(err)
+	p.mu.Lock()
+	if p.err == nil {
+		p.since = p.env.Clock.Now().Mono
+		p.env.Log.Warn("cannot use the remote server; retrying", "server", p.Name, "error", err)
+	}
+	delay := max(task.Backoff(p.failures), delayMin)
+	p.err, p.failures = err, p.failures+1
+	p.mu.Unlock()
+	return task.Sleep(ctx, delay)
+}
+
+// Report describes the peer. Its details are a map[string]any, to which the caller may add.
+func (p *Peer) Report() (report task.Report, details map[string]any) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	details = map[string]any{"server": p.Name, "connected": p.reached && p.err == nil}
+	report = task.Report{Summary: "connected to " + p.Name, Details: details}
+	if !p.reached {
+		report.Summary = "not yet connected to " + p.Name
+	}
+	if p.err != nil {
+		outage := (p.env.Clock.Now().Mono - p.since).Round(time.Second)
+		report.Summary = fmt.Sprintf("retrying %s for %v", p.Name, outage)
+		report.Findings = []task.Finding{{Bad: outage >= outageGrace, Text: fmt.Sprintf("%s has been failing for %v: %v", p.Name, outage, p.err)}}
+	}
+	return report, details
+}

@@ -1,0 +1,148 @@
+// Package sink reads this cluster's topics for a connector that delivers at least once, and in order
+// for each partition. It keeps the positions in the task's state and in the connector's retention
+// hold. It reads only committed records, in bounded memory, and writes nothing while idle.
+//
+// Run's goroutine owns the positions. There is one more goroutine for each fetch in progress, and one
+// that measures the backlog.
+package sink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/internal/hold"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/records"
+)
+
+const (
+	topicsSetting  = "topics"
+	patternSetting = "topics.regex"
+	startSetting   = "start.from"
+)
+
+// Target is the remote side of a sink.
+type Target struct {
+	// RecordsMax and BytesMax limit a batch. A larger record gets a batch of its own.
+	RecordsMax, BytesMax int
+	// Linger is how long records gather after a read that has left no backlog.
+	Linger time.Duration
+	// Repeatable stores the bounds of each batch before it is delivered, so that a new task delivers
+	// the same batch again. That costs one write for each call of Deliver.
+	Repeatable bool
+	// Deliver delivers or dead-letters the batches in order, and retries for as long as it takes. With
+	// an error, it returns how many batches are complete.
+	Deliver func(context.Context, []*Batch) (int, error)
+	// Report returns the target's status, and its Details as a map.
+	Report func() (task.Report, map[string]any)
+}
+
+// Batch is a run of records of one partition.
+type Batch struct {
+	Topic     string
+	Partition int32
+	// Stream identifies the partition's records for this connector. It changes when the topic is
+	// recreated, and when an operator changes the offsets.
+	Stream  string
+	Records []records.Record
+
+	from *partition
+	end  int64 // the offset after the batch, which includes skipped markers and aborted records
+}
+
+// DeadLetter writes one of the batch's records to the dead letter topic.
+func (b *Batch) DeadLetter(ctx context.Context, env *task.Env, r *records.Record, reason error) error {
+	letter := &kgo.Record{Topic: b.Topic, Partition: b.Partition, Offset: r.Offset, Key: r.Key, Value: r.Value}
+	for _, h := range r.Headers {
+		letter.Headers = append(letter.Headers, kgo.RecordHeader(h))
+	}
+	return env.DeadLetter(ctx, task.DeadLetter{Record: letter, Reason: reason})
+}
+
+// Count counts a delivered record in the task's meters.
+func Count(env *task.Env, r *records.Record) {
+	env.Meters.Records.Add(1)
+	env.Meters.Bytes.Add(int64(len(r.Key) + len(r.Value)))
+}
+
+// Define completes a type with what all sinks have in common: the settings that select topics, the
+// retention hold, and the offsets.
+func Define(t *task.Type) *task.Type {
+	t.Direction, t.Placement, t.Holds, t.Offsets, t.AlterOffsets = task.Sink, task.Once, selector, offsets, alterOffsets
+	t.Settings = append([]task.Setting{
+		{Name: topicsSetting, Kind: task.List, Doc: "The topics to send, as names or as patterns with * and ?. A wildcard does not match a leading underscore."},
+		{Name: patternSetting, Doc: "A regular expression (RE2) for the whole names of further topics.", Check: func(pattern string) error {
+			_, err := regexp.Compile(pattern)
+			return err
+		}},
+		{Name: startSetting, Default: "earliest", OneOf: []string{"earliest", "latest"}, Doc: "Where a new connector starts in the topics that already exist."},
+	}, t.Settings...)
+	validate := t.Validate
+	t.Validate = func(c task.Config) error { return errors.Join(validateTopics(c), validate(c)) }
+	return t
+}
+
+func validateTopics(c task.Config) error {
+	names := c.List(topicsSetting)
+	if len(names) == 0 && !c.Has(patternSetting) {
+		return task.Invalid(topicsSetting, "this setting or %s is required", patternSetting)
+	}
+	if slices.Contains(names, c.String(task.DeadLettersSetting)) {
+		return task.Invalid(topicsSetting, "a connector cannot read its own dead letter topic; choose another with %s", task.DeadLettersSetting)
+	}
+	for _, name := range names {
+		if err := task.CheckTopic(strings.NewReplacer("*", "x", "?", "x").Replace(name)); err != nil {
+			return task.Invalid(topicsSetting, "%q is not the name or pattern of a user's topic; for a regular expression, use %s", name, patternSetting)
+		}
+	}
+	return nil
+}
+
+func selector(c task.Config) hold.Selector {
+	s := hold.Selector{Exclude: []string{"__.*", regexp.QuoteMeta(c.String(task.DeadLettersSetting))}}
+	for _, name := range c.List(topicsSetting) {
+		if strings.ContainsAny(name, "*?") {
+			s.Patterns = append(s.Patterns, globPattern(name))
+		} else {
+			s.Topics = append(s.Topics, name)
+		}
+	}
+	if c.Has(patternSetting) {
+		s.Patterns = append(s.Patterns, c.String(patternSetting))
+	}
+	return s
+}
+
+func globPattern(glob string) string {
+	first := ""
+	switch glob[0] {
+	case '*':
+		first, glob = "(?:[^_].*)?", strings.TrimLeft(glob, "*")
+	case '?':
+		first, glob = "[^_]", glob[1:]
+	}
+	return first + strings.NewReplacer(".", `\.`, "*", ".*", "?", ".").Replace(glob)
+}
+
+// CheckTopics is the step of a connector's test that looks for the selected topics.
+func CheckTopics(ctx context.Context, env *task.Env) task.Check {
+	check := task.Check{Name: "find the topics"}
+	c, err := openCatalog(env)
+	if err != nil {
+		check.Err = err
+		return check
+	}
+	found, err := c.topics(ctx)
+	check.Err, check.Note = err, fmt.Sprintf("%d found", len(found))
+	if missing := c.missing(found); err == nil && len(missing) > 0 {
+		check.Note += "; not yet created: " + strings.Join(missing, ", ")
+	}
+	return check
+}

@@ -1,0 +1,75 @@
+package sink
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cairn/engine/internal/services/connect/task"
+)
+
+// backlogInterval is how often a sink that is not idle measures its backlog.
+const backlogInterval = 2 * time.Second
+
+// status is what a running sink shows to other goroutines.
+type status struct {
+	busy   atomic.Bool // a delivery is in progress
+	active atomic.Bool // a delivery has ended since the last measurement
+
+	mu                 sync.Mutex // protects the fields below
+	readErr            error
+	missing            []string
+	noTopics           bool
+	lost, lostRecently int64
+}
+
+func (s *status) change(apply func(*status)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	apply(s)
+}
+
+// measureBacklog updates the gauges. The backlog ends at the stored positions, so it includes the
+// deliveries of the last commitInterval.
+func (r *reader) measureBacklog(ctx context.Context) {
+	meters := r.env.Meters
+	for known := false; ; {
+		if r.status.active.Swap(false) || r.status.busy.Load() || !known || meters.BacklogRecords.Load() > 0 {
+			backlog, err := r.env.Holder.Backlog(ctx)
+			if known = err == nil && !backlog.Partial; err == nil {
+				meters.BacklogRecords.Store(backlog.Offsets)
+				meters.BacklogBytes.Store(backlog.Bytes)
+			}
+		}
+		if !task.Sleep(ctx, backlogInterval) {
+			return
+		}
+	}
+}
+
+func (r *reader) report() task.Report {
+	report, details := r.target.Report()
+	note := func(bad bool, format string, args ...any) {
+		report.Findings = append(report.Findings, task.Finding{Bad: bad, Text: fmt.Sprintf(format, args...)})
+	}
+	s := &r.status
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	details["lost_records"] = s.lost
+	switch {
+	case len(s.missing) > 0:
+		note(false, "waiting for topics that do not exist: %s", strings.Join(s.missing, ", "))
+	case s.noTopics:
+		note(false, "no topic matches the connector's patterns yet")
+	}
+	if s.readErr != nil {
+		note(false, "cannot read from this cluster at the moment: %v", s.readErr)
+	}
+	if s.lostRecently > 0 {
+		note(true, "records were deleted before they could be sent (%d in all); restart the connector to clear this finding", s.lostRecently)
+	}
+	return report
+}
