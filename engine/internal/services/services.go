@@ -5,6 +5,7 @@
 package services
 
 import (
+	"slices"
 	"time"
 
 	"cairn/engine/broker"
@@ -54,6 +55,8 @@ type Services struct {
 	lag     *lag.Recorder
 	api     *api.API
 	connect *wiring.Runtime
+
+	sections []console.Section
 }
 
 // Open creates the services, and begins to serve the connections that other nodes forward.
@@ -73,10 +76,12 @@ func Open(cfg Config, deps Deps) *Services {
 		kafkaapi.Routes(t, &cfg.Limits, s.lag)
 		znodeapi.Routes(t, znodeapi.Config{FrameBytesMax: hostConfig.ZooKeeperFrameBytesMax, ImportBytesMax: hostConfig.Limits.ImportBytesMax})
 		nodeapi.Routes(t, n)
+		wiring.Routes(t, s.connect)
 	}
 	s.api = api.New(api.Config{NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Appliance: n.Appliance != nil, DataForAll: cfg.DataForAll, Routes: routes}, api.Deps{
 		Host: s.host, Users: deps.Accounts.Users, Log: deps.Observer.Log, Now: func() time.Duration { return deps.Clock.Now().Mono },
 	})
+	s.sections = slices.Concat(ui.Sections(), []console.Section{s.api.Section()}, wiring.Sections(n, s.api, s.connect))
 	return s
 }
 
@@ -115,7 +120,7 @@ func openHistory(cfg *Config, deps *Deps) *history.History {
 }
 
 // Sections returns the services' HTTP routes.
-func (s *Services) Sections() []console.Section { return append(ui.Sections(), s.api.Section()) }
+func (s *Services) Sections() []console.Section { return s.sections }
 
 // Close ends the requests and streams in progress, stops the connectors, and stops recording metrics.
 func (s *Services) Close() error {

@@ -17,6 +17,20 @@ export type ClusterJoining = { address: string; listen?: string; port?: number; 
 export type ClusterLeader = { node: number }
 export type ClusterNode = { address?: string; alive: boolean; behind?: string; id: number; role: string; state: string; summary?: NodeSummary; version?: string }
 export type ClusterStatus = { events: Array<ClusterEvent>; id: string; kafka: boolean; leader?: number; node: number; nodes: Array<ClusterNode>; quorum: boolean; ready: boolean; trouble?: string; version: string; zookeeper: boolean }
+export type Connector = { direction: string; files: Array<number>; findings: Array<ConnectorFinding>; name: string; placement: string; state: "RUNNING" | "PAUSED" | "STOPPED" | "FAILED" | "UNASSIGNED"; target: "RUNNING" | "PAUSED" | "STOPPED"; tasks: Array<ConnectorTask>; type: string }
+export type ConnectorCheck = { error?: string; name: string; note?: string; ok: boolean }
+export type ConnectorConfig = { config: { [key: string]: string }; name: string; type: string }
+export type ConnectorCounters = { backlog_bytes: string; backlog_records: string; bytes: string; connections: string; dead_letters: string; lost: string; network_bytes: string; records: string; repeated: string; retries: string }
+export type ConnectorCreation = { config?: { [key: string]: string }; name: string; target?: "RUNNING" | "PAUSED" | "STOPPED"; type: string }
+export type ConnectorDraft = { config?: { [key: string]: string }; name?: string; type: string }
+export type ConnectorFinding = { bad: boolean; text: string }
+export type ConnectorSetting = { choices: Array<string>; default?: string; doc: string; file_only: boolean; kind: string; name: string; required: boolean; secret: boolean }
+export type ConnectorSettings = { config?: { [key: string]: string }; type: string }
+export type ConnectorTask = { counters: ConnectorCounters; details?: { [key: string]: unknown }; error?: string; id: number; node: number; restarts: string; since_ms?: string; state: "RUNNING" | "PAUSED" | "STOPPED" | "FAILED" | "UNASSIGNED"; summary?: string; topics: Array<string> }
+export type ConnectorTest = { checks: Array<ConnectorCheck>; ok: boolean }
+export type ConnectorType = { direction: "source" | "sink"; doc: string; name: string; placement: "once" | "every-node" | "machine"; settings: Array<ConnectorSetting> }
+export type ConnectorTypes = { items: Array<ConnectorType> }
+export type ConnectorUpdate = { set?: { [key: string]: string }; unset?: Array<string> }
 export type DoctorReport = { findings: Array<Finding>; healthy: boolean }
 export type DownloadRequest = { method?: "GET" | "POST"; path: string }
 export type DownloadTicket = { expires_seconds: number; url: string }
@@ -51,6 +65,7 @@ export type OffsetReset = { dry_run?: boolean; offset?: string | number; shift?:
 export type OffsetResetResult = { applied: boolean; member_count: number; partitions: Array<OffsetChange> }
 export type OpenTransaction = { id?: string; last_write_ms: string; partition: number; producer_epoch: number; producer_id: string; start_offset: string }
 export type OpenTransactions = { transactions: Array<OpenTransaction> }
+export type PageConnector = { items: Array<Connector>; next?: string; total: number }
 export type PageGroup = { items: Array<Group>; next?: string; total: number }
 export type PageKafkaACL = { items: Array<KafkaACL>; next?: string; total: number }
 export type PageQuota = { items: Array<Quota>; next?: string; total: number }
@@ -138,6 +153,20 @@ export interface Routes {
   "PUT /cluster/leader": { args: { body: ClusterLeader }; result: undefined }
   "DELETE /cluster/nodes/{id}": { args: { path: { id: number | string } }; result: undefined }
   "POST /cluster/nodes/{id}/eviction": { args: { path: { id: number | string } }; result: NodeEviction }
+  "POST /connector-tests": { args: { body: ConnectorDraft }; result: ConnectorTest }
+  "GET /connector-types": { args: {  }; result: ConnectorTypes }
+  "GET /connectors": { args: { query?: { limit?: number | string; after?: string } }; result: PageConnector }
+  "POST /connectors": { args: { body: ConnectorCreation }; result: ConnectorConfig }
+  "DELETE /connectors/{name}": { args: { path: { name: string } }; result: undefined }
+  "GET /connectors/{name}": { args: { path: { name: string } }; result: Connector }
+  "GET /connectors/{name}/config": { args: { path: { name: string } }; result: ConnectorConfig }
+  "PATCH /connectors/{name}/config": { args: { path: { name: string }; body: ConnectorUpdate }; result: ConnectorConfig }
+  "PUT /connectors/{name}/config": { args: { path: { name: string }; body: ConnectorSettings }; result: ConnectorConfig }
+  "POST /connectors/{name}/pause": { args: { path: { name: string } }; result: undefined }
+  "POST /connectors/{name}/restart": { args: { path: { name: string } }; result: undefined }
+  "POST /connectors/{name}/resume": { args: { path: { name: string } }; result: undefined }
+  "POST /connectors/{name}/stop": { args: { path: { name: string } }; result: undefined }
+  "POST /connectors/{name}/test": { args: { path: { name: string } }; result: ConnectorTest }
   "GET /doctor": { args: {  }; result: DoctorReport }
   "POST /downloads": { args: { body: DownloadRequest }; result: DownloadTicket }
   "GET /downloads/{ticket}": { args: { path: { ticket: string } }; result: undefined }
