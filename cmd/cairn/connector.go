@@ -1,0 +1,236 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/spf13/cobra"
+)
+
+func connectCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "connect", Aliases: []string{"connector", "connectors"}, Short: "Manage connectors, which collect data and forward it",
+		Long: "A connector moves records between this cluster and another system. `cairn connect types` lists\n" +
+			"the types and their settings. Only admins can manage connectors. Until the cluster has users,\n" +
+			"run these commands on a node's own machine.",
+	}
+	addHTTP(c)
+	group(c)
+	c.AddCommand(connectCreate(), connectUpdate(), connectList(), connectStatus(), connectConfig(), connectTest(), connectTypes(),
+		connectAction("pause", "paused", "Pause connectors; retention keeps the records that they have not sent"),
+		connectAction("resume", "resumed", "Resume paused or stopped connectors"),
+		connectAction("stop", "stopped", "Stop connectors, so that their offsets can be changed"),
+		connectAction("restart", "restarted", "Restart the tasks of connectors"),
+		connectAction("delete", "deleted", "Delete connectors, with their secrets and positions"))
+	return c
+}
+
+// connectorConfig is the definition of a connector.
+type connectorConfig struct {
+	Name   string            `json:"name,omitempty"`
+	Type   string            `json:"type"`
+	Config map[string]string `json:"config"`
+	Target string            `json:"target,omitempty"`
+}
+
+func connectCreate() *cobra.Command {
+	c := &cobra.Command{
+		Use: "create NAME --type TYPE [KEY=VALUE…]", Short: "Create a connector and start it", Args: cobra.MinimumNArgs(1),
+		Example: "  cairn connect create cloud --type uplink bootstrap.servers=kafka.example.com:9092 topics=sensors site=shop7\n" +
+			"  cairn connect create plant --type mqtt-source url=mqtts://broker.local mqtt.topics='plant/#' topic=plant \\\n" +
+			"    username=cairn --from-file password=- --from-file ssl.truststore.certificates=ca.pem",
+	}
+	typeName := c.Flags().String("type", "", "type of the connector (see cairn connect types)")
+	paused := c.Flags().Bool("paused", false, "create the connector without starting it")
+	files := addFromFile(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		config, err := newConnectorConfig(c, args[0], *typeName, args[1:], *files)
+		if err != nil {
+			return err
+		}
+		if *paused {
+			config.Target = "PAUSED"
+		}
+		var created connectorConfig
+		if err := connectorCall(c, http.MethodPost, "/connectors", config, &created); err != nil {
+			return fmt.Errorf("create connector %s: %w", args[0], err)
+		}
+		return newPrinter(c).result(fmt.Sprintf("Created connector %s. `cairn connect status %[1]s` shows its state.", created.Name),
+			map[string]any{"name": created.Name, "type": created.Type, "created": true})
+	}
+	return c
+}
+
+func connectUpdate() *cobra.Command {
+	c := &cobra.Command{
+		Use: "update NAME [KEY=VALUE…]", Aliases: []string{"alter"}, Short: "Change settings of a connector", Args: cobra.MinimumNArgs(1),
+		Long: "Change the given settings and keep the others. The connector restarts from its position. If you\n" +
+			"change where it connects to, you must give its secrets again.",
+		Example: "  cairn connect update cloud topics=sensors,alarms --unset max.bytes.per.second",
+	}
+	unset := c.Flags().StringSlice("unset", nil, "setting that returns to its default; can be repeated")
+	files := addFromFile(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		path, err := connectorPath(args[0])
+		if err != nil {
+			return err
+		}
+		set, err := connectorSettings(c, args[1:], *files)
+		if err != nil {
+			return err
+		}
+		if len(set)+len(*unset) == 0 {
+			return usage("specify a change: KEY=VALUE, --from-file or --unset")
+		}
+		change := map[string]any{"set": set, "unset": append([]string{}, *unset...)}
+		if err := connectorCall(c, http.MethodPatch, path+"/config", change, nil); err != nil {
+			return fmt.Errorf("update connector %s: %w", args[0], err)
+		}
+		return newPrinter(c).result("Updated connector "+args[0]+".", map[string]any{"name": args[0], "updated": true})
+	}
+	return c
+}
+
+func connectAction(verb, done, short string) *cobra.Command {
+	method, suffix := http.MethodPost, "/"+verb
+	if verb == "delete" {
+		method, suffix = http.MethodDelete, ""
+	}
+	return &cobra.Command{
+		Use: verb + " NAME…", Short: short, Args: cobra.MinimumNArgs(1),
+		RunE: func(c *cobra.Command, names []string) error {
+			return eachConnector(names, verb, func(name, path string) error {
+				if err := connectorCall(c, method, path+suffix, nil, nil); err != nil {
+					return err
+				}
+				return newPrinter(c).result("Connector "+name+" is "+done+".", map[string]any{"name": name, done: true})
+			})
+		},
+	}
+}
+
+// eachConnector calls do for each connector, even after a failure, and returns all errors.
+func eachConnector(names []string, verb string, do func(name, path string) error) error {
+	var failed []error
+	for _, name := range names {
+		path, err := connectorPath(name)
+		if err == nil {
+			err = do(name, path)
+		}
+		if err != nil {
+			failed = append(failed, fmt.Errorf("%s connector %s: %w", verb, name, err))
+		}
+	}
+	return errors.Join(failed...)
+}
+
+func connectConfig() *cobra.Command {
+	return &cobra.Command{
+		Use: "config NAME", Short: "Show the settings of a connector, with secrets masked", Args: cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, names []string) error {
+			return eachConnector(names, "describe", func(_, path string) error {
+				var config connectorConfig
+				if err := connectorCall(c, http.MethodGet, path+"/config", nil, &config); err != nil {
+					return err
+				}
+				p := newPrinter(c)
+				if p.json {
+					return p.object(config)
+				}
+				rows := [][]any{{"connector.class", config.Type}}
+				for _, key := range slices.Sorted(maps.Keys(config.Config)) {
+					rows = append(rows, []any{key, config.Config[key]})
+				}
+				return p.table([]string{"SETTING", "VALUE"}, rows)
+			})
+		},
+	}
+}
+
+// connectorTest is the result of a connector's test.
+type connectorTest struct {
+	OK     bool `json:"ok"`
+	Checks []struct {
+		Name  string `json:"name"`
+		OK    bool   `json:"ok"`
+		Error string `json:"error,omitempty"`
+		Note  string `json:"note,omitempty"`
+	} `json:"checks"`
+}
+
+func connectTest() *cobra.Command {
+	c := &cobra.Command{
+		Use: "test [NAME] [--type TYPE] [KEY=VALUE…]", Short: "Check the connection and the permissions of a connector",
+		Long: "Test an existing connector, optionally with some settings changed. With --type, test settings\n" +
+			"before you create a connector. Nothing is saved. The exit code is 1 if a check fails.",
+		Example: "  cairn connect test cloud\n" +
+			"  cairn connect test --type uplink bootstrap.servers=kafka.example.com:9092 topics=sensors site=shop7",
+	}
+	typeName := c.Flags().String("type", "", "type of a connector that does not exist yet")
+	files := addFromFile(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		path, body, err := connectorTestRequest(c, *typeName, args, *files)
+		if err != nil {
+			return err
+		}
+		var result connectorTest
+		if err := connectorCall(c, http.MethodPost, path, body, &result); err != nil {
+			return fmt.Errorf("test the connector: %w", err)
+		}
+		return result.print(newPrinter(c))
+	}
+	return c
+}
+
+func connectorTestRequest(c *cobra.Command, typeName string, args, files []string) (path string, body any, err error) {
+	name := ""
+	if len(args) > 0 && !isAssignment(args[0]) {
+		name, args = args[0], args[1:]
+	}
+	if typeName != "" || name == "" {
+		body, err = newConnectorConfig(c, name, typeName, args, files)
+		return "/connector-tests", body, err
+	}
+	if path, err = connectorPath(name); err != nil || len(args)+len(files) == 0 {
+		return path + "/test", nil, err
+	}
+	changes, err := connectorSettings(c, args, files)
+	if err != nil {
+		return "", nil, err
+	}
+	var config connectorConfig
+	if err := connectorCall(c, http.MethodGet, path+"/config", nil, &config); err != nil {
+		return "", nil, err
+	}
+	maps.Copy(config.Config, changes)
+	return "/connector-tests", config, nil
+}
+
+func (t *connectorTest) print(p printer) error {
+	failed := 0
+	for _, check := range t.Checks {
+		line := "ok      " + check.Name
+		if !check.OK {
+			line, failed = "FAILED  "+check.Name+": "+check.Error, failed+1
+		}
+		if check.Note != "" {
+			line += " (" + check.Note + ")"
+		}
+		p.line(oneLine(line))
+	}
+	if len(t.Checks) == 0 {
+		p.line("The settings are valid. This type has nothing else to check.")
+	}
+	if p.json {
+		if err := p.object(t); err != nil {
+			return err
+		}
+	}
+	if !t.OK {
+		return fmt.Errorf("%d of %s failed", failed, count(len(t.Checks), "check"))
+	}
+	return nil
+}

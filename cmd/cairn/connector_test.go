@@ -1,0 +1,77 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+func TestConnectCommands(t *testing.T) {
+	remote := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "Bearer s3cret" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	defer remote.Close()
+	s, hook := serveBox(t), " --type http-sink topics=events url="+remote.URL
+	for _, want := range []step{
+		{line: "types", out: []string{"http-sink sink", "mqtt-source source"}},
+		{line: "types http-sink", out: []string{"url (string, required)", "header.NAME (string, secret)"}},
+		{line: "types nothing", code: exitUsage, errs: "unknown connector type"},
+		{line: "create hook topics=events", code: exitUsage, errs: "--type"},
+		{line: "create topics=events --type http-sink", code: exitUsage, errs: "must be the connector's name"},
+		{line: "create hook" + hook + " token s3cret", code: exitUsage, errs: "setting number 3"},
+		{line: "create hook" + hook + " fromat=json", code: exitUsage, errs: "did you mean format?"},
+		{line: "test" + hook, code: exitFailed, out: []string{"FAILED send a HEAD request", "401"}},
+		{line: "test" + hook + " --from-file token=-", in: "s3cret\r\n", out: []string{"ok send a HEAD request"}},
+		{line: "create hook" + hook + " --paused --from-file token=-", in: "s3cret\n", out: []string{"Created connector hook."}},
+		{line: "create hook" + hook, code: exitFailed, errs: "already exists"},
+		{line: "test hook --json", out: []string{`"ok":true`}},
+		{line: "test hook token=wrong", code: exitFailed, errs: "1 of 4 checks failed"},
+		{line: "list", out: []string{"hook http-sink PAUSED"}},
+		{line: "update hook url=" + remote.URL + "/other", code: exitUsage, errs: "send this secret again"},
+		{line: "update hook --unset fromat", code: exitUsage, errs: "no such setting"},
+		{line: "update hook format=json"},
+		{line: "config hook", out: []string{"format json", "token [hidden]"}},
+		{line: "update hook --unset format"},
+		{line: "config hook --json", out: []string{`"config":{"token":"[hidden]","topics"`}},
+		{line: "resume hook"},
+		{line: "status hook --json", out: []string{`"target":"RUNNING"`, `"records":0`}},
+		{line: "restart hook"},
+		{line: "stop hook"},
+		{line: "status", out: []string{"hook (http-sink): STOPPED"}},
+		{line: "delete other hook", code: exitFailed, errs: "delete connector other: no such connector", out: []string{"Connector hook is deleted."}},
+		{line: "status", out: []string{"There are no connectors."}},
+	} {
+		r := cairn(want.in, strings.Fields("connect "+want.line+" --http "+s.at["http"].String())...)
+		if r.code != want.code || !strings.Contains(r.errs, want.errs) || strings.Contains(r.out+r.errs, "s3cret") {
+			t.Fatalf("%s: exit %d, want %d with %q\n%s%s", want.line, r.code, want.code, want.errs, r.out, r.errs)
+		}
+		for _, part := range want.out {
+			if !strings.Contains(strings.Join(strings.Fields(r.out), " "), part) {
+				t.Errorf("%s: %q is not in\n%s", want.line, part, r.out)
+			}
+		}
+	}
+}
+
+func TestConnectorSettingFromFileAsEditorsSaveIt(t *testing.T) {
+	for name, text := range map[string]string{
+		"plain": "a\nb", "final newlines": "a\nb\n\n", "CRLF": "a\r\nb\r\n", "BOM": "\uFEFFa\nb\n", "UTF-16": "\xff\xfea\x00\r\x00\n\x00b\x00\r\x00\n\x00",
+		"empty": "\n", "DER": "\x30\x82\x01\xff",
+	} {
+		file := filepath.Join(t.TempDir(), "value")
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		settings, err := connectorSettings(&cobra.Command{}, nil, []string{"key=" + file})
+		if refused := name == "empty" || name == "DER"; refused != (err != nil) || !refused && settings["key"] != "a\nb" {
+			t.Errorf("%s: got %q, %v", name, settings["key"], err)
+		}
+	}
+}

@@ -1,0 +1,174 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"cairn/platform/plaintext"
+	"cairn/platform/terminal"
+)
+
+// connectorCallTime exceeds the node's own timeout for a connector's test.
+const connectorCallTime = 2 * time.Minute
+
+func addFromFile(c *cobra.Command) *[]string {
+	return c.Flags().StringArray("from-file", nil, "KEY=FILE: read a setting, such as a password or a PEM certificate, from a local file, or from standard input if FILE is -; can be repeated")
+}
+
+func isAssignment(arg string) bool { return strings.Contains(arg, "=") }
+
+func connectorPath(name string) (string, error) {
+	switch {
+	case isAssignment(name):
+		return "", usage("the first argument must be the connector's name, and not a setting")
+	case name == "" || name == "." || name == "..":
+		return "", usage("%q is not the name of a connector", name)
+	}
+	return "/connectors/" + url.PathEscape(name), nil
+}
+
+// newConnectorConfig returns the definition that a command line gives. The name may be empty.
+func newConnectorConfig(c *cobra.Command, name, typeName string, args, files []string) (config connectorConfig, err error) {
+	if isAssignment(name) {
+		_, err = connectorPath(name)
+		return config, err
+	}
+	if config.Config, err = connectorSettings(c, args, files); err != nil {
+		return config, err
+	}
+	config.Name, config.Type = name, cmp.Or(typeName, config.Config["connector.class"])
+	if config.Type == "" {
+		return config, usage("specify the connector's type with --type; `cairn connect types` lists the types")
+	}
+	return config, nil
+}
+
+// connectorSettings returns the settings of KEY=VALUE arguments and --from-file flags. Its errors
+// quote no value, because that may be a secret.
+func connectorSettings(c *cobra.Command, args, files []string) (map[string]string, error) {
+	settings, stdinUsed := map[string]string{}, false
+	for i, arg := range append(args[:len(args):len(args)], files...) {
+		key, value, ok := strings.Cut(arg, "=")
+		key = strings.TrimSpace(key)
+		_, repeated := settings[key]
+		switch fromFile := i >= len(args); {
+		case fromFile && (!ok || key == "" || value == ""):
+			return nil, usage("--from-file needs KEY=FILE, or KEY=- for standard input")
+		case !ok || key == "":
+			return nil, usage("setting number %d is not of the form KEY=VALUE; put no spaces around the =, and quote a value that contains spaces", i+1)
+		case repeated:
+			return nil, usage("the setting %s is given twice; separate the items of a list with commas", key)
+		case fromFile && value == "-" && stdinUsed:
+			return nil, usage("only one --from-file can read standard input")
+		case fromFile:
+			stdinUsed = stdinUsed || value == "-"
+			var err error
+			if value, err = readConnectorSetting(c, key, value); err != nil {
+				return nil, fmt.Errorf("--from-file %s: %w", key, err)
+			}
+		}
+		if !utf8.ValidString(key) || !utf8.ValidString(value) {
+			return nil, usage("the value of %s is not UTF-8 text; certificates and keys must be in PEM format", key)
+		}
+		settings[key] = value
+	}
+	return settings, nil
+}
+
+// readConnectorSetting returns the text of a file, without the line breaks at its end.
+func readConnectorSetting(c *cobra.Command, key, file string) (string, error) {
+	var data []byte
+	var err error
+	switch in := c.InOrStdin(); {
+	case file != "-":
+		data, err = plaintext.ReadFile(file)
+	case terminal.Is(in):
+		var answers []string
+		answers, err = terminal.Ask(in.(*os.File), c.ErrOrStderr(), key+": ")
+		data = []byte(strings.Join(answers, ""))
+	default:
+		if data, err = io.ReadAll(io.LimitReader(in, plaintext.BytesMax+1)); len(data) > plaintext.BytesMax {
+			err = fmt.Errorf("standard input has more than %d bytes", plaintext.BytesMax)
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	data, _ = plaintext.Decode(data)
+	text := strings.TrimRight(strings.ReplaceAll(string(data), "\r\n", "\n"), "\r\n")
+	if text == "" {
+		return "", errors.New("the value is empty")
+	}
+	return text, nil
+}
+
+// connectorCall sends a request to /api/v1. The body and the result may be nil.
+func connectorCall(c *cobra.Command, method, path string, body, result any) error {
+	at, err := consoleOf(c)
+	if err != nil {
+		return err
+	}
+	var data []byte
+	if body != nil {
+		if host, _, _ := net.SplitHostPort(at.at); at.client == web && !isLoopback(host) {
+			return usage("the settings would be sent to %s unencrypted; use --user and --ca, or run the command on the node's machine", at.at)
+		}
+		if data, err = json.Marshal(body); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), connectorCallTime)
+	defer cancel()
+	response, err := at.do(ctx, method, "/api/v1"+path, http.Header{"Content-Type": {"application/json"}}, bytes.NewReader(data))
+	if err != nil {
+		return unreachable("cairn's HTTP API", at.at, "--http", err)
+	}
+	defer func() { _ = response.Body.Close() }() // read-only
+	if data, err = io.ReadAll(io.LimitReader(response.Body, answerBytesMax)); err != nil {
+		return err
+	}
+	if response.StatusCode >= http.StatusMultipleChoices {
+		return connectorError(at.at, response.StatusCode, data)
+	}
+	if result == nil {
+		return nil
+	}
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.UseNumber()
+	return decoder.Decode(result)
+}
+
+func connectorError(address string, status int, body []byte) error {
+	var problem struct{ Code, Message string }
+	if json.Unmarshal(body, &problem) != nil || problem.Message == "" {
+		problem.Message = fmt.Sprintf("status %d: %.300s", status, bytes.TrimSpace(body))
+	}
+	switch {
+	case problem.Code == "invalid_config":
+		if strings.Contains(problem.Message, "\n") {
+			problem.Message = "invalid settings:\n  " + strings.ReplaceAll(problem.Message, "\n", "\n  ")
+		}
+		return usage("%s", problem.Message)
+	case problem.Code == "connector_not_found":
+		return errors.New("no such connector; `cairn connect list` shows the existing ones")
+	case status == http.StatusNotFound:
+		return fmt.Errorf("%s does not support connectors; it may run an older release of cairn", address)
+	case status == http.StatusServiceUnavailable:
+		return &exitError{exitUnready, errors.New(problem.Message)}
+	}
+	return &statusError{status, problem.Message}
+}
