@@ -69,6 +69,9 @@
 //	    connect/httpsink    the type http-sink
 //	    connect/mqtt        the types mqtt-source and mqtt-sink
 //	      mqtt/mqttclient   one connection in MQTT 3.1.1 or 5, in bounded memory
+//	    connect/uplink      the types uplink and downlink
+//	    connect/delivery    writes to Kafka exactly once, as an idempotent producer that is stored
+//	    connect/kafkaclient single requests to an untrusted cluster over a slow, metered link
 //	    connect/wiring      connects the runtime to the node's components
 //	    connect/connecttest runs connectors on real nodes; for tests only
 //	  services/api          /api/v1: the route table, sessions, validation, errors, OpenAPI

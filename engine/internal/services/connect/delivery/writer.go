@@ -1,0 +1,263 @@
+package delivery
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/limits"
+)
+
+// Config describes a Writer.
+type Config struct {
+	// Client reaches the target. The Writer closes it.
+	Client *kafkaclient.Client
+	// Topic is created with the broker's defaults if it does not exist. Key chooses the partition, which
+	// then stays the same.
+	Topic, Key string
+	// State is what Save has stored last, or nil.
+	State []byte
+	// Save stores the state durably. It must fail once another Writer has been opened with that state.
+	Save func(ctx context.Context, state []byte) error
+	// Replay returns the records between two positions again. Open calls it if a batch was in flight.
+	// If their number has changed and the batch has not arrived, the position is set back to from.
+	Replay func(ctx context.Context, from, to []byte) ([]Record, error)
+	// DeadLetter takes a record that the target refuses.
+	DeadLetter func(ctx context.Context, r Record, cause error) error
+	// OnRetry, if not nil, is told each error that is retried, and nil once the target works again.
+	OnRetry func(error)
+}
+
+// Writer writes the records of one source to one partition. The source's positions are opaque. After
+// an error, the Writer can only be closed. It is not safe for concurrent use.
+type Writer struct {
+	cfg      Config
+	sender   *Sender
+	encoder  Encoder
+	codec    batch.Codec
+	state    writerState
+	saved    []byte
+	countMax int // of the next batch; it is halved by a refusal and doubled by a success
+	failures int
+	// locate returns the topic's metadata, and pause waits before a retry.
+	locate    func(ctx context.Context, topic string) (*kafkaclient.Topic, error)
+	pause     func(ctx context.Context, failures int) bool
+	exclusive bool
+}
+
+type writerState struct {
+	Ledger
+	Position  []byte `json:"position,omitempty"`
+	Topic     string `json:"topic,omitempty"`
+	Partition int32  `json:"partition,omitempty"`
+	// Plan is the batch in flight, which holds the records from Position to To.
+	Plan *Plan  `json:"plan,omitempty"`
+	To   []byte `json:"to,omitempty"`
+}
+
+// PositionOf returns the position in a Writer's stored state, or nil.
+func PositionOf(state []byte) []byte {
+	var s writerState
+	if json.Unmarshal(state, &s) != nil {
+		return nil
+	}
+	return s.Position
+}
+
+// Open returns a Writer, once it has settled the batch that was in flight.
+func Open(ctx context.Context, cfg Config) (*Writer, error) {
+	cluster := &Cluster{Client: cfg.Client, Idempotent: true, RequestBytes: limits.UplinkRequestBytesMax}
+	w := &Writer{cfg: cfg, codec: batch.Zstd, pause: func(ctx context.Context, n int) bool { return task.Sleep(ctx, task.Backoff(n)) }}
+	w.locate = func(ctx context.Context, name string) (*kafkaclient.Topic, error) {
+		err := cluster.Describe(ctx, []string{name})
+		if err == nil && errors.Is(cluster.Topic(name).Err, kerr.UnknownTopicOrPartition) {
+			err = cluster.Create(ctx, name, -1, nil)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return cluster.Topic(name), cluster.Topic(name).Err
+	}
+	if err := w.open(ctx, cluster); err != nil {
+		w.Close()
+		return nil, err
+	}
+	return w, nil
+}
+
+func (w *Writer) open(ctx context.Context, target Target) error {
+	if w.cfg.State != nil {
+		if err := json.Unmarshal(w.cfg.State, &w.state); err != nil {
+			return fmt.Errorf("read the stored position: %w", err)
+		}
+	}
+	w.saved, _ = json.Marshal(w.state) // it has no type that can fail
+	w.sender, w.countMax = NewSender(target, w.state.Ledger), math.MaxInt32
+	if w.state.Plan == nil {
+		return nil
+	}
+	f := Resume(*w.state.Plan)
+	if w.cfg.Topic == f.Topic {
+		records, err := w.cfg.Replay(ctx, w.state.Position, w.state.To)
+		if err != nil {
+			return err
+		}
+		if data, n := w.encode(records, math.MaxInt32); n == len(records) && n == int(f.Count) {
+			f.Data = data
+		}
+	}
+	return w.deliver(ctx, f)
+}
+
+// Close closes the client. It stores nothing.
+func (w *Writer) Close() { w.cfg.Client.Close() }
+
+// Position returns the position after the last record that is written, or nil.
+func (w *Writer) Position() []byte { return w.state.Position }
+
+// PossiblyTwice returns an upper bound of the records that have been written twice.
+func (w *Writer) PossiblyTwice() int64 { return w.sender.PossiblyTwice }
+
+// Write returns when the records are committed or have become dead letters. position(n) must return
+// the source's position after the first n records. Write stores the state once for each batch.
+func (w *Writer) Write(ctx context.Context, records []Record, position func(n int) []byte) error {
+	if len(records) == 0 {
+		w.state.Position = position(0)
+	}
+	for done := 0; done < len(records); {
+		d, err := w.prepare(ctx)
+		if err != nil {
+			if err := w.retry(ctx, err); err != nil {
+				return err
+			}
+			continue
+		}
+		data, n := w.encode(records[done:min(len(records), done+min(w.countMax, len(records)))], limits.UplinkRequestBytesMax)
+		f, to := w.sender.Plan(d, data, w.exclusive), position(done+n)
+		w.state.Plan, w.state.To = &f.Plan, to
+		if err := w.deliver(ctx, f); err != nil {
+			return err
+		}
+		switch {
+		case f.Stage == Delivered:
+			done, w.countMax = done+n, max(w.countMax, 2*n)
+		case RefusalOf(f.Err) == NotRefused:
+			err = w.retry(ctx, f.Err)
+		case n > 1:
+			w.countMax = n / 2
+		default:
+			if err = w.cfg.DeadLetter(ctx, records[done], f.Err); err == nil {
+				done, w.state.Position = done+1, to
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Flush stores the state if it has changed. Without it, the next Open asks the target.
+func (w *Writer) Flush(ctx context.Context) error {
+	w.encoder = Encoder{} // the source is idle
+	return w.save(ctx)
+}
+
+func (w *Writer) save(ctx context.Context) error {
+	w.state.Ledger = w.sender.Ledger
+	state, _ := json.Marshal(w.state)
+	if bytes.Equal(state, w.saved) {
+		return nil
+	}
+	if err := w.cfg.Save(ctx, state); err != nil {
+		return err
+	}
+	w.saved = state
+	return nil
+}
+
+func (w *Writer) prepare(ctx context.Context) (d Destination, err error) {
+	t, err := w.locate(ctx, w.cfg.Topic)
+	if err != nil {
+		return d, err
+	}
+	if w.state.Topic != t.Name || int(w.state.Partition) >= len(t.Leaders) {
+		w.state.Topic, w.state.Partition = t.Name, int32(crc32.ChecksumIEEE([]byte(w.cfg.Key))%uint32(len(t.Leaders)))
+	}
+	d = Destination{kafkaclient.Partition{Topic: t.Name, Index: w.state.Partition}, t.ID}
+	return d, w.sender.Prepare(ctx, []Destination{d})[0]
+}
+
+// encode returns a batch of the first n records.
+func (w *Writer) encode(records []Record, bytesMax int) (data []byte, n int) {
+	w.encoder.Reset(w.codec, bytesMax)
+	for n < len(records) && w.encoder.Add(&records[n]) {
+		n++
+	}
+	if n == 0 {
+		return nil, 0
+	}
+	return w.encoder.Finish(), n
+}
+
+// deliver returns when the flight is Delivered or Dropped.
+func (w *Writer) deliver(ctx context.Context, f *Flight) error {
+	for f.Stage == Ready || f.Stage == Uncertain {
+		if f.Stage == Uncertain {
+			w.examine(ctx, f)
+		}
+		if f.Stage == Ready && f.Data == nil {
+			w.sender.Drop(f)
+		}
+		if f.Stage == Ready {
+			if err := w.save(ctx); err != nil {
+				return err
+			}
+			w.sender.Send(ctx, []*Flight{f})
+		}
+		if f.Stage == Uncertain {
+			if err := w.retry(ctx, f.Err); err != nil {
+				return err
+			}
+		}
+	}
+	if f.Stage == Delivered {
+		if w.failures > 0 && w.cfg.OnRetry != nil {
+			w.cfg.OnRetry(nil)
+		}
+		w.state.Position, w.failures = w.state.To, 0
+	}
+	w.state.Plan, w.state.To = nil, nil
+	return nil
+}
+
+func (w *Writer) examine(ctx context.Context, f *Flight) {
+	switch t, err := w.locate(ctx, f.Topic); {
+	case err != nil:
+		f.Err = err
+	case int(f.Index) >= len(t.Leaders): // the topic has been recreated with fewer partitions
+		f.Err = nil
+		w.sender.Drop(f)
+	default:
+		w.sender.Examine(ctx, []*Flight{f})
+	}
+}
+
+func (w *Writer) retry(ctx context.Context, cause error) error {
+	if w.cfg.OnRetry != nil && ctx.Err() == nil && cause != nil {
+		w.cfg.OnRetry(fmt.Errorf("write to topic %s: %w", w.cfg.Topic, cause))
+	}
+	if w.failures++; !w.pause(ctx, w.failures-1) {
+		return context.Cause(ctx)
+	}
+	return nil
+}

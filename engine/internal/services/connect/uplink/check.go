@@ -1,0 +1,118 @@
+package uplink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/internal/plural"
+	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/task"
+)
+
+// checkedTopicsMax bounds the time of a test on a slow link.
+const checkedTopicsMax = 20
+
+// test checks the connection, the login and the permissions, and changes nothing.
+func test(ctx context.Context, env *task.Env, d direction) []task.Check {
+	c := env.Config
+	connect := task.Check{Name: "connect to " + c.String("bootstrap.servers")}
+	local, remote, err := clients(env)
+	if err == nil {
+		defer local.Close()
+		defer remote.Close()
+		_, err = remote.Metadata(ctx, []string{})
+	}
+	if want := c.String("remote.cluster.id"); err == nil && want != "" && want != remote.Cluster() {
+		err = fmt.Errorf("the cluster ID is %s, but remote.cluster.id is %s", remote.Cluster(), want)
+	}
+	if connect.Err = err; err != nil {
+		return []task.Check{connect}
+	}
+	if connect.Note = "cluster " + remote.Cluster(); remote.Cluster() == env.ClusterID {
+		connect.Note += ", which is this cluster or a copy of its disk"
+	}
+	checks := []task.Check{connect, checkBrokers(ctx, remote)}
+	source, target := local, &delivery.Cluster{Client: remote, Idempotent: c.Bool("enable.idempotence")}
+	if d == down {
+		source, target.Client = remote, local
+	}
+	sel, err := newSelection(c)
+	var topics map[string]*kafkaclient.Topic
+	if err == nil {
+		topics, err = sel.list(ctx, source)
+	}
+	if checks = append(checks, task.Check{Name: "list the source's topics", Err: err, Note: plural.Count(len(topics), "topic") + " selected"}); err != nil {
+		return checks
+	}
+	for _, name := range slices.Sorted(maps.Keys(topics))[:min(len(topics), checkedTopicsMax)] {
+		checks = append(checks, checkSource(ctx, source, name), checkTarget(ctx, c, target, targetName(c, name)))
+	}
+	producer := task.Check{Name: "get a producer ID", Note: "delivery is exactly once"}
+	if _, producer.Err = target.NewProducer(ctx); producer.Err != nil {
+		producer.Note = ""
+	} else if !target.Idempotent {
+		producer.Note = "delivery is at least once, without an idempotent producer"
+	}
+	return append(checks, producer)
+}
+
+func checkBrokers(ctx context.Context, remote *kafkaclient.Client) task.Check {
+	brokers := remote.Brokers()
+	check := task.Check{Name: "connect to the advertised addresses", Note: plural.Count(len(brokers), "broker")}
+	for _, id := range brokers[:min(len(brokers), checkedTopicsMax)] {
+		if _, err := kafkaclient.Request[*kmsg.ApiVersionsResponse](ctx, remote, id, kmsg.NewPtrApiVersionsRequest()); err != nil {
+			return task.Check{Name: check.Name, Err: fmt.Errorf("broker %d: %w; check its advertised.listeners", id, err)}
+		}
+	}
+	return check
+}
+
+// denied reports whether the metadata says that an operation is not allowed.
+func denied(t *kafkaclient.Topic, operation kmsg.ACLOperation) bool {
+	return t.Operations >= 0 && t.Operations&(1<<operation) == 0
+}
+
+func checkSource(ctx context.Context, source *kafkaclient.Client, name string) task.Check {
+	check := task.Check{Name: "read topic " + name}
+	topics, err := source.Metadata(ctx, []string{name})
+	switch t := topics[name]; {
+	case err != nil:
+		check.Err = err
+	case errors.Is(t.Err, kerr.UnknownTopicOrPartition):
+		check.Note = "it does not exist yet"
+	case errors.Is(t.Err, kerr.TopicAuthorizationFailed), t.Err == nil && denied(t, kmsg.ACLOperationRead):
+		check.Err = errors.New("the user lacks the permission Read")
+	default:
+		check.Err, check.Note = t.Err, plural.Count(len(t.Leaders), "partition")
+	}
+	return check
+}
+
+func checkTarget(ctx context.Context, c task.Config, target *delivery.Cluster, name string) task.Check {
+	check := task.Check{Name: "write to topic " + name}
+	err := target.Describe(ctx, []string{name})
+	switch t := target.Topic(name); {
+	case err != nil:
+		check.Err = err
+	case errors.Is(t.Err, kerr.UnknownTopicOrPartition) && !c.Bool("create.topics"):
+		check.Err = errors.New("it does not exist, and create.topics is false")
+	case errors.Is(t.Err, kerr.UnknownTopicOrPartition):
+		if check.Err = target.CanCreate(ctx, name); check.Err == nil {
+			check.Note = "it will be created"
+		}
+	case errors.Is(t.Err, kerr.TopicAuthorizationFailed), t.Err == nil && denied(t, kmsg.ACLOperationWrite):
+		check.Err = errors.New("the user lacks the permission Write")
+	case t.Err == nil && denied(t, kmsg.ACLOperationRead):
+		check.Note = "without Read, a batch may arrive twice if the topic is shared and the target has forgotten the producer"
+	default:
+		check.Err, check.Note = t.Err, plural.Count(len(t.Leaders), "partition")
+	}
+	return check
+}

@@ -1,0 +1,206 @@
+package uplink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cairn/engine/internal/hold"
+	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/limits"
+)
+
+// How often the source is asked for new topics and partitions. A remote source costs bytes.
+const (
+	discoverLocal  = 2 * time.Second
+	discoverRemote = 5 * time.Minute
+)
+
+// selection says which topics are copied, and how urgently.
+type selection struct {
+	matcher    *hold.Matcher
+	priorities []*hold.Matcher
+	// named lists the topics that are selected by name. With patterns, all topics must be listed.
+	named    []string
+	patterns bool
+}
+
+func newSelection(c task.Config) (sel selection, err error) {
+	s := selector(c)
+	if sel.matcher, err = s.Compile(); err != nil {
+		return sel, err
+	}
+	sel.named = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(s.Topics))), func(name string) bool { return !sel.matcher.Matches(name) })
+	sel.patterns = len(s.Patterns) > 0
+	for _, pattern := range c.List("topics.priority") {
+		m, err := hold.Selector{Patterns: []string{expression(pattern)}}.Compile()
+		if err != nil {
+			return sel, err
+		}
+		sel.priorities = append(sel.priorities, m)
+	}
+	return sel, nil
+}
+
+// list returns the metadata of the selected topics. A named topic that is missing has an Err.
+func (sel *selection) list(ctx context.Context, client *kafkaclient.Client) (map[string]*kafkaclient.Topic, error) {
+	if !sel.patterns {
+		return client.Metadata(ctx, append([]string{}, sel.named...))
+	}
+	topics, err := client.Metadata(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(topics, func(name string, t *kafkaclient.Topic) bool {
+		return t.Internal || task.CheckTopic(name) != nil || !sel.matcher.Matches(name)
+	})
+	for _, name := range sel.named {
+		if topics[name] == nil {
+			topics[name] = &kafkaclient.Topic{Name: name, Err: kerr.UnknownTopicOrPartition}
+		}
+	}
+	return topics, nil
+}
+
+func (sel *selection) priority(name string) int {
+	if i := slices.IndexFunc(sel.priorities, func(m *hold.Matcher) bool { return m.Matches(name) }); i >= 0 {
+		return i
+	}
+	return len(sel.priorities)
+}
+
+// discover matches the state with the source's topics.
+func (r *runner) discover(ctx context.Context) error {
+	listed, err := r.selection.list(ctx, r.source.client)
+	if err != nil {
+		return fmt.Errorf("list the source's topics: %w", err)
+	}
+	r.notes, r.streams = nil, nil
+	settled, partitions := true, 0
+	for _, t := range r.sortedTopics() {
+		meta := listed[t.name]
+		switch gone := meta == nil || errors.Is(meta.Err, kerr.UnknownTopicOrPartition); {
+		case !r.selection.matcher.Matches(t.name):
+		case gone || meta.Err == nil && t.id != [16]byte{} && meta.ID != [16]byte{} && meta.ID != t.id:
+			settled = r.retire(ctx, t, !gone) && settled
+		}
+		if r.topics[t.name] != nil && t.meta == nil && meta == nil && len(r.topics) >= limits.UplinkTopicsMax && !t.inFlight() {
+			r.remove(t) // its positions make room for a topic that exists
+		}
+		if r.topics[t.name] != nil {
+			partitions += len(t.streams)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(listed)) {
+		err := r.adopt(listed[name], &partitions)
+		if err != nil && len(r.notes) < findingsMax {
+			r.notes = append(r.notes, sourceFinding(name, err))
+		}
+		settled = settled && !kafkaclient.Is(err, kerr.UnknownTopicOrPartition, kerr.LeaderNotAvailable)
+	}
+	if len(listed) == 0 {
+		r.notes, settled = append(r.notes, task.Finding{Text: "no topic of the source matches the setting topics"}), false
+	}
+	for _, t := range r.sortedTopics() {
+		if r.selection.matcher.Matches(t.name) {
+			r.streams = append(r.streams, t.streams...)
+		}
+	}
+	if !r.Started {
+		r.Started, r.dirty = true, true
+	}
+	r.scheduleDiscovery(settled)
+	return nil
+}
+
+func (r *runner) scheduleDiscovery(settled bool) {
+	pause := discoverLocal
+	switch {
+	case r.direction == up:
+	case settled:
+		pause, r.unsettled = discoverRemote, 0
+	default:
+		pause, r.unsettled = min(time.Second<<min(r.unsettled, 10), discoverRemote), r.unsettled+1
+	}
+	r.discoverAt = time.Now().Add(pause)
+}
+
+// adopt follows a topic that the source has listed.
+func (r *runner) adopt(meta *kafkaclient.Topic, partitions *int) error {
+	if meta.Err != nil {
+		return meta.Err
+	}
+	t, target := r.topics[meta.Name], targetName(r.env.Config, meta.Name)
+	if err := task.CheckTopic(target); err != nil {
+		return err
+	}
+	if t == nil {
+		t = &topic{name: meta.Name}
+	}
+	added := max(len(meta.Leaders)-len(t.streams), 0)
+	switch {
+	case t.id != [16]byte{} && meta.ID != [16]byte{} && meta.ID != t.id:
+		return nil // its predecessor is not retired yet
+	case added > 0 && (*partitions+added > limits.UplinkPartitionsMax || r.topics[t.name] == nil && len(r.topics) >= limits.UplinkTopicsMax):
+		return fmt.Errorf("a connector copies at most %d topics and %d partitions; divide them among several connectors", limits.UplinkTopicsMax, limits.UplinkPartitionsMax)
+	}
+	start := int64(fromEarliest)
+	if !r.Started && r.env.Config.String("start.from") == "latest" {
+		start = fromLatest
+	}
+	*partitions += added
+	t.grow(len(meta.Leaders), start)
+	r.touch(t.streams[len(t.streams)-added:]...)
+	if t.id == [16]byte{} && meta.ID != t.id {
+		t.id = meta.ID
+		r.touch(t.streams...)
+	}
+	for _, s := range t.streams {
+		if t.meta == nil || meta.LeaderOf(s.index) != s.leader() {
+			r.source.forget(s)
+			s.checked = unchecked
+		}
+	}
+	if t.meta == nil && r.direction == up {
+		r.env.Meters.UseTopic(t.name)
+	}
+	r.topics[t.name], t.meta, t.gone, t.priority = t, meta, false, r.selection.priority(t.name)
+	return nil
+}
+
+// retire ends a topic that was deleted, once its last batches are settled, and reports whether nothing
+// is left to do. A remote topic that is only missing keeps its positions: the metadata may be stale.
+func (r *runner) retire(ctx context.Context, t *topic, recreated bool) bool {
+	t.meta, t.gone = nil, true
+	for _, s := range t.streams {
+		r.source.forget(s)
+	}
+	if t.inFlight() || r.direction == down && !recreated {
+		return !t.inFlight()
+	}
+	loss := hold.Loss{Exact: r.direction == up}
+	for _, s := range t.streams {
+		if r.direction == down {
+			loss.Records += max(s.latest-max(s.at.offset, 0), 0)
+			continue
+		}
+		_, lost, err := r.env.Holder.Resume(ctx, s.held())
+		if err != nil || !lost.Deleted {
+			return false
+		}
+		loss.Records, loss.Exact = loss.Records+lost.Records, loss.Exact && lost.Exact
+	}
+	what := "was deleted"
+	if recreated {
+		what = "was deleted and created again, and the new topic is copied from its start"
+	}
+	r.remove(t)
+	r.lose(loss, fmt.Sprintf("source topic %s %s", t.name, what))
+	return true
+}

@@ -1,0 +1,18 @@
+// Package uplink has the connector types uplink and downlink, which copy topics between this cluster
+// and another Kafka cluster. They differ only in which of the two is the source. Package delivery
+// makes the copy exactly-once.
+//
+// One goroutine owns a task's state, and works in rounds (run.go:round):
+//
+//  1. Follow the source's topics, and repair positions that no longer exist (discover.go).
+//  2. Settle the batches whose fate is unknown, and build those again that must be resent.
+//  3. Build one batch for each target partition, by priority, up to the round's size (plan.go).
+//  4. Store all plans, and the results of the previous round, in one write (state.go).
+//  5. Send the batches on another goroutine, and meanwhile build the next ones.
+//
+// Without a backlog, the task waits in long polls (source.go), and then gathers records for linger.ms.
+// Another goroutine samples the backlog for the status (status.go).
+//
+// The other cluster is not trusted. Memory must not grow with the number of partitions beyond their
+// positions, and the wall clock must not decide what is sent.
+package uplink

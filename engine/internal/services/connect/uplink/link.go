@@ -1,0 +1,131 @@
+package uplink
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/task"
+)
+
+// link is the condition of the connection to the remote cluster.
+type link struct {
+	// up is false until the remote cluster has responded, and again after a request has failed.
+	up       bool
+	err      error
+	failures int
+	since    time.Time // of the failures
+	// metered and accounted say up to which byte and time the month's usage is counted.
+	metered   int64
+	accounted time.Time
+	saved     int64 // the usage in the stored state
+}
+
+// connect checks that the remote cluster responds, and that it is the same one as before.
+func (r *runner) connect(ctx context.Context) error {
+	_, err := r.remote.Metadata(ctx, []string{})
+	if err == nil && r.direction == up && r.builder.codec == batch.Zstd && r.env.Config.String("compression.type") == "auto" {
+		var zstd bool
+		if zstd, err = r.remote.Supports(ctx, kmsg.Produce, 7); err == nil && !zstd {
+			r.builder.codec = batch.Gzip
+		}
+	}
+	switch {
+	case ctx.Err() != nil:
+		return nil
+	case errors.Is(err, kafkaclient.ErrOtherCluster):
+		return err // the next run compares the new cluster with the settings
+	case err != nil:
+		if r.link.failures == 0 {
+			r.link.since = time.Now()
+			r.env.Log.Warn("the link is down", "error", err)
+		}
+		r.link.err, r.link.failures = err, r.link.failures+1
+		r.env.Meters.Retries.Add(1)
+		return nil
+	}
+	id := r.remote.Cluster()
+	if want := cmp.Or(r.env.Config.String("remote.cluster.id"), r.RemoteCluster, id); id != want {
+		return task.Permanent(fmt.Errorf("bootstrap.servers leads to cluster %s instead of %s; correct the address, or set remote.cluster.id=%s to continue with that cluster", id, want, id))
+	}
+	if id != r.RemoteCluster {
+		r.switchCluster(id)
+	}
+	if r.link.failures > 0 {
+		r.env.Log.Info("the link is up again", "down", time.Since(r.link.since).Round(time.Second))
+		for _, s := range r.streams {
+			s.err, s.failures, s.retryAt = nil, 0, time.Time{}
+		}
+	}
+	r.link.up, r.link.err, r.link.failures, r.pollDue = true, nil, 0, true
+	return nil
+}
+
+func (r *runner) switchCluster(id string) {
+	if r.RemoteCluster != "" {
+		r.record(false, fmt.Sprintf("the remote cluster has changed from %s to %s", r.RemoteCluster, id))
+		for _, t := range r.topics {
+			for _, s := range t.streams {
+				if s.flight != nil && r.direction == up { // its producer ID may belong to another producer there
+					s.flight, s.piece = nil, nil
+					r.touch(s)
+				}
+			}
+		}
+	}
+	r.RemoteCluster, r.dirty = id, true
+}
+
+// sourceFailed and targetFailed make a stream wait before its next attempt.
+func (r *runner) sourceFailed(s *stream, err error) {
+	r.source.forget(s)
+	if errors.Is(err, kerr.OffsetOutOfRange) && !s.outOfRange {
+		s.outOfRange = true
+		r.failed(s, nil, false)
+		return
+	}
+	r.discoverAt = time.Time{}
+	r.failed(s, fmt.Errorf("read topic %s: %w", s.topic.name, err), r.direction == down)
+}
+
+func (r *runner) targetFailed(s *stream, err error) {
+	s.next = nil
+	r.failed(s, fmt.Errorf("write to topic %s: %w", s.topic.target, err), r.direction == up)
+}
+
+func (r *runner) failed(s *stream, err error, remote bool) {
+	pause := task.Backoff(s.failures)
+	if _, responded := errors.AsType[*kerr.Error](err); remote && !responded {
+		r.link.up = false
+	} else if remote && s.flight != nil && s.failures > 10 { // a refused batch costs its size each time
+		pause *= time.Duration(min(1+len(s.flight.Data)>>16, 10))
+	}
+	s.err, s.failures, s.retryAt = err, s.failures+1, time.Now().Add(pause)
+	if remote {
+		r.env.Meters.Retries.Add(1)
+	}
+}
+
+// account adds the link's bytes to the month's usage.
+func (r *runner) account() {
+	seconds, metered := time.Since(r.link.accounted)/time.Second, r.env.Meters.NetworkBytes.Load()
+	r.Usage = r.Usage.advance(r.env.Clock.Now().Wall, int64(seconds))
+	r.Usage.Bytes += metered - r.link.metered
+	r.link.metered, r.link.accounted = metered, r.link.accounted.Add(seconds*time.Second)
+}
+
+// allowance returns how many more bytes the link may carry in this month, up to 1 GiB.
+func (r *runner) allowance() int {
+	const plenty = 1 << 30
+	if limit := r.env.Config.Int("max.bytes.per.month"); limit > 0 {
+		return int(min(max(limit-r.Usage.Bytes, 0), plenty))
+	}
+	return plenty
+}

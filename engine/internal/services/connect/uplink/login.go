@@ -1,0 +1,148 @@
+package uplink
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/limits"
+)
+
+// Kafka's names of the settings for OAuth (KIP-768, KIP-1139).
+const (
+	tokenURLSetting     = "sasl.oauthbearer.token.endpoint.url"
+	clientIDSetting     = "sasl.oauthbearer.client.credentials.client.id"
+	clientSecretSetting = "sasl.oauthbearer.client.credentials.client.secret"
+	scopeSetting        = "sasl.oauthbearer.scope"
+	extensionsSetting   = "sasl.oauthbearer.extension."
+)
+
+func loginSettings() []task.Setting {
+	return []task.Setting{
+		{
+			Name: "security.protocol", Default: "PLAINTEXT", OneOf: []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, Destination: true,
+			Doc: "Whether the connections use TLS, and whether they authenticate with SASL.",
+		},
+		{
+			Name: "sasl.mechanism", OneOf: []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"}, Destination: true,
+			Doc: "The SASL mechanism.",
+		},
+		{Name: "sasl.username", Doc: "The user for PLAIN and SCRAM."},
+		{Name: "sasl.password", Secret: true, Doc: "That user's password."},
+		{Name: tokenURLSetting, Destination: true, Check: checkTokenURL, Doc: "The token endpoint for OAuth's client credentials grant."},
+		{Name: clientIDSetting, Doc: "The OAuth client ID."},
+		{Name: clientSecretSetting, Secret: true, Doc: "The OAuth client secret."},
+		{Name: scopeSetting, Doc: "The scope to request."},
+		{Name: extensionsSetting, Doc: "A SASL extension (KIP-342), such as logicalCluster for Confluent Cloud."},
+	}
+}
+
+func validateLogin(c task.Config) error {
+	protocol, mechanism := c.String("security.protocol"), c.String("sasl.mechanism")
+	errs := []error{task.ValidateTLS(c)}
+	if name := task.UsesTLSSettings(c); name != "" && !usesTLS(c) && !strings.HasPrefix(c.String(tokenURLSetting), "https:") {
+		errs = append(errs, task.Invalid("security.protocol", "it is %s, but %s needs SSL or SASL_SSL", protocol, name))
+	}
+	switch usesSASL := strings.HasPrefix(protocol, "SASL"); {
+	case usesSASL && mechanism == "":
+		return task.Invalid("sasl.mechanism", "this setting is required with security.protocol %s", protocol)
+	case !usesSASL && (mechanism != "" || c.Has("sasl.username")):
+		return task.Invalid("security.protocol", "it is %s, but a login needs SASL_SSL or SASL_PLAINTEXT", protocol)
+	}
+	check := func(used bool, names ...string) {
+		for _, name := range names {
+			switch {
+			case used && !c.Has(name) && name != scopeSetting:
+				errs = append(errs, task.Invalid(name, "this setting is required with sasl.mechanism %s", mechanism))
+			case !used && c.Has(name):
+				errs = append(errs, task.Invalid(name, "this setting has no effect with sasl.mechanism %q", mechanism))
+			}
+		}
+	}
+	check(mechanism != "" && mechanism != "OAUTHBEARER", "sasl.username", "sasl.password")
+	check(mechanism == "OAUTHBEARER", tokenURLSetting, clientIDSetting, clientSecretSetting, scopeSetting)
+	for name := range c.Prefixed(extensionsSetting) {
+		check(mechanism == "OAUTHBEARER", extensionsSetting+name)
+	}
+	return errors.Join(errs...)
+}
+
+func usesTLS(c task.Config) bool { return strings.HasSuffix(c.String("security.protocol"), "SSL") }
+
+// remoteClient returns a client of the other cluster. Its traffic counts in the task's meters.
+func remoteClient(env *task.Env) (*kafkaclient.Client, error) {
+	c := env.Config
+	meter := &kafkaclient.Meter{BytesPerSecond: c.Int("max.bytes.per.second"), Bytes: &env.Meters.NetworkBytes, Connections: &env.Meters.Connections}
+	cfg := kafkaclient.Config{
+		Seeds: c.List("bootstrap.servers"), Dial: meter.Dial, ClientID: c.String("client.id"), PinCluster: true,
+		ResponseBytesMax: limits.UplinkResponseBytesMax + int(c.Int("max.record.bytes")),
+	}
+	var base *tls.Config
+	if usesTLS(c) || c.Has(tokenURLSetting) {
+		var err error
+		if base, err = env.ClientTLS(); err != nil {
+			return nil, err
+		}
+	}
+	if usesTLS(c) {
+		cfg.Secure = func(ctx context.Context, raw net.Conn, address string) (net.Conn, error) {
+			config := base.Clone()
+			config.ServerName, _, _ = net.SplitHostPort(address)
+			secured := tls.Client(raw, config)
+			if err := secured.HandshakeContext(ctx); err != nil {
+				return nil, fmt.Errorf("TLS handshake: %w", env.ExplainTLS(err))
+			}
+			return secured, nil
+		}
+	}
+	user, password := c.String("sasl.username"), c.String("sasl.password")
+	switch c.String("sasl.mechanism") {
+	case "PLAIN":
+		cfg.SASL = plain.Auth{User: user, Pass: password}.AsMechanism()
+	case "SCRAM-SHA-256":
+		cfg.SASL = boundedSCRAM{scram.Auth{User: user, Pass: password}.AsSha256Mechanism()}
+	case "SCRAM-SHA-512":
+		cfg.SASL = boundedSCRAM{scram.Auth{User: user, Pass: password}.AsSha512Mechanism()}
+	case "OAUTHBEARER":
+		tokens := newTokenSource(env, base, meter)
+		cfg.SASL = oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+			token, err := tokens.get(ctx)
+			return oauth.Auth{Token: token, Extensions: c.Prefixed(extensionsSetting)}, err
+		})
+	}
+	return kafkaclient.New(cfg), nil
+}
+
+// boundedSCRAM refuses an iteration count with which a broker could occupy a CPU for hours.
+type boundedSCRAM struct{ sasl.Mechanism }
+
+func (m boundedSCRAM) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
+	session, first, err := m.Mechanism.Authenticate(ctx, host)
+	return boundedSession{session}, first, err
+}
+
+type boundedSession struct{ sasl.Session }
+
+func (s boundedSession) Challenge(message []byte) (bool, []byte, error) {
+	const iterationsMax = 1 << 20 // Kafka allows 16,384
+	for attribute := range bytes.SplitSeq(message, []byte(",")) {
+		if digits, ok := bytes.CutPrefix(attribute, []byte("i=")); ok {
+			if n, err := strconv.Atoi(string(digits)); err != nil || n > iterationsMax {
+				return false, nil, fmt.Errorf("the broker asks for %.20q SCRAM iterations, and the limit is %d", digits, iterationsMax)
+			}
+		}
+	}
+	return s.Session.Challenge(message)
+}

@@ -1,0 +1,101 @@
+package uplink
+
+import (
+	"time"
+
+	"cairn/engine/limits"
+)
+
+const (
+	// requestTime is how long a request should take on the link. A longer one uses the link better, and
+	// a shorter one loses less when the link breaks.
+	requestTime       = 5 * time.Second
+	requestBytesMin   = 4 << 10
+	requestBytesFirst = 256 << 10
+	// requestBytesMax leaves room for the request's own fields.
+	requestBytesMax = limits.UplinkRequestBytesMax - 1000
+)
+
+// resize returns the next request size, after a round whose requests had this many bytes each.
+func resize(size, sent int, took time.Duration) int {
+	fitting := int(min(float64(sent)*float64(requestTime)/float64(max(took, time.Millisecond)), requestBytesMax))
+	switch {
+	case took > requestTime && sent >= size/16:
+		size = min(size, fitting)
+	case sent >= size/2: // a small request says little about the link
+		size = min(max(size, fitting), 4*size)
+	}
+	return min(max(size, requestBytesMin), requestBytesMax)
+}
+
+// usage counts the link's bytes in the current calendar month. The clock may be wrong in any way, and
+// may be corrected later. That must not renew the allowance again and again, nor withhold it forever.
+type usage struct {
+	// Month counts the months since the year 0. It is 0 until the clock has been plausible.
+	Month int   `json:"month,omitempty"`
+	Bytes int64 `json:"bytes,omitempty"`
+	// Seconds is how long the task has run since Bytes was reset.
+	Seconds int64 `json:"seconds,omitempty"`
+	// Left is the month that the clock has left last, and LeftBytes is what was reset then.
+	Left      int   `json:"left,omitempty"`
+	LeftBytes int64 `json:"left_bytes,omitempty"`
+}
+
+// advance applies the wall clock, and the time that has really passed.
+func (u usage) advance(wall time.Time, seconds int64) usage {
+	const yearMin, monthSeconds = 2026, 31 * 24 * 3600
+	wall = wall.UTC()
+	u.Seconds += seconds
+	switch month := wall.Year()*12 + int(wall.Month()) - 1; {
+	case wall.Year() < yearMin || month == u.Month:
+		if u.Seconds > monthSeconds { // the clock is missing or stands still
+			u.Bytes, u.Seconds, u.LeftBytes = 0, 0, 0
+		}
+	case u.Month == 0:
+		u.Month = month
+	case month == u.Left || month < u.Month:
+		if month == u.Left { // the previous change was a mistake
+			u.Bytes += u.LeftBytes
+		}
+		u.Month, u.Left, u.LeftBytes = month, u.Month, 0
+	default:
+		u = usage{Month: month, Left: u.Month, LeftBytes: u.Bytes}
+	}
+	return u
+}
+
+// trend measures how fast a total grows, over the last five to ten minutes.
+type trend struct{ old, recent, last point }
+
+type point struct {
+	at    time.Time
+	total int64
+}
+
+func (t *trend) observe(at time.Time, total int64) {
+	const span = 5 * time.Minute
+	t.last = point{at, total}
+	switch {
+	case t.old.at.IsZero():
+		t.old, t.recent = t.last, t.last
+	case at.Sub(t.recent.at) >= span:
+		t.old, t.recent = t.recent, t.last
+	}
+}
+
+// perSecond returns 0 until the observations span a second.
+func (t *trend) perSecond() float64 {
+	if d := t.last.at.Sub(t.old.at); d >= time.Second {
+		return max(float64(t.last.total-t.old.total)/d.Seconds(), 0)
+	}
+	return 0
+}
+
+// secondsFor returns how long an amount lasts at a rate, or nil if that is unknown or forever.
+func secondsFor(amount int64, perSecond float64) *int64 {
+	const century = 100 * 365 * 24 * 3600
+	if amount < 0 || perSecond <= 0 || float64(amount)/perSecond > century {
+		return nil
+	}
+	return new(int64(float64(amount)/perSecond + 0.5))
+}

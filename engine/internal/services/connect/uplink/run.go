@@ -1,0 +1,333 @@
+package uplink
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/internal/hold"
+	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/task"
+)
+
+const (
+	// restTime is how long the last acknowledgements wait for a plan with which to be written.
+	restTime = 5 * time.Second
+	// stateBytesPerLinger is how much state may be written for each linger.ms without a backlog.
+	stateBytesPerLinger = 4 << 10
+	// usageBytesUnsaved is the most that a crash can take off the month's count.
+	usageBytesUnsaved = 1 << 20
+	lastCommitTimeout = 2 * time.Second
+)
+
+// runner is a running task.
+type runner struct {
+	*state
+	env       *task.Env
+	direction direction
+	selection selection
+	remote    *kafkaclient.Client
+	source    *source
+	target    *delivery.Cluster
+	sender    *delivery.Sender
+	builder   builder
+	status    *status
+
+	// streams are those of the selected topics, by topic and partition.
+	streams    []*stream
+	notes      []task.Finding // from the last discovery
+	discoverAt time.Time
+	unsettled  int
+	// pollDue means that the source probably has new records.
+	pollDue bool
+	// urgent means that the state should be written without waiting for a plan.
+	urgent bool
+
+	link         link
+	requestBytes int
+	turn         uint64
+	tally        tally
+}
+
+// tally is what the task has measured since it started.
+type tally struct {
+	// passed counts the source's stored bytes that are delivered or skipped, and offsets their offsets.
+	passed, offsets int64
+	// rate is the passed bytes per second while there is a backlog.
+	rate              float64
+	repeated          int64 // the part of PossiblyTwice that is in the meters
+	stateBytes        int   // of the last write
+	active, committed time.Time
+	oldTopic          string // a topic whose records were older than a week, at oldAt
+	oldAt             time.Time
+}
+
+func run(ctx context.Context, env *task.Env, d direction) error {
+	r, local, err := newRunner(env, d)
+	if err != nil {
+		return err
+	}
+	defer local.Close()
+	defer r.remote.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	var sampling sync.WaitGroup
+	defer sampling.Wait()
+	defer r.source.stopWatches()
+	defer cancel()
+	r.keep()
+	r.publish()
+	env.OnReport(r.status.report)
+	env.Go(&sampling, func() { r.status.sample(ctx) })
+
+	err = r.loop(ctx)
+	if ctx.Err() == nil {
+		return err
+	}
+	if r.account(); err == nil && (r.dirty || r.Usage.Bytes != r.link.saved) {
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCommitTimeout)
+		defer cancel()
+		_ = r.commit(last, 0) // without it, the next owner asks the target
+	}
+	return nil
+}
+
+func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client, err error) {
+	c := env.Config
+	r = &runner{env: env, direction: d, pollDue: true, requestBytes: requestBytesFirst, status: newStatus(env)}
+	if r.state, err = loadState(env.State); err != nil {
+		return nil, nil, task.Permanent(err)
+	}
+	if r.selection, err = newSelection(c); err != nil {
+		return nil, nil, task.Permanent(err)
+	}
+	if local, r.remote, err = clients(env); err != nil {
+		return nil, nil, err
+	}
+	r.source = &source{env: env, client: local, fetchBytes: 256 << 10, failed: r.sourceFailed, watches: map[int32]*watch{}, woken: make(chan *watch)}
+	r.target = &delivery.Cluster{Client: r.remote, Idempotent: c.Bool("enable.idempotence"), Connections: int(c.Int("max.connections"))}
+	if d == down {
+		r.source.client, r.source.fetchBytes, r.target.Client = r.remote, 1<<20, local
+	}
+	if rate := c.Int("max.bytes.per.second"); rate > 0 {
+		perRequest := int(min(rate*int64(requestTime/time.Second), 1<<30))
+		r.requestBytes = max(min(r.requestBytes, perRequest), requestBytesMin)
+		if d == down {
+			r.source.fetchBytes = min(r.source.fetchBytes, perRequest)
+		}
+	}
+	r.sender = delivery.NewSender(r.target, r.Ledger)
+	r.builder = builder{codec: batch.Zstd, recordBytesMax: int(c.Int("max.record.bytes"))}
+	switch c.String("compression.type") {
+	case "gzip":
+		r.builder.codec = batch.Gzip
+	case "none":
+		r.builder.codec = batch.None
+	}
+	r.link = link{metered: env.Meters.NetworkBytes.Load(), accounted: time.Now(), saved: r.Usage.Bytes}
+	r.tally.repeated = r.PossiblyTwice
+	for _, t := range r.sortedTopics() {
+		if r.selection.matcher.Matches(t.name) {
+			r.streams = append(r.streams, t.streams...)
+		}
+	}
+	return r, local, nil
+}
+
+func clients(env *task.Env) (local, remote *kafkaclient.Client, err error) {
+	like, err := env.Kafka()
+	if err != nil {
+		return nil, nil, err
+	}
+	defer like.Close()
+	remote, err = remoteClient(env)
+	return kafkaclient.Local(like), remote, err
+}
+
+// loop returns nil when the context ends between two writes of the state.
+func (r *runner) loop(ctx context.Context) error {
+	for ctx.Err() == nil {
+		began, passed := time.Now(), r.tally.passed
+		progress, err := r.round(ctx)
+		if err != nil {
+			return err
+		}
+		again := progress && slices.ContainsFunc(r.streams, (*stream).hasWork)
+		if rate := float64(r.tally.passed-passed) / time.Since(began).Seconds(); again && rate > 0 {
+			r.tally.rate = (cmp.Or(r.tally.rate, rate)*3 + rate) / 4
+		}
+		if progress {
+			r.tally.active = time.Now()
+		}
+		if err := r.rest(ctx); err != nil {
+			return err
+		}
+		r.publish()
+		if r.pollDue = r.pollDue || again; !again {
+			r.wait(ctx)
+		}
+	}
+	return nil
+}
+
+// round does all the work that is due, and reports whether it has achieved something. Its error ends
+// the task.
+func (r *runner) round(ctx context.Context) (progress bool, err error) {
+	r.account()
+	if r.direction == up { // this cluster's topics are followed even while the link is down
+		r.follow(ctx)
+		if err := r.rest(ctx); err != nil {
+			return false, err
+		}
+	}
+	if r.allowance() == 0 {
+		return false, nil
+	}
+	if !r.link.up {
+		if err := r.connect(ctx); err != nil || !r.link.up {
+			return false, err
+		}
+	}
+	if r.direction == down {
+		r.follow(ctx)
+	}
+	if r.pollDue {
+		r.pollDue = false
+		r.source.poll(ctx, r.byUrgency((*stream).readable))
+	}
+	r.publish()
+	return r.transfer(ctx)
+}
+
+func (r *runner) follow(ctx context.Context) {
+	if !time.Now().Before(r.discoverAt) {
+		if err := r.discover(ctx); err != nil {
+			r.notes, r.link.up = []task.Finding{{Text: err.Error()}}, r.link.up && r.direction == up
+			r.scheduleDiscovery(false)
+			return
+		}
+	}
+	r.repair(ctx)
+}
+
+func (s *stream) waiting() bool { return !s.retryAt.IsZero() && time.Now().Before(s.retryAt) }
+
+// readable reports whether the stream has a position that its leader can serve.
+func (s *stream) readable() bool {
+	return s.topic.meta != nil && s.at.offset >= 0 && !s.outOfRange && s.checked == s.leader().Epoch && !s.waiting()
+}
+
+// behind reports whether records are known to follow the cursor.
+func (s *stream) behind() bool { return s.next != nil || s.stash != nil || s.cursor().offset < s.end }
+
+func (s *stream) hasWork() bool {
+	if s.flight != nil {
+		return !s.waiting()
+	}
+	return s.readable() && s.behind() || s.needsRepair()
+}
+
+// wait returns when there may be work.
+func (r *runner) wait(ctx context.Context) {
+	if exhausted := r.allowance() == 0; exhausted || r.link.failures > 0 {
+		r.source.stopWatches()
+		pause := task.Backoff(r.link.failures - 1)
+		if exhausted {
+			pause = restTime
+		}
+		task.Sleep(ctx, pause)
+		return
+	}
+	now := time.Now()
+	until, idle := r.discoverAt, []*stream(nil)
+	earlier := func(t time.Time) {
+		if t.Before(until) {
+			until = t
+		}
+	}
+	for _, s := range r.streams {
+		switch {
+		case s.waiting():
+			earlier(s.retryAt)
+		case s.hasWork():
+			earlier(now.Add(time.Second / 4))
+		case s.readable():
+			idle = append(idle, s)
+		}
+	}
+	if r.dirty {
+		earlier(r.tally.active.Add(restTime))
+	}
+	if !r.link.up {
+		earlier(now)
+	}
+	r.source.startWatches(ctx, idle)
+	timer := time.NewTimer(max(until.Sub(now), task.Backoff(0)))
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	case w := <-r.source.woken:
+		pause := task.Backoff(0) // in case the broker does not wait
+		if r.source.finishWatch(w) {
+			r.pollDue = true
+			pause = r.env.Config.Duration("linger.ms") * time.Duration(min(1+r.tally.stateBytes/stateBytesPerLinger, 10))
+			r.publish()
+		}
+		task.Sleep(ctx, pause)
+	}
+}
+
+// rest writes the state that no plan has taken along, and frees the buffers of an idle task.
+func (r *runner) rest(ctx context.Context) error {
+	r.account()
+	limit, idle := r.env.Config.Int("max.bytes.per.month"), time.Since(r.tally.active) >= restTime
+	if idle {
+		r.builder.release()
+		r.source.buffer = nil
+	}
+	unsaved := limit > 0 && r.Usage.Bytes-r.link.saved >= min(limit/100, usageBytesUnsaved)
+	if ctx.Err() == nil && (r.urgent || unsaved || r.dirty && idle) {
+		return r.commit(ctx, 0)
+	}
+	return nil
+}
+
+// commit writes the state. The usage in it includes the bytes that are about to be sent.
+func (r *runner) commit(ctx context.Context, sending int) (err error) {
+	r.account()
+	r.Ledger = r.sender.Ledger
+	sums := r.totals
+	if r.direction == up {
+		sums.Usage.Bytes += int64(sending)
+	}
+	if r.tally.stateBytes, err = r.state.commit(ctx, r.env.State, sums); err != nil {
+		return err
+	}
+	r.urgent, r.link.saved, r.tally.committed = false, sums.Usage.Bytes, time.Now()
+	r.keep()
+	return nil
+}
+
+// keep lets retention delete what the stored state no longer needs.
+func (r *runner) keep() {
+	if r.direction == down {
+		return
+	}
+	positions := make([]hold.Position, len(r.streams))
+	for i, s := range r.streams {
+		positions[i] = s.held()
+	}
+	r.env.Holder.Keep(positions)
+	r.status.kept(r.tally.passed)
+}
+
+// record logs an event, and keeps it for the status.
+func (r *runner) record(bad bool, text string) {
+	r.env.Log.Warn(text)
+	r.events = append(slices.Clone(r.events[max(len(r.events)+1-eventsMax, 0):]), event{r.env.Clock.Now().Wall.UTC().Truncate(time.Second), bad, text})
+	r.dirty, r.urgent = true, true
+}

@@ -1,0 +1,162 @@
+package uplink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"cairn/engine/internal/hold"
+	"cairn/engine/internal/services/connect/task"
+)
+
+// direction tells which cluster is the source.
+type direction bool
+
+const (
+	up   direction = true // from this cluster to the remote one
+	down direction = false
+)
+
+// Uplink returns the type that copies topics of this cluster to another Kafka cluster.
+func Uplink() *task.Type {
+	t := newType(up, "{site}.{topic}")
+	t.Name, t.Direction, t.Holds = "uplink", task.Sink, selector
+	t.Doc = "Copies topics to another Kafka cluster, in order and exactly once, over a link that may be slow or down."
+	return t
+}
+
+// Downlink returns the type that copies topics of another Kafka cluster to this one.
+func Downlink() *task.Type {
+	t := newType(down, "{topic}")
+	t.Name, t.Direction = "downlink", task.Source
+	t.Doc = "Copies topics from another Kafka cluster, in order and exactly once. This cluster opens the connections."
+	return t
+}
+
+func newType(d direction, template string) *task.Type {
+	return &task.Type{
+		Placement: task.Once, Settings: slices.Concat(copySettings(template), loginSettings(), task.ClientTLSSettings()),
+		Validate: validate, Offsets: offsets, AlterOffsets: alterOffsets,
+		Test: func(ctx context.Context, env *task.Env) []task.Check { return test(ctx, env, d) },
+		Run:  func(ctx context.Context, env *task.Env) error { return run(ctx, env, d) },
+	}
+}
+
+func copySettings(template string) []task.Setting {
+	return []task.Setting{
+		{Name: "bootstrap.servers", Kind: task.List, Required: true, Destination: true, Doc: "Brokers of the remote cluster, as HOST:PORT."},
+		{Name: "topics", Kind: task.List, Required: true, Doc: "The topics to copy: names, or patterns with * and ?. A wildcard does not match a leading underscore."},
+		{Name: "topics.exclude", Kind: task.List, Doc: "Names or patterns of topics that are not copied."},
+		{Name: "topics.priority", Kind: task.List, Doc: "Names or patterns, most urgent first. A topic waits while a more urgent one has a backlog."},
+		{Name: "site", Kind: task.Topic, Doc: "The name of this site, for topic.template."},
+		{Name: "topic.template", Default: template, Doc: "The name of the target topic. {site} and {topic} are replaced."},
+		{Name: "start.from", Default: "earliest", OneOf: []string{"earliest", "latest"}, Doc: "Where to start in the topics that exist when the connector first runs."},
+		{Name: "relay", Kind: task.Bool, Default: "false", Doc: "Also copy records that another link has delivered, unless they have passed the target cluster."},
+		{Name: "create.topics", Kind: task.Bool, Default: "true", Doc: "Create a missing target topic when its first record is due."},
+		{Name: "linger.ms", Kind: task.Duration, Default: "1000", Max: int64(time.Hour), Doc: "How long to gather records when there is no backlog. A longer time saves bytes on the link and writes to the disk."},
+		{Name: "max.connections", Kind: task.Int, Default: "4", Min: 1, Max: 16, Doc: "The maximum number of concurrent produce requests."},
+		{Name: "max.bytes.per.second", Kind: task.Bytes, Min: 100, Doc: "Limits the bytes sent and received on the link."},
+		{Name: "max.bytes.per.month", Kind: task.Bytes, Min: 10_000, Doc: "Stops copying for the rest of the calendar month (UTC) once this many bytes are sent and received."},
+		{Name: "max.record.bytes", Kind: task.Bytes, Default: "8MiB", Min: 1024, Max: 128 << 20, Doc: "A record that is larger when uncompressed becomes a dead letter."},
+		{Name: "compression.type", Default: "auto", OneOf: []string{"auto", "zstd", "gzip", "none"}, Doc: "With auto, the first of zstd, gzip and none that the target accepts."},
+		{Name: "enable.idempotence", Kind: task.Bool, Default: "true", Doc: "With false, delivery is at least once. Use it only for a target that fails with idempotent producers."},
+		{Name: "target.exclusive", Default: "auto", OneOf: []string{"auto", "true", "false"}, Doc: "Whether only this connector writes to the target topics. With auto, that is assumed if topic.template has {site}."},
+		{Name: "remote.cluster.id", Doc: "The cluster ID that the remote cluster must have. The default is the first one seen. Set it to accept another cluster."},
+		{Name: "client.id", Default: "cairn-link", Check: checkClientID, Doc: "The client ID in the remote cluster, to which its quotas can refer."},
+	}
+}
+
+func checkClientID(id string) error {
+	if len(id) > 255 {
+		return fmt.Errorf("it has %d bytes, and the limit is 255", len(id))
+	}
+	return nil
+}
+
+func validate(c task.Config) error {
+	errs := []error{validateTemplate(c), validateLogin(c)}
+	for _, address := range c.List("bootstrap.servers") {
+		if host, port, _ := net.SplitHostPort(address); task.CheckAddress(address) != nil || host == "" || port == "0" {
+			errs = append(errs, task.Invalid("bootstrap.servers", "%q is not an address of the form HOST:PORT, such as kafka.example.com:9092", address))
+		}
+	}
+	for _, setting := range []string{"topics", "topics.exclude", "topics.priority"} {
+		for _, pattern := range c.List(setting) {
+			if err := checkPattern(pattern); err != nil {
+				errs = append(errs, task.Invalid(setting, "%v", err))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func validateTemplate(c task.Config) error {
+	if strings.Contains(c.String("topic.template"), "{site}") && !c.Has("site") {
+		return task.Invalid("site", "this setting is required, because topic.template is %s", c.String("topic.template"))
+	}
+	names := append([]string{"topic"}, slices.DeleteFunc(c.List("topics"), func(name string) bool { return task.CheckTopic(name) != nil })...)
+	for _, name := range names {
+		if err := task.CheckTopic(targetName(c, name)); err != nil {
+			return task.Invalid("topic.template", "%v; the placeholders are {site} and {topic}", err)
+		}
+	}
+	return nil
+}
+
+func targetName(c task.Config, topic string) string {
+	return strings.NewReplacer("{site}", c.String("site"), "{topic}", topic).Replace(strings.TrimSpace(c.String("topic.template")))
+}
+
+func exclusive(c task.Config) bool {
+	if c.String("target.exclusive") != "auto" {
+		return c.String("target.exclusive") == "true"
+	}
+	return strings.Contains(c.String("topic.template"), "{site}")
+}
+
+func isPattern(s string) bool { return strings.ContainsAny(s, "*?") }
+
+func checkPattern(pattern string) error {
+	if !isPattern(pattern) {
+		return task.CheckTopic(pattern)
+	}
+	if strings.HasPrefix(pattern, ".*") || task.CheckTopic(strings.NewReplacer("*", "x", "?", "x").Replace(pattern)) != nil {
+		return fmt.Errorf("%q is not a topic pattern: use a topic name with * for any characters and ? for one, not a regular expression", pattern)
+	}
+	return nil
+}
+
+// expression translates a valid pattern into a regular expression.
+func expression(pattern string) string {
+	rest := strings.NewReplacer(".", `\.`, "*", ".*", "?", ".").Replace(pattern[1:])
+	switch pattern[0] {
+	case '*':
+		return "([^_].*)?" + rest
+	case '?':
+		return "[^_]" + rest
+	}
+	return "[" + pattern[:1] + "]" + rest
+}
+
+// selector returns the topics to copy. The dead letters are among them only if they are named.
+func selector(c task.Config) (s hold.Selector) {
+	for _, pattern := range c.List("topics") {
+		if isPattern(pattern) {
+			s.Patterns = append(s.Patterns, expression(pattern))
+		} else {
+			s.Topics = append(s.Topics, pattern)
+		}
+	}
+	for _, pattern := range c.List("topics.exclude") {
+		s.Exclude = append(s.Exclude, expression(pattern))
+	}
+	if dead := c.String(task.DeadLettersSetting); !slices.Contains(s.Topics, dead) {
+		s.Exclude = append(s.Exclude, expression(dead))
+	}
+	s.Exclude = append(s.Exclude, "__.*")
+	return s
+}

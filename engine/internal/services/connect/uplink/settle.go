@@ -1,0 +1,156 @@
+package uplink
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/task"
+)
+
+// oldAge is Kafka's default retention. A target may acknowledge older records and delete them at once.
+const oldAge = 7 * 24 * time.Hour
+
+// settle acts on the stage of a stream's flight.
+func (r *runner) settle(ctx context.Context, s *stream) error {
+	f, p := s.flight, s.piece
+	switch f.Stage {
+	case delivery.Ready:
+		return nil
+	case delivery.Uncertain:
+		r.targetFailed(s, f.Err)
+		return nil
+	case delivery.Delivered:
+		s.flight, s.piece = nil, nil
+		r.delivered(s, p)
+		return nil
+	case delivery.Dropped:
+	}
+	s.flight, s.piece = nil, nil
+	r.source.forget(s)
+	r.touch(s)
+	r.serve(s)
+	s.end = max(s.end, p.to.offset)
+	switch refusal := delivery.RefusalOf(f.Err); {
+	case f.Err == nil:
+	case refusal == delivery.BadCodec && r.lowerCodec(f.Data):
+	case refusal == delivery.BadCodec:
+		r.targetFailed(s, fmt.Errorf("%w; check compression.type and enable.idempotence", f.Err))
+	case refusal == delivery.NotRefused:
+		r.targetFailed(s, f.Err)
+	case refusal == delivery.BadTimestamp && r.narrowWindow(s, p, f.Err):
+	case p.count > 1:
+		s.countMax = p.count / 2
+		if refusal == delivery.TooLarge {
+			r.learn(s.topic)
+			s.topic.bytesMax = max(len(f.Data)/2, 512)
+		}
+	default:
+		record := r.builder.onlyRecord(f.Data)
+		record.Offset, s.countMax = p.first, 1
+		return r.deadLetter(ctx, s, p, record, fmt.Errorf("topic %s refuses the record: %w", s.topic.target, f.Err))
+	}
+	return nil
+}
+
+func (r *runner) delivered(s *stream, p *piece) {
+	r.Sent, r.Restamped = r.Sent+int64(p.count), r.Restamped+int64(p.restamped)
+	r.env.Meters.Records.Add(int64(p.count))
+	r.env.Meters.Bytes.Add(p.payload)
+	if s.refusals = 0; s.countMax > 0 {
+		if s.countMax *= 2; s.countMax > 1<<20 {
+			s.countMax = 0
+		}
+	}
+	if p.oldest > 0 && p.oldest < r.env.Clock.Now().Wall.Add(-oldAge).UnixMilli() {
+		r.tally.oldTopic, r.tally.oldAt = s.topic.target, time.Now()
+	}
+	r.pass(s, p)
+}
+
+// pass moves a stream to the end of a piece.
+func (r *runner) pass(s *stream, p *piece) {
+	if p.dead == nil {
+		r.Skipped += p.to.records - p.from.records - int64(p.count)
+	}
+	r.tally.passed, r.tally.offsets = r.tally.passed+p.stored, r.tally.offsets+p.to.offset-p.from.offset
+	s.at, s.err, s.failures, s.retryAt = p.to, nil, 0, time.Time{}
+	// Without a plan, nothing else would write the position while skipped records keep coming.
+	r.urgent = r.urgent || time.Since(r.tally.committed) > time.Minute && p.count == 0
+	r.touch(s)
+	r.serve(s)
+}
+
+func (r *runner) deadLetter(ctx context.Context, s *stream, p *piece, record *kgo.Record, reason error) error {
+	record.Topic, record.Partition = s.topic.name, s.index
+	// A dead letter that a link refuses would become another one, without end.
+	if r.direction == down || s.topic.name != r.env.Config.String(task.DeadLettersSetting) {
+		if err := r.env.DeadLetter(ctx, task.DeadLetter{Record: record, Reason: reason}); err != nil {
+			if ctx.Err() != nil {
+				return err
+			}
+			s.next = nil
+			r.failed(s, err, false)
+			return nil
+		}
+	}
+	if s.next = nil; p.dead != nil {
+		r.Dead += p.to.records - p.from.records
+	} else {
+		r.Dead++
+	}
+	r.pass(s, p)
+	return nil
+}
+
+// lowerCodec reports whether another codec can be tried, after the target has refused a batch's.
+func (r *runner) lowerCodec(refused []byte) bool {
+	h, _ := batch.Parse(refused) // this task has built it
+	codec := h.Attributes.Codec()
+	if codec == batch.None || r.env.Config.String("compression.type") != "auto" {
+		return false
+	}
+	if codec == r.builder.codec { // otherwise another batch of the round has lowered it
+		if r.builder.codec = batch.None; codec == batch.Zstd {
+			r.builder.codec = batch.Gzip
+		}
+		r.env.Log.Info("the target refuses a compression type", "refused", codec.String(), "next", r.builder.codec.String())
+	}
+	return true
+}
+
+// narrowWindow reports whether the records can be tried with other timestamps.
+func (r *runner) narrowWindow(s *stream, p *piece, refusal error) bool {
+	const statedMax = 3
+	t, now := s.topic, r.env.Clock.Now().UnixMilli()
+	if p.count > delivery.ExplainedCountMax { // the target states its limits only for a small request
+		s.countMax = max(p.count/8, delivery.ExplainedCountMax)
+		return true
+	}
+	s.refusals++
+	w, ok := statedWindow(refusal.Error(), now)
+	if !ok || s.refusals > statedMax {
+		if w, ok = guessedWindow(t.guesses, now); !ok {
+			return false
+		}
+		t.guesses++
+	}
+	r.learn(t)
+	t.window = &w
+	return true
+}
+
+// learn restarts the time for which a topic's limits apply.
+func (r *runner) learn(t *topic) {
+	if t.window != nil {
+		t.window = new(t.window.after(time.Since(t.learned)))
+	}
+	t.learned = time.Now()
+	for _, s := range t.streams {
+		s.next = nil
+	}
+}

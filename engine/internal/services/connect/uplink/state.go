@@ -1,0 +1,304 @@
+package uplink
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/limits"
+)
+
+// A task's state has these keys, each with JSON:
+//
+//	link           totals
+//	events         the last events
+//	topic/NAME/N   a chunk: the partitions from N*chunkPartitions on
+//
+// A chunk has a row of numbers for each partition. The second line exists while a batch is planned:
+//
+//	offset, leader epoch, record count, target partition,
+//	the first three after the batch, producer ID, producer epoch, sequence, count, end, timestamp, exclusive
+//
+// Only the chunks that have changed are written.
+const (
+	linkKey, eventsKey, topicPrefix = "link", "events", "topic/"
+
+	chunkPartitions          = 32
+	rowFields, plannedFields = 4, 14
+	eventsMax                = 10
+)
+
+// Offsets of a partition that has not been read yet.
+const (
+	fromEarliest = -1
+	fromLatest   = -2
+)
+
+// position is a place in a source partition.
+type position struct {
+	offset int64
+	// epoch is the leader epoch of the record before the offset, or -1.
+	epoch int32
+	// records counts the committed records before the offset, as hold.Position.Records does.
+	records int64
+}
+
+// totals is the state that belongs to no topic.
+type totals struct {
+	delivery.Ledger
+	RemoteCluster string `json:"remote_cluster,omitempty"`
+	// Started means that start.from has been applied.
+	Started   bool  `json:"started,omitempty"`
+	Sent      int64 `json:"sent,omitempty"`
+	Skipped   int64 `json:"skipped,omitempty"`
+	Restamped int64 `json:"restamped,omitempty"`
+	Dead      int64 `json:"dead,omitempty"`
+	Lost      int64 `json:"lost,omitempty"`
+	// Inexact means that Lost includes offsets that may not have held a record.
+	Inexact bool  `json:"inexact,omitempty"`
+	Usage   usage `json:"usage"`
+}
+
+// event is something that an operator should learn of, even after a restart.
+type event struct {
+	Time time.Time `json:"time"`
+	Bad  bool      `json:"bad"`
+	Text string    `json:"text"`
+}
+
+type chunk struct {
+	ID       []byte    `json:"id"`
+	Target   string    `json:"target,omitempty"`
+	TargetID []byte    `json:"target_id"`
+	Rows     [][]int64 `json:"rows"`
+}
+
+// state is the durable state of a task, and what the task attaches to it.
+type state struct {
+	totals
+	events []event
+	topics map[string]*topic
+	// dirty means that something has changed that must be written, at the latest when the task is idle.
+	dirty bool
+	// removed lists the keys to delete.
+	removed []string
+}
+
+// topic is a source topic. Its target and targetID change only while none of its streams has a flight.
+type topic struct {
+	name, target string
+	id, targetID [16]byte
+	streams      []*stream
+
+	// meta is nil until the source has listed this topic, and while it is gone: deleted or replaced.
+	meta     *kafkaclient.Topic
+	gone     bool
+	priority int // lower is more urgent
+	route    *route
+	// What the target's refusals have taught, and when.
+	bytesMax int
+	window   *window
+	guesses  int
+	learned  time.Time
+}
+
+// stream is a source partition.
+type stream struct {
+	topic *topic
+	index int32
+	// at is the first position that is not delivered.
+	at position
+	// partition is the target partition, or -1.
+	partition int32
+	// flight, if not nil, holds the records of piece, which begins at the position at.
+	flight *delivery.Flight
+	piece  *piece
+	dirty  bool
+
+	reading
+	// next, if not nil, has been built ahead from the cursor.
+	next *piece
+	// countMax, if not zero, limits the next batch after a refusal.
+	countMax int
+	// served orders the streams of one priority.
+	served uint64
+	// err is why the stream waits until retryAt.
+	err      error
+	failures int
+	refusals int // of timestamps, in a row
+	retryAt  time.Time
+}
+
+func (s *stream) String() string { return fmt.Sprintf("%s-%d", s.topic.name, s.index) }
+
+// cursor returns where the stream's next batch begins.
+func (s *stream) cursor() position {
+	if s.flight != nil {
+		return s.piece.to
+	}
+	return s.at
+}
+
+func (s *stream) destination() delivery.Destination {
+	return delivery.Destination{Partition: kafkaclient.Partition{Topic: s.topic.target, Index: s.partition}, TopicID: s.topic.targetID}
+}
+
+func (t *topic) grow(partitions int, offset int64) {
+	for i := len(t.streams); i < partitions; i++ {
+		t.streams = append(t.streams, &stream{topic: t, index: int32(i), at: position{offset, -1, 0}, partition: -1, reading: newReading()})
+	}
+}
+
+func (t *topic) inFlight() bool {
+	return slices.ContainsFunc(t.streams, func(s *stream) bool { return s.flight != nil })
+}
+
+func (t *topic) key(chunk int) string { return topicPrefix + t.name + "/" + strconv.Itoa(chunk) }
+
+func (st *state) touch(streams ...*stream) {
+	for _, s := range streams {
+		s.dirty, st.dirty = true, true
+	}
+}
+
+func (st *state) remove(t *topic) {
+	for i := 0; i < len(t.streams); i += chunkPartitions {
+		st.removed, st.dirty = append(st.removed, t.key(i/chunkPartitions)), true
+	}
+	delete(st.topics, t.name)
+}
+
+func (st *state) sortedTopics() []*topic {
+	return slices.SortedFunc(maps.Values(st.topics), func(a, b *topic) int { return strings.Compare(a.name, b.name) })
+}
+
+func loadState(from task.State) (*state, error) {
+	st := &state{topics: map[string]*topic{}}
+	for _, key := range from.Keys() {
+		var err error
+		switch value := from.Get(key); {
+		case key == linkKey:
+			err = json.Unmarshal(value, &st.totals)
+		case key == eventsKey:
+			err = json.Unmarshal(value, &st.events)
+		case strings.HasPrefix(key, topicPrefix):
+			err = st.loadChunk(key, value)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read %s of the connector's state: %w; reset its offsets to start again", key, err)
+		}
+	}
+	return st, nil
+}
+
+func (st *state) loadChunk(key string, value []byte) error {
+	name, digits, _ := strings.Cut(strings.TrimPrefix(key, topicPrefix), "/")
+	var c chunk
+	if err := json.Unmarshal(value, &c); err != nil {
+		return err
+	}
+	n, err := strconv.Atoi(digits)
+	if err != nil || n < 0 || n >= limits.UplinkPartitionsMax/chunkPartitions || len(c.Rows) > chunkPartitions {
+		return fmt.Errorf("invalid chunk number or size %d", len(c.Rows))
+	}
+	t := st.topics[name]
+	if t == nil {
+		t = &topic{name: name}
+		st.topics[name] = t
+	}
+	t.target = c.Target
+	copy(t.id[:], c.ID)
+	copy(t.targetID[:], c.TargetID)
+	t.grow(n*chunkPartitions+len(c.Rows), fromEarliest)
+	for i, row := range c.Rows {
+		if len(row) != rowFields && len(row) != plannedFields {
+			return fmt.Errorf("row %d has %d fields", i, len(row))
+		}
+		t.streams[n*chunkPartitions+i].load(row)
+	}
+	return nil
+}
+
+func (s *stream) load(row []int64) {
+	s.at, s.partition = position{row[0], int32(row[1]), row[2]}, int32(row[3])
+	if len(row) == plannedFields {
+		s.piece = &piece{from: s.at, to: position{row[4], int32(row[5]), row[6]}, count: int(row[10])}
+		s.flight = delivery.Resume(delivery.Plan{
+			Destination: s.destination(), Producer: delivery.Producer{ID: row[7], Epoch: int16(row[8])},
+			Sequence: int32(row[9]), Count: int32(row[10]), End: row[11], MaxTimestamp: row[12], Exclusive: row[13] == 1,
+		})
+	}
+}
+
+func (s *stream) row() []int64 {
+	row := []int64{s.at.offset, int64(s.at.epoch), s.at.records, int64(s.partition)}
+	if f := s.flight; f != nil {
+		to := s.piece.to
+		row = append(row, to.offset, int64(to.epoch), to.records, f.Producer.ID, int64(f.Producer.Epoch), int64(f.Sequence), int64(f.Count), f.End, f.MaxTimestamp, 0)
+		if f.Exclusive {
+			row[plannedFields-1] = 1
+		}
+	}
+	return row
+}
+
+// commit writes what has changed, with the given totals, and returns the number of bytes. It takes
+// several writes only if thousands of partitions have changed. The chunks of a topic stay together.
+func (st *state) commit(ctx context.Context, to task.State, sums totals) (written int, err error) {
+	put := map[string][]byte{linkKey: encode(sums)}
+	if len(st.events) > 0 {
+		put[eventsKey] = encode(st.events)
+	}
+	for _, key := range st.removed {
+		put[key] = nil
+	}
+	size := 0
+	for _, t := range st.topics {
+		changed, bytes := t.changes()
+		if size+bytes > limits.TaskChangeBytesMax*7/8 {
+			if err := to.Commit(ctx, task.Change{Put: put}); err != nil {
+				return 0, err
+			}
+			put, size = map[string][]byte{}, 0
+		}
+		maps.Copy(put, changed)
+		size, written = size+bytes, written+bytes
+	}
+	st.dirty, st.removed = false, nil
+	return written, to.Commit(ctx, task.Change{Put: put})
+}
+
+// changes returns the chunks that have changed since the last call, and their size.
+func (t *topic) changes() (changed map[string][]byte, bytes int) {
+	for first := 0; first < len(t.streams); first += chunkPartitions {
+		streams := t.streams[first:min(first+chunkPartitions, len(t.streams))]
+		if !slices.ContainsFunc(streams, func(s *stream) bool { return s.dirty }) {
+			continue
+		}
+		c := chunk{ID: t.id[:], Target: t.target, TargetID: t.targetID[:]}
+		for _, s := range streams {
+			c.Rows, s.dirty = append(c.Rows, s.row()), false
+		}
+		if changed == nil {
+			changed = map[string][]byte{}
+		}
+		key := t.key(first / chunkPartitions)
+		changed[key] = encode(c)
+		bytes += len(key) + len(changed[key])
+	}
+	return changed, bytes
+}
+
+// encode returns the JSON of a value whose encoding cannot fail.
+func encode(v any) []byte {
+	b, _ := json.Marshal(v)
+	return b
+}

@@ -1,0 +1,133 @@
+package uplink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/internal/services/connect/kafkaclient"
+)
+
+// messageBytesDefault is Kafka's default for max.message.bytes.
+const messageBytesDefault = 1048588
+
+// targetPartition maps a source partition. If the topics have equally many partitions, it keeps its
+// number, and so each key its partition. Otherwise the sites are spread over the target.
+func targetPartition(site string, partition int32, sourceCount, targetCount int) int32 {
+	if sourceCount == targetCount {
+		return partition
+	}
+	return int32((uint64(crc32.ChecksumIEEE([]byte(site))) + uint64(partition)) % uint64(targetCount))
+}
+
+// describeTargets fetches the metadata of several topics in one request.
+func (r *runner) describeTargets(ctx context.Context, streams []*stream) {
+	var names []string
+	for _, s := range streams {
+		r.rename(s.topic)
+		names = append(names, s.topic.target)
+	}
+	if err := r.target.Describe(ctx, names); err != nil && r.direction == up {
+		r.link.up = false
+	}
+}
+
+// rename applies topic.template, once no batch is on its way to the previous target.
+func (r *runner) rename(t *topic) {
+	if name := targetName(r.env.Config, t.name); name != t.target && !t.inFlight() {
+		t.target, t.targetID = name, [16]byte{}
+		r.unassign(t)
+	}
+}
+
+func (r *runner) unassign(t *topic) {
+	for _, s := range t.streams {
+		s.partition = -1
+	}
+	r.touch(t.streams...)
+}
+
+// locate returns the metadata of a target topic, after describeTargets. It creates a missing topic.
+func (r *runner) locate(ctx context.Context, t *topic) (*kafkaclient.Topic, error) {
+	meta := r.target.Topic(t.target)
+	switch {
+	case meta == nil:
+		return nil, errors.New("the target's metadata is not available")
+	case !errors.Is(meta.Err, kerr.UnknownTopicOrPartition) || t.target != targetName(r.env.Config, t.name):
+		return meta, meta.Err
+	case !r.env.Config.Bool("create.topics"):
+		return nil, fmt.Errorf("create the topic in the target, or set create.topics=true: %w", meta.Err)
+	}
+	err := r.target.Create(ctx, t.target, int32(len(t.streams)), r.topicSettings(ctx, t.name))
+	if _, refused := errors.AsType[*kerr.Error](err); refused {
+		err = fmt.Errorf("%w; create it in the target, or grant Create", err)
+		meta.Err = err // the topic's other partitions need not try again in this round
+	}
+	if err != nil {
+		return nil, err
+	}
+	meta = r.target.Topic(t.target)
+	return meta, meta.Err
+}
+
+// topicSettings returns the settings that a new target topic takes from its source. Retention is not
+// among them: a site keeps records for days, and the center for as long as it sees fit.
+func (r *runner) topicSettings(ctx context.Context, name string) map[string]string {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{"cleanup.policy", "max.message.bytes"},
+	}}
+	settings := map[string]string{}
+	resp, err := kafkaclient.Request[*kmsg.DescribeConfigsResponse](ctx, r.source.client, kafkaclient.AnyBroker, req)
+	if err != nil || len(resp.Resources) != 1 { // a remote source need not grant DescribeConfigs
+		return settings
+	}
+	for _, c := range resp.Resources[0].Configs {
+		if c.Value == nil {
+			continue
+		}
+		if n, _ := strconv.Atoi(*c.Value); c.Name == "cleanup.policy" || c.Name == "max.message.bytes" && n > messageBytesDefault {
+			settings[c.Name] = *c.Value
+		}
+	}
+	return settings
+}
+
+// assign reports whether a stream has a target partition. The choice is stored, and stays when either
+// topic gets more partitions, because the order within the source partition depends on it.
+func (r *runner) assign(ctx context.Context, s *stream) bool {
+	t := s.topic
+	if t.target != targetName(r.env.Config, t.name) {
+		return false
+	}
+	meta, err := r.locate(ctx, t)
+	if err != nil {
+		r.targetFailed(s, err)
+		return false
+	}
+	if meta.ID != t.targetID {
+		if t.inFlight() {
+			return false
+		}
+		if t.targetID != [16]byte{} {
+			r.record(false, fmt.Sprintf("target topic %s was replaced; the records that were sent before are not sent again", t.target))
+		}
+		t.targetID = meta.ID
+		r.unassign(t)
+	}
+	for _, sibling := range t.streams {
+		if sibling.flight == nil && (sibling.partition < 0 || int(sibling.partition) >= len(meta.Leaders)) {
+			sibling.partition = targetPartition(r.env.Config.String("site"), sibling.index, len(t.streams), len(meta.Leaders))
+			r.touch(sibling)
+		}
+	}
+	if r.direction == down {
+		r.env.Meters.UseTopic(t.target)
+	}
+	return true
+}

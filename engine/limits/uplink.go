@@ -1,0 +1,27 @@
+package limits
+
+// Limits of the uplink and downlink connectors, and of the writer that they share with others.
+const (
+	// UplinkRequestBytesMax is the size of the largest produce request, unless a single record is
+	// larger. It is below the default limits of Kafka and of Azure Event Hubs.
+	UplinkRequestBytesMax = 1_000_000
+	// UplinkRoundBytesMax limits the batches that are in flight together. As many bytes again are built
+	// ahead, and as many fetched ahead. None of these depends on the number of partitions.
+	UplinkRoundBytesMax = 2 << 20
+	// UplinkRoundBatchesMax is the maximum number of batches that are in flight together.
+	UplinkRoundBatchesMax = 512
+	// UplinkBatchOpenBytesMax limits the uncompressed size of a batch that has several records.
+	UplinkBatchOpenBytesMax = 8 << 20
+	// UplinkSourceOpenBytesMax is the most that one batch of the source may decompress to, in addition
+	// to the largest record. The rest of a larger batch becomes a dead letter.
+	UplinkSourceOpenBytesMax = 256 << 20
+	// UplinkScanBytesMax is the most that is read from a target to find a batch whose response was lost.
+	UplinkScanBytesMax = 16 << 20
+	// UplinkResponseBytesMax limits a response of another cluster, not counting the largest record.
+	// UplinkDecodedBytesMax limits the memory that a response may decode into.
+	UplinkResponseBytesMax = 4 << 20
+	UplinkDecodedBytesMax  = 8 << 20
+	// UplinkTopicsMax and UplinkPartitionsMax limit what one connector copies.
+	UplinkTopicsMax     = 1000
+	UplinkPartitionsMax = 8192
+)
