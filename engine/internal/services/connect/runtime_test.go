@@ -1,6 +1,7 @@
 package connect_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -16,7 +18,9 @@ import (
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/task/tasktest"
 	"cairn/engine/limits"
+	"cairn/platform/clock"
 )
 
 func TestLifeCycle(t *testing.T) {
@@ -288,5 +292,24 @@ func TestConnectorsOfTheFile(t *testing.T) {
 	restart(map[string]map[string]string{"kept": table("once", "3")})
 	if run := r.next(); run.Holder == nil || len(run.State.Keys()) > 0 {
 		t.Fatal("a table with another type must be a new connector")
+	}
+}
+
+func TestStalledProducerIsReported(t *testing.T) {
+	r := newRig(t, 1, nil)
+	env := tasktest.NewEnv(t, &task.Type{}, nil, r.Address(1, "kafka"))
+	now := clock.NewVirtual(time.Now())
+	env.Clock = now
+	p, err := env.NewProducer(context.Background(), "out", kgo.ManualFlushing())
+	r.ok(err)
+	now.Advance(time.Hour)
+	p.Produce(context.Background(), &kgo.Record{}, nil)
+	idle := env.Report().Findings
+	now.Advance(time.Minute)
+	r.contains(fmt.Sprint(env.Report().Findings), "topic out has accepted no record for 1m0s")
+	r.ok(p.Flush(t.Context()))
+	now.Advance(time.Hour)
+	if found := append(idle, env.Report().Findings...); len(found) > 0 {
+		t.Fatalf("an idle producer is reported: %v", found)
 	}
 }

@@ -92,7 +92,7 @@ func (r *Runtime) reconcile(now conditions) (idle bool, err error) {
 	ctx, cancel := context.WithTimeout(r.ctx, writeTimeout)
 	defer cancel()
 	_, registered := s.workers[r.cfg.NodeID]
-	idle = len(s.connectors) == 0 && len(r.cfg.Files) == 0
+	idle = len(s.connectors) == 0 && len(r.cfg.Files) == 0 && len(r.localTasks()) == 0
 	switch {
 	case idle && registered:
 		err = r.store.Write(ctx, deleteOp(r.workerPath()))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -52,8 +53,9 @@ type Env struct {
 	// Fail ends the context of Run, and makes the error the cause of the task's failure.
 	Fail func(error)
 
-	mu          sync.Mutex // protects report; nothing is called while it is held
+	mu          sync.Mutex // protects report and producers; nothing is called while it is held
 	report      func() Report
+	producers   []*Producer
 	deadLetters deadLetters
 }
 
@@ -105,11 +107,14 @@ func (e *Env) OnReport(f func() Report) {
 // Report returns the task's current report.
 func (e *Env) Report() (r Report) {
 	e.mu.Lock()
-	f := e.report
+	f, producers := e.report, e.producers
 	e.mu.Unlock()
-	if f == nil {
-		return r
+	if f != nil {
+		defer e.Recover()
+		r = f()
 	}
-	defer e.Recover()
-	return f()
+	for _, p := range producers {
+		r.Findings = append(slices.Clip(r.Findings), p.stall()...)
+	}
+	return r
 }

@@ -2,9 +2,9 @@ package task
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,6 +19,8 @@ const (
 	bufferedOverhead = 512
 	// batchBytesMin is the smallest limit on a batch that kgo accepts.
 	batchBytesMin = 512
+	// stalledAfter is how long records may wait for an acknowledgement before that is reported.
+	stalledAfter = 30 * time.Second
 )
 
 // Producer writes records to one topic of this cluster, with acks=all, in order for each partition,
@@ -29,6 +31,9 @@ type Producer struct {
 	client *kgo.Client
 	topic  string
 	info   TopicInfo
+	// pending counts the records in the client. progress is the monotonic time at which one last
+	// completed, or at which the first one arrived.
+	pending, progress atomic.Int64
 
 	mu  sync.Mutex // protects err; nothing is called while it is held
 	err error      // the first failure, after which no record is reported as durable
@@ -57,7 +62,11 @@ func (e *Env) NewProducer(ctx context.Context, topic string, options ...kgo.Opt)
 		return nil, err
 	}
 	e.Meters.UseTopic(topic)
-	return &Producer{env: e, client: client, topic: topic, info: info}, nil
+	p := &Producer{env: e, client: client, topic: topic, info: info}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.producers = append(e.producers, p)
+	return p, nil
 }
 
 // RecordBytesMax returns the largest RecordBytes that the topic accepts.
@@ -86,8 +95,13 @@ func (p *Producer) Produce(ctx context.Context, r *kgo.Record, done func(error))
 		p.complete(p.env.DeadLetter(ctx, DeadLetter{Record: r, Reason: reason}), done)
 		return
 	}
+	if p.pending.Add(1) == 1 {
+		p.progress.Store(int64(p.env.Clock.Now().Mono))
+	}
 	p.client.Produce(ctx, r, func(r *kgo.Record, err error) {
 		defer p.env.Recover()
+		p.progress.Store(int64(p.env.Clock.Now().Mono))
+		p.pending.Add(-1)
 		if err == nil {
 			p.env.Meters.Records.Add(1)
 			p.env.Meters.Bytes.Add(int64(len(r.Key) + len(r.Value)))
@@ -114,12 +128,21 @@ func (p *Producer) complete(err error, done func(error)) {
 	}
 	err = p.err
 	p.mu.Unlock()
-	if first && !errors.Is(err, context.Canceled) && !errors.Is(err, kgo.ErrClientClosed) {
-		p.env.Fail(err)
+	if first {
+		p.env.Fail(err) // has no effect if the task is stopping anyway
 	}
 	if done != nil {
 		done(err)
 	}
+}
+
+// stall returns a finding if records have been waiting for long.
+func (p *Producer) stall() []Finding {
+	waited := p.env.Clock.Now().Mono - time.Duration(p.progress.Load())
+	if p.pending.Load() == 0 || waited < stalledAfter {
+		return nil
+	}
+	return []Finding{{Bad: true, Text: fmt.Sprintf("topic %s has accepted no record for %v; the cause may be a full disk or offline replicas", p.topic, waited.Round(time.Second))}}
 }
 
 // Flush waits until all records are complete. It returns nil if every record so far is durable.
