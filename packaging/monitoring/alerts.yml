@@ -143,6 +143,21 @@ groups:
           summary: "Group {{ $labels.group }} has lagged by at least {{ $value }} records on {{ $labels.topic }} for half an hour"
           description: The group's consumers have stopped or are too slow. Run `cairn group describe {{ $labels.group }}` for details.
 
+      - alert: CairnConnectorDown
+        expr: cairn_connector_failed == 1 or cairn_connector_unassigned == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Connector {{ $labels.connector }} does not run"
+          description: Run `cairn connect status {{ $labels.connector }}` for the reason.
+
+      - alert: CairnConnectorLosesRecords
+        expr: increase(cairn_connector_lost_records_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Connector {{ $labels.connector }} has lost records on {{ $labels.instance }}"
+          description: Run `cairn connect status {{ $labels.connector }}` for the cause.
+
       - alert: CairnZnodesDiffer
         expr: increase(digest_mismatches_count[1h]) > 0
         labels: {severity: warning}
