@@ -6,6 +6,7 @@ import { count } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
 import { Button, confirm, Empty, Load, Menu, Page, SettingsTable, Stat, Stats, Tabs, toast } from '../../ui'
 import { TopicGroups } from './Groups'
+import { Logs } from './Logs'
 import { Partitions } from './Partitions'
 import { Plot } from './Plot'
 import { Produce } from './Produce'
@@ -15,7 +16,7 @@ import { AddPartitions, ChangeReplication, TrimTopic } from './TopicChanges'
 import { TopicHealth } from './Topics'
 import { TopicTransactions } from './Transactions'
 
-const tabs = ['Records', 'Plot', 'Partitions', 'Groups', 'Transactions', 'Settings']
+const tabs = ['Records', 'Plot', 'Logs', 'Partitions', 'Groups', 'Transactions', 'Settings']
 const dialogs = { 'Add partitions': AddPartitions, 'Change replication factor': ChangeReplication, 'Delete old records': TrimTopic }
 
 /** What the tabs that read records get. They do not wait for the description, which is slow while a node fails. */
@@ -65,6 +66,7 @@ export function TopicPage({ params }: PageProps) {
   const views: Record<string, () => preact.JSX.Element> = {
     records: () => <Records {...reader} />,
     plot: () => <Plot {...reader} />,
+    logs: () => <Logs {...reader} />,
     partitions: () => <Load query={query}>{(t) => <Partitions topic={t} />}</Load>,
     groups: () => <TopicGroups topic={name} />,
     transactions: () => <TopicTransactions topic={name} />,
