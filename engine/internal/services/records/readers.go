@@ -2,7 +2,9 @@ package records
 
 import (
 	"context"
+	"runtime"
 	"sync"
+	"time"
 
 	"cairn/engine/broker/batch"
 )
@@ -14,6 +16,7 @@ type Readers struct {
 	// buffers keeps *buffers between the requests of a search. The garbage collector frees them when
 	// they are no longer used.
 	buffers sync.Pool
+	garbage collector
 }
 
 // buffers is the memory that a Reader reuses.
@@ -28,7 +31,9 @@ func (b *buffers) reader(t *Topic) *Reader {
 
 // NewReaders returns Readers that run up to n reads at once.
 func NewReaders(n int) *Readers {
-	return &Readers{slots: make(chan struct{}, n), buffers: sync.Pool{New: func() any { return new(buffers) }}}
+	return &Readers{
+		slots: make(chan struct{}, n), buffers: sync.Pool{New: func() any { return new(buffers) }}, garbage: collector{collect: runtime.GC},
+	}
 }
 
 // Use waits for its turn, and calls f with a Reader that is valid until f returns.
@@ -41,5 +46,8 @@ func (rs *Readers) Use(ctx context.Context, t *Topic, f func(*Reader) error) err
 	defer func() { <-rs.slots }()
 	b := rs.buffers.Get().(*buffers)
 	defer rs.buffers.Put(b)
-	return f(b.reader(t))
+	began := time.Now()
+	err := f(b.reader(t))
+	rs.garbage.afterRead(time.Since(began))
+	return err
 }

@@ -70,6 +70,7 @@ type RecordPage struct {
 type readInput struct {
 	RecordFilter
 	RecordBounds
+	ScanTime
 	Order    string `query:"order" enum:"oldest,newest" default:"oldest" doc:"Which records come first. With newest, the first page holds the last records."`
 	Limit    int32  `query:"limit" default:"100" minimum:"1" maximum:"1000" doc:"The maximum number of records. A page also ends at about 1 MiB."`
 	After    string `query:"after" doc:"The cursor of the previous page. It replaces partitions, offsets and times; repeat the other parameters."`
@@ -85,7 +86,7 @@ func (s *service) readRecords(ctx context.Context, client *kgo.Client, in *readI
 	if err != nil {
 		return RecordPage{}, err
 	}
-	q := records.Query{Newest: in.Order == "newest", Limit: int(in.Limit), Filter: in.filter(), BytesMax: int(in.Truncate), Budget: records.DefaultBudget}
+	q := records.Query{Newest: in.Order == "newest", Limit: int(in.Limit), Filter: in.filter(), BytesMax: int(in.Truncate), Budget: in.budget()}
 	if in.After != "" {
 		q.Ranges, err = topic.ParseCursor(in.After)
 	} else {

@@ -61,6 +61,15 @@ func (b *RecordBounds) selection(partitions []int32) (s records.Selection, err e
 	return s, err
 }
 
+// ScanTime holds the parameter that shortens a request's scan. Its default is limits.RecordScanTime.
+type ScanTime struct {
+	ScanMs int32 `query:"scan_ms" default:"700" minimum:"10" maximum:"700" doc:"About how long a search or a series may read. A low value gives a first result sooner."`
+}
+
+func (s ScanTime) budget() records.Budget {
+	return records.Budget{Bytes: records.DefaultBudget.Bytes, Time: time.Duration(s.ScanMs) * time.Millisecond}
+}
+
 // parseTime parses a parameter into milliseconds since the epoch. It returns nil for empty text.
 func parseTime(name, text string, now time.Time) (*int64, error) {
 	if text == "" {

@@ -30,6 +30,7 @@ type SeriesPoint struct {
 type seriesInput struct {
 	RecordFilter
 	RecordBounds
+	ScanTime
 	Field  string `query:"field" maxLength:"1000" doc:"Keys and array indexes separated by dots, such as sensors.0.temperature. Default: the value itself is the number."`
 	Points int32  `query:"points" default:"1000" minimum:"2" maximum:"5000" doc:"The maximum number of points."`
 }
@@ -50,7 +51,7 @@ func (s *service) readSeries(ctx context.Context, client *kgo.Client, in *series
 	var series records.Series
 	err = s.readers.Use(ctx, topic, func(rd *records.Reader) (err error) {
 		series, err = rd.Series(ctx, records.SeriesQuery{
-			Ranges: ranges, Field: field, Filter: in.filter(), FromTime: selection.FromTime, ToTime: selection.ToTime, Points: int(in.Points), Budget: records.DefaultBudget,
+			Ranges: ranges, Field: field, Filter: in.filter(), FromTime: selection.FromTime, ToTime: selection.ToTime, Points: int(in.Points), Budget: in.budget(),
 		})
 		return err
 	})
