@@ -32,20 +32,23 @@ const (
 	standalone = members + 1
 )
 
-// TestBenchmark prints the figures of docs/measurements.md. It fails only if it cannot measure them.
-func TestBenchmark(t *testing.T) {
+// startBenchmark starts the cluster of a benchmark. The benchmarks print the figures of
+// docs/measurements.md, and fail only if they cannot measure them.
+func startBenchmark(t *testing.T) *cluster {
 	if !*benchmark {
 		t.Skip("needs -console.benchmark")
 	}
-	c := startCluster(t)
-	historyCost := c.beginHistory()
+	return startCluster(t)
+}
+
+func TestBenchmarkPages(t *testing.T) {
+	c := startBenchmark(t)
 	c.produceLargeTopic()
 	// Searches come before the other data, because a large heap has free space that would hide them.
-	c.measureSearch("30 requests without a match", "search=nowhere&order=newest", 0)
+	c.measureSearch("the whole topic without a match", "search=nowhere&order=newest", 0)
 	c.measureSearch("two values of 1 MB", "search=needle&order=newest&from_time=-10m", 2)
 	c.createTopicsAndGroups()
 	c.createZnodes()
-	historyCost()
 	t.Log("measuring the pages")
 	runBrowser(c, "^benchmark$")
 }
@@ -87,8 +90,8 @@ func (c *cluster) produceLargeTopic() {
 	}
 }
 
-// measureSearch reports how much a search adds to the anonymous memory of a restarted node 1. Like the
-// console, it follows up to 30 cursors. Unlike the console, it does not truncate values.
+// measureSearch reports how much a search adds to the anonymous memory of a restarted node 1. Unlike the
+// console, it neither pauses nor truncates values.
 func (c *cluster) measureSearch(name, query string, matches int) {
 	c.must(errors.Join(c.nodes[0].Stop(patience), c.start(1), c.awaitWhole()))
 	c.must(c.await("the topic is readable", func() error {
@@ -108,7 +111,7 @@ func (c *cluster) measureSearch(name, query string, matches int) {
 		}
 	})
 	found, scanned, after := 0, int64(0), ""
-	for range 30 {
+	for {
 		var page struct {
 			Items   []struct{}
 			Next    string
@@ -187,36 +190,30 @@ func (c *cluster) createZnodes() {
 	}
 }
 
-// beginHistory gives the standalone node more groups than its lag history tracks. The result reports
-// what that otherwise idle node has written, once it has sampled for at least three minutes.
-func (c *cluster) beginHistory() (report func()) {
+// TestBenchmarkHistory gives the standalone node more groups than its lag history tracks, and reports
+// what that otherwise idle node writes and computes in two minutes.
+func TestBenchmarkHistory(t *testing.T) {
+	c := startBenchmark(t)
 	c.must(c.start(standalone))
 	client := c.client(standalone)
 	admin := kadm.NewClient(client)
-	_, err := admin.CreateTopic(c.t.Context(), 1, 1, nil, "read")
+	_, err := admin.CreateTopic(t.Context(), 1, 1, nil, "read")
 	c.must(err)
 	c.createGroups(admin, 1100, "read", 1)
 	client.Close()
-	type usage struct {
-		at           time.Time
-		written, cpu int64
-	}
-	read := func() usage {
-		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.nodes[standalone-1].PID()))
-		u := usage{at: time.Now(), written: c.procValue(standalone, "io", "write_bytes")}
+	usage := func() (written, cpu int64) {
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.nodes[standalone-1].PID()))
+		c.must(err)
 		for _, ticks := range strings.Fields(string(text))[13:15] { // utime and stime, in hundredths of a second
 			n, _ := strconv.ParseInt(ticks, 10, 64)
-			u.cpu += n
+			cpu += n
 		}
-		return u
+		return c.procValue(standalone, "io", "write_bytes"), cpu
 	}
-	samples := make(chan usage, 2)
-	time.AfterFunc(time.Minute, func() { samples <- read() }) // by then, the node has written its checkpoints
-	time.AfterFunc(3*time.Minute, func() { samples <- read() })
-	return func() {
-		from, to := <-samples, <-samples
-		elapsed := to.at.Sub(from.at).Seconds()
-		c.t.Logf("history of 1,100 groups: wrote %d bytes in %.0f s (%d before), with %.2f %% of a CPU", to.written-from.written, elapsed, from.written, float64(to.cpu-from.cpu)/elapsed)
-		c.nodes[standalone-1].Kill()
-	}
+	const period = 2 * time.Minute
+	time.Sleep(time.Minute) // until the node has written its checkpoints
+	writtenBefore, cpuBefore := usage()
+	time.Sleep(period)
+	written, cpu := usage()
+	t.Logf("wrote %d bytes in %v (%d before), with %.2f %% of a CPU", written-writtenBefore, period, writtenBefore, float64(cpu-cpuBefore)/period.Seconds())
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { testAlsoDegraded } from './harness'
+import { test, testAlsoDegraded } from './harness'
 import { commit, createReadings, firstMs, localTime, rowsStartWith } from './kafka'
 
 testAlsoDegraded('groups: members, lag, reset and delete', async (t) => {
@@ -86,4 +86,20 @@ testAlsoDegraded('transactions: list, describe and abort', async (t) => {
   await t.see(/^2 records$/)
   await t.field('Committed only').check()
   await t.see(/^1 record$/)
+})
+
+test('transactions: one that is only hidden from the user is not aborted as hanging', async (t) => {
+  const topic = 'refunds'
+  await createReadings(t, topic, 1)
+  await t.control('/kafka/begin', { id: 'refunder', topic })
+  await t.api('POST', '/acls', { acls: [{ principal: 'alice', operation: 'all', resource_type: 'topic', resource_name: topic }] })
+  t.allow(403, 409)
+  await t.open(`/topics/${topic}/transactions`, { user: 'alice' })
+  await t.see('Hanging or hidden')
+  await t.check('topic-transactions')
+  await t.button('Abort').click()
+  await t.button('Abort transaction').click()
+  await t.page.locator('dialog [role=alert]').waitFor()
+  assert.equal((await t.api('GET', '/transactions/refunder')).state, 'Ongoing')
+  await t.api('DELETE', `/acls?principal=alice&operation=all&resource_type=topic&resource_name=${topic}`)
 })

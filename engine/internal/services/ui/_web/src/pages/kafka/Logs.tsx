@@ -2,9 +2,9 @@ import { api, stream } from '../../api/client'
 import type { LogEntry } from '../../api/schema'
 import { Badge, Checkbox, Empty, Select, Table, Text, Time } from '../../ui'
 import { none } from './parts'
+import { Glimpse, WholeRecord } from './RecordTable'
 import { Follower, Scanner } from './readers'
 import { pageItems, tailItemsMax } from './reading'
-import { Glimpse, WholeRecord } from './RecordTable'
 import { ParamField, PeriodFields, select, useValue } from './selection'
 import type { ReaderProps } from './Topic'
 
@@ -19,7 +19,13 @@ const severities: [string, string][] = [
 
 function Severity({ name }: { name?: string }) {
   if (!name) return none
-  const tone = ['emerg', 'alert', 'crit', 'err'].includes(name) ? 'bad' : name === 'warning' ? 'warn' : name === 'notice' ? 'info' : 'neutral'
+  const tone = ['emerg', 'alert', 'crit', 'err'].includes(name)
+    ? 'bad'
+    : name === 'warning'
+      ? 'warn'
+      : name === 'notice'
+        ? 'info'
+        : 'neutral'
   return (
     <Badge tone={tone}>
       <Text value={name.slice(0, 12)} />
@@ -36,7 +42,14 @@ export function Logs({ name, version }: ReaderProps) {
   const to = useValue('to')
   const severity = useValue('severity')
   const following = useValue('follow') !== ''
-  const filter = { host: list(useValue('host')), app: list(useValue('app')), severity, search: useValue('search'), from_time: from, truncate: 1024 }
+  const filter = {
+    host: list(useValue('host')),
+    app: list(useValue('app')),
+    severity,
+    search: useValue('search'),
+    from_time: from,
+    truncate: 1024,
+  }
   const path = { topic: name }
   const key = JSON.stringify([filter, to])
   const table = (entries: LogEntry[]) => (
@@ -75,7 +88,9 @@ export function Logs({ name, version }: ReaderProps) {
           noun="line"
           table={table}
           follow={(after, signal, receive) =>
-            stream('GET /topics/{topic}/logs/tail', { path, query: { ...filter, after, last: pageItems }, signal }, (e) => receive(e.entries, e.next))
+            stream('GET /topics/{topic}/logs/tail', { path, query: { ...filter, after, last: pageItems }, signal }, (e) =>
+              receive(e.entries, e.next),
+            )
           }
         />
       ) : (
@@ -84,8 +99,12 @@ export function Logs({ name, version }: ReaderProps) {
           noun="line"
           table={table}
           searching={Boolean(filter.host || filter.app || severity || filter.search)}
-          read={(after, limit, signal) => api('GET /topics/{topic}/logs', { path, query: { ...filter, to_time: to, after, limit }, signal })}
-          empty={<Empty title="No log entry matches">The syslog, journal and file connectors write records with a host and a severity.</Empty>}
+          read={(after, limit, signal) =>
+            api('GET /topics/{topic}/logs', { path, query: { ...filter, to_time: to, after, limit }, signal })
+          }
+          empty={
+            <Empty title="No log entry matches">The syslog, journal and file connectors write records with a host and a severity.</Empty>
+          }
         />
       )}
     </>

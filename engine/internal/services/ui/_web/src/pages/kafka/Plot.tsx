@@ -6,6 +6,7 @@ import { href } from '../../lib/router'
 import { Button, Card, Chart, Empty, Load, Notice, Text } from '../../ui'
 import { likelyMeasurement, wholeValue } from './fields'
 import { PartitionSelect, refreshMs } from './parts'
+import { firstScanMs } from './reading'
 import { type Filter, useFields } from './sample'
 import { ParamField, PeriodFields, select, usePartitions, useValue } from './selection'
 import type { ReaderProps } from './Topic'
@@ -64,14 +65,18 @@ type ChartProps = { topic: string; field: string; filter: Filter; from: string; 
 
 function FieldChart({ topic, field, filter, from, to, version }: ChartProps) {
   const query = { ...filter, field: field === wholeValue ? '' : field, from_time: from, to_time: to, points: 600 }
-  const series = useLoad(
-    (signal) => api('GET /topics/{topic}/series', { path: { topic }, query, signal }),
-    [JSON.stringify(query), version],
-    from.startsWith('-') ? 3 * refreshMs : undefined, // a period that ends now moves on
-  )
+  const read = (signal: AbortSignal, scan_ms?: number) =>
+    api('GET /topics/{topic}/series', { path: { topic }, query: { ...query, scan_ms }, signal })
+  const quick = useLoad((signal) => read(signal, firstScanMs), [query, version])
+  // A full scan follows if the quick one has only sampled. It repeats for a period that ends now.
+  const moving = from.startsWith('-')
+  const refine = !quick.loading && (moving || quick.data?.sampled === true)
+  const full = useLoad(async (signal) => (refine ? read(signal) : undefined), [query, version, refine], moving ? 3 * refreshMs : undefined)
+  const series = refine && !full.loading && full.data ? full : quick
   return (
-    <Load query={series}>
+    <Load<Series | undefined> query={series}>
       {(s) => {
+        if (!s) return null
         const first = s.points[0]
         const actions = first && (
           <>

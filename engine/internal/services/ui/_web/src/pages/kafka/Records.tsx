@@ -7,7 +7,7 @@ import { integer } from './input'
 import { PartitionSelect, TimeField } from './parts'
 import { RecordTable } from './RecordTable'
 import { Follower, Scanner } from './readers'
-import { pageItems } from './reading'
+import { firstScanMs, pageItems } from './reading'
 import { hourAgo, ParamField, select, usePartitions, useValue } from './selection'
 import type { ReaderProps } from './Topic'
 
@@ -71,7 +71,15 @@ export function Records({ name, topic, version }: ReaderProps) {
         read={(after, limit, signal) =>
           api('GET /topics/{topic}/records', {
             path,
-            query: { ...filter, ...bounds, order: start === 'newest' ? 'newest' : 'oldest', truncate, after, limit },
+            query: {
+              ...filter,
+              ...bounds,
+              order: start === 'newest' ? 'newest' : 'oldest',
+              truncate,
+              after,
+              limit,
+              scan_ms: after ? undefined : firstScanMs,
+            },
             signal,
           })
         }

@@ -122,7 +122,7 @@ export function TopicTransactions({ topic }: { topic: string }) {
   const ask = ({ partition, start_offset }: OpenTransaction) =>
     abort(
       `Abort the hanging transaction in partition ${partition}?`,
-      'Consumers with read_committed continue, and will never see its records. This is refused if a coordinator still knows the transaction.',
+      'Consumers with read_committed continue, and will never see its records. Continue only if your ACLs show you every transactional ID: one that they hide may still be in use.',
       () => api('POST /topics/{topic}/transactions/abort', { path: { topic }, body: { partition, start_offset } }),
       query.reload,
     )

@@ -6,6 +6,9 @@ export const tailItemsMax = 200
 /** A search pauses after this many requests, of which each scans for less than a second. */
 export const scanRequestsMax = 30
 
+/** The first request of a search or a plot scans only this long, so that the page shows something at once. */
+export const firstScanMs = 150
+
 export type Batch<T> = { items: T[]; next?: string; remaining: string; scanned_records: string }
 
 export type Scan<T> = {
