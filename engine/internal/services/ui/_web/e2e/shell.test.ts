@@ -22,6 +22,21 @@ test('shell: log in, keep the deep link, and log out', async (t) => {
   await t.see('Log in to cairn')
 })
 
+test('shell: a connection that accepts no login leads to HTTPS', async (t) => {
+  await t.open('/nodes', { user: '' })
+  // Only another machine is refused like this, and the browser runs on the node's own.
+  const refusal = { login_required: true, error: { status: 403, code: 'forbidden', message: 'use HTTPS' } }
+  await t.page.route(/^http:.*session\/state/, (route) => route.fulfill({ json: refusal }))
+  await t.page.reload()
+  await t.see('This connection accepts no login')
+  assert.equal(await t.field('Password').count(), 0)
+  await t.check('login-refused')
+  await t.link('Continue with HTTPS').click()
+  await t.logIn('admin')
+  await t.see('Rebalancing')
+  assert.match(t.page.url(), /^https:.*#\/nodes$/)
+})
+
 test('shell: themes, and the menu on a phone', async (t) => {
   await t.open('/nowhere')
   await t.button('Use the dark theme').click()

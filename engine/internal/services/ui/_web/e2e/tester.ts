@@ -97,7 +97,13 @@ export class Tester {
 
   private async newPage(host: string) {
     await this.page?.context().close()
-    const context = await this.browser.newContext({ viewport: desktop, locale: 'en-US', timezoneId: 'UTC', reducedMotion: 'reduce' })
+    const context = await this.browser.newContext({
+      viewport: desktop,
+      locale: 'en-US',
+      timezoneId: 'UTC',
+      reducedMotion: 'reduce',
+      ignoreHTTPSErrors: true,
+    })
     context.setDefaultTimeout(patienceMs)
     if (environment.fresh) {
       await context.route(/\/ui\/app\.(js|css)$/, (route) => {

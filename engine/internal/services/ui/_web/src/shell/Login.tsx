@@ -28,6 +28,9 @@ export function Login({ expired, refusal, onDone }: { expired: boolean; refusal?
   const login = useAction(async () => {
     const session = await api('POST /session', { body: { user: user.trim(), password } })
     secret.set(session.secret ?? '')
+    if ((await api('GET /session/state')).login_required) {
+      throw new Error('the browser did not keep the session cookie: allow cookies for this site, and use HTTPS behind a proxy')
+    }
     onDone()
   })
   if (refusal?.status === 403) {

@@ -71,7 +71,7 @@ function options(current: () => ChartProps, width: number, onHover: (index?: num
       {
         ...axis,
         size: 26,
-        space: 80,
+        space: 64,
         grid: { show: false },
         values: (_, ticks, _axis, _space, step) => ticks.map((t) => timeLabel(t, step)),
       },

@@ -1,7 +1,7 @@
 import './cluster.css'
 import { useQuery } from '../../api/hooks'
 import type { ClusterStatus, DoctorReport, Finding } from '../../api/schema'
-import { capitalize, count, missing, plural, rate, seconds } from '../../lib/format'
+import { capitalize, compact, count, missing, plural, rate, seconds } from '../../lib/format'
 import { href } from '../../lib/router'
 import { useSession } from '../../lib/session'
 import { Card, Empty, Icon, Load, Message, Page, Stat, Stats } from '../../ui'
@@ -102,7 +102,7 @@ function Activity({ cluster }: { cluster: ClusterStatus }) {
             <Stat
               label="Produced"
               value={show('kafka_received_bytes', sum, rate)}
-              hint={show('kafka_received_records', sum, (n) => `${count(Math.round(n))} records/s`)}
+              hint={show('kafka_received_records', sum, (n) => `${compact(n)} records/s`)}
             />
             <Stat label="Consumed" value={show('kafka_sent_bytes', sum, rate)} hint="All nodes" />
             <Stat label="Produce latency" value={show('kafka_produce_p99', Math.max, seconds)} hint="p99, slowest node" />
@@ -111,8 +111,8 @@ function Activity({ cluster }: { cluster: ClusterStatus }) {
         {cluster.zookeeper && (
           <Stat
             label="ZooKeeper reads"
-            value={show('zookeeper_reads', sum, (n) => `${count(Math.round(n))}/s`)}
-            hint={show('zookeeper_writes', sum, (n) => `${count(Math.round(n))} writes/s`)}
+            value={show('zookeeper_reads', sum, (n) => `${compact(n)}/s`)}
+            hint={show('zookeeper_writes', sum, (n) => `${compact(n)} writes/s`)}
           />
         )}
       </Stats>
