@@ -48,7 +48,7 @@ test('overview: flash wear and temperature', async (t) => {
 })
 
 test('overview: a killed node, a lost quorum, and the recovery', async (t) => {
-  t.allow(503, 0)
+  t.allow(0)
   await t.open('/')
   await t.see('3 of 3')
   await t.kill(3)
@@ -69,7 +69,7 @@ test('overview: a killed node, a lost quorum, and the recovery', async (t) => {
 })
 
 test('overview: the serving node dies, and comes back', async (t) => {
-  t.allow(0, 401, 503)
+  t.allow(0, 401)
   await t.open('/', { node: 2 })
   await t.see('Nodes up')
   await t.kill(2)
@@ -95,7 +95,6 @@ testAlsoDegraded('nodes: pause rebalancing, and back up', async (t) => {
 })
 
 test('nodes: make another node the leader', async (t) => {
-  t.allow(503)
   const node = ((await t.api('GET', '/cluster')).leader % 3) + 1
   await t.open('/nodes')
   await t.choose(`Actions for node ${node}`, 'Make leader')
@@ -128,7 +127,7 @@ testAlsoDegraded('nodes: broker settings of the cluster and of a node', async (t
 
 /** Joins a new standalone node to the cluster through both consoles, and returns its ID. */
 async function addNode(t: Tester): Promise<number> {
-  t.allow(0, 401, 503)
+  t.allow(0, 401)
   await t.open('/nodes')
   await t.button('Add node').click()
   await t.button('Show the join secret').click()
@@ -162,6 +161,8 @@ for (const action of ['Remove', 'Evict']) {
     await t.check(`${action.toLowerCase()}-node`)
     await t.button(`${action} node`).click()
     await t.see(action === 'Evict' ? 'The join secret has been replaced' : `Removed node ${node}`)
+    await t.page.keyboard.press('Escape')
+    await t.page.locator('dialog').waitFor({ state: 'detached' })
     await t.row(`Node ${node}`).getByText('Unreachable').waitFor({ state: 'detached' })
     const members = (await t.api('GET', '/cluster')).nodes.filter((n: { state: string }) => n.state !== 'leaving')
     assert.equal(members.length, 3)
@@ -171,7 +172,7 @@ for (const action of ['Remove', 'Evict']) {
 }
 
 test('nodes: a standalone node without users becomes a cluster, and gets its first admin', async (t) => {
-  t.allow(0, 401, 503)
+  t.allow(0, 401)
   await t.control('/spare')
   await t.open('/users', { node: 4, user: '' })
   await t.see('No users yet')

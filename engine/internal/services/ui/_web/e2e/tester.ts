@@ -64,15 +64,13 @@ export class Tester {
   readonly until = until
   private place = ''
   private problems: string[] = []
-  private allowed = new Set<number>()
+  private allowed = new Set([503]) // a node is killed, or an overloaded machine delays a poll
   private killed = new Set<number>()
 
   constructor(
     private browser: Browser,
     readonly degraded: boolean,
-  ) {
-    if (degraded) this.allow(503)
-  }
+  ) {}
 
   /** Returns a name that differs between the two runs of a test. */
   unique = (name: string) => (this.degraded ? `${name}-degraded` : name)

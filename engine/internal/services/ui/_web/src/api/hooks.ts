@@ -102,5 +102,5 @@ export function useAction<A extends unknown[]>(action: (...args: A) => Promise<u
     }
     running.current = false
   }
-  return { ...state, run }
+  return { ...state, run, forget: () => state.error !== undefined && setState({ busy: false }) }
 }

@@ -64,6 +64,6 @@ export function dateTime(ms: Numeric, withMillis = false): string {
 export const plural = (n: Numeric, one: string, many = `${one}s`) => `${count(n)} ${Number(n) === 1 ? one : many}`
 
 /** Turns an identifier such as describe_configs, or a message of the API, into the start of a sentence. */
-export const capitalize = (text: string) => text.replace(/^[a-z](?=[a-z]*(?:[ :,]|$))/, (c) => c.toUpperCase())
+export const capitalize = (text: string) => text.replace(/^[a-z](?=[a-z]*(?:[ ,]|$))/, (c) => c.toUpperCase())
 
 export const words = (identifier: string) => capitalize(identifier.replaceAll('_', ' '))

@@ -44,5 +44,9 @@ test('quantities', () => {
   assert.deepEqual([0.00025, 0.0123, 2, 90].map(seconds), ['250 µs', '12.3 ms', '2 s', '1 min 30 s'])
   assert.deepEqual([5, 3_600_000, 90_000_000].map(duration), ['5 ms', '1 h', '1 d 1 h'])
   assert.deepEqual([plural(1, 'topic'), plural('2', 'topic')], ['1 topic', '2 topics'])
-  assert.deepEqual(['node 3 is down', 'log.dirs is unset'].map(capitalize), ['Node 3 is down', 'log.dirs is unset'])
+  assert.deepEqual(['node 3 is down', 'log.dirs is unset', 'http://a fails'].map(capitalize), [
+    'Node 3 is down',
+    'log.dirs is unset',
+    'http://a fails',
+  ])
 })

@@ -4,6 +4,8 @@ import { BrokerSettings } from './cluster/BrokerSettings'
 import { Node } from './cluster/Node'
 import { Nodes } from './cluster/Nodes'
 import { Overview } from './cluster/Overview'
+import { Connector } from './connectors/Connector'
+import { Connectors } from './connectors/Connectors'
 import { kafkaRoutes } from './kafka/routes'
 import { Acls } from './security/Acls'
 import { Clients } from './security/Clients'
@@ -22,6 +24,12 @@ export const routes: Route[] = [
     nav: { group: 'Cluster', label: 'This machine', icon: 'chip', shown: (caller) => caller.viewer && !!caller.appliance },
   },
   ...kafkaRoutes,
+  {
+    path: '/connectors',
+    page: Connectors,
+    nav: { group: 'Kafka', label: 'Connectors', icon: 'connectors', shown: (caller) => caller.viewer },
+  },
+  { path: '/connectors/:name', page: Connector },
   { path: '/settings', page: BrokerSettings, nav: { group: 'Kafka', label: 'Broker settings', icon: 'sliders' } },
   { path: '/znodes', page: Znodes, nav: { group: 'ZooKeeper', label: 'Znodes', icon: 'znodes' } },
   { path: '/users', page: Users, nav: { group: 'Access', label: 'Users', icon: 'users', shown: (caller) => caller.admin } },

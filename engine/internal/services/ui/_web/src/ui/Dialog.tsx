@@ -80,6 +80,7 @@ export function FormDialog({ submit, danger, disabled, onSubmit, children, ...mo
     <Modal {...modal}>
       <form
         ref={form}
+        onInput={action.forget}
         onSubmit={(event) => {
           event.preventDefault()
           action.run()

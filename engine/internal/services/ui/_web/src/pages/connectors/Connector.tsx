@@ -1,0 +1,164 @@
+import { useState } from 'preact/hooks'
+import { api } from '../../api/client'
+import { useAction, useQuery } from '../../api/hooks'
+import type { ConnectorTask, ConnectorTest, Connector as Status } from '../../api/schema'
+import { bytes, capitalize, count, missing, words } from '../../lib/format'
+import { href, navigate, type PageProps } from '../../lib/router'
+import { useSession } from '../../lib/session'
+import {
+  Badge,
+  Button,
+  Card,
+  confirm,
+  Empty,
+  ErrorNotice,
+  Facts,
+  Load,
+  Menu,
+  Message,
+  Notice,
+  Page,
+  Stat,
+  Stats,
+  Table,
+  Text,
+  Time,
+  toast,
+} from '../../ui'
+import { ConnectorForm } from './ConnectorForm'
+import { backlog, State, TestResult, total } from './status'
+
+export function Connector({ params: { name = '' } }: PageProps) {
+  const { admin } = useSession()
+  const path = { name }
+  const query = useQuery('GET /connectors/{name}', { path }, 2000)
+  const [result, setResult] = useState<ConnectorTest>()
+  const test = useAction(async () => {
+    setResult(undefined)
+    setResult(await api('POST /connectors/{name}/test', { path }))
+  })
+  const connector = query.data
+  const control = (verb: 'pause' | 'resume' | 'stop' | 'restart') => api(`POST /connectors/{name}/${verb}`, { path }).then(query.reload)
+  const remove = () =>
+    confirm({
+      title: `Delete connector ${name}?`,
+      body: 'Its settings and its position are deleted, and retention no longer keeps the records that it has not sent. Topics stay.',
+      action: 'Delete connector',
+      typed: name,
+      run: async () => {
+        await api('DELETE /connectors/{name}', { path })
+        toast(`Deleted connector ${name}`)
+        navigate(href(['connectors']))
+      },
+    })
+  const running = connector?.target === 'RUNNING'
+  const actions = admin && connector && (
+    <>
+      <Button icon="check" busy={test.busy} onClick={test.run}>
+        Test
+      </Button>
+      <Button icon={running ? 'pause' : 'play'} onClick={() => control(running ? 'pause' : 'resume')}>
+        {running ? 'Pause' : 'Resume'}
+      </Button>
+      <Menu
+        label="More actions"
+        items={[
+          { label: 'Restart', onSelect: () => control('restart').then(() => toast(`Restarted connector ${name}`)) },
+          connector.target !== 'STOPPED' && { label: 'Stop', onSelect: () => control('stop') },
+          connector.files.length === 0 && { label: 'Delete', danger: true, onSelect: remove },
+        ]}
+      />
+    </>
+  )
+  const badge = connector && (
+    <>
+      <State state={connector.state} />{' '}
+      <Badge>
+        <Text value={connector.type} />
+      </Badge>
+    </>
+  )
+  return (
+    <Page title={name} crumbs={[['Connectors', href(['connectors'])]]} badge={badge} actions={actions}>
+      <ErrorNotice error={test.error} />
+      {result && <TestResult test={result} />}
+      <Load query={query}>
+        {(data) => (
+          <>
+            {data.findings.map((f) => (
+              <Notice key={f.text} tone={f.bad ? 'bad' : 'warn'}>
+                <Message text={capitalize(f.text)} />
+              </Notice>
+            ))}
+            <Counters connector={data} />
+            <Tasks tasks={data.tasks} />
+            {admin && <Settings connector={data} />}
+          </>
+        )}
+      </Load>
+    </Page>
+  )
+}
+
+function Counters({ connector }: { connector: Status }) {
+  const sum = (counter: Parameters<typeof total>[1]) => total(connector, counter)
+  return (
+    <Stats>
+      <Stat label="Records" value={count(sum('records'))} hint={bytes(sum('bytes'))} />
+      <Stat label="Backlog" value={count(sum('backlog_records'))} hint={bytes(sum('backlog_bytes'))} />
+      <Stat label="Retries" value={count(sum('retries'))} hint={`${count(sum('repeated'))} possibly repeated`} />
+      <Stat label="Dead letters" value={count(sum('dead_letters'))} tone={sum('dead_letters') > 0 ? 'warn' : undefined} />
+      <Stat label="Lost" value={count(sum('lost'))} tone={sum('lost') > 0 ? 'bad' : undefined} />
+    </Stats>
+  )
+}
+
+function Tasks({ tasks }: { tasks: ConnectorTask[] }) {
+  const detail = (task: ConnectorTask) => (
+    <Facts
+      items={[
+        task.error && ['Error', task.error],
+        task.since_ms && ['In this state since', <Time key="since" ms={task.since_ms} />],
+        ['Restarts', count(task.restarts)],
+        task.topics.length > 0 && ['Topics', task.topics.join(', ')],
+        ...Object.entries(task.details ?? {}).map(
+          ([key, value]) => [words(key), typeof value === 'string' ? value : JSON.stringify(value)] as const,
+        ),
+      ]}
+    />
+  )
+  return (
+    <Card flush title="Tasks">
+      <Table
+        label="Tasks"
+        rows={tasks}
+        rowKey={(t) => String(t.id)}
+        detail={detail}
+        empty={<Empty title="No task is running" />}
+        columns={[
+          { title: 'Task', cell: (t) => t.id },
+          { title: 'Node', cell: (t) => (t.node ? <a href={href(['nodes', t.node])}>Node {t.node}</a> : missing) },
+          { title: 'State', cell: (t) => <State state={t.state} /> },
+          { title: 'Status', grow: true, cell: (t) => <Text value={capitalize(t.error ?? t.summary ?? '')} /> },
+          { title: 'Backlog', wide: true, numeric: true, cell: (t) => backlog(t.counters.backlog_records, t.counters.backlog_bytes) },
+        ]}
+      />
+    </Card>
+  )
+}
+
+function Settings({ connector: { name, files } }: { connector: Status }) {
+  const query = useQuery('GET /connectors/{name}/config', { path: { name } })
+  const [editing, setEditing] = useState(false)
+  const edit = files.length === 0 && query.data && (
+    <Button small icon="edit" onClick={() => setEditing(true)}>
+      Edit settings
+    </Button>
+  )
+  return (
+    <Card title="Settings" description={files.length > 0 && `They come from cairn.toml on node ${files.join(', ')}.`} actions={edit}>
+      <Load query={query}>{({ config }) => <Facts items={Object.entries(config)} />}</Load>
+      {editing && <ConnectorForm existing={query.data} onSaved={query.reload} onClose={() => setEditing(false)} />}
+    </Card>
+  )
+}

@@ -1,0 +1,30 @@
+import type { Connector, ConnectorCounters, ConnectorTest } from '../../api/schema'
+import { bytes, capitalize, missing, plural, words } from '../../lib/format'
+import { Badge, Message, Notice } from '../../ui'
+
+const tones = { RUNNING: 'ok', PAUSED: 'warn', STOPPED: 'neutral', FAILED: 'bad', UNASSIGNED: 'warn' } as const
+
+export const State = ({ state }: { state: Connector['state'] }) => <Badge tone={tones[state]}>{words(state.toLowerCase())}</Badge>
+
+/** Sums a counter over a connector's tasks. */
+export const total = (connector: Connector, counter: keyof ConnectorCounters) =>
+  connector.tasks.reduce((sum, task) => sum + BigInt(task.counters[counter]), 0n)
+
+/** Describes what still waits to be delivered. Some types count only records, and others only bytes. */
+export function backlog(records: bigint | string, size: bigint | string): string {
+  return [Number(records) > 0 && plural(records, 'record'), Number(size) > 0 && bytes(size)].filter(Boolean).join(', ') || missing
+}
+
+export function TestResult({ test }: { test: ConnectorTest }) {
+  return (
+    <Notice tone={test.ok ? 'ok' : 'bad'} title={test.ok ? 'The test has passed' : 'The test has failed'}>
+      <ul>
+        {test.checks.map((check) => (
+          <li key={check.name}>
+            <Message text={`${capitalize(check.name)}: ${check.ok ? (check.note ?? 'passed') : (check.error ?? 'failed')}`} />
+          </li>
+        ))}
+      </ul>
+    </Notice>
+  )
+}
