@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/internal/services/connect"
@@ -72,8 +73,13 @@ func TestTasksOnEveryNode(t *testing.T) {
 			t.Fatalf("%s is missing among %v", key, runs)
 		}
 	}
+	metadata, err := kadm.NewClient(r.Kafka(1)).BrokerMetadata(ctx)
+	r.ok(err)
 	for _, key := range []string{"all1", "all2", "all3"} { // two of them write to another node's broker
 		env := runs[key]
+		if env.ClusterID != metadata.Cluster {
+			t.Fatalf("%s has the cluster ID %q, and clients see %q", key, env.ClusterID, metadata.Cluster)
+		}
 		p, err := env.NewProducer(env.ctx, "out")
 		r.ok(err)
 		p.Produce(env.ctx, &kgo.Record{Value: []byte(key)}, nil)

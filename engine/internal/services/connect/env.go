@@ -2,6 +2,7 @@ package connect
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -21,6 +22,10 @@ const errorBytesMax = 2000
 // call calls a function of a connector type with a new Env, and releases the Env afterwards. A panic
 // becomes an error. If the function has called Env.Fail, that error is the result.
 func (r *Runtime) call(ctx context.Context, name string, config task.Config, state task.State, meters *task.Meters, f func(context.Context, *task.Env) error) error {
+	clusterID := r.deps.Kafka.Catalog().ClusterID
+	if clusterID == "" {
+		return errors.New("the cluster is starting, and has no ID yet")
+	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	clients := r.newClients(name)
@@ -32,7 +37,7 @@ func (r *Runtime) call(ctx context.Context, name string, config task.Config, sta
 		}
 	})()
 	env := &task.Env{
-		Name: name, Config: config, ClusterID: r.cfg.ClusterID, NodeID: r.cfg.NodeID, Clock: r.deps.Clock, Log: r.logger(name, config),
+		Name: name, Config: config, ClusterID: clusterID, NodeID: r.cfg.NodeID, Clock: r.deps.Clock, Log: r.logger(name, config),
 		MemoryBytes: r.cfg.Limits.TaskBytes, State: state, Meters: meters,
 		Kafka: clients.open, NodeCertificate: r.deps.NodeCertificate, Fail: fail,
 	}

@@ -22,9 +22,8 @@ import (
 
 // Config configures a Runtime.
 type Config struct {
-	NodeID    int32
-	ClusterID string
-	Limits    limits.Connect
+	NodeID int32
+	Limits limits.Connect
 	// Types returns the connector types. It is called when a type is first needed.
 	Types func() []*task.Type
 	// Files has the settings of the connectors in cairn.toml, by name. CheckFiles has accepted them.

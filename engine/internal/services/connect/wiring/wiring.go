@@ -49,7 +49,7 @@ type Deps struct {
 
 // Open opens the runtime, and adds it to the node's metrics and to `cairn doctor`.
 func Open(cfg Config, deps Deps) *connect.Runtime {
-	c := connect.Config{NodeID: deps.ID, ClusterID: deps.ClusterID, Limits: limits.ConnectOf(deps.Limits), Types: builtin.Types, Files: cfg.Files}
+	c := connect.Config{NodeID: deps.ID, Limits: limits.ConnectOf(deps.Limits), Types: builtin.Types, Files: cfg.Files}
 	d := connect.Deps{
 		Ensemble: deps.Ensemble, Clock: deps.Clock, Log: deps.Log, Ready: deps.Ready,
 		MayStoreSecrets: deps.Cluster.MayStoreSecrets, NodeCertificate: deps.Accounts.CA.NodeCertificate,
