@@ -1,0 +1,115 @@
+//go:build uplink
+
+package uplink
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/bench/measure"
+	"cairn/test/bench/table"
+)
+
+// latency takes turns between a quiet node and one that drains the backlog as fast as it can.
+func (b *bench) latency() {
+	b.s.createTopic("local", 1)
+	var usual, draining []time.Duration
+	for range rounds + 1 {
+		usual = append(usual, b.producePaced(func() { time.Sleep(4 * time.Second) })...)
+		c := b.startCopy("bulk", 4, "")
+		draining = append(draining, b.producePaced(func() { b.k.awaitEnd(c.target, b.records) })...)
+		c.stop()
+	}
+	p99 := func(all []time.Duration) float64 {
+		slices.Sort(all)
+		return all[len(all)*99/100].Seconds() * 1e3
+	}
+	b.add("p99 of local producers while a backlog drains", p99(draining)/p99(usual), "×", table.AtMost, 1.5,
+		"%.2f ms against %.2f ms, of %d and %d writes", p99(draining), p99(usual), len(draining), len(usual))
+}
+
+// producePaced writes a record with acks=all every 2 ms while a function runs, without waiting for
+// earlier ones, and returns the latencies.
+func (b *bench) producePaced(during func()) (all []time.Duration) {
+	ctx, cancel := context.WithCancel(b.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		tick := time.NewTicker(2 * time.Millisecond)
+		defer tick.Stop()
+		for ; ctx.Err() == nil; <-tick.C {
+			sent := time.Now()
+			b.s.client.Produce(b.Context(), &kgo.Record{Topic: "local", Value: make([]byte, valueBytes)}, func(_ *kgo.Record, err error) {
+				if all = append(all, time.Since(sent)); err != nil { // callbacks run one at a time
+					b.Error(err)
+				}
+			})
+		}
+	})
+	during()
+	cancel()
+	running.Wait()
+	must(b, b.s.client.Flush(within(b, patience)))
+	return all
+}
+
+// failover kills the node of the task, and waits for a record that was written after the kill.
+func (b *bench) failover() {
+	s := startSite(b, 3)
+	s.createTopic("t", 1)
+	s.createUplink("failover", "t")
+	var seconds measure.Figures
+	for n := 0; n < 2*rounds; n += 2 {
+		s.produce("t", 1, n, n+1)
+		b.k.awaitEnd("failover.t", n+1)
+		node, killed := s.nodes[s.awaitRunning().Node-1], time.Now()
+		node.Kill()
+		s.produce("t", 1, n+1, n+2)
+		b.k.awaitEnd("failover.t", n+2)
+		seconds = append(seconds, time.Since(killed).Seconds())
+		s.startNodes()
+		eventually(b, func() error {
+			topics, err := s.admin.ListTopics(b.Context(), "t")
+			return expect(len(topics["t"].Partitions[0].ISR) == 3, "a replica is out of sync: %v", err)
+		})
+	}
+	b.k.expectRecords("failover.t", sequence("", 1, 0, 2*rounds))
+	b.add("failover, longest", seconds.Max(), "s", table.AtMost, 5, "%v s from the kill until a later record is in Kafka", seconds)
+}
+
+// idleNode has an uplink that has delivered everything.
+type idleNode struct {
+	b       *bench
+	s       *site
+	started time.Time
+	written uint64
+}
+
+// startIdle starts such a node. It uses the direct link, so that its packets are not counted.
+func (b *bench) startIdle() *idleNode {
+	s := startSite(b, 1)
+	s.createTopic("t", 4)
+	s.do("create", "up", "--type", "uplink", "bootstrap.servers="+lanAddress, "site=idle", "topics=t")
+	s.produce("t", 4, 0, 100)
+	b.k.awaitEnd("idle.t", 100)
+	s.client.Close()
+	return &idleNode{b: b, s: s, started: time.Now()}
+}
+
+func (n *idleNode) begin() {
+	time.Sleep(time.Until(n.started.Add(70 * time.Second))) // the broker checkpoints a minute after a write
+	n.started, n.written = time.Now(), n.writtenNow()
+}
+
+func (n *idleNode) writtenNow() uint64 {
+	written, err := measure.WriteBytes(n.s.nodes[0].PID())
+	must(n.b, err)
+	return written
+}
+
+func (n *idleNode) end() {
+	n.b.add("written by a node with an idle connector", float64(n.writtenNow()-n.written), "bytes", table.Exactly, 0, "in %v", time.Since(n.started).Round(time.Second))
+}
