@@ -5,6 +5,7 @@ import (
 	"cairn/engine/internal/services/connect/httpsink"
 	"cairn/engine/internal/services/connect/mqtt"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/uplink"
 )
 
 // Types returns the connector types. The runtime calls it when it first needs a type.
@@ -12,6 +13,7 @@ func Types() []*task.Type {
 	var types []*task.Type
 
 	// Replication between clusters.
+	types = append(types, uplink.Uplink(), uplink.Downlink())
 
 	// Logs.
 

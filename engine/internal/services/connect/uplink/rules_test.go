@@ -1,0 +1,189 @@
+package uplink
+
+import (
+	"bytes"
+	"maps"
+	"math"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/task/tasktest"
+)
+
+func parse(extra map[string]string) (task.Config, error) {
+	values := map[string]string{"bootstrap.servers": "center:9092", "topics": "sensors", "site": "shop7"}
+	maps.Copy(values, extra)
+	return Uplink().Parse(values, false)
+}
+
+func TestWrongSettingsAreRefusedByName(t *testing.T) {
+	for text, want := range map[string]string{
+		"site=": "site", "site=shop 7": "site", "bootstrap.servers=center": "bootstrap.servers", "bootstrap.servers=SSL://center:9093": "bootstrap.servers",
+		"topics=.*": "topics", "topics=a|b": "topics", "topics=__consumer_offsets": "topics", "topics.priority=[a-z]*": "topics.priority",
+		"topic.template={host}.{topic}": "topic.template", "topics=" + strings.Repeat("x", 249): "topic.template", "max.bytes.per.second=0": "max.bytes.per.second",
+		"sasl.username=u": "security.protocol", "security.protocol=SASL_SSL": "sasl.mechanism", "sasl.password=p": "sasl.password",
+		"security.protocol=SASL_SSL;sasl.mechanism=PLAIN;sasl.username=u": "sasl.password", "ssl.endpoint.identification.algorithm=none": "security.protocol",
+		"ssl.truststore.location=/etc/ca.pem": "ssl.truststore.location", tokenURLSetting + "=https://u:p@login/token": tokenURLSetting,
+	} {
+		extra := map[string]string{}
+		for pair := range strings.SplitSeq(text, ";") {
+			key, value, _ := strings.Cut(pair, "=")
+			extra[key] = value
+		}
+		if _, err := parse(extra); len(task.SettingErrors(err)) != 1 || task.SettingErrors(err)[0].Setting != want {
+			t.Errorf("%.50s: %v", text, err)
+		}
+	}
+}
+
+func TestPatterns(t *testing.T) {
+	c, err := parse(map[string]string{"topics": "*s, a.?, _own*, -x*", "topics.exclude": "secrets"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	sel, err := newSelection(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]bool{
+		"s": true, "sensors": true, "a.1": true, "_own": true, "-x": true,
+		"sensor": false, "ab1": false, "a.12": false, "secrets": false, "_schemas": false, "_dead_letters": false, "__consumer_offsets": false,
+	} {
+		if sel.matcher.Matches(name) != want {
+			t.Errorf("%s is selected: %v", name, !want)
+		}
+	}
+}
+
+func TestUsageSurvivesWrongClocks(t *testing.T) {
+	for name, c := range map[string]struct {
+		months string // 10 bytes are used in each
+		want   int64
+	}{
+		"one month":             {"2027-01 2027-01", 20},
+		"the next month":        {"2027-12 2028-01", 10},
+		"a start in 1970":       {"2027-01 1970-01 2027-01", 30},
+		"never set before":      {"1970-01 2027-01", 20},
+		"a stale clock":         {"2027-03 2027-01 2027-03", 30},
+		"a jump ahead and back": {"2027-01 2036-02 2027-01", 30},
+		"to and fro":            {"2027-01 2027-02 2027-01 2027-02 2027-01", 50},
+		"after a jump ahead":    {"2036-02 2027-01 2027-02", 10},
+	} {
+		var u usage
+		for month := range strings.FieldsSeq(c.months) {
+			wall, _ := time.Parse("2006-01", month)
+			u = u.advance(wall, 60)
+			u.Bytes += 10
+		}
+		if u.Bytes != c.want {
+			t.Errorf("%s: %+v, want %d bytes", name, u, c.want)
+		}
+	}
+	if u := (usage{Bytes: 5}).advance(time.Unix(0, 0), 32*86400); u.Bytes != 0 {
+		t.Errorf("without a clock, the count is never reset: %+v", u)
+	}
+}
+
+func TestRequestsSettleAtFiveSecondsOfTheLink(t *testing.T) {
+	for _, perSecond := range []int{100, 2000, 30_000, 140_000, 100_000_000} {
+		size := requestBytesFirst
+		for range 10 {
+			size = resize(size, size, 600*time.Millisecond+time.Duration(size)*time.Second/time.Duration(perSecond))
+		}
+		if want := min(max(perSecond*44/10, requestBytesMin), requestBytesMax); size < want*95/100 || size > want*105/100 {
+			t.Errorf("at %d bytes a second, a request has %d bytes, want %d", perSecond, size, want)
+		}
+		if small := resize(size, size/100, time.Minute); small != size {
+			t.Errorf("a delayed small request changes the size from %d to %d", size, small)
+		}
+	}
+}
+
+func TestStatedWindow(t *testing.T) {
+	const now, minute = 1_800_000_000_000, 60_000
+	kafka := "Timestamp 5 of message with offset 0 is out of range. The timestamp should be within "
+	for message, want := range map[string]window{
+		kafka + "[-9223370236854775807, 1800003600000]":                              {-noBound + minute, now + hourMilli, now},
+		kafka + "[-9223370236854775807, 1700003600000]":                              {-noBound + minute, 1_700_003_600_000, 1_700_000_000_000},
+		kafka + "[1900000000000, -9223370236854775809]":                              {1_900_000_060_000, noBound, 1_900_003_660_000},
+		"accepts timestamps from 2027-01-14 08:00:00 UTC to 2027-01-15 09:00:00 UTC": {now - 24*hourMilli + minute, now + hourMilli, now},
+		"accepts timestamps up to 2027-01-15 09:00:00 UTC":                           {-noBound + minute, now + hourMilli, now},
+		kafka + "[9, 3]": {}, "invalid timestamp": {},
+	} {
+		if got, ok := statedWindow(message, now); ok != (want != window{}) || ok && got != want {
+			t.Errorf("%s: %+v, %v", message, got, ok)
+		}
+	}
+}
+
+func TestStateWritesOnlyWhatHasChangedAndLoadsAgain(t *testing.T) {
+	store, st := &tasktest.State{}, &state{topics: map[string]*topic{"t": {name: "t", target: "s.t", id: [16]byte{1}, targetID: [16]byte{2}}}}
+	st.topics["t"].grow(1000, 7)
+	st.touch(st.topics["t"].streams...)
+	if _, err := st.commit(t.Context(), store, st.totals); err != nil {
+		t.Fatal(err)
+	}
+	s := st.topics["t"].streams[700]
+	s.partition, s.piece = 3, &piece{from: s.at, to: position{math.MaxInt64, 4, 9}, count: 8}
+	s.flight = delivery.Resume(delivery.Plan{
+		Destination: s.destination(), Producer: delivery.Producer{ID: 1 << 60, Epoch: 2}, Sequence: 5, Count: 8, End: 11, MaxTimestamp: 12, Exclusive: true,
+	})
+	st.touch(s)
+	if written, err := st.commit(t.Context(), store, st.totals); err != nil || written > 1000 {
+		t.Errorf("one plan takes %d bytes: %v", written, err)
+	}
+	loaded, err := loadState(store)
+	if err != nil || !reflect.DeepEqual(loaded.topics, st.topics) {
+		t.Errorf("the state loads differently: %v", err)
+	}
+}
+
+// Whatever a source sends, a piece moves forward, accounts for its records, and can be built again.
+func FuzzPiece(f *testing.F) {
+	for codec := batch.None; codec <= batch.Zstd; codec++ {
+		options := batch.NewOptions()
+		options.Codec = codec
+		b := batch.NewBuilder(options)
+		b.Append(5, nil, bytes.Repeat([]byte("v"), 300))
+		b.Append(2e12, []byte("k"), nil, batch.HeaderField{Key: pathHeader, Value: []byte("t center")})
+		b.Append(2e12, nil, make([]byte, 5000))
+		b.Append(2e12, nil, nil, batch.HeaderField{Key: pathHeader, Value: []byte("t other")})
+		data, _ := b.Build(nil)
+		f.Add(data)
+	}
+	b := &builder{recordBytesMax: 1024}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		h, err := batch.Parse(data)
+		if err != nil || h.Size() > len(data) {
+			return
+		}
+		data = bytes.Clone(data[:h.Size()])
+		batch.StampMaxTimestamp(data, h.MaxTimestamp) // corrects the CRC
+		if data, err = committed(data, nil); err != nil {
+			t.Fatal(err)
+		}
+		build := func(from position, q quota) *piece {
+			b.start(from, q, newRoute("t", "s.t", "edge", "center", true), openWindow(2e12))
+			b.add(data)
+			return b.finish()
+		}
+		at := position{max(h.BaseOffset, 0), -1, 0}
+		for steps := 0; at.offset < h.NextOffset() && steps < 50; steps++ {
+			p := build(at, quota{bytes: 200, count: 2})
+			if p.to.offset <= at.offset || p.to.records-at.records < int64(p.count) {
+				t.Fatalf("from %+v: %+v", at, p)
+			}
+			if p.count > 0 {
+				if again := build(at, quota{bytes: math.MaxInt32, end: p.to.offset, exact: true}); again.to == p.to && again.count != p.count {
+					t.Fatalf("%+v is built again as %+v", p, again)
+				}
+			}
+			at = p.to
+		}
+	})
+}
