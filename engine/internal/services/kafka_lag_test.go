@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/kafkaapi"
@@ -19,6 +20,9 @@ func TestLagHistoryShowsOnlyWhatTheCallerMayDescribe(t *testing.T) {
 	owner.produceNumbers(openPath, 0, 7)
 	owner.produceNumbers(secretPath, 0, 3)
 	owner.retry("POST", "/groups/g/reset", `{"to":"earliest","topics":[{"topic":"`+open+`"},{"topic":"`+secret+`"}]}`).want(200)
+	// The description of a classic group shows its assignments, whatever their topics.
+	c.kafka(kgo.ConsumerGroup("g"), kgo.ConsumeTopics(secret), kgo.DisableAutoCommit())
+	awaitJSON(owner, "/groups/g", func(g kafkaapi.GroupDetail) bool { return len(g.Members) == 1 && len(g.Members[0].Assignment) == 1 })
 	c.allow("alice", "*", open)
 	c.allow("bob", "*", open)
 	must(kadm.NewClient(c.kafka()).CreateACLs(t.Context(), kadm.NewACLs().Allow("User:alice").AllowHosts().Groups("g").

@@ -77,8 +77,9 @@ testAlsoDegraded('topics: list, sort, trim, and see the readers', async (t) => {
   await t.see('This deletes 10 records')
   await t.field('Delete').selectOption('offset') // discards the preview
   await t.field('Offset').fill('20')
-  await t.button('Preview').click()
+  await t.page.keyboard.press('Enter')
   await t.see('This deletes 40 records')
+  await t.field('Offset').press('Enter') // does not apply it
   await t.check('topic-trim')
   await t.submit('Delete records')
   await t.see(/^20 records$/)

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { download } from '../../api/client'
 import { visible } from '../../lib/text'
@@ -5,9 +6,9 @@ import { Checkbox, FormDialog, Select } from '../../ui'
 import { wholeValue } from './fields'
 import { type Filter, useFields } from './sample'
 
-type Props = { topic: string; query: Filter; onClose: () => void }
+type Props = { topic: string; query: Filter; notice: ComponentChildren; onClose: () => void }
 
-export function Export({ topic, query, onClose }: Props) {
+export function Export({ topic, query, notice, onClose }: Props) {
   const [format, setFormat] = useState<'jsonl' | 'csv'>('jsonl')
   const [columns, setColumns] = useState(true)
   // The route separates fields by commas.
@@ -23,6 +24,7 @@ export function Export({ topic, query, onClose }: Props) {
   return (
     <FormDialog title="Export records" submit="Download" onClose={onClose} onSubmit={submit}>
       <p>The file has every record that the current filters select, not only this page.</p>
+      {notice}
       <Select
         label="Format"
         value={format}

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact'
-import { useState } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 import { FormDialog } from '../../ui'
 
 type Props<Plan> = {
@@ -23,6 +23,13 @@ export function PreviewDialog<Plan>(props: Props<Plan>) {
   const key = JSON.stringify(props.inputs)
   const plan = previewed?.key === key ? previewed.plan : undefined
   const ready = plan !== undefined && (props.ready?.(plan) ?? true)
+  useLayoutEffect(() => {
+    if (!ready) return
+    // The Enter key that asked for the preview must not also apply it: only a new press on the button does.
+    const guard = (e: KeyboardEvent) => e.key === 'Enter' && (e.repeat || !(e.target instanceof HTMLButtonElement)) && e.preventDefault()
+    addEventListener('keydown', guard)
+    return () => removeEventListener('keydown', guard)
+  }, [ready])
   const submit = async () => {
     if (ready) return props.apply(plan)
     setPreviewed({ key, plan: await props.preview() })

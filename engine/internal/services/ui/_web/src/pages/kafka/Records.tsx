@@ -118,7 +118,7 @@ export function Records({ name, topic, version }: ReaderProps) {
       </div>
       {notice}
       {problem ? <Notice tone="warn">{problem}</Notice> : list}
-      {exporting && <Export topic={name} query={{ ...filter, ...bounds }} onClose={() => setExporting(false)} />}
+      {exporting && <Export notice={notice} topic={name} query={{ ...filter, ...bounds }} onClose={() => setExporting(false)} />}
     </>
   )
 }
