@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -135,17 +136,26 @@ func (c *Cluster) Produce(ctx context.Context, flights []*Flight) []kafkaclient.
 		return acks
 	}
 	var sending sync.WaitGroup
+	var panicked atomic.Pointer[any]
 	slots := make(chan struct{}, max(c.Connections, 1))
 	for _, r := range c.pack(flights) {
 		slots <- struct{}{}
 		sending.Go(func() {
-			defer func() { <-slots }()
+			defer func() {
+				if p := recover(); p != nil {
+					panicked.Store(&p)
+				}
+				<-slots
+			}()
 			for j, ack := range c.Client.Produce(ctx, r.broker, r.batches, r.records <= ExplainedCountMax) {
 				acks[r.flights[j]] = ack
 			}
 		})
 	}
 	sending.Wait()
+	if p := panicked.Load(); p != nil {
+		panic(*p) // on the caller's goroutine, it fails the task instead of the node
+	}
 	for i, ack := range acks {
 		if ack.Err != nil && RefusalOf(ack.Err) == NotRefused {
 			delete(c.topics, names[i])

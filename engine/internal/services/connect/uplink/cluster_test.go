@@ -1,6 +1,7 @@
 package uplink_test
 
 import (
+	"fmt"
 	"io/fs"
 	"path/filepath"
 	"reflect"
@@ -125,6 +126,42 @@ func TestRecreatedSourceTopic(t *testing.T) {
 	must(0, edge.Runtime(1).SetTarget(t.Context(), "cloud", connect.Running))(t)
 	await(t, get, func(s status) bool { return s.Sent == 2500 && s.Lost == 7 && s.says("7 unsent records are lost") })
 	to.want("s.t", slices.Concat(numbered("old", 1000), numbered("new", 1500))...)
+}
+
+// Both sides have three nodes. The task's node stops, and then a node of the center.
+func TestFailoverOnBothSides(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	const partitions, perStep = 6, 600
+	edge, center := connecttest.Start(t, connecttest.Options{Nodes: 3}), connecttest.Start(t, connecttest.Options{Nodes: 3})
+	from, to := kafkaOf(t, edge), kafkaOf(t, center)
+	must(from.admin.CreateTopic(t.Context(), partitions, 3, nil, "t"))(t)
+	must(to.admin.CreateTopic(t.Context(), partitions, 3, nil, "s.t"))(t)
+	edge.Create("cloud", "uplink", settings{"bootstrap.servers": to.address, "topics": "t", "site": "s", "linger.ms": "10"})
+	want := make([][]string, partitions)
+	write := func() {
+		var records []*kgo.Record
+		for i, value := range numbered(fmt.Sprint(len(want[0]), "-"), perStep) {
+			records, want[i%partitions] = append(records, &kgo.Record{Partition: int32(i % partitions), Value: []byte(value)}), append(want[i%partitions], value)
+		}
+		from.write("t", records...)
+	}
+	write()
+	await(t, statusOf(t, edge, "cloud"), sent(perStep))
+	write()
+	owner := int(edge.Await(1, "cloud", connecttest.In(connect.Running)).Tasks[0].Node)
+	edge.Stop(owner)
+	write()
+	center.Stop(2)
+	write()
+	edge.Await(owner%3+1, "cloud", func(s connect.Status) bool {
+		return len(s.Tasks) > 0 && strings.Contains(string(s.Tasks[0].Details), fmt.Sprintf(`"sent_records":%d,`, 4*perStep))
+	})
+	got := center.Consume("s.t", 4*perStep)
+	slices.SortStableFunc(got, func(a, b *kgo.Record) int { return int(a.Partition - b.Partition) })
+	if !slices.Equal(valuesOf(got), slices.Concat(want...)) {
+		t.Errorf("the center has %d records, which differ from the edge's %d", len(got), 4*perStep)
+	}
 }
 
 // smallDisk is a file system whose device has the given size, and holds only the given directory.

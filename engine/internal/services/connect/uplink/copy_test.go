@@ -70,7 +70,7 @@ func testTransactions(t *testing.T, s *scene) {
 	s.center.want(s.target, "plain", "committed", "open")
 }
 
-// Two sites write 40 partitions into the 3 of one topic, which then grows.
+// A site writes 40 partitions into the 3 of one topic, which then grows.
 func testFewerPartitions(t *testing.T, s *scene) {
 	const partitions = 40
 	s.edge.create(s.topic, partitions)
@@ -105,6 +105,7 @@ func testPriorities(t *testing.T, s *scene) {
 	for _, name := range []string{".bulk", ".urgent", ".private"} {
 		s.edge.create(s.topic+name, 1)
 		s.edge.produce(s.topic+name, noise(1500, 1000)...)
+		s.center.create(s.target+name, 1)
 	}
 	var order []string
 	s.proxy.set(func() {
@@ -119,6 +120,7 @@ func testPriorities(t *testing.T, s *scene) {
 	})
 	l := s.start(nil, settings{"topics": s.topic + ".*", "topics.exclude": "*.private", "topics.priority": "*.urgent", "max.connections": "1"})
 	l.await(sent(3000))
+	s.center.create(s.target+".later", 1)
 	s.edge.create(s.topic+".later", 1)
 	s.edge.produce(s.topic+".later", "a")
 	l.await(sent(3001))
@@ -275,6 +277,7 @@ func testMonthLimit(t *testing.T, s *scene) {
 // Nothing can be waited for here, so this test watches for a time. A slow machine cannot fail it.
 func testIdle(t *testing.T, s *scene) {
 	s.edge.create(s.topic, 3)
+	s.center.create(s.target, 3)
 	s.edge.produce(s.topic, "a")
 	l := s.start(nil, nil)
 	connecttest.Eventually(t, "the acknowledgement is stored", func() bool {

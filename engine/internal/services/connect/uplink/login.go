@@ -112,37 +112,51 @@ func remoteClient(env *task.Env) (*kafkaclient.Client, error) {
 	case "PLAIN":
 		cfg.SASL = plain.Auth{User: user, Pass: password}.AsMechanism()
 	case "SCRAM-SHA-256":
-		cfg.SASL = boundedSCRAM{scram.Auth{User: user, Pass: password}.AsSha256Mechanism()}
+		cfg.SASL = checked{scram.Auth{User: user, Pass: password}.AsSha256Mechanism(), checkIterations}
 	case "SCRAM-SHA-512":
-		cfg.SASL = boundedSCRAM{scram.Auth{User: user, Pass: password}.AsSha512Mechanism()}
+		cfg.SASL = checked{scram.Auth{User: user, Pass: password}.AsSha512Mechanism(), checkIterations}
 	case "OAUTHBEARER":
 		tokens := newTokenSource(env, base, meter)
-		cfg.SASL = oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+		cfg.SASL = checked{oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
 			token, err := tokens.get(ctx)
 			return oauth.Auth{Token: token, Extensions: c.Prefixed(extensionsSetting)}, err
-		})
+		}), tokens.checkChallenge}
 	}
 	return kafkaclient.New(cfg), nil
 }
 
-// boundedSCRAM refuses an iteration count with which a broker could occupy a CPU for hours.
-type boundedSCRAM struct{ sasl.Mechanism }
-
-func (m boundedSCRAM) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
-	session, first, err := m.Mechanism.Authenticate(ctx, host)
-	return boundedSession{session}, first, err
+// checked is a mechanism that checks each challenge before it responds.
+type checked struct {
+	sasl.Mechanism
+	check func(challenge []byte) error
 }
 
-type boundedSession struct{ sasl.Session }
+func (m checked) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
+	session, first, err := m.Mechanism.Authenticate(ctx, host)
+	return checkedSession{session, m.check}, first, err
+}
 
-func (s boundedSession) Challenge(message []byte) (bool, []byte, error) {
+type checkedSession struct {
+	sasl.Session
+	check func(challenge []byte) error
+}
+
+func (s checkedSession) Challenge(challenge []byte) (bool, []byte, error) {
+	if err := s.check(challenge); err != nil {
+		return false, nil, err
+	}
+	return s.Session.Challenge(challenge)
+}
+
+// checkIterations refuses a SCRAM iteration count with which a broker could occupy a CPU for hours.
+func checkIterations(challenge []byte) error {
 	const iterationsMax = 1 << 20 // Kafka allows 16,384
-	for attribute := range bytes.SplitSeq(message, []byte(",")) {
+	for attribute := range bytes.SplitSeq(challenge, []byte(",")) {
 		if digits, ok := bytes.CutPrefix(attribute, []byte("i=")); ok {
 			if n, err := strconv.Atoi(string(digits)); err != nil || n > iterationsMax {
-				return false, nil, fmt.Errorf("the broker asks for %.20q SCRAM iterations, and the limit is %d", digits, iterationsMax)
+				return fmt.Errorf("the broker asks for %.20q SCRAM iterations, and the limit is %d", digits, iterationsMax)
 			}
 		}
 	}
-	return s.Session.Challenge(message)
+	return nil
 }

@@ -213,15 +213,18 @@ func (r *runner) gather(ctx context.Context, candidates []*stream, m *room, take
 				continue
 			}
 		}
-		if p := s.next; p.to != p.from {
-			if m.take(len(p.data)); p.dead != nil {
-				m.take(len(p.dead.Value))
-			}
-			if p.full {
-				lowest = s.topic.priority
-			}
-			claimed[target], kept[s], built = true, true, append(built, s)
+		p := s.next
+		if p.to == p.from { // the source returns nothing below its end, so leave the stream to a long poll
+			s.end = p.to.offset
+			continue
 		}
+		if m.take(len(p.data)); p.dead != nil {
+			m.take(len(p.dead.Value))
+		}
+		if p.full {
+			lowest = s.topic.priority
+		}
+		claimed[target], kept[s], built = true, true, append(built, s)
 	}
 	for _, s := range r.streams {
 		if !kept[s] {

@@ -13,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/broker/batch"
 	"cairn/engine/internal/services/connect/connecttest"
+	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
 	"cairn/engine/internal/services/connect/uplink"
@@ -70,12 +72,21 @@ func (k *kafka) create(topic string, partitions int32, pairs ...string) {
 		configs[pairs[i]] = &pairs[i+1]
 	}
 	must(k.admin.CreateTopic(k.t.Context(), partitions, -1, configs, topic))(k.t)
+	connecttest.Eventually(k.t, "the topic has leaders", func() bool {
+		ends, err := k.admin.ListEndOffsets(k.t.Context(), topic)
+		return err == nil && ends.Error() == nil && len(ends[topic]) == int(partitions)
+	})
 }
 
 func (k *kafka) delete(topic string) {
 	k.t.Helper()
 	must(k.admin.DeleteTopic(k.t.Context(), topic))(k.t)
 	k.client.PurgeTopicsFromClient(topic)
+	raw := kafkaclient.Local(k.client)
+	defer raw.Close()
+	connecttest.Eventually(k.t, "the topic is gone", func() bool {
+		return must(raw.Metadata(k.t.Context(), []string{topic}))(k.t)[topic].Err != nil
+	})
 }
 
 func (k *kafka) write(topic string, records ...*kgo.Record) {
@@ -251,11 +262,13 @@ func (s *scene) start(state *tasktest.State, extra settings) *link {
 func (s *scene) loseResponse(l *link, values ...string) {
 	s.t.Helper()
 	s.proxy.loseResponse.Store(true)
-	producer := s.edge.newClient(kgo.ManualFlushing()) // one batch
+	one, raw := batch.NewBuilder(batch.NewOptions()), kafkaclient.Local(s.edge.client)
+	defer raw.Close()
 	for _, value := range values {
-		producer.Produce(s.t.Context(), &kgo.Record{Topic: s.topic, Value: []byte(value)}, nil)
+		one.Append(time.Now().UnixMilli(), nil, []byte(value))
 	}
-	producer.Flush(s.t.Context())
+	batches := []kafkaclient.Batch{{Partition: kafkaclient.Partition{Topic: s.topic}, Data: must(one.Build(nil))(s.t)}}
+	must(0, raw.Produce(s.t.Context(), kafkaclient.AnyBroker, batches, true)[0].Err)(s.t)
 	l.await(func(st status) bool { return st.Error != "" })
 }
 

@@ -104,6 +104,12 @@ func TestRequestsSettleAtFiveSecondsOfTheLink(t *testing.T) {
 	}
 }
 
+func TestSCRAMIterationsAreBounded(t *testing.T) {
+	if checkIterations([]byte("r=n,s=cw==,i=16384")) != nil || checkIterations([]byte("r=n,s=cw==,i=2000000000")) == nil {
+		t.Error("the limit is not applied")
+	}
+}
+
 func TestStatedWindow(t *testing.T) {
 	const now, minute = 1_800_000_000_000, 60_000
 	kafka := "Timestamp 5 of message with offset 0 is out of range. The timestamp should be within "

@@ -15,6 +15,9 @@ import (
 // oldAge is Kafka's default retention. A target may acknowledge older records and delete them at once.
 const oldAge = 7 * 24 * time.Hour
 
+// deadLetterTimeout lets the other topics continue while the dead letter topic is unavailable.
+const deadLetterTimeout = 30 * time.Second
+
 // settle acts on the stage of a stream's flight.
 func (r *runner) settle(ctx context.Context, s *stream) error {
 	f, p := s.flight, s.piece
@@ -89,7 +92,9 @@ func (r *runner) deadLetter(ctx context.Context, s *stream, p *piece, record *kg
 	record.Topic, record.Partition = s.topic.name, s.index
 	// A dead letter that a link refuses would become another one, without end.
 	if r.direction == down || s.topic.name != r.env.Config.String(task.DeadLettersSetting) {
-		if err := r.env.DeadLetter(ctx, task.DeadLetter{Record: record, Reason: reason}); err != nil {
+		writing, cancel := context.WithTimeout(ctx, deadLetterTimeout)
+		defer cancel()
+		if err := r.env.DeadLetter(writing, task.DeadLetter{Record: record, Reason: reason}); err != nil {
 			if ctx.Err() != nil {
 				return err
 			}

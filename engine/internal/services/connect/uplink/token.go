@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"cairn/engine/internal/oauth"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
@@ -22,8 +24,6 @@ import (
 const (
 	tokenTimeout          = time.Minute
 	tokenResponseBytesMax = 64 << 10
-	// tokenReuseMax bounds how long a token that the broker has stopped accepting is presented.
-	tokenReuseMax = 5 * time.Minute
 )
 
 // errTokenRefused means that the token endpoint has responded, but without a token.
@@ -93,9 +93,20 @@ func (s *tokenSource) get(ctx context.Context) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("get an OAuth token: %w", err)
 		}
-		s.token, s.expiry = token, now.Add(min(lifetime/2, tokenReuseMax))
+		s.token, s.expiry = token, now.Add(lifetime/2)
 	}
 	return s.token, nil
+}
+
+// checkChallenge reports a token that the broker has refused (RFC 7628, section 3.2.2), and discards it.
+func (s *tokenSource) checkChallenge(challenge []byte) error {
+	if len(challenge) == 0 {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.expiry = time.Time{}
+	return fmt.Errorf("the broker refuses the token with %.80q; check the issuer, audience and scope that it expects (%w)", challenge, kerr.SaslAuthenticationFailed)
 }
 
 func (s *tokenSource) request(ctx context.Context) (token string, lifetime time.Duration, err error) {
