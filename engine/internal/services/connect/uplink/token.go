@@ -106,7 +106,7 @@ func (s *tokenSource) checkChallenge(challenge []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.expiry = time.Time{}
-	return fmt.Errorf("the broker refuses the token with %.80q; check the issuer, audience and scope that it expects (%w)", challenge, kerr.SaslAuthenticationFailed)
+	return fmt.Errorf("the broker refuses the token with %#.80q; check the issuer, audience and scope that it expects (%w)", challenge, kerr.SaslAuthenticationFailed)
 }
 
 func (s *tokenSource) request(ctx context.Context) (token string, lifetime time.Duration, err error) {
