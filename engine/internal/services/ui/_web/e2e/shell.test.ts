@@ -92,6 +92,7 @@ test("shell: the caller's rights apply", async (t) => {
 })
 
 test('shell: a task with the keyboard alone', async (t) => {
+  t.allow(404) // a refresh may be under way when the znode is deleted
   const { keyboard } = await t.open('/nowhere').then(() => t.page)
   const focused = () => t.page.evaluate<string>('document.activeElement.ariaLabel ?? document.activeElement.textContent')
   async function tabTo(name: string) {

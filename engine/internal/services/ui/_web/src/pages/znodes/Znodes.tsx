@@ -1,5 +1,5 @@
 import './znodes.css'
-import { useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import { api } from '../../api/client'
 import { type Paging, type Query, usePages, useQuery } from '../../api/hooks'
 import type { PageZnodeChild, Znode } from '../../api/schema'
@@ -63,11 +63,13 @@ function Browser(target: Target) {
     znode.reload()
     children.reload()
   }
-  const live = useWatch(target, reload)
+  const deleting = useRef(false) // the page would report its own deletion as an error
+  const live = useWatch(target, () => deleting.current || reload())
 
-  function remove({ stat }: Znode) {
+  async function remove({ stat }: Znode) {
     const recursive = stat.num_children > 0
-    return confirm({
+    deleting.current = true
+    deleting.current = await confirm({
       title: `Delete ${path}?`,
       body: recursive
         ? `This also deletes its ${plural(stat.num_children, 'child', 'children')}, and everything below. It cannot be undone.`
@@ -77,9 +79,10 @@ function Browser(target: Target) {
       run: async () => {
         const { deleted } = await api('DELETE /znodes', { query: { path, version: stat.version, recursive }, headers })
         toast(`Deleted ${plural(deleted, 'znode')}`)
-        navigate(linkTo(parentOf(path)))
       },
     })
+    if (deleting.current) navigate(linkTo(parentOf(path)))
+    else reload()
   }
   const current = znode.data
   const actions = (
