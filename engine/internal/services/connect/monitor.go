@@ -22,7 +22,7 @@ func (r *Runtime) WriteMetrics(w io.Writer) {
 	placed := place(s)
 	for _, c := range s.byName() {
 		write := func(metric string, value int64) {
-			fmt.Fprintf(w, "%s %d\n", observe.Series(metric, "connector", c.name, "type", c.Type), value)
+			_, _ = fmt.Fprintf(w, "%s %d\n", observe.Series(metric, "connector", c.name, "type", c.Type), value) // w is a buffer
 		}
 		flag := func(metric string, set bool) {
 			var value int64

@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -25,9 +24,9 @@ func TestValuesAsUsersTypeThem(t *testing.T) {
 		"topic": " logs\r\n", "count": " ", "size": "1.5 GiB", "linger.ms": "250", "age": "7d", "on": "TRUE", "hosts": "a, b,\r\nc,",
 		"protocol": "ssl ", "pattern": "^ ", "header.X-Key": "v", "path": "",
 	}, false)
-	got := fmt.Sprintf("%q %d %d %v %v %v %q %q %q %v %v", c.String("topic"), c.Int("count"), c.Int("size"), c.Duration("linger.ms"), c.Duration("age")/time.Hour*time.Second,
+	got := fmt.Sprintf("%q %d %d %v %v %v %q %q %q %v %v", c.String("topic"), c.Int("count"), c.Int("size"), c.Duration("linger.ms"), c.Duration("age"),
 		c.Bool("on"), c.List("hosts"), c.String("protocol"), c.String("pattern"), c.Prefixed("header."), c.Has("count"))
-	if want := `"logs" 4 1610612736 250ms 2m48s true ["a" "b" "c"] "SSL" "^ " map[X-Key:v] false`; err != nil || got != want {
+	if want := `"logs" 4 1610612736 250ms 168h0m0s true ["a" "b" "c"] "SSL" "^ " map[X-Key:v] false`; err != nil || got != want {
 		t.Fatalf("got %s (%v), want %s", got, err, want)
 	}
 }
