@@ -99,6 +99,13 @@ func (s *server) want(t *testing.T, want ...string) {
 	}
 }
 
+func (s *server) wantFirstRepeated(t *testing.T) {
+	t.Helper()
+	if seen := s.seen(); !slices.ContainsFunc(seen, func(q request) bool { return q.status == http.StatusOK && q.key == seen[0].key }) {
+		t.Errorf("the first request was not repeated with its key: %+v", seen)
+	}
+}
+
 func refuse(http.ResponseWriter, *request) int { return http.StatusServiceUnavailable }
 
 // rig is a subtest's view of the shared node.
@@ -140,6 +147,13 @@ func (r *rig) await(done func(*connect.TaskStatus) bool) {
 	r.c.Await(1, r.topic, func(s connect.Status) bool { return len(s.Tasks) == 1 && done(&s.Tasks[0]) })
 }
 
+func (r *rig) awaitOffset(offset int) {
+	connecttest.Eventually(r.T, "the position is stored", func() bool {
+		offsets, _ := r.c.Runtime(1).Offsets(r.Context(), r.topic)
+		return len(offsets) == 1 && string(offsets[0].Offset) == fmt.Sprintf(`{"kafka_offset":%d}`, offset)
+	})
+}
+
 func TestDelivery(t *testing.T) {
 	if testing.Short() {
 		t.Skip("too slow for -short")
@@ -148,6 +162,7 @@ func TestDelivery(t *testing.T) {
 	for name, test := range map[string]func(*rig){
 		"retries": retriesKeepOrderAndKey, "rejections": onlyRejectedRecordsAreDeadLetters, "restart": aNewTaskRepeatsTheSameRequest,
 		"losses": lossesAreCounted, "transactions": onlyCommittedRecordsAreSent, "offsets": offsetsCanBeChanged, "partitions": manyPartitionsInOrder,
+		"decompressed": oversizedAfterDecompression,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -221,9 +236,7 @@ func aNewTaskRepeatsTheSameRequest(r *rig) {
 	}
 	r.check(nil, start()())
 	s.want(r.T, "a", "b", "c")
-	if seen := s.seen(); seen[len(seen)-2].key != seen[0].key {
-		r.Errorf("the repeated request has another key: %+v", seen)
-	}
+	s.wantFirstRepeated(r.T)
 	commits := state.Commits()
 	if r.check(nil, start()()); state.Commits() != commits {
 		r.Errorf("an idle task has written %d times", state.Commits()-commits)
@@ -234,7 +247,7 @@ func lossesAreCounted(r *rig) {
 	s, admin := newServer(r.T, nil), kadm.NewClient(r.kafka)
 	r.produce("a")
 	r.c.Create(r.topic, "http-sink", r.settings(s))
-	r.await(func(t *connect.TaskStatus) bool { return t.Counters.Records == 1 })
+	r.awaitOffset(1)
 	r.check(nil, r.c.Runtime(1).SetTarget(r.Context(), r.topic, connect.Paused))
 	r.c.Await(1, r.topic, connecttest.In(connect.Paused))
 	r.produce("lost", "lost", "b")
@@ -257,10 +270,7 @@ func onlyCommittedRecordsAreSent(r *rig) {
 	s := newServer(r.T, nil)
 	r.produce("before")
 	r.c.Create(r.topic, "http-sink", r.settings(s, "start.from", "latest"))
-	connecttest.Eventually(r.T, "the connector has a position", func() bool {
-		offsets, _ := r.c.Runtime(1).Offsets(r.Context(), r.topic)
-		return len(offsets) > 0
-	})
+	r.awaitOffset(1)
 	r.kafka = r.c.Kafka(1, kgo.TransactionalID(r.topic))
 	for _, value := range []string{"a", "aborted", "b"} {
 		r.check(nil, r.kafka.BeginTransaction())
@@ -278,6 +288,7 @@ func offsetsCanBeChanged(r *rig) {
 	for offset, again := range map[int][]string{1: {"b"}, 99: {"a", "b"}} {
 		s.want(r.T, want...)
 		r.check(nil, runtime.SetTarget(r.Context(), r.topic, connect.Stopped))
+		r.c.Await(1, r.topic, func(s connect.Status) bool { return len(s.Tasks) == 0 })
 		r.check(nil, runtime.AlterOffsets(r.Context(), r.topic, []task.Offset{{
 			Partition: json.RawMessage(`{"kafka_topic":"offsets","kafka_partition":"0"}`), Offset: fmt.Appendf(nil, `{"kafka_offset":%d}`, offset),
 		}}))
@@ -306,4 +317,38 @@ func manyPartitionsInOrder(r *rig) {
 		}
 		next[parts[0]]++
 	}
+}
+
+func oversizedAfterDecompression(r *rig) {
+	s := newServer(r.T, nil)
+	r.kafka = r.c.Kafka(1, kgo.ProducerBatchMaxBytes(8<<20), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	r.produce("a", strings.Repeat("0", 3<<20), "b")
+	r.c.Create(r.topic, "http-sink", r.settings(s))
+	s.want(r.T, "a", "b")
+	letter := r.c.Consume("dead-"+r.topic, 1)[0]
+	if !slices.ContainsFunc(letter.Headers, func(h kgo.RecordHeader) bool { return h.Key == task.HeaderOffset && string(h.Value) == "1" }) {
+		r.Errorf("the dead letter does not say where the record is: %q", letter.Headers)
+	}
+}
+
+// The connector's node, which also leads a partition, stops during an outage of the server.
+func TestFailover(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
+	c, s := connecttest.Start(t, connecttest.Options{Nodes: 3}), newServer(t, refuse)
+	r := &rig{t, c, c.Kafka(1, kgo.RecordPartitioner(kgo.RoundRobinPartitioner())), "failover"}
+	r.check(kadm.NewClient(r.kafka).CreateTopic(t.Context(), 3, 3, nil, r.topic))
+	r.produce("a", "b", "c")
+	c.Create(r.topic, "http-sink", r.settings(s))
+	connecttest.Eventually(t, "a request has failed", func() bool { return len(s.seen()) > 0 })
+	owner := int(c.Await(1, r.topic, connecttest.In(connect.Running)).Tasks[0].Node)
+	c.Stop(owner)
+	s.acceptAll()
+	r.kafka = c.Kafka(owner%3+1, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	r.produce("d", "e", "f")
+	if got := slices.Sorted(slices.Values(s.await(t, 6))); !slices.Equal(got, []string{"a", "b", "c", "d", "e", "f"}) {
+		t.Errorf("the server has accepted %v", got)
+	}
+	s.wantFirstRepeated(t)
 }

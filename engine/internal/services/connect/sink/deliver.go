@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"cairn/engine/internal/services/records"
 )
 
@@ -133,8 +135,11 @@ func (r *reader) reread(ctx context.Context, p *partition) (*Batch, error) {
 		if err != nil || p.Planned == 0 {
 			return nil, err
 		}
-		if p.fetched == nil {
-			break // the log was truncated
+		if p.fetched == nil { // a new leader's high watermark lags, or the log was truncated
+			if end, err := r.catalog.end(ctx, p); err != nil || end > b.end {
+				return nil, firstError(err, kerr.OffsetNotAvailable)
+			}
+			break
 		}
 		if err := r.fill(ctx, b, p.Planned, func(*records.Record, int) bool { return true }); err != nil {
 			return nil, err
@@ -165,13 +170,38 @@ func (r *reader) deliver(ctx context.Context, batches []*Batch) error {
 			return err
 		}
 	}
-	done, err := r.target.Deliver(ctx, batches)
+	done, err := r.deliverAndCommit(ctx, batches)
 	for i, b := range batches[:done] {
 		p := b.from
 		p.Offset, p.Records, p.Planned = b.end, p.Records+int64(counts[i]), 0
-		r.touch(p.topic, commitInterval)
+		if r.uncommitted += counts[i]; r.uncommitted < commitRecords {
+			r.touch(p.topic, commitInterval)
+		} else {
+			r.touch(p.topic, 0)
+		}
 	}
 	return err
+}
+
+// deliverAndCommit calls the target, which blocks during an outage. Earlier deliveries are still
+// committed on time. The target does not use the reader, so the timer's goroutine may.
+func (r *reader) deliverAndCommit(ctx context.Context, batches []*Batch) (int, error) {
+	if len(r.changed) > 0 {
+		committed := make(chan struct{})
+		timer := time.AfterFunc(time.Until(r.commitAt), func() {
+			defer close(committed)
+			defer r.env.Recover()
+			if err := r.commit(ctx); err != nil {
+				r.env.Fail(err)
+			}
+		})
+		defer func() {
+			if !timer.Stop() {
+				<-committed
+			}
+		}()
+	}
+	return r.target.Deliver(ctx, batches)
 }
 
 // removeUnreadable writes a dead letter for each record whose contents could not be loaded. The letter

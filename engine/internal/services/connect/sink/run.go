@@ -16,8 +16,10 @@ import (
 )
 
 const (
-	// commitInterval is the longest that a delivery goes unrecorded. A crash repeats that much.
+	// Deliveries are committed after commitInterval, or earlier if they have commitRecords records. A
+	// crash repeats what is not committed.
 	commitInterval = 5 * time.Second
+	commitRecords  = 1000
 	// refreshInterval is how often the sink looks for new topics, partitions and leaders. While a
 	// named topic is missing or a read fails, retryInterval applies.
 	refreshInterval = 5 * time.Second
@@ -44,6 +46,7 @@ type reader struct {
 	completed chan *fetch
 
 	refreshAt, commitAt time.Time
+	uncommitted         int // records that are delivered
 }
 
 // Run delivers the selected topics to the target until the context ends.
@@ -254,6 +257,7 @@ func (r *reader) commit(ctx context.Context) error {
 		return fmt.Errorf("store the positions: %w", err)
 	}
 	clear(r.changed)
+	r.uncommitted = 0
 	r.keep()
 	return nil
 }

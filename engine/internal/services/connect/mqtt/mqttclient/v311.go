@@ -19,8 +19,8 @@ type v311 struct {
 }
 
 func newV311(c *conn, cfg *Config) *v311 {
-	o := mqtt.NewClientOptions().AddBroker("tcp://broker:1883"). // not dialed
-									SetCustomOpenConnectionFn(func(*url.URL, mqtt.ClientOptions) (net.Conn, error) { return c, nil })
+	o := mqtt.NewClientOptions().AddBroker("tcp://unused:1883") // Paho needs an address, but gets the open connection
+	o.SetCustomOpenConnectionFn(func(*url.URL, mqtt.ClientOptions) (net.Conn, error) { return c, nil })
 	o.SetProtocolVersion(uint(V311)).SetClientID(cfg.ClientID).SetUsername(cfg.Username).SetPassword(cfg.Password)
 	o.SetCleanSession(cfg.SessionExpiry == 0).SetKeepAlive(cfg.KeepAlive).SetPingTimeout(cfg.KeepAlive).SetConnectTimeout(responseTimeout)
 	o.SetAutoReconnect(false).SetAutoAckDisabled(true).SetOrderMatters(true).SetStore(noStore{})
@@ -30,6 +30,17 @@ func newV311(c *conn, cfg *Config) *v311 {
 		c.deliver(Message{Topic: m.Topic(), Payload: m.Payload(), QoS: m.Qos(), Retain: m.Retained()}, m.Ack)
 	})
 	return &v311{c, mqtt.NewClient(o)}
+}
+
+// start makes a call that queues a packet. If the connection ends just then, Paho blocks until a timeout
+// of 30 seconds, for which the caller need not wait.
+func (v *v311) start(ctx context.Context, call func() mqtt.Token) (mqtt.Token, error) {
+	if err := context.Cause(v.conn.ctx); err != nil {
+		return nil, err
+	}
+	started := make(chan mqtt.Token, 1)
+	go func() { started <- call() }()
+	return await(ctx, v.conn, started)
 }
 
 func (v *v311) wait(ctx context.Context, token mqtt.Token) error {
@@ -55,15 +66,18 @@ func (v *v311) connect(ctx context.Context) (bool, error) {
 		return false, err
 	case err != nil:
 		return false, fmt.Errorf("the MQTT broker refused the connection: %w", err)
-	case !v.client.IsConnected() && token.(*mqtt.ConnectToken).ReturnCode() != packets.Accepted:
+	case token.(*mqtt.ConnectToken).ReturnCode() != packets.Accepted: // a code for which Paho has no error
 		return false, errors.New("the MQTT broker refused the connection")
 	}
 	return token.(*mqtt.ConnectToken).SessionPresent(), nil
 }
 
 func (v *v311) subscribe(ctx context.Context, filter string, qos byte) (byte, error) {
-	token := v.client.Subscribe(filter, qos, nil)
-	if err := v.wait(ctx, token); err != nil {
+	token, err := v.start(ctx, func() mqtt.Token { return v.client.Subscribe(filter, qos, nil) })
+	if err == nil {
+		err = v.wait(ctx, token)
+	}
+	if err != nil {
 		return 0, err
 	}
 	for _, granted := range token.(*mqtt.SubscribeToken).Result() {
@@ -75,14 +89,18 @@ func (v *v311) subscribe(ctx context.Context, filter string, qos byte) (byte, er
 }
 
 func (v *v311) unsubscribe(ctx context.Context, filter string) error {
-	return v.wait(ctx, v.client.Unsubscribe(filter))
+	token, err := v.start(ctx, func() mqtt.Token { return v.client.Unsubscribe(filter) })
+	if err != nil {
+		return err
+	}
+	return v.wait(ctx, token)
 }
 
-func (v *v311) publish(_ context.Context, m *Message) (Receipt, error) {
-	if err := context.Cause(v.conn.ctx); err != nil {
+func (v *v311) publish(ctx context.Context, m *Message) (Receipt, error) {
+	token, err := v.start(ctx, func() mqtt.Token { return v.client.Publish(m.Topic, m.QoS, m.Retain, m.Payload) })
+	if err != nil {
 		return nil, err
 	}
-	token := v.client.Publish(m.Topic, m.QoS, m.Retain, m.Payload)
 	select {
 	case <-token.Done():
 		if err := token.Error(); err != nil {
