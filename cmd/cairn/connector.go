@@ -221,9 +221,6 @@ func (t *connectorTest) print(p printer) error {
 		}
 		p.line(oneLine(line))
 	}
-	if len(t.Checks) == 0 {
-		p.line("The settings are valid. This type has nothing else to check.")
-	}
 	if p.json {
 		if err := p.object(t); err != nil {
 			return err

@@ -32,8 +32,10 @@ const (
 
 // Config configures the server.
 type Config struct {
-	NodeID             int32
-	ClusterID, Version string
+	NodeID  int32
+	Version string
+	// ClusterID returns the ID that Kafka's clients see, or "" if that is not known.
+	ClusterID func() string
 }
 
 type server struct {
@@ -198,7 +200,7 @@ func readBody(r *http.Request, into any) error {
 }
 
 func (s *server) describeWorker(*http.Request) (response, error) {
-	return ok(object{"version": apiVersion, "commit": "cairn-" + s.cfg.Version, "kafka_cluster_id": s.cfg.ClusterID}, nil)
+	return ok(object{"version": apiVersion, "commit": "cairn-" + s.cfg.Version, "kafka_cluster_id": s.cfg.ClusterID()}, nil)
 }
 
 func (s *server) health(r *http.Request) (response, error) {
