@@ -52,6 +52,7 @@ func TestTable(t *testing.T) {
 	}
 	expect("without holds", "t", p, Free)
 	for i, name := range []string{"..", "a/b"} {
+		table = put(t, table, SelectorPath(name), int64(i+1), []byte{}) // as OpEnsure creates it
 		table = put(t, table, SelectorPath(name), int64(i+1), Selector{Topics: []string{"t"}}.Encode())
 		expect("with a new hold", "t", p, 0)
 		table = put(t, table, PositionsPath(name), 9, Positions{{Partition: p, Offset: int64(10 - i)}}.Encode(int64(i+1)))

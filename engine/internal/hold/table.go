@@ -101,9 +101,11 @@ func (t *Table) apply(holds map[string]Hold, c catalog.Change) error {
 	if err != nil {
 		return err
 	}
+	// A transaction may create a znode empty, and then set its data or delete it.
+	present := c.Kind != catalog.Deleted && len(c.Data) > 0
 	switch c.Path[:max(slash, 0)] {
 	case selectorsDir:
-		if delete(holds, name); c.Kind != catalog.Deleted {
+		if delete(holds, name); present {
 			h := Hold{ID: c.Czxid, Name: name}
 			if h.Matcher, err = decodeSelector(c.Data); err != nil {
 				h.Matcher = &Matcher{all: true}
@@ -111,7 +113,7 @@ func (t *Table) apply(holds map[string]Hold, c catalog.Change) error {
 			holds[name] = h
 		}
 	case positionsDir:
-		if delete(t.positions, name); c.Kind != catalog.Deleted && len(c.Data) > 0 {
+		if delete(t.positions, name); present {
 			t.positions[name], err = decodePositions(c.Data)
 		}
 	case MarksDir:
@@ -120,7 +122,7 @@ func (t *Table) apply(holds map[string]Hold, c catalog.Change) error {
 			return err
 		}
 		t.index = nil
-		if delete(t.marks, int32(node)); c.Kind != catalog.Deleted {
+		if delete(t.marks, int32(node)); present {
 			t.marks[int32(node)], err = decodeMarks(c.Data)
 		}
 	}
