@@ -93,7 +93,7 @@ func TestTargetForgetsTheProducer(t *testing.T) {
 // arrive with the time of sending, and with their own timestamp in a header.
 func TestWrongTimestamps(t *testing.T) {
 	k, s := central(t), startSite(t, 1)
-	s.createTopic("t", 1, "retention.ms=-1")
+	s.createTopic("t", 1, "retention.ms=-1", "message.timestamp.after.max.ms=86400000")
 	now := time.Now().Truncate(time.Millisecond)
 	stamps := []time.Time{now.Add(-time.Minute), now.Add(3 * time.Hour), now.Add(-time.Second), time.UnixMilli(90_000), now}
 	for i, at := range stamps {
