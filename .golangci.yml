@@ -1,6 +1,6 @@
 version: "2"
 run:
-  build-tags: [ageing, connectors, console, corruption, httpapi, security]
+  build-tags: [ageing, connectors, console, corruption, httpapi, security, uplink]
 linters:
   default: standard
   enable:
