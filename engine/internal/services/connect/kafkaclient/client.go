@@ -33,6 +33,8 @@ const (
 	// idleMax is how long an unused connection stays open. Azure Event Hubs and many NAT devices drop
 	// a connection silently after four minutes.
 	idleMax = 3 * time.Minute
+	// idleCountMax limits the unused connections, however many brokers a cluster names.
+	idleCountMax = 64
 	// stallDefault is how long a request may make no progress.
 	stallDefault = 30 * time.Second
 	// localResponseBytesMax is above the largest batch that a broker of this cluster accepts.
@@ -65,7 +67,7 @@ type Config struct {
 	// SASL, if not nil, authenticates each connection.
 	SASL     sasl.Mechanism
 	ClientID string
-	// ResponseBytesMax is the size of the largest response that is read.
+	// ResponseBytesMax is the size of the largest fetch response that is read.
 	ResponseBytesMax int
 	// PinCluster makes each new connection check the broker's cluster ID, at the cost of a round trip.
 	PinCluster bool
@@ -131,7 +133,7 @@ func (c *Client) do(ctx context.Context, broker int32, call call) (kmsg.Response
 	resp, err := cn.exchange(ctx, call)
 	if err != nil && !errors.Is(err, ErrUnsupported) {
 		cn.close()
-		if ctx.Err() == nil { // the other connections have probably been cut too
+		if ctx.Err() == nil && !errors.Is(err, ErrUnreadable) { // the other connections have probably been cut too
 			c.closeIdle(func(other *conn) bool { return other.address == cn.address })
 		}
 		return nil, fmt.Errorf("%s request to %s: %w", kmsg.NameForKey(call.req.Key()), cn.address, err)
@@ -207,7 +209,7 @@ func (c *Client) release(cn *conn, resp kmsg.Response) {
 			c.throttled = time.Now().Add(min(time.Duration(ms)*time.Millisecond, throttleMax))
 		}
 	}
-	closed := c.closed
+	closed := c.closed || len(c.idle) >= idleCountMax
 	if !closed {
 		c.idle, c.reached = append(c.idle, cn), cn.address
 		cn.reaper = time.AfterFunc(idleMax, func() { c.closeIdle(func(other *conn) bool { return other == cn }) })

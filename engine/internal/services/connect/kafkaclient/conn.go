@@ -2,6 +2,7 @@ package kafkaclient
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -48,6 +49,8 @@ type call struct {
 	wait time.Duration
 	// buffer, if not nil, is reused for the response.
 	buffer *[]byte
+	// bytesMax limits the response. Zero means limits.UplinkResponseBytesMax.
+	bytesMax int
 }
 
 // versionsOf returns the versions of an API that this package can use.
@@ -182,7 +185,7 @@ func (cn *conn) exchange(ctx context.Context, c call) (kmsg.Response, error) {
 	var frame []byte
 	err := cn.write(c)
 	if err == nil {
-		frame, err = cn.read(c.buffer)
+		frame, err = cn.read(c.buffer, cmp.Or(c.bytesMax, limits.UplinkResponseBytesMax))
 	}
 	if err = end(err); err != nil {
 		return nil, err
@@ -222,7 +225,7 @@ func (cn *conn) write(c call) error {
 }
 
 // read returns what follows the correlation ID of the next response.
-func (cn *conn) read(buffer *[]byte) ([]byte, error) {
+func (cn *conn) read(buffer *[]byte, bytesMax int) ([]byte, error) {
 	var head [8]byte
 	if _, err := io.ReadFull(cn.stream, head[:]); err != nil {
 		if errors.Is(err, io.EOF) {
@@ -234,8 +237,8 @@ func (cn *conn) read(buffer *[]byte) ([]byte, error) {
 	switch {
 	case int32(binary.BigEndian.Uint32(head[4:])) != cn.correlation || size < 0:
 		return nil, errors.New("the peer's reply is not a Kafka response")
-	case size > int64(cn.cfg.ResponseBytesMax):
-		return nil, fmt.Errorf("%w: it has %d bytes, and the limit is %d (see max.record.bytes)", ErrUnreadable, size, cn.cfg.ResponseBytesMax)
+	case size > int64(bytesMax):
+		return nil, fmt.Errorf("%w: it has %d bytes, and the limit is %d", ErrUnreadable, size, bytesMax)
 	}
 	if buffer == nil {
 		buffer = new([]byte)

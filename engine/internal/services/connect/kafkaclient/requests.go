@@ -1,6 +1,7 @@
 package kafkaclient
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -14,6 +15,9 @@ const (
 	Latest   = -1
 	Earliest = -2
 )
+
+// produceResponseBytesMax is far above what a thousand batches need.
+const produceResponseBytesMax = 512 << 10
 
 // ErrOmitted means that a response lacks a partition of the request.
 var ErrOmitted = errors.New("the broker's response omits the partition")
@@ -52,7 +56,7 @@ func (c *Client) Supports(ctx context.Context, key kmsg.Key, version int16) (boo
 // results in order. With explain, the broker says why it refuses a batch. That takes a message for
 // each invalid record, which for a large batch is many times the size of the request.
 func (c *Client) Produce(ctx context.Context, broker int32, batches []Batch, explain bool) []Ack {
-	request := call{req: kmsg.NewPtrProduceRequest(), versionMax: 7, body: produceBody(batches, c.cfg.Stall*2/3)}
+	request := call{req: kmsg.NewPtrProduceRequest(), versionMax: 7, body: produceBody(batches, c.cfg.Stall*2/3), bytesMax: produceResponseBytesMax}
 	if explain {
 		request.versionMax = 8
 	}
@@ -114,6 +118,8 @@ type Fetch struct {
 	BytesMax, PartitionBytesMax int
 	Wait                        time.Duration
 	Committed                   bool
+	// ResponseBytesMax, if not zero, replaces Config.ResponseBytesMax.
+	ResponseBytesMax int
 	// Buffer, if not nil, is reused for the response. The records are then valid until its next use.
 	Buffer *[]byte
 }
@@ -131,7 +137,7 @@ func (c *Client) Fetch(ctx context.Context, broker int32, f Fetch) ([]*kmsg.Fetc
 	if f.Committed {
 		req.IsolationLevel = 1
 	}
-	request, index := call{req: req, wait: f.Wait, buffer: f.Buffer}, map[key]int{}
+	request, index := call{req: req, wait: f.Wait, buffer: f.Buffer, bytesMax: cmp.Or(f.ResponseBytesMax, c.cfg.ResponseBytesMax)}, map[key]int{}
 	for _, reads := range GroupBy(f.Reads, func(r Read) string { return r.Topic }) {
 		topic := kmsg.FetchRequestTopic{Topic: reads[0].Topic, TopicID: reads[0].TopicID}
 		if topic.TopicID == [16]byte{} {

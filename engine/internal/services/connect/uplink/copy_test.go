@@ -24,6 +24,7 @@ func TestCopying(t *testing.T) {
 		"backlog": testBacklog, "transactions": testTransactions, "fewer": testFewerPartitions, "priorities": testPriorities,
 		"refused": testRefusedRecords, "codecs": testCodecs, "creation": testCreation, "month": testMonthLimit, "idle": testIdle,
 		"offsets": testOffsets, "downlink": testDownlink, "unreadable": testUnreadableBatch, "renamed": testRenamed,
+		"large": testLargeRecord,
 	})
 }
 
@@ -162,6 +163,19 @@ func testRefusedRecords(t *testing.T, s *scene) {
 	if !slices.Equal(got, []string{"10:200", "20:5000", "30:0"}) || st.Dead != 3 || st.Skipped != 0 {
 		t.Errorf("the dead letters are %q, and the status is %+v", got, st)
 	}
+}
+
+// A record that is larger than a round arrives while the link is idle.
+func testLargeRecord(t *testing.T, s *scene) {
+	s.edge.create(s.topic, 1, "max.message.bytes", "4000000")
+	s.edge.produce(s.topic, "a")
+	l, large := s.start(nil, nil), noise(1, 3_000_000)[0]
+	l.await(func(st status) bool { return st.Sent == 1 && st.BacklogRecords == 0 })
+	producer := s.edge.newClient(kgo.ProducerBatchMaxBytes(4_000_000))
+	must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: s.topic, Value: []byte(large)}).First())(t)
+	s.edge.produce(s.topic, "b")
+	l.await(sent(3))
+	s.center.want(s.target, "a", large, "b")
 }
 
 func testUnreadableBatch(t *testing.T, s *scene) {

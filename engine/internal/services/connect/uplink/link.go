@@ -39,7 +39,7 @@ func (r *runner) connect(ctx context.Context) error {
 	}
 	switch {
 	case ctx.Err() != nil:
-		return nil
+		return nil //nolint:nilerr // the task is stopping
 	case errors.Is(err, kafkaclient.ErrOtherCluster):
 		return err // the next run compares the new cluster with the settings
 	case err != nil:
@@ -91,6 +91,9 @@ func (r *runner) sourceFailed(s *stream, err error) {
 		r.failed(s, nil, false)
 		return
 	}
+	if errors.Is(err, kafkaclient.ErrUnreadable) {
+		err = fmt.Errorf("%w; if the topic has such large batches, raise max.record.bytes", err)
+	}
 	r.discoverAt = time.Time{}
 	r.failed(s, fmt.Errorf("read topic %s: %w", s.topic.name, err), r.direction == down)
 }
@@ -115,10 +118,10 @@ func (r *runner) failed(s *stream, err error, remote bool) {
 
 // account adds the link's bytes to the month's usage.
 func (r *runner) account() {
-	seconds, metered := time.Since(r.link.accounted)/time.Second, r.env.Meters.NetworkBytes.Load()
-	r.Usage = r.Usage.advance(r.env.Clock.Now().Wall, int64(seconds))
+	passed, metered := time.Since(r.link.accounted).Truncate(time.Second), r.env.Meters.NetworkBytes.Load()
+	r.Usage = r.Usage.advance(r.env.Clock.Now().Wall, int64(passed.Seconds()))
 	r.Usage.Bytes += metered - r.link.metered
-	r.link.metered, r.link.accounted = metered, r.link.accounted.Add(seconds*time.Second)
+	r.link.metered, r.link.accounted = metered, r.link.accounted.Add(passed)
 }
 
 // allowance returns how many more bytes the link may carry in this month, up to 1 GiB.

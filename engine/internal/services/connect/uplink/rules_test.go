@@ -90,7 +90,7 @@ func TestUsageSurvivesWrongClocks(t *testing.T) {
 }
 
 func TestRequestsSettleAtFiveSecondsOfTheLink(t *testing.T) {
-	for _, perSecond := range []int{100, 2000, 30_000, 140_000, 100_000_000} {
+	for _, perSecond := range []int{100, 2000, 30_000, 140_000, 10_000_000} {
 		size := requestBytesFirst
 		for range 10 {
 			size = resize(size, size, 600*time.Millisecond+time.Duration(size)*time.Second/time.Duration(perSecond))

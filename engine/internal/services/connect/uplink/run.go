@@ -44,6 +44,7 @@ type runner struct {
 	unsettled  int
 	// pollDue means that the source probably has new records.
 	pollDue bool
+	polled  time.Time
 	// urgent means that the state should be written without waiting for a plan.
 	urgent bool
 
@@ -195,7 +196,7 @@ func (r *runner) round(ctx context.Context) (progress bool, err error) {
 		r.follow(ctx)
 	}
 	if r.pollDue {
-		r.pollDue = false
+		r.pollDue, r.polled = false, time.Now()
 		r.source.poll(ctx, r.byUrgency((*stream).readable))
 	}
 	r.publish()
@@ -264,7 +265,10 @@ func (r *runner) wait(ctx context.Context) {
 	if !r.link.up {
 		earlier(now)
 	}
-	r.source.startWatches(ctx, idle)
+	if !r.source.startWatches(ctx, idle) {
+		earlier(r.polled.Add(pollTime))
+		r.pollDue = r.pollDue || !until.Before(r.polled.Add(pollTime))
+	}
 	timer := time.NewTimer(max(until.Sub(now), task.Backoff(0)))
 	defer timer.Stop()
 	select {

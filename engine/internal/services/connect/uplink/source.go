@@ -24,6 +24,10 @@ const (
 	// hundred bytes, and it must end before a NAT device drops the connection.
 	watchTime  = time.Minute
 	watchBytes = 64 << 10
+	// watchesMax and watchResponseBytesMax bound the memory of concurrent long polls. Further brokers are
+	// polled every pollTime, and a larger batch is fetched on its own.
+	watchesMax, watchResponseBytesMax = 32, 1100 << 10
+	pollTime                          = 10 * time.Second
 	// unchecked is reading.checked before the position has been compared with the leader's log.
 	unchecked = -2
 )
@@ -211,8 +215,9 @@ func (src *source) batches(ctx context.Context, s *stream, offset int64) ([]byte
 }
 
 // startWatches makes sure that a long poll covers each of the streams. A poll stays open across rounds,
-// because ending it early closes its connection.
-func (src *source) startWatches(ctx context.Context, streams []*stream) {
+// because ending it early closes its connection. The result is false if there are too many brokers.
+func (src *source) startWatches(ctx context.Context, streams []*stream) (covered bool) {
+	covered = true
 	for _, group := range kafkaclient.GroupBy(streams, (*stream).broker) {
 		old := src.watches[group[0].broker()]
 		if old != nil && !slices.ContainsFunc(group, func(s *stream) bool { return s.watch != old }) {
@@ -220,6 +225,9 @@ func (src *source) startWatches(ctx context.Context, streams []*stream) {
 		}
 		if old != nil {
 			old.cancel()
+		} else if len(src.watches) >= watchesMax {
+			covered = false
+			continue
 		}
 		watching, cancel := context.WithCancel(ctx)
 		w := &watch{broker: group[0].broker(), streams: group, cancel: cancel}
@@ -230,7 +238,7 @@ func (src *source) startWatches(ctx context.Context, streams []*stream) {
 		src.env.Go(&src.watching, func() {
 			defer cancel()
 			w.results, w.err = src.client.Fetch(watching, w.broker, kafkaclient.Fetch{
-				Reads: w.reads, BytesMax: watchBytes, PartitionBytesMax: watchBytes, Wait: watchTime, Committed: true,
+				Reads: w.reads, BytesMax: watchBytes, PartitionBytesMax: watchBytes, Wait: watchTime, Committed: true, ResponseBytesMax: watchResponseBytesMax,
 			})
 			select {
 			case src.woken <- w:
@@ -238,6 +246,7 @@ func (src *source) startWatches(ctx context.Context, streams []*stream) {
 			}
 		})
 	}
+	return covered
 }
 
 // finishWatch takes the results of a long poll, and reports whether it has ended before its time.
@@ -249,6 +258,8 @@ func (src *source) finishWatch(w *watch) (early bool) {
 	for i, s := range w.streams {
 		current := s.watch == w && s.topic.meta != nil && w.reads[i] == s.readAt(s.unread()) && s.stash == nil
 		switch {
+		case errors.Is(w.err, kafkaclient.ErrUnreadable): // the next poll takes a larger response, or reports this
+			early = true
 		case w.err != nil:
 			if current && !errors.Is(w.err, context.Canceled) {
 				src.failed(s, w.err)
