@@ -124,6 +124,7 @@ var pure = []string{
 	"cairn/engine/ensemble/quorum", "cairn/engine/ensemble/repair",
 	"cairn/engine/access", "cairn/engine/access/acl", "cairn/engine/access/authority", "cairn/engine/ordered", "cairn/engine/limits", "cairn/engine/strain", "cairn/engine/doctor", "cairn/engine/formation", "cairn/engine/invariant", "cairn/engine/rollout", "cairn/engine/sim/history",
 	"cairn/engine/internal/bitflip", "cairn/engine/internal/damage", "cairn/engine/internal/hold", "cairn/engine/internal/plural", "cairn/engine/internal/policy",
+	"cairn/engine/internal/services/logline",
 	"cairn/cmd/cairn/internal/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/cmd/cairn/internal/replicas",
 }
 
@@ -155,6 +156,8 @@ var one = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kgo":  {"cairn/cmd/cairn", "cairn/engine/internal/services/..."},
 	"github.com/danielgtaylor/huma":     {"cairn/engine/internal/services/api"},
 	"github.com/eclipse":                {"cairn/engine/internal/services/connect/mqtt/mqttclient"},
+	"github.com/leodido/go-syslog":      {"cairn/engine/internal/services/connect/syslog"},
+	"github.com/bmatcuk/doublestar":     {"cairn/engine/internal/services/connect/files"},
 	"filippo.io/age":                    {"cairn/cmd/cairn/internal/backupfile"},
 	"github.com/anishathalye/porcupine": {"cairn/engine/sim/history"},
 }

@@ -57,6 +57,7 @@
 //	internal/services       assembles the features that are clients of Kafka and ZooKeeper
 //	  services/host         clients inside the node that act as a principal
 //	  services/records      reads, searches, exports and produces records in bounded memory
+//	  services/logline      the headers of a log entry, and the filter on them; pure
 //	  services/history      the main metrics of the last 24 hours, in memory
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
 //	  services/lag          the lag of consumer groups over the last 24 hours, in memory
@@ -72,6 +73,11 @@
 //	    connect/uplink      the types uplink and downlink
 //	    connect/delivery    writes to Kafka exactly once, as an idempotent producer that is stored
 //	    connect/kafkaclient single requests to an untrusted cluster over a slow, metered link
+//	    connect/syslog      the type syslog: UDP, TCP, TLS and RELP
+//	    connect/journal     the type journal, which runs journalctl
+//	    connect/files       the type file: follows log files through their rotation
+//	    connect/nodelog     the type node-log
+//	    connect/collect     what these four types share
 //	    connect/wiring      connects the runtime to the node's components
 //	    connect/connecttest runs connectors on real nodes; for tests only
 //	  services/api          /api/v1: the route table, sessions, validation, errors, OpenAPI
@@ -130,6 +136,7 @@
 //	internal/logrepair      repairs a partition's log in place, from the other replicas
 //	internal/listenerkeys   a Kafka listener's key store and trust store, reloaded on change
 //	internal/oauth          downloads the keys that verify a Kafka listener's access tokens
+//	internal/logtap         the latest lines of the node's own log, for the connector node-log
 //	internal/smallfile      small files with a checksummed copy
 //	internal/quarantine     saves copies of corrupt files before they are repaired
 //	internal/damage         reports of corrupt files; pure

@@ -21,6 +21,7 @@ import (
 	"cairn/engine/internal/endpoints"
 	"cairn/engine/internal/health"
 	"cairn/engine/internal/hostmon"
+	"cairn/engine/internal/logtap"
 	"cairn/engine/internal/metastore"
 	"cairn/engine/internal/policy"
 	"cairn/engine/internal/scrub"
@@ -109,6 +110,7 @@ func (e *ListenError) Unwrap() error { return e.Err }
 // It returns vfs.ErrLocked if another process uses the data directory, datadir.ErrNewer if a newer
 // version wrote the data, a *ListenError, or the error of a component.
 func Open(cfg Config, deps Deps) (*Node, error) {
+	deps.Observer = logtap.Observer(deps.Observer)
 	n := newNode(cfg, deps)
 	err := inOrder(
 		n.checkDataDir, n.openData, n.checkZooCfg,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/logtap"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -38,7 +39,7 @@ func (r *Runtime) call(ctx context.Context, name string, config task.Config, sta
 	})()
 	env := &task.Env{
 		Name: name, Config: config, ClusterID: clusterID, NodeID: r.cfg.NodeID, Clock: r.deps.Clock, Log: r.logger(name, config),
-		MemoryBytes: r.cfg.Limits.TaskBytes, State: state, Meters: meters,
+		MemoryBytes: r.cfg.Limits.TaskBytes, State: state, Meters: meters, NodeLog: logtap.Of(r.deps.Log),
 		Kafka: clients.open, NodeCertificate: r.deps.NodeCertificate, Fail: fail,
 	}
 	err := func() error {

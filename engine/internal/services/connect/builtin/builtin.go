@@ -2,8 +2,12 @@
 package builtin
 
 import (
+	"cairn/engine/internal/services/connect/files"
 	"cairn/engine/internal/services/connect/httpsink"
+	"cairn/engine/internal/services/connect/journal"
 	"cairn/engine/internal/services/connect/mqtt"
+	"cairn/engine/internal/services/connect/nodelog"
+	"cairn/engine/internal/services/connect/syslog"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/uplink"
 )
@@ -16,6 +20,7 @@ func Types() []*task.Type {
 	types = append(types, uplink.Uplink(), uplink.Downlink())
 
 	// Logs.
+	types = append(types, syslog.Type(), journal.Type(), files.Type(), nodelog.Type())
 
 	// MQTT and HTTP.
 	types = append(types, mqtt.Source(), mqtt.Sink(), httpsink.Type())

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/logtap"
 	"cairn/platform/clock"
 )
 
@@ -36,6 +37,8 @@ type Env struct {
 	Clock     clock.Clock
 	// Log names the connector in each line, and masks its secrets.
 	Log *slog.Logger
+	// NodeLog has the latest lines of the node's own log. It is nil if the node keeps none.
+	NodeLog *logtap.Tap
 	// MemoryBytes is the memory that the task may fill with records. It is at least 4 MiB.
 	MemoryBytes int
 	State       State

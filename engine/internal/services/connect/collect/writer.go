@@ -1,0 +1,112 @@
+package collect
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/task"
+)
+
+const (
+	writerKey = "writer"
+	// idleTime is how long after a write its acknowledgement is saved. Saving it at once would double
+	// the disk writes of a quiet log.
+	idleTime = 30 * time.Second
+)
+
+// Writer writes a task's entries exactly once to one partition of its topic. Only Annotate is safe for
+// concurrent use.
+type Writer struct {
+	*delivery.Writer
+	env     *task.Env
+	changes func() map[string][]byte
+	wrote   time.Duration
+	failure atomic.Pointer[error] // that is being retried
+	// deadRecords and deadBytes count the dead letters of the current write.
+	deadRecords, deadBytes int
+}
+
+// OpenWriter resumes from the task's state. The keys that changes returns are saved together with the
+// writer's position; the function may be nil. replay is as in delivery.Config.
+func OpenWriter(ctx context.Context, env *task.Env, changes func() map[string][]byte,
+	replay func(ctx context.Context, from, to []byte) ([]delivery.Record, error),
+) (*Writer, error) {
+	client, err := env.Kafka(kgo.ClientID(ClientID))
+	if err != nil {
+		return nil, err
+	}
+	if changes == nil {
+		changes = func() map[string][]byte { return map[string][]byte{} }
+	}
+	w, topic := &Writer{env: env, changes: changes}, env.Config.String("topic")
+	env.Meters.UseTopic(topic)
+	w.Writer, err = delivery.Open(ctx, delivery.Config{
+		Client: kafkaclient.Local(client), Topic: topic, Key: Hostname(), State: env.State.Get(writerKey), Replay: replay,
+		Save: func(ctx context.Context, state []byte) error {
+			put := changes()
+			put[writerKey] = state
+			return env.State.Commit(ctx, task.Change{Put: put})
+		},
+		DeadLetter: w.deadLetter,
+		OnRetry:    func(err error) { w.failure.Store(&err) },
+	})
+	return w, err
+}
+
+// SavedPosition returns the position in a task's state, or nil.
+func SavedPosition(state task.State) []byte { return delivery.PositionOf(state.Get(writerKey)) }
+
+func (w *Writer) deadLetter(ctx context.Context, r delivery.Record, cause error) error {
+	letter := &kgo.Record{Key: r.Key, Value: r.Value}
+	for _, h := range r.Headers {
+		letter.Headers = append(letter.Headers, kgo.RecordHeader(h))
+	}
+	w.deadRecords, w.deadBytes = w.deadRecords+1, w.deadBytes+len(r.Key)+len(r.Value)
+	return w.env.DeadLetter(ctx, task.DeadLetter{Record: letter, Reason: cause})
+}
+
+// Write is like delivery.Writer's, and counts the records.
+func (w *Writer) Write(ctx context.Context, records []delivery.Record, position func(n int) []byte) error {
+	twice := w.PossiblyTwice()
+	w.deadRecords, w.deadBytes = 0, 0
+	if err := w.Writer.Write(ctx, records, position); err != nil {
+		return err
+	}
+	size := 0
+	for _, r := range records {
+		size += len(r.Key) + len(r.Value)
+	}
+	w.env.Meters.Records.Add(int64(len(records) - w.deadRecords))
+	w.env.Meters.Bytes.Add(int64(size - w.deadBytes))
+	w.env.Meters.Repeated.Add(w.PossiblyTwice() - twice)
+	w.wrote = w.env.Clock.Now().Mono
+	return nil
+}
+
+// Idle reports whether it is time to call Flush.
+func (w *Writer) Idle() bool { return w.env.Clock.Now().Mono-w.wrote >= idleTime }
+
+// Flush saves the position and the other changes. It writes nothing if there are none.
+func (w *Writer) Flush(ctx context.Context) error {
+	if err := w.Writer.Flush(ctx); err != nil {
+		return err
+	}
+	if put := w.changes(); len(put) > 0 {
+		return w.env.State.Commit(ctx, task.Change{Put: put})
+	}
+	return nil
+}
+
+// Annotate adds the failure that the writer is retrying to a report.
+func (w *Writer) Annotate(r task.Report) task.Report {
+	if err := w.failure.Load(); err != nil && *err != nil {
+		r.Findings = append(slices.Clip(r.Findings), task.Finding{Bad: true, Text: (*err).Error()})
+	}
+	return r
+}

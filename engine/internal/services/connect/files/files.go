@@ -1,0 +1,217 @@
+// Package files is the connector that follows log files, and stores each entry once as a record in
+// the layout of package logline. It handles rotation by renaming, by copytruncate and with gzip, also
+// when that happens while the node is down.
+//
+// A task polls on the runtime's goroutine, and starts no other. It only reads, and only the paths that
+// cairn.toml names, with their rotated files.
+package files
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/bmatcuk/doublestar/v4"
+
+	"cairn/engine/internal/services/connect/collect"
+	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/limits"
+)
+
+// Type returns the connector type.
+func Type() *task.Type {
+	return &task.Type{
+		Name: "file", Doc: "Follows log files on this machine.", Direction: task.Source, Placement: task.Machine,
+		Settings: []task.Setting{
+			{Name: "paths", Kind: task.List, Required: true, FileOnly: true, Doc: "The files to follow, as absolute paths with the wildcards *, ?, [a-z] and **."},
+			{Name: "paths.exclude", Kind: task.List, FileOnly: true, Doc: "Paths or file names to skip, with the same wildcards."},
+			collect.TopicSetting(), collect.StartSetting(),
+			{
+				Name: "multiline.start", Check: func(pattern string) error { _, err := regexp.Compile(pattern); return err },
+				Doc: "A regular expression for the first line of an entry. Other lines are added to the entry before them.",
+			},
+			{Name: "poll.ms", Kind: task.Duration, Default: "1000", Min: int64(10 * time.Millisecond), Max: int64(time.Minute), Doc: "How often the files are checked."},
+			{Name: "flush.ms", Kind: task.Duration, Default: "5000", Max: int64(time.Hour), Doc: "How long a file must be idle before its incomplete last entry is stored."},
+		},
+		Validate: validate, Test: test, Run: run, Offsets: offsets,
+	}
+}
+
+func patternsOf(c task.Config) patterns { return patterns{c.List("paths"), c.List("paths.exclude")} }
+
+func validate(c task.Config) error {
+	var errs []error
+	for _, setting := range []string{"paths", "paths.exclude"} {
+		for _, pattern := range c.List(setting) {
+			if !doublestar.ValidatePattern(pattern) {
+				errs = append(errs, task.Invalid(setting, "%q has an unclosed bracket or brace; note that a comma separates paths", pattern))
+			} else if setting == "paths" && !filepath.IsAbs(pattern) {
+				errs = append(errs, task.Invalid(setting, "%q is not an absolute path", pattern))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func test(ctx context.Context, env *task.Env) (checks []task.Check) {
+	found, readable := problems{}, 0
+	for _, c := range list(patternsOf(env.Config), nil, found).all {
+		if opened, err := openContent(c.path, inodeOf(c.info)); err != nil && c.matched {
+			found.unreadable(c.path, err)
+		} else if err == nil {
+			if opened.close(); c.matched {
+				readable++
+			}
+		}
+	}
+	checks = append(checks, task.Check{Name: "find the files", Note: fmt.Sprintf("readable files: %d", readable)})
+	for _, f := range found.findings() {
+		check := task.Check{Name: "read the files", Note: f.Text}
+		if f.Bad {
+			check.Note, check.Err = "", errors.New(f.Text)
+		}
+		checks = append(checks, check)
+	}
+	return append(checks, collect.CheckTopic(ctx, env))
+}
+
+func (p problems) findings() (list []task.Finding) {
+	for _, cause := range slices.Sorted(maps.Keys(p)) {
+		list = append(list, task.Finding{Bad: p[cause].bad, Text: p[cause].text})
+	}
+	return list
+}
+
+func newFollower(env *task.Env) (_ *follower, err error) {
+	c := env.Config
+	r := &follower{
+		patterns: patternsOf(c), splitter: splitter{bytesMax: limits.LogEntryBytes}, flushAfter: c.Duration("flush.ms"),
+		skipStored: c.String("start.from") == "latest", host: []byte(collect.Hostname()), log: env.Log,
+	}
+	if c.Has("multiline.start") {
+		r.splitter.start = regexp.MustCompile(c.String("multiline.start")) // the setting's check has compiled it
+	}
+	r.table, err = loadTable(env.State, r.patterns)
+	return r, err
+}
+
+// resume advances the table to an encoded position, and makes the next scan check each file again.
+func (r *follower) resume(encoded []byte) error {
+	p, err := decodePosition(encoded)
+	r.advance(p)
+	r.close()
+	for _, f := range r.files {
+		f.misses = 0
+	}
+	return err
+}
+
+func run(ctx context.Context, env *task.Env) error {
+	r, err := newFollower(env)
+	if err != nil {
+		return task.Permanent(err)
+	}
+	defer r.close()
+	w, err := collect.OpenWriter(ctx, env, r.changes, func(_ context.Context, from, to []byte) ([]delivery.Record, error) {
+		end, err := decodePosition(to)
+		if err = errors.Join(err, r.resume(from)); err != nil {
+			return nil, err
+		}
+		r.locate(env.Clock.Now().Mono)
+		return r.replay(end, env.Clock.Now().Wall), nil
+	})
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	if err := r.resume(w.Position()); err != nil {
+		return task.Permanent(err)
+	}
+	var report atomic.Pointer[task.Report]
+	report.Store(&task.Report{Summary: "starting"})
+	env.OnReport(func() task.Report { return w.Annotate(*report.Load()) })
+	return r.follow(ctx, env, w, report.Store)
+}
+
+func (r *follower) follow(ctx context.Context, env *task.Env, w *collect.Writer, publish func(*task.Report)) error {
+	interval := env.Config.Duration("poll.ms")
+	for nextScan := time.Duration(0); ; {
+		now := env.Clock.Now()
+		if now.Mono >= nextScan {
+			r.scan(now.Mono)
+			nextScan = now.Mono + interval
+		}
+		g := r.gather(now.Mono, now.Wall)
+		publish(r.report(env.Meters, now.Mono))
+		var err error
+		if len(g.chunks) > 0 {
+			if err = w.Write(ctx, g.records, func(n int) []byte { return g.position(n).encode() }); err == nil {
+				r.advance(g.position(len(g.records)))
+			}
+		}
+		if err == nil && (r.restructured || w.Idle()) {
+			err = w.Flush(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		if ctx.Err() != nil || !r.behind() && !task.Sleep(ctx, nextScan-env.Clock.Now().Mono) {
+			return nil
+		}
+	}
+}
+
+// behind reports whether a file has more entries right now.
+func (r *follower) behind() bool {
+	for _, f := range r.files {
+		if f.content != nil && !f.drained {
+			return true
+		}
+	}
+	return false
+}
+
+// details are a task's entries in its status.
+type details struct {
+	Files        int   `json:"files"`
+	BacklogBytes int64 `json:"backlog_bytes"`
+}
+
+func (r *follower) report(meters *task.Meters, now time.Duration) *task.Report {
+	var d details
+	for _, f := range r.files {
+		if f.content != nil {
+			if d.Files++; !f.content.compressed {
+				d.BacklogBytes += max(f.info.Size()-f.Offset, 0)
+			}
+		}
+	}
+	meters.BacklogBytes.Store(d.BacklogBytes)
+	report := &task.Report{Details: d, Findings: r.problems.findings(), Summary: fmt.Sprintf("files: %d, entries: %d, unread bytes: %d", d.Files, meters.Records.Load(), d.BacklogBytes)}
+	if r.lost != "" && now-r.lostAt < 24*time.Hour {
+		report.Findings = append(report.Findings, task.Finding{Text: r.lost + " was truncated or removed, and no copy of it was found; its last entries may be lost"})
+	}
+	return report
+}
+
+func offsets(c task.Config, state task.State) (list []task.Offset, _ error) {
+	t, err := loadTable(state, patternsOf(c))
+	if err != nil {
+		return nil, err
+	}
+	p, err := decodePosition(collect.SavedPosition(state))
+	t.advance(p)
+	for _, id := range slices.Sorted(maps.Keys(t.files)) {
+		partition, _ := json.Marshal(map[string]path{"filename": t.files[id].Path}) // always encodes
+		list = append(list, task.Offset{Partition: partition, Offset: fmt.Appendf(nil, `{"position":%d}`, t.files[id].Offset)})
+	}
+	return list, err
+}

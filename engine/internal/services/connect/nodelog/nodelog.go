@@ -1,0 +1,68 @@
+// Package nodelog is the connector that stores each node's own log in a topic, in the layout of
+// package logline. It needs no journal and no file, so it also works on the disk image.
+//
+// A task runs on the runtime's goroutine. Lines wait in memory only: those that a node logs while it
+// stops, or beyond a limit while the topic is unavailable, are only in its ordinary log.
+package nodelog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/internal/services/connect/collect"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/logline"
+)
+
+// Type returns the connector type.
+func Type() *task.Type {
+	return &task.Type{
+		Name: "node-log", Doc: "Stores the log of each cairn node in a topic.", Direction: task.Source, Placement: task.EveryNode,
+		Settings: []task.Setting{collect.TopicSetting()},
+		Test: func(ctx context.Context, env *task.Env) []task.Check {
+			return []task.Check{collect.CheckTopic(ctx, env)}
+		},
+		Run: run,
+	}
+}
+
+func run(ctx context.Context, env *task.Env) error {
+	if env.NodeLog == nil {
+		return task.Permanent(errors.New("this node does not keep its log"))
+	}
+	p, err := env.NewProducer(ctx, env.Config.String("topic"), kgo.ClientID(collect.ClientID), kgo.ProducerLinger(time.Second))
+	if err != nil {
+		return err
+	}
+	env.OnReport(func() task.Report {
+		return task.Report{Summary: fmt.Sprintf("lines: %d, lost: %d", env.Meters.Records.Load(), env.Meters.Lost.Load())}
+	})
+	writing, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, abort) })()
+	host, node := []byte(collect.Hostname()), []byte(strconv.Itoa(int(env.NodeID)))
+	for ctx.Err() == nil {
+		lines, missed := env.NodeLog.Read(ctx, env.Name)
+		env.Meters.Lost.Add(missed)
+		for _, line := range lines {
+			if collect.Echo(line.Text, env.Name) {
+				continue
+			}
+			level, ok := logline.GuessLevel(line.Text)
+			if !ok {
+				level = logline.Info
+			}
+			p.Produce(writing, &kgo.Record{Timestamp: line.Time, Key: host, Value: line.Text, Headers: []kgo.RecordHeader{
+				{Key: logline.Host, Value: host}, {Key: logline.Severity, Value: []byte(level.String())},
+				{Key: logline.App, Value: []byte("cairn")}, {Key: "node", Value: node},
+			}}, nil)
+		}
+	}
+	_ = p.Flush(writing) // the producer has reported any failure
+	return nil
+}

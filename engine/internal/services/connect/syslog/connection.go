@@ -1,0 +1,187 @@
+package syslog
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"cairn/engine/limits"
+	"cairn/platform/door"
+)
+
+const (
+	handshakeTime = 30 * time.Second
+	// quietTime is the pause after which a NUL counts as the end of a message.
+	quietTime = 200 * time.Millisecond
+	// notWaiting is the waitingSince of a connection that is storing messages.
+	notWaiting = math.MaxInt64
+)
+
+// connection reads the messages of one sender.
+type connection struct {
+	assembler
+	server *server
+	raw    *net.TCPConn
+	conn   net.Conn // raw, or TLS on top of it
+	// waitingSince is the monotonic time at which the current read began.
+	waitingSince atomic.Int64
+
+	small   []byte // the connection's own buffer
+	buf     []byte // small, or a large buffer
+	pending []byte // the part of buf that has been read, but not consumed
+	ended   bool   // the sender has closed the connection, or it has failed
+}
+
+func newConnection(s *server, raw *net.TCPConn) *connection {
+	c := &connection{server: s, raw: raw, conn: raw}
+	c.peer = "unknown"
+	if from, ok := raw.RemoteAddr().(*net.TCPAddr); ok {
+		c.peer = from.AddrPort().Addr().Unmap().String()
+	}
+	c.waitingSince.Store(notWaiting)
+	return c
+}
+
+// serve returns an error if the sender is refused, or violates its protocol. It stops reading when the
+// first context ends, and stops writing records when the second one does.
+func (c *connection) serve(reading, writing context.Context) error {
+	c.small, c.parser = make([]byte, limits.SyslogBufferBytes), newParser()
+	c.buf = c.small
+	defer c.useSmallBuffer()
+	protocol, err := c.detect(reading)
+	switch {
+	case err != nil || len(c.pending) == 0:
+		return err
+	case !slices.Contains(c.server.protocols, protocol):
+		return notEnabled(protocol)
+	case protocol == relp || protocol == tlsRELP:
+		return c.serveRELP(reading, writing)
+	}
+	return c.each(reading, &streamFramer{}, func(p piece) error {
+		if len(p.data) > 0 {
+			c.server.producer.Produce(writing, c.record(p), nil)
+		}
+		return nil
+	})
+}
+
+func notEnabled(protocol string) error {
+	return fmt.Errorf("the sender uses %s, which the setting protocols does not include", protocol)
+}
+
+// detect tells the protocol by the first bytes, and completes the TLS handshake if there is one.
+func (c *connection) detect(ctx context.Context) (string, error) {
+	var first [1]byte
+	if n, _ := c.read(first[:]); n == 0 {
+		return "", nil // a health check
+	}
+	plain, acknowledged := tcp, relp
+	if first[0] != door.TLSFirst {
+		c.pending = append(c.buf[:0], first[0])
+	} else if c.server.tls == nil {
+		return "", notEnabled(tlsTCP)
+	} else {
+		secure := tls.Server(door.Unread(c.raw, first[0]), c.server.tls)
+		ctx, cancel := context.WithTimeout(ctx, handshakeTime)
+		defer cancel()
+		if err := secure.HandshakeContext(ctx); err != nil {
+			return "", fmt.Errorf("TLS handshake: %w", c.server.env.ExplainTLS(err))
+		}
+		c.conn, plain, acknowledged = secure, tlsTCP, tlsRELP
+	}
+	for {
+		if opens, known := opensRELP(c.pending); opens {
+			return acknowledged, nil
+		} else if known || c.fill(false) == closed {
+			return plain, nil
+		}
+	}
+}
+
+// each calls visit for each piece, until the connection or the context ends.
+func (c *connection) each(ctx context.Context, f framer, visit func(piece) error) error {
+	_, lines := f.(*streamFramer)
+	for s := more; ; {
+		p, n, err := f.next(c.pending, s)
+		switch {
+		case err != nil:
+			return err
+		case n > 0:
+			if err := visit(p); err != nil {
+				return err
+			}
+			if c.pending = c.pending[n:]; s != closed {
+				s = more
+			}
+		case s == closed:
+			return nil
+		case ctx.Err() != nil:
+			s = closed
+		default:
+			s = c.fill(lines && s != quiet)
+		}
+	}
+}
+
+// fill reads more bytes, and says what the framer can expect.
+func (c *connection) fill(nulEndsLine bool) supply {
+	switch {
+	case c.ended:
+		return closed
+	case len(c.pending) < len(c.small)/2:
+		c.useSmallBuffer()
+	case len(c.pending) == len(c.buf) && !c.useLargeBuffer():
+		return full
+	}
+	have := copy(c.buf, c.pending)
+	if nulEndsLine && have > 0 && c.buf[have-1] == 0 {
+		_ = c.conn.SetReadDeadline(time.Now().Add(quietTime))
+		defer c.conn.SetReadDeadline(time.Time{})
+	}
+	n, err := c.read(c.buf[have:])
+	c.pending = c.buf[:have+n]
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return quiet
+	}
+	if c.ended = err != nil; c.ended && n == 0 {
+		return closed
+	}
+	return more
+}
+
+func (c *connection) read(b []byte) (int, error) {
+	c.waitingSince.Store(int64(c.server.env.Clock.Now().Mono))
+	n, err := c.conn.Read(b)
+	c.waitingSince.Store(notWaiting)
+	c.server.env.Meters.NetworkBytes.Add(int64(n))
+	return n, err
+}
+
+// useLargeBuffer never waits for a buffer, because stalled senders may hold them all. The message
+// is split into smaller parts instead.
+func (c *connection) useLargeBuffer() bool {
+	if len(c.buf) > len(c.small) {
+		return false
+	}
+	select {
+	case c.server.largeBuffers <- struct{}{}:
+		c.buf = make([]byte, limits.SyslogMessageBytes+64) // with space for the framing
+		return true
+	default:
+		return false
+	}
+}
+
+func (c *connection) useSmallBuffer() {
+	if len(c.buf) > len(c.small) {
+		c.buf = c.small
+		<-c.server.largeBuffers
+	}
+}

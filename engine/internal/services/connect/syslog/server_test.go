@@ -1,0 +1,169 @@
+package syslog
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/task/tasktest"
+	"cairn/engine/limits"
+	"cairn/platform/loopback"
+)
+
+const patience = time.Minute
+
+type produced struct {
+	*kgo.Record
+	done func(error)
+}
+
+// handOver is a producer that passes each record to the test.
+type handOver chan produced
+
+func (h handOver) Produce(ctx context.Context, r *kgo.Record, done func(error)) {
+	select {
+	case h <- produced{r, done}:
+	case <-ctx.Done():
+	}
+}
+
+func (h handOver) Flush(context.Context) error { return nil }
+
+type rig struct {
+	*server
+	t       *testing.T
+	records handOver
+}
+
+func start(t *testing.T, settings map[string]string) *rig {
+	t.Parallel()
+	address, err := loopback.Address()
+	if err != nil {
+		t.Fatal(err)
+	}
+	settings["listen"], settings["topic"] = address, "logs"
+	s, err := newServer(t.Context(), tasktest.NewEnv(t, Type(), settings))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, done := &rig{s, t, make(handOver)}, make(chan struct{})
+	s.producer = r.records
+	go func() { s.serve(t.Context()); close(done) }()
+	t.Cleanup(func() { <-done })
+	return r
+}
+
+func (r *rig) dial(network, text string) net.Conn {
+	c, err := net.Dial(network, r.env.Config.String("listen"))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.t.Cleanup(func() { c.Close() })
+	c.SetDeadline(time.Now().Add(patience))
+	io.WriteString(c, text)
+	return c
+}
+
+func (r *rig) next() produced {
+	r.t.Helper()
+	select {
+	case p := <-r.records:
+		return p
+	case <-time.After(patience):
+		r.t.Fatal("no record arrives")
+		return produced{}
+	}
+}
+
+func TestRELPAcknowledgesInOrderAndOnlyWhatIsDurable(t *testing.T) {
+	r := start(t, map[string]string{"protocols": "relp"})
+	c := r.dial("tcp", "1 open 14 relp_version=0\n2 syslog 1 a\n3 syslog 1 b\n4 syslog 1 c\n5 syslog 1 d\n")
+	a, b, lost, d := r.next(), r.next(), r.next(), r.next() // all are read before any is durable
+	d.done(nil)
+	b.done(nil)
+	a.done(nil)
+	in := bufio.NewReader(c)
+	want := "1 rsp 57 200 OK\nrelp_version=0\nrelp_software=cairn\ncommands=syslog\n2 rsp 6 200 OK\n3 rsp 6 200 OK\n"
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(in, got); err != nil || string(got) != want {
+		t.Fatalf("got %q, %v", got, err)
+	}
+	lost.done(errors.New("the disk has failed"))
+	if rest, err := io.ReadAll(in); len(rest) > 0 || err != nil {
+		t.Errorf("after a failure: %q, %v", rest, err)
+	}
+}
+
+func TestOversizedMessagesAreSplitAndLoseNothing(t *testing.T) {
+	r := start(t, map[string]string{"protocols": "tcp"})
+	huge := "<11>Mar 14 08:00:01 oven pump: " + strings.Repeat("é", 2*limits.SyslogMessageBytes)
+	go io.WriteString(r.dial("tcp", ""), huge+"\n<12>from Python\x00")
+	var joined string
+	for part := 1; len(joined) < len(huge); part++ {
+		p := r.next()
+		joined += string(p.Value)
+		if last := p.Headers[len(p.Headers)-1]; string(p.Key) != "oven" || last.Key != "part" || string(last.Value) != fmt.Sprint(part) {
+			t.Fatalf("part %d has the key %q and the headers %q", part, p.Key, p.Headers)
+		}
+	}
+	if p := r.next(); joined != huge || string(p.Value) != "<12>from Python" {
+		t.Errorf("got %d of %d bytes, and then %q", len(joined), len(huge), p.Value)
+	}
+}
+
+func TestRefusalsAreReported(t *testing.T) {
+	r := start(t, map[string]string{"protocols": "tcp", "max.connections": "1"})
+	refused := func(first, reason string) {
+		t.Helper()
+		io.ReadAll(r.dial("tcp", first))
+		if f := r.report().Findings; len(f) != 1 || !strings.Contains(f[0].Text, reason) {
+			t.Errorf("%q: findings %v, want %q", first, f, reason)
+		}
+	}
+	refused("1 open 0\n", "uses relp")
+	refused("\x16\x03\x01", "uses tls")
+	r.dial("tcp", "first\n")
+	r.next()
+	refused("second\n", "max.connections")
+}
+
+func TestEveryDatagramIsStoredOrCounted(t *testing.T) {
+	r := start(t, map[string]string{"protocols": "udp"})
+	const sent = 300 // more than the socket's buffer holds while the producer blocks
+	c := r.dial("udp", "")
+	for range sent {
+		c.Write(make([]byte, 60_000))
+	}
+	stored := int64(0)
+	for deadline := time.After(patience); stored+r.report().Details.(details).DroppedDatagrams < sent; {
+		select {
+		case <-r.records:
+			stored++
+		case <-time.After(10 * time.Millisecond):
+		case <-deadline:
+			t.Fatalf("%d stored; %s", stored, r.report().Summary)
+		}
+	}
+	if lost := r.env.Meters.Lost.Load(); lost == 0 || stored+lost != sent || !r.report().Findings[0].Bad {
+		t.Errorf("%d stored and %d lost of %d", stored, lost, sent)
+	}
+}
+
+func TestSettingsWithoutEffectAreRefused(t *testing.T) {
+	for setting, value := range map[string]string{"ssl.client.auth": "required", "listen": ":0", "protocols": "udp,sctp"} {
+		values := map[string]string{"listen": ":5514", "topic": "logs"}
+		values[setting] = value
+		if _, err := Type().Parse(values, false); len(task.SettingErrors(err)) != 1 || task.SettingErrors(err)[0].Setting != setting {
+			t.Errorf("%s=%s: %v", setting, value, err)
+		}
+	}
+}
