@@ -47,6 +47,7 @@ var parts = []part{
 	{"armv7", (*suite).armv7, false, false},
 	{"recovery", (*suite).recovery, false, false},
 	{"three", (*suite).three, false, false},
+	{"tutorial", (*suite).logTutorial, false, false},
 	{"cuts", (*suite).cuts, false, false},
 	{"blackouts", (*suite).blackouts, false, false},
 	{"moments", (*suite).moments, false, false},

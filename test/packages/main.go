@@ -49,6 +49,8 @@ var cases = []struct {
 	{"journal-rpm", "the same with rpm", (*suite).journalRPM},
 	{"signed", "apt and dnf install from the signed repositories", (*suite).signed},
 	{"archive", "the archive's installer installs, upgrades and removes", (*suite).archive},
+	{"tutorial", "the tutorial on logs works word for word", (*suite).logTutorial},
+	{"rights", "the doctor prints the drop-in with which connectors get port 514, the journal and files", (*suite).logRights},
 	{"kubernetes", "three pods of the manifests run from the image, and one comes back with another address", (*suite).kubernetes},
 }
 
