@@ -16,6 +16,8 @@ linters:
     - usestdlibvars
     - wastedassign
   settings:
+    misspell:
+      ignore-rules: [mosquitto] # the MQTT broker
     errcheck:
       exclude-functions: # closing after the outcome is known
         - (net.Conn).Close
