@@ -41,7 +41,7 @@ type connection struct {
 
 func newConnection(s *server, raw *net.TCPConn) *connection {
 	c := &connection{server: s, raw: raw, conn: raw}
-	c.peer = "unknown"
+	c.peer, c.pool = "unknown", &s.envelopes
 	if from, ok := raw.RemoteAddr().(*net.TCPAddr); ok {
 		c.peer = from.AddrPort().Addr().Unmap().String()
 	}
@@ -66,7 +66,7 @@ func (c *connection) serve(reading, writing context.Context) error {
 	}
 	return c.each(reading, &streamFramer{}, func(p piece) error {
 		if len(p.data) > 0 {
-			c.server.producer.Produce(writing, c.record(p), nil)
+			c.server.produce(writing, c.record(p), nil)
 		}
 		return nil
 	})

@@ -59,7 +59,7 @@ func (p *parser) parse(message []byte) fields {
 	rest := message[f.textStart:]
 	switch {
 	case bytes.HasPrefix(rest, []byte("1 ")) && p.parseModern(&f, message):
-	case p.parseBSD(&f, p.bsd, "<0>", rest):
+	case parseCommon(&f, rest) || p.parseBSD(&f, p.bsd, "<0>", rest):
 	case len(rest) > 0 && rest[0] >= '0' && rest[0] <= ':' && p.parseBSD(&f, p.cisco, "<0>", rest):
 	case p.parseBSD(&f, p.bsd, "<0>Jan  1 00:00:00 - ", rest): // small devices send only a tag
 		f.time = ""

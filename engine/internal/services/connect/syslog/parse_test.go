@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -43,7 +44,7 @@ var samples = [][2]string{
 }
 
 func describe(message []byte) string {
-	a := assembler{parser: newParser(), peer: "192.0.2.7"}
+	a := assembler{parser: newParser(), pool: new(sync.Pool), peer: "192.0.2.7"}
 	r := a.record(piece{data: message, first: true, last: true})
 	if !bytes.Equal(r.Value, message) {
 		panic("the value differs from the message")
@@ -68,6 +69,18 @@ func TestHeadersOfRealSenders(t *testing.T) {
 	}
 }
 
+func checkShortcut(t interface{ Fatalf(string, ...any) }, rest []byte) {
+	var short, long fields
+	if p := newParser(); parseCommon(&short, rest) && (!p.parseBSD(&long, p.bsd, "<0>", rest) || fmt.Sprint(short) != fmt.Sprint(long)) {
+		t.Fatalf("%q: the shortcut gives %+v, and the library %+v", rest, short, long)
+	}
+}
+
+func TestShortcutAgreesWithTheLibrary(t *testing.T) {
+	header := rapid.StringMatching(`(Feb|Apr|Dec|ebM) [ 0-3][0-9] [0-2][0-9]:[0-6]0:[0-6]9 [a1.-]{1,3} [aZ1/_-]{1,3}(a{44,46})?(\[[0-9a]{0,11}\])?: [a :\[\]\n]{0,8}`)
+	rapid.Check(t, func(t *rapid.T) { checkShortcut(t, []byte(header.Draw(t, "header"))) })
+}
+
 // FuzzSyslog passes a stream through both framers and the parser.
 func FuzzSyslog(f *testing.F) {
 	for _, s := range samples {
@@ -77,6 +90,7 @@ func FuzzSyslog(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		describe(stream)
+		checkShortcut(t, stream[bytes.IndexByte(stream, '>')+1:])
 		for _, framer := range []framer{&streamFramer{}, &relpFramer{}} {
 			messages, _ := frame(framer, stream, 80, func() int { return 7 })
 			for _, m := range messages {

@@ -2,24 +2,56 @@ package syslog
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/internal/services/logline"
 )
 
+// reusedBytesMax is the largest buffer that is kept for another record.
+const reusedBytesMax = 1024
+
+// envelope is a record with the memory of its value and headers. Once the record is durable, the
+// envelope is reused, which spares the garbage collector most of its work.
+type envelope struct {
+	kgo.Record
+	memory []byte
+	// done is the producer's callback. It calls then, unless that is nil.
+	done, then func(error)
+}
+
+func newEnvelope(pool *sync.Pool) *envelope {
+	e, _ := pool.Get().(*envelope)
+	if e != nil {
+		return e
+	}
+	e = &envelope{}
+	e.done = func(err error) {
+		if e.then != nil {
+			e.then(err)
+		}
+		if e.then = nil; err == nil && cap(e.memory) <= reusedBytesMax {
+			pool.Put(e)
+		}
+	}
+	return e
+}
+
 // assembler turns the pieces of one sender into records. The parts of a split message share its
 // fields.
 type assembler struct {
 	parser *parser
+	pool   *sync.Pool // of envelopes
 	peer   string
 	fields fields
 	part   int // of the current message; 0 if it is not split
 }
 
 // record returns a record that shares no memory with the piece.
-func (a *assembler) record(p piece) *kgo.Record {
+func (a *assembler) record(p piece) *envelope {
 	if p.first {
 		a.fields, a.part = a.parser.parse(p.data), 0
 	} else {
@@ -36,22 +68,21 @@ func (a *assembler) record(p piece) *kgo.Record {
 	if f.priority >= 0 {
 		all[1][1], all[2][1] = logline.Level(f.priority%8).String(), logline.FacilityName(f.priority/8)
 	}
-	headers := append(all[:], f.data...)
-	size, count := len(p.data), 0
+	headers, size := append(all[:], f.data...), len(p.data)
 	for _, h := range headers {
-		size, count = size+len(h[1]), count+min(len(h[1]), 1)
+		size += len(h[1])
 	}
-	// One allocation holds the value and all headers.
-	memory := append(make([]byte, 0, size), p.data...)
-	r := &kgo.Record{Value: memory[:len(p.data):len(p.data)], Headers: make([]kgo.RecordHeader, 0, count)}
+	e := newEnvelope(a.pool)
+	memory := append(slices.Grow(e.memory[:0], max(size, 1)), p.data...)
+	e.Record = kgo.Record{Value: memory[:len(p.data):len(p.data)], Headers: slices.Grow(e.Headers[:0], len(headers))}
 	for _, h := range headers {
 		if h[1] != "" {
 			memory = append(memory, h[1]...)
-			r.Headers = append(r.Headers, kgo.RecordHeader{Key: h[0], Value: memory[len(memory)-len(h[1]):]})
+			e.Headers = append(e.Headers, kgo.RecordHeader{Key: h[0], Value: memory[len(memory)-len(h[1]):]})
 		}
 	}
-	r.Key = r.Headers[0].Value
-	return r
+	e.Key, e.memory = e.Headers[0].Value, memory
+	return e
 }
 
 func positive(n int) string {

@@ -71,7 +71,7 @@ func (s *relpSession) handle(ctx context.Context, p piece, fail func()) error {
 			break
 		}
 		r.waiting.Add(1)
-		s.server.producer.Produce(ctx, s.record(p), func(err error) {
+		s.server.produce(ctx, s.record(p), func(err error) {
 			if err != nil {
 				fail() // the sender repeats what is not acknowledged
 			} else if r.waiting.Add(-1) == 0 {

@@ -44,6 +44,7 @@ type server struct {
 	largeBuffers   chan struct{} // holds a token for each large buffer that is in use
 	group          sync.WaitGroup
 	dropped        atomic.Int64
+	envelopes      sync.Pool
 	seldom         observe.Seldom
 
 	mu          sync.Mutex // protects the fields below; only sockets are called while it is held
@@ -108,6 +109,12 @@ func (s *server) serve(ctx context.Context) {
 	s.group.Wait()
 	_ = s.producer.Flush(writing) // the producer has reported any failure
 	flushing.Wait()
+}
+
+// produce blocks while the producer's buffer is full. done may be nil.
+func (s *server) produce(ctx context.Context, e *envelope, done func(error)) {
+	e.then = done
+	s.producer.Produce(ctx, &e.Record, e.done)
 }
 
 func (s *server) accept(reading, writing context.Context) {

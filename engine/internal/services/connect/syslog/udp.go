@@ -19,7 +19,7 @@ const dropsInterval = 5 * time.Second
 // receive stores each datagram as one message (RFC 5426).
 func (s *server) receive(ctx context.Context) {
 	_ = s.sockets.datagram.SetReadBuffer(s.env.MemoryBytes / 2) // the kernel may grant less
-	buf, a := make([]byte, limits.SyslogMessageBytes), assembler{parser: newParser()}
+	buf, a := make([]byte, limits.SyslogMessageBytes), assembler{parser: newParser(), pool: &s.envelopes}
 	var last netip.Addr
 	for {
 		n, from, err := s.sockets.datagram.ReadFromUDPAddrPort(buf)
@@ -35,7 +35,7 @@ func (s *server) receive(ctx context.Context) {
 			last, a.peer = from.Addr(), from.Addr().Unmap().String()
 		}
 		s.env.Meters.NetworkBytes.Add(int64(n))
-		s.producer.Produce(ctx, a.record(piece{data: buf[:n], first: true, last: true}), nil)
+		s.produce(ctx, a.record(piece{data: buf[:n], first: true, last: true}), nil)
 	}
 }
 
