@@ -101,7 +101,7 @@ systemctl restart cairn`)
 		return err
 	}
 	return clients.Until(ctx, func() error {
-		out, err := m.do("sh", "-ec", "logger --server 127.0.0.1 --udp 'from syslog'; cairn logs logs --since 1h --grep 'from '")
+		out, err := m.do("sh", "-ec", "logger --server 127.0.0.1 --port 514 --udp 'from syslog'; cairn logs logs --since 1h --grep 'from '")
 		if err = errors.Join(err, says(out, "from a file", "from a home", "from the journal", "from syslog")); err != nil {
 			return fmt.Errorf("with %s: %w", strings.Join(strings.Fields(dropIn), " "), err)
 		}

@@ -230,6 +230,9 @@ func accessSettings(path string) (settings []string) {
 	for ; err != nil && path != "/"; info, err = os.Stat(path) {
 		path = filepath.Dir(path) // the directory that cannot be entered
 	}
+	if err == nil && settings != nil && info.Mode().Perm() == 0 { // systemd's stand-in for a hidden directory
+		return settings
+	}
 	if err == nil && info.Mode()&0o040 != 0 {
 		if gid := info.Sys().(*syscall.Stat_t).Gid; gid != 0 {
 			name := strconv.Itoa(int(gid))
