@@ -164,7 +164,7 @@ func (r *follower) follow(ctx context.Context, env *task.Env, w *collect.Writer,
 			return err
 		}
 		if ctx.Err() != nil || !r.behind() && !task.Sleep(ctx, nextScan-env.Clock.Now().Mono) {
-			return nil
+			return nil //nolint:nilerr // the end of the context is the normal way to stop
 		}
 	}
 }

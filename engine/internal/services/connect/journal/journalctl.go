@@ -27,9 +27,10 @@ type journalctl struct {
 }
 
 func journalctlOf(c task.Config) journalctl {
-	j := journalctl{common: []string{"--output=export", "--all", "--no-pager"}}
+	// Without --merge, --follow shows only the current boot, even after a cursor of an earlier one.
+	j := journalctl{common: []string{"--output=export", "--all", "--no-pager", "--merge"}}
 	if c.Has("directory") {
-		j.common = append(j.common, "--directory="+c.String("directory"), "--merge")
+		j.common = append(j.common, "--directory="+c.String("directory"))
 	}
 	for _, unit := range c.List("units") {
 		j.filters = append(j.filters, "--unit="+unit)
@@ -41,10 +42,10 @@ func journalctlOf(c task.Config) journalctl {
 }
 
 // from returns the arguments that begin at the entry of a cursor. --after-cursor would skip an entry
-// if the cursor's own has been deleted. Without a start, --follow would show only the current boot.
+// if the cursor's own has been deleted.
 func from(cursor string) []string {
 	if cursor == "" {
-		return []string{"--no-tail", "--since=@1"}
+		return []string{"--no-tail"}
 	}
 	return []string{"--no-tail", "--cursor=" + cursor}
 }
