@@ -39,6 +39,7 @@ type table struct {
 	skipped int // rows above the table
 	header  row // has no cells if the file has no header row
 	columns []column
+	ruler   int // the line of a row of dashes below the header row, or 0
 }
 
 // openTable reads the whole file, because every cell of a column can affect the column's type.
@@ -48,9 +49,17 @@ func openTable(text text, o CSVOptions) (*table, error) {
 	if err := t.readHeader(text, o); err != nil {
 		return nil, err
 	}
-	var last row
+	var first, second, last row
 	err := t.rows(text.reader(nil), func(r row) error {
-		last = r
+		switch last = r; {
+		case first.line == 0 && t.ruler == 0 && t.header.line > 0 && isRuler(r):
+			t.ruler = r.line
+			return nil
+		case first.line == 0:
+			first = r
+		case second.line == 0:
+			second = r
+		}
 		for i := range t.columns {
 			t.columns[i].observe(r.line, r.cells[i], o.Decimal)
 		}
@@ -58,6 +67,10 @@ func openTable(text text, o CSVOptions) (*table, error) {
 	})
 	if err != nil {
 		return nil, err
+	}
+	if t.header.line > 0 && o.HeaderLine == 0 && holdsUnits(first, second, t.columns) {
+		return nil, errorAt(first.line, "the row seems to hold units or a second header, not data; delete the row, or skip it with --csv-header-line %d and --csv-columns; "+
+			"if it is data, use --csv-header-line %d", first.line, t.header.line)
 	}
 	hasNumbers := slices.ContainsFunc(t.columns, func(c column) bool { return c.numbers > 0 })
 	if hasNumbers && !o.KeepTotals && isTotals(last) {
@@ -113,7 +126,7 @@ func (t *table) readHeader(text text, o CSVOptions) error {
 func (t *table) rows(text io.Reader, yield func(row) error) error {
 	return t.dialect.rows(text, func(r row) error {
 		// Concatenated files repeat the header row.
-		if r.line == t.header.line || len(t.columns) > 1 && t.repeatsHeader(r) {
+		if r.line == t.header.line || r.line == t.ruler || len(t.columns) > 1 && t.repeatsHeader(r) {
 			return nil
 		}
 		if len(r.cells) < len(t.columns) || r.width() > len(t.columns) {
@@ -205,6 +218,9 @@ func appendQuoted(b []byte, s string) []byte {
 func (t *table) notes() (notes []string) {
 	if t.skipped > 0 {
 		notes = append(notes, fmt.Sprintf("skipping the text above the header row, which is on line %d", t.header.line))
+	}
+	if t.ruler > 0 {
+		notes = append(notes, fmt.Sprintf("skipping the row of dashes on line %d", t.ruler))
 	}
 	const shown = 30
 	var list []string

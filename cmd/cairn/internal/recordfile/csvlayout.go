@@ -138,3 +138,41 @@ var totalsLabel = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum|summe|gesam
 func isTotals(r row) bool {
 	return totalsLabel.MatchString(r.cells[slices.IndexFunc(r.cells, func(cell string) bool { return cell != "" })])
 }
+
+func isDashes(cell string) bool { return strings.Trim(cell, "-–—") == "" }
+
+// isRuler reports whether a row has only dashes. Database tools underline the header row in this way,
+// and data loggers mark columns without a unit. A single dash is a missing value.
+func isRuler(r row) bool {
+	return !slices.ContainsFunc(r.cells, func(cell string) bool { return !isDashes(cell) }) && (r.filled() > 1 || strings.Contains(r.cells[0], "--"))
+}
+
+// holdsUnits reports whether the first row below the header row describes the columns. Such a row has
+// no numbers, and either its cells are in brackets, or it has the only text in a column of numbers.
+func holdsUnits(first, second row, columns []column) bool {
+	if second.line == 0 || slices.ContainsFunc(first.cells, dataLike.MatchString) {
+		return false
+	}
+	if allBracketed(first) && !allBracketed(second) {
+		return true
+	}
+	return len(columns) > 1 && slices.ContainsFunc(columns, func(c column) bool {
+		return c.numbers > 0 && !c.codes && c.booleans+c.others == 1 && c.firstOther.line == first.line
+	})
+}
+
+// allBracketed reports whether a row has at least two cells such as [°C] or (s), and otherwise only
+// dashes.
+func allBracketed(r row) bool {
+	bracketed := 0
+	for _, cell := range r.cells {
+		if isDashes(cell) {
+			continue
+		}
+		if ends := cell[:1] + cell[len(cell)-1:]; ends != "[]" && ends != "()" {
+			return false
+		}
+		bracketed++
+	}
+	return bracketed > 1
+}

@@ -66,6 +66,8 @@ func TestSavedCSVGivesTheCleanRecords(t *testing.T) {
 		"tabs":                "room\tnote\tt\nKüche\t\"a,\nb\"\t21.5\n\n  \nHall\t\t-1,234.25",
 		"spaces":              "room , note , t\n Küche , \"a,\nb\", 21.5 \nHall, , −1'234.25\n",
 		"empty last column":   "room,note,t,\nKüche,\"a,\nb\",21.5,\nHall,,-1234.25,\n",
+		"underlined header":   strings.Replace(clean, "\n", "\n----,----,-\n", 1),
+		"no units":            strings.Replace(clean, "\n", "\n-,-,-\n", 1),
 		"concatenated":        "room,note,t\nKüche,\"a,\nb\",21.5\n\ufeffroom,note,t\nHall,,-1234.25\n",
 	} {
 		if got, _, err := readAll("r.CSV", content, Options{}); err != nil || values(got) != want {
@@ -123,6 +125,8 @@ func TestErrorsNameTheLineAndTheCause(t *testing.T) {
 		cause         string
 	}{
 		{"a.csv", "Title\n\na,b\n1,\"x\ny\"\n2\n", 6, "the number of cells is 1"},
+		{"a.csv", "room,t\n-,°C\nhall,21\n", 2, "units"},
+		{"a.csv", "day,code\n[date],[ID]\n2026-01-01,007\n", 2, "units"},
 		{"a.csv", "a,b\n1,2,5\n", 2, "the number of cells is 3"},
 		{"a.csv", "name\nanna\nx;y\nbert\n", 3, "--csv-delimiter"},
 		{"a.csv", "a,b\n1,2\n3,\"x\n4,y\n", 3, "not closed"},
@@ -166,6 +170,19 @@ func TestErrorsNameTheLineAndTheCause(t *testing.T) {
 		_, _, err := readAll(c.name, c.content, Options{})
 		if e, ok := errors.AsType[*Error](err); !ok || e.Line != c.line || !strings.Contains(e.Cause, c.cause) {
 			t.Errorf("%s: %v, want line %d and %q", excerpt(c.content), err, c.line, c.cause)
+		}
+	}
+}
+
+func TestTheAdviceForARowOfUnitsWorks(t *testing.T) {
+	const content = "day,code\n[date],[ID]\nMonday,007\n"
+	const data = `{"day":"Monday","code":"007"}`
+	for want, o := range map[string]CSVOptions{
+		data: {HeaderLine: 2, Columns: []string{"day", "code"}},
+		`{"day":"[date]","code":"[ID]"}` + "\n" + data: {HeaderLine: 1},
+	} {
+		if got, _, err := readAll("a.csv", content, csvWith(o)); err != nil || values(got) != want {
+			t.Errorf("%+v: %v\n%s", o, err, values(got))
 		}
 	}
 }
