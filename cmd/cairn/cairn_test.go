@@ -162,6 +162,7 @@ func TestTopicsRecordsAndGroups(t *testing.T) {
 		{line: "produce t x --compress brotli", code: exitUsage, errs: "want none, gzip"},
 		{line: "consume t --from start --max 5 --keys", out: []string{"a b c k d k e"}},
 		{line: "consume t --from start --max 5 --json", out: []string{`"key":"k"`, `"key":null`, `"value":"e"`}},
+		{line: "consume t --from 1773475200000", code: exitUsage, errs: "@1773475200000"},
 		{line: "consume t --from middle", code: exitUsage, errs: "want start, end, an offset"},
 		{line: "topic describe t", out: []string{"0 1 0 [1] [1] 0 5", "retention.ms 1000000 DYNAMIC_TOPIC_CONFIG yes"}},
 		{line: "topic describe t --all --json", out: []string{`"partition":0`, `"setting":"min.insync.replicas"`}},

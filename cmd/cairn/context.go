@@ -92,13 +92,16 @@ func contextChanges(c *cobra.Command) (contexts.Context, error) {
 	if hosts, _ := c.Flags().GetString("host"); c.Flags().Changed("host") {
 		const noPort = "1"
 		list, chroot, err := configs.Addresses(hosts, noPort)
-		if err != nil || len(list) == 0 || chroot != "" || slices.ContainsFunc(list, func(a string) bool { return !strings.HasSuffix(a, ":"+noPort) }) {
+		if err != nil || len(list) == 0 || chroot != "" || slices.ContainsFunc(list, func(a string) bool {
+			host, port, err := net.SplitHostPort(a)
+			return err != nil || host == "" || port != noPort // an empty host would mean this machine
+		}) {
 			return nil, usage("--host %q, want hosts without ports; give ports with --bootstrap, --http and --servers", hosts)
 		}
 		for flag, port := range defaultPorts {
 			var addresses []string
 			for _, address := range list {
-				host, _, _ := net.SplitHostPort(address) // configs.Addresses has checked it
+				host, _, _ := net.SplitHostPort(address) // checked above
 				addresses = append(addresses, net.JoinHostPort(host, port))
 			}
 			changes[flag] = strings.Join(addresses, ",")

@@ -104,6 +104,8 @@ func TestContextsKeepSecrets(t *testing.T) {
 	file, password := filepath.Join(dir, "contexts.json"), filepath.Join(dir, "passwords", "plant")
 	expect(t, "", "context set ../x --host a.invalid", exitUsage, "invalid context name")
 	expect(t, "", "context set x --host a.invalid:9092", exitUsage, "without ports")
+	expect(t, "", "context set x --host a[1].invalid", exitUsage, "want hosts")
+	expect(t, "", "context set x --host :1", exitUsage, "want hosts")
 	expect(t, "", "context set x --user anna", exitUsage, "needs an address")
 	expect(t, "correct horse\n", "context set plant --host a.invalid --user anna --save-password --use", exitOK, "")
 	shown := expect(t, "", "context show --json", exitOK, `"user":"anna"`).out + expect(t, "", "context ls", exitOK, "plant").out

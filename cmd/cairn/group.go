@@ -58,6 +58,7 @@ func groupDescribe() *cobra.Command {
 				return err
 			}
 			defer adm.Close()
+			awaitCoordinators(c.Context(), adm.FindGroupCoordinators, names...)
 			lags, err := adm.Lag(c.Context(), names...)
 			if err != nil {
 				return fmt.Errorf("describe groups: %w", err)

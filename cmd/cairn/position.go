@@ -45,6 +45,9 @@ func parsePosition(flag, text string) (position, error) {
 		return position{kind: atEnd}, nil
 	}
 	if offset, err := strconv.ParseUint(text, 10, 63); err == nil {
+		if offset >= 1e12 && offset < 1e13 { // as an offset, it would silently stand for the end
+			return position{}, usage("--%s %s looks like a Unix time in milliseconds, not an offset; write a time as @%[2]s", flag, text)
+		}
 		return position{kind: atOffset, offset: int64(offset)}, nil
 	}
 	if t, err := quantity.Time(text, time.Now()); err == nil {

@@ -78,7 +78,9 @@ func timeOrDash(millis int64) string {
 }
 
 func describeTransaction(ctx context.Context, client *kgo.Client, id string) (kadm.DescribedTransaction, error) {
-	described, err := kadm.NewClient(client).DescribeTransactions(ctx, id)
+	adm := kadm.NewClient(client) // not closed here, because it shares the caller's client
+	awaitCoordinators(ctx, adm.FindTxnCoordinators, id)
+	described, err := adm.DescribeTransactions(ctx, id)
 	t, found := described[id]
 	switch {
 	case err == nil && (!found || errors.Is(t.Err, kerr.TransactionalIDNotFound)):
