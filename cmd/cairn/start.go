@@ -50,7 +50,7 @@ func startCommand() *cobra.Command {
 	f.String("zookeeper-listen", d.ZooKeeperListen, "listen address for ZooKeeper clients")
 	f.String("http-listen", d.HTTPListen, "listen address for the HTTP API: metrics, health checks and admin commands")
 	f.StringSlice("http-hosts", nil, "further host names by which web browsers may reach the HTTP API, such as the name of a proxy or *.example.com (repeatable or comma-separated); IP addresses, localhost and the machine's own names always work")
-	f.String("http-data", "", "who may use topics and znodes through the HTTP port: admins, or all clients that Kafka or ZooKeeper would accept (default: all; but admins with --zoo-cfg, or if an earlier release created the data directory)")
+	f.String("http-data", "", "who may use topics and znodes through the HTTP port: admins, or all clients that Kafka or ZooKeeper would accept (default: all; but admins with --zoo-cfg, or if an earlier release created the data directory or the cluster)")
 	f.StringSlice("join", nil, "host:port of every node of the cluster, including this one, in the same order on all nodes (repeatable or comma-separated)")
 	f.Int("node", 0, "this node's ID, which is its position in the --join list, starting at 1 (default: the position of the entry that has this machine's address and the port of --link-listen)")
 	f.Int("box", 0, "alias of --node, kept for compatibility with earlier releases")

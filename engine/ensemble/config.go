@@ -127,6 +127,8 @@ type Config struct {
 	// Rules is the highest version of the tree's apply semantics (the rules version) that this node
 	// supports. 0 selects this build's version; only tests set another value.
 	Rules uint32
+	// HTTPData becomes quorum.Identity.HTTPData if this node bootstraps the ensemble.
+	HTTPData bool
 
 	// unnamed makes a new ensemble start without an ensemble id, as older builds did. Only tests
 	// set it.

@@ -68,7 +68,7 @@ func (o *owner) newMembers(disk membership.Disk) *membership.Members {
 	return membership.New(membership.Config{
 		Server: cfg.Box, Dir: cfg.Dir, Voters: cfg.Voters, Learners: cfg.Learners, Servers: cfg.Servers, Admit: cfg.Admit, AwayMax: cfg.VoterAwayMax,
 		VotersMin: cfg.VotersMin, Rules: cfg.Rules, Build: cfg.Build, Heartbeat: cfg.HeartbeatInterval, Beat: cfg.stateInterval(), Unnamed: cfg.unnamed,
-		Salvaging: o.e.salvaging,
+		Salvaging: o.e.salvaging, HTTPData: cfg.HTTPData,
 	}, d, &o.raft, disk)
 }
 

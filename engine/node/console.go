@@ -37,7 +37,7 @@ func (n *Node) sections(backups *backup.Service) []console.Section {
 func (n *Node) openConsole() error {
 	backups := n.backups()
 	cfg := services.Config{NodeID: n.id.Number, ClusterID: n.id.Cluster, Version: n.cfg.Version, Limits: n.cfg.Limits, History: n.cfg.HTTP != ""}
-	cfg.DataForAll = n.cfg.HTTPData == "all" || n.cfg.HTTPData == "" && n.id.HTTPData
+	cfg.HTTPData, cfg.NewDirectory = n.cfg.HTTPData, n.id.HTTPData
 	cfg.Connect.Files, cfg.Connect.Hook = n.cfg.Connectors, n.cfg.adjust.Connect
 	all := services.Open(cfg, services.Deps{
 		Observer: n.deps.Observer, ZooKeeper: n.zookeeper, Pipes: n.pipes, Ready: n.ready, Sections: n.deps.Sections, Node: nodeapi.Node{

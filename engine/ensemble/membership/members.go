@@ -34,6 +34,8 @@ type Config struct {
 	// Heartbeat is the length of a raft tick. Beat is the interval at which members report their
 	// cairn version to the leader.
 	Heartbeat, Beat time.Duration
+	// HTTPData becomes quorum.Identity.HTTPData if this node bootstraps the ensemble.
+	HTTPData bool
 	// Unnamed leaves the ensemble without an id, as older builds did. Only tests set it.
 	Unnamed bool
 	// Salvaging means that the log is corrupt. The node takes no part in raft, and the caller polls
@@ -227,7 +229,7 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 	if len(m.roster.Members) == 0 {
 		return m.proposeInitial()
 	}
-	if ops := m.nameOps(); len(ops) > 0 {
+	if ops := m.nameOps(false); len(ops) > 0 {
 		m.deps.Log.Info("assigning an id to the ensemble")
 		return m.propose(ops, nil)
 	}
@@ -287,7 +289,7 @@ func (m *Members) proposeInitial() Action {
 		disks[server] = disk
 	}
 	roster := quorum.Found(m.raft.Conf.Voters, m.raft.Conf.Learners, disks)
-	return m.propose(append(RosterOps(roster), m.nameOps()...), []byte(m.cfg.Servers.Lines()))
+	return m.propose(append(RosterOps(roster), m.nameOps(m.cfg.HTTPData)...), []byte(m.cfg.Servers.Lines()))
 }
 
 // proposeRoster proposes a change to the table of the servers' raft ids and data directories, and

@@ -1,7 +1,9 @@
 package metastore
 
 import (
+	"context"
 	"errors"
+	"time"
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble"
@@ -47,6 +49,21 @@ func reconfigError(code jute.Code) error {
 func (s *Store) Servers() (c quorum.Config, err error) {
 	viewErr := s.View(func(t *znode.Tree) { c, err = ServersIn(t) })
 	return c, errors.Join(viewErr, err)
+}
+
+// AwaitIdentity returns the ensemble's identity, once this node's copy of the tree has one. If the
+// context ends first, it returns the context's cause.
+func (s *Store) AwaitIdentity(ctx context.Context) (quorum.Identity, error) {
+	for {
+		if data, err := s.Read(quorum.PathIdentity); err == nil && len(data) > 0 {
+			return quorum.ParseIdentity(data)
+		}
+		select {
+		case <-ctx.Done():
+			return quorum.Identity{}, context.Cause(ctx)
+		case <-time.After(retryBackoff):
+		}
+	}
 }
 
 // ServersIn parses the ensemble's configuration in a tree.

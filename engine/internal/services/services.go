@@ -27,14 +27,17 @@ import (
 
 // Config configures the services.
 type Config struct {
-	NodeID             int32
-	ClusterID, Version string
-	Limits             limits.Limits
+	NodeID int32
+	// ClusterID is the ID that this node proposes for a new cluster. Each node has another one.
+	ClusterID string
+	Version   string
+	Limits    limits.Limits
 	// History records the node's main metrics every minute, and the lag of consumer groups.
 	History bool
 	Connect wiring.Config
-	// DataForAll lets HTTP clients other than admins use Kafka and ZooKeeper.
-	DataForAll bool
+	// HTTPData is the setting http-data. NewDirectory is datadir.Identity.HTTPData.
+	HTTPData     string
+	NewDirectory bool
 }
 
 // Deps are the components of the node that the services use.
@@ -68,7 +71,7 @@ func Open(cfg Config, deps Deps) *Services {
 	s := &Services{host: openHost(hostConfig, &deps), history: openHistory(&cfg, &deps)}
 	s.lag = openLag(&cfg, &deps, s.host)
 	n := &deps.Node
-	n.ID, n.ClusterID, n.Version, n.ZooKeeper, n.History = cfg.NodeID, cfg.ClusterID, cfg.Version, deps.ZooKeeper != nil, s.history
+	n.ID, n.Version, n.ZooKeeper, n.History = cfg.NodeID, cfg.Version, deps.ZooKeeper != nil, s.history
 	n.Appliance = applianceOf(deps.Sections)
 	n.Connect(s.host)
 	s.connect = wiring.Open(cfg.Connect, wiring.Deps{Node: n, Limits: cfg.Limits, Log: deps.Observer.Log, Pipes: deps.Pipes, Ready: deps.Ready})
@@ -78,7 +81,7 @@ func Open(cfg Config, deps Deps) *Services {
 		nodeapi.Routes(t, n)
 		wiring.Routes(t, s.connect)
 	}
-	s.api = api.New(api.Config{NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Appliance: n.Appliance != nil, DataForAll: cfg.DataForAll, Routes: routes}, api.Deps{
+	s.api = api.New(api.Config{NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Appliance: n.Appliance != nil, DataForAll: dataForAll(&cfg, &deps), Routes: routes}, api.Deps{
 		Host: s.host, Users: deps.Accounts.Users, Log: deps.Observer.Log, Now: func() time.Duration { return deps.Clock.Now().Mono },
 	})
 	s.sections = slices.Concat(ui.Sections(), []console.Section{s.api.Section()}, wiring.Sections(n, s.api, s.connect))

@@ -79,7 +79,7 @@ func ProblemOf(err error) *Problem {
 		return &Problem{p.Status, p.Code, err.Error(), p.Details}
 	}
 	if e, ok := errors.AsType[*kerr.Error](err); ok {
-		return Errorf(kafkaStatus(e), strings.ToLower(e.Message), "%v", err)
+		return Errorf(kafkaStatus(e), strings.ToLower(e.Message), "%s", kafkaMessage(err, e))
 	}
 	if e, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return WithStatus(http.StatusRequestEntityTooLarge, fmt.Errorf("the request body exceeds this route's limit of %d bytes", e.Limit))
@@ -104,6 +104,19 @@ func ProblemOf(err error) *Problem {
 		return WithStatus(http.StatusServiceUnavailable, err)
 	}
 	return WithStatus(http.StatusInternalServerError, err)
+}
+
+// kafkaMessage returns the message of an error chain. It explains the errors of Kafka whose own text
+// does not say what to do.
+func kafkaMessage(err error, e *kerr.Error) string {
+	switch resource, denied := strings.CutSuffix(e.Message, "_AUTHORIZATION_FAILED"); {
+	case denied:
+		resource = strings.NewReplacer("_id", " ID", "_", " ").Replace(strings.ToLower(resource))
+		return strings.Replace(err.Error(), e.Error(), "not authorized: the caller needs an ACL that allows this operation on the "+resource, 1)
+	case e == kerr.SecurityDisabled:
+		return strings.TrimSuffix(err.Error(), ".") + "; the cluster does not enforce ACLs: see `cairn security enable --help`"
+	}
+	return err.Error()
 }
 
 func isTemporary(err error) bool {

@@ -24,8 +24,8 @@ type Config struct {
 	ClusterID string
 	// Appliance means that the node runs the cairn image.
 	Appliance bool
-	// DataForAll lets callers other than admins use the routes for Kafka and ZooKeeper.
-	DataForAll bool
+	// DataForAll reports whether callers other than admins may use the routes for Kafka and ZooKeeper.
+	DataForAll func(context.Context) (bool, error)
 	// Routes adds all routes. It is called on the first request.
 	Routes func(*Table)
 }
@@ -193,9 +193,13 @@ func (b *slowBody) Read(p []byte) (n int, _ error) {
 }
 
 func (a *API) lease(op *operation, c *call) (*host.Lease, error) {
-	if !a.cfg.DataForAll && c.caller.Role != access.Admin {
-		return nil, Errorf(http.StatusForbidden, "http_data_disabled", "this node serves topics and znodes over HTTP only to admins, "+
-			"so that a port that was opened for metrics exposes no data: log in as an admin, or set http-data = \"all\" (--http-data all) and restart the node")
+	if c.caller.Role != access.Admin {
+		if open, err := a.cfg.DataForAll(c.request.Context()); err != nil {
+			return nil, WithStatus(http.StatusServiceUnavailable, err)
+		} else if !open {
+			return nil, Errorf(http.StatusForbidden, "http_data_disabled", "this node serves topics and znodes over HTTP only to admins, "+
+				"so that a port that was opened for metrics exposes no data: log in as an admin, or set http-data = \"all\" (--http-data all) and restart the node")
+		}
 	}
 	q := host.Request{Principal: c.caller.Principal, Protocol: host.Kafka, Stream: op.stream}
 	if op.Access == ZooKeeper {

@@ -56,7 +56,9 @@ func (refusal) Unwrap() error   { return policy.ErrNoListener }
 // forward connects to another node's broker as the lease's principal.
 func (l *Lease) forward(ctx context.Context, node int32) (net.Conn, error) {
 	c, err := l.host.dial(ctx, node)
-	if err != nil {
+	if errors.Is(err, errors.ErrUnsupported) {
+		return nil, fmt.Errorf("%w: node %d runs an older release, so upgrade that node: %w", ErrUnreachable, node, err)
+	} else if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()

@@ -78,6 +78,11 @@ func parseTime(name, text string, now time.Time) (*int64, error) {
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
 		return &ms, nil
 	}
+	if number, ok := strings.CutSuffix(text, "d"); ok { // time.ParseDuration has no days
+		if days, err := strconv.ParseInt(number, 10, 16); err == nil && days < 0 {
+			return new(max(now.Add(time.Duration(days)*24*time.Hour).UnixMilli(), 0)), nil
+		}
+	}
 	if ago, err := time.ParseDuration(text); err == nil && ago < 0 {
 		return new(max(now.Add(ago).UnixMilli(), 0)), nil
 	}
@@ -88,7 +93,7 @@ func parseTime(name, text string, now time.Time) (*int64, error) {
 			return new(max(t.UnixMilli(), 0)), nil
 		}
 	}
-	return nil, api.Invalid("%s is %q; want milliseconds since the epoch, a time with a zone such as 2026-01-31T12:00:00Z, or a duration before now such as -15m", name, text)
+	return nil, api.Invalid("%s is %q; want milliseconds since the epoch, a time with a zone such as 2026-01-31T12:00:00Z, or a duration before now such as -15m or -7d", name, text)
 }
 
 // openRanges opens the topic, and returns the selected offsets.

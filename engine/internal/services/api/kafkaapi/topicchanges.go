@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"time"
 
@@ -84,6 +85,10 @@ func awaitTopic(ctx context.Context, client *kgo.Client, name string, changed fu
 }
 
 func deleteTopic(ctx context.Context, client *kgo.Client, in *TopicPath) (api.None, error) {
+	if in.Topic == "__consumer_offsets" || in.Topic == "__transaction_state" {
+		return api.None{}, api.Errorf(http.StatusConflict, "internal_topic", "topic %s holds the state of all consumer groups or transactions, "+
+			"so this API does not delete it; if you mean to discard that state, use `cairn topic delete`", in.Topic)
+	}
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.TopicNames, req.Topics, req.TimeoutMillis = []string{in.Topic}, []kmsg.DeleteTopicsRequestTopic{{Topic: &in.Topic}}, adminTimeoutMillis
 	resp, err := req.RequestWith(ctx, client)

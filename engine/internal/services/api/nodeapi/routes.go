@@ -27,9 +27,9 @@ import (
 
 // Node is what the routes know of the node.
 type Node struct {
-	ID                 int32
-	ClusterID, Version string
-	ZooKeeper          bool // whether ZooKeeper is enabled
+	ID        int32
+	Version   string
+	ZooKeeper bool // whether ZooKeeper is enabled
 
 	Clock     clock.Clock
 	Accounts  *accounts.Accounts

@@ -80,7 +80,7 @@ func (n *Node) describeCluster(ctx context.Context, _ *struct{}) (ClusterStatus,
 		c = ensemble.Cluster{Trouble: "the ensemble does not respond: " + err.Error(), Members: []ensemble.ClusterMember{{Server: uint64(n.ID), Alive: true, Behind: -1}}}
 	}
 	s := ClusterStatus{
-		ID: n.ClusterID, Node: n.ID, Version: n.Version, Kafka: n.Broker != nil, ZooKeeper: n.ZooKeeper,
+		ID: n.KafkaClusterID(), Node: n.ID, Version: n.Version, Kafka: n.Broker != nil, ZooKeeper: n.ZooKeeper,
 		Ready: true, Quorum: c.Serving, Leader: int32(c.Leader), Trouble: c.Trouble,
 		Events: convert(c.Acts, func(a ensemble.Act) ClusterEvent { return ClusterEvent{api.Int64(a.At.UnixMilli()), a.What} }),
 	}
@@ -90,6 +90,14 @@ func (n *Node) describeCluster(ctx context.Context, _ *struct{}) (ClusterStatus,
 	conditions := <-summaries
 	s.Nodes = convert(c.Members, func(m ensemble.ClusterMember) ClusterNode { return describeMember(m, conditions) })
 	return s, nil
+}
+
+// KafkaClusterID returns the cluster's ID, or "" if this node does not know it.
+func (n *Node) KafkaClusterID() string {
+	if n.Broker == nil {
+		return ""
+	}
+	return n.Broker.Catalog().ClusterID
 }
 
 func describeMember(m ensemble.ClusterMember, conditions []health.Condition) ClusterNode {

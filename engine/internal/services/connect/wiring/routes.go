@@ -13,11 +13,5 @@ func Routes(t *api.Table, r *Runtime) { connectapi.Routes(t, r) }
 
 // Sections returns the routes of Kafka Connect's REST API.
 func Sections(n *nodeapi.Node, a *api.API, r *Runtime) []console.Section {
-	clusterID := func() string {
-		if n.Broker == nil {
-			return ""
-		}
-		return n.Broker.Catalog().ClusterID
-	}
-	return connectrest.Sections(connectrest.Config{NodeID: n.ID, ClusterID: clusterID, Version: n.Version}, a, r)
+	return connectrest.Sections(connectrest.Config{NodeID: n.ID, ClusterID: n.KafkaClusterID, Version: n.Version}, a, r)
 }

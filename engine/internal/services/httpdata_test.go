@@ -1,0 +1,24 @@
+package services_test
+
+import (
+	"testing"
+
+	"cairn/engine/ensemble"
+	"cairn/engine/node"
+)
+
+// The nodes have new data directories, like a node that is added or whose disk is replaced.
+func TestANewDirectoryInheritsTheClustersDefaultForHTTPData(t *testing.T) {
+	skipIfShort(t)
+	c := newCluster(t, clusterOptions{Nodes: 3, Configure: func(id int, cfg *node.Config, _ *node.Deps) {
+		*cfg = cfg.With(t, node.Adjust{Ensemble: func(e *ensemble.Config) { e.HTTPData = false }}) // as 1fd5b15 bootstraps
+		if id == 3 {
+			cfg.HTTPData = "all"
+		}
+	}})
+	for _, path := range []string{"/topics", "/znodes?path=/"} {
+		c.anonymous().on(1).do("GET", path, nil).wantError(403, "http_data_disabled")
+		c.anonymous().on(2).do("GET", path, nil).wantError(403, "http_data_disabled")
+		c.anonymous().on(3).do("GET", path, nil).want(200)
+	}
+}
