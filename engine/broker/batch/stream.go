@@ -25,6 +25,7 @@ type Streamer struct {
 	snappy snappyReader
 	in     *bufio.Reader
 	record []byte
+	block  []byte // see openLZ4Block
 }
 
 // Walk calls f for each record of the complete batch b, whose header is h. The Record, with its key
@@ -42,6 +43,11 @@ func (s *Streamer) Walk(h *Header, b []byte, recordBytesMax int, f func(r *Recor
 	stored, codec := b[HeaderSize:h.Size()], h.Attributes.Codec()
 	if codec == None {
 		return Walk(h, stored, func(r *Record) error { return f(r, 0) })
+	}
+	if codec == LZ4 {
+		if records := s.openLZ4Block(stored, recordBytesMax); records != nil {
+			return Walk(h, records, func(r *Record) error { return f(r, 0) })
+		}
 	}
 	if err := s.open(codec, stored); err != nil {
 		return streamError(codec, err)
