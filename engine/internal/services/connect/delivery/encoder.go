@@ -44,6 +44,9 @@ type compressor interface {
 // are added, so it never holds more than one block of them, and it keeps its compressor. The zero
 // value is ready for Reset.
 type Encoder struct {
+	// Spare provides the memory of finished batches. The caller may put it back.
+	Spare Buffers
+
 	codec      batch.Codec
 	compressor compressor // of codec; nil for none
 	bytesMax   int
@@ -136,7 +139,8 @@ func (e *Encoder) startCompressor() {
 	}
 }
 
-// Finish returns a new slice with the batch, which must have a record. Sender.Send completes its header.
+// Finish returns the batch, which must have a record, in memory of its own. Sender.Send completes
+// its header.
 func (e *Encoder) Finish() []byte {
 	whole := e.block
 	e.compress()
@@ -151,7 +155,7 @@ func (e *Encoder) Finish() []byte {
 		Length: int32(batch.HeaderSize - batch.PrefixSize + len(records)), PartitionLeaderEpoch: batch.NoLeaderEpoch, Magic: batch.Magic,
 		Attributes: int16(codec), LastOffsetDelta: e.count - 1, FirstTimestamp: e.base, MaxTimestamp: e.max, NumRecords: e.count, Records: records,
 	}
-	data := header.AppendTo(make([]byte, 0, batch.HeaderSize+len(records)))
+	data := header.AppendTo(e.Spare.Get(batch.HeaderSize + len(records)))
 	if cap(e.block) > 4*blockBytes { // it has held a large record
 		e.block, e.out = nil, bytes.Buffer{}
 	}

@@ -294,6 +294,12 @@ func (r *runner) send(ctx context.Context, streams []*stream, requestBytes int) 
 			return err
 		}
 	}
+	for _, f := range flights {
+		if f.Stage == delivery.Delivered {
+			r.builder.encoder.Spare.Put(f.Data)
+			f.Data = nil
+		}
+	}
 	r.shed()
 	return nil
 }
