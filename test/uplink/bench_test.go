@@ -17,7 +17,10 @@ import (
 	"cairn/test/bench/table"
 )
 
-var backlogMB = flag.Int("uplink.backlog", 256, "the size of the benchmark's backlog, in MB of values")
+var (
+	backlogMB = flag.Int("uplink.backlog", 256, "the size of the benchmark's backlog, in MB of values")
+	alone     = flag.Bool("uplink.alone", false, "measure only the latency and the failover, which need no MirrorMaker")
+)
 
 const (
 	valueBytes = 200
@@ -40,12 +43,16 @@ type bench struct {
 func BenchmarkMirrorMaker(t *testing.B) {
 	b := &bench{B: t, k: central(t), s: newSite(t, 1), records: *backlogMB * 1e6 / valueBytes}
 	b.k.yield()
-	idle := b.startIdle()
 	b.s.startNodes()
-	b.mirror = startMirrorMaker(t, b.s.nodes[0].Kafka)
+	steps := []func(){b.latency, b.failover}
+	if !*alone {
+		idle := b.startIdle()
+		b.mirror = startMirrorMaker(t, b.s.nodes[0].Kafka)
+		b.fill("single", 1, b.records/3)
+		steps = []func(){b.warmUp, b.cost, idle.begin, b.slowLink, b.mirror.process.Kill, b.latency, b.failover, idle.end}
+	}
 	b.fill("bulk", 4, b.records)
-	b.fill("single", 1, b.records/3)
-	for _, step := range []func(){b.warmUp, b.cost, idle.begin, b.slowLink, b.mirror.process.Kill, b.latency, b.failover, idle.end} {
+	for _, step := range steps {
 		began := time.Now()
 		step()
 		fmt.Fprintf(os.Stderr, "a step took %v\n", time.Since(began).Round(time.Second))
