@@ -58,6 +58,7 @@
 //	  services/host         clients inside the node that act as a principal
 //	  services/records      reads, searches, exports and produces records in bounded memory
 //	  services/logline      the headers of a log entry, and the filter on them; pure
+//	  services/holder       maintains connectors' retention holds; reports backlogs and losses
 //	  services/history      the main metrics of the last 24 hours, in memory
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
 //	  services/lag          the lag of consumer groups over the last 24 hours, in memory
@@ -131,6 +132,7 @@
 //
 //	internal/archive        the file format of full backups
 //	internal/budget         one memory limit per node for producer, transaction and group state
+//	internal/hold           retention holds: what they cover, and how losses are counted; pure
 //	internal/journal        the files of a log directory's commit journal, and the pacing of commits
 //	internal/scrub          periodically verifies all files, at a limited rate
 //	internal/logrepair      repairs a partition's log in place, from the other replicas
@@ -448,6 +450,7 @@
 //	ELR             eligible leader replicas (KIP-966)
 //	ensemble        the nodes that replicate the tree: voters and observers
 //	epoch           a generation number: of a partition leader, the controller, a producer or a broker
+//	hold            keeps the records that a connector has not delivered from retention
 //	HW              high watermark: every record before this offset is acknowledged
 //	index           the position of an entry in the raft log
 //	ISR             in-sync replicas
