@@ -27,3 +27,19 @@ func TestOnlySearchesCollectGarbageAndOnlyAsOftenAsTheyCanAfford(t *testing.T) {
 		})
 	}
 }
+
+func TestLargeMatchesAreCollectedWhileTheHeapIsSmall(t *testing.T) {
+	for _, c := range []struct {
+		live        uint64
+		bytes, want int
+	}{{8 << 20, 1 << 20, 5}, {8 << 20, 50 << 10, 0}, {1 << 30, 1 << 20, 0}} {
+		collections := 0
+		garbage := collector{collect: func() { collections++ }, live: func() uint64 { return c.live }}
+		for range 10 {
+			garbage.afterMatches(c.bytes)
+		}
+		if collections != c.want {
+			t.Errorf("%+v: %d collections", c, collections)
+		}
+	}
+}

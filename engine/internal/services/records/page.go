@@ -70,6 +70,10 @@ func (rd *Reader) Page(ctx context.Context, q Query) (Page, error) {
 		if err != nil {
 			return Page{}, err
 		}
+		copied := 0
+		for j := range run {
+			copied += run[j].memory()
+		}
 		page = merge(page, rank(run, i, q.Newest))
 		keep := fitting(page, q.Limit, cutAt)
 		for _, cut := range page[keep:] {
@@ -81,6 +85,9 @@ func (rd *Reader) Page(ctx context.Context, q Query) (Page, error) {
 			}
 		}
 		page = slices.Delete(page, keep, len(page))
+		if rd.garbage != nil && q.Filter.Text != "" {
+			rd.garbage.afterMatches(copied)
+		}
 	}
 	out := Page{Rest: slices.DeleteFunc(rest, Range.empty), ScannedRecords: rd.records - recordsBefore, ScannedBytes: rd.bytes - bytesBefore}
 	for _, r := range page {

@@ -27,6 +27,7 @@ type fetcher interface {
 
 // Reader reads the records of one topic. It is not safe for concurrent use.
 type Reader struct {
+	garbage  *collector // nil outside Readers.Use
 	source   fetcher
 	streamer *batch.Streamer
 	// records and bytes count what has been read. Bytes are counted after decompression.

@@ -32,7 +32,7 @@ func (b *buffers) reader(t *Topic) *Reader {
 // NewReaders returns Readers that run up to n reads at once.
 func NewReaders(n int) *Readers {
 	return &Readers{
-		slots: make(chan struct{}, n), buffers: sync.Pool{New: func() any { return new(buffers) }}, garbage: collector{collect: runtime.GC},
+		slots: make(chan struct{}, n), buffers: sync.Pool{New: func() any { return new(buffers) }}, garbage: collector{collect: runtime.GC, live: liveHeapBytes},
 	}
 }
 
@@ -47,7 +47,9 @@ func (rs *Readers) Use(ctx context.Context, t *Topic, f func(*Reader) error) err
 	b := rs.buffers.Get().(*buffers)
 	defer rs.buffers.Put(b)
 	began := time.Now()
-	err := f(b.reader(t))
+	rd := b.reader(t)
+	rd.garbage = &rs.garbage
+	err := f(rd)
 	rs.garbage.afterRead(time.Since(began))
 	return err
 }
