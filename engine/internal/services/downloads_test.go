@@ -2,6 +2,7 @@ package services_test
 
 import (
 	"bytes"
+	"io"
 	"strings"
 	"testing"
 
@@ -38,6 +39,19 @@ func TestALinkDownloadsAFileOnceWithTheSameLogin(t *testing.T) {
 	link = page.link("GET", export)
 	page.do("DELETE", "/session", nil).want(204)
 	browser.do("GET", link, nil).wantError(401, "unauthenticated")
+}
+
+func TestALinkToAnExportThatFailsMidwayGivesNoCompleteFile(t *testing.T) {
+	t.Parallel()
+	c := securedCluster(t)
+	alice, path := c.as("alice"), newZnode()
+	c.owner().createZnode(path, strings.Repeat("x", 32<<10), onlyFor("sasl", "alice")...) // more than the server buffers
+	c.owner().createZnode(path+"/hidden", "", onlyFor("sasl", "bob")...)
+	r := alice.send("GET", api.Prefix+alice.link("GET", "/znodes/export?path="+path), nil)
+	defer r.Body.Close()
+	if body, err := io.ReadAll(r.Body); err == nil {
+		t.Errorf("a browser would save %d bytes as a complete file", len(body))
+	}
 }
 
 func TestLinksAreOnlyForFiles(t *testing.T) {

@@ -33,6 +33,8 @@ const (
 type response struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
+	// saved means that a browser saves the body, so that nobody would read an error in its last line.
+	saved bool
 
 	mu       sync.Mutex // serializes writes, and protects the fields below
 	started  bool       // the status has been written
@@ -103,7 +105,7 @@ func (r *response) fail(p *Problem) {
 		}
 		r.w.Header().Del("Content-Disposition")
 		_ = r.writeJSON(int(p.Status), problemType, p) // a problem always encodes
-	case lines:
+	case lines && !r.saved:
 		line, _ := Line(streamError{p})
 		_ = r.write(0, line, false)
 	default:

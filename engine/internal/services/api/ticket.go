@@ -169,6 +169,7 @@ func (a *API) redeemTicket(t *Table, c *call, text string) error {
 		return errTicket
 	}
 	op, file := t.resolve(k, c)
+	c.out.saved = true
 	if op.File != "" {
 		c.out.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": op.File}))
 	}
