@@ -131,6 +131,25 @@ func TestAbortTransaction(t *testing.T) {
 	h.wantValues(topic+"/records?limit=1&isolation=read_committed&order=newest", "committed 1")
 }
 
+func TestATransactionThatACLsHideIsNotHanging(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := newCluster(t, clusterOptions{Settings: authorizer, Users: true})
+	name, topic := c.owner().newTopic(1, nil)
+	c.allow("alice", "*", name)
+	c.owner().do("POST", "/acls", `{"acls":[{"principal":"alice","operation":"alter","resource_type":"cluster"}]}`).want(204)
+	producer := c.beginTransaction(name, name, "live")
+	alice := c.as("alice")
+	open := awaitJSON(alice, topic+"/transactions", func(o kafkaapi.OpenTransactions) bool { return len(o.Transactions) == 1 }).Transactions[0]
+	if open.ID != "" || open.Hanging {
+		t.Errorf("%+v", open)
+	}
+	alice.do("POST", topic+"/transactions/abort", `{"partition":0,"start_offset":0}`).wantError(409, "transaction_not_hanging")
+	if err := producer.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestAbortHangingTransaction(t *testing.T) {
 	skipIfShort(t)
 	before := newCluster(t, clusterOptions{})
@@ -150,7 +169,7 @@ func TestAbortHangingTransaction(t *testing.T) {
 		}
 	}}).anonymous()
 	h.retry("POST", topic+"/value", "1").want(200)
-	if open := fetchJSON[kafkaapi.OpenTransactions](h, "GET", topic+"/transactions", nil).Transactions; len(open) != 1 || open[0].ID != "" {
+	if open := fetchJSON[kafkaapi.OpenTransactions](h, "GET", topic+"/transactions", nil).Transactions; len(open) != 1 || open[0].ID != "" || !open[0].Hanging {
 		t.Fatalf("%+v", open)
 	}
 	h.do("POST", topic+"/transactions/abort", `{"partition":0,"start_offset":1}`).wantError(409, "no_open_transaction")

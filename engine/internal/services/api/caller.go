@@ -53,6 +53,15 @@ func KafkaClient(ctx context.Context, options ...kgo.Opt) (*kgo.Client, error) {
 	return nil, errNoLease
 }
 
+// OwnerKafkaClient is KafkaClient with full access. It is only for safety checks that need what the
+// caller's ACLs hide. A handler must not change anything with it, or return what it has read.
+func OwnerKafkaClient(ctx context.Context) (*kgo.Client, error) {
+	if l := callOf(ctx).lease; l != nil {
+		return l.OwnerKafka()
+	}
+	return nil, errNoLease
+}
+
 // ZooKeeperSession returns a new session that acts as the caller, and ends with ctx. The route's access
 // rule must be ZooKeeper.
 func ZooKeeperSession(ctx context.Context) (*host.Session, error) {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/internal/policy"
 )
 
 // ClientID is the client.id of the services' Kafka clients, to which quotas can refer.
@@ -38,6 +40,18 @@ func (l *Lease) Kafka(options ...kgo.Opt) (*kgo.Client, error) {
 		return nil, err
 	}
 	return client, nil
+}
+
+// OwnerKafka returns a new client with full access, whoever the lease's principal is. End closes it.
+func (l *Lease) OwnerKafka() (*kgo.Client, error) {
+	owner, err := l.host.Begin(l.ctx, Request{Principal: policy.Principal{Owner: true}, Protocol: Kafka})
+	if err == nil {
+		err = l.onEnd(owner.End)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return owner.Kafka()
 }
 
 func (l *Lease) dialKafka(ctx context.Context, _, address string) (net.Conn, error) {

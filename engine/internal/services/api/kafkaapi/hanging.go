@@ -26,6 +26,7 @@ type OpenTransaction struct {
 	ProducerEpoch int32     `json:"producer_epoch"`
 	LastWriteMs   api.Int64 `json:"last_write_ms"`
 	ID            string    `json:"id,omitempty" doc:"The transactional ID. Absent if the transaction is hanging, or the caller may not describe the ID."`
+	Hanging       bool      `json:"hanging" doc:"No coordinator knows the transaction, so it never ends by itself."`
 
 	coordinatorEpoch int32
 }
@@ -50,6 +51,34 @@ func openTransactions(ctx context.Context, client *kgo.Client, topic string, par
 	if err != nil || len(open) == 0 {
 		return nil, err
 	}
+	visible, err := coordinatorStates(ctx, client, open)
+	if err != nil {
+		return nil, err
+	}
+	all := visible
+	if slices.ContainsFunc(open, func(t OpenTransaction) bool { return t.idIn(visible, topic) == "" }) {
+		// The caller's ACLs may hide the ID of a transaction that is still in use.
+		owner, err := api.OwnerKafkaClient(ctx)
+		if err == nil {
+			all, err = coordinatorStates(ctx, owner, open)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	// A transaction that ended after the first look would seem to hang, so look again.
+	still, err := undecided(ctx, client, topic, partitions)
+	open = slices.DeleteFunc(still, func(t OpenTransaction) bool {
+		return !slices.ContainsFunc(open, func(o OpenTransaction) bool { return o.Partition == t.Partition && o.StartOffset == t.StartOffset })
+	})
+	for i, t := range open {
+		open[i].ID, open[i].Hanging = t.idIn(visible, topic), t.idIn(all, topic) == ""
+	}
+	return open, err
+}
+
+// coordinatorStates describes the transactional IDs of the transactions' producers.
+func coordinatorStates(ctx context.Context, client *kgo.Client, open []OpenTransaction) ([]Transaction, error) {
 	req := kmsg.NewPtrListTransactionsRequest()
 	for _, t := range open {
 		req.ProducerIDFilters = append(req.ProducerIDFilters, int64(t.ProducerID))
@@ -58,26 +87,18 @@ func openTransactions(ctx context.Context, client *kgo.Client, topic string, par
 	if err != nil {
 		return nil, err
 	}
-	known, err := describeTransactions(ctx, client, ids)
-	if err != nil {
-		return nil, err
-	}
-	// A transaction that ended after the first look would seem to hang, so look again.
-	still, err := undecided(ctx, client, topic, partitions)
-	open = slices.DeleteFunc(still, func(t OpenTransaction) bool {
-		return !slices.ContainsFunc(open, func(o OpenTransaction) bool { return o.Partition == t.Partition && o.StartOffset == t.StartOffset })
-	})
-	for i := range open {
-		for _, t := range known {
-			includes := func(p TopicPartitions) bool {
-				return p.Topic == topic && slices.Contains(p.Partitions, open[i].Partition)
-			}
-			if t.ProducerID == open[i].ProducerID && slices.ContainsFunc(t.Topics, includes) {
-				open[i].ID = t.ID
-			}
+	return describeTransactions(ctx, client, ids)
+}
+
+// idIn returns the ID under which a coordinator knows the transaction, or "".
+func (o OpenTransaction) idIn(known []Transaction, topic string) string {
+	includes := func(p TopicPartitions) bool { return p.Topic == topic && slices.Contains(p.Partitions, o.Partition) }
+	for _, t := range known {
+		if t.ProducerID == o.ProducerID && slices.ContainsFunc(t.Topics, includes) {
+			return t.ID
 		}
 	}
-	return open, err
+	return ""
 }
 
 // undecided asks the partitions' leaders for their open transactions.
@@ -133,6 +154,9 @@ func abortHanging(ctx context.Context, client *kgo.Client, in *abortHangingInput
 	t := open[i]
 	if t.ID != "" {
 		return api.None{}, api.Errorf(http.StatusConflict, "transaction_not_hanging", "the transaction is not hanging: abort it by its transactional ID, %q", t.ID)
+	}
+	if !t.Hanging {
+		return api.None{}, api.Errorf(http.StatusConflict, "transaction_not_hanging", "the transaction is not hanging: its transactional ID is hidden by your ACLs")
 	}
 	req := &kmsg.WriteTxnMarkersRequest{Markers: []kmsg.WriteTxnMarkersRequestMarker{{
 		ProducerID: int64(t.ProducerID), ProducerEpoch: int16(t.ProducerEpoch), CoordinatorEpoch: max(t.coordinatorEpoch, 0),

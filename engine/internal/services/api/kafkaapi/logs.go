@@ -72,13 +72,14 @@ func logEntriesOf(list []records.Record) []LogEntry {
 // LogFilter holds the parameters that select log entries.
 type LogFilter struct {
 	TopicPath
-	Hosts     []string `query:"host" maxItems:"20" doc:"Host names or senders' IP addresses, separated by commas. * stands for any text, and case is ignored."`
-	Apps      []string `query:"app" maxItems:"20" doc:"Programs or systemd units, in the same form."`
-	Severity  string   `query:"severity" doc:"Only this severity and worse: emerg, alert, crit, err, warning, notice, info or debug."`
-	Search    string   `query:"search" maxLength:"1000" doc:"Only entries with this text in their value."`
-	MatchCase bool     `query:"match_case" doc:"Distinguish upper and lower case in the search."`
-	FromTime  string   `query:"from_time" doc:"The time at which to start: milliseconds since the epoch, RFC 3339, or a duration before now such as -15m."`
-	Truncate  int32    `query:"truncate" minimum:"0" doc:"Cut values and header values to this many bytes. Default: do not cut."`
+	Partitions []int32  `query:"partition" doc:"Partitions, separated by commas. Default: all."`
+	Hosts      []string `query:"host" maxItems:"20" doc:"Host names or senders' IP addresses, separated by commas. * stands for any text, and case is ignored."`
+	Apps       []string `query:"app" maxItems:"20" doc:"Programs or systemd units, in the same form."`
+	Severity   string   `query:"severity" doc:"Only this severity and worse: emerg, alert, crit, err, warning, notice, info or debug."`
+	Search     string   `query:"search" maxLength:"1000" doc:"Only entries with this text in their value."`
+	MatchCase  bool     `query:"match_case" doc:"Distinguish upper and lower case in the search."`
+	FromTime   string   `query:"from_time" doc:"The time at which to start: milliseconds since the epoch, RFC 3339, or a duration before now such as -15m."`
+	Truncate   int32    `query:"truncate" minimum:"0" doc:"Cut values and header values to this many bytes. Default: do not cut."`
 }
 
 // logSearch is an opened topic with a parsed LogFilter.
@@ -98,7 +99,7 @@ func (f *LogFilter) open(ctx context.Context, client *kgo.Client, toTime string)
 		}
 		byHeaders.Level = &level
 	}
-	if s.selection, err = (&RecordBounds{FromTime: f.FromTime, ToTime: toTime}).selection(nil); err != nil {
+	if s.selection, err = (&RecordBounds{FromTime: f.FromTime, ToTime: toTime}).selection(f.Partitions); err != nil {
 		return s, err
 	}
 	// Timestamps need not grow within a partition: the journal's entries keep their own times. So
@@ -208,7 +209,7 @@ func (s *service) tailLogs(ctx context.Context, in *tailLogsInput, out *api.Stre
 	if err != nil {
 		return recordsProblem(err)
 	}
-	tail := records.Tail{Topic: search.topic, Readers: s.readers, Positions: endsOf(ranges), AllPartitions: true, Filter: search.filter, BytesMax: int(in.Truncate)}
+	tail := records.Tail{Topic: search.topic, Readers: s.readers, Positions: endsOf(ranges), AllPartitions: len(in.Partitions) == 0, Filter: search.filter, BytesMax: int(in.Truncate)}
 	var last records.Page
 	switch {
 	case in.After != "":

@@ -63,7 +63,7 @@ export type NodeSummary = { clock_ahead_ms: string; clock_synchronised: boolean;
 export type OffsetChange = { from?: string; lag: string; partition: number; to: string; topic: string }
 export type OffsetReset = { dry_run?: boolean; offset?: string | number; shift?: string | number; timestamp_ms?: string | number; to: "earliest" | "latest" | "offset" | "time" | "shift"; topics?: Array<TopicPartitions> }
 export type OffsetResetResult = { applied: boolean; member_count: number; partitions: Array<OffsetChange> }
-export type OpenTransaction = { id?: string; last_write_ms: string; partition: number; producer_epoch: number; producer_id: string; start_offset: string }
+export type OpenTransaction = { hanging: boolean; id?: string; last_write_ms: string; partition: number; producer_epoch: number; producer_id: string; start_offset: string }
 export type OpenTransactions = { transactions: Array<OpenTransaction> }
 export type PageConnector = { items: Array<Connector>; next?: string; total: number }
 export type PageGroup = { items: Array<Group>; next?: string; total: number }
@@ -196,8 +196,8 @@ export interface Routes {
   "DELETE /topics/{topic}": { args: { path: { topic: string } }; result: undefined }
   "GET /topics/{topic}": { args: { path: { topic: string } }; result: TopicDetail }
   "GET /topics/{topic}/export": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; format?: "jsonl" | "csv"; fields?: Array<string> } }; result: undefined }
-  "GET /topics/{topic}/logs": { args: { path: { topic: string }; query?: { host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; to_time?: string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: LogPage }
-  "GET /topics/{topic}/logs/tail": { args: { path: { topic: string }; query?: { host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; last?: number | string; after?: string } }; result: LogTailEvent }
+  "GET /topics/{topic}/logs": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; to_time?: string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: LogPage }
+  "GET /topics/{topic}/logs/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; last?: number | string; after?: string } }; result: LogTailEvent }
   "POST /topics/{topic}/partitions": { args: { path: { topic: string }; body: PartitionCountChange }; result: undefined }
   "GET /topics/{topic}/records": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; order?: "oldest" | "newest"; limit?: number | string; after?: string; truncate?: number | string } }; result: RecordPage }
   "POST /topics/{topic}/records": { args: { path: { topic: string }; body: RecordBatch }; result: Produced }
