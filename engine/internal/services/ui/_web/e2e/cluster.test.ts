@@ -195,5 +195,7 @@ test('nodes: a standalone node without users becomes a cluster, and gets its fir
   await t.see('Log in to cairn')
   await t.logIn('anna', 'a first password')
   await t.row(/anna.*Admin/).waitFor()
+  await t.choose('Actions for anna', 'Delete')
+  await t.see('This is the last user')
   await t.kill(4)
 })

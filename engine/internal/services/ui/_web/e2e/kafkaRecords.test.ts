@@ -174,3 +174,45 @@ test('records: awkward values stay text', async (t) => {
   assert.match(csv, /,18446744073709551615,0\.12345678901234567890123,'=1\+1/)
   assert.doesNotMatch(csv, /(^|,)"?[=@]/m)
 })
+
+test('records: a live tail rests in a hidden tab, and restarts on a re-created topic', async (t) => {
+  t.allow(400, 404)
+  const send = (text: string) => produce(t, 'reborn', [{ value: { text } }])
+  const hide = (hidden: boolean) =>
+    t.page.evaluate(
+      `Object.defineProperty(document, 'hidden', { value: ${hidden}, configurable: true }); document.dispatchEvent(new Event('visibilitychange'))`,
+    )
+  await createTopic(t, 'reborn')
+  await t.open('/topics/reborn/records?start=live')
+  await t.see(/^Live$/)
+  await t.page.keyboard.press('/')
+  assert.equal(await t.page.evaluate('document.activeElement.type'), 'search')
+  await Promise.all([t.page.waitForEvent('requestfailed', (r) => r.url().includes('/tail')), hide(true)])
+  await send('while hidden')
+  await hide(false)
+  await t.see('while hidden')
+
+  await t.button('Pause').click()
+  await t.api('DELETE', '/topics/reborn')
+  await createTopic(t, 'reborn')
+  await send('second life')
+  await t.until('the tail shows the new topic', async () => {
+    if (await t.button('Resume').count()) await t.button('Resume').click()
+    return (await t.row('second life').count()) === 1
+  })
+  await t.gone('while hidden')
+})
+
+test('records: a refused export says why', async (t) => {
+  t.allow(403)
+  const acl = { principal: 'viewer', operation: 'describe', resource_type: 'topic', resource_name: 'sealed' }
+  await createTopic(t, 'sealed')
+  await t.open('/topics', { user: 'viewer' })
+  await t.see('No topics to show')
+  await t.api('POST', '/acls', { acls: [acl] })
+  await t.link('sealed').click()
+  await t.button('Export').click()
+  await t.button('Download').click()
+  await t.page.locator('dialog [role=alert]').waitFor()
+  await t.api('DELETE', `/acls?${new URLSearchParams(acl)}`)
+})

@@ -118,5 +118,11 @@ test('topics: a live tail continues while a leader is killed, and offline partit
   await t.open('/topics/fragile')
   await t.see('This view leaves out')
   await t.see('survivor')
+  await t.link('Logs').click()
+  await t.see(/^1 line$/)
+  await t.field('Follow').check()
+  await t.see(/^Live$/)
+  await t.open('/topics')
+  await t.see(/^Records\s*–$/) // not the sum of the other topics
   await t.until('the topic is deleted', () => t.api('DELETE', '/topics/fragile').then(() => true))
 })

@@ -145,3 +145,13 @@ test('znodes: markup, control characters, invalid UTF-8 and large values stay te
   await t.page.goto('about:blank')
   await t.api('DELETE', '/znodes?path=/odd&recursive=true')
 })
+
+test('znodes: text with CRLF is edited as text, and keeps its line ends', async (t) => {
+  await create(t, '/windows', 'a=1\r\nb=2\r\n')
+  await t.open('/znodes?path=/windows')
+  await t.button('Edit data').click()
+  await t.field('Data').press('Control+Home')
+  await t.page.keyboard.type('c=3\n')
+  await t.submit('Save')
+  assert.equal((await read(t, '/windows')).data.text, 'c=3\r\na=1\r\nb=2\r\n')
+})

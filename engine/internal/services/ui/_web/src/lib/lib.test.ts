@@ -30,7 +30,7 @@ test('indented JSON equals that of JSON.stringify', () => {
 
 test('hidden characters become marks', () => {
   assert.equal(visible('a\0\x1b[1m\u202eb\u200b\ud800é😀\n'), 'a\\x00\\x1b[1m\\u{202e}b\\u{200b}\\u{d800}é😀\\n')
-  assert.deepEqual(['a\n\tb', 'a\r\nb', '\0'].map(isEditable), [true, false, false])
+  assert.deepEqual(['a\n\tb', 'a\r\nb', 'a\r\nb\n', 'a\r\nb\r', '\0'].map(isEditable), [true, true, false, false, false])
 })
 
 test('bytes survive base64', () => {

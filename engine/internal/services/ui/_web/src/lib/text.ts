@@ -10,5 +10,8 @@ export function mark(character: string): string {
 
 export const visible = (text: string) => text.replace(new RegExp(hidden, 'gu'), mark)
 
-/** Reports whether a textarea can show and return the text unchanged. It would turn \r\n into \n. */
-export const isEditable = (text: string) => !hidden.test(text.replace(/[\n\t]/g, ''))
+/** Reports whether all lines end with \r\n. A textarea turns that into \n, so an editor has to restore it. */
+export const hasCRLF = (text: string) => text.includes('\r\n') && !/(?<!\r)\n/.test(text)
+
+/** Reports whether an editor can show and return the text unchanged. */
+export const isEditable = (text: string) => !hidden.test(text.replace(hasCRLF(text) ? /\r\n|\t/g : /[\n\t]/g, ''))

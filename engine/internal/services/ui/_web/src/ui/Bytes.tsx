@@ -1,8 +1,8 @@
-import { useMemo, useState } from 'preact/hooks'
+import { useMemo, useRef, useState } from 'preact/hooks'
 import type { Bytes } from '../api/schema'
 import { decode, hexDump, prettyJSON, toBase64, toText } from '../lib/bytes'
 import { plural } from '../lib/format'
-import { isEditable } from '../lib/text'
+import { hasCRLF, isEditable } from '../lib/text'
 import { Copy, Segmented } from './Button'
 import { TextArea } from './Form'
 import { Code } from './Text'
@@ -55,6 +55,8 @@ export function BytesField({
 }) {
   const encoding = value.base64 === undefined ? 'text' : 'base64'
   const [error, setError] = useState('')
+  const crlf = useRef(false)
+  if (value.text?.includes('\n')) crlf.current = hasCRLF(value.text)
   function convert(to: 'text' | 'base64') {
     setError('')
     try {
@@ -72,9 +74,13 @@ export function BytesField({
         label={label}
         mono
         rows={rows}
-        value={value.base64 ?? value.text ?? ''}
+        value={value.base64 ?? value.text?.replaceAll('\r\n', '\n') ?? ''}
         hint={error}
-        onInput={(text) => onChange(encoding === 'text' ? { text } : { base64: text.replace(/\s/g, '') })}
+        onInput={(text) =>
+          onChange(
+            encoding === 'text' ? { text: crlf.current ? text.replaceAll('\n', '\r\n') : text } : { base64: text.replace(/\s/g, '') },
+          )
+        }
       />
       <Segmented
         label={`${label} encoding`}

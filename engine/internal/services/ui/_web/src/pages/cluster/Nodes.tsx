@@ -94,22 +94,23 @@ export function Nodes() {
       </Load>
       {dialog === 'add' && status && <AddNode cluster={status} standalone={isStandalone(status)} onClose={close} />}
       {dialog === 'join' && <JoinCluster onClose={close} />}
-      {dialog === 'backup' && <Backup onClose={close} />}
+      {dialog === 'backup' && <Backup quorum={status?.quorum !== false} onClose={close} />}
       {evicted && <AfterEviction eviction={evicted} onClose={() => setEvicted(undefined)} />}
     </Page>
   )
 }
 
-function Backup({ onClose }: { onClose: () => void }) {
+function Backup({ quorum, onClose }: { quorum: boolean; onClose: () => void }) {
   const start = () => download('POST /backup', {}, `backup-${dateTime(Date.now()).slice(0, 10)}.cairn`)
   return (
-    <FormDialog title="Back up the cluster" submit="Download backup" onClose={onClose} onSubmit={start}>
+    <FormDialog title="Back up the cluster" submit="Download backup" disabled={!quorum} onClose={onClose} onSubmit={start}>
       <p>
         <Message text="The file holds the topics with their records, the group offsets, znodes, users, ACLs and quotas. `cairn restore` loads it into a new cluster." />
       </p>
       <Notice tone="warn">
         The file is not encrypted, and contains the CA's private key and the password hashes. Keep it as safe as a password.
       </Notice>
+      {!quorum && <Notice tone="bad">A backup needs a quorum. Start the missing nodes first.</Notice>}
     </FormDialog>
   )
 }

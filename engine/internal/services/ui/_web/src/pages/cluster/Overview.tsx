@@ -94,7 +94,7 @@ function Activity({ cluster }: { cluster: ClusterStatus }) {
           label="Nodes up"
           value={`${alive} of ${members.length}`}
           tone={!cluster.quorum ? 'bad' : alive < members.length ? 'warn' : undefined}
-          hint={cluster.quorum ? `Node ${cluster.leader} leads` : 'No quorum'}
+          hint={cluster.quorum ? `Leader: node ${cluster.leader}` : 'No quorum'}
         />
         {cluster.kafka && (
           <>

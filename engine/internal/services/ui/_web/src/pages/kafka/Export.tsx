@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { download } from '../../api/client'
+import { api, download } from '../../api/client'
 import { visible } from '../../lib/text'
 import { Checkbox, FormDialog, Select } from '../../ui'
 import { wholeValue } from './fields'
@@ -15,6 +15,8 @@ export function Export({ topic, query, notice, onClose }: Props) {
   const fields = (useFields(topic, query, false).data ?? []).filter((f) => f !== wholeValue && !f.includes(','))
   const split = format === 'csv' && fields.length > 0
   const submit = async () => {
+    // The page cannot read the error of a download, so a short read finds a missing right or leader first.
+    await api('GET /topics/{topic}/records', { path: { topic }, query: { partition: query.partition, limit: 1, truncate: 1 } })
     await download(
       'GET /topics/{topic}/export',
       { path: { topic }, query: { ...query, format, fields: split && columns ? fields : undefined } },

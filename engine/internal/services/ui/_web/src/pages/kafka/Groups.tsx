@@ -5,8 +5,8 @@ import type { Group } from '../../api/schema'
 import { count } from '../../lib/format'
 import { href, setParams, useParam } from '../../lib/router'
 import { Card, Empty, Load, Page, SearchField, Stat, Stats, Table, Text, Toolbar } from '../../ui'
-import { big, sum } from './input'
-import { amount, refreshMs, State, TopicLinks } from './parts'
+import { big, total } from './input'
+import { amount, NoneYet, refreshMs, State, TopicLinks } from './parts'
 
 /** Loads all groups, because only then can they be sorted by lag. */
 const useGroups = (topic?: string) => useLoad((signal) => all('GET /groups', { query: { topic }, signal }), [topic], refreshMs)
@@ -24,7 +24,7 @@ export function GroupsPage() {
               <Stat label="Groups" value={count(groups.length)} />
               <Stat label="With members" value={count(groups.filter((g) => g.member_count > 0).length)} />
               <Stat label="With lag" value={count(groups.filter((g) => g.lag && g.lag !== '0').length)} />
-              <Stat label="Total lag" value={count(sum(groups.map((g) => g.lag)))} />
+              <Stat label="Total lag" value={amount(total(groups.map((g) => g.lag)))} />
             </Stats>
             <Toolbar>
               <SearchField label="Filter groups" value={filter} onInput={(filter) => setParams({ filter, page: '' })} />
@@ -35,7 +35,7 @@ export function GroupsPage() {
                 groups.length > 0 ? (
                   <Empty title="No group matches the filter" />
                 ) : (
-                  <Empty title="No consumer groups yet">A group appears when a consumer joins it, or commits an offset.</Empty>
+                  <NoneYet things="consumer groups">A group appears when a consumer joins it, or commits an offset.</NoneYet>
                 )
               }
             />

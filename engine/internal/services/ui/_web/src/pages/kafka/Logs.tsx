@@ -5,7 +5,7 @@ import { none } from './parts'
 import { Glimpse, WholeRecord } from './RecordTable'
 import { Follower, Scanner } from './readers'
 import { pageItems, tailItemsMax } from './reading'
-import { ParamField, PeriodFields, select, useValue } from './selection'
+import { ParamField, PeriodFields, select, usePartitions, useValue } from './selection'
 import type { ReaderProps } from './Topic'
 
 const severities: [string, string][] = [
@@ -37,12 +37,14 @@ const Name = ({ value }: { value?: string }) => <span class="kafka-key">{value ?
 
 const list = (text: string) => (text.trim() === '' ? undefined : text.split(/[\s,]+/).filter(Boolean))
 
-export function Logs({ name, version }: ReaderProps) {
+export function Logs({ name, topic, version }: ReaderProps) {
+  const { partition, notice } = usePartitions(topic)
   const from = useValue('from')
   const to = useValue('to')
   const severity = useValue('severity')
   const following = useValue('follow') !== ''
   const filter = {
+    partition,
     host: list(useValue('host')),
     app: list(useValue('app')),
     severity,
@@ -82,6 +84,7 @@ export function Logs({ name, version }: ReaderProps) {
           <Checkbox label="Follow" checked={following && !to} onChange={(on) => select({ follow: on ? '1' : '', to: '' })} />
         </div>
       </div>
+      {notice}
       {following && !to ? (
         <Follower<LogEntry>
           key={key}

@@ -80,7 +80,7 @@ export function TopicPage({ params }: PageProps) {
         <Stat label="Records" value={amount(topic?.records)} />
         <Stat label="Size" value={size(topic?.size_bytes)} />
         <Stat label="Partitions" value={topic ? count(topic.partition_count) : none} />
-        <Stat label="Replicas" value={topic ? count(topic.replication_factor) : none} />
+        <Stat label="Replication factor" value={topic ? count(topic.replication_factor) : none} />
       </Stats>
       <Tabs
         label="Topic"

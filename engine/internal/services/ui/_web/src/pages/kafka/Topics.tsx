@@ -24,8 +24,8 @@ import {
   Toolbar,
   toast,
 } from '../../ui'
-import { big, settingLines, sum } from './input'
-import { amount, refreshMs, size, TopicLink } from './parts'
+import { big, settingLines, total } from './input'
+import { amount, NoneYet, refreshMs, size, TopicLink } from './parts'
 
 export function TopicHealth({ topic }: { topic: Topic }) {
   if (topic.offline_partitions > 0) return <Badge tone="bad">{count(topic.offline_partitions)} offline</Badge>
@@ -49,14 +49,13 @@ export function TopicsPage() {
       <Load query={query}>
         {(every) => {
           const topics = every.filter((t) => internal !== '' || !t.internal)
-          const sized = topics.some((t) => t.size_bytes !== undefined)
           return (
             <>
               <Stats>
                 <Stat label="Topics" value={count(topics.length)} />
                 <Stat label="Partitions" value={count(topics.reduce((n, t) => n + t.partition_count, 0))} />
-                <Stat label="Records" value={count(sum(topics.map((t) => t.records)))} />
-                <Stat label="Size of one copy" value={size(sized ? String(sum(topics.map((t) => t.size_bytes))) : undefined)} />
+                <Stat label="Records" value={amount(total(topics.map((t) => t.records)))} />
+                <Stat label="Size before replication" value={size(total(topics.map((t) => t.size_bytes)))} />
               </Stats>
               <Toolbar>
                 <SearchField label="Filter topics" value={filter} onInput={(filter) => setParams({ filter, page: '' })} />
@@ -85,11 +84,7 @@ function TopicTable({ topics, filtered }: { topics: Topic[]; filtered: boolean }
         sort={{ by: 'Name' }}
         linked
         empty={
-          filtered ? (
-            <Empty title="No topic matches the filter" />
-          ) : (
-            <Empty title="No topics yet">Create a topic to store records. Topics that your ACLs hide are not listed.</Empty>
-          )
+          filtered ? <Empty title="No topic matches the filter" /> : <NoneYet things="topics">Create a topic to store records.</NoneYet>
         }
         columns={[
           { title: 'Name', grow: true, sort: (t) => t.name, cell: (t) => <TopicLink name={t.name} /> },

@@ -5,7 +5,7 @@ import { count, duration } from '../../lib/format'
 import { href, type PageProps, useParam } from '../../lib/router'
 import { Badge, Button, Card, Checkbox, confirm, Empty, Facts, Load, Page, SearchField, Table, Text, Time, Toolbar, toast } from '../../ui'
 import { ranges } from './input'
-import { none, refreshMs, State, TopicLink, TopicLinks } from './parts'
+import { NoneYet, none, refreshMs, State, TopicLink, TopicLinks } from './parts'
 
 const TransactionLink = ({ id }: { id: string }) => (
   <a href={href(['transactions', id])}>
@@ -43,7 +43,7 @@ export function TransactionsPage() {
                 filter || open ? (
                   <Empty title="No transaction matches" />
                 ) : (
-                  <Empty title="No transactions yet">Producers with a transactional.id appear here.</Empty>
+                  <NoneYet things="transactions">Producers with a transactional.id appear here.</NoneYet>
                 )
               }
               columns={[
@@ -122,7 +122,7 @@ export function TopicTransactions({ topic }: { topic: string }) {
   const ask = ({ partition, start_offset }: OpenTransaction) =>
     abort(
       `Abort the hanging transaction in partition ${partition}?`,
-      'Consumers with read_committed continue, and will never see its records. Continue only if your ACLs show you every transactional ID: one that they hide may still be in use.',
+      'Consumers with read_committed continue, and will never see its records.',
       () => api('POST /topics/{topic}/transactions/abort', { path: { topic }, body: { partition, start_offset } }),
       query.reload,
     )
@@ -139,7 +139,14 @@ export function TopicTransactions({ topic }: { topic: string }) {
               {
                 title: 'Transactional ID',
                 grow: true,
-                cell: (t) => (t.id ? <TransactionLink id={t.id} /> : <Badge tone="warn">Hanging or hidden</Badge>),
+                cell: (t) =>
+                  t.id ? (
+                    <TransactionLink id={t.id} />
+                  ) : t.hanging ? (
+                    <Badge tone="warn">Hanging</Badge>
+                  ) : (
+                    <span class="muted">Hidden by ACLs</span>
+                  ),
               },
               { title: 'Partition', numeric: true, cell: (t) => t.partition },
               { title: 'First offset', numeric: true, wide: true, cell: (t) => count(t.start_offset) },
@@ -149,7 +156,7 @@ export function TopicTransactions({ topic }: { topic: string }) {
                 title: 'Actions',
                 actions: true,
                 cell: (t) =>
-                  !t.id && (
+                  t.hanging && (
                     <Button small onClick={() => ask(t)}>
                       Abort
                     </Button>

@@ -42,6 +42,9 @@ export const big = (n?: string) => (n === undefined ? undefined : BigInt(n))
 /** Adds 64-bit integers of the API, and skips those that are unknown. */
 export const sum = (list: (string | undefined)[]) => list.reduce((total, n) => total + BigInt(n ?? 0), 0n)
 
+/** Adds 64-bit integers of the API. The total is unknown if one of them is. */
+export const total = (list: (string | undefined)[]) => (list.includes(undefined) ? undefined : String(sum(list)))
+
 /** Writes ascending partition numbers with ranges, such as "0–3, 7". */
 export function ranges(numbers: number[]): string {
   const runs: [number, number][] = []

@@ -3,7 +3,8 @@
 import { useState } from 'preact/hooks'
 import { bytes, count } from '../../lib/format'
 import { href } from '../../lib/router'
-import { Badge, Select, Text, TextField } from '../../ui'
+import { useSession } from '../../lib/session'
+import { Badge, Empty, Select, Text, TextField } from '../../ui'
 import { fromLocalInput, toLocalInput } from './input'
 
 /** How often lists and figures are refreshed, in milliseconds. */
@@ -21,6 +22,12 @@ export const TopicLink = ({ name }: { name: string }) => (
     <Text value={name} />
   </a>
 )
+
+/** The empty state of a list. Only an admin can be sure that ACLs hide nothing. */
+export function NoneYet({ things, children }: { things: string; children: string }) {
+  if (useSession().admin) return <Empty title={`No ${things} yet`}>{children}</Empty>
+  return <Empty title={`No ${things} to show`}>There are none, or your ACLs do not allow you to describe them.</Empty>
+}
 
 /** Links to the first topics of a list. */
 export function TopicLinks({ names }: { names: string[] }) {

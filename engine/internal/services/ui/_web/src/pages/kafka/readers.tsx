@@ -3,9 +3,10 @@
 
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { ApiError } from '../../api/client'
+import { ApiError, hasStatus } from '../../api/client'
 import { count, plural } from '../../lib/format'
 import { navigate, setParams, useParam } from '../../lib/router'
+import { useShown } from '../../lib/visibility'
 import { Badge, Button, Card, Empty, ErrorNotice, Spacer } from '../../ui'
 import { type Batch, isTemporary, prepend, type Scan, scan, tailItemsMax } from './reading'
 
@@ -115,15 +116,16 @@ type TailProps<T> = View<T> & {
 const drawMs = 250
 const reconnectMs = 1000
 
-/** Shows the newest items of a stream. After a pause or a failure, it resumes at its cursor. */
+/** Shows the newest items of a stream. After a pause, a failure or a hidden tab, it resumes at its cursor. */
 export function Follower<T>({ noun, table, follow }: TailProps<T>) {
   const received = useRef<{ items: T[]; total: number; next?: string }>({ items: [], total: 0 })
   const [shown, setShown] = useState(received.current)
   const [paused, setPaused] = useState(false)
   const [connected, setConnected] = useState(false)
   const [error, setError] = useState<unknown>()
+  const visible = useShown()
   useEffect(() => {
-    if (paused) return
+    if (paused || !visible) return
     const abort = new AbortController()
     const draw = setInterval(() => setShown(received.current), drawMs) // a busy topic must not draw each line
     const receive = (items: T[], next: string) => {
@@ -140,6 +142,8 @@ export function Follower<T>({ noun, table, follow }: TailProps<T>) {
         } catch (e) {
           if (abort.signal.aborted) return
           setError(e)
+          // The cursor of a deleted topic is useless, even if a new topic gets its name.
+          if (hasStatus(e, 400) || hasStatus(e, 404)) received.current = { items: [], total: 0 }
           if (e instanceof ApiError && !isTemporary(e.status)) return setPaused(true)
         }
         setConnected(false)
@@ -152,7 +156,7 @@ export function Follower<T>({ noun, table, follow }: TailProps<T>) {
       clearInterval(draw)
       setConnected(false)
     }
-  }, [paused])
+  }, [paused, visible])
   return (
     <>
       {error !== undefined && <ErrorNotice error={error} />}

@@ -42,7 +42,7 @@ export function ParamField({ name, label, placeholder }: { name: string; label: 
     const timer = setTimeout(() => select({ [name]: typed }), typingMs)
     return () => clearTimeout(timer)
   }, [typed])
-  return <TextField label={label} placeholder={placeholder} value={typed} onInput={setTyped} />
+  return <TextField label={label} type={name === 'search' ? 'search' : 'text'} placeholder={placeholder} value={typed} onInput={setTyped} />
 }
 
 /** Relative times as the API takes them. */

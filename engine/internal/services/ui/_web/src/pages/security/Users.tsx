@@ -47,7 +47,17 @@ export function Users() {
   const remove = ({ name }: User) =>
     confirm({
       title: `Delete user ${name}?`,
-      body: `The user's connections are closed, and its certificates and tokens stop working.${name === caller.user ? ' This is your own user.' : ''}`,
+      body: (
+        <>
+          <p>
+            The user's connections are closed, and its certificates and tokens stop working.
+            {name === caller.user && ' This is your own user.'}
+          </p>
+          {users.data?.length === 1 && (
+            <Notice tone="warn">This is the last user. Without users, the console and the HTTP port need no login.</Notice>
+          )}
+        </>
+      ),
       action: 'Delete user',
       run: async () => {
         await api('DELETE /users/{name}', { path: { name } })

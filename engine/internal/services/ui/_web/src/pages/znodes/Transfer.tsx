@@ -7,7 +7,10 @@ import { nameOf, normalize, type Target } from './tree'
 
 export function Export({ target: { path, headers }, onClose }: { target: Target; onClose: () => void }) {
   const [skip, setSkip] = useState(false)
-  const start = () => download('GET /znodes/export', { query: { path, skip_denied: skip }, headers }, `${nameOf(path) || 'znodes'}.jsonl`)
+  async function start() {
+    await api('GET /znodes', { query: { path }, headers }) // the page cannot read the error of a download
+    await download('GET /znodes/export', { query: { path, skip_denied: skip }, headers }, `${nameOf(path) || 'znodes'}.jsonl`)
+  }
   return (
     <FormDialog title={`Export ${path}`} submit="Export" onClose={onClose} onSubmit={start}>
       <p>The file has one line of JSON for each znode, with its data and ACL. Ephemeral znodes are left out.</p>

@@ -1,6 +1,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { hasStatus, stream } from '../../api/client'
 import { href } from '../../lib/router'
+import { useShown } from '../../lib/visibility'
 
 /** A znode, and the extra headers with which the caller reaches it. */
 export interface Target {
@@ -21,18 +22,13 @@ const retryPauseMs = 3000
 
 /**
  * Calls onChange when a znode's data or children change, at most once per pause. The result says whether
- * the watch is in place. A hidden page gives up its stream, because a node serves only a few.
+ * the watch is in place.
  */
 export function useWatch({ path, headers }: Target, onChange: () => void): boolean {
   const [live, setLive] = useState(false)
-  const [shown, setShown] = useState(!document.hidden)
+  const shown = useShown()
   const notify = useRef(onChange)
   notify.current = onChange
-  useEffect(() => {
-    const update = () => setShown(!document.hidden)
-    document.addEventListener('visibilitychange', update)
-    return () => document.removeEventListener('visibilitychange', update)
-  }, [])
   useEffect(() => {
     if (!shown) return
     const controller = new AbortController()
