@@ -14,7 +14,7 @@ const (
 	// readTimePerCollectionTime limits the cost of the collections to 5 % of a search.
 	readTimePerCollectionTime = 20
 	// matchBytesPerCollection limits the garbage from large matches, each of which is copied twice.
-	matchBytesPerCollection = 2 << 20
+	matchBytesPerCollection = 3 << 19
 	// smallHeapBytes is the live heap up to which a collection is cheap enough to run that often.
 	smallHeapBytes = 24 << 20
 )
@@ -54,9 +54,22 @@ func (c *collector) afterRead(took time.Duration) {
 	c.cost = time.Since(began)
 }
 
+// addMatches counts bytes that will be garbage soon. A nil collector does nothing.
+func (c *collector) addMatches(bytes int) {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.matched += bytes
+}
+
 // afterMatches collects garbage if a search has copied many bytes. Such reads are short, so afterRead
-// does not count them.
+// does not count them. A nil collector does nothing.
 func (c *collector) afterMatches(bytes int) {
+	if c == nil {
+		return
+	}
 	c.mu.Lock()
 	c.matched += bytes
 	due := c.matched >= matchBytesPerCollection

@@ -53,6 +53,11 @@ type Page struct {
 func (rd *Reader) Page(ctx context.Context, q Query) (Page, error) {
 	rest := slices.DeleteFunc(slices.Clone(q.Ranges), Range.empty)
 	start, recordsBefore, bytesBefore := time.Now(), rd.records, rd.bytes
+	garbage := rd.garbage
+	if q.Filter.Text == "" {
+		garbage = nil // only searches are worth collections
+	}
+	garbage.afterMatches(0) // the previous page is garbage now
 	var page []ranked
 	cutAt := int64(math.MaxInt64) // the lowest rank that was cut from the page
 	for i := range rest {
@@ -85,13 +90,12 @@ func (rd *Reader) Page(ctx context.Context, q Query) (Page, error) {
 			}
 		}
 		page = slices.Delete(page, keep, len(page))
-		if rd.garbage != nil && q.Filter.Text != "" {
-			rd.garbage.afterMatches(copied)
-		}
+		garbage.afterMatches(copied)
 	}
 	out := Page{Rest: slices.DeleteFunc(rest, Range.empty), ScannedRecords: rd.records - recordsBefore, ScannedBytes: rd.bytes - bytesBefore}
 	for _, r := range page {
 		out.Records = append(out.Records, r.Record)
+		garbage.addMatches(r.memory())
 	}
 	return out, nil
 }
