@@ -132,7 +132,7 @@ var impure = []string{"os", "syscall", "math/rand", "math/rand/v2", "log", "log/
 
 // one names the modules that one package alone imports, so that each can be replaced in one place.
 var one = map[string][]string{
-	"golang.org/x/sys":                  {"cairn/platform/vfs", "cairn/platform/clock", "cairn/platform/sockio", "cairn/platform/terminal", "cairn/platform/appliance", "cairn/platform/appliance/network", "cairn/platform/appliance/slot", "cairn/platform/appliance/timekeeping", "cairn/cmd/cairn-image/flash"},
+	"golang.org/x/sys":                  {"cairn/platform/vfs", "cairn/platform/clock", "cairn/platform/sockio", "cairn/platform/terminal", "cairn/platform/appliance", "cairn/platform/appliance/network", "cairn/platform/appliance/slot", "cairn/platform/appliance/timekeeping", "cairn/cmd/cairn-image/flash", "cairn/engine/internal/services/connect/files"},
 	"go.etcd.io/raft":                   {"cairn/engine/ensemble"},
 	"github.com/tidwall/wal":            {"cairn/engine/ensemble/raftlog"},
 	"github.com/shirou/gopsutil":        {"cairn/platform/host"},

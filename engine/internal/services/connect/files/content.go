@@ -67,8 +67,12 @@ func openContent(path string, want inode) (*content, error) {
 	if err != nil {
 		return nil, err
 	}
-	if info, err := file.Stat(); err != nil || inodeOf(info) != want || !info.Mode().IsRegular() {
+	info, err := file.Stat()
+	if err != nil || inodeOf(info) != want || !info.Mode().IsRegular() {
 		return nil, errors.Join(errReplaced, err, file.Close())
+	}
+	if err := checkLinks(path, info); err != nil {
+		return nil, errors.Join(err, file.Close())
 	}
 	return &content{file: file, compressed: isCompressed(path)}, nil
 }

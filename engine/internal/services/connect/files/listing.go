@@ -199,7 +199,11 @@ func (p problems) unreadable(path string, err error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, errReplaced): // rotation is in progress
 	case errors.Is(err, fs.ErrPermission):
-		advice := collect.DropIn(accessSettings(path)...)
+		settings := accessSettings(path)
+		advice := collect.DropIn(settings...)
+		if slices.Contains(settings, readAnyFile) {
+			advice = "make it readable for cairn's user or group; or, to let cairn read every file of this machine, " + advice
+		}
 		p.add(advice, true, "cairn has no permission to read %s; %s", path, advice)
 	default:
 		p.add("read", true, "cannot read %s: %v", path, err)
@@ -220,6 +224,8 @@ func sandboxSetting(path string) string {
 	}
 	return ""
 }
+
+const readAnyFile = "AmbientCapabilities=CAP_DAC_READ_SEARCH"
 
 // accessSettings returns the least that the package's service needs to read a path.
 func accessSettings(path string) (settings []string) {
@@ -242,5 +248,5 @@ func accessSettings(path string) (settings []string) {
 			return append(settings, "SupplementaryGroups="+name)
 		}
 	}
-	return append(settings, "CapabilityBoundingSet=CAP_DAC_READ_SEARCH", "AmbientCapabilities=CAP_DAC_READ_SEARCH")
+	return append(settings, "CapabilityBoundingSet=CAP_DAC_READ_SEARCH", readAnyFile)
 }

@@ -247,7 +247,7 @@ func (r *follower) familyOf(origin string, l *listing) *family {
 // adopt begins to follow a candidate, if it is new. The relatives are the known files of its log.
 func (r *follower) adopt(c *candidate, l *listing, relatives []*file, atEnd bool, now time.Duration) *file {
 	if len(r.files) >= limits.LogFilesMax {
-		r.problems.add("limit", true, "%s is not read, because a connector follows at most %d files; narrow paths, or add a connector", c.path, limits.LogFilesMax)
+		r.problems.add("limit", true, "%s is not read, because a connector follows at most %d files; remove old files, narrow paths, or add a connector", c.path, limits.LogFilesMax)
 		return nil
 	}
 	log := r.familyOf(c.origin, l)
