@@ -52,7 +52,11 @@ func test(ctx context.Context, env *task.Env, d direction) []task.Check {
 		return checks
 	}
 	for _, name := range slices.Sorted(maps.Keys(topics))[:min(len(topics), checkedTopicsMax)] {
-		checks = append(checks, checkSource(ctx, source, name), checkTarget(ctx, c, target, targetName(c, name)))
+		write := checkTarget(ctx, c, target, targetName(c, name))
+		if remote.Cluster() == env.ClusterID && targetName(c, name) == name {
+			write.Err, write.Note = errOwnTopic, ""
+		}
+		checks = append(checks, checkSource(ctx, source, name), write)
 	}
 	producer := task.Check{Name: "get a producer ID", Note: "delivery is exactly once"}
 	if _, producer.Err = target.NewProducer(ctx); producer.Err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/task/tasktest"
 	"cairn/engine/internal/services/connect/uplink"
 	"cairn/platform/clock"
 )
@@ -73,7 +74,7 @@ func TestOutcomes(t *testing.T) {
 	runScenes(t, map[string]func(*testing.T, *scene){
 		"cloned-disk": testClonedDisk, "recreated-target": testRecreatedTarget, "other-cluster": testOtherCluster, "cut-back": testCutBack,
 		"future-records": testFutureRecords, "clock-ahead": testClockAhead, "clock-1970": testClock1970, "mute-refusal": testMuteRefusal,
-		"recreated-remote": testRecreatedRemote,
+		"recreated-remote": testRecreatedRemote, "overtaken": testOvertaken, "own-topic": testOwnTopic,
 	})
 }
 
@@ -97,6 +98,43 @@ func testClonedDisk(t *testing.T, s *scene) {
 	if records := s.center.read(s.target); records[2].ProducerID == records[3].ProducerID || records[2].ProducerID == records[0].ProducerID {
 		t.Error("the copies share a producer ID")
 	}
+}
+
+// A disk is copied while its link runs. The copy reports that, but not for ever.
+func testOvertaken(t *testing.T, s *scene) {
+	s.edge.create(s.topic, 1)
+	original, copied := s.start(nil, nil), &tasktest.State{}
+	s.loseResponse(original, "a")
+	for _, key := range original.state.Keys() {
+		must(0, copied.Commit(t.Context(), task.Change{Put: map[string][]byte{key: original.state.Get(key)}}))(t)
+	}
+	s.proxy.down.Store(false)
+	s.edge.produce(s.topic, "b")
+	original.await(sent(2))
+	original.shutDown()
+
+	l := s.start(copied, nil)
+	l.await(func(st status) bool { return st.Sent >= 2 && st.says("copy of this cluster's disk") })
+	s.clock = clock.NewVirtual(time.Now().AddDate(0, 0, 8))
+	if st := s.start(l.shutDown(), nil).await(func(st status) bool { return st.Connected }); st.says("copy of this cluster's disk") {
+		t.Errorf("after eight days, the findings are %v", st.findings)
+	}
+}
+
+func testOwnTopic(t *testing.T, s *scene) {
+	s.edge.create(s.topic, 1)
+	s.edge.produce(s.topic, "a")
+	for _, s.typ = range []*task.Type{uplink.Uplink(), uplink.Downlink()} {
+		l := &link{t: t, env: s.env(settings{"bootstrap.servers": s.edge.address, "topic.template": "{topic}"})}
+		l.env.ClusterID = must(s.edge.admin.Metadata(t.Context()))(t).Cluster
+		if checks := s.typ.Test(t.Context(), l.env); !slices.ContainsFunc(checks, func(c task.Check) bool { return c.Err != nil }) {
+			t.Errorf("the checks are %v", checks)
+		}
+		l.stop, _ = tasktest.Start(t, s.typ, l.env)
+		l.await(says("the source topic itself"))
+		must(0, l.stop())(t)
+	}
+	s.edge.want(s.topic, "a")
 }
 
 func testRecreatedTarget(t *testing.T, s *scene) {

@@ -156,6 +156,10 @@ func (r *runner) loop(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if r.sender.Cloned { // as an event, the finding expires
+			r.sender.Cloned = false
+			r.record(true, "another copy of this cluster's disk has run this connector, so records from before the copy can arrive twice; if both copies stay in use, give each its own site")
+		}
 		again := progress && slices.ContainsFunc(r.streams, (*stream).hasWork)
 		if rate := float64(r.tally.passed-passed) / time.Since(began).Seconds(); again && rate > 0 {
 			r.tally.rate = (cmp.Or(r.tally.rate, rate)*3 + rate) / 4

@@ -253,9 +253,6 @@ func (r *runner) findings() []task.Finding {
 			add(e.Bad, "%s: %s", e.Time.Format(time.RFC3339), e.Text)
 		}
 	}
-	if r.sender.Cloned {
-		add(true, "a copy of this cluster's disk runs this connector too, so records from before the copy arrive twice; give the copy a new data directory")
-	}
 	if n := r.sender.PossiblyTwice; n > 0 && r.target.Idempotent {
 		add(false, "%s may have arrived twice, because the target could not tell whether it had them; grant Read on the target topics", plural.Count(n, "record"))
 	}
@@ -283,7 +280,7 @@ func sourceFinding(topic string, err error) task.Finding {
 func needsOperator(err error) bool {
 	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
 	code, refused := errors.AsType[*kerr.Error](err)
-	return certificate || refused && !code.Retriable || kafkaclient.Is(err, errTokenRefused, kafkaclient.ErrUnsupported, kafkaclient.ErrUnreadable)
+	return certificate || refused && !code.Retriable || kafkaclient.Is(err, errOwnTopic, errTokenRefused, kafkaclient.ErrUnsupported, kafkaclient.ErrUnreadable)
 }
 
 // roughly formats a number of seconds for people.

@@ -16,6 +16,8 @@ import (
 // messageBytesDefault is Kafka's default for max.message.bytes.
 const messageBytesDefault = 1048588
 
+var errOwnTopic = errors.New("the target is the source topic itself, which would get each record twice; correct bootstrap.servers or topic.template")
+
 // targetPartition maps a source partition. If the topics have equally many partitions, it keeps its
 // number, and so each key its partition. Otherwise the sites are spread over the target.
 func targetPartition(site string, partition int32, sourceCount, targetCount int) int32 {
@@ -108,6 +110,10 @@ func (r *runner) assign(ctx context.Context, s *stream) bool {
 	meta, err := r.locate(ctx, t)
 	if err != nil {
 		r.targetFailed(s, err)
+		return false
+	}
+	if meta.ID == t.id && r.RemoteCluster == r.env.ClusterID {
+		r.failed(s, errOwnTopic, false)
 		return false
 	}
 	if meta.ID != t.targetID {
