@@ -313,3 +313,18 @@ func TestStalledProducerIsReported(t *testing.T) {
 		t.Fatalf("an idle producer is reported: %v", found)
 	}
 }
+
+func TestAnInactiveConnectorReportsWhatItHolds(t *testing.T) {
+	r, ctx := newRig(t, 1, nil), t.Context()
+	r.Create("a", "once", nil)
+	r.next()
+	client := r.Kafka(1)
+	_, err := task.EnsureTopic(ctx, client, "held", 1, nil)
+	r.ok(err)
+	r.ok(client.ProduceSync(ctx, &kgo.Record{Topic: "held"}, &kgo.Record{Topic: "held"}).FirstErr())
+	for _, target := range []connect.State{connect.Paused, connect.Stopped} {
+		r.ok(r.Runtime(1).SetTarget(ctx, "a", target))
+		want := "connector a: it is " + strings.ToLower(string(target)) + ", and retention keeps 2 unsent records"
+		connecttest.Eventually(t, want, func() bool { return strings.Contains(r.request(1, "/doctor"), want) })
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"cairn/engine/internal/plural"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -77,7 +78,13 @@ func (r *Runtime) status(ctx context.Context, c *connector, v *survey) Status {
 		if t.ID, t.Node = id, node; t.State != Running {
 			r.addBacklog(ctx, c, &t)
 		}
-		if t.State != Stopped {
+		if n := t.Counters.BacklogRecords; c.Held && n > 0 && (t.State == Paused || t.State == Stopped) {
+			status.Findings = append(status.Findings, task.Finding{Text: fmt.Sprintf("it is %s, and retention keeps %s for it; `cairn connect resume %s` sends them, and `cairn connect delete %[3]s` releases them",
+				strings.ToLower(string(t.State)), plural.Count(n, "unsent record"), c.name)})
+		}
+		if t.State == Stopped { // Kafka Connect shows no task either
+			status.Findings = append(status.Findings, t.Findings...)
+		} else {
 			status.Tasks = append(status.Tasks, t)
 		}
 	}
