@@ -107,7 +107,8 @@ type Config struct {
 	// Unkept lists the ignored settings: those that are set but have no effect. Finish fills it in.
 	Unkept []Unkept `toml:"-"`
 
-	given map[string]bool // keys that were set explicitly
+	given         map[string]bool // keys that were set explicitly
+	connectorFile string          // see ConnectorFile
 }
 
 // Default ports: the standard ports of Kafka and ZooKeeper, and two that are specific to cairn.

@@ -39,6 +39,9 @@ func (c *Config) ConnectorSettings() (map[string]map[string]string, error) {
 	return all, nil
 }
 
+// ConnectorFile returns the name of the file from which ReadFile has read connectors, or "".
+func (c *Config) ConnectorFile() string { return c.connectorFile }
+
 func flattenConnector(out map[string]string, table, prefix string, in map[string]any) error {
 	for _, key := range slices.Sorted(maps.Keys(in)) {
 		name := prefix + key
@@ -54,9 +57,9 @@ func flattenConnector(out map[string]string, table, prefix string, in map[string
 		if name == "type" {
 			name = "connector.class"
 		}
-		text, ok := connectorValue(in[key])
-		if !ok {
-			return fmt.Errorf("[%s] %s: want a string, a number, a boolean or an array of those; put the value in quotes", table, name)
+		text, err := connectorValue(in[key])
+		if err != nil {
+			return fmt.Errorf("[%s] %s: %w", table, name, err)
 		}
 		if other, twice := out[name]; twice && other != text {
 			return fmt.Errorf("[%s] %s is set twice, with different values: remove one", table, name)
@@ -66,20 +69,24 @@ func flattenConnector(out map[string]string, table, prefix string, in map[string
 	return nil
 }
 
-func connectorValue(value any) (text string, ok bool) {
+// connectorValue refuses a value whose text would change: as a TOML number, 7.10 is 7.1.
+func connectorValue(value any) (text string, err error) {
 	switch v := value.(type) {
-	case string, bool, int64, float64:
-		return fmt.Sprint(v), true
+	case string, bool, int64:
+		return fmt.Sprint(v), nil
 	case []any:
 		items := make([]string, len(v))
 		for i, item := range v {
-			if items[i], ok = connectorValue(item); !ok {
-				return "", false
+			if items[i], err = connectorValue(item); err != nil {
+				return "", err
+			}
+			if strings.ContainsAny(items[i], ",\n") {
+				return "", fmt.Errorf("item %d has a comma or a line break, which would split it; write each item as its own string", i+1)
 			}
 		}
-		return strings.Join(items, ","), true
+		return strings.Join(items, ","), nil
 	}
-	return "", false
+	return "", errors.New("want a string, an integer, a boolean or an array of those; put the value in quotes")
 }
 
 // hideConnectorValue replaces a syntax error that would quote a part of a connector's setting, which

@@ -33,6 +33,8 @@ func TestMistakesInConnectorTables(t *testing.T) {
 		"[connector]\ntype = \"x\"":                       "connector.type is not a table",
 		"[connector.a]\ntopic = \"x\"":                    "[connector.a] has no type",
 		"[connectors.a]\ntype = \"x\"":                    "connector",
+		begin + "site = 7.10":                             "site: want a string",
+		begin + "paths = [\"/a\", \"/{hunter,b}.log\"]":   "item 2 has a comma",
 		begin + "lan = true":                              "move it above",
 		begin + "\"connector.class\" = \"y\"":             "set twice",
 		begin + "since = 2026-01-01":                      "in quotes",

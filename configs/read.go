@@ -29,6 +29,9 @@ func (c *Config) ReadFile(name string) error {
 	if err != nil {
 		return fmt.Errorf("configuration file %s: %w", name, err)
 	}
+	if c.Connector != nil {
+		c.connectorFile = name
+	}
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -27,6 +28,7 @@ func TestConnectCommands(t *testing.T) {
 		{line: "create topics=events --type http-sink", code: exitUsage, errs: "must be the connector's name"},
 		{line: "create hook" + hook + " token s3cret", code: exitUsage, errs: "setting number 3"},
 		{line: "create hook" + hook + " fromat=json", code: exitUsage, errs: "did you mean format?"},
+		{line: "create up --type uplink sasl.jaas.config=s3cret", code: exitUsage, errs: "set sasl.username and sasl.password"},
 		{line: "test" + hook, code: exitFailed, out: []string{"FAILED send a HEAD request", "401"}},
 		{line: "test" + hook + " --from-file token=-", in: "s3cret\r\n", out: []string{"ok send a HEAD request"}},
 		{line: "create hook" + hook + " --paused --from-file token=-", in: "s3cret\n", out: []string{"Created connector hook."}},
@@ -73,5 +75,39 @@ func TestConnectorSettingFromFileAsEditorsSaveIt(t *testing.T) {
 		if refused := name == "empty" || name == "DER"; refused != (err != nil) || !refused && settings["key"] != "a\nb" {
 			t.Errorf("%s: got %q, %v", name, settings["key"], err)
 		}
+	}
+}
+
+func TestASecretInAWorldReadableFileIsReported(t *testing.T) {
+	dir, err := os.MkdirTemp("/tmp", "cairn") // others cannot enter the parent of t.TempDir
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	file := filepath.Join(dir, "cairn.toml")
+	for _, c := range []struct {
+		setting         string
+		directory, mode os.FileMode
+		warned          bool
+	}{{"token", 0o755, 0o644, true}, {"token", 0o755, 0o640, false}, {"token", 0o750, 0o644, false}, {"content.type", 0o755, 0o644, false}} {
+		text := "[connector.hook]\ntype = 'http-sink'\ntopics = 'a'\nurl = 'http://127.0.0.1:1'\n" + c.setting + " = 's3cret/x'\n"
+		if err := errors.Join(os.WriteFile(file, []byte(text), 0o600), os.Chmod(file, c.mode), os.Chmod(dir, c.directory)); err != nil {
+			t.Fatal(err)
+		}
+		r := cairn("", "start", "--check", "--config", file, "--data", t.TempDir())
+		if r.code != 0 || strings.Contains(r.out, "can read token of [connector.hook]") != c.warned || strings.Contains(r.out, "s3cret") {
+			t.Errorf("%+v: exit %d\n%s%s", c, r.code, r.out, r.errs)
+		}
+	}
+}
+
+func TestConnectorStatusLeavesNullsAndEventsToJSON(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Write([]byte(`{"name":"a","tasks":[{"details":{"connected":true,"disk_seconds":null,"events":[{"text":"x"}]}}]}`))
+	}))
+	defer node.Close()
+	r := cairn("", "connect", "status", "a", "--http", node.Listener.Addr().String())
+	if !strings.Contains(r.out, "connected:") || strings.Contains(r.out, "null") || strings.Contains(r.out, "events") {
+		t.Errorf("exit %d\n%s%s", r.code, r.out, r.errs)
 	}
 }

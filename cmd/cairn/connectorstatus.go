@@ -174,6 +174,8 @@ func (t *connectorTask) print(p printer) {
 		fields["topics"] = strings.Join(t.Topics, ", ")
 	}
 	maps.Copy(fields, t.Details)
+	delete(fields, "events") // the findings show the recent ones
+	maps.DeleteFunc(fields, func(_ string, value any) bool { return value == nil })
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		text, isText := fields[name].(string)
 		if !isText {

@@ -258,7 +258,7 @@ func nodeConfig(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	}
 	nc := node.Config{
 		Version: version, Data: data, HTTP: cfg.HTTPListen, HTTPHosts: cfg.HTTPHosts, HTTPData: cfg.HTTPData, HTTPLogin: cfg.AsksLogin("http-listen"), PublicMetrics: cfg.PublicMetrics, HeedSettings: cfg.HeedSettings,
-		Limits: bounds, CPUs: facts.CPUs, ClockTrusted: cfg.Clock == "trusted", SlowRequests: slow,
+		Limits: bounds, CPUs: facts.CPUs, ClockTrusted: cfg.Clock == "trusted", SlowRequests: slow, ConnectorFile: cfg.ConnectorFile(),
 	}
 	if nc.Connectors, err = cfg.ConnectorSettings(); err != nil {
 		return nc, err

@@ -35,7 +35,7 @@ func CheckConnectors(cfg Config) error { return wiring.Check(cfg.Connectors, cfg
 // identity cannot be read is treated as new.
 func Check(cfg Config, fs vfs.FS) (Checked, error) {
 	n := newNode(cfg, Deps{FS: fs, Observer: observe.Discard()})
-	c := Checked{Listeners: map[string]string{}}
+	c := Checked{Listeners: map[string]string{}, Warnings: wiring.Warnings(cfg.Connectors, cfg.ConnectorFile)}
 	if err := errors.Join(n.checkDataDir(), n.checkIdentity(), CheckConnectors(cfg)); err != nil {
 		return c, err
 	}
@@ -49,7 +49,7 @@ func Check(cfg Config, fs vfs.FS) (Checked, error) {
 		if err != nil {
 			return c, err
 		}
-		c.Warnings = warnings
+		c.Warnings = append(c.Warnings, warnings...)
 		c.Listeners["zookeeper-listen"], c.Listeners["secureClientPort"] = zk.Listen, zk.SecureAddress()
 	}
 	if cfg.Kafka != nil {

@@ -66,8 +66,9 @@ type Config struct {
 	// Unkept lists settings that the caller has found to be configured but ignored. They appear in
 	// `cairn doctor` and in /metrics.
 	Unkept []settings.Unkept
-	// Connectors has the settings of the connectors that this node defines, by name.
-	Connectors map[string]map[string]string
+	// Connectors has the settings of this node's own connectors, by name, as read from ConnectorFile.
+	Connectors    map[string]map[string]string
+	ConnectorFile string
 
 	adjust Adjust // see With
 }

@@ -38,7 +38,7 @@ func (n *Node) openConsole() error {
 	backups := n.backups()
 	cfg := services.Config{NodeID: n.id.Number, ClusterID: n.id.Cluster, Version: n.cfg.Version, Limits: n.cfg.Limits, History: n.cfg.HTTP != ""}
 	cfg.HTTPData, cfg.NewDirectory = n.cfg.HTTPData, n.id.HTTPData
-	cfg.Connect.Files, cfg.Connect.Hook = n.cfg.Connectors, n.cfg.adjust.Connect
+	cfg.Connect.Files, cfg.Connect.Path, cfg.Connect.Hook = n.cfg.Connectors, n.cfg.ConnectorFile, n.cfg.adjust.Connect
 	all := services.Open(cfg, services.Deps{
 		Observer: n.deps.Observer, ZooKeeper: n.zookeeper, Pipes: n.pipes, Ready: n.ready, Sections: n.deps.Sections, Node: nodeapi.Node{
 			Clock: n.deps.Clock, Accounts: n.accounts, Cluster: n.cluster, Ensemble: n.ensemble, Health: n.health,

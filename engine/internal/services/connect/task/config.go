@@ -99,6 +99,8 @@ func unknownSetting(typeName, key string, settings []Setting) error {
 	switch first, _, _ := strings.Cut(key, "."); {
 	case first == "transforms" || first == "predicates":
 		return Invalid(key, "Kafka Connect's transforms and predicates are Java classes, which cairn cannot run")
+	case key == "sasl.jaas.config" && Find(settings, "sasl.username") != nil:
+		return Invalid(key, "set sasl.username and sasl.password instead, or the settings that begin with sasl.oauthbearer")
 	case strings.Contains(key, ".converter"):
 		return Invalid(key, "Kafka Connect's converters are Java classes, which cairn cannot run; keys and values are copied as bytes")
 	}

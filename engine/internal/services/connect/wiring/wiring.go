@@ -28,6 +28,11 @@ func Check(files map[string]map[string]string, kafka bool) error {
 	return connect.CheckFiles(builtin.Types(), files)
 }
 
+// Warnings returns the problems of the connectors of cairn.toml that do not keep the node from starting.
+func Warnings(files map[string]map[string]string, path string) []string {
+	return connect.ExposedSecrets(builtin.Types, files, path)
+}
+
 // Runtime is the result of Open.
 type Runtime = connect.Runtime
 
@@ -35,7 +40,8 @@ type Runtime = connect.Runtime
 type Config struct {
 	// Files has the settings of the connectors in cairn.toml, by name.
 	Files map[string]map[string]string
-	Hook  *Hook // nil except in tests
+	Path  string // of that file, or ""
+	Hook  *Hook  // nil except in tests
 }
 
 // Deps are the components of the node.
@@ -60,12 +66,18 @@ func Open(cfg Config, deps Deps) *connect.Runtime {
 			d.Kafka.Dial, d.DialPeer = deps.Pipes.DialKafka, deps.Pipes.DialConnect
 		}
 	}
+	for _, text := range Warnings(cfg.Files, cfg.Path) {
+		deps.Log.Warn(text)
+	}
 	r := cfg.Hook.open(c, d)
 	if d.DialPeer != nil {
 		deps.Pipes.ServeConnect(r.ServePeer)
 	}
 	deps.Health.Add(r.WriteMetrics, func() func(*doctor.Facts) {
 		findings := findingsOf(r)
+		for _, text := range Warnings(cfg.Files, cfg.Path) {
+			findings = append(findings, doctor.Finding{Grade: doctor.Note, Text: text})
+		}
 		return func(f *doctor.Facts) { f.Connectors = findings }
 	})
 	return r
