@@ -48,7 +48,7 @@ func TestAnyNodeShowsEveryMachine(t *testing.T) {
 	eventually(t, "node 2 sends its history", func() bool {
 		r := h.do("GET", "/machine/history?node=2", nil)
 		r.into(&history)
-		return r.Status == 200
+		return r.Status == 200 && len(history.Times) > 0
 	})
 	if history.Node != 2 || len(history.Series) == 0 || math.Abs(history.Times[0]-float64(time.Now().Unix())) > time.Hour.Seconds() {
 		t.Errorf("%+v", history)

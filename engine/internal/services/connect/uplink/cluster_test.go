@@ -209,7 +209,16 @@ func TestFullDisk(t *testing.T) {
 	for range 40 {
 		write()
 	}
-	if s := await(t, get, func(s status) bool { return s.BacklogRecords == 40 && s.DiskSeconds != nil && s.says("the disk lasts") }); s.Lost != 0 {
+	// The forecast needs two samples of the backlog with a write between them.
+	forecast := func(s status) bool {
+		sampled := s.Error != "" && s.BacklogRecords == int64(written-1)
+		if sampled && s.DiskSeconds == nil {
+			write()
+			return false
+		}
+		return sampled && s.says("the disk lasts")
+	}
+	if s := await(t, get, forecast); s.Lost != 0 {
 		t.Fatalf("retention has not waited: %+v", s)
 	}
 	for ; written < 1000 && must(from.admin.ListStartOffsets(t.Context(), "t"))(t)["t"][0].Offset < 50; time.Sleep(10 * time.Millisecond) {

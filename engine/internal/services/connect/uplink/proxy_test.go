@@ -131,7 +131,9 @@ func (p *proxy) respond(req kmsg.Request, frame []byte, node net.Conn) (resp kms
 	if err := wire.DecodeResponse(resp, frame[4:], 64<<20); err != nil {
 		panic(err)
 	}
-	if req.Key() == kmsg.Produce.Int16() && p.loseResponse.CompareAndSwap(true, false) {
+	// A topic that the link has just created may have no leader yet, and then appends nothing.
+	produced, ok := resp.(*kmsg.ProduceResponse)
+	if ok && produced.Topics[0].Partitions[0].ErrorCode == 0 && p.loseResponse.CompareAndSwap(true, false) {
 		p.cut()
 		return nil
 	}
