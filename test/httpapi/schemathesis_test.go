@@ -18,6 +18,7 @@ var (
 // excluded lists the routes that Schemathesis cannot test.
 var excluded = map[string]string{
 	"inviteNodes": "restarts the node",
+	"tailLogs":    "never returns",
 	"tailRecords": "never returns",
 	"watchZnode":  "never returns",
 }
