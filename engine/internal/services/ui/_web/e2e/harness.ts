@@ -19,7 +19,9 @@ async function main() {
   const selected = tests
     .filter(({ name }) => new RegExp(environment.pattern).test(name))
     .sort((a, b) => Number(a.degraded) - Number(b.degraded))
-  const browser = await chromium.launch({ executablePath: environment.chromium, args: ['--disable-gpu'] })
+  // Chromium looks up its makers' hosts at every start. Test traffic must stay on loopback.
+  const loopbackOnly = ['--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1']
+  const browser = await chromium.launch({ executablePath: environment.chromium, args: ['--disable-gpu', ...loopbackOnly] })
   let failures = 0
   for (const { name, body, degraded } of selected) {
     const t = new Tester(browser, degraded)
