@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -32,7 +34,7 @@ func (p *Process) Start(log string, env []string, args ...string) error {
 	defer out.Close()
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stdout, cmd.Stderr = out, out
-	cmd.Env = append(os.Environ(), env...)
+	cmd.Env = append(slices.DeleteFunc(os.Environ(), isForCI), env...)
 	// Its death comes with ours. A signal to our group, as timeout sends it, is for us to judge.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	if err := cmd.Start(); err != nil {
@@ -151,4 +153,10 @@ func (p *Process) Stop(pid int, patience time.Duration) error {
 		p.Kill()
 		return fmt.Errorf("it did not stop within %v", patience)
 	}
+}
+
+// isForCI reports whether a variable configures .ci/run. A released cairn would refuse it as an
+// unknown setting.
+func isForCI(variable string) bool {
+	return strings.HasPrefix(variable, "CAIRN_CACHE=") || strings.HasPrefix(variable, "CAIRN_CI_BASE=")
 }
