@@ -17,11 +17,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"syscall"
 
+	"cairn/cmd/cairn/internal/lazy"
 	"cairn/platform/plaintext"
 )
 
@@ -50,11 +50,11 @@ type File struct {
 	Contexts map[string]Context `json:"contexts"`
 }
 
-var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+var validName = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 // CheckName returns an error if a context cannot have the name. A valid name is a safe file name.
 func CheckName(name string) error {
-	if !validName.MatchString(name) || name == None {
+	if !validName().MatchString(name) || name == None {
 		return fmt.Errorf("invalid context name %q: use up to 64 letters, digits, dots, hyphens and underscores, "+
 			"starting with a letter or a digit; the name %s is reserved", name, None)
 	}

@@ -6,10 +6,11 @@ import (
 	"errors"
 	"math"
 	"math/big"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"cairn/cmd/cairn/internal/lazy"
 )
 
 var (
@@ -18,11 +19,11 @@ var (
 	errTime     = errors.New("want a time such as 2026-03-14T08:00:00Z, '2026-03-14 08:00', 2h (ago) or @1773475200000")
 )
 
-var daysOrWeeks = regexp.MustCompile(`[\d.]+[dw]`)
+var daysOrWeeks = lazy.Regexp(`[\d.]+[dw]`)
 
 // Duration is like time.ParseDuration, but also accepts the units d (24 hours) and w (7 days).
 func Duration(text string) (time.Duration, error) {
-	inHours := daysOrWeeks.ReplaceAllStringFunc(text, func(part string) string {
+	inHours := daysOrWeeks().ReplaceAllStringFunc(text, func(part string) string {
 		n, err := strconv.ParseFloat(part[:len(part)-1], 64)
 		if err != nil {
 			return part
@@ -40,7 +41,7 @@ func Duration(text string) (time.Duration, error) {
 }
 
 var (
-	size         = regexp.MustCompile(`^(\d{1,19}(?:\.\d{1,19})?) ?([a-zA-Z]*)$`)
+	size         = lazy.Regexp(`^(\d{1,19}(?:\.\d{1,19})?) ?([a-zA-Z]*)$`)
 	bytesPerUnit = map[string]int64{
 		"": 1, "b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
 	}
@@ -49,7 +50,7 @@ var (
 // Bytes parses a size. KB, MB, GB and TB are powers of 1000; KiB, MiB, GiB and TiB are powers of
 // 1024. The result is rounded down to whole bytes.
 func Bytes(text string) (int64, error) {
-	m := size.FindStringSubmatch(text)
+	m := size().FindStringSubmatch(text)
 	if m == nil {
 		return 0, errSize
 	}

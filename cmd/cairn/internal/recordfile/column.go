@@ -1,8 +1,9 @@
 package recordfile
 
 import (
-	"regexp"
 	"strings"
+
+	"cairn/cmd/cairn/internal/lazy"
 )
 
 // kind is the JSON type of a column. All cells of a column have the same type, or are null.
@@ -45,11 +46,11 @@ func (e *example) keepFirst(line int, cell string) {
 }
 
 // placeholder matches what spreadsheets, databases and people write for a missing number.
-var placeholder = regexp.MustCompile(`^(?i:n/?a|nan|null|none|-|–|\\N|#(N/A|NV|DIV/0!|VALUE!|REF!|NUM!|NULL!|NAME\?))$`)
+var placeholder = lazy.Regexp(`^(?i:n/?a|nan|null|none|-|–|\\N|#(N/A|NV|DIV/0!|VALUE!|REF!|NUM!|NULL!|NAME\?))$`)
 
 // isPlaceholder takes a cell that is not empty. It spares most cells the regular expression.
 func isPlaceholder(cell string) bool {
-	return len(cell) <= len("#DIV/0!") && strings.IndexByte("nN-–\\#", cell[0]) >= 0 && placeholder.MatchString(cell)
+	return len(cell) <= len("#DIV/0!") && strings.IndexByte("nN-–\\#", cell[0]) >= 0 && placeholder().MatchString(cell)
 }
 
 // observe records a cell. The decimal separator is 0 if it is not known yet.
@@ -173,11 +174,11 @@ func (c *column) literal(cell string) (string, bool) {
 }
 
 // withUnit matches the excerpt of a number with a currency or a unit, such as "$5" or "21.5 °C".
-var withUnit = regexp.MustCompile(`^"-?(\p{Sc} ?-?\d[\d.,]*|\d[\d.,]*( |\\u00a0)?[\p{Sc}%°\pL][\pL/²³]{0,3})"$`)
+var withUnit = lazy.Regexp(`^"-?(\p{Sc} ?-?\d[\d.,]*|\d[\d.,]*( |\\u00a0)?[\p{Sc}%°\pL][\pL/²³]{0,3})"$`)
 
 func (c *column) describe() string {
 	details := []string{[]string{textKind: "text", numberKind: "number", booleanKind: "boolean"}[c.kind]}
-	if c.kind == textKind && withUnit.MatchString(c.firstOther.text) {
+	if c.kind == textKind && withUnit().MatchString(c.firstOther.text) {
 		details = append(details, "because "+c.firstOther.text+" has a unit")
 	}
 	if c.decimal == ',' && c.commaOnly.line+c.ambiguousComma.line+c.ambiguousPoint.line > 0 {

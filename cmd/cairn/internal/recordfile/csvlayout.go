@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"cairn/cmd/cairn/internal/lazy"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 var delimiters = []rune{'\t', ';', ',', '|'}
 
 // sepLine matches a first line that tells Excel the delimiter.
-var sepLine = regexp.MustCompile(`^"?(?i:sep)=([^"\r\n\x00\x{fffd}])"?[,;\t ]*(\n|$)`)
+var sepLine = lazy.Regexp(`^"?(?i:sep)=([^"\r\n\x00\x{fffd}])"?[,;\t ]*(\n|$)`)
 
 // ValidDelimiter reports whether r can separate the cells of a row.
 func ValidDelimiter(r rune) bool {
@@ -33,7 +34,7 @@ func ValidDelimiter(r rune) bool {
 // number of rows above the table, such as a title.
 func detectDialect(head []byte, o CSVOptions) (d dialect, skipped int) {
 	d = dialect{delimiter: o.Delimiter, firstLine: max(o.HeaderLine, 1)}
-	if m := sepLine.FindSubmatch(head); m != nil {
+	if m := sepLine().FindSubmatch(head); m != nil {
 		if d.firstLine = max(d.firstLine, 2); d.delimiter == 0 {
 			d.delimiter, _ = utf8.DecodeRune(m[1])
 		}
@@ -120,11 +121,11 @@ func findHeader(rows []row) int {
 }
 
 // dataLike matches numbers, dates and times.
-var dataLike = regexp.MustCompile(`^[-+]?\d[-+\d.,:/ TZ]*$`)
+var dataLike = lazy.Regexp(`^[-+]?\d[-+\d.,:/ TZ]*$`)
 
 // checkHeader returns an error if a detected header row seems to hold values.
 func checkHeader(r row) error {
-	if i := slices.IndexFunc(r.cells, dataLike.MatchString); i >= 0 {
+	if i := slices.IndexFunc(r.cells, dataLike().MatchString); i >= 0 {
 		return errorAt(r.line, "expected column names, but found the value %s; if the file has no header row, name the columns with --csv-columns; "+
 			"otherwise give the header row's line with --csv-header-line, or the delimiter with --csv-delimiter", excerpt(r.cells[i]))
 	}
@@ -132,11 +133,11 @@ func checkHeader(r row) error {
 }
 
 // totalsLabel matches the label of a row of totals.
-var totalsLabel = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum|summe|gesamt(summe|ergebnis)?|totale|totaal|suma|summa|razem|итого|合计|合計):?$`)
+var totalsLabel = lazy.Regexp(`(?i)^((grand |sub)?totals?|sum|summe|gesamt(summe|ergebnis)?|totale|totaal|suma|summa|razem|итого|合计|合計):?$`)
 
 // isTotals reports whether the first cell that is not empty labels the row as totals.
 func isTotals(r row) bool {
-	return totalsLabel.MatchString(r.cells[slices.IndexFunc(r.cells, func(cell string) bool { return cell != "" })])
+	return totalsLabel().MatchString(r.cells[slices.IndexFunc(r.cells, func(cell string) bool { return cell != "" })])
 }
 
 func isDashes(cell string) bool { return strings.Trim(cell, "-–—") == "" }
@@ -150,7 +151,7 @@ func isRuler(r row) bool {
 // holdsUnits reports whether the first row below the header row describes the columns. Such a row has
 // no numbers, and either its cells are in brackets, or it has the only text in a column of numbers.
 func holdsUnits(first, second row, columns []column) bool {
-	if second.line == 0 || slices.ContainsFunc(first.cells, dataLike.MatchString) {
+	if second.line == 0 || slices.ContainsFunc(first.cells, dataLike().MatchString) {
 		return false
 	}
 	if allBracketed(first) && !allBracketed(second) {

@@ -34,7 +34,7 @@ const timestampMax = math.MaxInt64 / 1_000_000
 
 // isExport reports whether the first JSON value has all the fields that an export always has.
 func isExport(t text) bool {
-	if !startOfJSON.Match(t.head) {
+	if !startOfJSON().Match(t.head) {
 		return false
 	}
 	var e exported

@@ -17,8 +17,9 @@ import (
 	"fmt"
 	"io"
 	"path"
-	"regexp"
 	"strings"
+
+	"cairn/cmd/cairn/internal/lazy"
 )
 
 const (
@@ -195,7 +196,7 @@ func (f Format) describe() string {
 }
 
 // startOfJSON matches the start of JSON objects and arrays, but not log lines such as "[INFO] up".
-var startOfJSON = regexp.MustCompile(`^\s*(\{\s*"|\[\s*[{\["]|\[[ \t]*\n)`)
+var startOfJSON = lazy.Regexp(`^\s*(\{\s*"|\[\s*[{\["]|\[[ \t]*\n)`)
 
 func detectFormat(name string, t text, csvOptions bool) Format {
 	switch extension := strings.ToLower(path.Ext(name)); {
@@ -204,7 +205,7 @@ func detectFormat(name string, t text, csvOptions bool) Format {
 	case extension == ".json", extension == ".jsonl", extension == ".ndjson":
 	case t.encodingName == Binary:
 		return Lines
-	case extension == ".txt", extension == ".log", !startOfJSON.Match(t.head):
+	case extension == ".txt", extension == ".log", !startOfJSON().Match(t.head):
 		if isExport(t) {
 			return Export
 		}
