@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"syscall"
+	"strconv"
 	"testing"
 	"time"
 
@@ -61,7 +61,9 @@ func BenchmarkMirrorMaker(t *testing.B) {
 }
 
 // yield gives Kafka the lowest priority. It stands for another machine, which takes no CPU from cairn.
-func (k *kafka) yield() { must(k.t, syscall.Setpriority(syscall.PRIO_PGRP, k.process.PID(), 19)) }
+func (k *kafka) yield() {
+	eventually(k.t, func() error { return run("chrt", "--all-tasks", "--idle", "--pid", "0", strconv.Itoa(k.process.PID())) })
+}
 
 func (b *bench) add(name string, value float64, unit string, promise table.Promise, target float64, note string, args ...any) {
 	b.rows = append(b.rows, table.Row{Name: name, Value: value, Unit: unit, Promise: promise, Target: target, Note: fmt.Sprintf(note, args...)})

@@ -1,7 +1,7 @@
 // Package uplink tests the uplink and downlink connectors against Apache Kafka, and measures them
 // beside MirrorMaker 2. It needs root, and installs Java and Maven.
 //
-//	go test -tags uplink ./test/uplink                                                # 4 minutes
+//	go test -tags uplink ./test/uplink                                                # 2 minutes
 //	go test -tags uplink ./test/uplink -run Outage -uplink.full -timeout 30m          # 11 minutes
 //	go test -tags uplink ./test/uplink -run '^$' -bench MirrorMaker -timeout 30m      # 5 minutes
 //

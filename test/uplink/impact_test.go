@@ -14,22 +14,33 @@ import (
 	"cairn/test/bench/table"
 )
 
-// latency takes turns between a quiet node and one that drains the backlog as fast as it can.
+// latency takes turns between a quiet node, one that drains the backlog as fast as its CPU allows, and
+// one that drains it over a long link.
 func (b *bench) latency() {
+	const turn = 4 * time.Second
 	b.s.createTopic("local", 1)
-	var usual, draining []time.Duration
-	for range rounds + 1 {
-		usual = append(usual, b.producePaced(func() { time.Sleep(4 * time.Second) })...)
+	var usual, fast, slow []time.Duration
+	for range rounds {
+		usual = append(usual, b.producePaced(func() { time.Sleep(turn) })...)
 		c := b.startCopy("bulk", 4, "")
-		draining = append(draining, b.producePaced(func() { b.k.awaitEnd(c.target, b.records) })...)
+		fast = append(fast, b.producePaced(func() { b.k.awaitEnd(c.target, b.records) })...)
+		c.stop()
+		usual = append(usual, b.producePaced(func() { time.Sleep(turn) })...)
+		c = b.startCopy("bulk", 4, "")
+		b.k.awaitEnd(c.target, 1)
+		b.k.link.setRoundTrip(600 * time.Millisecond)
+		slow = append(slow, b.producePaced(func() { time.Sleep(2 * turn) })...)
+		b.k.link.reset()
 		c.stop()
 	}
 	p99 := func(all []time.Duration) float64 {
 		slices.Sort(all)
 		return all[len(all)*99/100].Seconds() * 1e3
 	}
-	b.add("p99 of local producers while a backlog drains", p99(draining)/p99(usual), "×", table.AtMost, 1.5,
-		"%.2f ms against %.2f ms, of %d and %d writes", p99(draining), p99(usual), len(draining), len(usual))
+	for i, draining := range [][]time.Duration{fast, slow} {
+		b.add("p99 of local producers while a backlog drains "+[]string{"at full speed", "at 600 ms"}[i], p99(draining)/p99(usual), "×", table.AtMost, 1.5,
+			"%.2f ms against %.2f ms, of %d and %d writes", p99(draining), p99(usual), len(draining), len(usual))
+	}
 }
 
 // producePaced writes a record with acks=all every 2 ms while a function runs, without waiting for
