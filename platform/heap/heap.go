@@ -157,7 +157,7 @@ func live() uint64 {
 }
 
 // settleMin is the minimum number of unused bytes for which Settle forces a collection.
-const settleMin = 4 << 20
+const settleMin = 1 << 20
 
 // Settle forces a collection and returns unused memory to the operating system, if enough memory is
 // unused. It reports whether it did. It is useful after startup, which leaves much garbage whose

@@ -32,15 +32,20 @@ type Deps struct {
 	Clock clock.Clock
 	// Use calls f with a source, or not at all if there is none, or if the cluster cannot have groups.
 	Use func(ctx context.Context, f func(Source))
+	// Progress returns a comparable value that changes whenever a lag may have changed, or false if the
+	// node cannot tell. It lets an idle node repeat a sample without the memory that a client takes.
+	Progress func() (any, bool)
 }
 
 // Recorder samples the lag of groups. It is safe for concurrent use.
 type Recorder struct {
 	deps Deps
 
-	sampling sync.Mutex // held during a sample, and protects timer and closed
-	timer    *time.Timer
-	closed   bool
+	sampling  sync.Mutex // held during a sample, and protects the fields of this block
+	timer     *time.Timer
+	closed    bool
+	progress  any // before the previous sample, or nil if unknown
+	unchanged int // consecutive samples that found the progress of their predecessor
 
 	mu    sync.Mutex // protects table; never held while the source is read
 	table table
@@ -75,6 +80,12 @@ func (r *Recorder) Record() {
 	if r.timer != nil {
 		r.timer.Reset(Interval)
 	}
+	if r.idle() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.table.repeat(r.deps.Clock.Now().Mono)
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), sampleTimeout)
 	defer cancel()
 	// Only this method changes the table, so it can read the table without r.mu.
@@ -93,6 +104,19 @@ func (r *Recorder) Record() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.table.record(now, ranked, lags)
+}
+
+// idle reports whether the previous sample still holds. A sample may have failed, for example while a
+// coordinator was loading, so an idle cluster is read twice, and then once in each PeakInterval.
+func (r *Recorder) idle() bool {
+	progress, known := r.deps.Progress()
+	if !known {
+		progress = nil
+	}
+	if r.unchanged++; !known || progress != r.progress {
+		r.progress, r.unchanged = progress, 0
+	}
+	return r.unchanged > 1 && r.unchanged%samplesPerPeak != 0
 }
 
 // History returns a group's history, which is empty if the group is not tracked.

@@ -133,8 +133,33 @@ func (t *table) record(now time.Duration, ranked []candidate, lags map[string]La
 	if t.times == nil {
 		t.times = new(rings[time.Duration])
 	}
+	t.groups = groups
+	t.endSample(now)
+}
+
+// repeat adds a sample that equals the previous one.
+func (t *table) repeat(now time.Duration) {
+	if t.samples == 0 {
+		return
+	}
+	previous := t.samples - 1
+	for _, g := range t.groups {
+		if g.listedAt == previous {
+			g.listedAt++
+		}
+		if g.activeAt == previous {
+			g.activeAt++
+		}
+		for _, s := range g.series {
+			s.set(t.samples, s.recent[previous%recentMax])
+		}
+	}
+	t.endSample(now)
+}
+
+func (t *table) endSample(now time.Duration) {
 	t.times.recent[t.samples%recentMax], t.times.peaks[t.samples/samplesPerPeak%peaksMax] = now, now
-	t.groups, t.samples = groups, t.samples+1
+	t.samples++
 }
 
 // update sets sample n of up to seriesMax topics. Topics that have a series keep it.
@@ -157,10 +182,15 @@ func (g *group) update(n int, lags Lags, seriesMax int) {
 		if !known {
 			value = math.NaN()
 		}
-		s.recent[n%recentMax] = float32(value)
-		if peak := &s.peaks[n/samplesPerPeak%peaksMax]; n%samplesPerPeak == 0 || value > float64(*peak) || math.IsNaN(float64(*peak)) {
-			*peak = float32(value)
-		}
+		s.set(n, float32(value))
+	}
+}
+
+// set stores the value of sample n.
+func (s series) set(n int, value float32) {
+	s.recent[n%recentMax] = value
+	if peak := &s.peaks[n/samplesPerPeak%peaksMax]; n%samplesPerPeak == 0 || value > *peak || math.IsNaN(float64(*peak)) {
+		*peak = value
 	}
 }
 
