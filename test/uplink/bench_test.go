@@ -149,19 +149,24 @@ func (b *bench) warmUp() {
 // broker's reads, and MirrorMaker only with its own process.
 func (b *bench) cost() {
 	node := b.s.nodes[0]
-	must(b, node.Stop(patience))
-	b.s.startNodes() // forget the memory that filling the topics took
-	b.s.do("list")
-	before := b.residentMB(node.PID())
+	var before measure.Figures
 	var cpu, bytes, memory [2]measure.Figures
 	for range rounds {
+		must(b, node.Stop(patience))
+		b.s.startNodes() // without the garbage of the earlier steps
+		b.s.do("list")
+		before = append(before, b.residentMB(node.PID()))
 		for i, c := range []copied{b.copyBacklog(node.PID(), ""), b.copyBacklog(b.mirror.process.PID(), "5")} {
 			cpu[i], bytes[i], memory[i] = append(cpu[i], c.cpuPerGB), append(bytes[i], c.bytesPerRecord), append(memory[i], c.residentMB)
 		}
 	}
 	b.add("CPU per GB", cpu[0].Ratios(cpu[1]).Median(), "×", table.AtMost, 0.25, "%v s against %v s", cpu[0], cpu[1])
 	b.add("bytes on the wire", bytes[0].Ratios(bytes[1]).Median(), "×", table.AtMost, 1.05, "%v against %v per record", bytes[0], bytes[1])
-	b.add("more resident memory", memory[0].Max()-before, "MB", table.AtMost, 24, "%.1f MB before; MirrorMaker has %.0f MB", before, memory[1].Max())
+	var added measure.Figures
+	for i := range before {
+		added = append(added, memory[0][i]-before[i])
+	}
+	b.add("more resident memory", added.Max(), "MB", table.AtMost, 24, "%v MB more than %v MB; MirrorMaker has %.0f MB", added, before, memory[1].Max())
 }
 
 // slowLink runs all copiers at the same time over a long link, on which each is limited by the round

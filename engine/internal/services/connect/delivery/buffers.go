@@ -1,6 +1,10 @@
 package delivery
 
-import "cairn/engine/limits"
+import (
+	"math/bits"
+
+	"cairn/engine/limits"
+)
 
 // bufferBytesMin is the size below which a buffer is not worth keeping.
 const bufferBytesMin = 16 << 10
@@ -18,7 +22,10 @@ func (b *Buffers) Get(n int) []byte {
 			return buffer[:0]
 		}
 	}
-	return make([]byte, 0, n+n/8) // the next one may be a little larger
+	if n < bufferBytesMin || n > limits.UplinkRoundBytesMax {
+		return make([]byte, 0, n)
+	}
+	return make([]byte, 0, 1<<bits.Len(uint(n-1))) // with few sizes, most requests find a buffer
 }
 
 // Put takes ownership of a buffer that nothing refers to any more.

@@ -301,6 +301,9 @@ func (r *runner) send(ctx context.Context, streams []*stream, requestBytes int) 
 		}
 	}
 	r.shed()
+	if bytes >= requestBytesFirst/2 { // a backlog
+		r.garbage.Collect()
+	}
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/platform/heap"
 )
 
 const (
@@ -52,6 +53,8 @@ type runner struct {
 	requestBytes int
 	turn         uint64
 	tally        tally
+
+	garbage heap.Early
 }
 
 // tally is what the task has measured since it started.

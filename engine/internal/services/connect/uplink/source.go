@@ -1,7 +1,6 @@
 package uplink
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
@@ -56,6 +56,9 @@ type source struct {
 	fetchBytes int
 	buffer     []byte
 	stashed    int // the size of all stashes
+	// spare has the memory of stashes that were read. lent is the stash that batches has returned last.
+	spare delivery.Buffers
+	lent  []byte
 	// failed is told why a stream cannot be read.
 	failed func(*stream, error)
 
@@ -183,7 +186,7 @@ func committed(data []byte, aborted []kmsg.FetchResponseTopicPartitionAbortedTra
 func (src *source) keep(s *stream, offset int64, data []byte) {
 	src.drop(s)
 	if len(data) > 0 && src.stashed+len(data) <= limits.UplinkRoundBytesMax {
-		s.stash, s.stashFrom = bytes.Clone(data), offset
+		s.stash, s.stashFrom = append(src.spare.Get(len(data)), data...), offset
 		src.stashed += len(data)
 	}
 }
@@ -199,11 +202,13 @@ func (src *source) forget(s *stream) {
 	s.next, s.watch = nil, nil
 }
 
-// batches returns batches from the one that has the offset. They are valid until the next fetch.
+// batches returns batches from the one that has the offset. They are valid until the next call, or
+// the next fetch.
 func (src *source) batches(ctx context.Context, s *stream, offset int64) ([]byte, error) {
-	stash := s.stash
-	if src.drop(s); stash != nil && s.stashFrom == offset {
-		return stash, nil
+	src.spare.Put(src.lent)
+	src.lent = s.stash
+	if src.drop(s); src.lent != nil && s.stashFrom == offset {
+		return src.lent, nil
 	}
 	results, err := src.client.Fetch(ctx, s.broker(), kafkaclient.Fetch{
 		Reads: []kafkaclient.Read{s.readAt(offset)}, BytesMax: src.fetchBytes, PartitionBytesMax: src.fetchBytes, Committed: true, Buffer: &src.buffer,
