@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"strings"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
@@ -188,8 +189,8 @@ func (o *owner) trouble() string {
 	if len(voters)-len(away) >= quorum.Majority(len(voters)) {
 		return "a leader election is in progress"
 	}
-	return fmt.Sprintf("no quorum: %d of %d voters reachable, %d needed; unreachable: %v; bring one of them back online, or see `cairn cluster recover --help`",
-		len(voters)-len(away), len(voters), quorum.Majority(len(voters)), away)
+	return fmt.Sprintf("no quorum: %d of %d voters reachable, %d needed; unreachable: %s; bring one of them back online, or see `cairn cluster recover --help`",
+		len(voters)-len(away), len(voters), quorum.Majority(len(voters)), strings.Join(away, ", "))
 }
 
 // Reconfigure changes the configuration like a client's reconfig request, but without authorization
