@@ -52,6 +52,7 @@ var parts = []part{
 	{"blackouts", (*suite).blackouts, false, false},
 	{"moments", (*suite).moments, false, false},
 	{"updates", (*suite).updates, false, false},
+	{"console", (*suite).console, false, false},
 	{"rollout", (*suite).rollout, false, true},
 }
 
