@@ -5,8 +5,8 @@ const (
 	// UplinkRequestBytesMax is the size of the largest produce request, unless a single record is
 	// larger. It is below the default limits of Kafka and of Azure Event Hubs.
 	UplinkRequestBytesMax = 1_000_000
-	// UplinkRoundBytesMax limits the batches that are in flight together. As many bytes again are built
-	// ahead, and as many fetched ahead. None of these depends on the number of partitions.
+	// UplinkRoundBytesMax limits the batches that are fetched ahead, and those that are kept for a retry.
+	// It does not depend on the number of partitions.
 	UplinkRoundBytesMax = 2 << 20
 	// UplinkRoundBatchesMax is the maximum number of batches that are in flight together.
 	UplinkRoundBatchesMax = 512
@@ -25,3 +25,9 @@ const (
 	UplinkTopicsMax     = 1000
 	UplinkPartitionsMax = 8192
 )
+
+// UplinkInFlightBytes limits the batches that a task with this much memory (Connect.TaskBytes) has in
+// flight together. As many bytes again are built ahead. The largest result fills four connections.
+func UplinkInFlightBytes(taskBytes int) int {
+	return min(max(taskBytes/2, UplinkRoundBytesMax), 2*UplinkRoundBytesMax)
+}

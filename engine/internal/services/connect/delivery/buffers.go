@@ -38,7 +38,7 @@ func (b *Buffers) Put(buffer []byte) {
 	for _, buffer := range b.free {
 		kept += cap(buffer)
 	}
-	for kept > limits.UplinkRoundBytesMax*5/4 {
+	for kept > limits.UplinkRoundBytesMax*2 {
 		kept -= cap(b.free[0])
 		b.free[0], b.free = nil, b.free[1:]
 	}

@@ -9,7 +9,7 @@ import (
 const (
 	// requestTime is how long a request should take on the link. A longer one uses the link better, and
 	// a shorter one loses less when the link breaks.
-	requestTime       = 5 * time.Second
+	requestTime       = 10 * time.Second
 	requestBytesMin   = 4 << 10
 	requestBytesFirst = 256 << 10
 	// requestBytesMax leaves room for the request's own fields.

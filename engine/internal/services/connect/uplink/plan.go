@@ -33,7 +33,7 @@ func (m *room) left() bool { return m.bytes > m.batchBytes/2 && m.batches > 0 }
 // newRoom divides a round among the connections that the streams can use.
 func (r *runner) newRoom(streams int) room {
 	connections := min(max(streams, 1), r.target.Connections)
-	bytes := min(r.requestBytes*connections, limits.UplinkRoundBytesMax, r.allowance())
+	bytes := min(r.requestBytes*connections, limits.UplinkInFlightBytes(r.env.MemoryBytes), r.allowance())
 	return room{bytes, limits.UplinkRoundBatchesMax, max(bytes/connections, min(bytes, requestBytesMin))}
 }
 
