@@ -89,13 +89,13 @@ func TestUsageSurvivesWrongClocks(t *testing.T) {
 	}
 }
 
-func TestRequestsSettleAtFiveSecondsOfTheLink(t *testing.T) {
+func TestRequestsSettleAtTenSecondsOfTheLink(t *testing.T) {
 	for _, perSecond := range []int{100, 2000, 30_000, 140_000, 10_000_000} {
 		size := requestBytesFirst
 		for range 10 {
 			size = resize(size, size, 600*time.Millisecond+time.Duration(size)*time.Second/time.Duration(perSecond))
 		}
-		if want := min(max(perSecond*44/10, requestBytesMin), requestBytesMax); size < want*95/100 || size > want*105/100 {
+		if want := min(max(perSecond*94/10, requestBytesMin), requestBytesMax); size < want*95/100 || size > want*105/100 {
 			t.Errorf("at %d bytes a second, a request has %d bytes, want %d", perSecond, size, want)
 		}
 		if small := resize(size, size/100, time.Minute); small != size {
