@@ -38,7 +38,7 @@ func (s *suite) console(ctx context.Context, dir string) error {
 		{http.MethodGet, "/api/v1/topics", nil, http.StatusOK, `"items"`},
 		{http.MethodGet, "/api/v1/appliance", nil, http.StatusOK, `"board":"amd64"`},
 		{http.MethodGet, "/api/v1/appliance/log", nil, http.StatusOK, "Linux version"},
-		{http.MethodGet, "/api/v1/appliance/settings", nil, http.StatusOK, "[admin]"},
+		{http.MethodGet, "/api/v1/appliance/settings", nil, http.StatusOK, "kafka-listen"},
 		{http.MethodPost, "/api/v1/appliance/update", update[:len(update)/2], http.StatusConflict, "truncated"},
 		{http.MethodPost, "/api/v1/appliance/update", update, http.StatusNoContent, ""},
 	} {
