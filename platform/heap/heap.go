@@ -74,7 +74,7 @@ func (k *Keeper) atRest() {
 		return
 	}
 	k.settled.Store(true)
-	if !Settle() {
+	if !settle(restMin) {
 		k.settled.Store(false)
 	}
 	_ = releaseProgram() // on failure the pages just stay mapped
@@ -157,7 +157,11 @@ func live() uint64 {
 }
 
 // settleMin is the minimum number of unused bytes for which Settle forces a collection.
-const settleMin = 1 << 20
+const settleMin = 4 << 20
+
+// restMin replaces settleMin when the process is idle. A collection is then rare and delays nothing,
+// whereas callers of Settle may call it several times a second under load.
+const restMin = 1 << 20
 
 // Settle forces a collection and returns unused memory to the operating system, if enough memory is
 // unused. It reports whether it did. It is useful after startup, which leaves much garbage whose
@@ -165,9 +169,11 @@ const settleMin = 1 << 20
 //
 // The unused memory must exceed both settleMin and a quarter of the live heap, because the cost of
 // a collection grows with the live heap.
-func Settle() bool {
+func Settle() bool { return settle(settleMin) }
+
+func settle(unusedMin uint64) bool {
 	live := live()
-	if inUse() <= live+max(settleMin, live/4) {
+	if inUse() <= live+max(unusedMin, live/4) {
 		return false
 	}
 	debug.FreeOSMemory()
