@@ -33,7 +33,7 @@ const (
 type response struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
-	// saved means that a browser saves the body, so that nobody would read an error in its last line.
+	// saved means that a browser saves the body, so the user would miss an error in its last line.
 	saved bool
 
 	mu       sync.Mutex // serializes writes, and protects the fields below

@@ -42,7 +42,8 @@ func (l *Lease) Kafka(options ...kgo.Opt) (*kgo.Client, error) {
 	return client, nil
 }
 
-// OwnerKafka returns a new client with full access, whoever the lease's principal is. End closes it.
+// OwnerKafka returns a new client with full access, regardless of the lease's principal.
+// End closes it.
 func (l *Lease) OwnerKafka() (*kgo.Client, error) {
 	owner, err := l.host.Begin(l.ctx, Request{Principal: policy.Principal{Owner: true}, Protocol: Kafka})
 	if err == nil {

@@ -5,7 +5,7 @@
 // alternative, a history on each coordinator, would be lost with the very failure that causes lag.
 //
 // The package uses one timer, has no goroutine between samples, and must not write to disk. It knows
-// nothing about access: whoever serves a history must authorize the group and its topics.
+// nothing about access: the route that serves a history must authorize the group and its topics.
 package lag
 
 import (

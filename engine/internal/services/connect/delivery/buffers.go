@@ -9,7 +9,7 @@ import (
 // bufferBytesMin is the size below which a buffer is not worth keeping.
 const bufferBytesMin = 16 << 10
 
-// Buffers keeps a round's worth of large buffers for reuse, so that a backlog does not fill the heap
+// Buffers keeps up to 4 MiB of large buffers for reuse, so that a backlog does not fill the heap
 // with garbage. The zero value is ready to use. It is not safe for concurrent use.
 type Buffers struct{ free [][]byte }
 

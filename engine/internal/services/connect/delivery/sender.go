@@ -32,7 +32,7 @@ const (
 	Uncertain
 	// Delivered: the records are committed in the target. Move on in the source.
 	Delivered
-	// Dropped: this batch will not be sent again. Plan its records anew.
+	// Dropped: this batch will not be sent again. Plan its records again.
 	Dropped
 )
 
