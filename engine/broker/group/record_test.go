@@ -186,6 +186,18 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 }
 
+// servedLog returns the records of a consumer-protocol group "g" whose member uses a pattern.
+func servedLog(f *testing.F) []Record {
+	b := newServedBench(f, map[string]int32{"a": 2})
+	if err := (&servedClient{id: "m", pattern: "a.*"}).beat(b, false); err != nil {
+		f.Fatal(err)
+	}
+	if len(b.log) < 4 {
+		f.Fatalf("a member that joined wrote only %d records", len(b.log))
+	}
+	return b.log
+}
+
 func FuzzReplay(f *testing.F) {
 	f.Add(groupKey("g"), memberless())
 	f.Add(offsetKey("g", "t", 1), offsetValue(&offset{offset: 1, metadata: "x", expire: -1}))
@@ -196,12 +208,30 @@ func FuzzReplay(f *testing.F) {
 	m.MemberID, m.Subscription = "a", metadata([]string{"t"})
 	v.Members = append(v.Members, m)
 	f.Add(groupKey("g"), v.AppendTo(nil))
+	served := servedLog(f)
+	for _, r := range served {
+		f.Add(r.Key, r.Value)
+	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
-		s := New(DefaultSettings(), limits.Derive(0).Group)
 		now := Time{Mono: time.Second, Wall: 1}
-		if err := s.Replay(now, 0, -1, key, value); err != nil && !errors.Is(err, ErrRecord) {
+		replay := func(s *Groups, key, value []byte) {
+			if err := s.Replay(now, 0, -1, key, value); err != nil && !errors.Is(err, ErrRecord) {
+				t.Fatal(err)
+			}
+		}
+		// The record follows those of a consumer-protocol group.
+		s := New(DefaultSettings(), limits.Derive(0).Group)
+		for _, r := range served {
+			replay(s, r.Key, r.Value)
+		}
+		replay(s, key, value)
+		s.Loaded(now)
+		if err := checkInvariants(s); err != nil {
 			t.Fatal(err)
 		}
+		// The record is the first of the log.
+		s = New(DefaultSettings(), limits.Derive(0).Group)
+		replay(s, key, value)
 		if s.Bytes() > int64(2000*(len(key)+len(value)+1)) {
 			t.Fatalf("%d bytes from a record of %d", s.Bytes(), len(key)+len(value))
 		}

@@ -85,7 +85,8 @@ func (s *Groups) replayGroup(id string, value []byte) error {
 	if g == nil {
 		g = s.add(id)
 	}
-	if g.served = nil; len(g.members) > 0 {
+	s.dropServed(g)
+	if len(g.members) > 0 {
 		s.clearMembers(g)
 	}
 	g.leader, g.pendingSync = "", nil

@@ -510,7 +510,7 @@ func checkInvariants(s *Groups) error {
 		size, joining, n := groupBytes+len(id), 0, 0
 		supported := map[string]int{}
 		bytes, joins := checkMembers(g, supported, bad)
-		size, joining = size+bytes, joins
+		size, joining = size+bytes+servedSize(g), joins
 		for p := range g.pendingJoin {
 			size += pendingBytes + len(p)
 		}
@@ -540,8 +540,12 @@ func checkInvariants(s *Groups) error {
 		if g.leader != "" && g.member[g.leader] == nil {
 			bad("%s: leader %s is no member", id, g.leader)
 		}
-		if g.state == Empty && len(g.members) > 0 || (g.state == Stable || g.state == CompletingRebalance) && len(g.members) == 0 {
-			bad("%s: %v with %d members", id, g.state, len(g.members))
+		members := len(g.members)
+		if g.served != nil {
+			members += len(g.served.members)
+		}
+		if g.state == Empty && members > 0 || (g.state == Stable || g.state == CompletingRebalance) && members == 0 {
+			bad("%s: %v with %d members", id, g.state, members)
 		}
 		for m := range g.pendingSync {
 			if g.member[m] == nil {
@@ -557,6 +561,20 @@ func checkInvariants(s *Groups) error {
 		bad("%d bytes, counted %d; %d offsets, counted %d", total, s.bytes, offsets, s.offsets)
 	}
 	return errors.Join(errs...)
+}
+
+// servedSize adds up the sizes of a consumer-protocol group's members and patterns.
+func servedSize(g *group) (size int) {
+	if g.served == nil {
+		return 0
+	}
+	for _, m := range g.served.members {
+		size += m.size()
+	}
+	for text, p := range g.served.patterns {
+		size += topicBytes + len(text) + patternTopicBytes*len(p.topics)
+	}
+	return size
 }
 
 // checkMembers adds up the members' sizes and parked joins, and what protocols they know.

@@ -317,13 +317,8 @@ func (s serving) replayTombstone(g *group, k key) {
 	v := g.served
 	switch int16(k.kind) {
 	case epochRecord:
-		for _, m := range v.members {
-			s.grow(g, -m.bytes)
-		}
-		for _, p := range v.patterns {
-			s.grow(g, -p.bytes)
-		}
-		g.served, g.persisted, g.protocolType, g.topicsKnown, g.topics, g.state = nil, false, "", false, nil, Empty
+		s.dropServed(g)
+		g.persisted, g.protocolType, g.topicsKnown, g.topics, g.state = false, "", false, nil, Empty
 		s.dropUnused(g)
 	case consumerRecord:
 		if m := v.members[k.topic]; m != nil {
@@ -346,4 +341,18 @@ func (s serving) replayTombstone(g *group, k key) {
 	case patternRecord:
 		s.setPattern(g, k.topic, nil)
 	}
+}
+
+// dropServed discards a group's consumer-protocol state, if it has any, and releases its memory.
+func (s *Groups) dropServed(g *group) {
+	if g.served == nil {
+		return
+	}
+	for _, m := range g.served.members {
+		s.grow(g, -m.bytes)
+	}
+	for _, p := range g.served.patterns {
+		s.grow(g, -p.bytes)
+	}
+	g.served = nil
 }
