@@ -1,6 +1,6 @@
 version: "2"
 run:
-  build-tags: [ageing, connectors, console, corruption, httpapi, security, uplink]
+  build-tags: [ageing, connectors, console, corruption, hardware, httpapi, security, uplink]
 linters:
   default: standard
   enable:

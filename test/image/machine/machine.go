@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,9 +24,16 @@ type Config struct {
 	// Processors is how many it has; 2 without a number.
 	Processors int
 	Watchdog   bool // that resets the machine; on amd64 alone
-	Disk       *disk.Disk
-	Dir        string // made for its files: the serial log, the firmware's variables
-	LAN        *LAN
+	// Disk is attached in the board's usual way. It may be nil if there are Drives.
+	Disk   *disk.Disk
+	Drives []*Drive
+	Dir    string // made for its files: the serial log, the firmware's variables
+	LAN    *LAN
+
+	Card     string   // qemu's device for the network card, if not the board's
+	Firmware Firmware // if not the board's
+	BIOS     bool     // legacy BIOS instead of UEFI
+	More     []string // further options of qemu
 
 	// Kernel, Initrd and CommandLine start it without firmware; armv7 knows nothing else.
 	Kernel, Initrd, CommandLine string
@@ -59,15 +65,16 @@ func New(cfg Config) (*Machine, error) {
 	}
 	m := &Machine{Address: place.Address, cfg: cfg, place: place, ended: make(chan struct{})}
 	close(m.ended)
-	l, err := net.Listen("unix", m.file("disk"))
-	if err != nil {
-		return nil, err
-	}
-	go func() {
-		if err := cfg.Disk.Serve(l); err != nil {
-			fmt.Fprintln(os.Stderr, "image:", err)
+	if cfg.Disk != nil {
+		if err := m.serve("disk", cfg.Disk); err != nil {
+			return nil, err
 		}
-	}()
+	}
+	for _, d := range cfg.Drives {
+		if err := m.serve(d.node(), d.Disk); err != nil {
+			return nil, err
+		}
+	}
 	return m, nil
 }
 
@@ -128,8 +135,10 @@ func (m *Machine) arguments() ([]string, error) {
 	args := append([]string{}, b.qemu...)
 	args = append(args, "-m", strconv.Itoa(m.cfg.Memory), "-smp", strconv.Itoa(cmp.Or(m.cfg.Processors, 2)), "-nodefaults", "-display", "none", "-chardev", "stdio,id=serial,signal=off", "-serial", "chardev:serial",
 		"-qmp", "unix:"+m.file("monitor")+",server=on,wait=off",
-		"-blockdev", "driver=nbd,node-name=disk,server.type=unix,server.path="+m.file("disk"), "-device", b.disk+",drive=disk",
-		"-netdev", "tap,id=lan,script=no,downscript=no,ifname="+m.place.Tap, "-device", b.card+",netdev=lan,mac="+m.place.MAC)
+	)
+	args = append(args, m.driveArguments(b)...)
+	args = append(args, "-netdev", "tap,id=lan,script=no,downscript=no,ifname="+m.place.Tap, "-device", cmp.Or(m.cfg.Card, b.card)+",netdev=lan,mac="+m.place.MAC)
+	args = append(args, m.cfg.More...)
 	if !m.HardwareClock.IsZero() {
 		args = append(args, "-rtc", "base="+m.HardwareClock.UTC().Format("2006-01-02T15:04:05"))
 	}
@@ -138,6 +147,12 @@ func (m *Machine) arguments() ([]string, error) {
 	}
 	if m.cfg.Kernel != "" {
 		return append(args, "-kernel", m.cfg.Kernel, "-initrd", m.cfg.Initrd, "-append", m.cfg.CommandLine), nil
+	}
+	if m.cfg.BIOS {
+		return args, nil
+	}
+	if own := m.cfg.Firmware; own.Code != "" {
+		b.firmware, b.variables = own.Code, own.Variables
 	}
 	if b.variables == "" {
 		return append(args, "-bios", b.firmware), nil
@@ -155,9 +170,14 @@ func (m *Machine) arguments() ([]string, error) {
 	return append(args, "-drive", "if=pflash,format=raw,readonly=on,file="+b.firmware, "-drive", "if=pflash,format=raw,file="+variables), nil
 }
 
-// Cut takes the power away from the machine and its disk, as disk.Disk.Cut does.
-func (m *Machine) Cut(random *rand.Rand) error {
-	err := m.cfg.Disk.Cut(random)
+// Cut takes the power away from the machine and its disks, as disk.Disk.Cut does.
+func (m *Machine) Cut(random *rand.Rand) (err error) {
+	if m.cfg.Disk != nil {
+		err = m.cfg.Disk.Cut(random)
+	}
+	for _, d := range m.cfg.Drives {
+		err = errors.Join(err, d.Disk.Cut(random))
+	}
 	m.Kill()
 	return err
 }
