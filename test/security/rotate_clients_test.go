@@ -154,6 +154,10 @@ func (a *rotateApp) consume(records io.Reader) {
 // rotateFailure matches the log lines of a client that has failed or was refused.
 var rotateFailure = regexp.MustCompile(`(?im)^.*(fatal|delivery failed|certificate|alert|authentication (error|fail)|exception).*$`)
 
+// rotateInterrupted matches librdkafka's report of a connection that a stopping node closed during
+// the SASL handshake. librdkafka calls that an authentication failure, and reconnects.
+var rotateInterrupted = regexp.MustCompile(`(?m)^.*SASL .*: Local: Broker transport failure.*$`)
+
 // rotateRefusal matches the log line of a client that cannot connect. A port that also accepts
 // passwords ignores an invalid certificate, and then disconnects the client as unauthenticated.
 var rotateRefusal = regexp.MustCompile(`(?m)^.*(SslAuthenticationException|TimeoutException|certificate verify failed|Disconnected).*$`)
@@ -163,6 +167,7 @@ func (a *rotateApp) failures() (lines []string) {
 	for _, p := range a.processes {
 		text, err := os.ReadFile(p.log)
 		must(a.c.t, err)
+		text = rotateInterrupted.ReplaceAll(text, nil)
 		lines = append(lines, rotateFailure.FindAllString(string(text), 5)...)
 	}
 	return lines
