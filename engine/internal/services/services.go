@@ -81,7 +81,10 @@ func Open(cfg Config, deps Deps) *Services {
 		nodeapi.Routes(t, n)
 		wiring.Routes(t, s.connect)
 	}
-	s.api = api.New(api.Config{NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Appliance: n.Appliance != nil, DataForAll: dataForAll(&cfg, &deps), Routes: routes}, api.Deps{
+	s.api = api.New(api.Config{
+		NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Appliance: n.Appliance != nil, DataForAll: dataForAll(&cfg, &deps),
+		LargeBodiesMax: hostConfig.Limits.LargeBodiesMax, Routes: routes,
+	}, api.Deps{
 		Host: s.host, Users: deps.Accounts.Users, Log: deps.Observer.Log, Now: func() time.Duration { return deps.Clock.Now().Mono },
 	})
 	s.sections = slices.Concat(ui.Sections(), []console.Section{s.api.Section()}, wiring.Sections(n, s.api, s.connect))

@@ -15,6 +15,8 @@ import (
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"cairn/engine/internal/services/host"
 )
 
 // This file binds a request to a handler's input struct. Schemas and validation are huma's. Its own
@@ -116,8 +118,13 @@ func (in *input) bind(r *http.Request) (any, error) {
 	return v.Interface(), err
 }
 
+// buffersBody reports whether bind reads a whole body into memory.
+func (in *input) buffersBody() bool {
+	return in.body != nil && in.of.FieldByIndex(in.body).Type != reflect.TypeFor[io.Reader]()
+}
+
 func (in *input) bindBody(r *http.Request, field reflect.Value) error {
-	if field.Type() == reflect.TypeFor[io.Reader]() {
+	if !in.buffersBody() {
 		field.Set(reflect.ValueOf(r.Body))
 		return nil
 	}
@@ -136,10 +143,11 @@ func (in *input) bindBody(r *http.Request, field reflect.Value) error {
 	return in.decode(r.Header.Get("Content-Type"), data, field.Addr().Interface())
 }
 
-// ReadBody reads a whole request body. The error has a status that blames the client.
+// ReadBody reads a whole request body. Unless the node is busy, the error has a status that blames
+// the client.
 func ReadBody(body io.Reader) ([]byte, error) {
 	data, err := io.ReadAll(body)
-	if _, large := errors.AsType[*http.MaxBytesError](err); err != nil && !large {
+	if _, large := errors.AsType[*http.MaxBytesError](err); err != nil && !large && !errors.Is(err, host.ErrBusy) {
 		return nil, Invalid("read the request body: %v", err)
 	}
 	return data, err
