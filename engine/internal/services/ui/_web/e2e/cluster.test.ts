@@ -88,7 +88,10 @@ testAlsoDegraded('nodes: pause rebalancing, and back up', async (t) => {
   await t.check('nodes')
   await t.button('Resume').click()
   await t.button('Pause').waitFor()
-  if (t.degraded) return // a backup needs a leader for every partition, also of other tests' unreplicated topics
+  // A backup needs a leader for every partition, also of other tests' unreplicated topics.
+  for (const topic of (await t.api('GET', '/topics?limit=1000')).items) {
+    if (topic.offline_partitions > 0) await t.api('DELETE', `/topics/${topic.name}`)
+  }
   await t.button('Back up').click()
   await t.check('backup')
   assert.ok((await t.download(() => t.submit('Download backup'))).length > 1000)
@@ -150,7 +153,7 @@ async function addNode(t: Tester): Promise<number> {
 }
 
 for (const action of ['Remove', 'Evict']) {
-  test(`nodes: add a node, and ${action.toLowerCase()} it`, async (t) => {
+  testAlsoDegraded(`nodes: add a node, and ${action.toLowerCase()} it`, async (t) => {
     await t.api('PUT', '/rebalance', { paused: true }) // the other tests' replicas stay where they are
     const node = await addNode(t)
     await t.kill(4)
@@ -167,7 +170,7 @@ for (const action of ['Remove', 'Evict']) {
     const members = (await t.api('GET', '/cluster')).nodes.filter((n: { state: string }) => n.state !== 'leaving')
     assert.equal(members.length, 3)
     await t.api('PUT', '/rebalance', { paused: false })
-    await t.control('/whole')
+    if (!t.degraded) await t.control('/whole')
   })
 }
 
