@@ -413,7 +413,7 @@ func (b *Broker) register() {
 	broker := &catalog.Broker{
 		ID: b.cfg.ID, Incarnation: b.incarnation, Memory: b.cfg.Limits.Memory, Started: b.deps.Clock.Now().Wall,
 		CleanStop: b.cleanStop(), Rack: b.catalog.Current().Settings.Text("broker.rack"),
-		Endpoints: b.endpoints(), Features: catalog.Features(),
+		Endpoints: b.endpoints(), Features: b.deps.features(),
 		LogDirs: b.logDirs(), UsedTenths: int(b.usedTenths.Load()), Offline: b.offlineNow(),
 	}
 	b.writeRegistration(broker.Registration(), func(err error) {

@@ -103,6 +103,15 @@ func (d *Deps) updateKept() bool {
 	}
 }
 
+// features returns the features that the broker registers.
+func (d *Deps) features() map[string][2]int16 {
+	features := catalog.Features()
+	if !d.updateKept() {
+		features[catalog.Trial] = [2]int16{}
+	}
+	return features
+}
+
 // deviceOf returns the device that holds dir, or its nearest existing parent. It returns 0 if the
 // device is unknown.
 func (b *Broker) deviceOf(dir string) uint64 {
@@ -199,7 +208,7 @@ func (b *Broker) offlineNow() map[catalog.UUID][]int32 {
 // if the loss of a journal's commits is settled, or if the offline partitions or the disk usage have
 // changed.
 func (b *Broker) outdated(r *catalog.Broker) bool {
-	return r != nil && r.Incarnation == b.incarnation && (r.UsedTenths != int(b.usedTenths.Load()) || !maps.EqualFunc(r.Offline, b.offlineNow(), slices.Equal[[]int32]) || slices.ContainsFunc(b.dirs, func(d logDir) bool {
+	return r != nil && r.Incarnation == b.incarnation && (!maps.Equal(r.Features, b.deps.features()) || r.UsedTenths != int(b.usedTenths.Load()) || !maps.EqualFunc(r.Offline, b.offlineNow(), slices.Equal[[]int32]) || slices.ContainsFunc(b.dirs, func(d logDir) bool {
 		if d.dir == nil {
 			return false
 		}
@@ -278,6 +287,7 @@ func (b *Broker) updateRegistration(s *catalog.Snapshot) {
 	}
 	changed := *r
 	changed.LogDirs, changed.UsedTenths, changed.Offline = b.logDirs(), int(b.usedTenths.Load()), b.offlineNow()
+	changed.Features = b.deps.features()
 	znode := changed.Registration()
 	_, version, ok := b.deps.Tree.Read(znode.Path)
 	if !ok {

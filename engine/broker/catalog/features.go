@@ -8,9 +8,17 @@ const Transactions = "transaction.version"
 // at level 1.
 const ServedGroups = "group.version"
 
+// Events is cairn's own feature for the topic settings cairn.append, cairn.key.index and
+// cairn.audit, at level 1. Kafka clients are not told about it.
+const Events = "cairn.events"
+
+// Trial is listed among a broker's features while its node may still roll back to the previous
+// release by itself.
+const Trial = "cairn.trial"
+
 // Features returns the minimum and maximum level of each feature that this release supports.
 func Features() map[string][2]int16 {
-	return map[string][2]int16{Transactions: {0, 2}, ServedGroups: {0, 1}}
+	return map[string][2]int16{Transactions: {0, 2}, ServedGroups: {0, 1}, Events: {0, 1}}
 }
 
 // Level returns the highest level of a feature that every registered broker supports. A new level

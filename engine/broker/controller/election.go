@@ -190,7 +190,7 @@ func without(list []int32, gone func(int32) bool) []int32 {
 func choose(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partition, next *catalog.PartitionState, kind electionKind) (leader int32, waiting bool) {
 	alive := func(r int32) bool {
 		b := s.Broker(r)
-		return b != nil && f.epochs.known(b) && s.ReplicaOnline(p, r)
+		return b != nil && f.epochs.known(b) && s.ReplicaOnline(p, r) && mayLead(b, t)
 	}
 	allFull := !slices.ContainsFunc(next.ISR, func(r int32) bool { return !s.ReplicaFull(p, r) })
 	inSync := func(r int32) bool {

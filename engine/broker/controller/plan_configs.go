@@ -175,10 +175,10 @@ func (a *alteration) topic(w *work, r ResourceChange) *Error {
 	if refused != nil {
 		return refused
 	}
-	if err := w.now.Settings.ValidateTopic(next); err != nil {
-		return refuse(kerr.InvalidConfig, "%v", err)
-	}
 	t := w.now.Topic(r.Name)
+	if next, refused = topicOverrides(w.now, r.Name, t, next); refused != nil {
+		return refused
+	}
 	if t == nil || t.Deleting {
 		return refuse(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", r.Name)
 	}

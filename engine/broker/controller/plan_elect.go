@@ -74,6 +74,9 @@ func (e *electing) elect(w *work, f *facts, tp TopicPartition) *Error {
 		if leader != catalog.NoLeader {
 			return &Error{Kind: kerr.ElectionNotNeeded}
 		}
+		if t.Settings.Audit {
+			return refuse(kerr.PolicyViolation, "An unclean election could replace records that a checkpoint covers. To accept that, set cairn.audit=false on topic %s first.", tp.Topic)
+		}
 	} else if leader == p.Replicas[0] {
 		return &Error{Kind: kerr.ElectionNotNeeded}
 	}

@@ -94,6 +94,8 @@ func more(s *catalog.Snapshot, f *facts, t *catalog.Topic, req MorePartitions) (
 		return nil, refuse(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case added < 0:
 		return nil, refuse(kerr.InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, have, req.Count)
+	case t.Settings.Conditional:
+		return nil, refuse(kerr.PolicyViolation, "Partitions cannot be added to a topic with cairn.append=conditional, because keys would move to partitions in which they look new.")
 	case added > partitionsPerRequestMax:
 		return nil, refuse(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")
 	case f.partitionsMax > 0 && s.PartitionCount()+added > f.partitionsMax:

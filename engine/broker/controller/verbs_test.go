@@ -15,6 +15,12 @@ func (r *freeSpace) register(f []string) {
 	b := &catalog.Broker{ID: int32(id), Incarnation: catalog.UUID{0xaa, byte(id), 1}, Started: time.UnixMilli(0), CleanStop: !slices.Contains(f, "unclean"),
 		LogDirs: []catalog.LogDir{{ID: catalog.UUID{0xdd, byte(id), 9}, Path: "/d", Failed: slices.Contains(f, "failed")}}}
 	b.LogDirs[0].Incomplete = slices.Contains(f, "incomplete")
+	if slices.Contains(f, "events") {
+		b.Features = catalog.Features()
+		if slices.Contains(f, "trial") {
+			b.Features[catalog.Trial] = [2]int16{}
+		}
+	}
 	if slices.Contains(f, "newdisk") {
 		b.LogDirs[0].ID = directory("ee", id)
 	}

@@ -41,6 +41,7 @@ func (s *Server) handle18ApiVersions(r *request) {
 	snap := s.deps.Catalog.Current()
 	resp.FinalizedFeaturesEpoch = snap.Zxid
 	features := catalog.Features()
+	delete(features, catalog.Events)
 	for _, name := range slices.Sorted(maps.Keys(features)) {
 		levels := features[name]
 		if r.version >= 4 {

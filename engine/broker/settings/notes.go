@@ -8,8 +8,11 @@ type note struct {
 }
 
 // cairnTopicTable defines cairn's own topic settings, in the format of Kafka's table.
-const cairnTopicTable = `cairn.durability	STRING	flushed	[flushed, replicated]	
+const cairnTopicTable = `cairn.append	STRING	any	[any, conditional]	
+cairn.audit	BOOLEAN	false		
+cairn.durability	STRING	flushed	[flushed, replicated]	
 cairn.full	STRING	trim	[trim, refuse]	
+cairn.key.index	BOOLEAN	false		
 cairn.validate.compressed	BOOLEAN	false		
 `
 
@@ -33,6 +36,9 @@ log.message.format.version	STRING	3.0-IV1		read-only
 `
 
 var topicNotes = map[string]note{
+	"cairn.append":                            {Effective, "Which records the topic accepts. With conditional, each record needs a key and the headers cairn-id and cairn-after, and cairn-after must be the cairn-id of the key's last record in the partition, or empty if there is none. Otherwise the batch is rejected with POLICY_VIOLATION. conditional also sets cairn.key.index=true, cleanup.policy=delete, retention.ms=-1, retention.bytes=-1 and cairn.full=refuse, and rules out transactions and more partitions."},
+	"cairn.audit":                             {Effective, "Whether cairn keeps a Merkle tree of each partition's records, and signs checkpoints of it. true also sets cleanup.policy=delete and unclean.leader.election.enable=false, and rules out cairn.durability=replicated and unclean elections by an operator."},
+	"cairn.key.index":                         {Effective, "Whether cairn keeps an index of the records' keys, with which cairn get and the HTTP API find a key's last record and its history."},
 	"cairn.durability":                        {Effective, "Whether records are flushed to disk before they are acknowledged. With flushed, an acknowledged record is on the leader's disk and, with acks=all, on the disk of every in-sync replica. With replicated, an acknowledged record may be only in the page cache, as in Kafka, so a power cut can lose it. Such records are flushed after 30 seconds."},
 	"cairn.full":                              {Effective, "What happens to this topic when the disk is 80 % full. With trim, cairn deletes the topic's oldest segments before their retention expires (only if cleanup.policy=delete), counts the deleted bytes in a metric, and logs a warning. With refuse, cairn rejects writes to the topic instead."},
 	"cairn.validate.compressed":               {Effective, "Whether the broker decompresses every compressed batch to validate its records. If false, the broker does so only for compacted topics, and for batches with producer timestamps whose header has a max timestamp more than 10 seconds in the past. A broker with a synchronized or trusted clock also does so if that timestamp is more than an hour (or message.timestamp.after.max.ms, if lower) in the future, or if the topic sets message.timestamp.before.max.ms."},

@@ -37,6 +37,9 @@ type Topic struct {
 	Flushed             bool          // cairn.durability=flushed: an acknowledged record is on stable storage
 	RefuseWhenFull      bool          // cairn.full=refuse
 	ValidateCompressed  bool          // cairn.validate.compressed
+	Conditional         bool          // cairn.append=conditional
+	KeyIndex            bool          // cairn.key.index
+	Audit               bool          // cairn.audit
 	DeleteRetention     time.Duration // delete.retention.ms
 	MinCompactionLag    time.Duration // min.compaction.lag.ms
 	MaxCompactionLag    time.Duration // max.compaction.lag.ms
@@ -73,7 +76,7 @@ func (b *Broker) Topic(overrides map[string]string) *Topic {
 	if len(overrides) == 0 {
 		return b.defaults
 	}
-	return b.topic(overrides)
+	return b.topic(Implied(overrides))
 }
 
 func (b *Broker) topic(overrides map[string]string) *Topic {
@@ -98,6 +101,7 @@ func (b *Broker) topic(overrides map[string]string) *Topic {
 		minLagMs: get("min.compaction.lag.ms").number, maxLagMs: get("max.compaction.lag.ms").number,
 		remoteStorageEnable: get("remote.storage.enable").truth,
 	}
+	t.Conditional, t.KeyIndex, t.Audit = get(appendSetting).text == "conditional", get(keyIndexSetting).truth, get(auditSetting).truth
 	if get("message.timestamp.type").text == "LogAppendTime" {
 		t.TimestampType = LogAppendTime
 	}
@@ -200,6 +204,9 @@ func (b *Broker) ValidateTopic(overrides map[string]string) error {
 	if t.remoteStorageEnable {
 		return &Invalid{Name: "remote.storage.enable", text: "Tiered Storage functionality is disabled in the broker. " +
 			"Topic cannot be configured with remote log storage."}
+	}
+	if err := checkRequirements(overrides, t); err != nil {
+		return err
 	}
 	return CheckDurability(t)
 }
