@@ -175,6 +175,9 @@ type Deps struct {
 	// Config.Admit is set.
 	Rack   func(t *znode.Tree, server int64) (name string, known bool)
 	Paused func(t *znode.Tree) bool
+	// UpdateKept, if not nil, is closed once this node can no longer roll back to its previous
+	// version. Until then, the tree's rules version is not raised.
+	UpdateKept <-chan struct{}
 }
 
 // Transport sends messages to other nodes asynchronously. Messages may be lost, duplicated or

@@ -123,7 +123,7 @@ func (o *owner) reportState() {
 	}
 	o.nextState = o.now.Mono + o.e.cfg.stateInterval()
 	b := binary.BigEndian.AppendUint64([]byte{frameState}, o.node.BasicStatus().HardState.GetTerm())
-	b = binary.BigEndian.AppendUint32(b, o.e.cfg.Rules)
+	b = binary.BigEndian.AppendUint32(b, o.offeredRules())
 	o.e.deps.Transport.Send(o.raft.Leader(), append(b, o.e.cfg.Build...), false)
 	o.repeatDigest()
 }

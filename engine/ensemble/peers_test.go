@@ -19,6 +19,8 @@ import (
 // network delivers messages between boxes under one scheduler, in the order of each pair, and loses
 // some.
 type network struct {
+	kept map[uint64]chan struct{} // Deps.UpdateKept of each node
+
 	s      *mailbox.Scheduler
 	boxes  map[uint64]*box
 	voters []uint64
@@ -241,7 +243,7 @@ func (n *network) runtime(id uint64) mailbox.Runtime {
 
 func (n *network) open(t *testing.T, id uint64, dir string) *box {
 	cfg := Config{Dir: dir, Box: id, Voters: n.voters, Limits: n.limits}
-	deps := Deps{Runtime: n.runtime(id), Random: seeded(id), Transport: port{n, id}, Rack: n.rack, Paused: n.paused}
+	deps := Deps{Runtime: n.runtime(id), Random: seeded(id), Transport: port{n, id}, Rack: n.rack, Paused: n.paused, UpdateKept: n.kept[id]}
 	if n.asks {
 		n.opened++
 		deps.Random = seeded(id + 100*n.opened + n.salt<<16) // each directory has a name of its own

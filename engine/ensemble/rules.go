@@ -26,12 +26,25 @@ func (c *Config) checkRules(t *znode.Tree) error {
 // the leader.
 func (c *Config) stateInterval() time.Duration { return c.TickTime / 2 }
 
+// offeredRules returns the highest rules version to which this node lets the tree be raised. A node
+// that may still roll back offers only the current version, which its previous build supports too.
+func (o *owner) offeredRules() uint32 {
+	if kept := o.e.deps.UpdateKept; kept != nil {
+		select {
+		case <-kept:
+		default:
+			return min(o.e.cfg.Rules, o.e.tree.Rules())
+		}
+	}
+	return o.e.cfg.Rules
+}
+
 // raiseRules runs on the leader. It proposes switching the tree to the highest version of the apply
 // semantics (the rules version) that every member supports. A member that is downgraded afterwards
 // stops with ErrNewer.
 func (o *owner) raiseRules() {
 	now := o.e.tree.Rules()
-	if o.e.cfg.Rules <= now || o.raising || !o.raft.Ready || len(o.elections.leaving.done) > 0 {
+	if o.offeredRules() <= now || o.raising || !o.raft.Ready || len(o.elections.leaving.done) > 0 {
 		return
 	}
 	rules := o.members.Rules()

@@ -263,6 +263,35 @@ func TestTheWordOfASilentMemberEnds(t *testing.T) {
 	net.agree(t, 2)
 }
 
+// A node whose update is on trial may roll back to a build that lacks the new rules, whether it
+// leads or follows.
+func TestRulesWaitForATrial(t *testing.T) {
+	for _, leads := range []bool{false, true} {
+		rules := map[uint64]uint32{1: 2, 2: 1, 3: 2, 4: 2}
+		net := mixed(t, 1, rules)
+		rules[2], net.kept = 2, map[uint64]chan struct{}{2: make(chan struct{})}
+		net.replace(t, 2)
+		net.allServe(t)
+		for range 50 {
+			if leader := net.leader(t).cfg.Box; (leader == 2) != leads {
+				net.cut[leader] = true
+				net.s.RunFor(5 * time.Second)
+				clear(net.cut)
+				net.allServe(t)
+			}
+		}
+		if leader := net.leader(t).cfg.Box; (leader == 2) != leads {
+			t.Fatalf("node %d leads", leader)
+		}
+		net.s.RunFor(20 * time.Second)
+		net.agree(t, 1)
+		close(net.kept[2])
+		if !net.s.RunUntil(20*time.Second, func() bool { return net.boxes[2].Status().Rules == 2 }) {
+			t.Fatalf("the rules stay after the trial: %+v", net.leader(t).Status())
+		}
+	}
+}
+
 // A box that is alone has nobody to wait for.
 func TestRulesRiseAtOnceAlone(t *testing.T) {
 	b := openThreads(t, Config{Dir: tempDir(t), Rules: 2, apply: upperCase})
