@@ -257,6 +257,30 @@ func TestDHCPServer(t *testing.T) {
 	m.await("the lease again", func(s State) bool { return ipv4(s) == address && len(s.Links) == 1 })
 }
 
+// The server grants an address that another machine has configured statically.
+func TestAddressInUse(t *testing.T) {
+	t.Parallel()
+	if !loopback.InNamespace(t) {
+		return
+	}
+	r := connect(t, "eth0")
+	r.serve("--dhcp-sequential-ip")
+	// dnsmasq never offers an address of its own interface, but Linux answers ARP for all interfaces.
+	r.run("ip addr add 192.0.2.50/32 dev lo")
+	m := startMachine(t, t.TempDir(), settings.Network{})
+	m.await("the conflict", func(s State) bool {
+		if ipv4(s) == "192.0.2.50/24" {
+			t.Fatal("the machine uses the address of another")
+		}
+		return strings.Contains(s.String(), "192.0.2.50 is already in use")
+	})
+	m.speed = 10
+	s := m.await("another address", func(s State) bool { return strings.HasPrefix(ipv4(s), "192.0.2.") })
+	if got := r.said(); ipv4(s) == "192.0.2.50/24" || len(s.Problems) > 0 || !slices.Contains(got, "DHCPDECLINE") {
+		t.Errorf("the server said %v; %+v", got, s)
+	}
+}
+
 // After a power cut, a machine that starts before the router goes on with its last address.
 func TestRouterThatStartsLater(t *testing.T) {
 	t.Parallel()

@@ -43,6 +43,10 @@ type port struct {
 	dhcp6   *net.UDPConn   // open during a DHCPv6 exchange
 	renewal net.Conn       // keeps port 68 open for the response to a unicast renewal
 
+	check    *addressCheck // nil unless a newly granted address is being probed
+	checked  netip.Addr    // the leased address, once it may be used
+	declined int           // consecutive addresses that were in use
+
 	answering  map[netip.Addr]bool // reachability of each gateway
 	unanswered int                 // consecutive passes with an unreachable gateway
 }
@@ -74,7 +78,7 @@ func (p *port) current4() *lease.Lease {
 	if p.client == nil {
 		return nil
 	}
-	if l := p.client.Lease(); l != nil {
+	if l := p.client.Lease(); l != nil && l.Address.Addr() == p.checked {
 		return l
 	}
 	if p.claim == nil {
@@ -126,6 +130,9 @@ func (n *Network) tick4(p *port, now clock.Now) (next time.Duration) {
 	next = now.Mono + pollInterval
 	if m := p.client.Tick(now); m != nil {
 		n.problem(p.Name+": DHCP", n.send(p, m))
+	}
+	if at, more := n.checkAddress(p, now); more {
+		next = min(next, at)
 	}
 	n.fallBack(p, now)
 	if p.claim != nil {
@@ -338,7 +345,8 @@ func (n *Network) close(p *port) {
 func (n *Network) close4(p *port) {
 	n.closeDHCP(p)
 	n.dropClaim(p)
-	p.client = nil
+	p.endCheck()
+	p.client, p.checked = nil, netip.Addr{}
 }
 
 func (n *Network) close6(p *port) {

@@ -29,6 +29,8 @@ const (
 	renewPause = time.Minute
 	// timeMin is the minimum lease time. Shorter leases are extended to it.
 	timeMin = 10 * time.Second
+	// declinePause is the delay between declining an address and the next discovery (RFC 2131, 3.1).
+	declinePause = 10 * time.Second
 )
 
 // Client4 is a DHCPv4 client. It is not safe for concurrent use.
@@ -36,8 +38,8 @@ const (
 // The client keeps a lease until it expires, a server rejects it, or a new lease replaces it. A
 // temporarily unplugged cable or unresponsive server therefore changes nothing.
 //
-// The client does not request an MTU, because many servers send wrong values. It does not probe an
-// offered address with ARP, because servers check the address before they offer it.
+// The client does not request an MTU, because many servers send wrong values. The caller should
+// probe a newly granted address with ARP, and call Decline if the address is in use.
 type Client4 struct {
 	client
 	hostName string
@@ -144,9 +146,7 @@ func (c *Client4) message(now clock.Now) *Message {
 		NumSeconds: uint16(min((now.Mono-c.began)/time.Second, 1<<16-1)),
 		Options: dhcpv4.OptionsFromList(
 			dhcpv4.OptMessageType(dhcpv4.MessageTypeRequest),
-			// Use the MAC address as the client ID. It survives a reinstall, and routers key their
-			// address reservations on it.
-			dhcpv4.OptClientIdentifier(append([]byte{byte(iana.HWTypeEthernet)}, c.card...)),
+			c.identifier(),
 			dhcpv4.OptMaxMessageSize(1500),
 			dhcpv4.OptParameterRequestList(dhcpv4.OptionSubnetMask, dhcpv4.OptionClasslessStaticRoute, dhcpv4.OptionRouter,
 				dhcpv4.OptionDomainNameServer, dhcpv4.OptionDomainName, dhcpv4.OptionDNSDomainSearchList, dhcpv4.OptionNTPServers),
@@ -180,6 +180,34 @@ func (c *Client4) message(now clock.Now) *Message {
 	}
 	m.Payload = d.ToBytes()
 	return m
+}
+
+// Decline gives up the lease because another machine uses its address, and returns the message that
+// tells the server. It returns nil if there is no lease.
+func (c *Client4) Decline(now clock.Now) *Message {
+	if c.lease == nil {
+		return nil
+	}
+	d := &dhcpv4.DHCPv4{
+		OpCode: dhcpv4.OpcodeBootRequest, HWType: iana.HWTypeEthernet, ClientHWAddr: c.card,
+		Options: dhcpv4.OptionsFromList(
+			dhcpv4.OptMessageType(dhcpv4.MessageTypeDecline), c.identifier(),
+			dhcpv4.OptRequestedIPAddress(c.lease.Address.Addr().AsSlice()), dhcpv4.OptServerIdentifier(c.lease.Server.AsSlice()),
+		),
+	}
+	binary.BigEndian.PutUint32(d.TransactionID[:], c.xid)
+	c.lease, c.last, c.since = nil, netip.Addr{}, now.Mono
+	if c.state != stopped {
+		c.enter(selecting, now)
+		c.due += declinePause
+	}
+	return &Message{Payload: d.ToBytes()}
+}
+
+// identifier returns the client ID, which is the MAC address. It survives a reinstall, and routers
+// key their address reservations on it.
+func (c *Client4) identifier() dhcpv4.Option {
+	return dhcpv4.OptClientIdentifier(append([]byte{byte(iana.HWTypeEthernet)}, c.card...))
 }
 
 // Receive handles the payload of a packet received on port 68. It ignores anything that is not a
