@@ -36,7 +36,7 @@ const (
 type Network struct {
 	// HostName defaults to a name derived from the first interface's MAC address.
 	HostName string `toml:"host-name"`
-	// TimeServers replace the NTP servers from DHCP and the public pool.
+	// TimeServers replace the NTP servers from DHCP and the default public server.
 	TimeServers []string `toml:"time-servers"`
 	// Cards configures network interfaces. Interfaces that are not listed use DHCP and SLAAC.
 	Cards []Card `toml:"card"`

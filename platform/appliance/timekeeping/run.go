@@ -23,20 +23,22 @@ const (
 	ntpPort       = "123"
 )
 
-// pool lists the default servers. Only the second name also has IPv6 addresses.
-var pool = []string{"pool.ntp.org", "2.pool.ntp.org"}
+// publicServer is the default server. The NTP Pool's terms for vendors forbid its default names in
+// an appliance (ntppool.org/vendors.html). The server must not smear leap seconds, because its
+// answers are compared with those of local servers.
+const publicServer = "time.cloudflare.com"
 
 // Servers are names or addresses of NTP servers, each with or without a port.
 type Servers struct {
 	Set     []string // from the machine's settings; if not empty, no other servers are used
-	Learned []string // from DHCP; used together with the public pool
+	Learned []string // from DHCP; used together with a public server
 }
 
 func (s Servers) names() []string {
 	if len(s.Set) > 0 {
 		return s.Set
 	}
-	return slices.Concat(s.Learned, pool)
+	return slices.Concat(s.Learned, []string{publicServer})
 }
 
 // Config configures Run.

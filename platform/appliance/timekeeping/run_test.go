@@ -184,7 +184,7 @@ func TestServersOfTheSettingsAreAlone(t *testing.T) {
 	if got := (Servers{Set: []string{"a"}, Learned: []string{"b"}}).names(); len(got) != 1 || got[0] != "a" {
 		t.Errorf("asks %v", got)
 	}
-	if got := (Servers{Learned: []string{"b"}}).names(); len(got) != 1+len(pool) || got[0] != "b" {
+	if got := (Servers{Learned: []string{"b"}}).names(); len(got) != 2 || got[0] != "b" {
 		t.Errorf("asks %v", got)
 	}
 }
