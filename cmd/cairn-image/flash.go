@@ -24,6 +24,7 @@ type flasher struct {
 	in     io.Reader
 	out    io.Writer
 	config string // path of the configuration file
+	size   string // value of --size
 	yes    bool
 	erase  string // value of --erase, which confirms writing to an internal or very large disk
 	keep   bool   // keep the data partition
@@ -32,29 +33,33 @@ type flasher struct {
 func flashCommand(host flash.Host) *cobra.Command {
 	f := flasher{host: host}
 	cmd := &cobra.Command{
-		Use:   "flash IMAGE [DEVICE | FILE.img]",
+		Use:   "flash IMAGE [DEVICE | FILE.img | FILE.qcow2]",
 		Short: "Write an image to an SD card, USB stick or disk, and verify it",
 		Long: "Write an image to an SD card, USB stick or disk, then read it back to verify it. Without DEVICE,\n" +
 			"list the attached cards and sticks. The image may be compressed with xz or zstd.\n\n" +
 			"The command never writes to the disk of the running system or to a disk that is in use.\n\n" +
-			"If the target is the name of a new file that ends in .img, create a disk image for a virtual\n" +
-			"machine.",
+			"If the target is the name of a new file that ends in .img or .qcow2, create a disk image for a\n" +
+			"virtual machine.",
 		Example: "  cairn-image flash cairn-amd64.img.xz\n  cairn-image flash cairn-amd64.img.xz /dev/sdb --config cairn.toml\n" +
 			"  cairn-image flash cairn-amd64.img.xz /dev/sdb --keep-data\n" +
-			"  cairn-image flash cairn-amd64.img.xz machine-1.img --config cairn.toml",
+			"  cairn-image flash cairn-amd64.img.xz machine-1.qcow2 --size 32G --config cairn.toml",
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.in, f.out = cmd.InOrStdin(), cmd.OutOrStdout()
 			if len(args) == 1 {
 				return f.list()
 			}
-			if strings.HasSuffix(args[1], ".img") {
+			if virtualFormat(args[1]) != "" {
 				return f.file(args[0], args[1])
+			}
+			if f.size != "" {
+				return fmt.Errorf("--size applies only to a new .img or .qcow2 file, not to %s", args[1])
 			}
 			return f.run(args[0], args[1])
 		},
 	}
 	cmd.Flags().StringVar(&f.config, "config", "", "configuration file for the machine, copied to the boot partition as "+settingsName)
+	cmd.Flags().StringVar(&f.size, "size", "", "size of a virtual machine's disk, such as 32G (default: "+qcow2Size+" for .qcow2, the size of the image for .img)")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation before writing to an ordinary SD card or USB stick")
 	cmd.Flags().StringVar(&f.erase, "erase", "", "confirm writing to an internal or very large disk by giving its path, size and model exactly as displayed")
 	cmd.Flags().BoolVar(&f.keep, "keep-data", false, "on a disk that already holds cairn: rewrite only the system, for example to repair it, and keep the data")
@@ -84,23 +89,6 @@ func (f *flasher) list() error {
 		}
 		f.printf("  %s%s\n", d, note)
 	}
-	return nil
-}
-
-// file creates a disk image file for a virtual machine.
-func (f *flasher) file(path, name string) error {
-	if f.keep {
-		return fmt.Errorf("--keep-data requires a device, but %s would be a new file", name)
-	}
-	_, layout, err := f.prepare(path)
-	if err != nil {
-		return err
-	}
-	if err := writeNew(name, func(file *os.File) error { return disk.Write(file, layout) }); err != nil {
-		return err
-	}
-	f.printf("cairn %s for %s: %s is a raw disk image of %s.\nBefore you start the virtual machine, enlarge the file to the disk size that you need.\n",
-		layout.Version, layout.Board, name, flash.Bytes(disk.Size))
 	return nil
 }
 
