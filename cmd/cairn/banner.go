@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"cairn/configs"
@@ -27,7 +28,10 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 			}
 		}
 	}
-	if a := at["http"]; a != nil {
+	onImage := len(machineSections) > 0 // such a machine has no shell and no browser
+	if a := at["http"]; a != nil && onImage {
+		b.WriteString(remoteConsole(a))
+	} else if a != nil {
 		fmt.Fprintf(&b, "  %-10s http://%s/ui/\n", "Console", localAddress(a))
 	}
 	var try []string
@@ -41,7 +45,7 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 	if a := at["zookeeper"]; a != nil {
 		try = append(try, "cairn zk ls /"+clientFlag("servers", a, "2181"))
 	}
-	if len(try) > 0 {
+	if len(try) > 0 && !onImage {
 		b.WriteString("Try:\n  " + strings.Join(try, "\n  ") + "\n")
 	}
 	for _, key := range keys {
@@ -58,10 +62,24 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 			}
 		}
 	}
-	if cfg.AsksLogin("kafka-listen") || n.Secured() {
+	if (cfg.AsksLogin("kafka-listen") || n.Secured()) && !onImage {
 		b.WriteString("Clients on other machines must log in. Create a user with: cairn user create NAME\n")
 	}
 	_, _ = io.WriteString(out, b.String())
+}
+
+// remoteConsole returns the banner's line that tells users of other machines where the web console
+// is, or "" if they cannot reach it.
+func remoteConsole(listener net.Addr) string {
+	a, ok := listener.(*net.TCPAddr)
+	if !ok || a.IP.IsLoopback() {
+		return ""
+	}
+	host := a.IP.String()
+	if a.IP.IsUnspecified() {
+		host = "ADDRESS"
+	}
+	return fmt.Sprintf("  %-10s https://%s/ui/ from another computer\n", "Console", net.JoinHostPort(host, strconv.Itoa(a.Port)))
 }
 
 // clientFlag returns the flag that a command on this machine needs to reach a listener, or "" if

@@ -22,7 +22,7 @@ func machineCommand() *cobra.Command {
 	}
 	addHTTP(c)
 	group(c)
-	c.AddCommand(machineStatus(), machineLog(), machineSettings(), machineSetTime(),
+	c.AddCommand(machineStatus(), machineLog(), machineLicences(), machineSettings(), machineSetTime(),
 		machineAction("confirm", "Confirm the settings applied with `cairn machine settings`, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
 		machineAction("restart", "Restart the machine as soon as the cluster can keep working without this machine", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
 		machineAction("off", "Power off the machine as soon as the cluster can keep working without this machine", status.Off, "the machine will power off as soon as the cluster can tolerate it"),
@@ -43,6 +43,9 @@ func machineStatus() *cobra.Command {
 				return out.object(got)
 			}
 			line := fmt.Sprintf("version %s for %s, in slot %s, up for %v", got.Version, got.Board, got.Slot, time.Duration(got.Up)*time.Second)
+			if got.SecureBoot {
+				line += ", with Secure Boot"
+			}
 			if !got.Kept {
 				line += "; on trial: " + got.Trial
 			}
@@ -66,6 +69,13 @@ func machineLog() *cobra.Command {
 	return &cobra.Command{
 		Use: "log", Short: "Print the machine's kernel log and cairn log since boot", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return printPage(c, status.Log) },
+	}
+}
+
+func machineLicences() *cobra.Command {
+	return &cobra.Command{
+		Use: "licences", Aliases: []string{"licenses"}, Short: "Print the licences and source versions of the software in the machine's image", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return printPage(c, status.Licences) },
 	}
 }
 

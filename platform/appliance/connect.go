@@ -3,6 +3,7 @@ package appliance
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -21,7 +22,8 @@ const (
 // connect starts network configuration and time synchronisation. Both run for the life of the
 // process.
 func (m *machine) connect() {
-	changed := make(chan struct{}, 1)
+	changed, linkUp := make(chan struct{}, 1), make(chan struct{}, 1)
+	go m.tuneLinks(linkUp)
 	m.clock.requests = make(chan timekeeping.Request)
 	n := network.New(network.Config{
 		Settings: m.settingsStore.settings.Network, Etc: "/etc", Leases: filepath.Join(dataDir, leasesFile), Machine: m.disk.table.ID.String(),
@@ -32,11 +34,10 @@ func (m *machine) connect() {
 		},
 		Changed: func(s network.State) {
 			m.log.Info("network: " + strings.ReplaceAll(strings.TrimSpace(s.String()), "\n", "; "))
-			m.network.Store(&s)
-			select {
-			case changed <- struct{}{}:
-			default: // a signal is already pending
+			if before := m.network.Swap(&s); hasNewLink(before, s) {
+				wake(linkUp)
 			}
+			wake(changed)
 		},
 	})
 	go func() {
@@ -60,4 +61,19 @@ func (m *machine) connect() {
 		Synchronised: func(s timekeeping.Source) { m.clock.source.Store(&s) },
 		Report:       func(what string) { m.log.Info("clock: " + what) },
 	})
+}
+
+// hasNewLink reports whether a link has carrier that had none in the earlier state, which may be nil.
+func hasNewLink(before *network.State, now network.State) bool {
+	return slices.ContainsFunc(now.Links, func(l network.LinkState) bool {
+		return l.Connected && (before == nil || !slices.ContainsFunc(before.Links, func(b network.LinkState) bool { return b.Name == l.Name && b.Connected }))
+	})
+}
+
+// wake signals a channel with a capacity of one, unless a signal is already pending.
+func wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }

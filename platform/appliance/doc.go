@@ -26,6 +26,9 @@
 // installed version is rolled back unless the machine is healthy with it, and changed settings are
 // rolled back unless an admin confirms them.
 //
+// The data partition is trimmed weekly (upkeep.go), and stays usable for the version to which the
+// machine may roll back (rollback.go).
+//
 // When the node exits, the package either restarts the node, or unmounts the disks and reboots or
 // powers off the machine (power.go). It reboots if the data partition has failed or if the node
 // keeps exiting (recovery.go). To restart only the node, for example after a change of settings,
@@ -35,7 +38,7 @@
 // All output goes to the kernel log, which appears on the screen and the serial port
 // (kernellog.go). After a failure, the end of that log is written to the boot partition, where an
 // operator can read it on another computer. The status LED shows whether the machine is starting,
-// serving or broken (lights.go).
+// serving or broken (lights.go). A Go panic is reported after the reboot that follows it (crash.go).
 //
 // Only the binary in the disk image includes this package (build tag appliance in cmd/cairn). The
 // subpackages settings, status and bundle are also used by other programs.

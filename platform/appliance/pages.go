@@ -5,9 +5,11 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"os"
 	"path/filepath"
 	"time"
 
+	"cairn/platform/appliance/internal/secureboot"
 	"cairn/platform/appliance/slot"
 	"cairn/platform/appliance/status"
 	"cairn/platform/plaintext"
@@ -30,11 +32,12 @@ func (m *machine) pages() []Page {
 	return []Page{
 		{Path: status.Machine, Title: "the machine's version, network and updates", Viewers: true, Handler: get(m.serveStatus)},
 		{Path: status.Log, Title: "the log of the kernel and cairn since boot", Handler: get(m.serveLog)},
+		{Path: status.Licences, Title: "the licences and source versions of the software in this image", Viewers: true, Handler: get(serveLicences)},
 		{Path: status.Update, BytesMax: status.UpdateBytesMax + 1<<20, Handler: post(status.UpdateType, func(body io.Reader) error {
 			return m.versions.install(body, m.health())
 		})},
 		{Path: status.Settings, Handler: m.serveSettings()},
-		{Path: status.Confirm, Handler: post("", func(io.Reader) error { return m.settingsStore.confirm() })},
+		{Path: status.Confirm, Handler: post("", m.confirmSettings)},
 		{Path: status.Restart, Handler: post("", func(io.Reader) error { m.ending.whenSafe(reboot); return nil })},
 		{Path: status.Off, Handler: post("", func(io.Reader) error { m.ending.whenSafe(powerOff); return nil })},
 		{Path: status.Time, Handler: post("", m.setTime)},
@@ -113,6 +116,7 @@ func (m *machine) serveStatus(w http.ResponseWriter) error {
 	s := status.Status{
 		Version: v.release.Version, Board: v.release.Board, Slot: v.booted.String(), Kept: true, Failure: v.failed.Load(),
 		Undone: int(m.settingsStore.left() / time.Second), Up: int(uptime() / time.Second), Time: time.Now().UTC(),
+		SecureBoot: secureboot.Enforced(os.DirFS(efiVariables)),
 	}
 	if source := m.clock.source.Load(); source != nil {
 		s.TimeSource = string(*source)

@@ -51,7 +51,7 @@ func TestPages(t *testing.T) {
 	}
 
 	for _, p := range m.pages() {
-		if p.Path == status.Machine || p.Path == status.Log {
+		if p.Path == status.Machine || p.Path == status.Log || p.Path == status.Licences {
 			continue
 		}
 		if w := ask(http.MethodPost, p.Path, "application/x-www-form-urlencoded", "x=1"); w.Code != http.StatusMethodNotAllowed {

@@ -82,6 +82,7 @@ func Run(program Program) {
 	}
 	m := &machine{program: program, log: slog.New(slog.NewTextHandler(out, nil)), began: time.Now(), reported: os.Getenv(reportedVariable), ending: newEnding(), lights: lights{"/sys/class/leds"}, node: newLocal()}
 	m.data = dataVolume
+	showCrashes()
 	if mounted != nil {
 		m.log.Error("cannot mount some of the kernel's virtual file systems", "error", mounted)
 	}
@@ -132,7 +133,7 @@ func (m *machine) prepare() (err error) {
 	go m.guard(m.hardware.clone())
 	m.lights.show(starting)
 	// The EFI variables file system is mounted under /sys.
-	_ = mountAll([]mount{{"efivarfs", "/sys/firmware/efi/efivars", "efivarfs", restrictedFlags, ""}}) // not every machine has EFI
+	_ = mountAll([]mount{{"efivarfs", efiVariables, "efivarfs", restrictedFlags, ""}}) // not every machine has EFI
 	guessed := m.setClock(false)
 	if mounted(dataDir) { // still mounted from before PID 1 re-executed itself
 		if err := m.data.attached(); err != nil {
@@ -156,6 +157,9 @@ func (m *machine) prepare() (err error) {
 		return fmt.Errorf("%w. Nothing on the data partition was changed; a factory reset erases it", err)
 	}
 	m.setClock(guessed) // check the clock again, now that the time saved on the data partition is readable
+	m.recordCrashes()
+	m.data.warnOfErrors(m.log)
+	dropStaleCopies(nodeDir, m.log)
 	m.settingsStore = m.openSettings()
 	m.tune()
 	m.connect()
@@ -165,6 +169,7 @@ func (m *machine) prepare() (err error) {
 	go m.supervise()
 	m.expectProgress(0) // clear the watchdog deadline: the node may take arbitrarily long to open its data
 	go m.watchData()
+	go m.trimPeriodically()
 	return nil
 }
 

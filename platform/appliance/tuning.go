@@ -19,6 +19,22 @@ func (m *machine) tune() {
 	if err := compressMemory(host.This.MemoryNow().Total); err != nil {
 		m.log.Warn("cannot enable compressed swap", "error", err)
 	}
+	m.tuneKernel()
+}
+
+// tuneLinks tunes the kernel again whenever a link comes up. Packet steering depends on a link's
+// speed, which is unknown until then.
+func (m *machine) tuneLinks(linkUp <-chan struct{}) {
+	for range linkUp {
+		for _, c := range m.tuneKernel() {
+			if c.Error == "" {
+				m.log.Info("tuned the kernel for a network link", "setting", c.Name(), "value", c.To)
+			}
+		}
+	}
+}
+
+func (m *machine) tuneKernel() []tune.Result {
 	changed, err := tune.Apply(tune.Files(host.This), tune.NewJournal(vfs.OS(), "/run/cairn-tune/journal.json"), tune.Look(host.This, dataDir).Plan())
 	for _, c := range changed {
 		if c.Error != "" {
@@ -28,6 +44,7 @@ func (m *machine) tune() {
 	if err != nil {
 		m.log.Warn("cannot tune the kernel's settings", "error", err)
 	}
+	return changed
 }
 
 const (

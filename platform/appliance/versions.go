@@ -11,6 +11,7 @@ import (
 
 	"cairn/platform/appliance/bundle"
 	"cairn/platform/appliance/gpt"
+	"cairn/platform/appliance/internal/secureboot"
 	"cairn/platform/appliance/slot"
 	"cairn/platform/appliance/status"
 	"cairn/platform/appliance/update"
@@ -39,6 +40,9 @@ type versions struct {
 	failed atomic.Pointer[status.Failure] // why the last update was rolled back, or nil
 }
 
+// efiVariables is where the firmware's variables are mounted.
+const efiVariables = "/sys/firmware/efi/efivars"
+
 // errNoUpdates is returned on a machine that was not booted from one of its two A/B update slots.
 var errNoUpdates = errors.New("this machine cannot be updated: it was not booted by its image's boot loader, or its disk is damaged; see its log for details")
 
@@ -61,8 +65,9 @@ func (m *machine) openVersions() *versions {
 	v.booted = booted
 	v.owner = update.New(update.Config{
 		Partition: slot.Partition{Root: bootDir, Meta: meta, Change: m.boot.change}, Loader: loader, Booted: booted,
-		Running: slot.Update{Version: release.Version, Index: release.Index},
-		Policy:  bundle.Policy{Keys: keys, Board: release.Board, SizeMax: status.UpdateBytesMax},
+		Running:  slot.Update{Version: release.Version, Index: release.Index},
+		Policy:   bundle.Policy{Keys: keys, Board: release.Board, SizeMax: status.UpdateBytesMax},
+		Bootable: func(file string) error { return secureboot.CheckFile(os.DirFS(efiVariables), file) },
 	})
 	if m.boot == nil || booted == 0 {
 		now, _ := v.owner.Meta() // if the META record is unreadable, assume that no version is on trial

@@ -12,6 +12,8 @@ import (
 const (
 	ReleaseFile = "etc/cairn/release.json" // a Manifest without files
 	TrustedFile = "etc/cairn/update.pub"   // public keys in the format of ParseTrusted
+	// LicencesFile holds the licences and source versions of the image's software, as gzipped text.
+	LicencesFile = "etc/cairn/licences.txt.gz"
 )
 
 // ReleaseText returns the content of ReleaseFile for a manifest.

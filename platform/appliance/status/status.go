@@ -4,7 +4,7 @@ package status
 
 import "time"
 
-// Paths on the node's HTTP port. All except Machine and Log accept POST.
+// Paths on the node's HTTP port. All except Machine, Log and Licences accept POST.
 const (
 	Machine = "/machine"        // GET: a Status
 	Log     = "/machine/log"    // GET: the log of the kernel and cairn since boot
@@ -17,6 +17,8 @@ const (
 	Off      = "/machine/off"
 	Reset    = "/machine/reset" // factory reset and reboot; the body is an Erasing value
 	Time     = "/machine/time"  // the body is a TimeRequest
+
+	Licences = "/machine/licences" // GET: the licences and source versions of the image's software
 )
 
 // UpdateType and SettingsType are the required content types of the request bodies. A web page
@@ -41,6 +43,8 @@ type Status struct {
 	Trial string `json:"trial,omitempty"`
 	// Failure says why the last update was rolled back.
 	Failure *Failure `json:"failure,omitempty"`
+	// SecureBoot is true if the firmware enforces Secure Boot.
+	SecureBoot bool `json:"secure_boot,omitempty"`
 	// Network has one line for each network interface.
 	Network string `json:"network"`
 	// Undone is the number of seconds until unconfirmed settings are rolled back, or 0 if all

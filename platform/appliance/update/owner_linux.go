@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"strings"
 	"sync"
 
@@ -20,6 +21,9 @@ type Config struct {
 	// Policy says which updates are accepted. Its Index may be left zero, because the minimum
 	// rollback index is read from the META partition.
 	Policy bundle.Policy
+	// Bootable, if not nil, returns an error if the firmware would refuse to boot a file that was
+	// just written. The update is then rejected.
+	Bootable func(file string) error
 }
 
 // Owner performs all changes to the machine's A/B slots and to the META partition, which holds the
@@ -157,6 +161,11 @@ func (o *Owner) write(place string, r *bundle.Reader) error {
 		}
 		if err := o.cfg.Partition.Check(name, f.Size, f.Sum); err != nil {
 			return err
+		}
+		if o.cfg.Bootable != nil {
+			if err := o.cfg.Bootable(filepath.Join(o.cfg.Partition.Root, name)); err != nil {
+				return err
+			}
 		}
 	}
 }

@@ -136,3 +136,19 @@ func TestGoBack(t *testing.T) {
 		t.Fatalf("went back: %v", got)
 	}
 }
+
+func TestAnUpdateThatCannotBootIsRejected(t *testing.T) {
+	cfg, names := machine(t)
+	refused := errors.New("refused")
+	cfg.Bootable = func(file string) error {
+		if b, err := os.ReadFile(file); string(b) != "new version" {
+			t.Errorf("%s has %q, %v", file, b, err)
+		}
+		return refused
+	}
+	owner := New(cfg)
+	p, err := owner.Install(bytes.NewReader(file(t, 2, "cairn.efi")), slot.Health{})
+	if meta, _ := owner.Meta(); !errors.Is(err, refused) || p.Restart || meta.Trial.Slot != 0 || !slices.Equal(names(), []string{"cairn-a.efi"}) {
+		t.Errorf("got %v and %+v, with the files %v and %+v", err, p, names(), meta)
+	}
+}
