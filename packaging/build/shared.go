@@ -59,7 +59,7 @@ func (r *release) buildShared() error {
 	return errors.Join(r.write("changelog.gz", zipped([]byte(changelog))), r.write("changelog.yaml", []byte(entry)))
 }
 
-var licence = regexp.MustCompile(`(?i)^(licen[cs]e|copying)`)
+var licence = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice)`)
 
 // writeLicences collects the licences of the modules linked into the binary. They must be
 // distributed with it.
@@ -69,6 +69,12 @@ func (r *release) writeLicences() error {
 		return err
 	}
 	var all strings.Builder
+	fmt.Fprintf(&all, "cairn %s, from commit %s, under the Apache License 2.0\n\n", r.version, r.commit)
+	own, err := os.ReadFile(filepath.Join(r.root, "LICENSE"))
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(&all, "%s\n\nThe runtime and standard library of %s have the licence of golang.org/x/sys, below.\n\n", own, info.GoVersion)
 	for _, m := range info.Deps {
 		c := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", m.Path)
 		c.Dir = r.root
