@@ -124,7 +124,7 @@ var pure = []string{
 	"cairn/engine/ensemble/quorum", "cairn/engine/ensemble/repair",
 	"cairn/engine/access", "cairn/engine/access/acl", "cairn/engine/access/authority", "cairn/engine/ordered", "cairn/engine/limits", "cairn/engine/strain", "cairn/engine/doctor", "cairn/engine/formation", "cairn/engine/invariant", "cairn/engine/rollout", "cairn/engine/sim/history",
 	"cairn/engine/internal/bitflip", "cairn/engine/internal/damage", "cairn/engine/internal/hold", "cairn/engine/internal/plural", "cairn/engine/internal/policy",
-	"cairn/engine/internal/services/logline",
+	"cairn/engine/internal/services/logline", "cairn/engine/internal/services/transform/steps", "cairn/engine/internal/services/transform/onnx",
 	"cairn/cmd/cairn/internal/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/cmd/cairn/internal/replicas",
 }
 
@@ -137,7 +137,8 @@ var one = map[string][]string{
 	"github.com/tidwall/wal":            {"cairn/engine/ensemble/raftlog"},
 	"github.com/shirou/gopsutil":        {"cairn/platform/host"},
 	"github.com/VictoriaMetrics":        {"cairn/platform/observe"},
-	"github.com/BurntSushi/toml":        {"cairn/configs"},
+	"github.com/BurntSushi/toml":        {"cairn/configs", "cairn/engine/internal/services/transform/steps"},
+	"github.com/itchyny/gojq":           {"cairn/engine/internal/services/transform/steps"},
 	"github.com/go-jose/go-jose":        {"cairn/engine/access/bearer"},
 	"github.com/go-asn1-ber":            {"cairn/platform/keystore"},
 	"golang.org/x/crypto/x509roots":     {"cairn/engine/internal/oauth"},

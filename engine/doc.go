@@ -81,6 +81,9 @@
 //	    connect/collect     what these four types share
 //	    connect/wiring      connects the runtime to the node's components
 //	    connect/connecttest runs connectors on real nodes; for tests only
+//	    transform/steps     the steps file, and the pipeline that runs it on a partition; pure
+//	    transform/onnx      evaluates small ONNX models; pure
+//	    transform/inference posts requests of the Open Inference Protocol
 //	  services/api          /api/v1: the route table, sessions, validation, errors, OpenAPI
 //	    api/kafkaapi        its routes for topics, records, groups, ACLs and quotas
 //	    api/connectapi      its routes for connectors

@@ -1,0 +1,112 @@
+package inference_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"cairn/engine/internal/services/transform/inference"
+	"cairn/engine/internal/services/transform/steps"
+)
+
+type exchange struct {
+	request  string // "" accepts any
+	status   int
+	response string
+}
+
+// run sends values through an inference step to a server that follows a script. It returns the output,
+// then the dead letters' reasons or the error.
+func run(t *testing.T, settings string, script []exchange, values ...string) (lines []string) {
+	t.Helper()
+	pending := make(chan exchange, len(script))
+	for _, e := range script {
+		pending <- e
+	}
+	close(pending)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		e, ok := <-pending
+		if !ok || e.request != "" && string(body) != e.request || r.Method != "POST" || r.URL.Path != "/v2/models/m/infer" {
+			t.Errorf("%s %s %s, want %s", r.Method, r.URL, body, e.request)
+			e.status = 500
+		}
+		w.Header().Set("Location", "/elsewhere")
+		w.WriteHeader(e.status)
+		io.WriteString(w, e.response)
+	}))
+	defer server.Close()
+	d, err := steps.Parse("[[step]]\ntype = 'inference'\nurl = '" + server.URL + "/v2/models/m/infer'\n" + settings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, _ := steps.New(d, steps.Env{Infer: func(ctx context.Context, call steps.Call) ([]byte, error) {
+		return inference.Post(ctx, server.Client(), call)
+	}})
+	var records []steps.Record
+	for _, value := range values {
+		records = append(records, steps.Record{Value: []byte(value)})
+	}
+	result, err := p.Process(t.Context(), records)
+	for _, r := range result.Records {
+		lines = append(lines, string(r.Value))
+	}
+	for _, d := range result.DeadLetters {
+		lines = append(lines, d.Reason)
+	}
+	if err != nil {
+		lines = append(lines, fmt.Sprint("failed: ", err))
+	}
+	if len(pending) > 0 {
+		t.Errorf("%d requests are missing", len(pending))
+	}
+	return lines
+}
+
+func expect(t *testing.T, got []string, want ...string) {
+	t.Helper()
+	if !slices.Equal(got, want) {
+		t.Errorf("got:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+func TestBatches(t *testing.T) {
+	expect(t, run(t, "fields = ['a', 'b']\nbatch = 2\noutputs = ['y', 'p']", []exchange{
+		{`{"inputs":[{"name":"input-0","shape":[2,2],"datatype":"FP32","data":[1,2,3,4.5]}],"outputs":[{"name":"y"},{"name":"p"}]}`, 200,
+			`{"outputs":[{"name":"y","shape":[2],"data":[9007199254740993,"b"]},{"name":"p","shape":[2,2],"data":[[0.1,0.9],[1,0]]}]}`},
+		{"", 200, `{"outputs":[{"name":"y","shape":[],"data":[true]}]}`},
+	}, `{"a":1,"b":2}`, `{"a":1}`, `{"a":3,"b":4.5}`, `{"a":5,"b":6}`),
+		`{"a":1,"b":2,"prediction":{"p":[0.1,0.9],"y":9007199254740993}}`, `{"a":3,"b":4.5,"prediction":{"p":[1,0],"y":"b"}}`,
+		`{"a":5,"b":6,"prediction":{"y":true}}`, "step 1 (inference): field .b is missing or null")
+}
+
+func TestTextAndVectors(t *testing.T) {
+	const one = `{"outputs":[{"name":"y","shape":[1],"data":[1]}]}`
+	run(t, "fields = 'line'\ndatatype = 'BYTES'\ninput = 'text'",
+		[]exchange{{`{"inputs":[{"name":"text","shape":[1,1],"datatype":"BYTES","data":["a\"b"]}]}`, 200, one}}, `{"line":"a\"b"}`)
+	got := run(t, "vector = 'v'\ndatatype = 'INT64'", []exchange{
+		{`{"inputs":[{"name":"input-0","shape":[1,2],"datatype":"INT64","data":[1,2]}]}`, 200, one}, {"", 200, one},
+	}, `{"v":[1,2]}`, `{"v":[1]}`, `{"v":[0.5]}`)
+	expect(t, got[2:], "step 1 (inference): 0.5 is not an integer below 2^53, as the datatype INT64 requires")
+}
+
+func TestRejectedBatchIsRetriedRecordByRecord(t *testing.T) {
+	const one = `{"outputs":[{"name":"y","shape":[1],"data":[1]}]}`
+	for _, first := range []exchange{{"", 400, ""}, {"", 200, one}, {"", 200, strings.Repeat(" ", 5<<20)}} {
+		expect(t, run(t, "fields = 'a'", []exchange{first, {"", 422, `{"error":"negative"}`}, {"", 200, one}}, `{"a":-1}`, `{"a":1}`),
+			`{"a":1,"prediction":{"y":1}}`, `step 1 (inference): the inference server responds with 422 Unprocessable Entity: "negative"`)
+	}
+}
+
+func TestOutagesLoseNoRecord(t *testing.T) {
+	for _, e := range []exchange{{"", 503, "loading"}, {"", 404, "{}"}, {"", 307, ""}, {"", 200, "<html>"}} {
+		if got := run(t, "fields = 'a'", []exchange{e}, `{"a":1}`); len(got) != 1 || !strings.HasPrefix(got[0], "failed: ") {
+			t.Errorf("%v gives %q", e, got)
+		}
+	}
+}

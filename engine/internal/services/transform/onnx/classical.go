@@ -1,0 +1,181 @@
+package onnx
+
+import (
+	"math"
+	"slices"
+	"strconv"
+)
+
+// This file has the operators of the domain ai.onnx.ml, apart from trees. Where the specification
+// leaves the scores of two classes open, they are those of onnxruntime.
+
+func scaler(n *node) {
+	x, offset, scale := n.row(), n.floats("offset"), n.floats("scale")
+	if len(offset) != len(scale) || len(scale) != 1 && len(scale) != len(x) {
+		refuse("offset and scale must have 1 or %d values", len(x))
+	}
+	y := n.result(float, n.input(0).shape...)
+	n.emit(y, 0, func() {
+		for i, v := range x {
+			y.data[i] = float64(float32(v-offset[i%len(offset)])) * scale[i%len(scale)]
+		}
+	})
+}
+
+func normalizer(n *node) {
+	x, norm := n.row(), n.text("norm", "MAX")
+	if norm != "MAX" && norm != "L1" && norm != "L2" {
+		refuse("unknown norm %.80q", norm)
+	}
+	y := n.result(float, n.input(0).shape...)
+	n.emit(y, 0, func() {
+		sum, squares := 0.0, 0.0
+		for _, v := range x {
+			sum, squares = sum+math.Abs(v), squares+float64(v*v)
+		}
+		divisor := sum
+		switch norm {
+		case "MAX":
+			divisor = slices.Max(x)
+		case "L2":
+			divisor = math.Sqrt(squares)
+		}
+		if divisor == 0 {
+			divisor = 1
+		}
+		for i, v := range x {
+			y.data[i] = v / divisor
+		}
+	})
+}
+
+func labelEncoder(n *node) {
+	keys := append(n.integers("keys_int64s"), n.floats("keys_floats")...)
+	k, values, otherwise := float, n.floats("values_floats"), n.float("default_float", 0)
+	labels := n.attribute("values_strings").labels(attributeTexts)
+	if integers := n.integers("values_int64s"); len(integers) > 0 {
+		k, values, otherwise = int64s, integers, float64(n.integer("default_int64", -1))
+	} else if len(labels) > 0 {
+		k, values, otherwise = text, sequence(len(labels)), float64(len(labels))
+		fallback := n.text("default_string", "_Unused")
+		labels = append(labels, fallback[:min(len(fallback), labelBytesMax)])
+	}
+	if len(keys) == 0 || len(keys) != len(values) {
+		refuse("it needs lists of numeric keys and of values, of one length")
+	}
+	n.reserve(4 * len(keys))
+	table := make(map[float64]float64, len(keys))
+	for i, key := range keys {
+		table[key] = values[i]
+	}
+	n.mapElements(k, func(key float64) float64 {
+		if value, ok := table[key]; ok {
+			return value
+		}
+		return otherwise
+	})
+	n.results[0].labels = labels
+}
+
+// classes returns the labels of a classifier's classes.
+func (n *node) classes() *tensor {
+	t := &tensor{kind: int64s, data: append(n.integers("classlabels_int64s"), n.integers("classlabels_ints")...)}
+	if t.labels = n.attribute("classlabels_strings").labels(attributeTexts); len(t.labels) > 0 {
+		t.kind, t.data = text, sequence(len(t.labels))
+	}
+	if len(t.data) == 0 || slices.Max(t.data) >= 1<<53 || slices.Min(t.data) <= -1<<53 {
+		refuse("the class labels are missing, or are integers beyond 2^53")
+	}
+	n.reserve(4 * len(t.data))
+	return t
+}
+
+// classify adds the outputs of a classifier. score fills in the scores and returns the best class.
+func (n *node) classify(classes *tensor, operations int64, score func(scores []float64) int) {
+	label, scores := n.result(classes.kind, 1), n.result(float, 1, len(classes.data))
+	label.labels = classes.labels
+	n.emit(scores, operations, func() { label.data[0] = classes.data[score(scores.data)] })
+}
+
+func zipMap(n *node) {
+	x, classes := n.row(), n.classes()
+	if len(x) != len(classes.data) {
+		refuse("it has %d labels for %d scores", len(classes.data), len(x))
+	}
+	keys := classes.labels
+	for _, label := range classes.data[len(keys):] {
+		keys = append(keys, strconv.FormatFloat(label, 'f', 0, 64))
+	}
+	n.view(n.input(0), len(x))
+	n.results[0].keys = keys
+}
+
+// postTransform returns the function that turns scores into the node's output, in place.
+func (n *node) postTransform() func([]float64) {
+	switch name := n.text("post_transform", "NONE"); name {
+	case "NONE":
+		return func([]float64) {}
+	case "SOFTMAX":
+		return softmax
+	case "LOGISTIC":
+		return func(scores []float64) {
+			for i, v := range scores {
+				scores[i] = sigmoid(v)
+			}
+		}
+	default:
+		refuse("unsupported post_transform %.80q", name)
+		return nil
+	}
+}
+
+// linear returns the number of the node's linear functions, and a function that evaluates them.
+func (n *node) linear() (int, func(scores []float64)) {
+	x, weights, intercepts := n.row(), n.floats("coefficients"), n.floats("intercepts")
+	count := len(weights) / len(x)
+	if count == 0 || len(weights) != count*len(x) || len(intercepts) != 0 && len(intercepts) != count {
+		refuse("%d coefficients and %d intercepts do not fit %d features", len(weights), len(intercepts), len(x))
+	}
+	n.reserve(len(weights))
+	return count, func(scores []float64) {
+		for i := range count {
+			sum := 0.0
+			for j, v := range x {
+				sum += float64(v * weights[i*len(x)+j])
+			}
+			if len(intercepts) > 0 {
+				sum += intercepts[i]
+			}
+			scores[i] = float64(float32(sum))
+		}
+	}
+}
+
+func linearRegressor(n *node) {
+	count, evaluate := n.linear()
+	y, transform := n.result(float, 1, count), n.postTransform()
+	n.emit(y, int64(count*len(n.row())), func() { evaluate(y.data); transform(y.data) })
+}
+
+func linearClassifier(n *node) {
+	count, evaluate := n.linear()
+	classes, transform := n.classes(), n.postTransform()
+	if count != len(classes.data) {
+		refuse("it has coefficients for %d of %d classes, which is not supported", count, len(classes.data))
+	}
+	n.classify(classes, int64(count*len(n.row())), func(scores []float64) int {
+		evaluate(scores)
+		best := argMax(scores)
+		transform(scores)
+		return best
+	})
+}
+
+func argMax(scores []float64) (best int) {
+	for i, v := range scores {
+		if v > scores[best] {
+			best = i
+		}
+	}
+	return best
+}
