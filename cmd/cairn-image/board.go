@@ -23,14 +23,14 @@ type bootFiles func(b board, packages string, s *system, version, cmdline string
 
 // boards lists the supported boards. About their kernel command lines:
 //   - console and loglevel show kernel notices, which include cairn's messages, on the screen and
-//     the serial port.
+//     the serial port. A Raspberry Pi 5 has ttyAMA10, and older models have ttyS1.
 //   - gpt makes the kernel use the backup partition table if the primary one is damaged.
 //   - rootfstype=ramfs lets the initramfs use more than half of the memory on a small machine
 //     (init/do_mounts.c, init_rootfs).
 var boards = []board{
 	{"amd64", "amd64", elf.EM_X86_64, "console=tty0 console=ttyS0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs", efi("x64")},
 	{"arm64", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyAMA0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs", efi("aa64")},
-	{"pi", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyS1,115200 panic=10 loglevel=6 gpt rootfstype=ramfs iomem=relaxed", raspberryPi},
+	{"pi", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyAMA10,115200 console=ttyS1,115200 panic=10 loglevel=6 gpt rootfstype=ramfs iomem=relaxed", raspberryPi},
 	{"armv7", "armhf", elf.EM_ARM, "console=tty0 console=ttyAMA0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs", nil},
 }
 

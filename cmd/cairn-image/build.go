@@ -46,7 +46,7 @@ SOURCE_DATE_EPOCH (Unix time) sets the timestamp of the files on the boot partit
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.OutOrStdout()) },
 	}
 	f := c.Flags()
-	f.StringVar(&o.board, "board", "", "board type: amd64, arm64, pi (Raspberry Pi 3 and 4), or armv7 (which has no disk image)")
+	f.StringVar(&o.board, "board", "", "board type: amd64, arm64, pi (Raspberry Pi 3 to 5), or armv7 (which has no disk image)")
 	f.StringVar(&o.cairn, "cairn", "", "the cairn binary, such as bin/cairn-linux-amd64 from make dist")
 	f.StringVar(&o.packages, "packages", "", "directory with the downloaded Debian packages")
 	f.StringVar(&o.version, "version", version, "version of the cairn binary")
@@ -97,6 +97,9 @@ func (o *buildOptions) run(out io.Writer) error {
 	identity, err := o.identity()
 	if err != nil {
 		return err
+	}
+	if warning := staleness(o.packages, b, time.Now()); warning != "" {
+		_, _ = fmt.Fprintln(out, "warning:", warning)
 	}
 	s, err := assemble(b, o.packages, cairn, identity)
 	if err != nil {

@@ -16,17 +16,35 @@ import (
 	"cairn/platform/appliance/bundle"
 )
 
-// packages makes a directory as the script fetch does, with a kernel that has the whole list of
-// modules built in, except ext4.
+// kernelPackages writes a kernel in three packages, and the firmware packages. The kernel has the
+// whole list of modules built in, except r8169.
+func kernelPackages(t *testing.T, dir, arch string, trees map[string]string) {
+	t.Helper()
+	top := "usr/lib/modules/7.3-" + arch + "/"
+	base := map[string]string{top + "modules.builtin": strings.Replace(strings.Join(kmodule.Listed(arch, "7.3"), ".ko\n"), "r8169.ko", "", 1)}
+	for name, tree := range trees {
+		base[top+"dtb/"+name] = tree
+	}
+	module := specimen.CompressedModule("name=r8169", "firmware=rtl_nic/link.fw", "firmware=rtl_nic/unreleased.fw")
+	all := map[string]map[string]string{
+		"linux-base-7.3":    base,
+		"linux-binary-7.3":  {top + "vmlinuz": "the kernel"},
+		"linux-modules-7.3": {top + "kernel/drivers/net/r8169.ko.xz": string(module)},
+	}
+	for _, name := range firmwarePackages {
+		all[name] = map[string]string{}
+	}
+	all["firmware-realtek"] = map[string]string{"usr/lib/firmware/rtl_nic/1.fw": "code", "usr/lib/firmware/rtl_nic/link.fw": "-> 1.fw"}
+	for name, files := range all {
+		write(t, filepath.Join(dir, arch, name+"_1_all.deb"), specimen.Package(files))
+	}
+}
+
+// packages makes a directory as the script fetch does.
 func packages(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	builtin := strings.Join(kmodule.Listed("amd64"), ".ko\n")
-	write(t, filepath.Join(dir, "amd64", "linux-image-6.1-amd64_1_amd64.deb"), specimen.Package(map[string]string{
-		"boot/vmlinuz-6.1-amd64":                       "the kernel",
-		"lib/modules/6.1-amd64/modules.builtin":        strings.Replace(builtin, "ext4.ko", "", 1),
-		"lib/modules/6.1-amd64/kernel/fs/ext4/ext4.ko": string(specimen.Module("name=ext4")),
-	}))
+	kernelPackages(t, dir, "amd64", nil)
 	write(t, filepath.Join(dir, "amd64", "systemd-boot-efi_252_amd64.deb"), specimen.Package(map[string]string{
 		"usr/lib/systemd/boot/efi/linuxx64.efi.stub":   string(specimen.Stub(nil)),
 		"usr/lib/systemd/boot/efi/systemd-bootx64.efi": "the loader",

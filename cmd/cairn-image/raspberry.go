@@ -35,6 +35,7 @@ import (
 //     stored under both names.
 //   - The firmware passes the screen's framebuffer to the kernel automatically, and loads no
 //     overlay unless a file requests one.
+//   - A Pi 5 has all its firmware in EEPROM. It boots kernel8.img if there is no kernel_2712.img.
 //   - gpu_mem=32 leaves more memory to cairn than the desktop default. 16 would require a different
 //     start.elf.
 const raspberryConfig = `# The letter in the next line says which version starts. cairn changes it.
@@ -59,17 +60,17 @@ var raspberryTrees = map[string]string{
 	"bcm2837-rpi-cm3-io3.dtb":  "bcm2710-rpi-cm3.dtb",
 	"bcm2837-rpi-zero-2-w.dtb": "bcm2710-rpi-zero-2.dtb",
 	"bcm2711-rpi-cm4-io.dtb":   "bcm2711-rpi-cm4.dtb",
+	pi5D0Tree:                  "bcm2712d0-rpi-5-b.dtb",
 }
 
 // isRaspberryTree reports whether a file of the kernel package is a device tree for a 64-bit
 // Raspberry Pi.
 func isRaspberryTree(file string) bool {
-	return strings.HasPrefix(file, "usr/lib/linux-image-") &&
-		(strings.HasPrefix(path.Base(file), "bcm2711-rpi-") || strings.HasPrefix(path.Base(file), "bcm2837-rpi-"))
+	chip, _, ok := strings.Cut(path.Base(file), "-rpi-")
+	return ok && path.Ext(file) == ".dtb" && slices.Contains([]string{"bcm2837", "bcm2711", "bcm2712", "bcm2712-d"}, chip)
 }
 
-// raspberryPi returns the boot files for a Raspberry Pi 3 or 4, whose firmware does not support
-// EFI.
+// raspberryPi returns the boot files for a Raspberry Pi, whose firmware does not support EFI.
 func raspberryPi(b board, packages string, s *system, _, cmdline string) ([]fat.File, error) {
 	if len(s.trees) == 0 {
 		return nil, errors.New("the kernel package has no device trees for a Raspberry Pi")
@@ -81,6 +82,9 @@ func raspberryPi(b board, packages string, s *system, _, cmdline string) ([]fat.
 		{Name: place + "cmdline.txt", Data: []byte(cmdline + "\n")},
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.trees)) {
+		if name == pi5Tree && s.trees[pi5D0Tree] == nil {
+			continue // a kernel that predates the D0 stepping has no network on a Pi 5
+		}
 		tree, err := withMessage(s.trees[name])
 		if err != nil {
 			return nil, fmt.Errorf("device tree %s: %w", name, err)
@@ -89,6 +93,13 @@ func raspberryPi(b board, packages string, s *system, _, cmdline string) ([]fat.
 		if other := raspberryTrees[name]; other != "" {
 			files = append(files, fat.File{Name: place + other, Data: tree})
 		}
+	}
+	overlays, err := raspberryOverlays(s.trees)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(overlays)) {
+		files = append(files, fat.File{Name: place + "overlays/" + name, Data: overlays[name]})
 	}
 
 	const licence = "usr/share/doc/raspi-firmware/copyright"
@@ -124,16 +135,23 @@ func withMessage(tree []byte) ([]byte, error) {
 	if !ok {
 		return nil, errors.New("missing reserved-memory node")
 	}
-	cells, ok := memory.LookProperty("#address-cells")
-	if !ok {
-		return nil, errors.New("the reserved-memory node has no #address-cells")
-	}
-	n, err := cells.AsU32()
-	if err != nil || n < 1 || n > 2 {
-		return nil, fmt.Errorf("the reserved-memory node has #address-cells %d, want 1 or 2: %w", n, err)
+	var reg []uint32
+	for _, field := range []struct {
+		cells string
+		value uint32
+	}{{"#address-cells", raspberry.MessageAt}, {"#size-cells", raspberry.MessageSize}} {
+		cells, ok := memory.LookProperty(field.cells)
+		if !ok {
+			return nil, fmt.Errorf("the reserved-memory node has no %s", field.cells)
+		}
+		n, err := cells.AsU32()
+		if err != nil || n < 1 || n > 2 {
+			return nil, fmt.Errorf("the reserved-memory node has %s %x, want 1 or 2", field.cells, cells.Value)
+		}
+		reg = append(append(reg, make([]uint32, n-1)...), field.value)
 	}
 	memory.Children = append(memory.Children, dt.NewNode(fmt.Sprintf("%s@%x", raspberry.MessageNode, raspberry.MessageAt), dt.WithProperty(
-		dt.PropertyU32Array("reg", append(make([]uint32, n-1), raspberry.MessageAt, raspberry.MessageSize)),
+		dt.PropertyU32Array("reg", reg),
 		dt.Property{Name: "no-map"},
 	)))
 	var out bytes.Buffer

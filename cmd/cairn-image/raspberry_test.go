@@ -12,7 +12,6 @@ import (
 
 	"github.com/u-root/u-root/pkg/dt"
 
-	"cairn/cmd/cairn-image/kmodule"
 	"cairn/cmd/cairn-image/specimen"
 	"cairn/platform/appliance/slot"
 )
@@ -21,13 +20,13 @@ import (
 func raspberryPackages(t *testing.T, firmware map[string]string) (dir, program string) {
 	t.Helper()
 	dir = t.TempDir()
-	write(t, filepath.Join(dir, "arm64", "linux-image-6.1-arm64_1_arm64.deb"), specimen.Package(map[string]string{
-		"boot/vmlinuz-6.1-arm64":                                        "the kernel",
-		"lib/modules/6.1-arm64/modules.builtin":                         strings.Join(kmodule.Listed("arm64"), ".ko\n"),
-		"usr/lib/linux-image-6.1-arm64/broadcom/bcm2711-rpi-4-b.dtb":    string(rawTree(t, 2)),
-		"usr/lib/linux-image-6.1-arm64/broadcom/bcm2837-rpi-3-b.dtb":    string(rawTree(t, 1)),
-		"usr/lib/linux-image-6.1-arm64/allwinner/sun50i-a64-pine64.dtb": "another tree",
-	}))
+	kernelPackages(t, dir, "arm64", map[string]string{
+		"broadcom/bcm2837-rpi-3-b.dtb":           string(rawTree(t, 1, 1)),
+		"broadcom/bcm2711-rpi-4-b.dtb":           string(rawTree(t, 2, 1)),
+		"broadcom/bcm2712-rpi-5-b.dtb":           string(rawTree(t, 2, 2)),
+		"broadcom/bcm2712-d-rpi-5-b.dtb":         string(rawTree(t, 2, 2)),
+		"rockchip/rk3568-radxa-cm3j-rpi-cm4.dtb": "another tree",
+	})
 	write(t, filepath.Join(dir, "arm64", "raspi-firmware_1_all.deb"), specimen.Package(firmware))
 	program = filepath.Join(dir, "cairn")
 	body := specimen.Module("any program")
@@ -36,11 +35,11 @@ func raspberryPackages(t *testing.T, firmware map[string]string) (dir, program s
 	return dir, program
 }
 
-// rawTree makes a device tree whose addresses have this many cells.
-func rawTree(t *testing.T, cells uint32, reserved ...*dt.Node) []byte {
+// rawTree makes a device tree whose addresses and sizes have the given numbers of cells.
+func rawTree(t *testing.T, cells, sizeCells uint32, reserved ...*dt.Node) []byte {
 	t.Helper()
 	tree := dt.FDT{Header: dt.Header{Magic: 0xd00dfeed, Version: 17, LastCompVersion: 16}, RootNode: dt.NewNode("", dt.WithChildren(dt.NewNode("reserved-memory",
-		dt.WithProperty(dt.PropertyU32("#address-cells", cells)), dt.WithChildren(reserved...))))}
+		dt.WithProperty(dt.PropertyU32("#address-cells", cells), dt.PropertyU32("#size-cells", sizeCells)), dt.WithChildren(reserved...))))}
 	var b bytes.Buffer
 	if _, err := tree.Write(&b); err != nil {
 		t.Fatal(err)
@@ -49,10 +48,10 @@ func rawTree(t *testing.T, cells uint32, reserved ...*dt.Node) []byte {
 }
 
 // reserved is the same tree with the page for messages.
-func reserved(t *testing.T, cells uint32) string {
+func reserved(t *testing.T, cells, sizeCells uint32) string {
 	t.Helper()
-	return string(rawTree(t, cells, dt.NewNode("cairn-message@10000000", dt.WithProperty(
-		dt.PropertyU32Array("reg", []uint32{0, 0x10000000, 4096}[2-cells:]), dt.Property{Name: "no-map"}))))
+	return string(rawTree(t, cells, sizeCells, dt.NewNode("cairn-message@10000000", dt.WithProperty(
+		dt.PropertyU32Array("reg", slices.Concat([]uint32{0, 0x10000000}[2-cells:], []uint32{0, 4096}[2-sizeCells:])), dt.Property{Name: "no-map"}))))
 }
 
 func firmwareFiles() map[string]string {
@@ -78,20 +77,31 @@ func TestRaspberryPiImage(t *testing.T) {
 		t.Errorf("board %s, hybrid partition table %v", layout.Board, layout.Hybrid)
 	}
 	want := map[string]string{
-		"config.txt":                  raspberryConfig,
-		"tryboot.txt":                 raspberryConfig,
-		"firmware-licence.txt":        "who may copy it",
-		"bootcode.bin":                "firmware bootcode.bin",
-		"start.elf":                   "firmware start.elf",
-		"fixup.dat":                   "firmware fixup.dat",
-		"start4.elf":                  "firmware start4.elf",
-		"fixup4.dat":                  "firmware fixup4.dat",
-		"cairn-a/kernel8.img":         "the kernel",
-		"cairn-a/initramfs.img":       string(read(t, out("initrd"))),
-		"cairn-a/cmdline.txt":         "console=tty0 console=ttyS1,115200 panic=10 loglevel=6 gpt rootfstype=ramfs iomem=relaxed\n",
-		"cairn-a/bcm2711-rpi-4-b.dtb": reserved(t, 2),
-		"cairn-a/bcm2837-rpi-3-b.dtb": reserved(t, 1),
-		"cairn-a/bcm2710-rpi-3-b.dtb": reserved(t, 1),
+		"config.txt":                    raspberryConfig,
+		"tryboot.txt":                   raspberryConfig,
+		"firmware-licence.txt":          "who may copy it",
+		"bootcode.bin":                  "firmware bootcode.bin",
+		"start.elf":                     "firmware start.elf",
+		"fixup.dat":                     "firmware fixup.dat",
+		"start4.elf":                    "firmware start4.elf",
+		"fixup4.dat":                    "firmware fixup4.dat",
+		"cairn-a/kernel8.img":           "the kernel",
+		"cairn-a/initramfs.img":         string(read(t, out("initrd"))),
+		"cairn-a/cmdline.txt":           "console=tty0 console=ttyAMA10,115200 console=ttyS1,115200 panic=10 loglevel=6 gpt rootfstype=ramfs iomem=relaxed\n",
+		"cairn-a/bcm2711-rpi-4-b.dtb":   reserved(t, 2, 1),
+		"cairn-a/bcm2712-rpi-5-b.dtb":   reserved(t, 2, 2),
+		"cairn-a/bcm2712-d-rpi-5-b.dtb": reserved(t, 2, 2),
+		"cairn-a/bcm2712d0-rpi-5-b.dtb": reserved(t, 2, 2),
+		"cairn-a/overlays/README":       overlaysReadme,
+		"cairn-a/bcm2837-rpi-3-b.dtb":   reserved(t, 1, 1),
+		"cairn-a/bcm2710-rpi-3-b.dtb":   reserved(t, 1, 1),
+	}
+	overlays, err := raspberryOverlays(map[string][]byte{pi5Tree: rawTree(t, 2, 2), pi5D0Tree: rawTree(t, 2, 2)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"bcm2712d0", "rtc-ds1307", "rtc-ds3231", "rtc-pcf8523", "rtc-pcf8563", "rtc-pcf85063"} {
+		want["cairn-a/overlays/"+name+".dtbo"] = string(overlays[name+".dtbo"])
 	}
 	var files []slot.File // as PID 1 lists them
 	for _, f := range layout.Boot {

@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path"
 	"path/filepath"
-	"strings"
 
 	"cairn/cmd/cairn-image/debian"
 	"cairn/cmd/cairn-image/initramfs"
@@ -24,29 +22,16 @@ type system struct {
 	trees   map[string][]byte // Raspberry Pi device trees, by file name
 }
 
-// assemble builds the kernel and the initramfs. The kernel comes from the Debian package in the
-// given directory. The initramfs holds the kernel modules, the cairn binary as /init, and any
-// additional files that the caller passes.
+// assemble builds the kernel and the initramfs. The kernel comes from the Debian packages in the
+// given directory. The initramfs holds the kernel modules, the firmware that they load into devices,
+// the cairn binary as /init, and any additional files that the caller passes.
 func assemble(b board, packages string, cairn []byte, more []initramfs.File) (*system, error) {
 	if err := checkProgram(b, cairn); err != nil {
 		return nil, err
 	}
-	files, err := readPackage(packages, b, "linux-image-", func(file string) bool {
-		return strings.HasPrefix(file, "boot/vmlinuz-") || kmodule.InTree(file) || isRaspberryTree(file)
-	})
+	s, files, err := readKernel(packages, b)
 	if err != nil {
 		return nil, err
-	}
-	s := &system{trees: map[string][]byte{}}
-	for file, body := range files {
-		if release, ok := strings.CutPrefix(file, "boot/vmlinuz-"); ok {
-			s.release, s.kernel = release, body
-		} else if isRaspberryTree(file) {
-			s.trees[path.Base(file)] = body
-		}
-	}
-	if s.kernel == nil {
-		return nil, errors.New("the kernel package has no boot/vmlinuz")
 	}
 	tree, err := kmodule.NewTree(s.release, files)
 	if err != nil {
@@ -57,10 +42,11 @@ func assemble(b board, packages string, cairn []byte, more []initramfs.File) (*s
 		return nil, err
 	}
 	s.modules = len(index.Modules)
-	content, err := initramfs.Modules(index, tree.File)
+	content, err := readFirmware(packages, b, tree.Firmware(index))
 	if err != nil {
 		return nil, err
 	}
+	content = append(content, initramfs.Modules(index, tree.File)...)
 	content = append(content, initramfs.File{Path: "/init", Executable: true, Body: cairn})
 	var archive bytes.Buffer
 	if err := initramfs.Write(&archive, append(content, more...)); err != nil {

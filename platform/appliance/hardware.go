@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/kmodule"
@@ -69,28 +68,23 @@ func (h *hardware) device(modalias string) { h.want(h.index.Match(modalias)...) 
 // scan loads the modules for all devices that the kernel has found so far.
 func (h *hardware) scan(sys string) {
 	all, _ := filepath.Glob(filepath.Join(sys, "bus/*/devices/*/modalias")) // the pattern is valid
-	for _, name := range all {
+	// The CPUs share one modalias, which selects their temperature and frequency drivers
+	// (drivers/base/cpu.c).
+	for _, name := range append(all, filepath.Join(sys, "devices/system/cpu/modalias")) {
 		if text, err := os.ReadFile(name); err == nil { // the device may have been removed
 			h.device(strings.TrimSpace(string(text)))
 		}
 	}
 }
 
+// loadModule loads a compressed module. The kernel decompresses it and verifies its signature.
 func loadModule(file string) error {
-	compressed, err := os.ReadFile(file)
+	f, err := os.Open(file)
 	if err != nil {
 		return err
 	}
-	r, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	module, err := r.DecodeAll(compressed, nil)
-	if err != nil {
-		return fmt.Errorf("%s: %w", file, err)
-	}
-	return unix.InitModule(module, "")
+	defer func() { _ = f.Close() }() // read-only
+	return unix.FinitModule(int(f.Fd()), "", unix.MODULE_INIT_COMPRESSED_FILE)
 }
 
 // events is a netlink socket that receives the kernel's hotplug events (lib/kobject_uevent.c).

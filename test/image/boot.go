@@ -106,7 +106,7 @@ func (s *suite) start(ctx context.Context, dir string, one start) error {
 }
 
 // task is what the kernel says of each task (sched_show_task in kernel/sched/core.c).
-var task = regexp.MustCompile(`task:(.{15}) .* pid:(\d+) +ppid:(\d+) `)
+var task = regexp.MustCompile(`task:(.{15}) .* pid:(\d+) +tgid:\d+ +ppid:(\d+) `)
 
 // alone asks the kernel for all tasks. Its own are children of its thread 2, and all others must be
 // threads of the first process.

@@ -18,7 +18,7 @@ import (
 
 const (
 	diskSize  = 1 << 30 // of each machine; the image is smaller
-	packedMax = 40 << 20
+	packedMax = 60_000_000
 	pollPace  = 20 * time.Millisecond
 )
 

@@ -10,6 +10,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"path"
 	"strconv"
 	"strings"
 
@@ -21,8 +23,8 @@ import (
 const fileBytesMax = 256 << 20
 
 // Files returns the contents of the files for which want returns true, keyed by a relative path
-// such as boot/vmlinuz-6.1.0-59-amd64. It reads the whole package, so corruption anywhere is an
-// error.
+// such as usr/lib/firmware/tigon/tg3.bin. A symbolic link counts as a copy of its target, provided
+// that both are wanted. Files reads the whole package, so corruption anywhere is an error.
 func Files(pkg io.Reader, want func(path string) bool) (map[string][]byte, error) {
 	compressed, err := member(bufio.NewReaderSize(pkg, 1<<20), "data.tar")
 	if err != nil {
@@ -32,7 +34,7 @@ func Files(pkg io.Reader, want func(path string) bool) (map[string][]byte, error
 	if err != nil {
 		return nil, fmt.Errorf("read the package's files: %w", err)
 	}
-	files := map[string][]byte{}
+	files, links := map[string][]byte{}, map[string]string{}
 	archive := tar.NewReader(data)
 	for {
 		h, err := archive.Next()
@@ -43,6 +45,9 @@ func Files(pkg io.Reader, want func(path string) bool) (map[string][]byte, error
 			return nil, fmt.Errorf("read the package's files: %w", err)
 		}
 		path := strings.TrimPrefix(h.Name, "./")
+		if h.Typeflag == tar.TypeSymlink && want(path) {
+			links[path] = h.Linkname
+		}
 		if h.Typeflag != tar.TypeReg || !want(path) {
 			continue
 		}
@@ -62,7 +67,18 @@ func Files(pkg io.Reader, want func(path string) bool) (map[string][]byte, error
 	if compressed.N > 0 { // the xz reader treats a stream truncated after its header as empty
 		return nil, fmt.Errorf("the package is truncated: it ends %d bytes early", compressed.N)
 	}
-	return files, nil
+	return withLinks(files, links), nil
+}
+
+// withLinks adds the relative symbolic links that point directly to one of the files.
+func withLinks(files map[string][]byte, links map[string]string) map[string][]byte {
+	all := maps.Clone(files)
+	for name, target := range links {
+		if body, ok := files[path.Join(path.Dir(name), target)]; ok {
+			all[name] = body
+		}
+	}
+	return all
 }
 
 // A package is an ar archive (deb(5), ar(5)): a magic line followed by members. Each member starts

@@ -19,6 +19,14 @@ func TestFiles(t *testing.T) {
 	}
 }
 
+func TestLinksCountAsCopies(t *testing.T) {
+	pkg := specimen.Package(map[string]string{"a/ice-1.pkg": "body", "a/ice.pkg": "-> ice-1.pkg", "b/up": "-> ../a/ice-1.pkg", "b/dangling": "-> none"})
+	files, err := Files(bytes.NewReader(pkg), func(string) bool { return true })
+	if err != nil || len(files) != 3 || string(files["a/ice.pkg"]) != "body" || string(files["b/up"]) != "body" {
+		t.Errorf("read %q, %v", files, err)
+	}
+}
+
 func TestDamagedPackages(t *testing.T) {
 	good := specimen.Package(map[string]string{"boot/vmlinuz-6.1": strings.Repeat("kernel", 1000)})
 	all := func(string) bool { return true }

@@ -29,18 +29,26 @@ type File struct {
 	Body       []byte // borrowed until Write returns
 }
 
-// Modules returns the files for the kernel modules in index, and for the index itself. Each module
-// is compressed, because it stays in memory even if the machine never loads it.
-func Modules(index *kmodule.Index, body func(name string) []byte) ([]File, error) {
-	encoder, err := newEncoder(nil)
-	if err != nil {
-		return nil, err
-	}
+// Modules returns the files for the kernel modules in index, and for the index itself. The bodies
+// are Debian's signed and compressed files, which the kernel decompresses when it loads them.
+func Modules(index *kmodule.Index, body func(name string) []byte) []File {
 	files := []File{{Path: kmodule.IndexFile(index.Release), Body: []byte(index.String())}}
 	for _, m := range index.Modules {
-		files = append(files, File{Path: kmodule.File(index.Release, m.Name), Body: encoder.EncodeAll(body(m.Name), nil)})
+		files = append(files, File{Path: kmodule.File(index.Release, m.Name), Body: body(m.Name)})
 	}
-	return files, nil
+	return files
+}
+
+// Firmware returns the file from which the kernel loads the named device firmware. It is compressed,
+// because it stays in memory even if the machine does not have the device.
+func Firmware(name string, body []byte) (File, error) {
+	// The kernel requires the frame to state its content size, which a single segment always does
+	// (drivers/base/firmware_loader/main.c, fw_decompress_zstd).
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBetterCompression), zstd.WithSingleSegment(true), zstd.WithEncoderConcurrency(1))
+	if err != nil {
+		return File{}, err
+	}
+	return File{Path: "/lib/firmware/" + name + ".zst", Body: encoder.EncodeAll(body, nil)}, nil
 }
 
 func newEncoder(w io.Writer) (*zstd.Encoder, error) {

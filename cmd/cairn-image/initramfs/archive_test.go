@@ -109,20 +109,25 @@ func TestWindowIsWhatLinuxTakes(t *testing.T) {
 
 func TestModules(t *testing.T) {
 	index := &kmodule.Index{Release: "6.1", Modules: []kmodule.Module{{Name: "ext4"}, {Name: "vfat"}}}
-	files, err := Modules(index, func(name string) []byte { return []byte("module " + name) })
-	if err != nil {
-		t.Fatal(err)
-	}
-	decoder, err := zstd.NewReader(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer decoder.Close()
+	files := Modules(index, func(name string) []byte { return []byte("module " + name) })
 	if len(files) != 3 || files[0].Path != "/lib/modules/6.1/index" || string(files[0].Body) != index.String() {
 		t.Fatalf("files %v", files)
 	}
-	body, err := decoder.DecodeAll(files[2].Body, nil)
-	if err != nil || string(body) != "module vfat" || files[2].Path != "/lib/modules/6.1/vfat.ko.zst" {
-		t.Errorf("%s has %q, %v", files[2].Path, body, err)
+	if string(files[2].Body) != "module vfat" || files[2].Path != "/lib/modules/6.1/vfat.ko.xz" {
+		t.Errorf("%s has %q", files[2].Path, files[2].Body)
+	}
+}
+
+// The kernel refuses a frame without a content size, which encoders omit for small inputs.
+func TestFirmwareStatesItsSize(t *testing.T) {
+	for _, size := range []int{1, 144, 2 * windowBytes} {
+		f, err := Firmware("tigon/tg3.bin", make([]byte, size))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var h zstd.Header
+		if err := h.Decode(f.Body); err != nil || !h.HasFCS || h.FrameContentSize != uint64(size) || f.Path != "/lib/firmware/tigon/tg3.bin.zst" {
+			t.Errorf("%d bytes: %s has the header %+v, %v", size, f.Path, h, err)
+		}
 	}
 }

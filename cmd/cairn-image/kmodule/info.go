@@ -4,7 +4,11 @@ import (
 	"bytes"
 	"debug/elf"
 	"fmt"
+	"io"
 	"strings"
+
+	"github.com/ulikunitz/xz"
+	"github.com/ulikunitz/xz/lzma"
 )
 
 // info is a kernel module's metadata. Linux's include/linux/module.h defines the fields.
@@ -14,13 +18,23 @@ type info struct {
 	before  []string // aliases of optional modules to load before this module
 	after   []string // aliases of optional modules to load after this module
 	aliases []string
+	// firmware lists the files below /lib/firmware that the module may request.
+	firmware []string
 }
 
-// readInfo parses a module's .modinfo section, a list of NUL-terminated strings such as
-// depends=mbcache,jbd2. File names and dependencies may have a hyphen where the name of the loaded
-// module has an underscore.
-func readInfo(module []byte) (info, error) {
+// readInfo parses the .modinfo section of an xz-compressed module, a list of NUL-terminated strings
+// such as depends=mbcache,jbd2. File names and dependencies may have a hyphen where the name of the
+// loaded module has an underscore.
+func readInfo(compressed []byte) (info, error) {
 	var m info
+	r, err := xz.ReaderConfig{DictCap: lzma.MinDictCap}.NewReader(bytes.NewReader(compressed)) // grows as the file requires
+	if err != nil {
+		return m, err
+	}
+	module, err := io.ReadAll(r)
+	if err != nil {
+		return m, err
+	}
 	file, err := elf.NewFile(bytes.NewReader(module))
 	if err != nil {
 		return m, err
@@ -46,6 +60,8 @@ func readInfo(module []byte) (info, error) {
 			}
 		case "alias":
 			m.aliases = append(m.aliases, value)
+		case "firmware":
+			m.firmware = append(m.firmware, value)
 		case "softdep":
 			m.addSoft(value)
 		}

@@ -14,14 +14,20 @@ import (
 	"cairn/platform/appliance/kmodule"
 )
 
-// Tree holds the modules of one kernel.
+// Tree holds the modules of one kernel. It decompresses only those that an image needs.
 type Tree struct {
 	release string
-	modules map[string]info
-	files   map[string][]byte // by module name
+	files   map[string][]byte // compressed, by module name
+	modules map[string]info   // the modules that have been parsed so far
 	builtin map[string]bool   // modules built into the kernel
-	aliases *kmodule.Index    // index of all modules, for resolving softdeps
+	crypto  []string          // the modules that implement checksums and ciphers
 }
+
+const (
+	// Directory holds a subdirectory for the kernel in Debian's packages.
+	Directory = "usr/lib/modules/"
+	suffix    = ".ko.xz"
+)
 
 // unused lists directories of large kernel modules that an image never needs. Skipping them halves
 // the memory usage of a build.
@@ -29,7 +35,7 @@ var unused = []string{"sound/", "drivers/gpu/", "drivers/infiniband/", "drivers/
 
 // InTree reports whether NewTree needs the given file of a kernel package.
 func InTree(file string) bool {
-	inside, ok := strings.CutPrefix(file, "lib/modules/")
+	inside, ok := strings.CutPrefix(file, Directory)
 	if !ok {
 		return false
 	}
@@ -38,14 +44,14 @@ func InTree(file string) bool {
 		return true
 	}
 	folder, ok := strings.CutPrefix(inside, "kernel/")
-	return ok && strings.HasSuffix(folder, ".ko") && !slices.ContainsFunc(unused, func(u string) bool { return strings.HasPrefix(folder, u) })
+	return ok && strings.HasSuffix(folder, suffix) && !slices.ContainsFunc(unused, func(u string) bool { return strings.HasPrefix(folder, u) })
 }
 
-// NewTree parses the modules in files, which are keyed by their paths in the kernel package. It
+// NewTree finds the modules in files, which are keyed by their paths in the kernel's packages. It
 // retains their contents.
 func NewTree(release string, files map[string][]byte) (*Tree, error) {
 	t := &Tree{release: release, modules: map[string]info{}, files: map[string][]byte{}, builtin: map[string]bool{}}
-	top := "lib/modules/" + release + "/"
+	top := Directory + release + "/"
 	for file := range strings.FieldsSeq(string(files[top+"modules.builtin"])) {
 		t.builtin[underscored(strings.TrimSuffix(path.Base(file), ".ko"))] = true
 	}
@@ -53,20 +59,51 @@ func NewTree(release string, files map[string][]byte) (*Tree, error) {
 		return nil, fmt.Errorf("%smodules.builtin is missing or empty in the kernel package", top)
 	}
 	for file, body := range files {
-		if !strings.HasPrefix(file, top) || !strings.HasSuffix(file, ".ko") {
+		if !strings.HasPrefix(file, top) || !strings.HasSuffix(file, suffix) {
 			continue
 		}
-		m, err := readInfo(body)
-		if err != nil {
-			return nil, fmt.Errorf("read module %s: %w", file, err)
+		name := underscored(strings.TrimSuffix(path.Base(file), suffix))
+		t.files[name] = body
+		if path.Base(path.Dir(file)) == "crypto" && !strings.Contains(file, "/drivers/") {
+			t.crypto = append(t.crypto, name)
 		}
-		t.modules[m.name], t.files[m.name] = m, body
 	}
-	t.aliases = t.index(slices.Collect(maps.Keys(t.modules)))
 	return t, nil
 }
 
-// index returns an index of the named modules, without their dependencies.
+// parse returns the metadata of a module.
+func (t *Tree) parse(name string) (info, error) {
+	if m, ok := t.modules[name]; ok {
+		return m, nil
+	}
+	body, ok := t.files[name]
+	if !ok {
+		return info{}, fmt.Errorf("required module %s is missing: it is not in the kernel package, or is in an excluded directory", name)
+	}
+	m, err := readInfo(body)
+	if err != nil {
+		return m, fmt.Errorf("read module %s: %w", name, err)
+	}
+	t.modules[name] = m
+	return m, nil
+}
+
+// resolve returns the modules that a softdep refers to. A softdep is the name of a module, or the
+// alias of a cryptographic algorithm.
+func (t *Tree) resolve(softdep string) ([]string, error) {
+	if name := underscored(softdep); t.files[name] != nil {
+		return []string{name}, nil
+	}
+	for _, name := range t.crypto {
+		if _, err := t.parse(name); err != nil {
+			return nil, err
+		}
+	}
+	return t.index(t.crypto).Match(softdep), nil
+}
+
+// index returns an index of the named modules, which must have been parsed, without their
+// dependencies.
 func (t *Tree) index(names []string) *kmodule.Index {
 	x := &kmodule.Index{Release: t.release}
 	for _, name := range slices.Sorted(slices.Values(names)) {
@@ -75,16 +112,27 @@ func (t *Tree) index(names []string) *kmodule.Index {
 	return x
 }
 
-// File returns the contents of a module.
+// File returns the compressed contents of a module.
 func (t *Tree) File(name string) []byte { return t.files[name] }
+
+// Firmware returns the sorted names of the firmware files that the modules of x, a result of
+// Choose, may request.
+func (t *Tree) Firmware(x *kmodule.Index) []string {
+	var names []string
+	for _, m := range x.Modules {
+		names = append(names, t.modules[m.Name].firmware...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
 
 // Choose selects the modules for an image of the given architecture, and returns their index. It
 // fails if the kernel lacks a required module, so that a new kernel cannot drop a driver unnoticed.
 func (t *Tree) Choose(arch string) (*kmodule.Index, error) {
 	chosen := map[string][]kmodule.Needed{}
 	var missing []string
-	for _, name := range Listed(arch) {
-		if _, ok := t.modules[name]; !ok {
+	for _, name := range Listed(arch, t.release) {
+		if _, ok := t.files[name]; !ok {
 			if !t.builtin[name] {
 				missing = append(missing, name)
 			}
@@ -110,12 +158,12 @@ func (t *Tree) add(chosen map[string][]kmodule.Needed, name string) error {
 	if _, ok := chosen[name]; ok {
 		return nil
 	}
-	if after := t.modules[name].after; len(after) > 0 {
-		return fmt.Errorf("module %s requires %v to be loaded after it, which the index cannot express", name, after)
-	}
 	before, err := t.before(name)
 	if err != nil {
 		return err
+	}
+	if after := t.modules[name].after; len(after) > 0 {
+		return fmt.Errorf("module %s requires %v to be loaded after it, which the index cannot express", name, after)
 	}
 	chosen[name] = before
 	for _, b := range before {
@@ -149,15 +197,19 @@ func (t *Tree) walk(name string, seen map[string]bool, soft bool, visit func(str
 		return nil
 	}
 	seen[name] = true
-	m, ok := t.modules[name]
-	if !ok {
-		return fmt.Errorf("required module %s is missing: it is not in the kernel package, or is in an excluded directory", name)
+	m, err := t.parse(name)
+	if err != nil {
+		return err
 	}
 	needs := m.depends
 	if soft {
 		needs = nil
 		for _, alias := range slices.Concat(m.before, onDemand[name]) {
-			needs = append(needs, t.aliases.Match(alias)...)
+			names, err := t.resolve(alias)
+			if err != nil {
+				return err
+			}
+			needs = append(needs, names...)
 		}
 		needs = append(needs, m.depends...)
 	}

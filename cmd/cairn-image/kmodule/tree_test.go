@@ -9,23 +9,27 @@ import (
 	"cairn/platform/appliance/kmodule"
 )
 
-const top = "lib/modules/6.1/"
+const top = "usr/lib/modules/7.3/"
 
 // tree has a few modules, and everything else of amd64's list built in.
 func tree(t *testing.T, modules ...[]string) *Tree {
 	t.Helper()
 	files := map[string][]byte{}
 	var builtin strings.Builder
-	for _, name := range Listed("amd64") {
+	for _, name := range Listed("amd64", "7.3") {
 		if !slices.ContainsFunc(modules, func(m []string) bool { return m[0] == "name="+name }) {
 			builtin.WriteString("kernel/" + name + ".ko\n")
 		}
 	}
 	files[top+"modules.builtin"] = []byte(builtin.String())
 	for _, fields := range modules {
-		files[top+"kernel/"+strings.TrimPrefix(fields[0], "name=")+".ko"] = specimen.Module(fields...)
+		name := strings.TrimPrefix(fields[0], "name=")
+		if strings.HasPrefix(name, "crc32c") {
+			name = "crypto/" + name
+		}
+		files[top+"kernel/"+strings.ReplaceAll(name, "_", "-")+".ko.xz"] = specimen.CompressedModule(fields...)
 	}
-	built, err := NewTree("6.1", files)
+	built, err := NewTree("7.3", files)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +53,7 @@ func TestChoose(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := `cairn-modules 1 6.1
+	want := `cairn-modules 1 7.3
 crc16
 crc32c_generic
  crypto-crc32c
@@ -81,32 +85,58 @@ func TestChooseRefuses(t *testing.T) {
 			t.Errorf("error %v, want one that says %q", err, want)
 		}
 	}
-	if _, err := tree(t).Choose("arm64"); err == nil || !strings.Contains(err.Error(), "kernel 6.1 has no ahci_platform, ") {
+	if _, err := tree(t).Choose("arm64"); err == nil || !strings.Contains(err.Error(), "kernel 7.3 has no ahci_platform, ") {
 		t.Errorf("a kernel without a module of the list: %v", err)
 	}
 }
 
-func TestNewTreeRefuses(t *testing.T) {
-	builtin := []byte("kernel/a.ko\n")
-	for name, files := range map[string]map[string][]byte{
-		"no list of what is built in": {top + "kernel/a.ko": specimen.Module("name=a")},
-		"a module that is no ELF":     {top + "modules.builtin": builtin, top + "kernel/a.ko": []byte("text")},
-		"a module without a name":     {top + "modules.builtin": builtin, top + "kernel/a.ko": specimen.Module("license=GPL")},
+func TestDamagedKernels(t *testing.T) {
+	if _, err := NewTree("7.3", map[string][]byte{top + "kernel/a.ko.xz": specimen.CompressedModule("name=a")}); err == nil {
+		t.Error("no list of built-in modules: no error")
+	}
+	for name, body := range map[string][]byte{
+		"not compressed": specimen.Module("name=ext4"),
+		"truncated":      specimen.CompressedModule("name=ext4")[:60],
+		"without a name": specimen.CompressedModule("license=GPL"),
 	} {
-		if _, err := NewTree("6.1", files); err == nil {
-			t.Errorf("%s: no error", name)
+		damaged := tree(t)
+		damaged.files["ext4"] = body
+		if _, err := damaged.Choose("amd64"); err == nil || !strings.Contains(err.Error(), "read module ext4") {
+			t.Errorf("a module that is %s: %v", name, err)
+		}
+	}
+}
+
+func TestFirmwareOfChosenModules(t *testing.T) {
+	built := tree(t,
+		[]string{"name=r8169", "softdep=pre: realtek", "firmware=b.fw", "firmware=a.fw"},
+		[]string{"name=realtek", "firmware=phy.bin", "firmware=a.fw"},
+		[]string{"name=btusb", "firmware=bluetooth.bin"})
+	x, err := built.Choose("amd64")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := built.Firmware(x); !slices.Equal(got, []string{"a.fw", "b.fw", "phy.bin"}) {
+		t.Errorf("firmware %v", got)
+	}
+}
+
+func TestOnlyTheStableKernelMayLackRecentModules(t *testing.T) {
+	for release, want := range map[string]bool{"6.12.122+deb13-arm64": false, "7.3.8+deb13-arm64": true} {
+		if got := slices.Contains(Listed("arm64", release), "rp1_pci"); got != want {
+			t.Errorf("%s: rp1_pci is required: %v, want %v", release, got, want)
 		}
 	}
 }
 
 func TestInTree(t *testing.T) {
 	for file, want := range map[string]bool{
-		top + "kernel/fs/ext4/ext4.ko":        true,
-		top + "modules.builtin":               true,
-		top + "modules.builtin.modinfo":       false,
-		top + "kernel/sound/soundcore.ko":     false,
-		top + "kernel/drivers/media/tuner.ko": false,
-		"boot/vmlinuz-6.1":                    false,
+		top + "kernel/fs/ext4/ext4.ko.xz":        true,
+		top + "modules.builtin":                  true,
+		top + "modules.builtin.modinfo":          false,
+		top + "kernel/sound/soundcore.ko.xz":     false,
+		top + "kernel/drivers/media/tuner.ko.xz": false,
+		"boot/vmlinuz-7.3":                       false,
 	} {
 		if got := InTree(file); got != want {
 			t.Errorf("%s: %v, want %v", file, got, want)
@@ -116,7 +146,7 @@ func TestInTree(t *testing.T) {
 
 func TestEveryNameIsListedOnce(t *testing.T) {
 	for _, arch := range []string{"amd64", "arm64", "armhf"} {
-		names := Listed(arch)
+		names := Listed(arch, "7.3")
 		slices.Sort(names)
 		for i := range names[1:] {
 			if names[i] == names[i+1] {

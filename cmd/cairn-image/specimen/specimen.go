@@ -17,7 +17,7 @@ import (
 )
 
 // Package builds a Debian package as dpkg-deb does. An odd-length control member precedes the data,
-// to exercise padding.
+// to exercise padding. A file whose content is "-> TARGET" becomes a symbolic link.
 func Package(files map[string]string) []byte {
 	var data bytes.Buffer
 	compressed, err := xz.NewWriter(&data)
@@ -25,6 +25,10 @@ func Package(files map[string]string) []byte {
 	w := tar.NewWriter(compressed)
 	must(w.WriteHeader(&tar.Header{Name: "./boot/", Typeflag: tar.TypeDir, Mode: 0o755}))
 	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if target, ok := strings.CutPrefix(files[name], "-> "); ok {
+			must(w.WriteHeader(&tar.Header{Name: "./" + name, Typeflag: tar.TypeSymlink, Linkname: target}))
+			continue
+		}
 		must(w.WriteHeader(&tar.Header{Name: "./" + name, Size: int64(len(files[name])), Mode: 0o644}))
 		_, err := w.Write([]byte(files[name]))
 		must(err)
@@ -39,6 +43,17 @@ func Package(files map[string]string) []byte {
 			b.WriteByte('\n')
 		}
 	}
+	return b.Bytes()
+}
+
+// CompressedModule is Module, compressed as in Debian's packages.
+func CompressedModule(fields ...string) []byte {
+	var b bytes.Buffer
+	w, err := xz.WriterConfig{DictCap: 1 << 12}.NewWriter(&b)
+	must(err)
+	_, err = w.Write(Module(fields...))
+	must(err)
+	must(w.Close())
 	return b.Bytes()
 }
 

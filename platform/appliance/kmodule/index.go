@@ -31,8 +31,8 @@ type Needed struct {
 // IndexFile is the path of the index in the initramfs.
 func IndexFile(release string) string { return "/lib/modules/" + release + "/index" }
 
-// File is the path of a module in the initramfs, where it is compressed with zstd.
-func File(release, name string) string { return "/lib/modules/" + release + "/" + name + ".ko.zst" }
+// File is the path of a module in the initramfs, where it is compressed with xz.
+func File(release, name string) string { return "/lib/modules/" + release + "/" + name + ".ko.xz" }
 
 // Parse reads an index. It accepts only what String writes.
 func Parse(text string) (*Index, error) {

@@ -1,7 +1,7 @@
 // Package raspberry tells a Raspberry Pi's firmware to use tryboot.txt for the next boot only. This
 // is how a new version is put on trial (platform/appliance/slot).
 //
-// Raspberry Pi's own kernel does this for reboot "0 tryboot". Debian's Linux 6.1 does not support
+// Raspberry Pi's own kernel does this for reboot "0 tryboot". Debian's Linux does not support
 // that argument (drivers/firmware/raspberrypi.c), and has no driver that forwards messages to the
 // firmware. The package therefore uses the firmware's mailbox through /dev/mem:
 //

@@ -28,8 +28,17 @@ const (
 	setRebootFlags = 0x00038064
 	tryboot        = 1
 	succeeded      = 1 << 31
-	memoryBase     = 0xC0000000 // the firmware's uncached address of the start of memory
 )
+
+// chips lists the mailbox device of each family of chips, and the address at which the firmware sees
+// the start of memory. That address is in the dma-ranges property of the mailbox's bus.
+var chips = [...]struct {
+	mailbox    string
+	memoryBase uint32
+}{
+	{"*00b880.mailbox", 0xC0000000}, // Pi 3 and 4
+	{"107c013880.mailbox", 0},       // Pi 5
+}
 
 const firmwareTimeout = time.Second
 
@@ -37,7 +46,7 @@ var errNoResponse = errors.New("the Raspberry Pi's firmware is not responding")
 
 // SetTryboot makes the next boot use tryboot.txt. The caller must reboot immediately afterwards.
 func SetTryboot() error {
-	mailboxAt, err := address("/sys/bus/platform/devices/*00b880.mailbox")
+	mailboxAt, memoryBase, err := findMailbox("/sys/bus/platform/devices")
 	if err != nil {
 		return err
 	}
@@ -61,6 +70,16 @@ func SetTryboot() error {
 	return request(mailbox, message, uint32(messageAt)+memoryBase)
 }
 
+// findMailbox returns the physical address of the firmware's mailbox, and the memoryBase of its chip.
+func findMailbox(devices string) (at int64, memoryBase uint32, err error) {
+	for _, chip := range chips {
+		if at, err = address(filepath.Join(devices, chip.mailbox)); err == nil {
+			return at, chip.memoryBase, nil
+		}
+	}
+	return 0, 0, fmt.Errorf("find the mailbox of a Raspberry Pi 3, 4 or 5: %w", err)
+}
+
 // address parses a device's physical address from its name, such as 3f00b880.mailbox or
 // cairn-message@10000000.
 func address(pattern string) (int64, error) {
@@ -73,7 +92,7 @@ func address(pattern string) (int64, error) {
 		name = after
 	}
 	name, _, _ = strings.Cut(name, ".")
-	at, err := strconv.ParseUint(name, 16, 32)
+	at, err := strconv.ParseUint(name, 16, 63)
 	return int64(at), err
 }
 

@@ -25,7 +25,7 @@ func TestRequest(t *testing.T) {
 			seen <- words
 			atomic.StoreUint32(&message[1], answer)
 		}()
-		if err := request(mailbox, message, MessageAt+memoryBase); (err == nil) != good {
+		if err := request(mailbox, message, MessageAt+chips[0].memoryBase); (err == nil) != good {
 			t.Errorf("answer %#x: %v", answer, err)
 		}
 		if words := <-seen; !slices.Equal(words, []uint32{28, 0, 0x38064, 4, 0, 1, 0}) {
@@ -47,6 +47,22 @@ func TestTheFirmwareIsSilent(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestFindMailbox(t *testing.T) {
+	for name, want := range map[string][2]int64{
+		"3f00b880.mailbox": {0x3f00b880, 0xC0000000}, "fe00b880.mailbox": {0xfe00b880, 0xC0000000}, "107c013880.mailbox": {0x107c013880, 0},
+	} {
+		dir := t.TempDir()
+		for _, device := range []string{name, "fe00b840.mailbox"} { // the second belongs to another service
+			if err := os.Mkdir(filepath.Join(dir, device), 0o755); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if at, base, err := findMailbox(dir); err != nil || [2]int64{at, int64(base)} != want {
+			t.Errorf("%s: %#x and %#x, %v", name, at, base, err)
+		}
+	}
 }
 
 func TestAddress(t *testing.T) {
