@@ -63,6 +63,8 @@ type Facts struct {
 	Scrubs  []ScrubStatus
 	Doors   map[string]net.Addr
 	Machine strain.Machine
+	// Devices describes each device for which a disk image lacks a driver or firmware.
+	Devices []string
 	// Certificate is the earliest expiry time of the server certificates that the operator
 	// provided, or zero if there are none. Certificates issued by the cluster's own CA do not
 	// expire.
@@ -120,6 +122,9 @@ func Diagnose(f *Facts) []Finding {
 	d.limits(f)
 	d.machine(&f.Machine)
 	d.wear(f)
+	for _, problem := range f.Devices {
+		d.addf(Note, "%s", problem)
+	}
 	d.time(f)
 	d.certificate(f)
 	d.overlap(f.CAOverlap)

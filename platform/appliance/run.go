@@ -129,6 +129,7 @@ func (m *machine) prepare() (err error) {
 	m.hardware.want(essentialModules...)
 	m.hardware.scan("/sys")
 	go m.watchDevices(devices)
+	go m.reportDrivers()
 	m.expectProgress(diskTimeout + stopMax) // a disk can hang at any of the steps below
 	go m.guard(m.hardware.clone())
 	m.lights.show(starting)

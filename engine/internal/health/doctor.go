@@ -58,7 +58,7 @@ func (r *Reporter) Facts() *doctor.Facts {
 			f.Certificate = expiry
 		}
 	}
-	f.Machine = d.Host.Sample()
+	f.Machine, f.Devices = d.Host.Sample(), d.Host.DeviceProblems()
 	for _, result := range results {
 		(<-result)(f)
 	}

@@ -129,6 +129,14 @@ func (m *Monitor) Sample() strain.Machine {
 	return m.sample()
 }
 
+// DeviceProblems describes each device for which a disk image lacks a driver or firmware.
+func (m *Monitor) DeviceProblems() []string {
+	if m.deps.Host == "" {
+		return nil
+	}
+	return m.deps.Host.DeviceProblems()
+}
+
 // WriteMetrics takes a sample and writes it in the Prometheus text format. It holds the Monitor's
 // lock while it writes, so w should be a buffer.
 func (m *Monitor) WriteMetrics(w io.Writer) {
