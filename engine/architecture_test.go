@@ -123,7 +123,7 @@ var pure = []string{
 	"cairn/engine/broker/catalog", "cairn/engine/ensemble/jute", "cairn/engine/ensemble/znode", "cairn/engine/ensemble/keeper", "cairn/engine/ensemble/zkdata",
 	"cairn/engine/ensemble/quorum", "cairn/engine/ensemble/repair",
 	"cairn/engine/access", "cairn/engine/access/acl", "cairn/engine/access/authority", "cairn/engine/ordered", "cairn/engine/limits", "cairn/engine/strain", "cairn/engine/doctor", "cairn/engine/formation", "cairn/engine/invariant", "cairn/engine/rollout", "cairn/engine/sim/history",
-	"cairn/engine/internal/bitflip", "cairn/engine/internal/damage", "cairn/engine/internal/hold", "cairn/engine/internal/plural", "cairn/engine/internal/policy",
+	"cairn/engine/internal/audit", "cairn/engine/internal/bitflip", "cairn/engine/internal/damage", "cairn/engine/internal/hold", "cairn/engine/internal/plural", "cairn/engine/internal/policy",
 	"cairn/engine/internal/services/logline", "cairn/engine/internal/services/transform/steps", "cairn/engine/internal/services/transform/onnx",
 	"cairn/cmd/cairn/internal/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/cmd/cairn/internal/replicas",
 }
@@ -154,11 +154,13 @@ var one = map[string][]string{
 	"github.com/spf13/cobra":            {"cairn/cmd/cairn", "cairn/cmd/cairn-image"},
 	"github.com/go-zookeeper/zk":        {"cairn/cmd/cairn"},
 	"github.com/twmb/franz-go/pkg/kadm": {"cairn/cmd/cairn", "cairn/engine/internal/services/..."},
-	"github.com/twmb/franz-go/pkg/kgo":  {"cairn/cmd/cairn", "cairn/engine/internal/services/..."},
+	"github.com/twmb/franz-go/pkg/kgo":  {"cairn/cmd/cairn", "cairn/cmd/cairn/internal/auditcheck", "cairn/engine/internal/services/..."},
 	"github.com/danielgtaylor/huma":     {"cairn/engine/internal/services/api"},
 	"github.com/eclipse":                {"cairn/engine/internal/services/connect/mqtt/mqttclient"},
 	"github.com/leodido/go-syslog":      {"cairn/engine/internal/services/connect/syslog"},
 	"github.com/bmatcuk/doublestar":     {"cairn/engine/internal/services/connect/files"},
+	"golang.org/x/mod":                  {"cairn/engine/internal/audit", "cairn/engine/internal/services/auditor", "cairn/engine/internal/services/api/auditapi", "cairn/cmd/cairn/internal/auditcheck"},
+	"github.com/transparency-dev":       {}, // a judge for tests
 	"filippo.io/age":                    {"cairn/cmd/cairn/internal/backupfile"},
 	"github.com/anishathalye/porcupine": {"cairn/engine/sim/history"},
 }
