@@ -18,6 +18,9 @@ type Removed struct {
 	Backdated *Backdated
 	// Doubt is set if a segment's records must be scanned before retention can decide on it.
 	Doubt *Doubt
+	// Expired is the offset below which Log.Retention would have removed the segments, if its bound has
+	// kept any of them. Otherwise it is 0.
+	Expired int64
 }
 
 // Retention removes the oldest segments. Segments below the log start offset are always removed. If
@@ -61,8 +64,12 @@ func (l *Log) Retention(now clock.Now, goodClock bool, bound int64) (Removed, er
 	if err != nil {
 		return Removed{StartOffset: v.start}, err
 	}
+	var expired int64
+	if n > 0 && v.endOf(n-1) > bound {
+		expired = v.endOf(n - 1)
+	}
 	out, err := l.remove(now, n, bound)
-	out.Doubt = doubt
+	out.Doubt, out.Expired = doubt, expired
 	if out.Segments > 0 && old.backdated != nil {
 		out.Backdated = old.backdated
 	}

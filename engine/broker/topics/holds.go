@@ -14,6 +14,8 @@ import (
 type holdTable struct {
 	node    int32
 	current atomic.Pointer[hold.Table] // stored, with own as this node's marks
+	// expired has seglog.Removed.Expired for each hold.Partition of an audited topic.
+	expired sync.Map
 
 	mu     sync.Mutex // protects the fields below; no other lock is taken while it is held
 	tree   catalog.Tree
@@ -42,6 +44,14 @@ func (t *Topics) FollowHolds(tree catalog.Tree) {
 
 // Holds returns the retention holds that this node knows.
 func (t *Topics) Holds() *hold.Table { return t.table.holds.current.Load() }
+
+// Expired returns the offset below which the last retention check would have deleted the records of
+// an audited partition, but for its holds. It returns 0 if that check has kept nothing back.
+func (t *Topics) Expired(topic catalog.UUID, partition int32) int64 {
+	offset, _ := t.table.holds.expired.Load(hold.Partition{TopicID: topic, Index: partition})
+	expired, _ := offset.(int64)
+	return expired
+}
 
 func (h *holdTable) publish() {
 	if h.own == nil {
@@ -107,6 +117,13 @@ func (h *holding) table() *hold.Table { return h.owner.table.holds.current.Load(
 // retain applies retention to an open partition, up to its holds.
 func (h *holding) retain(p *part, goodClock bool) {
 	r, removed := p.replica, h.owner.onRemoval(p)
+	if t := h.owner.applied.TopicByID(p.topicID); t != nil && t.Settings.Audit {
+		key, report := p.key(), removed
+		removed = func(r seglog.Removed, err error) {
+			h.owner.table.holds.expired.Store(key, r.Expired)
+			report(r, err)
+		}
+	}
 	v := r.View()
 	if floor := h.table().Floor(p.tp.Topic, p.key(), v.Start); v.Err != nil || floor >= v.Start || v.Log.FirstOffset() >= v.Start {
 		r.RetainBelow(goodClock, floor, removed)
@@ -138,6 +155,7 @@ func (h *holding) trim(p *part, before int64, done func(seglog.Removed, error)) 
 // close closes a replica, and deletes it if the part is marked for removal.
 func (h *holding) close(p *part, done func(error)) {
 	r, v, remove := p.replica, p.replica.View(), p.remove
+	h.owner.table.holds.expired.Delete(p.key())
 	if !p.deleted || v.Err != nil || h.table().Unsent(p.tp.Topic, p.key()) == hold.Free {
 		r.Close(remove, done)
 		return
