@@ -5,8 +5,6 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
-
-	"cairn/engine/internal/metastore"
 )
 
 // identityWaitMax is how long a request waits for the identity of an ensemble that has just started.
@@ -22,7 +20,6 @@ func dataForAll(cfg *Config, deps *Deps) func(context.Context) (bool, error) {
 		open := cfg.HTTPData == "all" || cfg.HTTPData == "" && cfg.NewDirectory
 		return func(context.Context) (bool, error) { return open, nil }
 	}
-	store := metastore.New(deps.Ensemble)
 	var inherited atomic.Pointer[bool] // a cluster's default never changes
 	return func(ctx context.Context) (bool, error) {
 		if open := inherited.Load(); open != nil {
@@ -30,11 +27,11 @@ func dataForAll(cfg *Config, deps *Deps) func(context.Context) (bool, error) {
 		}
 		ctx, cancel := context.WithTimeoutCause(ctx, identityWaitMax, errNoIdentity)
 		defer cancel()
-		identity, err := store.AwaitIdentity(ctx)
+		open, err := deps.DefaultHTTPData(ctx)
 		if err != nil {
 			return false, err
 		}
-		inherited.Store(&identity.HTTPData)
-		return identity.HTTPData, nil
+		inherited.Store(&open)
+		return open, nil
 	}
 }

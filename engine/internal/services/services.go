@@ -11,6 +11,7 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/console"
 	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/api/auditapi"
 	"cairn/engine/internal/services/api/kafkaapi"
 	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/engine/internal/services/api/znodeapi"
@@ -56,6 +57,7 @@ type Services struct {
 	host    *host.Host
 	history *history.History
 	lag     *lag.Recorder
+	audit   *auditapi.Service
 	api     *api.API
 	connect *wiring.Runtime
 
@@ -75,8 +77,10 @@ func Open(cfg Config, deps Deps) *Services {
 	n.Appliance = applianceOf(deps.Sections)
 	n.Connect(s.host)
 	s.connect = wiring.Open(cfg.Connect, wiring.Deps{Node: n, Limits: cfg.Limits, Log: deps.Observer.Log, Pipes: deps.Pipes, Ready: deps.Ready})
+	s.audit = auditapi.Open(n, s.host, deps.Observer.Log, deps.Ready)
 	routes := func(t *api.Table) {
 		kafkaapi.Routes(t, &cfg.Limits, s.lag)
+		s.audit.Routes(t)
 		znodeapi.Routes(t, znodeapi.Config{FrameBytesMax: hostConfig.ZooKeeperFrameBytesMax, ImportBytesMax: hostConfig.Limits.ImportBytesMax})
 		nodeapi.Routes(t, n)
 		wiring.Routes(t, s.connect)
@@ -132,6 +136,7 @@ func (s *Services) Sections() []console.Section { return s.sections }
 func (s *Services) Close() error {
 	s.host.Close()
 	s.connect.Close()
+	s.audit.Close()
 	s.history.Close()
 	s.lag.Close()
 	return nil

@@ -1,6 +1,6 @@
 // Package ownstate reads cairn's own znodes for a full backup, and merges them into a cluster for a
-// restore: users, ACLs, quotas, group settings, connectors, the CA and the security policy. It starts no
-// goroutine, and writes only through the functions that it is given.
+// restore: users, ACLs, quotas, group settings, connectors, audit trails, the CA and the security
+// policy. It starts no goroutine, and writes only through the functions that it is given.
 package ownstate
 
 import (
@@ -18,6 +18,7 @@ import (
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/accounts"
 	"cairn/engine/internal/archive"
+	"cairn/engine/internal/audit"
 	"cairn/engine/internal/metastore"
 	"cairn/engine/internal/policy"
 )
@@ -46,7 +47,7 @@ func Read(store *metastore.Store) (all []archive.Znode, err error) {
 				all = append(all, archive.Znode{Path: p, Data: rows[p]})
 			}
 		}
-		all = append(all, connectorZnodes(t)...)
+		all = slices.Concat(all, connectorZnodes(t), auditZnodes(t))
 		for _, p := range stateZnodes {
 			if data, _, _ := t.Peek(p); len(data) > 0 {
 				all = append(all, archive.Znode{Path: p, Data: data})
@@ -97,7 +98,7 @@ func Plan(saved []archive.Znode, store *metastore.Store, usersMax int) (*State, 
 	}
 	last := s.changes // they include the CA and the policy, which must be written last
 	s.changes = nil
-	err = s.mergeConnectors(saved, taken)
+	err = errors.Join(s.mergeConnectors(saved, taken), s.mergeAudit(current, saved))
 	s.changes = append(s.changes, last...)
 	return s, err
 }
@@ -176,7 +177,9 @@ func validateState(saved []archive.Znode) error {
 			err = accounts.ValidateCA(z.Data)
 		case z.Path == policy.Path:
 			_, err = policy.Parse(z.Data)
-		case !jute.ValidPath(z.Path) || !slices.Contains(slices.Concat(stateTables, connectorTables[:]), path.Dir(z.Path)):
+		case z.Path == audit.KeyPath:
+			_, _, err = audit.ParseKey(z.Data)
+		case !jute.ValidPath(z.Path) || !slices.Contains(slices.Concat(stateTables, connectorTables[:], auditTables[:]), path.Dir(z.Path)):
 			err = errors.New("it does not belong in a backup of this release")
 		}
 		if err != nil {

@@ -91,6 +91,9 @@ func (rd *Reader) visitBatch(ctx context.Context, r *Range, h *batch.Header, who
 		rd.records++
 		rd.bytes += int64(rec.Size) + recordOverhead
 		r.Start = rec.Offset + 1
+		if rec.Unreadable != "" {
+			rec.Batch = whole
+		}
 		stopped = visit(&rec)
 		return stopped
 	}

@@ -19,6 +19,8 @@ type Record struct {
 	// Unreadable says why the contents are missing, if they are. For a batch that cannot be decoded,
 	// one such Record at the batch's last offset stands for its remaining records.
 	Unreadable string
+	// Batch is the stored batch of an unreadable record. A copy of the Record does not have it.
+	Batch []byte
 }
 
 // Header is a header of a record.
@@ -53,7 +55,7 @@ func (r *Record) clone(bytesMax int) Record {
 		}
 		return bytes.Clone(b)
 	}
-	c.Key, c.Value, c.Headers = cut(r.Key), cut(r.Value), nil
+	c.Key, c.Value, c.Headers, c.Batch = cut(r.Key), cut(r.Value), nil, nil
 	for _, h := range r.Headers {
 		c.Headers = append(c.Headers, Header{h.Key, cut(h.Value)})
 	}

@@ -46,6 +46,9 @@ func Open(ctx context.Context, client *kgo.Client, name string) (*Topic, error) 
 	return t, t.refresh(ctx)
 }
 
+// ID returns the topic's ID.
+func (t *Topic) ID() [16]byte { return t.id }
+
 // Partitions returns the number of partitions.
 func (t *Topic) Partitions() int32 { return int32(len(t.leaders)) }
 

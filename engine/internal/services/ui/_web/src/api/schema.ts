@@ -5,6 +5,13 @@ export type ApplianceReset = { keep_settings: boolean }
 export type ApplianceSettings = { text: string }
 export type ApplianceStatus = { board: string; failure?: ApplianceFailure; kept: boolean; network: string; settings_rollback_seconds?: number; slot: string; time_ms: string; time_source?: string; trial?: string; up_seconds: number; update_bytes_max: string; version: string }
 export type ApplianceTime = { time_ms: string | number }
+export type Audit = { enabled: boolean; key?: string; partitions: Array<AuditPartition> }
+export type AuditKey = { key: string }
+export type AuditLink = { origin: string; reason: "restored" | "truncated" | "changed"; root: string; size: string }
+export type AuditPartition = { checkpoint: string; offset: string; origin: string; partition: number; previous?: AuditLink; root: string; signed_ms: string; size: string; start_offset: string; trimmed: string }
+export type AuditProof = { checkpoint?: string; hashes: Array<string>; index?: string; leaf?: string; size: string }
+export type AuditSubtree = { hash: string; level: number; offset: string }
+export type AuditTree = { checkpoint: string; subtrees: Array<AuditSubtree> }
 export type Bytes = { base64?: string; text?: string }
 export type ClientChoices = { kafka: Array<string>; listeners: Array<ClientListener>; zookeeper: Array<string> }
 export type ClientListener = { name: string; protocol: string }
@@ -143,6 +150,8 @@ export interface Routes {
   "POST /appliance/settings/confirmation": { args: {  }; result: undefined }
   "PUT /appliance/time": { args: { body: ApplianceTime }; result: undefined }
   "POST /appliance/update": { args: {  }; result: undefined }
+  "GET /audit/key": { args: {  }; result: AuditKey }
+  "POST /audit/key": { args: {  }; result: AuditKey }
   "POST /backup": { args: {  }; result: undefined }
   "GET /ca": { args: {  }; result: ClusterCA }
   "GET /clients": { args: {  }; result: ClientChoices }
@@ -195,6 +204,11 @@ export interface Routes {
   "POST /topics": { args: { body: TopicCreation }; result: TopicCreated }
   "DELETE /topics/{topic}": { args: { path: { topic: string } }; result: undefined }
   "GET /topics/{topic}": { args: { path: { topic: string } }; result: TopicDetail }
+  "GET /topics/{topic}/audit": { args: { path: { topic: string }; query?: { partition?: number | string } }; result: Audit }
+  "POST /topics/{topic}/audit": { args: { path: { topic: string }; query?: { partition?: number | string } }; result: Audit }
+  "GET /topics/{topic}/audit/{partition}/consistency": { args: { path: { topic: string; partition: number | string }; query: { size?: number | string; from: number | string } }; result: AuditProof }
+  "GET /topics/{topic}/audit/{partition}/proof": { args: { path: { topic: string; partition: number | string }; query: { size?: number | string; offset: number | string } }; result: AuditProof }
+  "GET /topics/{topic}/audit/{partition}/tree": { args: { path: { topic: string; partition: number | string } }; result: AuditTree }
   "GET /topics/{topic}/export": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; format?: "jsonl" | "csv"; fields?: Array<string> } }; result: undefined }
   "GET /topics/{topic}/logs": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; to_time?: string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: LogPage }
   "GET /topics/{topic}/logs/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; last?: number | string; after?: string } }; result: LogTailEvent }
