@@ -85,7 +85,7 @@ func (s *Groups) replayGroup(id string, value []byte) error {
 	if g == nil {
 		g = s.add(id)
 	}
-	s.dropServed(g)
+	serving{s}.dropServed(g)
 	if len(g.members) > 0 {
 		s.clearMembers(g)
 	}

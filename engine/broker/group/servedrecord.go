@@ -344,7 +344,7 @@ func (s serving) replayTombstone(g *group, k key) {
 }
 
 // dropServed discards a group's consumer-protocol state, if it has any, and releases its memory.
-func (s *Groups) dropServed(g *group) {
+func (s serving) dropServed(g *group) {
 	if g.served == nil {
 		return
 	}
