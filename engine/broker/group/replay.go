@@ -85,7 +85,10 @@ func (s *Groups) replayGroup(id string, value []byte) error {
 	if g == nil {
 		g = s.add(id)
 	}
-	serving{s}.dropServed(g)
+	if g.served != nil {
+		s.grow(g, -g.served.bytes())
+		g.served = nil
+	}
 	if len(g.members) > 0 {
 		s.clearMembers(g)
 	}

@@ -317,8 +317,8 @@ func (s serving) replayTombstone(g *group, k key) {
 	v := g.served
 	switch int16(k.kind) {
 	case epochRecord:
-		s.dropServed(g)
-		g.persisted, g.protocolType, g.topicsKnown, g.topics, g.state = false, "", false, nil, Empty
+		s.grow(g, -v.bytes())
+		g.served, g.persisted, g.protocolType, g.topicsKnown, g.topics, g.state = nil, false, "", false, nil, Empty
 		s.dropUnused(g)
 	case consumerRecord:
 		if m := v.members[k.topic]; m != nil {
@@ -343,16 +343,13 @@ func (s serving) replayTombstone(g *group, k key) {
 	}
 }
 
-// dropServed discards a group's consumer-protocol state, if it has any, and releases its memory.
-func (s serving) dropServed(g *group) {
-	if g.served == nil {
-		return
+// bytes returns the memory that is counted for the group's members and patterns.
+func (v *served) bytes() (n int) {
+	for _, m := range v.members {
+		n += m.bytes
 	}
-	for _, m := range g.served.members {
-		s.grow(g, -m.bytes)
+	for _, p := range v.patterns {
+		n += p.bytes
 	}
-	for _, p := range g.served.patterns {
-		s.grow(g, -p.bytes)
-	}
-	g.served = nil
+	return n
 }
