@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
+	"pgregory.net/rapid"
 
 	"cairn/engine/limits"
 )
@@ -148,6 +149,46 @@ func TestBadIndexFailsOneRow(t *testing.T) {
 	}
 	if out, err := m.Run(nil, []float64{-1}); string(out) != `{"y":8}` {
 		t.Errorf("index -1 gives %s, %v", out, err)
+	}
+}
+
+// TestRandomGraphs tries the combinations of operators, shapes and attributes that mutated files
+// rarely reach. Load must refuse a graph, or it must run.
+func TestRandomGraphs(t *testing.T) {
+	operators := strings.Fields(`Add Less Relu Cast Reshape Flatten Concat Gather ArrayFeatureExtractor MatMul Gemm Softmax ArgMax ReduceSum
+		Normalizer ZipMap LabelEncoder Identity`)
+	attributes := strings.Fields("axis axes to transB keepdims classlabels_int64s keys_int64s values_int64s")
+	small, loaded := rapid.IntRange(-2, 3), 0
+	rapid.Check(t, func(t *rapid.T) {
+		for range 20 {
+			constant, elements := build(tensorName, "c", tensorType, rapid.SampledFrom([]int{int(int64s), int(int64s), int(text)}).Draw(t, "type")), 1
+			for _, d := range rapid.SliceOfN(rapid.IntRange(1, 3), 0, 3).Draw(t, "shape") {
+				constant, elements = append(constant, build(tensorDims, d)...), elements*d
+			}
+			for range elements {
+				constant = append(constant, build(tensorInt64s, small.Draw(t, "element"), tensorStrings, "s")...)
+			}
+			graph, names := []any{graphConstants, constant}, []string{"x", "c"}
+			for _, out := range []string{"a", "y"}[rapid.IntRange(0, 1).Draw(t, "skipped"):] {
+				var settings []any
+				for _, name := range rapid.SliceOfN(rapid.SampledFrom(attributes), 0, 3).Draw(t, "attributes") {
+					v := small.Draw(t, name)
+					settings = append(settings, nodeAttributes, build(attributeName, name, attributeInt, v, attributeInts, v))
+				}
+				input := rapid.SampledFrom(names)
+				graph = append(graph, graphNodes, op(rapid.SampledFrom(operators).Draw(t, "operator"), input.Draw(t, "a"), input.Draw(t, "b"), out, settings...))
+				names = append(names, out)
+			}
+			if m, err := Load(graphOf(rapid.IntRange(1, 3).Draw(t, "features"), graph...)); err == nil {
+				loaded++
+				if out, err := m.Run(nil, []float64{1, -1, 2}[:m.Features()]); err == nil && !json.Valid(out) {
+					t.Fatalf("the output is %s", out)
+				}
+			}
+		}
+	})
+	if loaded < 100 {
+		t.Errorf("only %d graphs were valid", loaded)
 	}
 }
 

@@ -86,7 +86,7 @@ func (l *loader) compile(m message) {
 		if t == nil && len(name) > 0 {
 			refuse("input %.80q is not computed before this node", string(name))
 		}
-		l.reserve(1)
+		l.reserve(32) // for the code and the tensor that an input may add
 		n.inputs = append(n.inputs, t)
 	}
 	if n.attribute("broadcast") != nil {

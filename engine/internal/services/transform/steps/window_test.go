@@ -62,7 +62,7 @@ func TestGraceAndLateRecords(t *testing.T) {
 }
 
 func TestWrongClock(t *testing.T) {
-	const year2099 = 4070908800
+	const year2099 = int64(4070908800)
 	p := start(t, file(`type = "window"; size = "10s"`, brief), Env{})
 	process(p, at("good", 1)...)
 	expect(t, process(p, at("bad", 1, year2099)...), "bad 0 1")
