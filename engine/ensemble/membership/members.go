@@ -157,6 +157,12 @@ func (m *Members) Read(t *znode.Tree) error {
 	}
 	m.roster, m.servers, m.peersStale = roster, servers, true
 	m.changes.next = 0
+	for _, s := range servers.Servers {
+		// The server's request to join is fulfilled. It must not add the server again after a removal.
+		if a, ok := m.applicants[uint64(s.ID)]; ok {
+			m.applicants[uint64(s.ID)] = applicant{at: a.at}
+		}
+	}
 	if m.disk.Corrupt && servers.Version < m.recalled.Version {
 		// This node is rejoining after corruption, and its tree is still catching up. Keep using
 		// the newer addresses saved in member.json, because the tree may not have the leader's

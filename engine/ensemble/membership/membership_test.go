@@ -246,3 +246,15 @@ func TestADamagedFileIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// A server asks several members to add it. Only the leader does, and the others must forget the
+// request, because one of them may be the leader when the server is removed.
+func TestAnOldRequestDoesNotUndoARemoval(t *testing.T) {
+	n := lead(t)
+	n.noteApplicant(&Question{Server: 4, Line: config(4).Servers[0].Text()})
+	n.apply(n.proposeServers(config(1, 2, 3, 4), 1, "added by another leader"))
+	n.apply(n.proposeServers(config(1, 2, 3), 2, "removed"))
+	if a := n.admitApplicant(3); a.Propose != nil {
+		t.Fatal(a.Act)
+	}
+}
