@@ -194,6 +194,9 @@ func (w *lane) reach() net.Conn {
 
 // reason returns an error's text without the local port, which differs for every attempt.
 func reason(err error) string {
+	if _, ok := errors.AsType[*net.DNSError](err); ok {
+		return "lookup failed" // the text of the cause may have the port of the DNS query
+	}
 	if at := (*net.OpError)(nil); errors.As(err, &at) {
 		err = at.Err
 	}
