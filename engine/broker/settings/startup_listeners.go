@@ -33,7 +33,7 @@ func (k *resolver) refuse(listeners error) error {
 func (k *resolver) listen(asked []Listener) error {
 	switch {
 	case len(asked) > 0 && asked[0].Listen != "":
-		if k.AdvertisedHost != "" && !slices.ContainsFunc(asked, Listener.Open) {
+		if k.AdvertisedHost != "" && !k.implicitSecure && !slices.ContainsFunc(asked, Listener.Open) {
 			k.add("kafka-advertise", "it applies only to a PLAINTEXT listener, and listeners has none: use advertised.listeners, as in "+
 				asked[0].Name+"://"+net.JoinHostPort(k.AdvertisedHost, strconv.Itoa(int(k.AdvertisedPort))))
 		}
