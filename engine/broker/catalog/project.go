@@ -107,6 +107,8 @@ func (p *projection) apply(c Change) error {
 		return p.groupConfig(c, name)
 	case "admin/delete_topics":
 		p.deletion(c, name)
+	case "admin/drain":
+		return p.drain(c, name)
 	}
 	return nil
 }

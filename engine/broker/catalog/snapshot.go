@@ -69,6 +69,7 @@ type Snapshot struct {
 	brokerConfigs ordered.Map[map[string]string] // znode name → settings
 	groupConfigs  ordered.Map[map[string]string]
 	deletions     ordered.Map[struct{}] // topics marked for deletion
+	drains        ordered.Map[struct{}] // brokers whose replicas must move away
 	unified       ordered.Map[string]   // topic names that contain '.' or '_', indexed for Colliding (see unifiedKey)
 	partitions    int
 }

@@ -208,6 +208,11 @@ func (r *freeSpace) run(f []string) {
 		return
 	case "leave":
 		r.leave(f[1:])
+	case "drain":
+		r.tree.apply([]catalog.Op{put(false, catalog.DrainsPath, nil)}) // fails if it exists
+		r.tree.apply([]catalog.Op{put(false, catalog.DrainsPath+"/"+f[1], nil)})
+	case "undrain":
+		r.tree.apply([]catalog.Op{remove(catalog.DrainsPath + "/" + f[1])})
 	case "ids":
 		r.c.AllocateProducerIDs(func(first int64, n int32, err error) { r.printf("producer ids from %d, %d: %v", first, n, err) })
 	case "ensure":

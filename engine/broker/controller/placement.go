@@ -74,15 +74,15 @@ type site struct {
 }
 
 // sites returns the brokers on which a topic's replicas can be placed. Each gets a position in a
-// round-robin order that depends on the topic id. Brokers that are shutting down or have no working
-// log directory are omitted, provided that enough others remain for the replication factor.
+// round-robin order that depends on the topic id. Brokers that are shutting down, are draining or
+// have no working log directory are omitted, if enough others remain for the replication factor.
 func sites(s *catalog.Snapshot, f *facts, topic catalog.UUID, factor int) []*site {
 	f.load.follow(s)
 	var good, all []*site
 	for b := range s.Brokers() {
 		at := &site{id: b.ID, rack: b.Rack, freeSpace: 11 - b.UsedTenths, load: f.load.brokers[b.ID]}
 		all = append(all, at)
-		if !f.leaving.has(s, b.ID) && (len(b.LogDirs) == 0 || slices.ContainsFunc(b.LogDirs, func(d catalog.LogDir) bool { return !d.Failed })) {
+		if !f.leaving.has(s, b.ID) && !s.Draining(b.ID) && (len(b.LogDirs) == 0 || slices.ContainsFunc(b.LogDirs, func(d catalog.LogDir) bool { return !d.Failed })) {
 			good = append(good, at)
 		}
 	}

@@ -15,6 +15,8 @@ import (
 //
 //   - The replicas of a node that stays offline are recreated on other nodes. If the node was
 //     removed from the cluster, that happens immediately.
+//   - The replicas of a draining node (catalog.DrainsPath) move to other nodes, whether the node is
+//     online or not, and even while rebalancing is paused.
 //   - Topics without an explicit replication factor (AutoReplication, which includes the internal
 //     topics) grow to min(3, brokers) replicas as nodes join.
 //   - When that is done and all nodes have been online for a while, replicas move until the load is
@@ -78,7 +80,8 @@ type candidate struct {
 	topic     *catalog.Topic
 	partition int32
 	want      int     // the desired number of replicas
-	lost      []int32 // the replicas that have been offline for too long
+	lost      []int32 // the replicas that have been offline for too long, or are on draining nodes
+	drains    bool    // one of the lost replicas is on a draining node
 	to        []int32 // the target replicas, if already chosen
 	why       string  // why the reassignment cannot start; empty if it can
 }
@@ -157,8 +160,9 @@ func takeSurvey(s *catalog.Snapshot, f *facts, before absences) survey {
 				one.want = max(want, len(target))
 			}
 			for _, id := range target {
-				if at, ok := locationOf(s, p, id); ok && v.missed(f, before, at, limit) {
-					one.lost = append(one.lost, id)
+				at, offline := locationOf(s, p, id)
+				if offline && v.missed(f, before, at, limit) || s.Draining(id) {
+					one.lost, one.drains = append(one.lost, id), one.drains || s.Draining(id)
 				}
 			}
 			if len(one.lost) == 0 && (len(target) >= one.want || p.Reassigning()) {
@@ -264,7 +268,7 @@ func (f *facts) gone(at location) bool {
 // it started. At most movesMax reassignments may run at once. For each partition that has to wait,
 // heal stores the reason in candidate.why.
 //
-// The argument moves is false while rebalancing is paused, and no reassignment starts then.
+// The argument moves is false while rebalancing is paused, and only drains proceed then.
 func (v *survey) heal(w *work, f *facts, moves bool) (begun []*candidate) {
 	left := movesMax - v.active
 	changes := map[string]*healing{}
@@ -292,7 +296,7 @@ func (v *survey) heal(w *work, f *facts, moves bool) (begun []*candidate) {
 		case target == nil && recreated == nil:
 			one.why = "no broker is available for another replica"
 			continue
-		case !moves:
+		case !moves && !one.drains:
 			one.why = "paused"
 			continue
 		case left <= 0:
@@ -408,7 +412,7 @@ func renewed(s *catalog.Snapshot, one *candidate) (to *catalog.Partition) {
 	p := one.topic.Partitions[one.partition]
 	for _, id := range one.lost {
 		b := s.Broker(id)
-		if b == nil || p.CountsOn(id) {
+		if b == nil || p.CountsOn(id) || s.Draining(id) {
 			continue
 		}
 		directory := chooseDirectory(b, one.topic.ID, one.partition)
