@@ -54,6 +54,10 @@ type Config struct {
 	Join AddressList `toml:"join"`
 	// LinkListen is the listen address for the other nodes of the cluster.
 	LinkListen string `toml:"link-listen"`
+	// LinkAdvertise is the host:port at which the other nodes reach this node, in a cluster with a
+	// join secret. Empty means the address from which this node connects to them. A new node replaces
+	// the offline member that has the same LinkAdvertise.
+	LinkAdvertise string `toml:"link-advertise"`
 	// Box is this node's number: its position in the Join list, starting at 1. If Box is 0, the
 	// node finds its position itself, as the Join entry that has an address of this machine and the
 	// port of LinkListen.
@@ -144,7 +148,7 @@ func (c *Config) strings() map[string]*string {
 	return map[string]*string{
 		"data": &c.Data, "kafka-listen": &c.KafkaListen, "zookeeper-listen": &c.ZooKeeperListen, "http-listen": &c.HTTPListen,
 		"kafka-advertise": &c.KafkaAdvertise, "zoo-cfg": &c.ZooCfg, "roles": &c.Roles, "log-level": &c.LogLevel,
-		"memory": &c.Memory, "clock": &c.Clock, "link-listen": &c.LinkListen,
+		"memory": &c.Memory, "clock": &c.Clock, "link-listen": &c.LinkListen, "link-advertise": &c.LinkAdvertise,
 		"slow-requests": &c.SlowRequests, "secret-file": &c.SecretFile, "http-data": &c.HTTPData,
 	}
 }
@@ -290,6 +294,8 @@ func (c *Config) checkJoin() error {
 	switch {
 	case c.Expect != 0:
 		return errors.New("expect requires a join secret: set secret-file too")
+	case c.LinkAdvertise != "":
+		return errors.New("link-advertise requires a join secret: set secret-file too, or list this node's address in join")
 	case len(c.Join) == 0 && (c.given["box"] || c.given["link-listen"]):
 		return errors.New("node and link-listen apply only to a cluster: list the addresses of its nodes in join")
 	case len(c.Join) == 0:
@@ -313,7 +319,10 @@ var ErrNodeWithSecret = errors.New("node cannot be combined with secret-file: wi
 // checkSecret validates the cluster settings of a node that uses a join secret. For such a node,
 // the Join list holds only the addresses at which to look for the cluster.
 func (c *Config) checkSecret() error {
+	host, port, _ := net.SplitHostPort(c.LinkAdvertise)
 	switch {
+	case c.LinkAdvertise != "" && (host == "" || port == "0" || net.ParseIP(host).IsUnspecified()):
+		return fmt.Errorf("link-advertise is %q, want host:port with a host and a nonzero port that other nodes can connect to", c.LinkAdvertise)
 	case c.ZooCfg != "":
 		return errors.New("secret-file and zoo-cfg both define the cluster's members: set only one of them")
 	case c.given["box"] && (c.Box < 1 || c.Box > len(c.Join)):

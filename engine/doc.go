@@ -38,7 +38,7 @@
 // here:
 //
 //	internal/metastore      cairn's own state in the tree; the broker's adapter to the ensemble
-//	internal/cluster        bootstrap, join, eviction, node keys, address changes, cloned disks
+//	internal/cluster        bootstrap, join, drain, eviction, node keys, addresses, cloned disks
 //	internal/accounts       storage and HTTP routes for users, delegation tokens and the CA
 //	internal/security       stores and changes the security policy; checks joining nodes
 //	internal/backup         full backup and restore of a running cluster
@@ -423,7 +423,7 @@
 //  1. The controller moves the leadership of the node's partitions to other nodes, and removes the
 //     node from the ISRs (broker/leave.go:leave).
 //  2. The listeners close after the requests in progress have been answered.
-//  3. The node transfers the leadership of the ensemble (node/ensemble.go:resign).
+//  3. The node transfers the leadership of the ensemble (internal/metastore/members.go:Resign).
 //  4. Closing the link ends the broker's registration.
 //
 // # Easily missed

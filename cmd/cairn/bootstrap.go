@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"cairn/configs"
 	"cairn/engine/node"
 	"cairn/platform/clock"
 	"cairn/platform/identity"
@@ -74,7 +76,7 @@ func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 		Listen: func(network, address string) (net.Listener, error) { return l.site.Listen(ctx, network, address) },
 		Dial:   l.site.DialContext,
 	}, node.Forming{
-		Secret: *nodeConfig.Secret, Expect: l.cfg.Expect, Own: l.ownAddress, Listen: l.cfg.LinkListen,
+		Secret: *nodeConfig.Secret, Expect: expected(l.cfg), Own: l.ownAddress, Listen: l.cfg.LinkListen, Advertise: l.cfg.LinkAdvertise,
 		Waits: func(name string, waits func() string) {
 			if _, text, err := net.SplitHostPort(l.cfg.LinkListen); err == nil && !onLoopback(l.cfg.LinkListen) {
 				port, _ := strconv.Atoi(text) // the port was validated when the settings were read
@@ -91,6 +93,16 @@ func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 			}()
 		},
 	})
+}
+
+// expected returns the number of machines with which this node may bootstrap a cluster. If join can
+// name all initial members and does not name this node's link-advertise, the node only joins. All
+// nodes can then share one configuration, and those that are added later cannot form a second cluster.
+func expected(cfg *configs.Config) int {
+	if cfg.LinkAdvertise != "" && len(cfg.Join) >= cfg.Expect && !slices.Contains(cfg.Join, cfg.LinkAdvertise) {
+		return 0
+	}
+	return cfg.Expect
 }
 
 // ownAddress returns the address at which other machines reach this one, or "" if the machine has

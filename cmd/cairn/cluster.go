@@ -26,7 +26,7 @@ func clusterCommand() *cobra.Command {
 	addHTTP(c)
 	group(c)
 	c.AddCommand(clusterStatus(), clusterMembers(), clusterAdd(), clusterRole("promote", "participant", "Promote observers (non-voting nodes) to voters, in a single configuration change"),
-		clusterRole("demote", "observer", "Demote voting nodes to observers, which do not count toward the quorum"), clusterRemove(), clusterCA(), clusterInvite(), clusterSecret(), clusterEvict(), clusterTransfer(), clusterUpdate(), clusterRebalance(), clusterRecover(), clusterRejoin())
+		clusterRole("demote", "observer", "Demote voting nodes to observers, which do not count toward the quorum"), clusterRemove(), clusterDrain(), clusterCA(), clusterInvite(), clusterSecret(), clusterEvict(), clusterTransfer(), clusterUpdate(), clusterRebalance(), clusterRecover(), clusterRejoin())
 	return c
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"cairn/cmd/cairn/internal/pod"
 	"cairn/configs"
 	"cairn/engine/datadir"
 	"cairn/engine/formation"
@@ -29,7 +30,7 @@ func listsMembers(cfg *configs.Config, data string) bool {
 // joinConfig configures the node as a member of the static cluster whose nodes are listed in
 // --join. If the node's number must be derived from its address, joinConfig waits for the network.
 func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site *discovery.Network, log *slog.Logger) error {
-	p := joinMatcher{addresses: cfg.Join, listen: cfg.LinkListen, given: cfg.Box, lookup: site.Lookup, own: discovery.OwnAddresses}
+	p := joinMatcher{addresses: cfg.Join, listen: cfg.LinkListen, given: cfg.Box, lookup: site.Lookup, own: discovery.OwnAddresses, pod: pod.Name()}
 	if p.given == 0 {
 		id, err := datadir.Read(vfs.OS(), nc.Data)
 		if err != nil {
@@ -66,10 +67,15 @@ func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site 
 // linkListen returns the address on which to listen for other nodes. This is normally the node's
 // own entry in --join. If that entry is a host name that resolves only to loopback, as in Debian's
 // /etc/hosts, the node listens on all interfaces when lan is set, and otherwise logs a warning.
+// With lan, a Kubernetes pod also listens on all interfaces, because DNS caches keep returning its
+// previous address for up to 30 seconds.
 func (p *joinMatcher) linkListen(ctx context.Context, own string, lan bool, log *slog.Logger) string {
 	host, port, err := net.SplitHostPort(own)
 	if err != nil || isLoopback(host) {
 		return own
+	}
+	if lan && p.isPod(host) {
+		return ":" + port
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
@@ -103,6 +109,13 @@ type joinMatcher struct {
 	stored    int    // node number in the data directory; 0 if there is none yet
 	lookup    func(ctx context.Context, host string) ([]netip.Addr, error)
 	own       func() []netip.Addr
+	pod       string // name of the Kubernetes pod; empty outside Kubernetes
+}
+
+// isPod reports whether host is a DNS name of this Kubernetes pod.
+func (p *joinMatcher) isPod(host string) bool {
+	label, _, _ := strings.Cut(host, ".")
+	return p.pod != "" && strings.EqualFold(label, p.pod)
 }
 
 // place returns the node's number, which is its position in the --join list. If the number cannot
@@ -145,6 +158,15 @@ func (p *joinMatcher) candidates(ctx context.Context) (places []int, unknown []s
 	if listenPort == "" {
 		return nil, nil, errors.New("link-listen has no port: want host:port")
 	}
+	for i, address := range p.addresses {
+		if host, port, err := net.SplitHostPort(address); err == nil && port == listenPort && p.isPod(host) {
+			places = append(places, i+1)
+		}
+	}
+	if len(places) == 1 {
+		return places, nil, nil // DNS may be outdated, and may even give this pod's address for another pod
+	}
+	places = nil
 	own := p.own()
 	found := make([]bool, len(p.addresses))
 	missing := make([]bool, len(p.addresses))

@@ -16,6 +16,7 @@ func TestANodeFindsItsOwnPlace(t *testing.T) {
 		listen    string
 		addresses string
 		stored    int
+		pod       string
 		want      int
 		missing   string
 		err       string
@@ -32,9 +33,13 @@ func TestANodeFindsItsOwnPlace(t *testing.T) {
 		{name: "data, and another address", listen: ":9601", addresses: "a:9601 b:9601", stored: 2, want: 2},
 		{name: "data, and all on one machine", listen: ":9601", addresses: "here:9601 127.0.0.1:9601", stored: 2, want: 2},
 		{name: "data of another node", listen: ":9601", addresses: "a:9601 here:9601", stored: 1, err: "the data directory belongs to node 1, but this machine's address is entry 2 of join"},
+		{name: "a pod without DNS", listen: ":9601", addresses: "c-0.nodes:9601 c-1.nodes:9601 c-10.nodes:9601", pod: "c-1", want: 2},
+		{name: "a pod with another pod's old address", listen: ":9601", addresses: "here:9601 c-1.nodes:9601", pod: "c-1", stored: 2, want: 2},
+		{name: "a pod with another pod's volume", listen: ":9601", addresses: "c-0.nodes:9601 c-1.nodes:9601", pod: "c-1", stored: 1, err: "belongs to node 1"},
+		{name: "a pod that is listed by address", listen: ":9601", addresses: "a:9601 here:9601", pod: "c-1", want: 2},
 		{name: "data of more nodes", listen: ":9601", addresses: "a:9601 here:9601", stored: 3, err: "join lists only 2 nodes"},
 	} {
-		p := joinMatcher{addresses: strings.Fields(test.addresses), listen: test.listen, stored: test.stored,
+		p := joinMatcher{addresses: strings.Fields(test.addresses), listen: test.listen, stored: test.stored, pod: test.pod,
 			own: func() []netip.Addr {
 				return []netip.Addr{netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr("127.0.0.1")}
 			},
@@ -56,7 +61,7 @@ func TestANodeFindsItsOwnPlace(t *testing.T) {
 // A machine whose own name stands for loopback listens where the others reach it, if it is told to
 // open the network's interfaces.
 func TestWhereANodeListensForTheOthers(t *testing.T) {
-	p := joinMatcher{lookup: func(_ context.Context, host string) ([]netip.Addr, error) {
+	p := joinMatcher{pod: "c-1", lookup: func(_ context.Context, host string) ([]netip.Addr, error) {
 		a, ok := map[string]string{"debian": "127.0.1.1", "lan": "192.0.2.1"}[host]
 		if !ok {
 			return nil, errors.New("not known yet")
@@ -72,6 +77,8 @@ func TestWhereANodeListensForTheOthers(t *testing.T) {
 		{"debian:9601", true, ":9601", false},
 		{"debian:9601", false, "debian:9601", true},
 		{"lan:9601", true, "lan:9601", false},
+		{"c-1.nodes:9601", true, ":9601", false},
+		{"c-1.nodes:9601", false, "c-1.nodes:9601", false},
 		{"later:9601", true, "later:9601", false},
 		{"localhost:9601", true, "localhost:9601", false},
 		{"127.0.0.2:9601", true, "127.0.0.2:9601", false},

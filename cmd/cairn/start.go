@@ -55,6 +55,7 @@ func startCommand() *cobra.Command {
 	f.Int("node", 0, "this node's ID, which is its position in the --join list, starting at 1 (default: the position of the entry that has this machine's address and the port of --link-listen)")
 	f.Int("box", 0, "alias of --node, kept for compatibility with earlier releases")
 	f.String("link-listen", d.LinkListen, "listen address for connections from other nodes; if --join lists all nodes, the default is this node's address in that list")
+	f.String("link-advertise", "", "host:port at which other nodes reach this node, such as a stable DNS name or an address outside NAT (only with --secret-file); a new node replaces the offline member that has the same address (default: the address from which this node connects)")
 	f.String("secret-file", "", "file that contains the cluster's join secret (see cairn cluster invite); a node that is not yet in a cluster uses this secret to join the nodes that it finds on the LAN or at the --join addresses")
 	f.Int("expect", 0, "number of machines that must be present before they bootstrap a new cluster (only with --secret-file); if 0, the node waits to join an existing cluster instead")
 	f.Bool("lan", false, "listen on all network interfaces instead of loopback, except for listeners that have an explicitly configured address")
@@ -156,6 +157,13 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 		if err := joinConfig(ctx, &nodeConfig, cfg, site, log); err != nil {
 			return unlessStopped(ctx, log, err)
 		}
+	}
+	if listed && cfg.LinkAdvertise != "" {
+		const why = "this node is a member of a cluster that lists its addresses in join"
+		log.Warn("setting without effect", "setting", "link-advertise", "reason", why)
+		nodeConfig.Unkept = append(nodeConfig.Unkept, settings.Unkept{Name: "link-advertise", Why: why})
+	} else {
+		nodeConfig.LinkAdvertise = cfg.LinkAdvertise
 	}
 	var keeper *heap.Keeper
 	if os.Getenv("GOGC") == "" {

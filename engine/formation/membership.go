@@ -34,6 +34,9 @@ type Place struct {
 	// Anew tells the node to delete the data in its data directory at the next start. It is set
 	// when an unused standalone node joins a cluster.
 	Anew bool `json:"anew,omitempty"`
+	// Left tells the node to delete its data, its key and this record at the next start. It is set
+	// when a drained node leaves its cluster.
+	Left bool `json:"left,omitempty"`
 }
 
 // First returns the membership record of a cluster's first node, which has the given host:port.

@@ -63,6 +63,8 @@ type Config struct {
 	// Secret is the join secret, or nil. Nodes that share this secret find each other and form a
 	// cluster automatically. If the cluster has since rotated the secret, the new secret applies.
 	Secret *identity.Secret
+	// LinkAdvertise is the host:port at which other nodes reach this node; empty means automatic.
+	LinkAdvertise string
 	// Unkept lists settings that the caller has found to be configured but ignored. They appear in
 	// `cairn doctor` and in /metrics.
 	Unkept []settings.Unkept

@@ -37,7 +37,7 @@ func (n *Node) openSpool() (err error) {
 // ensemble calls the manager while opening.
 func (n *Node) openEnsemble() error {
 	n.cluster = cluster.New(
-		cluster.Config{NodeID: n.id.Number, Ensemble: n.cfg.Ensemble, State: n.membership, ZooCfg: n.cfg.zooCfg() != nil, Key: n.key, Secret: n.cfg.Secret},
+		cluster.Config{NodeID: n.id.Number, Ensemble: n.cfg.Ensemble, State: n.membership, ZooCfg: n.cfg.zooCfg() != nil, Key: n.key, Secret: n.cfg.Secret, Advertise: n.cfg.LinkAdvertise},
 		cluster.Deps{Machine: n.machine(), Clock: n.deps.Clock, Link: n.link, Networks: n.deps.Networks, Find: n.deps.Find, CheckUnused: n.checkUnused})
 	deps := n.ensembleDeps()
 	deps.Rack, deps.Paused = metastore.RackIn, metastore.PausedIn
@@ -52,7 +52,7 @@ func (n *Node) openEnsemble() error {
 	n.ensemble, n.store = e, metastore.New(e)
 	n.onClose("ensemble", e.Close)
 	if n.link != nil {
-		n.onClose("leadership", n.resign)
+		n.onClose("leadership", n.store.Resign)
 		n.raft.SetEnsemble(e)
 	}
 	if err := n.cluster.Attach(e); err != nil {
@@ -97,21 +97,12 @@ func (n *Node) applyServers(c quorum.Config, changed bool) {
 	if !ok {
 		return // the node was removed; its listeners stay where they are
 	}
-	if n.linkListener != nil {
+	if n.linkListener != nil && n.cfg.LinkAdvertise == "" { // an advertised address need not be local
 		n.linkListener.MoveTo(formation.Moved(e.Listen, initial.PeerAddress(), current.PeerAddress()))
 	}
 	if n.zookeeper != nil {
 		n.zookeeper.MoveTo(formation.Moved(n.cfg.ZooKeeper.Listen, initial.ClientAddress, current.ClientAddress))
 	}
-}
-
-// resign transfers the raft leadership before the node stops, so that the other nodes need no
-// election.
-func (n *Node) resign() error {
-	resigned := make(chan struct{})
-	n.ensemble.Resign(func() { close(resigned) })
-	<-resigned
-	return nil
 }
 
 func (n *Node) checkUnused() error { return cluster.CheckUnused(n.ensemble, n.spool) }

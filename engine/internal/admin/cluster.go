@@ -75,6 +75,8 @@ func Cluster(m *cluster.Manager, e *ensemble.Ensemble, conditions func(context.C
 		{Path: "/cluster/join", Handler: httpjson.Action(c.join)},
 		{Path: "/cluster/secret", Handler: httpjson.Call(c.secret)},
 		{Path: "/cluster/evict", Handler: httpjson.Call(c.evict)},
+		{Path: "/cluster/drain", Handler: httpjson.Call(c.drain)},
+		{Path: "/cluster/drain/cancel", Handler: httpjson.Action(c.cancelDrain)},
 		{Path: "/cluster/reconfig", Handler: httpjson.Action(c.reconfig)},
 		{Path: "/cluster/transfer", Handler: httpjson.Action(c.transfer)},
 	}
@@ -163,6 +165,18 @@ func (c clusterRoutes) evict(r *http.Request) (Eviction, error) {
 	}
 	secrets := c.manager.Secrets()
 	return Eviction{OK: true, Secrets: &secrets, Unstarted: unstarted}, nil
+}
+
+func (c clusterRoutes) drain(r *http.Request) (cluster.DrainStatus, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), metastore.RequestTimeout)
+	defer cancel()
+	return c.manager.Drain(ctx)
+}
+
+func (c clusterRoutes) cancelDrain(r *http.Request) error {
+	ctx, cancel := context.WithTimeout(r.Context(), metastore.RequestTimeout)
+	defer cancel()
+	return c.manager.CancelDrain(ctx)
 }
 
 func (c clusterRoutes) reconfig(r *http.Request) error {

@@ -23,6 +23,7 @@ import (
 //   - Each node publishes its addresses in its own znode under addressesPath. The other nodes try
 //     all of them, and give each client the address that is on the client's network.
 //   - A node that loses its configured address replaces that address in the configuration.
+//   - A node with link-advertise keeps that address in the configuration instead.
 //   - A node without a leader searches the LAN for the other nodes. So the cluster recovers even if
 //     all addresses change at once.
 const (
@@ -95,6 +96,7 @@ func (m *Manager) trackAddresses(ctx context.Context) {
 		case m.ensemble.Status().Leader != 0:
 			leaderlessSince = 0
 			published = m.publishAddresses(ctx, published, atStart)
+			m.tendDrains(ctx)
 		case leaderlessSince == 0:
 			leaderlessSince, nextSearch = now, now+pollInterval
 		case now >= nextSearch && m.deps.Find != nil:
@@ -131,7 +133,11 @@ func (m *Manager) publishAddresses(ctx context.Context, last, atStart []netip.Pr
 	at := path.Join(addressesPath, strconv.Itoa(int(m.cfg.NodeID)))
 	err := m.store.Sync(ctx)
 	if err == nil {
-		err = m.replaceLostAddress(at, own, atStart)
+		if m.cfg.Advertise != "" {
+			err = m.applyAdvertised(ctx)
+		} else {
+			err = m.replaceLostAddress(at, own, atStart)
+		}
 	}
 	if err == nil {
 		err = m.store.WriteIdempotent(ctx, metastore.Upsert(at, []byte(formatPrefixes(own)))...)

@@ -34,6 +34,9 @@ type joinRequest struct {
 	Key   identity.Public `json:"key"`
 	Port  int             `json:"port"`
 	Build string          `json:"build"`
+	// Advertise is the node's link-advertise. Without it, the node's address is the source address
+	// of the request, with Port. Older releases ignore it.
+	Advertise string `json:"advertise,omitempty"`
 	// Security is from Applicant.Describe. Older releases omit it.
 	Security json.RawMessage `json:"security,omitempty"`
 }
@@ -119,6 +122,15 @@ func (m *Manager) admit(ctx context.Context, from net.Addr, q joinRequest, sameS
 		if err != nil {
 			return formation.Place{}, err
 		}
+		joining := quorum.Server{ID: int64(a.NodeID), Host: host, PeerPort: q.Port}
+		if q.Advertise != "" {
+			if joining, err = serverAt(joining.ID, q.Advertise); err == nil {
+				err = m.checkAddressFree(ctx, a.Servers, joining)
+			}
+			if err != nil {
+				return formation.Place{}, err
+			}
+		}
 		if !a.Known {
 			at := keyPath(strconv.FormatUint(a.NodeID, 10))
 			err = m.store.Write(ctx, sameSecret, jute.Op{Type: jute.OpCreate2, Path: at, Data: []byte(q.Key.String()), ACL: metastore.OpenACL})
@@ -135,8 +147,12 @@ func (m *Manager) admit(ctx context.Context, from net.Addr, q joinRequest, sameS
 			}
 			m.log.Info("a node is joining the cluster", "server", a.NodeID, "from", from, "build", q.Build)
 		}
-		joining := quorum.Server{ID: int64(a.NodeID), Host: host, PeerPort: q.Port}
-		address := net.JoinHostPort(host, strconv.Itoa(q.Port))
+		if q.Advertise != "" {
+			if err := m.replaceHolder(ctx, a.Servers, joining); err != nil {
+				return formation.Place{}, err
+			}
+		}
+		address := net.JoinHostPort(joining.Host, strconv.Itoa(joining.PeerPort))
 		servers, err := m.freeAddress(ctx, a.Servers, joining, address)
 		if err != nil {
 			return formation.Place{}, err

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -38,6 +39,8 @@ type Forming struct {
 	Own func() string
 	// Listen is the address on which this node listens for other nodes.
 	Listen string
+	// Advertise, if not empty, is the address at which other nodes reach this node. It overrides Own.
+	Advertise string
 	// Find searches for other nodes once.
 	Find func(found func(address string))
 	// Waits is called with the node's name and a function that describes what the node is waiting
@@ -69,9 +72,14 @@ func (m *Machine) Bootstrap(ctx context.Context, f Forming, deps BootstrapDeps) 
 	if err != nil {
 		return err
 	}
-	explicitHost := host != "" && !net.ParseIP(host).IsUnspecified()
+	explicitHost := f.Advertise != "" || host != "" && !net.ParseIP(host).IsUnspecified()
 	if explicitHost {
-		f.Own = func() string { return f.Listen }
+		f.Own = func() string { return cmp.Or(f.Advertise, f.Listen) }
+	}
+	if f.Advertise != "" {
+		if _, err := serverAt(1, f.Advertise); err != nil {
+			return fmt.Errorf("link-advertise: %w", err)
+		}
 	}
 	public := key.Public().String()
 	members, err := lobby.Wait(ctx,
@@ -84,7 +92,7 @@ func (m *Machine) Bootstrap(ctx context.Context, f Forming, deps BootstrapDeps) 
 			Listen: deps.Listen, Dial: m.Dial, Observer: deps.Observer,
 			Enter: func(ctx context.Context, address string) error {
 				return deps.Refused.attempt(func() error {
-					return m.join(ctx, Joining{Address: address, Port: port, Listen: f.Listen}, f.Secret)
+					return m.join(ctx, Joining{Address: address, Port: port, Listen: f.Listen, advertise: f.Advertise}, f.Secret)
 				})
 			},
 			Waits: func(waits func() string) { f.Waits(NodeName(public), deps.Refused.explain(waits)) },

@@ -100,7 +100,7 @@ func (m *Manager) rejoin(ctx context.Context) error {
 	var errs []error
 	for _, addresses := range m.addresses.peers() {
 		for _, address := range addresses {
-			err := machine.joinWithKey(ctx, key, Joining{Address: address, Port: m.ownServer().PeerPort, Listen: m.place.Listen}, secret)
+			err := machine.joinWithKey(ctx, key, Joining{Address: address, Port: m.ownServer().PeerPort, Listen: m.place.Listen, advertise: m.cfg.Advertise}, secret)
 			if err == nil {
 				return nil
 			}

@@ -1,5 +1,5 @@
 // Package cluster manages a node's membership of a cluster: bootstrap, invitation, joining,
-// eviction, the nodes' keys and addresses, and the detection of cloned disks.
+// draining, eviction, the nodes' keys and addresses, and the detection of cloned disks.
 //
 // [Machine] covers the time before the ensemble is open: it reads and writes cluster.json, and
 // bootstraps or joins a cluster. [Manager] covers a running node. The pure rules are in package
@@ -14,5 +14,6 @@
 //  3. The new node saves the response in cluster.json and restarts. The ensemble then adds it in the
 //     same way as a node that was started with --join.
 //
-// The Manager runs one goroutine, which tracks addresses and detects clones. Close stops it.
+// The Manager runs one goroutine, which tracks addresses, detects clones and retires drained nodes.
+// Close stops it.
 package cluster

@@ -29,6 +29,8 @@ type Joining struct {
 	Port    int    `json:"port"`    // the port on which this node will listen for other nodes
 	Listen  string `json:"listen,omitempty"`
 	Secret  string `json:"secret"`
+
+	advertise string // the setting link-advertise
 }
 
 // Join makes this node a member of another cluster, effective from its next start. The node must be
@@ -85,7 +87,7 @@ func (m *Machine) join(ctx context.Context, q Joining, s identity.Secret) error 
 
 // joinWithKey sends a join request to a member and saves the response in cluster.json.
 func (m *Machine) joinWithKey(ctx context.Context, key identity.Key, q Joining, s identity.Secret) error {
-	request, err := json.Marshal(joinRequest{Key: key.Public(), Port: q.Port, Build: m.Version, Security: m.Security.Describe()})
+	request, err := json.Marshal(joinRequest{Key: key.Public(), Port: q.Port, Build: m.Version, Advertise: q.advertise, Security: m.Security.Describe()})
 	if err != nil {
 		return err
 	}

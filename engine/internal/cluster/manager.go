@@ -40,6 +40,8 @@ type Config struct {
 	// Secret is the join secret from the node's settings, or nil. If the replicated tree holds a
 	// different secret, for example after a rotation, the tree's secret applies.
 	Secret *identity.Secret
+	// Advertise is the setting link-advertise, or empty.
+	Advertise string
 }
 
 // Link is the part of link.Link that a Manager uses. The simulation has its own implementation.
@@ -101,6 +103,8 @@ type Manager struct {
 	ensembleID    atomic.Pointer[string]          // nil until it is known
 	peers         atomic.Pointer[link.Peers]      // the current members' addresses, unless addresses are tracked
 	lastSecret    atomic.Pointer[identity.Secret] // the latest join secret seen in the tree
+
+	drain drainState
 
 	cancel  context.CancelFunc // stops the goroutine; nil if there is none
 	running sync.WaitGroup

@@ -65,7 +65,7 @@ type State struct {
 // Load reads cluster.json. On the first start after joining a cluster, it deletes the data that the
 // node held as a standalone node. However, if the inUse callback reports that clients have stored
 // topics or znodes, Load cancels the join: it keeps the data, deletes cluster.json, and returns the
-// zero State.
+// zero State. It also returns the zero State for a drained node, after deleting that node's data.
 func (m *Machine) Load(inUse func() (bool, error)) (State, error) {
 	b, err := StateFile.Read(m.FS, m.Dir)
 	if errors.Is(err, vfs.ErrNotExist) {
@@ -74,6 +74,12 @@ func (m *Machine) Load(inUse func() (bool, error)) (State, error) {
 	var s State
 	if err == nil {
 		s.Place, err = formation.ParsePlace(b)
+	}
+	if err == nil && s.Place.Left {
+		if err := m.forgetCluster(); err != nil {
+			return State{}, fmt.Errorf("delete the data of this drained node: %w", err)
+		}
+		return State{}, nil
 	}
 	if err == nil && s.Place.Anew {
 		s.Place.Anew = false

@@ -84,12 +84,13 @@ type Deps struct {
 
 // Reporter reports the state of one node. Its methods may be called from any goroutine.
 type Reporter struct {
-	cfg  Config
-	deps Deps
+	cfg     Config
+	deps    Deps
+	catchUp catchUp
 }
 
 // New returns a Reporter. It holds no resources and needs no Close.
-func New(cfg Config, deps Deps) *Reporter { return &Reporter{cfg, deps} }
+func New(cfg Config, deps Deps) *Reporter { return &Reporter{cfg: cfg, deps: deps} }
 
 // Add extends Deps.Metrics and Deps.Facts, for a component that opens after the Reporter. It must be
 // called before the routes are served.
@@ -102,7 +103,7 @@ func (r *Reporter) Sections() []console.Section {
 	diagnose := func(*http.Request) doctor.Report { return doctor.Report{Findings: doctor.Diagnose(r.Facts())} }
 	return []console.Section{
 		{Path: "/healthz", For: console.Everybody, Title: "liveness: 200 while the node works, 503 if it must be restarted", Handler: httpjson.Probe(r.deps.Failed)},
-		{Path: "/readyz", For: console.Everybody, Title: "readiness: 200 while the node can serve clients, 503 otherwise", Handler: httpjson.Probe(r.CheckReady)},
+		{Path: "/readyz", For: console.Everybody, Title: "readiness: 200 while the node can serve clients, 503 otherwise", Handler: http.HandlerFunc(r.serveReady)},
 		{Path: "/doctor", For: console.Viewers, Title: "problems and notes for the operator, most severe first", Handler: httpjson.Get(diagnose)},
 	}
 }

@@ -45,6 +45,15 @@ func reconfigError(code jute.Code) error {
 	return code
 }
 
+// Resign transfers the raft leadership before the node stops, so that the other nodes need no
+// election.
+func (s *Store) Resign() error {
+	resigned := make(chan struct{})
+	s.ensemble.Resign(func() { close(resigned) })
+	<-resigned
+	return nil
+}
+
 // Servers returns the ensemble's configuration from this node's copy of the tree.
 func (s *Store) Servers() (c quorum.Config, err error) {
 	viewErr := s.View(func(t *znode.Tree) { c, err = ServersIn(t) })

@@ -1,0 +1,151 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/pod"
+	"cairn/engine/access"
+	"cairn/engine/node"
+	"cairn/platform/identity"
+)
+
+const (
+	// scaleTimeout limits how long an unreachable API server delays the stop of a pod.
+	scaleTimeout = 30 * time.Second
+	// setupRetryInterval is the delay between attempts to set up a cluster that is not ready yet.
+	setupRetryInterval = 2 * time.Second
+)
+
+func kubernetesCommand() *cobra.Command {
+	c := &cobra.Command{Use: "kubernetes", Short: "Run the hooks of the Helm chart, whose image has no shell"}
+	group(c)
+	c.AddCommand(kubernetesPreStop(), kubernetesSetup())
+	return c
+}
+
+func kubernetesPreStop() *cobra.Command {
+	c := &cobra.Command{
+		Use: "pre-stop [POD]", Short: "Drain this pod's node if its StatefulSet has been scaled down", Args: cobra.MaximumNArgs(1),
+		Long: "Ask the Kubernetes API server whether the pod's StatefulSet still includes the pod. If it does\n" +
+			"not, run `cairn cluster drain`. A restart, a scale to zero and an uninstall do not drain. POD\n" +
+			"defaults to the host name. The service account must be allowed to get statefulsets/scale.",
+	}
+	addHTTP(c)
+	account := c.Flags().String("service-account-dir", pod.ServiceAccountDir, "directory with the files token, ca.crt and namespace")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		apiServer, err := pod.APIServer()
+		if err != nil {
+			return usage("%w", err)
+		}
+		ctx, cancel := context.WithTimeout(c.Context(), scaleTimeout)
+		defer cancel()
+		scaledDown, err := pod.ScaledDown(ctx, apiServer, *account, append(args, pod.Name())[0])
+		if err != nil {
+			return err
+		}
+		if !scaledDown {
+			return newPrinter(c).result("The StatefulSet was not scaled down, so the node stays a member.", map[string]any{"left": false})
+		}
+		return drain(c)
+	}
+	return c
+}
+
+func kubernetesSetup() *cobra.Command {
+	c := &cobra.Command{
+		Use: "setup ADMIN", Short: "Wait for a new cluster, create its first admin, and enable the security policy", Args: cobra.ExactArgs(1),
+		Long: "The command authenticates with the join secret, and retries until it succeeds. It is safe to\n" +
+			"repeat: if the user exists with another password, it changes nothing.",
+		Example: "  cairn kubernetes setup admin --node cairn-nodes:9601 --secret-file secret --password-file password",
+	}
+	f := c.Flags()
+	secretFile := f.String("secret-file", "", "file that contains the cluster's join secret")
+	passwordFile := f.String("password-file", "", "file that contains the admin's password")
+	at := f.String("node", "", "host:port on which a node listens for other nodes")
+	httpPort := f.String("http-port", "9600", "HTTP port of that node")
+	noACLs := f.Bool("no-acls", false, "do not enforce Kafka ACLs")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if *secretFile == "" || *at == "" {
+			return usage("--secret-file and --node are required")
+		}
+		if err := access.CheckName(args[0]); err != nil {
+			return usage("%w", err)
+		}
+		s := clusterSetup{admin: login{user: args[0]}, policy: node.SecurityEnabling{Force: true, NoACLs: *noACLs}}
+		var err error
+		if s.admin.password, err = askPassword(c, *passwordFile); err != nil {
+			return err
+		}
+		if s.secret, s.node, err = bySecret(c.Context(), *secretFile, *at); err != nil {
+			return err
+		}
+		host, _, _ := net.SplitHostPort(s.node) // bySecret has validated it
+		s.http = net.JoinHostPort(host, *httpPort)
+		return s.run(c)
+	}
+	return c
+}
+
+// clusterSetup secures a new cluster.
+type clusterSetup struct {
+	secret     identity.Secret
+	node, http string
+	admin      login
+	policy     node.SecurityEnabling
+	created    bool // this process has created the admin
+}
+
+func (s *clusterSetup) run(c *cobra.Command) error {
+	reported := ""
+	for {
+		err := s.attempt(c.Context())
+		refused, ok := errors.AsType[*statusError](err)
+		switch {
+		case err == nil:
+			return newPrinter(c).result("User "+s.admin.user+" is an admin, and the security policy is enabled.", map[string]any{"changed": true})
+		case ok && refused.status == http.StatusUnauthorized && !s.created:
+			return newPrinter(c).result("User "+s.admin.user+" exists with another password, so nothing was changed.", map[string]any{"changed": false})
+		case err.Error() != reported:
+			reported = err.Error()
+			note(c, "waiting for the cluster: %s", reported)
+		}
+		select {
+		case <-time.After(setupRetryInterval):
+		case <-c.Context().Done():
+			return err
+		}
+	}
+}
+
+func (s *clusterSetup) attempt(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	_, err := node.CreateUser(ctx, site.DialContext, s.node, s.secret, node.UserChange{Name: s.admin.user, Password: s.admin.password, Role: "admin"})
+	if err != nil && !strings.Contains(err.Error(), access.ErrExists.Error()) { // only the error's text crosses the network
+		return err
+	}
+	s.created = s.created || err == nil
+	authority, err := node.Authority(ctx, site.DialContext, s.node, s.secret)
+	if err != nil {
+		return err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(authority)) // without a certificate, the handshake fails
+	transport := &http.Transport{DialContext: site.DialContext, DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
+	console := consoleClient{client: &http.Client{Transport: transport}, base: "https://" + s.http, at: s.http, login: s.admin}
+	body, err := json.Marshal(s.policy)
+	if err == nil {
+		_, err = console.call(ctx, http.MethodPost, "/security/enable", body)
+	}
+	return err
+}
