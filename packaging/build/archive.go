@@ -162,9 +162,13 @@ func (r *release) writeImage() error {
 	if err != nil {
 		return err
 	}
-	// containerd takes the name of an imported image from the second annotation.
-	index.Annotations = map[string]string{"org.opencontainers.image.ref.name": "latest", "io.containerd.image.name": "docker.io/library/cairn:latest"}
-	top, err := json.Marshal(map[string]any{"schemaVersion": 2, "mediaType": oci + "index.v1+json", "manifests": []blob{index}})
+	var tagged []blob
+	for _, tag := range []string{"latest", r.imageTag()} {
+		// containerd takes the name of an imported image from the second annotation.
+		index.Annotations = map[string]string{"org.opencontainers.image.ref.name": tag, "io.containerd.image.name": "docker.io/library/cairn:" + tag}
+		tagged = append(tagged, index)
+	}
+	top, err := json.Marshal(map[string]any{"schemaVersion": 2, "mediaType": oci + "index.v1+json", "manifests": tagged})
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,6 @@
 // Command build builds all release artifacts into one directory: .deb and .rpm packages, tarballs
-// with an installer, an OCI image layout, an SBOM for each binary, and signed checksums. The build
-// is reproducible.
+// with an installer, an OCI image layout, the Helm chart, an SBOM for each binary, and signed
+// checksums. The build is reproducible.
 //
 // Signing keys are kept outside the repository: CAIRN_MINISIGN_KEY is the path of a minisign key
 // file, and CAIRN_MINISIGN_PASSWORD is its password.
@@ -82,6 +82,9 @@ func run(out, only string) error {
 	}
 	if err := r.writeImage(); err != nil {
 		return fmt.Errorf("image: %w", err)
+	}
+	if err := r.writeChart(); err != nil {
+		return fmt.Errorf("chart: %w", err)
 	}
 	return r.writeSums()
 }

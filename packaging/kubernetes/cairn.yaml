@@ -5,6 +5,9 @@
 # NetworkPolicy.
 #
 # To change the number of nodes, change replicas, CAIRN_JOIN and the disruption budget together.
+#
+# For a new installation, prefer the Helm chart in the directory chart. It has TLS and
+# authentication, and scales by replicas alone.
 apiVersion: v1
 kind: Service
 metadata:
@@ -51,6 +54,8 @@ spec:
   replicas: 3
   # Start all pods together, because none becomes ready without a quorum. Upgrades are still rolling.
   podManagementPolicy: Parallel
+  # Let DNS caches learn a restarted pod's address before the next pod stops.
+  minReadySeconds: 30
   selector:
     matchLabels: {app.kubernetes.io/name: cairn}
   template:
@@ -98,7 +103,7 @@ spec:
             periodSeconds: 2
             failureThreshold: 900
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: "/readyz?replicas=in-sync", port: http}
             periodSeconds: 5
             timeoutSeconds: 3
           livenessProbe:
