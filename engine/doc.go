@@ -59,6 +59,7 @@
 //	  services/records      reads, searches, exports and produces records in bounded memory
 //	  services/logline      the headers of a log entry, and the filter on them; pure
 //	  services/holder       maintains connectors' retention holds; reports backlogs and losses
+//	  services/auditor      hashes audited topics, and stores and publishes their checkpoints
 //	  services/history      the main metrics of the last 24 hours, in memory
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
 //	  services/lag          the lag of consumer groups over the last 24 hours, in memory
@@ -86,6 +87,7 @@
 //	    transform/inference posts requests of the Open Inference Protocol
 //	  services/api          /api/v1: the route table, sessions, validation, errors, OpenAPI
 //	    api/kafkaapi        its routes for topics, records, groups, ACLs and quotas
+//	    api/auditapi        its routes for audit trails, and the wiring of the auditor
 //	    api/connectapi      its routes for connectors
 //	    api/connectrest     Kafka Connect's REST API at /connect
 //	    api/znodeapi        its routes for znodes
@@ -134,6 +136,7 @@
 // Internal libraries, which the ensemble and the broker may also import:
 //
 //	internal/archive        the file format of full backups
+//	internal/audit          audit trails: Merkle trees, checkpoints and their znodes; pure
 //	internal/budget         one memory limit per node for producer, transaction and group state
 //	internal/hold           retention holds: what they cover, and how losses are counted; pure
 //	internal/journal        the files of a log directory's commit journal, and the pacing of commits
@@ -453,7 +456,7 @@
 //	ELR             eligible leader replicas (KIP-966)
 //	ensemble        the nodes that replicate the tree: voters and observers
 //	epoch           a generation number: of a partition leader, the controller, a producer or a broker
-//	hold            keeps the records that a connector has not delivered from retention
+//	hold            keeps records from retention, for a connector or an audit trail
 //	HW              high watermark: every record before this offset is acknowledged
 //	index           the position of an entry in the raft log
 //	ISR             in-sync replicas

@@ -63,7 +63,7 @@ func rootCommand() *cobra.Command {
 	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(startCommand(), topicCommand(), groupCommand(), produceCommand(), consumeCommand(), zkCommand(), clusterCommand(), machineCommand(), joinCommand(), securityCommand(), userCommand(), aclCommand(), quotaCommand(), clientConfigCommand(),
 		brokerCommand(), transactionCommand(), tokenCommand(), contextCommand(), connectCommand(), logsCommand(),
-		dataCommand(), dumpCommand(), backupCommand(), restoreCommand(), doctorCommand(), scrubCommand(), probeCommand(), tuneCommand(), kubernetesCommand(), versionCommand())
+		auditCommand(), dataCommand(), dumpCommand(), backupCommand(), restoreCommand(), doctorCommand(), scrubCommand(), probeCommand(), tuneCommand(), kubernetesCommand(), versionCommand())
 	group(root)
 	checkArgs(root)
 	acceptHabits(root)
