@@ -1,4 +1,4 @@
-// Package tutorial follows docs/tutorial-logs.md word for word. It runs each block of commands as it
+// Package tutorial follows a tutorial of the manual word for word. It runs each block of commands as it
 // stands in the page, apart from the placeholders that a reader replaces too.
 //
 // A block of text after a block of commands is their expected output, in which … stands for any text.
@@ -40,7 +40,8 @@ type Reader struct {
 	Placeholders []string
 	// Shell runs a script with sh -e, and returns its output.
 	Shell func(script string) (string, error)
-	// CutLink and RestoreLink make the central Kafka unreachable and reachable.
+	// CutLink and RestoreLink make the central Kafka unreachable and reachable. They are nil for a
+	// tutorial without a link.
 	CutLink, RestoreLink func() error
 }
 
@@ -72,6 +73,9 @@ func (r Reader) Follow(ctx context.Context, file string) error {
 	}
 	exports := "" // of the terminal
 	actions := map[string]func() error{cutLink: r.CutLink, restoreLink: r.RestoreLink, newTerminal: func() error { exports = ""; return nil }}
+	if r.CutLink == nil {
+		clear(actions)
+	}
 	for _, s := range parse(strings.NewReplacer(r.Placeholders...).Replace(string(page))) {
 		if (s.section == Package || s.section == Image) && s.section != r.Setup {
 			continue
