@@ -9,6 +9,9 @@
 //	…                   partitions
 //	the last 33 sectors the same entries, then the backup header
 //
+// On a disk with logical blocks of 4096 bytes, the MBR and each header take a whole block. This
+// package counts sectors of 512 bytes there too, as Linux does.
+//
 // A power failure during a write leaves at least one intact copy (see Table.Write). Linux uses the
 // backup only if "gpt" is on its command line. The package starts no goroutine. It must not search
 // for disks: the caller provides the disk.
@@ -26,13 +29,13 @@ import (
 )
 
 const (
-	SectorSize = 512 // bytes; disks with other logical sectors are not supported
+	SectorSize = 512 // bytes
 
 	entriesMax     = 128
 	entrySize      = 128
 	headerSize     = 92
 	entriesSectors = entriesMax * entrySize / SectorSize
-	firstUsable    = 2 + entriesSectors
+	largeBlock     = 4096 / SectorSize // sectors
 	nameUnitsMax   = 36
 )
 
@@ -67,6 +70,9 @@ type Table struct {
 	Sectors    int64 // size of the whole disk
 	Partitions []Partition
 
+	// LargeBlocks is set for a disk whose logical blocks have 4096 bytes instead of 512.
+	LargeBlocks bool
+
 	// Hybrid also lists the first partition in the MBR, as FAT32. Older Raspberry Pi firmware reads
 	// only the MBR.
 	Hybrid bool
@@ -98,7 +104,7 @@ func (t Table) Check() error {
 	if len(t.Partitions) > entriesMax {
 		return fmt.Errorf("the table has %d partitions, but at most %d are allowed", len(t.Partitions), entriesMax)
 	}
-	next := int64(firstUsable)
+	next := t.firstUsable()
 	for i, p := range t.Partitions {
 		switch {
 		case p.Type == GUID{}:
@@ -113,7 +119,17 @@ func (t Table) Check() error {
 	return nil
 }
 
-func (t Table) lastUsable() int64 { return t.Sectors - 2 - entriesSectors }
+// block returns the number of sectors in a logical block.
+func (t Table) block() int64 {
+	if t.LargeBlocks {
+		return largeBlock
+	}
+	return 1
+}
+
+func (t Table) firstUsable() int64 { return 2*t.block() + entriesSectors }
+
+func (t Table) lastUsable() int64 { return t.Sectors - t.block() - entriesSectors - 1 }
 
 // Write writes the whole table, in an order that leaves a readable copy after a power failure:
 //
@@ -126,13 +142,15 @@ func (t Table) Write(w io.WriterAt) error {
 	if err := t.Check(); err != nil {
 		return err
 	}
-	entries := t.entries()
-	backup := append(bytes.Clone(entries), t.header(entries, t.Sectors-1, 1, t.lastUsable()+1)...)
-	primary := append(t.header(entries, 1, t.Sectors-1, 2), entries...)
+	entries, block := t.entries(), t.block()
+	backup := append(bytes.Clone(entries), t.header(entries, t.Sectors-block, block, t.lastUsable()+1)...)
+	primary := append(t.header(entries, block, t.Sectors-block, 2*block), entries...)
+	inBlocks := t
+	inBlocks.Sectors /= block
 	for _, part := range []struct {
 		sector int64
 		data   []byte
-	}{{t.lastUsable() + 1, backup}, {1, primary}, {0, t.mbr()}} {
+	}{{t.lastUsable() + 1, backup}, {block, primary}, {0, inBlocks.mbr()}} {
 		if _, err := w.WriteAt(part.data, part.sector*SectorSize); err != nil {
 			return fmt.Errorf("write partition table at sector %d: %w", part.sector, err)
 		}
@@ -143,14 +161,12 @@ func (t Table) Write(w io.WriterAt) error {
 // Read reads the table of a disk with the given number of sectors. It falls back to the backup if
 // the primary copy is damaged.
 func Read(r io.ReaderAt, sectors int64) (Table, error) {
-	t, err := readAt(r, 1)
-	if err == nil {
-		_, other := readAt(r, t.Sectors-1)
-		t.Damaged = other != nil
-	} else if t, err = readAt(r, sectors-1); err == nil {
-		t.Damaged = true
-	} else {
-		return Table{}, err
+	t, err := readEither(r, sectors, 1)
+	if err != nil {
+		var other error
+		if t, other = readEither(r, sectors, largeBlock); other != nil {
+			return Table{}, err
+		}
 	}
 	mbr := make([]byte, SectorSize)
 	if _, err := r.ReadAt(mbr, 0); err != nil {
@@ -160,20 +176,34 @@ func Read(r io.ReaderAt, sectors int64) (Table, error) {
 	return t, nil
 }
 
+// readEither reads the primary copy or else the backup, for logical blocks of that many sectors.
+func readEither(r io.ReaderAt, sectors, block int64) (Table, error) {
+	t, err := readAt(r, block, block)
+	if err == nil {
+		_, other := readAt(r, t.Sectors-block, block)
+		t.Damaged = other != nil
+		return t, nil
+	}
+	t, err = readAt(r, sectors-block, block)
+	t.Damaged = true
+	return t, err
+}
+
 // header encodes a GPT header (UEFI specification, table 5.5). The parameters sector, other and
 // entriesAt are sector numbers. They locate this header, the second copy of the header, and this
 // header's partition entries.
 func (t Table) header(entries []byte, sector, other, entriesAt int64) []byte {
-	h, le := make([]byte, SectorSize), binary.LittleEndian
+	block := t.block()
+	h, le := make([]byte, block*SectorSize), binary.LittleEndian
 	copy(h, "EFI PART")
 	le.PutUint32(h[8:], 0x00010000)
 	le.PutUint32(h[12:], headerSize)
-	le.PutUint64(h[24:], uint64(sector))
-	le.PutUint64(h[32:], uint64(other))
-	le.PutUint64(h[40:], firstUsable)
-	le.PutUint64(h[48:], uint64(t.lastUsable()))
+	le.PutUint64(h[24:], uint64(sector/block))
+	le.PutUint64(h[32:], uint64(other/block))
+	le.PutUint64(h[40:], uint64(t.firstUsable()/block))
+	le.PutUint64(h[48:], uint64(t.lastUsable()/block))
 	copy(h[56:], t.ID[:])
-	le.PutUint64(h[72:], uint64(entriesAt))
+	le.PutUint64(h[72:], uint64(entriesAt/block))
 	le.PutUint32(h[80:], entriesMax)
 	le.PutUint32(h[84:], entrySize)
 	le.PutUint32(h[88:], crc32.ChecksumIEEE(entries))
@@ -191,8 +221,8 @@ func (t Table) entries() []byte {
 		e := b[i*entrySize:]
 		copy(e, p.Type[:])
 		copy(e[16:], p.ID[:])
-		le.PutUint64(e[32:], uint64(p.First))
-		le.PutUint64(e[40:], uint64(p.Last))
+		le.PutUint64(e[32:], uint64(p.First/t.block()))
+		le.PutUint64(e[40:], uint64(p.Last/t.block()))
 		le.PutUint64(e[48:], p.Attributes)
 		for j, unit := range utf16.Encode([]rune(p.Name)) {
 			le.PutUint16(e[56+2*j:], unit)
@@ -201,7 +231,7 @@ func (t Table) entries() []byte {
 	return b
 }
 
-func readAt(r io.ReaderAt, sector int64) (Table, error) {
+func readAt(r io.ReaderAt, sector, block int64) (Table, error) {
 	h, le := make([]byte, SectorSize), binary.LittleEndian
 	if _, err := r.ReadAt(h, sector*SectorSize); err != nil {
 		return Table{}, fmt.Errorf("read partition table at sector %d: %w", sector, err)
@@ -209,23 +239,23 @@ func readAt(r io.ReaderAt, sector int64) (Table, error) {
 	sum := le.Uint32(h[16:])
 	le.PutUint32(h[16:], 0)
 	if string(h[:8]) != "EFI PART" || le.Uint32(h[12:]) != headerSize || crc32.ChecksumIEEE(h[:headerSize]) != sum ||
-		le.Uint64(h[24:]) != uint64(sector) || le.Uint32(h[80:]) != entriesMax || le.Uint32(h[84:]) != entrySize {
+		le.Uint64(h[24:]) != uint64(sector/block) || le.Uint32(h[80:]) != entriesMax || le.Uint32(h[84:]) != entrySize {
 		return Table{}, ErrNoTable
 	}
 	entries := make([]byte, entriesMax*entrySize)
-	if _, err := r.ReadAt(entries, int64(le.Uint64(h[72:]))*SectorSize); err != nil {
+	if _, err := r.ReadAt(entries, int64(le.Uint64(h[72:]))*block*SectorSize); err != nil {
 		return Table{}, fmt.Errorf("read partitions: %w", err)
 	}
 	if crc32.ChecksumIEEE(entries) != le.Uint32(h[88:]) {
 		return Table{}, ErrNoTable
 	}
-	t := Table{ID: GUID(h[56:72]), Sectors: int64(max(le.Uint64(h[24:]), le.Uint64(h[32:]))) + 1}
+	t := Table{ID: GUID(h[56:72]), Sectors: (int64(max(le.Uint64(h[24:]), le.Uint64(h[32:]))) + 1) * block, LargeBlocks: block == largeBlock}
 	for i := range entriesMax {
 		e := entries[i*entrySize:]
 		p := Partition{Type: GUID(e[:16])}
 		if p.Type != (GUID{}) {
 			p.ID = GUID(e[16:32])
-			p.First, p.Last = int64(le.Uint64(e[32:])), int64(le.Uint64(e[40:]))
+			p.First, p.Last = int64(le.Uint64(e[32:]))*block, (int64(le.Uint64(e[40:]))+1)*block-1
 			p.Attributes = le.Uint64(e[48:])
 			p.Name = name(e[56:entrySize])
 		}
