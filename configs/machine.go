@@ -19,12 +19,13 @@ type applianceSettings struct {
 	Secret  string           `toml:"secret"`
 	Admin   settings.Admin   `toml:"admin"`
 	Network settings.Network `toml:"network"`
+	Disks   settings.Disks   `toml:"disks"`
 }
 
 // unsupportedOnAppliance lists the settings that are not allowed on a machine that runs the cairn
 // image. Each value is the advice to show the user.
 var unsupportedOnAppliance = map[string]string{
-	"data":        "the cairn image always stores its data on the machine's own disk: remove this setting",
+	"data":        "the cairn image has no data directory to choose: remove this setting, or name a data disk in the table [disks]",
 	"secret-file": "the cairn image has no such file: set the join secret directly, as secret = \"…\"",
 	"zoo-cfg":     "the cairn image has no such file: put the equivalent settings in cairn.toml",
 }
@@ -70,7 +71,7 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 	if err := checkCase("", node); err != nil {
 		return s, err
 	}
-	s = settings.Settings{Secret: own.Secret, Admin: own.Admin, Network: own.Network}
+	s = settings.Settings{Secret: own.Secret, Admin: own.Admin, Network: own.Network, Disks: own.Disks}
 	maps.DeleteFunc(node, func(key string, _ any) bool { return strings.EqualFold(key, "admin") })
 	if s.WithoutAdmin, err = toml.Marshal(node); err != nil {
 		return s, err

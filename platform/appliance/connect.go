@@ -1,6 +1,7 @@
 package appliance
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"slices"
@@ -26,7 +27,7 @@ func (m *machine) connect() {
 	go m.tuneLinks(linkUp)
 	m.clock.requests = make(chan timekeeping.Request)
 	n := network.New(network.Config{
-		Settings: m.settingsStore.settings.Network, Etc: "/etc", Leases: filepath.Join(dataDir, leasesFile), Machine: m.disk.table.ID.String(),
+		Settings: m.settingsStore.settings.Network, Etc: "/etc", Leases: filepath.Join(dataDir, leasesFile), Machine: cmp.Or(m.moves.state.Machine, m.disk.table.ID.String()),
 		Named: func(name string) {
 			if err := unix.Sethostname([]byte(name)); err != nil {
 				m.log.Warn("cannot set the host name", "error", err)

@@ -29,6 +29,7 @@ const (
 	// back.
 	diskTimeout = 2 * time.Minute
 	diskPoll    = 100 * time.Millisecond
+	growWait    = 3 * time.Second
 	// bootedVariable is the environment variable in which PID 1 passes the boot partition's GUID to
 	// itself when it re-executes. It is needed on the first boot, which gives the disk new GUIDs
 	// while the firmware keeps reporting the old GUID.
@@ -46,41 +47,65 @@ func (m *machine) ownDisk() (disk, error) {
 }
 
 func findOwnDisk() (disk, error) {
-	return selectBootDisk(disks("/sys", "/dev"), cmp.Or(os.Getenv(bootedVariable), bootedFrom("/sys")))
+	found, booted := disks("/sys", "/dev"), cmp.Or(os.Getenv(bootedVariable), bootedFrom("/sys"))
+	if booted == "" {
+		found = narrowBootDisks(found, ownDrives.Disks(), "/proc")
+	}
+	return selectBootDisk(found, booted)
 }
 
-// openData grows the data partition to fill the disk, and mounts it.
-func (m *machine) openData() error {
+// openData finds the data partition, which may be on a data disk. It grows the partition to fill its
+// disk and mounts it. It returns the partition's size.
+func (m *machine) openData() (size int64, _ error) {
 	if grown, err := m.disk.fill(); err != nil {
 		m.log.Warn("cannot grow the data partition", "error", err)
 	} else if grown {
 		m.log.Info("grew the data partition to fill the disk", "disk", m.disk.name)
 		if err := os.Setenv(bootedVariable, m.disk.table.Partitions[0].ID.String()); err != nil {
-			return err
+			return 0, err
 		}
 	}
 	// always found: the disks function skips disks without a data partition
-	number := m.disk.number(gpt.DataName)
-	device := m.disk.device(number)
-	if err := m.eraseIfWanted(device); err != nil {
-		return err
+	if err := m.eraseIfWanted(m.disk.device(m.disk.number(gpt.DataName))); err != nil {
+		return 0, err
 	}
+	found, err := m.locateData()
+	if err != nil {
+		return 0, err
+	}
+	m.moves.dataDisk = found.Name
+	d := diskOf(found)
+	if d.name != m.disk.name {
+		m.log.Info("the data are on a data disk", "disk", found.String())
+		if _, err := d.fill(); err != nil {
+			m.log.Warn("cannot grow the data partition", "error", err)
+		}
+	}
+	device := d.device(found.Number)
 	if err := identify(device); err != nil {
 		m.log.Warn("cannot give the data file system a unique UUID", "error", err)
 	}
 	if err := mountAll([]mount{{device, dataDir, "ext4", restrictedFlags | unix.MS_NOATIME, ""}}); err != nil {
-		return err
+		return 0, err
 	}
-	if err := m.data.check(); err != nil {
-		return err
-	}
-	size := m.disk.table.Partitions[number-1].Size()
-	go func() { // Growing takes minutes on a disk of several terabytes, so do not make the node wait.
+	return d.table.Partitions[found.Number-1].Size(), m.data.check()
+}
+
+// growData makes the data file system fill its partition. The node sizes its reserve and its segments
+// by the file system that it finds, so growData waits, but only for growWait: a disk of several
+// terabytes takes minutes.
+func (m *machine) growData(size int64) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
 		if err := growFileSystem(dataDir, size); err != nil {
 			m.log.Warn("cannot grow the data file system to fill its partition", "error", err)
 		}
 	}()
-	return nil
+	select {
+	case <-done:
+	case <-time.After(growWait):
+	}
 }
 
 // eraseIfWanted performs a factory reset if an admin has requested one, or if the boot partition
@@ -91,6 +116,9 @@ func (m *machine) eraseIfWanted(device string) error {
 	// unreadable, assume that there is no request.
 	if meta, _ := m.versions.meta(); !meta.Reset && file == "" {
 		return nil
+	}
+	if err := m.eraseDataDisk(); err != nil {
+		return fmt.Errorf("factory reset: %w", err)
 	}
 	m.log.Warn("factory reset: erasing the data partition")
 	f, err := os.OpenFile(device, os.O_RDWR, 0)

@@ -117,10 +117,14 @@ func (d *disk) fill() (grown bool, err error) {
 	if !grown {
 		return false, nil
 	}
-	table.ID = randomGUID()
-	for i := range table.Partitions {
-		if table.Partitions[i].Type != (gpt.GUID{}) {
-			table.Partitions[i].ID = randomGUID()
+	// The repair of a damaged copy keeps the GUIDs: it then cannot tear the intact copy, and the
+	// firmware's boot entry stays valid.
+	if table.Sectors != d.table.Sectors {
+		table.ID = randomGUID()
+		for i := range table.Partitions {
+			if table.Partitions[i].Type != (gpt.GUID{}) {
+				table.Partitions[i].ID = randomGUID()
+			}
 		}
 	}
 	f, err := os.OpenFile("/dev/"+d.name, os.O_RDWR|unix.O_SYNC, 0)

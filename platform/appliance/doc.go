@@ -13,9 +13,10 @@
 //  4. It finds the boot disk (disk.go). If a power failure interrupted a system update, it
 //     completes that update or rolls it back (boot.go, versions.go).
 //  5. It grows the data partition to fill the disk, and erases that partition if a factory reset
-//     was requested (data.go).
+//     was requested (data.go). If the data are on a data disk, it waits for that disk (locate.go).
 //  6. It loads the settings. If an operator has copied a cairn.toml to the boot partition, that
-//     file replaces the stored settings (settings.go).
+//     file replaces the stored settings (settings.go). It then finishes a move of the system or
+//     the data to another disk (moves.go).
 //  7. It tunes the kernel (tuning.go), configures the network (connect.go) and synchronises the
 //     clock (clock.go).
 //  8. It runs the node, and receives the node's sd_notify messages in place of systemd (run.go,

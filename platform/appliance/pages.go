@@ -34,6 +34,9 @@ func (m *machine) pages() []Page {
 		{Path: status.Log, Title: "the log of the kernel and cairn since boot", Handler: get(m.serveLog)},
 		{Path: status.Licences, Title: "the licences and source versions of the software in this image", Viewers: true, Handler: get(serveLicences)},
 		{Path: status.Update, BytesMax: status.UpdateBytesMax + 1<<20, Handler: post(status.UpdateType, func(body io.Reader) error {
+			if m.moves.order() != nil {
+				return errMoving
+			}
 			return m.versions.install(body, m.health())
 		})},
 		{Path: status.Settings, Handler: m.serveSettings()},
@@ -42,6 +45,8 @@ func (m *machine) pages() []Page {
 		{Path: status.Off, Handler: post("", func(io.Reader) error { m.ending.whenSafe(powerOff); return nil })},
 		{Path: status.Time, Handler: post("", m.setTime)},
 		{Path: status.Reset, Handler: post("", m.reset)},
+		{Path: status.Disks, Title: "the machine's disks", Handler: get(m.serveDisks)},
+		{Path: status.Move, Handler: post("", m.requestMove)},
 	}
 }
 

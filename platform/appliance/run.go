@@ -56,6 +56,7 @@ type machine struct {
 	boot          *bootPartition // nil if the boot partition is unusable
 	versions      *versions
 	settingsStore *settingsStore
+	moves         mover
 	began         time.Time
 	reported      string // uptime at which an earlier process last wrote a failure report, or ""
 
@@ -81,7 +82,7 @@ func Run(program Program) {
 		panic(errors.Join(mounted, err)) // the kernel prints the panic and reboots
 	}
 	m := &machine{program: program, log: slog.New(slog.NewTextHandler(out, nil)), began: time.Now(), reported: os.Getenv(reportedVariable), ending: newEnding(), lights: lights{"/sys/class/leds"}, node: newLocal()}
-	m.data = dataVolume
+	m.data, m.moves.drives = dataVolume, ownDrives
 	showCrashes()
 	if mounted != nil {
 		m.log.Error("cannot mount some of the kernel's virtual file systems", "error", mounted)
@@ -105,6 +106,8 @@ func Run(program Program) {
 		m.expectProgress(stopMax)
 		m.handOver(start, out)
 	}
+	m.expectProgress(stopMax)
+	m.moves.stop()
 	m.afterExit(code)
 	// Read the exit action only now, because the power button may have been pressed while afterExit
 	// was waiting.
@@ -154,19 +157,25 @@ func (m *machine) prepare() (err error) {
 		loader, booted := bootLoader("/sys", "/proc")
 		m.versions.noteFallback(slot.Partition{Root: bootDir}, loader, booted)
 	}
-	if err := m.openData(); err != nil {
+	dataSize, err := m.openData()
+	if err != nil {
 		return fmt.Errorf("%w. Nothing on the data partition was changed; a factory reset erases it", err)
 	}
 	m.setClock(guessed) // check the clock again, now that the time saved on the data partition is readable
-	m.recordCrashes()
 	m.data.warnOfErrors(m.log)
 	dropStaleCopies(nodeDir, m.log)
 	m.settingsStore = m.openSettings()
+	if err := m.finishMoves(); err != nil {
+		return err
+	}
+	m.recordCrashes()
+	m.growData(dataSize)
 	m.tune()
 	m.connect()
 	if err := m.manage(); err != nil {
 		return err
 	}
+	go m.watchMoves(m.settingsStore.settings.Disks)
 	go m.supervise()
 	m.expectProgress(0) // clear the watchdog deadline: the node may take arbitrarily long to open its data
 	go m.watchData()

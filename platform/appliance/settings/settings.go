@@ -22,6 +22,8 @@ type Settings struct {
 	Admin Admin
 	// Network configures the network interfaces.
 	Network Network
+	// Disks names the disks to which the machine moves its system and its data.
+	Disks Disks
 	// Node holds the node's settings, as a cairn.toml for `cairn start --config`.
 	Node []byte
 	// WithoutAdmin is the whole cairn.toml with the admin removed.
@@ -47,7 +49,7 @@ func (s Settings) Check() error {
 	} else if n := utf8.RuneCountInString(s.Admin.Password); n > 0 && (n < 8 || n > 256 || strings.ContainsFunc(s.Admin.Password, invalidInPassword)) {
 		errs = append(errs, errors.New("admin: the password must be 8 to 256 characters long and contain only Western European letters, digits, spaces and punctuation"))
 	}
-	return errors.Join(append(errs, s.Network.Check())...)
+	return errors.Join(append(errs, s.Network.Check(), s.Disks.check())...)
 }
 
 // invalidInPassword reports whether a character is not allowed in a password. The cluster would
