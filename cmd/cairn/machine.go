@@ -22,7 +22,7 @@ func machineCommand() *cobra.Command {
 	}
 	addHTTP(c)
 	group(c)
-	c.AddCommand(machineStatus(), machineLog(), machineLicences(), machineSettings(), machineSetTime(),
+	c.AddCommand(machineStatus(), machineLog(), machineLicences(), machineSettings(), machineSetTime(), machineDisks(), machineInstall(), machineDataDisk(),
 		machineAction("confirm", "Confirm the settings applied with `cairn machine settings`, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
 		machineAction("restart", "Restart the machine as soon as the cluster can keep working without this machine", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
 		machineAction("off", "Power off the machine as soon as the cluster can keep working without this machine", status.Off, "the machine will power off as soon as the cluster can tolerate it"),

@@ -100,6 +100,8 @@ func TestTheImagesRoutesReachItsPages(t *testing.T) {
 		switch {
 		case r.URL.Path == status.Machine:
 			_, _ = io.WriteString(w, `{"version":"2","undone_seconds":60,"time":"1970-01-01T00:00:01Z","failure":{"version":"3","why":"no quorum"}}`)
+		case r.URL.Path == status.Disks:
+			_, _ = io.WriteString(w, `{"disks":[{"name":"sda","bytes":8000000000000,"erase_code":"c"}],"move":{"purpose":"data","state":"copying","percent":7}}`)
 		case r.Method == http.MethodGet:
 			_, _ = io.WriteString(w, "\ufeffcontent of "+r.URL.Path)
 		case string(body) == "refused":
@@ -112,7 +114,7 @@ func TestTheImagesRoutesReachItsPages(t *testing.T) {
 		}
 	}
 	c := newCluster(t, clusterOptions{Configure: func(_ int, _ *node.Config, deps *node.Deps) {
-		for _, path := range []string{status.Machine, status.Log, status.Update, status.Settings, status.Confirm, status.Restart, status.Off, status.Reset, status.Time} {
+		for _, path := range []string{status.Machine, status.Log, status.Update, status.Settings, status.Confirm, status.Restart, status.Off, status.Reset, status.Time, status.Disks, status.Move} {
 			deps.Sections = append(deps.Sections, console.Section{Path: path, Handler: http.HandlerFunc(page)})
 		}
 	}})
@@ -128,6 +130,7 @@ func TestTheImagesRoutesReachItsPages(t *testing.T) {
 		{"POST", "/reboot", nil, "/machine/restart application/json {}"},
 		{"POST", "/power-off", nil, "/machine/off application/json {}"},
 		{"POST", "/reset", fields{"keep_settings": true}, `/machine/reset application/json {"keep_settings":true}`},
+		{"POST", "/disks/move", fields{"purpose": "data", "disk": "sda", "erase": "c"}, `/machine/disks/move application/json {"purpose":"data","disk":"sda","erase":"c"}`},
 		{"PUT", "/time", fields{"time_ms": "1500"}, `/machine/time application/json {"time":"1970-01-01T00:00:01.5Z"}`},
 	} {
 		h.do(x.method, "/appliance"+x.path, x.body).want(204)
@@ -141,6 +144,10 @@ func TestTheImagesRoutesReachItsPages(t *testing.T) {
 	var s nodeapi.ApplianceStatus
 	if h.do("GET", "/appliance", nil).want(200).into(&s); s.Version != "2" || s.Rollback != 60 || s.Time != 1000 || s.Failure.Why != "no quorum" {
 		t.Errorf("%+v", s)
+	}
+	var disks nodeapi.ApplianceDisks
+	if h.do("GET", "/appliance/disks", nil).want(200).into(&disks); disks.Disks[0].Bytes != 8e12 || disks.Disks[0].EraseCode != "c" || disks.Move.Percent != 7 {
+		t.Errorf("%+v", disks)
 	}
 	var settings nodeapi.ApplianceSettings
 	if h.do("GET", "/appliance/settings", nil).want(200).into(&settings); settings.Text != "content of /machine/settings" {

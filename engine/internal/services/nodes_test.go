@@ -40,6 +40,8 @@ var nodeRows = []row{
 	{ID: "rebootAppliance", Path: "/appliance/reboot", Want: forAdmins(404)},
 	{ID: "powerOffAppliance", Path: "/appliance/power-off", Want: forAdmins(404)},
 	{ID: "resetAppliance", Path: "/appliance/reset", Body: fields{"keep_settings": true}, Want: forAdmins(404)},
+	{ID: "listApplianceDisks", Path: "/appliance/disks", Want: forAdmins(404)},
+	{ID: "moveAppliance", Path: "/appliance/disks/move", Body: fields{"purpose": "data", "disk": "sda"}, Want: forAdmins(404)},
 	{ID: "setApplianceTime", Path: "/appliance/time", Body: fields{"time_ms": 1}, Want: forAdmins(404)},
 	{ID: "getRebalance", Path: "/rebalance", Want: forViewers},
 	{ID: "setRebalance", Path: "/rebalance", Body: fields{"paused": false}, Want: forAdmins(204)},

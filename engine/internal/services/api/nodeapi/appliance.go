@@ -103,6 +103,8 @@ func (n *Node) addApplianceRoutes(t *api.Table) {
 	api.Handle(t, route("powerOffAppliance", http.MethodPost, "/power-off", "Power this machine off", ""), command(status.Off))
 	api.Handle(t, route("resetAppliance", http.MethodPost, "/reset", "Erase this machine's data, and reboot", ""), a.reset)
 	api.Handle(t, route("setApplianceTime", http.MethodPut, "/time", "Set this machine's clock", ""), a.setTime)
+	api.Handle(t, route("listApplianceDisks", http.MethodGet, "/disks", "List this machine's disks", ""), a.disks)
+	api.Handle(t, route("moveAppliance", http.MethodPost, "/disks/move", "Move the system or the data to another disk", "The list of disks shows the progress."), a.move)
 }
 
 // ApplianceStatus is the state of a machine that runs the cairn image.

@@ -1,10 +1,10 @@
 // These routes exist only on the image, so the browser gets them from a stand-in. The type check keeps
 // the stand-in's responses in line with the API.
 import assert from 'node:assert/strict'
-import type { ApplianceSettings, ApplianceStatus } from '../src/api/schema'
+import type { ApplianceDisks, ApplianceSettings, ApplianceStatus } from '../src/api/schema'
 import { test } from './harness'
 
-test('machine: log, update, settings and reboot', async (t) => {
+test('machine: log, update, disks, settings and reboot', async (t) => {
   t.allow(409)
   const status: ApplianceStatus = {
     version: '1.4.0',
@@ -18,6 +18,13 @@ test('machine: log, update, settings and reboot', async (t) => {
     update_bytes_max: '1000',
   }
   const settings: ApplianceSettings = { text: 'lan = true\n' }
+  const disk = { bus: 'nvme', bytes: '512000000000', system: false, data: false }
+  const disks: ApplianceDisks = {
+    disks: [
+      { ...disk, name: 'sda', bus: 'usb', model: 'Stick', serial: '1', holds: 'cairn system and data', system: true, data: true },
+      { ...disk, name: 'nvme0n1', model: '<b>SSD</b>', serial: '2', holds: 'partitions: Windows NTFS', erase_code: 'c0de' },
+    ],
+  }
   const log = `${Array.from({ length: 5000 }, (_, i) => `[${i}.000] INFO routine line`).join('\n')}\nWARN <b>disk</b> \x1b[31mslow\n`
   const changes: string[] = []
   await t.open('/nowhere')
@@ -29,7 +36,12 @@ test('machine: log, update, settings and reboot', async (t) => {
     const request = route.request()
     const path = request.url().replace(/.*appliance/, '')
     if (request.method() === 'GET')
-      return route.fulfill(path === '/log' ? { body: log } : { json: path === '/settings' ? settings : status })
+      return route.fulfill(path === '/log' ? { body: log } : { json: path === '/settings' ? settings : path === '/disks' ? disks : status })
+    if (path === '/disks/move') {
+      assert.deepEqual(request.postDataJSON(), { purpose: 'install', disk: 'nvme0n1', erase: 'c0de' })
+      disks.move = { purpose: 'install', disk: 'SSD (512.0 GB)', state: 'copying', percent: 40 }
+      return route.fulfill({ status: 204 })
+    }
     if (path === '/update' && !changes.includes('refused')) {
       changes.push('refused')
       return route.fulfill({ status: 409, json: { status: 409, code: 'conflict', message: 'the signature is invalid' } })
@@ -60,6 +72,16 @@ test('machine: log, update, settings and reboot', async (t) => {
   await t.button('Install and reboot').click()
   await t.see('The signature is invalid')
   await t.submit('Install and reboot')
+
+  await t.link('Disks').click()
+  await t.see('<b>SSD</b>')
+  await t.choose('Actions for nvme0n1', 'Install on this disk')
+  assert.ok(await t.button('Erase and copy').isDisabled())
+  await t.check('machine-install')
+  await t.field('Type nvme0n1 to confirm').fill('nvme0n1')
+  await t.submit('Erase and copy')
+  await t.see('The installation is running')
+  await t.check('machine-disks')
 
   await t.link('Settings').click()
   await t.field('cairn.toml').fill('lan = false\n')

@@ -1,6 +1,10 @@
 // Code generated from the OpenAPI document by TestReferenceTypesOfTheConsole. DO NOT EDIT.
 
+export type ApplianceDisk = { bus: string; bytes: string; data: boolean; erase_code?: string; holds: string; model: string; name: string; serial: string; system: boolean }
+export type ApplianceDisks = { disks: Array<ApplianceDisk>; move?: ApplianceMove }
 export type ApplianceFailure = { version: string; why: string }
+export type ApplianceMove = { disk: string; error?: string; percent?: number; purpose: "install" | "data"; state: "copying" | "waiting" | "done" | "failed" }
+export type ApplianceMoveRequest = { disk: string; erase?: string; purpose: "install" | "data" }
 export type ApplianceReset = { keep_settings: boolean }
 export type ApplianceSettings = { text: string }
 export type ApplianceStatus = { board: string; failure?: ApplianceFailure; kept: boolean; network: string; settings_rollback_seconds?: number; slot: string; time_ms: string; time_source?: string; trial?: string; up_seconds: number; update_bytes_max: string; version: string }
@@ -141,6 +145,8 @@ export interface Routes {
   "GET /acls": { args: { query?: { limit?: number | string; after?: string; principal?: string; resource_type?: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user"; resource_name?: string } }; result: PageKafkaACL }
   "POST /acls": { args: { body: KafkaACLs }; result: undefined }
   "GET /appliance": { args: {  }; result: ApplianceStatus }
+  "GET /appliance/disks": { args: {  }; result: ApplianceDisks }
+  "POST /appliance/disks/move": { args: { body: ApplianceMoveRequest }; result: undefined }
   "GET /appliance/log": { args: {  }; result: undefined }
   "POST /appliance/power-off": { args: {  }; result: undefined }
   "POST /appliance/reboot": { args: {  }; result: undefined }

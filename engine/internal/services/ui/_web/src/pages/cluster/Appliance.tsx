@@ -29,8 +29,9 @@ import {
   Toolbar,
   toast,
 } from '../../ui'
+import { Disks } from './Disks'
 
-const tabs = ['Status', 'Log', 'Settings'].map((label) => ({
+const tabs = ['Status', 'Log', 'Settings', 'Disks'].map((label) => ({
   id: label.toLowerCase(),
   label,
   href: href(['machine', label.toLowerCase()]),
@@ -88,7 +89,7 @@ export function Appliance({ params }: PageProps) {
           <>
             <Notices status={data} onChange={status.reload} />
             {admin && <Tabs label="Machine" current={tab} tabs={tabs} />}
-            {tab === 'log' ? <Log /> : tab === 'settings' ? <Settings /> : <Status status={data} />}
+            {tab === 'log' ? <Log /> : tab === 'settings' ? <Settings /> : tab === 'disks' ? <Disks /> : <Status status={data} />}
           </>
         )}
       </Load>
