@@ -126,6 +126,9 @@ func (u User) WithPassword(password string) (User, error) {
 	if id := was.Certificate(); id != "" {
 		u = u.WithCertificate(id)
 	}
+	if id := was.ID(); id != "" {
+		u = u.with(idKey, id)
+	}
 	if fingerprint := was.Issuer(); fingerprint != "" {
 		u = u.WithIssuer(fingerprint)
 	}

@@ -9,11 +9,12 @@ import (
 	"cairn/engine/access"
 	"cairn/engine/access/acl"
 	"cairn/engine/broker/controller"
+	"cairn/engine/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The rules that keep one user from gaining another user's rights. Kafka has neither of them.
+// The rules that keep one user from gaining another user's rights. Kafka has none of them.
 //
 // Kafka allows an operation "by default" if there is no authorizer, or if the resource has no ACL
 // and allow.everyone.if.no.acl.found is set. In cairn, that default does not apply to:
@@ -21,6 +22,8 @@ import (
 //   - any change that a user with the viewer role requests;
 //   - managing users, which means creating users, or changing or reading another user's credentials
 //     and delegation tokens.
+//
+// No ACL opens the topics and transactional IDs of transforms, which hold the data of many users.
 
 // isChange reports whether an operation modifies a resource. READ on a group does: it allows joining
 // the group and committing its offsets.
@@ -38,6 +41,9 @@ func isChange(o acl.Operation, t acl.ResourceType) bool {
 func (who *principal) judge(acls *acl.Set, o acl.Operation, t acl.ResourceType, name string) acl.Verdict {
 	v := acl.AllowedByDefault
 	if who.under != nil {
+		if !who.Super && (t == acl.Topic || t == acl.TransactionalID) && strings.HasPrefix(name, limits.TransformPrefix) {
+			return acl.DeniedByDefault
+		}
 		v = acls.Judge(&who.Client, o, t, name)
 		for i := range who.aliases {
 			if !who.Super && acls.Judge(&who.aliases[i], o, t, name) == acl.DeniedByACL {

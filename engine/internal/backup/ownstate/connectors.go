@@ -54,7 +54,7 @@ func (s *State) mergeConnectors(saved []archive.Znode, taken []string) error {
 	case total > limits.ConnectorsMax:
 		return fmt.Errorf("the cluster would have %d connectors, but the limit is %d: delete some first", total, limits.ConnectorsMax)
 	default:
-		s.Notes = append(s.Notes, "these connectors were restored without their positions, and do not run until `cairn connect resume NAME`: "+strings.Join(restored, ", "))
+		s.Notes = append(s.Notes, "these connectors were restored without their positions (only transforms keep theirs), and do not run until `cairn connect resume NAME`: "+strings.Join(restored, ", "))
 	}
 	return nil
 }

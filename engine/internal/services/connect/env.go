@@ -41,6 +41,13 @@ func (r *Runtime) call(ctx context.Context, name string, config task.Config, sta
 		Name: name, Config: config, ClusterID: clusterID, NodeID: r.cfg.NodeID, Clock: r.deps.Clock, Log: r.logger(name, config),
 		MemoryBytes: r.cfg.Limits.TaskBytes, State: state, Meters: meters, NodeLog: logtap.Of(r.deps.Log),
 		Kafka: clients.open, NodeCertificate: r.deps.NodeCertificate, Fail: fail,
+		Peers: func(ctx context.Context) ([]task.Peer, error) {
+			s, err := r.readLatest(ctx)
+			if err != nil {
+				return nil, err
+			}
+			return r.peers(s, config.String(task.TypeSetting), ""), nil
+		},
 	}
 	err := func() error {
 		defer env.Recover()

@@ -2,10 +2,12 @@ package connect
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"cairn/engine/ensemble"
@@ -22,6 +24,8 @@ const (
 	syncTimeout = 3 * time.Second
 	// conflictsMax is how often a write is repeated after other writes have come first.
 	conflictsMax = 20
+	// instanceLength gives a connector's instance 50 random bits.
+	instanceLength = 10
 )
 
 var (
@@ -81,6 +85,9 @@ func (r *Runtime) save(ctx context.Context, name string, initial State, configur
 	err = r.change(ctx, func(s *snapshot) ([]jute.Op, error) {
 		old := s.connectors[name]
 		config, err := configure(old)
+		if err == nil && old != nil {
+			err = checkPrecondition(ctx, old)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -102,6 +109,12 @@ func (r *Runtime) save(ctx context.Context, name string, initial State, configur
 		}
 		if err := r.deps.MayStoreSecrets(); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
+		}
+		if typ.Admit != nil {
+			parsed, _ := typ.Parse(values, false) // resolve has accepted them
+			if err := typ.Admit(ctx, parsed, r.peers(s, typ.Name, name)); err != nil {
+				return nil, err
+			}
 		}
 		var secrets map[string]string
 		d.Settings, secrets = splitSecrets(typ.AllSettings(), values)
@@ -127,6 +140,9 @@ func (r *Runtime) checkWritable(name string, c *connector) error {
 
 // saveOps returns the operations that store a definition, its secrets and its retention hold.
 func (r *Runtime) saveOps(name string, old *connector, d stored.Definition, secrets map[string]string) []jute.Op {
+	if d.Instance = strings.ToLower(rand.Text()[:instanceLength]); old != nil {
+		d.Instance = old.Instance
+	}
 	next := &connector{Definition: d, name: name, secrets: secrets, typ: r.typeOf(d.Type)}
 	holds := holdOps(next)
 	d.Held = holds != nil
@@ -152,7 +168,7 @@ func (r *Runtime) SetTarget(ctx context.Context, name string, target State) erro
 		return err
 	}
 	return r.change(ctx, func(s *snapshot) ([]jute.Op, error) {
-		c, err := s.find(name)
+		c, err := s.findToChange(ctx, name)
 		if err != nil || State(c.Target) == target {
 			return nil, err
 		}
@@ -171,22 +187,23 @@ func checkTarget(target State) error {
 
 // Delete deletes a connector with its secrets, its state and its retention hold. Its topics remain.
 func (r *Runtime) Delete(ctx context.Context, name string) error {
-	var id int64
+	var deleted *connector
 	err := r.change(ctx, func(s *snapshot) ([]jute.Op, error) {
-		c, err := s.find(name)
+		c, err := s.findToChange(ctx, name)
 		if err == nil {
 			err = r.checkWritable(name, c)
 		}
 		if err != nil {
 			return nil, err
 		}
-		id = c.id
+		deleted = c
 		return r.deleteOps(c), nil
 	})
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 		defer cancel()
-		_ = r.purge(ctx, id) // otherwise a worker does it
+		_ = r.purge(ctx, deleted.id) // otherwise a worker does it
+		r.purgeTopics(ctx, deleted)
 	}
 	return err
 }
@@ -214,7 +231,7 @@ func (r *Runtime) Get(ctx context.Context, name string) (Info, error) {
 }
 
 func (r *Runtime) info(c *connector, placed placement) Info {
-	info := Info{Name: c.name, Type: c.Type, Config: maps.Clone(c.Settings), Target: State(c.Target), Files: slices.Sorted(maps.Keys(c.Files))}
+	info := Info{Name: c.name, Type: c.Type, Instance: c.Instance, Config: maps.Clone(c.Settings), Target: State(c.Target), Files: slices.Sorted(maps.Keys(c.Files))}
 	if c.typ != nil {
 		info.Direction, info.Placement = c.typ.Direction, c.typ.Placement
 	}

@@ -40,6 +40,7 @@ const (
 // Info is the definition of a connector.
 type Info struct {
 	Name, Type string
+	Instance   string // see task.Env
 	Direction  task.Direction
 	Placement  task.Placement
 	// Config has the settings as they were given, including name and connector.class. Secrets are

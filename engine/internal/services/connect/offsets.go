@@ -147,6 +147,9 @@ func (r *Runtime) ResetOffsets(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	if c.keepsTopics() {
+		return fmt.Errorf("resetting offsets is %w (%s): delete the connector and create it again", ErrUnsupported, c.Type)
+	}
 	slots, err := r.readSlots(c)
 	if err != nil {
 		return err

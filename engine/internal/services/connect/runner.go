@@ -141,6 +141,7 @@ func (n *runner) attempt(config task.Config, first bool) error {
 		n.state = acquired
 	}
 	return r.call(n.ctx, c.name, config, n.state, &n.history.meters, func(ctx context.Context, env *task.Env) error {
+		env.Instance = c.Instance
 		defer r.attachHolder(c, env)()
 		defer n.history.meters.Connections.Store(0)
 		n.enter(Running, func(p *phase) { p.env = env })

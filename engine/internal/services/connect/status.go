@@ -142,7 +142,9 @@ func (v *survey) findings(c *connector) (list []task.Finding) {
 	if c.orphaned() {
 		add(false, "its table was removed from cairn.toml, but its position is kept: restore the table, or run `cairn connect delete %s`", c.name)
 	}
-	if c.Restored {
+	if c.Restored && c.keepsTopics() {
+		add(false, "it was restored from a backup with its position; `cairn connect resume %s` starts it", c.name)
+	} else if c.Restored {
 		add(false, "it was restored from a backup without its position: make sure that the original no longer runs, then run `cairn connect resume %s`", c.name)
 	}
 	var outdated, full []int32

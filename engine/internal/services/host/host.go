@@ -98,6 +98,8 @@ type Request struct {
 	// Stream means that the lease may last indefinitely. Such leases have a separate limit, so that
 	// they cannot block short requests.
 	Stream bool
+	// Unlimited means that the caller bounds the number of such leases itself, so that it takes no slot.
+	Unlimited bool
 	// Valid, if not nil, is called periodically. The lease is revoked when it returns false.
 	Valid func() bool
 }
@@ -133,11 +135,7 @@ func (h *Host) Begin(ctx context.Context, q Request) (*Lease, error) {
 	if err := server.Admits(p); err != nil {
 		return nil, err
 	}
-	pool := h.requests
-	if q.Stream {
-		pool = h.streams
-	}
-	release, err := pool.take(ctx, holder{p.Name(), p.Address}, limits.ServiceWaitMax)
+	release, err := h.takeSlot(ctx, &q)
 	if err != nil {
 		return nil, err
 	}
@@ -146,6 +144,17 @@ func (h *Host) Begin(ctx context.Context, q Request) (*Lease, error) {
 	l.closers = []func(){release, func() { stop() }}
 	time.AfterFunc(recheckInterval, l.recheck)
 	return l, nil
+}
+
+func (h *Host) takeSlot(ctx context.Context, q *Request) (release func(), err error) {
+	pool := h.requests
+	switch {
+	case q.Unlimited:
+		return func() {}, nil
+	case q.Stream:
+		pool = h.streams
+	}
+	return pool.take(ctx, holder{q.Principal.Name(), q.Principal.Address}, limits.ServiceWaitMax)
 }
 
 // Context returns a context that ends with the lease, with the context given to Begin, when the node

@@ -39,6 +39,8 @@ const (
 // Definition is what an operator has asked for.
 type Definition struct {
 	Type string `json:"type"`
+	// Instance is chosen at random when the connector is created.
+	Instance string `json:"instance,omitempty"`
 	// Settings has a mask in place of each secret.
 	Settings map[string]string `json:"settings"`
 	// Target is RUNNING, PAUSED or STOPPED.
@@ -101,7 +103,7 @@ func CheckName(name string) error {
 }
 
 // Restorable validates a definition or its secrets from a backup, and returns the data to restore.
-// A restored connector is paused: it has lost its position, and the original may still be running.
+// A restored connector is paused: it may have lost its position, and the original may still be running.
 func Restorable(znode string, data []byte) ([]byte, error) {
 	if err := CheckName(path.Base(znode)); err != nil {
 		return nil, err
@@ -119,7 +121,7 @@ func Restorable(znode string, data []byte) ([]byte, error) {
 	if d.Target != "STOPPED" {
 		d.Target = "PAUSED"
 	}
-	return Marshal(Definition{Type: d.Type, Settings: d.Settings, Target: d.Target, Restored: true}), nil
+	return Marshal(Definition{Type: d.Type, Instance: d.Instance, Settings: d.Settings, Target: d.Target, Restored: true}), nil
 }
 
 // FromFile reports whether the data of a definition came from cairn.toml.

@@ -53,7 +53,7 @@ func (e *Env) DeadLetter(ctx context.Context, d DeadLetter) error {
 	topic, reason := e.Config.String(DeadLettersSetting), e.Config.Redact(d.Reason.Error())
 	client, bytesMax, err := e.openDeadLetters(ctx, topic, reason)
 	if err == nil {
-		r := deadLetterRecord(e.Name, d.Record, reason, bytesMax)
+		r := DeadLetterRecord(e.Name, d.Record, reason, bytesMax)
 		r.Topic, r.Timestamp = topic, e.Clock.Now().Wall
 		err = produceOne(ctx, client, r)
 	}
@@ -100,9 +100,9 @@ func (e *Env) openDeadLetters(ctx context.Context, topic, reason string) (*kgo.C
 	return d.client, d.bytesMax, nil
 }
 
-// deadLetterRecord returns a copy of the record with the headers of a dead letter. If that exceeds
+// DeadLetterRecord returns a copy of the record with the headers of a dead letter. If that exceeds
 // bytesMax, it truncates the value, and if necessary also drops the headers and truncates the key.
-func deadLetterRecord(connector string, from *kgo.Record, reason string, bytesMax int) *kgo.Record {
+func DeadLetterRecord(connector string, from *kgo.Record, reason string, bytesMax int) *kgo.Record {
 	r := &kgo.Record{}
 	add := func(key, value string) {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: key, Value: []byte(value)})

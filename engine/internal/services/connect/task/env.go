@@ -31,6 +31,11 @@ type Env struct {
 	// Name is the connector's name.
 	Name   string
 	Config Config
+	// Instance is random, and tells the connector from earlier ones of the same name. Backups keep it.
+	// It is set only for Run.
+	Instance string
+	// Peers returns the connectors of the same type, including this one. It needs a quorum.
+	Peers func(context.Context) ([]Peer, error)
 	// ClusterID and NodeID identify this cluster and this node.
 	ClusterID string
 	NodeID    int32

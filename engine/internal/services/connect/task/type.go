@@ -35,6 +35,14 @@ type Type struct {
 	// the error wraps Permanent. An outage of a remote system should be reported, not returned.
 	Run func(context.Context, *Env) error
 
+	// Admit, if not nil, checks a request that creates or changes a connector, given the other
+	// connectors of the type. Unlike Validate it may do I/O. It is not called for cairn.toml, and two
+	// concurrent requests do not see each other, so Run must repeat the checks that it relies on.
+	Admit func(ctx context.Context, config Config, others []Peer) error
+	// Purge, if not nil, means that the type keeps its position in topics instead of State. The runtime
+	// calls it after a connector was deleted, to remove the topics that none of Env.Peers uses.
+	Purge func(context.Context, *Env) error
+
 	// Holds, if not nil, returns the local topics that the connector delivers. Retention keeps their
 	// unsent records from the connector's creation to its deletion. Only for Placement Once.
 	Holds func(Config) hold.Selector
@@ -44,6 +52,12 @@ type Type struct {
 	// AlterOffsets, if not nil, stores the given positions while the connector is stopped. An Offset
 	// whose Offset field is nil resets that partition. An error of Invalid rejects the request.
 	AlterOffsets func(context.Context, *Env, []Offset) error
+}
+
+// Peer is a stored connector. Its Config may lack the values that this release cannot parse.
+type Peer struct {
+	Name, Instance string
+	Config         Config
 }
 
 // Direction tells which way a connector's records flow.

@@ -1,0 +1,54 @@
+package connect
+
+import (
+	"context"
+
+	"cairn/engine/internal/services/connect/task"
+)
+
+type preconditionKey struct{}
+
+// WithPrecondition returns a context under which Put, Patch, SetTarget and Delete change an existing
+// connector only if check accepts its settings. The check and the change are atomic.
+func WithPrecondition(ctx context.Context, check func(settings map[string]string) error) context.Context {
+	return context.WithValue(ctx, preconditionKey{}, check)
+}
+
+func checkPrecondition(ctx context.Context, c *connector) error {
+	if check, ok := ctx.Value(preconditionKey{}).(func(map[string]string) error); ok {
+		return check(c.Settings)
+	}
+	return nil
+}
+
+func (s *snapshot) findToChange(ctx context.Context, name string) (*connector, error) {
+	c, err := s.find(name)
+	if err == nil {
+		err = checkPrecondition(ctx, c)
+	}
+	return c, err
+}
+
+// peers returns the connectors of a type, except for the named one.
+func (r *Runtime) peers(s *snapshot, typeName, except string) (list []task.Peer) {
+	for _, c := range s.byName() {
+		if c.typ != nil && c.Type == typeName && c.name != except {
+			list = append(list, task.Peer{Name: c.name, Instance: c.Instance, Config: r.looseConfig(c)})
+		}
+	}
+	return list
+}
+
+// keepsTopics reports whether the connector's position is in topics, and so also in backups.
+func (c *connector) keepsTopics() bool { return c.typ != nil && c.typ.Purge != nil }
+
+// purgeTopics removes the topics in which a deleted connector has kept its position.
+func (r *Runtime) purgeTopics(ctx context.Context, c *connector) {
+	if !c.keepsTopics() {
+		return
+	}
+	config := r.looseConfig(c)
+	if err := r.call(ctx, c.name, config, &state{}, &task.Meters{}, c.typ.Purge); err != nil {
+		r.logger(c.name, config).Warn("cannot remove the state of a deleted connector; the next deletion of such a connector tries again", "error", err)
+	}
+}
