@@ -82,6 +82,9 @@
 //	    connect/collect     what these four types share
 //	    connect/wiring      connects the runtime to the node's components
 //	    connect/connecttest runs connectors on real nodes; for tests only
+//	  services/transform    transforms: exactly-once sessions, rights, previews
+//	    transform/child     runs the steps in a child process with limits
+//	    transform/models    stores models in a compacted topic
 //	    transform/steps     the steps file, and the pipeline that runs it on a partition; pure
 //	    transform/onnx      evaluates small ONNX models; pure
 //	    transform/inference posts requests of the Open Inference Protocol
@@ -89,6 +92,7 @@
 //	    api/kafkaapi        its routes for topics, records, groups, ACLs and quotas
 //	    api/auditapi        its routes for audit trails, and the wiring of the auditor
 //	    api/connectapi      its routes for connectors
+//	    api/transformapi    its routes for transforms and models
 //	    api/connectrest     Kafka Connect's REST API at /connect
 //	    api/znodeapi        its routes for znodes
 //	    api/nodeapi         its routes for the cluster, its nodes and its users

@@ -76,7 +76,7 @@ func Open(cfg Config, deps Deps) *Services {
 	n.ID, n.Version, n.ZooKeeper, n.History = cfg.NodeID, cfg.Version, deps.ZooKeeper != nil, s.history
 	n.Appliance = applianceOf(deps.Sections)
 	n.Connect(s.host)
-	s.connect = wiring.Open(cfg.Connect, wiring.Deps{Node: n, Limits: cfg.Limits, Log: deps.Observer.Log, Pipes: deps.Pipes, Ready: deps.Ready})
+	s.connect = wiring.Open(cfg.Connect, wiring.Deps{Node: n, Host: s.host, Limits: cfg.Limits, Log: deps.Observer.Log, Pipes: deps.Pipes, Ready: deps.Ready})
 	s.audit = auditapi.Open(n, s.host, deps.Observer.Log, deps.Ready)
 	routes := func(t *api.Table) {
 		kafkaapi.Routes(t, &cfg.Limits, s.lag)

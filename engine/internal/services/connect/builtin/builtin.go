@@ -10,10 +10,18 @@ import (
 	"cairn/engine/internal/services/connect/syslog"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/uplink"
+	"cairn/engine/internal/services/transform"
 )
 
-// Types returns the connector types. The runtime calls it when it first needs a type.
-func Types() []*task.Type {
+// Types returns the connector types, for describing and validating settings.
+func Types() []*task.Type { return typesOn(nil) }
+
+// On returns the function that the runtime of a node calls when it first needs a type.
+func On(transforms *transform.Node) func() []*task.Type {
+	return func() []*task.Type { return typesOn(transforms) }
+}
+
+func typesOn(transforms *transform.Node) []*task.Type {
 	var types []*task.Type
 
 	// Replication between clusters.
@@ -24,6 +32,9 @@ func Types() []*task.Type {
 
 	// MQTT and HTTP.
 	types = append(types, mqtt.Source(), mqtt.Sink(), httpsink.Type())
+
+	// Between this cluster's topics.
+	types = append(types, transform.Type(transforms))
 
 	return types
 }

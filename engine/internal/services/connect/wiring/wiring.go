@@ -4,6 +4,7 @@ package wiring
 
 import (
 	"errors"
+	"io"
 	"log/slog"
 
 	"cairn/engine/doctor"
@@ -13,6 +14,7 @@ import (
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/builtin"
 	"cairn/engine/internal/services/holder"
+	"cairn/engine/internal/services/transform"
 	"cairn/engine/internal/transport"
 	"cairn/engine/limits"
 )
@@ -25,7 +27,10 @@ func Check(files map[string]map[string]string, kafka bool) error {
 	case !kafka:
 		return errors.New("connectors need Kafka, which this node does not serve: remove the [connector] tables, or add kafka to roles")
 	}
-	return connect.CheckFiles(builtin.Types(), files)
+	if err := connect.CheckFiles(builtin.Types(), files); err != nil {
+		return err
+	}
+	return transform.CheckFiles(files)
 }
 
 // Warnings returns the problems of the connectors of cairn.toml that do not keep the node from starting.
@@ -34,7 +39,10 @@ func Warnings(files map[string]map[string]string, path string) []string {
 }
 
 // Runtime is the result of Open.
-type Runtime = connect.Runtime
+type Runtime struct {
+	*connect.Runtime
+	transforms *transform.Node
+}
 
 // Config is the part of a node's configuration that concerns only connectors.
 type Config struct {
@@ -47,6 +55,7 @@ type Config struct {
 // Deps are the components of the node.
 type Deps struct {
 	*nodeapi.Node
+	Host   transform.Host
 	Limits limits.Limits
 	Log    *slog.Logger
 	Pipes  *transport.Pipes // nil on a standalone node
@@ -54,8 +63,9 @@ type Deps struct {
 }
 
 // Open opens the runtime, and adds it to the node's metrics and to `cairn doctor`.
-func Open(cfg Config, deps Deps) *connect.Runtime {
-	c := connect.Config{NodeID: deps.ID, Limits: limits.ConnectOf(deps.Limits), Types: builtin.Types, Files: cfg.Files}
+func Open(cfg Config, deps Deps) *Runtime {
+	transforms := transform.NewNode(limits.TransformOf(deps.Limits), transform.Deps{Host: deps.Host, Users: deps.Accounts.Users, Clock: deps.Clock})
+	c := connect.Config{NodeID: deps.ID, Limits: limits.ConnectOf(deps.Limits), Types: builtin.On(transforms), Files: cfg.Files}
 	d := connect.Deps{
 		Ensemble: deps.Ensemble, Clock: deps.Clock, Log: deps.Log, Ready: deps.Ready,
 		MayStoreSecrets: deps.Cluster.MayStoreSecrets, NodeCertificate: deps.Accounts.CA.NodeCertificate,
@@ -73,14 +83,18 @@ func Open(cfg Config, deps Deps) *connect.Runtime {
 	if d.DialPeer != nil {
 		deps.Pipes.ServeConnect(r.ServePeer)
 	}
-	deps.Health.Add(r.WriteMetrics, func() func(*doctor.Facts) {
+	metrics := func(w io.Writer) {
+		r.WriteMetrics(w)
+		transforms.WriteMetrics(w)
+	}
+	deps.Health.Add(metrics, func() func(*doctor.Facts) {
 		findings := findingsOf(r)
 		for _, text := range Warnings(cfg.Files, cfg.Path) {
 			findings = append(findings, doctor.Finding{Grade: doctor.Note, Text: text})
 		}
 		return func(f *doctor.Facts) { f.Connectors = findings }
 	})
-	return r
+	return &Runtime{r, transforms}
 }
 
 func findingsOf(r *connect.Runtime) (list []doctor.Finding) {

@@ -62,6 +62,7 @@ export type Login = { password: string; user: string }
 export type LoginState = { error?: Problem; login_required: boolean; session?: Session }
 export type MetricHistory = { interval_seconds: number; node: number; series: Array<MetricSeries>; times: Array<number> }
 export type MetricSeries = { name: string; unit: string; values: Array<number | null> }
+export type Model = { bytes: string; features: number; name: string; operators: Array<string>; outputs: Array<string>; owner: string; sha256: string; uploaded_ms: string; used_by: Array<string>; version: number }
 export type NewRecord = { headers?: Array<RecordHeader>; key?: Bytes; partition?: number; timestamp_ms?: string | number; tombstone?: boolean; value?: Bytes }
 export type NodeDisk = { flush_seconds: number; free_bytes: string; path: string; total_bytes: string }
 export type NodeEviction = { also_revoked: Array<number>; ca_keys: number; delegation_tokens: number; password_hashes: number; zookeeper_users: Array<string> }
@@ -79,9 +80,11 @@ export type OpenTransactions = { transactions: Array<OpenTransaction> }
 export type PageConnector = { items: Array<Connector>; next?: string; total: number }
 export type PageGroup = { items: Array<Group>; next?: string; total: number }
 export type PageKafkaACL = { items: Array<KafkaACL>; next?: string; total: number }
+export type PageModel = { items: Array<Model>; next?: string; total: number }
 export type PageQuota = { items: Array<Quota>; next?: string; total: number }
 export type PageTopic = { items: Array<Topic>; next?: string; total: number }
 export type PageTransaction = { items: Array<Transaction>; next?: string; total: number }
+export type PageTransform = { items: Array<Transform>; next?: string; total: number }
 export type PageUser = { items: Array<User>; next?: string; total: number }
 export type PageZnodeChild = { items: Array<ZnodeChild>; next?: string; total: number }
 export type PartitionCountChange = { partition_count: number }
@@ -119,6 +122,17 @@ export type TopicPartition = { end_offset?: string; leader?: number; leader_epoc
 export type TopicPartitions = { partitions?: Array<number>; topic: string }
 export type TopicReplica = { in_sync: boolean; move?: "adding" | "removing"; node: number; offline: boolean; size_bytes?: string }
 export type Transaction = { id: string; producer_epoch: number; producer_id: string; started_ms?: string; state: string; timeout_ms: string; topics: Array<TopicPartitions> }
+export type Transform = { anomalies: Array<TransformAnomaly>; commit_interval_ms: string; creator: string; dead_letters: string; editable: boolean; error?: string; files: Array<number>; findings: Array<TransformFinding>; from: string; models: Array<string>; name: string; node: number; progress?: TransformProgress; routes: Array<string>; start: "earliest" | "latest"; state: "RUNNING" | "PAUSED" | "STOPPED" | "FAILED" | "UNASSIGNED"; step_types: Array<string>; steps?: string; to: string }
+export type TransformAnomaly = { field: string; into: string }
+export type TransformCreation = { commit_interval_ms?: string | number; dead_letters?: string; from?: string; jq?: string; name: string; paused?: boolean; start?: "earliest" | "latest"; steps?: string; to?: string }
+export type TransformDraft = { from?: string; jq?: string; limit?: number; name?: string; records?: Array<TransformInput>; steps?: string }
+export type TransformFinding = { bad: boolean; text: string }
+export type TransformHeader = { key: string; value?: Bytes }
+export type TransformInput = { headers?: Array<TransformHeader>; key?: Bytes; timestamp_ms?: string | number; value?: Bytes }
+export type TransformOutput = { headers: Array<TransformHeader>; key?: Bytes; offset: string; partition: number; reason?: string; timestamp_ms: string; topic?: string; value?: Bytes }
+export type TransformPreview = { anomalies: number; errors: Array<TransformOutput>; filtered: number; late: number; read: number; records: Array<TransformOutput>; truncated: boolean }
+export type TransformProgress = { anomalies: string; committed_ms: string; errors: string; evicted: string; filtered: string; lag: string; late: string; lost: string; read: string; written: string }
+export type TransformUpdate = { commit_interval_ms?: string | number; dead_letters?: string; from?: string; jq?: string; steps?: string; take_over?: boolean; to?: string }
 export type Trim = { all?: boolean; before_offset?: string | number; before_timestamp_ms?: string | number; dry_run?: boolean; partitions?: Array<number> }
 export type TrimResult = { partitions: Array<TrimmedPartition> }
 export type TrimmedPartition = { deleted: string; partition: number; start_offset: string }
@@ -194,6 +208,10 @@ export interface Routes {
   "GET /machine": { args: { query?: { node?: number | string } }; result: NodeMachine }
   "GET /machine/history": { args: { query?: { node?: number | string; minutes?: number | string } }; result: MetricHistory }
   "GET /machines": { args: {  }; result: NodeMachines }
+  "GET /models": { args: { query?: { limit?: number | string; after?: string } }; result: PageModel }
+  "DELETE /models/{name}": { args: { path: { name: string } }; result: undefined }
+  "GET /models/{name}": { args: { path: { name: string } }; result: Model }
+  "PUT /models/{name}": { args: { path: { name: string } }; result: Model }
   "GET /openapi.json": { args: {  }; result: {  } }
   "DELETE /quotas": { args: { query?: { user?: string; client_id?: string; ip?: string } }; result: undefined }
   "GET /quotas": { args: { query?: { limit?: number | string; after?: string } }; result: PageQuota }
@@ -233,6 +251,14 @@ export interface Routes {
   "GET /transactions": { args: { query?: { limit?: number | string; after?: string; filter?: string; open?: boolean } }; result: PageTransaction }
   "GET /transactions/{id}": { args: { path: { id: string } }; result: Transaction }
   "POST /transactions/{id}/abort": { args: { path: { id: string } }; result: undefined }
+  "POST /transform-previews": { args: { body: TransformDraft }; result: TransformPreview }
+  "GET /transforms": { args: { query?: { limit?: number | string; after?: string } }; result: PageTransform }
+  "POST /transforms": { args: { body: TransformCreation }; result: Transform }
+  "DELETE /transforms/{name}": { args: { path: { name: string } }; result: undefined }
+  "GET /transforms/{name}": { args: { path: { name: string } }; result: Transform }
+  "PATCH /transforms/{name}": { args: { path: { name: string }; body: TransformUpdate }; result: Transform }
+  "POST /transforms/{name}/pause": { args: { path: { name: string } }; result: undefined }
+  "POST /transforms/{name}/resume": { args: { path: { name: string } }; result: undefined }
   "GET /users": { args: { query?: { limit?: number | string; after?: string } }; result: PageUser }
   "POST /users": { args: { body: UserCreation }; result: User }
   "DELETE /users/{name}": { args: { path: { name: string } }; result: undefined }

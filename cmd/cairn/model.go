@@ -1,0 +1,106 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/engine/limits"
+)
+
+// storedModel describes a model.
+type storedModel struct {
+	Name       string      `json:"name"`
+	Version    int32       `json:"version"`
+	Bytes      json.Number `json:"bytes"`
+	SHA256     string      `json:"sha256"`
+	Features   int         `json:"features"`
+	Outputs    []string    `json:"outputs"`
+	Operators  []string    `json:"operators"`
+	Owner      string      `json:"owner"`
+	UploadedMs json.Number `json:"uploaded_ms"`
+	UsedBy     []string    `json:"used_by"`
+}
+
+func modelCommand() *cobra.Command {
+	c := &cobra.Command{Use: "model", Aliases: []string{"models"}, Short: "Manage the ONNX models with which transforms score records"}
+	addHTTP(c)
+	group(c)
+	c.AddCommand(modelUpload(), modelList(), transformAction("model", "delete", "deleted", "Delete models that no transform uses"))
+	return c
+}
+
+func modelUpload() *cobra.Command {
+	return &cobra.Command{
+		Use: "upload NAME FILE", Short: "Store an ONNX file as a model, or replace the model", Args: cobra.ExactArgs(2),
+		Long: fmt.Sprintf("Check an ONNX file of at most %d MiB, and store it in the cluster. FILE may be - for standard input.\n", limits.ModelBytesMax>>20) +
+			"Running transforms use a replaced model for every record that is produced afterwards.",
+		Example: "  cairn model upload faults faults.onnx",
+		RunE: func(c *cobra.Command, args []string) error {
+			return eachNamed("model", "upload", args[:1], func(name, path string) error {
+				var m storedModel
+				file, err := readModel(c, args[1])
+				if err == nil {
+					err = transformCall(c, http.MethodPut, path, file, &m)
+				}
+				if err != nil {
+					return err
+				}
+				p := newPrinter(c)
+				if p.json {
+					return p.object(m)
+				}
+				p.line(oneLine(fmt.Sprintf("Stored version %d of model %s. It takes %s and gives %s.", m.Version, name, count(m.Features, "feature"), strings.Join(m.Outputs, ", "))))
+				return nil
+			})
+		},
+	}
+}
+
+func readModel(c *cobra.Command, name string) ([]byte, error) {
+	in := c.InOrStdin()
+	if name != "-" {
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer func() { _ = f.Close() }() // read-only
+		in = f
+	}
+	file, err := io.ReadAll(io.LimitReader(in, limits.ModelBytesMax+1))
+	if len(file) > limits.ModelBytesMax {
+		return nil, fmt.Errorf("%s has more than %d MiB; serve a larger model from an inference server", name, limits.ModelBytesMax>>20)
+	}
+	return file, err
+}
+
+func modelList() *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List the models", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			var page struct{ Items []storedModel }
+			if err := transformCall(c, http.MethodGet, "/models?limit=1000", nil, &page); err != nil {
+				return fmt.Errorf("list models: %w", err)
+			}
+			p := newPrinter(c)
+			var rows [][]any
+			for _, m := range page.Items {
+				if p.json {
+					if err := p.object(m); err != nil {
+						return err
+					}
+					continue
+				}
+				ms, _ := m.UploadedMs.Int64() // the node has written a number
+				rows = append(rows, []any{m.Name, m.Version, m.Bytes, m.Features, m.Owner, time.UnixMilli(ms).Format(time.DateTime), strings.Join(m.UsedBy, ",")})
+			}
+			return p.table([]string{"NAME", "VERSION", "BYTES", "FEATURES", "OWNER", "UPLOADED", "USED BY"}, rows)
+		},
+	}
+}

@@ -1,0 +1,245 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"cairn/platform/plaintext"
+)
+
+const (
+	// transformCallTime exceeds the node's own timeout for the upload of a model.
+	transformCallTime = 11 * time.Minute
+	// transformResponseBytesMax exceeds the largest preview, in which JSON may escape every byte.
+	transformResponseBytesMax = 64 << 20
+)
+
+func transformCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "transform", Aliases: []string{"transforms"}, Short: "Manage transforms, which filter, aggregate and score records",
+		Long: "A transform reads a topic, applies its steps to each record, and writes the results to other topics\n" +
+			"exactly once. It runs with the ACLs of the user who has created it. Until the cluster has users,\n" +
+			"run these commands on a node's own machine.",
+	}
+	addHTTP(c)
+	group(c)
+	c.AddCommand(transformCreate(), transformUpdate(), transformList(), transformStatusCommand(), transformSteps(), transformTest(),
+		transformAction("transform", "pause", "paused", "Pause transforms; they keep their positions and their state"),
+		transformAction("transform", "resume", "resumed", "Resume paused transforms, or restart failed ones"),
+		transformAction("transform", "delete", "deleted", "Delete transforms, with their positions and their state; their topics remain"))
+	return c
+}
+
+func addStepsFlags(c *cobra.Command) {
+	c.Flags().String("jq", "", "jq expression that filters and maps each JSON value")
+	c.Flags().String("steps", "", "TOML or JSON file with a list of steps, or - for standard input")
+}
+
+func addTransformFlags(c *cobra.Command) {
+	addStepsFlags(c)
+	c.Flags().String("from", "", "topic to read")
+	c.Flags().String("to", "", "topic to write; it is created if it is missing")
+	c.Flags().String("dead-letters", "", "topic for the records that fail (default: the output's name followed by .dead-letters)")
+	c.Flags().Duration("commit-interval", time.Second, "shortest time between two commits, from 1s to 30s")
+}
+
+// transformBody returns the fields of a request for the flags that are set.
+func transformBody(c *cobra.Command) (map[string]any, error) {
+	if err := exclusive(c, []string{"jq", "steps"}); err != nil {
+		return nil, err
+	}
+	body, f := map[string]any{}, c.Flags()
+	for _, name := range []string{"from", "to", "dead-letters", "start", "jq", "steps"} {
+		if !f.Changed(name) {
+			continue
+		}
+		value, err := f.GetString(name)
+		if strings.TrimSpace(value) == "" && name != "dead-letters" {
+			return nil, usage("--%s is empty", name)
+		}
+		if name == "steps" {
+			value, err = readSteps(c, value)
+		}
+		if err == nil && !utf8.ValidString(value) {
+			err = errors.New("the text is not UTF-8; save it in that encoding")
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--%s: %w", name, err)
+		}
+		body[strings.ReplaceAll(name, "-", "_")] = value
+	}
+	if f.Changed("commit-interval") {
+		interval, _ := f.GetDuration("commit-interval") // the flag has that type
+		body["commit_interval_ms"] = interval.Milliseconds()
+	}
+	return body, nil
+}
+
+func readSteps(c *cobra.Command, file string) (text string, err error) {
+	var data []byte
+	if file != "-" {
+		data, err = plaintext.ReadFile(file)
+	} else if data, err = io.ReadAll(io.LimitReader(c.InOrStdin(), plaintext.BytesMax+1)); len(data) > plaintext.BytesMax {
+		err = fmt.Errorf("standard input has more than %d bytes", plaintext.BytesMax)
+	}
+	if data, _ = plaintext.Decode(data); err == nil && len(bytes.TrimSpace(data)) == 0 {
+		err = errors.New("the file is empty")
+	}
+	return string(data), err
+}
+
+func transformCreate() *cobra.Command {
+	c := &cobra.Command{
+		Use: "create NAME --from TOPIC --to TOPIC (--jq EXPRESSION | --steps FILE)", Short: "Create a transform and start it", Args: cobra.ExactArgs(1),
+		Example: "  cairn transform create hot --from sensors --to alerts --jq 'select(.temp > 80)'\n" +
+			"  cairn transform create minutes --from sensors --to sensors.1m --steps minutes.toml",
+	}
+	addTransformFlags(c)
+	c.Flags().String("start", "earliest", "where to start reading: earliest, or latest to skip the existing records")
+	paused := c.Flags().Bool("paused", false, "create the transform without starting it")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		body, err := transformBody(c)
+		switch {
+		case err != nil:
+			return err
+		case body["from"] == nil || body["to"] == nil:
+			return usage("specify the topics with --from and --to")
+		case body["jq"] == nil && body["steps"] == nil:
+			return usage("specify the steps with --jq or --steps")
+		}
+		body["name"], body["paused"] = args[0], *paused
+		if err := transformCall(c, http.MethodPost, "/transforms", body, nil); err != nil {
+			return fmt.Errorf("create transform %s: %w", args[0], err)
+		}
+		return newPrinter(c).result(fmt.Sprintf("Created transform %s. `cairn transform status %[1]s` shows its progress.", args[0]),
+			map[string]any{"name": args[0], "created": true})
+	}
+	return c
+}
+
+func transformUpdate() *cobra.Command {
+	c := &cobra.Command{
+		Use: "update NAME", Aliases: []string{"alter"}, Short: "Change the steps or the topics of a transform", Args: cobra.ExactArgs(1),
+		Long: "Change what the flags name, and keep the rest. The transform goes on from its position. A step keeps\n" +
+			"its state unless the change alters what that state means. Another input starts afresh.",
+		Example: "  cairn transform update hot --jq 'select(.temp > 75)'",
+	}
+	addTransformFlags(c)
+	takeOver := c.Flags().Bool("take-over", false, "run the transform with your rights from now on, as an admin, instead of its creator's")
+	c.RunE = func(c *cobra.Command, names []string) error {
+		body, err := transformBody(c)
+		if err != nil {
+			return err
+		}
+		if *takeOver {
+			body["take_over"] = true
+		}
+		if len(body) == 0 {
+			return usage("specify a change, such as --jq or --steps")
+		}
+		return eachNamed("transform", "update", names, func(name, path string) error {
+			if err := transformCall(c, http.MethodPatch, path, body, nil); err != nil {
+				return err
+			}
+			return newPrinter(c).result("Updated transform "+name+".", map[string]any{"name": name, "updated": true})
+		})
+	}
+	return c
+}
+
+// transformAction returns a command that acts on transforms or, with that noun, on models.
+func transformAction(noun, verb, done, short string) *cobra.Command {
+	method, suffix := http.MethodPost, "/"+verb
+	if verb == "delete" {
+		method, suffix = http.MethodDelete, ""
+	}
+	return &cobra.Command{
+		Use: verb + " NAME…", Short: short, Args: cobra.MinimumNArgs(1),
+		RunE: func(c *cobra.Command, names []string) error {
+			return eachNamed(noun, verb, names, func(name, path string) error {
+				if err := transformCall(c, method, path+suffix, nil, nil); err != nil {
+					return err
+				}
+				return newPrinter(c).result(fmt.Sprintf("%s%s %s is %s.", strings.ToUpper(noun[:1]), noun[1:], name, done), map[string]any{"name": name, done: true})
+			})
+		},
+	}
+}
+
+// eachNamed calls do for each transform or model, even after a failure, and returns all errors.
+func eachNamed(noun, verb string, names []string, do func(name, path string) error) error {
+	var failed []error
+	for _, name := range names {
+		if name == "" || name == "." || name == ".." {
+			failed = append(failed, usage("%q is not the name of a %s", name, noun))
+		} else if err := do(name, "/"+noun+"s/"+url.PathEscape(name)); err != nil {
+			failed = append(failed, fmt.Errorf("%s %s %s: %w", verb, noun, name, err))
+		}
+	}
+	return errors.Join(failed...)
+}
+
+// transformCall sends a request to /api/v1. The body is nil, a file as []byte, or a value for JSON. The
+// result may be nil.
+func transformCall(c *cobra.Command, method, path string, body, result any) error {
+	at, err := consoleOf(c)
+	if err != nil {
+		return err
+	}
+	contentType := "application/octet-stream"
+	data, raw := body.([]byte)
+	if !raw && body != nil {
+		var encoded bytes.Buffer
+		encoder := json.NewEncoder(&encoded)
+		if encoder.SetEscapeHTML(false); encoder.Encode(body) != nil {
+			return errors.New("cannot encode the request")
+		}
+		contentType, data = "application/json", encoded.Bytes()
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), transformCallTime)
+	defer cancel()
+	response, err := at.do(ctx, method, "/api/v1"+path, http.Header{"Content-Type": {contentType}}, bytes.NewReader(data))
+	if err != nil {
+		return unreachable("cairn's HTTP API", at.at, "--http", err)
+	}
+	defer func() { _ = response.Body.Close() }() // read-only
+	if data, err = io.ReadAll(io.LimitReader(response.Body, transformResponseBytesMax)); err != nil {
+		return err
+	}
+	if response.StatusCode >= http.StatusMultipleChoices {
+		return transformError(at.at, response.StatusCode, data)
+	}
+	if result == nil {
+		return nil
+	}
+	return json.Unmarshal(data, result)
+}
+
+func transformError(address string, status int, body []byte) error {
+	var problem struct{ Code, Message string }
+	if json.Unmarshal(body, &problem) != nil || problem.Message == "" {
+		problem.Message = fmt.Sprintf("status %d: %.300s", status, bytes.TrimSpace(body))
+	}
+	switch {
+	case problem.Code == "invalid_transform" || problem.Code == "invalid_request":
+		return usage("%s", problem.Message)
+	case problem.Code == "transform_not_found":
+		return errors.New("no such transform; `cairn transform list` shows the existing ones")
+	case status == http.StatusNotFound && (problem.Code == "" || problem.Code == "unknown_route"):
+		return fmt.Errorf("%s does not support transforms; it may run an older release of cairn", address)
+	case status == http.StatusServiceUnavailable:
+		return &exitError{exitUnready, errors.New(problem.Message)}
+	}
+	return &statusError{status, problem.Message}
+}

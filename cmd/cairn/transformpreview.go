@@ -1,0 +1,229 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/recordfile"
+	"cairn/engine/limits"
+	"cairn/platform/plaintext"
+)
+
+// previewValuesMax keeps a request below the API's limit on the number of JSON values.
+const previewValuesMax = limits.APIBodyValuesMax - 100
+
+// apiBytes is a byte string in the HTTP API. A nil pointer is null.
+type apiBytes struct {
+	Text   *string `json:"text,omitempty"`
+	Base64 []byte  `json:"base64,omitempty"`
+}
+
+func newAPIBytes(b []byte) *apiBytes {
+	switch {
+	case b == nil:
+		return nil
+	case utf8.Valid(b):
+		return &apiBytes{Text: new(string(b))}
+	}
+	return &apiBytes{Base64: b}
+}
+
+func (b *apiBytes) bytes() []byte {
+	switch {
+	case b == nil:
+		return nil
+	case b.Text != nil:
+		return append([]byte{}, *b.Text...)
+	}
+	return b.Base64
+}
+
+type previewHeader struct {
+	Key   string    `json:"key"`
+	Value *apiBytes `json:"value,omitempty"`
+}
+
+// previewRecord is an input of a preview.
+type previewRecord struct {
+	Key         *apiBytes       `json:"key,omitempty"`
+	Value       *apiBytes       `json:"value,omitempty"`
+	Headers     []previewHeader `json:"headers,omitempty"`
+	TimestampMs json.Number     `json:"timestamp_ms,omitempty"`
+}
+
+// previewOutput is a result or an error of a preview.
+type previewOutput struct {
+	previewRecord
+	Topic, Reason string
+	Partition     int32
+	Offset        json.Number
+}
+
+type preview struct {
+	Read, Filtered, Late, Anomalies int
+	Records, Errors                 []previewOutput
+	Truncated                       bool
+}
+
+func transformTest() *cobra.Command {
+	c := &cobra.Command{
+		Use: "test [NAME] [--jq EXPRESSION | --steps FILE] [--file FILE | --from TOPIC]", Aliases: []string{"preview"}, Args: cobra.MaximumNArgs(1),
+		Short: "Preview the output of steps on a file or on a topic's newest records",
+		Long: "Run steps on the node, print the values that they would write, and store nothing. With NAME, that\n" +
+			"transform's steps and input are the default. The state starts empty, and all windows close at the\n" +
+			"end. A file is read as by `cairn produce --file`. The exit code is 1 if a record fails.",
+		Example: "  cairn transform test --from sensors --jq 'select(.temp > 80)'\n" +
+			"  cairn transform test --steps minutes.toml --file readings.csv --key-field sensor",
+	}
+	addStepsFlags(c)
+	c.Flags().String("from", "", "topic whose newest records are the input")
+	limit := c.Flags().Int("limit", 0, fmt.Sprintf("number of records to read, at most %d (default: 100 of a topic, or as many as possible of a file)", limits.PreviewRecordsMax))
+	var produce cobra.Command
+	file := addRecordFlags(&produce)
+	produce.Flags().Lookup("file").Usage = "file whose first records are the input, or - for standard input"
+	for _, name := range []string{
+		"file", "key-field", "key-separator", "input-format", "encoding", "csv-delimiter", "csv-decimal", "csv-header-line", "csv-columns", "csv-text", "csv-keep-totals",
+	} {
+		c.Flags().AddFlag(produce.Flags().Lookup(name))
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := checkPreviewFlags(c, file, *limit, len(args) > 0); err != nil {
+			return err
+		}
+		body, err := transformBody(c)
+		if err != nil {
+			return err
+		}
+		var lines []int
+		if file.file != "" {
+			body["records"], lines, err = readPreviewFile(c, file, *limit)
+		} else if *limit > 0 {
+			body["limit"] = *limit
+		}
+		if err != nil {
+			return err
+		}
+		if len(args) > 0 {
+			body["name"] = args[0]
+		}
+		var result preview
+		if err := transformCall(c, http.MethodPost, "/transform-previews", body, &result); err != nil {
+			return fmt.Errorf("test the steps: %w", err)
+		}
+		return result.print(c, lines)
+	}
+	return c
+}
+
+func checkPreviewFlags(c *cobra.Command, file *recordFlags, limit int, named bool) error {
+	steps, _ := c.Flags().GetString("steps") // the flag has that type
+	switch changed := c.Flags().Changed; {
+	case !named && !changed("jq") && !changed("steps"):
+		return usage("specify a transform's name, or steps with --jq or --steps")
+	case !named && !changed("file") && !changed("from"):
+		return usage("specify the input with --file or --from")
+	case changed("limit") && (limit < 1 || limit > limits.PreviewRecordsMax):
+		return usage("--limit %d, want 1 to %d", limit, limits.PreviewRecordsMax)
+	case steps == "-" && file.file == "-":
+		return usage("only one of --steps and --file can read standard input")
+	case !changed("file") && (changed("key-field") || changed("key-separator") || changed("input-format")):
+		return usage("--key-field, --key-separator and --input-format require --file")
+	}
+	if err := exclusive(c, []string{"file", "from"}); err != nil {
+		return err
+	}
+	return file.parse(c, nil)
+}
+
+// readPreviewFile returns the first records of --file that fit into a preview, and their lines.
+func readPreviewFile(c *cobra.Command, flags *recordFlags, limit int) (list []previewRecord, lines []int, err error) {
+	in, err := openInput(c, flags)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer in.close()
+	errEnough := errors.New("enough records")
+	list = []previewRecord{}
+	size, values := 0, 0
+	err = in.Each(nil, func(from recordfile.Record) error {
+		r := flags.record(from)
+		out := previewRecord{Key: newAPIBytes(r.Key), Value: newAPIBytes(r.Value)}
+		if from.Timestamp != nil {
+			out.TimestampMs = json.Number(fmt.Sprint(*from.Timestamp))
+		}
+		for _, h := range r.Headers {
+			out.Headers = append(out.Headers, previewHeader{h.Key, newAPIBytes(h.Value)})
+		}
+		encoded, _ := json.Marshal(out) // it has only strings and a number
+		size, values = size+len(encoded), values+8+5*len(r.Headers)
+		if len(list) == limits.PreviewRecordsMax || size > limits.PreviewBytesMax || values > previewValuesMax {
+			note(c, "%s: a preview takes at most %d records and %d MiB, so it ends before line %d", in.name, limits.PreviewRecordsMax, limits.PreviewBytesMax>>20, from.Line)
+			return errEnough
+		}
+		if list, lines = append(list, out), append(lines, from.Line); len(list) == limit {
+			return errEnough
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, errEnough) {
+		return nil, nil, fmt.Errorf("%s: %w", in.name, err)
+	}
+	return list, lines, nil
+}
+
+// print writes the results to standard output, and the errors and a summary to standard error. lines
+// has the line of each input record, if they came from a file.
+func (v *preview) print(c *cobra.Command, lines []int) error {
+	p := newPrinter(c)
+	for i := range v.Records {
+		if err := v.Records[i].print(p); err != nil {
+			return err
+		}
+	}
+	for i := range v.Errors {
+		e := &v.Errors[i]
+		origin := fmt.Sprintf("partition %d, offset %s", e.Partition, e.Offset)
+		if n, _ := e.Offset.Int64(); n < 0 {
+			origin = "at the end"
+		} else if n < int64(len(lines)) {
+			origin = fmt.Sprint("line ", lines[n])
+		}
+		note(c, "%s: %s", origin, oneLine(e.Reason))
+	}
+	note(c, "read %s and would write %d; filtered: %d, late: %d, anomalies: %d", count(v.Read, "record"), len(v.Records), v.Filtered, v.Late, v.Anomalies)
+	if v.Truncated {
+		note(c, "the preview has ended early, because a record or the size of the output has exceeded a limit")
+	}
+	if len(v.Errors) > 0 {
+		return fmt.Errorf("%s would go to the dead letter topic", count(len(v.Errors), "record"))
+	}
+	return nil
+}
+
+func (r *previewOutput) print(p printer) error {
+	if p.json {
+		fields := map[string]any{"key": r.Key.bytes(), "value": r.Value.bytes(), "timestamp": r.TimestampMs, "input_partition": r.Partition, "input_offset": r.Offset}
+		var headers []map[string]any
+		for _, h := range r.Headers {
+			headers = append(headers, map[string]any{"key": h.Key, "value": h.Value.bytes()})
+		}
+		if headers != nil {
+			fields["headers"] = headers
+		}
+		if r.Topic != "" {
+			fields["topic"] = r.Topic
+		}
+		return p.object(fields)
+	}
+	prefix := ""
+	if r.Topic != "" {
+		prefix = plaintext.EscapeName(r.Topic) + ": "
+	}
+	_, err := fmt.Fprintf(p.w, "%s%s\n", prefix, p.payload(r.Value.bytes()))
+	return err
+}

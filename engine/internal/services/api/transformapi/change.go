@@ -1,0 +1,157 @@
+package transformapi
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strconv"
+	"time"
+
+	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/connect"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/transform"
+)
+
+// startTimeout is how long a request waits for the start of a transform that skips the existing records.
+const startTimeout = 20 * time.Second
+
+// TransformSettings are the settings of a transform that can be changed.
+type TransformSettings struct {
+	From             *string    `json:"from,omitempty" doc:"The topic to read. It must exist. Changing it discards the position and the state."`
+	To               *string    `json:"to,omitempty" doc:"The topic to write. It is created if it is missing."`
+	Steps            *string    `json:"steps,omitempty" doc:"The steps, in TOML or JSON."`
+	JQ               *string    `json:"jq,omitempty" doc:"A jq expression, instead of steps."`
+	DeadLetters      *string    `json:"dead_letters,omitempty" doc:"The topic for records that fail. The default is the output's name followed by .dead-letters."`
+	CommitIntervalMs *api.Int64 `json:"commit_interval_ms,omitempty" doc:"The shortest time between two commits: 1000 (the default) to 30000."`
+}
+
+// patch returns the changes of the connector's settings. A nil value removes its setting.
+func (s *TransformSettings) patch() map[string]*string {
+	patch := map[string]*string{transform.FromSetting: s.From, transform.ToSetting: s.To, task.DeadLettersSetting: s.DeadLetters}
+	maps.DeleteFunc(patch, func(_ string, value *string) bool { return value == nil })
+	if s.Steps != nil || s.JQ != nil {
+		patch[transform.StepsSetting], patch[transform.JQSetting] = s.Steps, s.JQ
+	}
+	if s.CommitIntervalMs != nil {
+		patch[transform.IntervalSetting] = new(fmt.Sprintf("%dms", *s.CommitIntervalMs))
+	}
+	return patch
+}
+
+// adopt adds the changes that make the caller the creator. Reading a topic gives no right to extend its
+// retention, so only an admin's transform holds its input.
+func adopt(patch map[string]*string, caller *transform.Caller) {
+	maps.Copy(patch, caller.Settings())
+	patch[transform.HoldSetting] = new(strconv.FormatBool(caller.Admin))
+}
+
+// TransformCreation is the body of a request to create a transform. It needs from, to, and either steps
+// or jq.
+type TransformCreation struct {
+	Name string `json:"name" minLength:"1"`
+	TransformSettings
+	Start  string `json:"start,omitempty" enum:"earliest,latest" default:"earliest"`
+	Paused bool   `json:"paused,omitempty"`
+}
+
+func (c routes) create(ctx context.Context, in *struct{ Body TransformCreation }) (Transform, error) {
+	caller, err := c.author(ctx)
+	if err != nil {
+		return Transform{}, problemOf(err)
+	}
+	patch, initial := in.Body.patch(), connect.Running
+	adopt(patch, caller)
+	config := map[string]string{task.TypeSetting: transform.TypeName, transform.StartSetting: in.Body.Start}
+	for key, value := range patch {
+		if value != nil {
+			config[key] = *value
+		}
+	}
+	if in.Body.Paused {
+		initial = connect.Paused
+	}
+	info, err := c.runtime.Create(ctx, in.Body.Name, config, initial)
+	if err != nil {
+		return Transform{}, problemOf(err)
+	}
+	if s := c.specOf(&info); s.Latest && !in.Body.Paused {
+		c.awaitStart(ctx, &info, &s)
+	}
+	return c.get(ctx, &TransformName{info.Name})
+}
+
+// awaitStart waits for a transform's first commit, so that it reads every record that is produced after
+// the response.
+func (c routes) awaitStart(ctx context.Context, info *connect.Info, s *transform.Spec) {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	for task.Sleep(ctx, 100*time.Millisecond) {
+		if p, err := c.node.Progress(ctx, info.Name, info.Instance, s); err == nil && p.CommittedMs != 0 {
+			return
+		}
+	}
+}
+
+// owning returns a context under which the runtime changes only a transform of the caller.
+func (c routes) owning(ctx context.Context) (context.Context, *transform.Caller, error) {
+	caller, err := c.author(ctx)
+	return connect.WithPrecondition(ctx, func(settings map[string]string) error {
+		if settings[task.TypeSetting] != transform.TypeName || !caller.Owns(transform.CreatorIn(settings)) {
+			return connect.ErrNotFound
+		}
+		return nil
+	}), caller, err
+}
+
+// TransformUpdate is the body of a request to change a transform.
+type TransformUpdate struct {
+	TransformSettings
+	TakeOver bool `json:"take_over,omitempty" doc:"Makes the calling admin the creator. Otherwise the creator's ACLs still apply."`
+}
+
+func (c routes) update(ctx context.Context, in *struct {
+	TransformName
+	Body TransformUpdate
+},
+) (Transform, error) {
+	guarded, caller, err := c.owning(ctx)
+	if err == nil {
+		patch := in.Body.patch()
+		if in.Body.TakeOver || !caller.Admin { // a user's current address applies, not an earlier one
+			adopt(patch, caller)
+		}
+		_, err = c.runtime.Patch(guarded, in.Name, patch)
+	}
+	if err != nil {
+		return Transform{}, problemOf(err)
+	}
+	return c.get(ctx, &in.TransformName)
+}
+
+func (c routes) remove(ctx context.Context, in *TransformName) (api.None, error) {
+	ctx, _, err := c.owning(ctx)
+	if err == nil {
+		err = c.runtime.Delete(ctx, in.Name)
+	}
+	return api.None{}, problemOf(err)
+}
+
+func (c routes) pause(ctx context.Context, in *TransformName) (api.None, error) {
+	ctx, _, err := c.owning(ctx)
+	if err == nil {
+		err = c.runtime.SetTarget(ctx, in.Name, connect.Paused)
+	}
+	return api.None{}, problemOf(err)
+}
+
+func (c routes) resume(ctx context.Context, in *TransformName) (api.None, error) {
+	ctx, _, err := c.owning(ctx)
+	if err == nil {
+		err = c.runtime.SetTarget(ctx, in.Name, connect.Running)
+	}
+	if err == nil {
+		err = c.runtime.Restart(ctx, in.Name, connect.Restart{Task: connect.AllTasks, OnlyFailed: true})
+	}
+	return api.None{}, problemOf(err)
+}

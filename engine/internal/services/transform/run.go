@@ -1,0 +1,241 @@
+package transform
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/services/records"
+	"cairn/engine/internal/services/transform/child"
+)
+
+// errRestart ends a session that the next one can replace without a failure of the task.
+var errRestart = errors.New("the session must start again")
+
+// runner is what the sessions of a task share.
+type runner struct {
+	node   *Node
+	env    *task.Env
+	spec   Spec
+	status *status
+	http   *http.Client // nil without inference steps
+
+	suspects suspects
+	// nextCommit is the earliest time for a commit, on the monotonic clock.
+	nextCommit time.Duration
+	// idleBroken means that closing idle windows has crashed the child, and is not tried again.
+	idleBroken bool
+}
+
+// run implements task.Type.Run.
+func (n *Node) run(ctx context.Context, env *task.Env) (err error) {
+	r := &runner{node: n, env: env, status: &status{name: env.Name, meters: env.Meters}, suspects: suspects{}}
+	if r.spec, err = SpecOf(env.Config); err != nil {
+		return task.Permanent(err)
+	}
+	peers, err := env.Peers(ctx)
+	if err == nil {
+		err = r.spec.checkCycle(specsOf(peers, env.Name))
+	}
+	if err != nil {
+		return err
+	}
+	leave, err := n.enter(r.status)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if len(r.spec.Outline.URLs()) > 0 {
+		if r.http, err = inferenceClient(env); err != nil {
+			return err
+		}
+		defer r.http.CloseIdleConnections()
+	}
+	env.OnReport(r.status.report)
+	for _, topic := range append(r.spec.outputs(), r.spec.From) {
+		env.Meters.UseTopic(topic)
+	}
+	for {
+		err := r.runSession(ctx)
+		if crash, ok := errors.AsType[*child.Crash](err); ok && (crash.Killed || errors.Is(err, errRestart)) {
+			if r.status.crashed(crash.Reason) {
+				env.Log.Warn("the child process of a transform has ended; starting another one", "reason", crash.Reason)
+			}
+		} else if !kafkaclient.Is(err, errRestart, host.ErrRevoked, host.ErrClosed) {
+			return err
+		}
+		if !task.Sleep(ctx, task.Backoff(0)) {
+			return ctx.Err()
+		}
+	}
+}
+
+// runSession opens a session, runs it, and returns the cause of its end.
+func (r *runner) runSession(ctx context.Context) (err error) {
+	id, err := r.node.assume(ctx, r.spec.Creator, clientID(r.env.Name))
+	if err != nil {
+		return err
+	}
+	defer id.close()
+	ctx = id.lease.Context()
+	defer func() {
+		if cause := context.Cause(ctx); cause != nil {
+			err = cause
+		}
+	}()
+	source, err := r.awaitTopics(ctx, id)
+	if err != nil {
+		return err
+	}
+	s := &session{runner: r, ctx: ctx, identity: id, batchMax: 1, models: modelSet{spec: &r.spec, open: r.env.Kafka}}
+	s.input = &input{env: r.env, kafka: id.kafka, topic: r.spec.From, id: source.ID, fetched: make(chan *fetch)}
+	s.input.grow(source)
+	if s.rules, err = describeOutputs(ctx, r.env.Kafka, &r.spec); err != nil {
+		return err
+	}
+	if s.child, err = child.Start(ctx, r.node.limits.ChildBytes); err != nil {
+		return err
+	}
+	defer s.child.Close()
+	r.status.pid.Store(int64(s.child.PID()))
+	defer r.status.pid.Store(0)
+	if err := s.child.Define(r.spec.Text, r.spec.From); isFault(err) {
+		return task.Permanent(err)
+	} else if err != nil {
+		return err
+	}
+	if err := s.models.load(ctx, s.child, id.caller()); err != nil {
+		return err
+	}
+	if s.transaction, err = openTransaction(ctx, r.env.Kafka, s.stateTopic(), s.rules, s.authorize); err != nil {
+		return err
+	}
+	defer s.transaction.close()
+	s.owner = kafkaclient.Local(s.transaction.client)
+	defer s.owner.Close()
+	if err := s.restore(); err != nil {
+		return err
+	}
+	defer s.input.stop()
+	return s.run()
+}
+
+// awaitTopics waits until the input exists, creates the outputs, and returns the input's metadata.
+func (r *runner) awaitTopics(ctx context.Context, id *identity) (*kafkaclient.Topic, error) {
+	defer r.status.set(noteInput, "")
+	for tries := 0; ; tries++ {
+		topics, err := id.authorize(ctx, &r.spec)
+		if err != nil {
+			return nil, err
+		}
+		source := topics[r.spec.From]
+		if source.Err == nil {
+			return source, id.createOutputs(ctx, &r.spec, topics)
+		}
+		if errors.Is(source.Err, kerr.UnknownTopicOrPartition) {
+			r.status.set(noteInput, fmt.Sprintf("waiting for topic %s, which does not exist", r.spec.From))
+		}
+		if !task.Sleep(ctx, min(task.Backoff(tries), 2*time.Second)) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (r *runner) stateTopic() string { return stateTopic(r.env.Name, r.env.Instance) }
+
+// restore loads the last checkpoint, and gives the child the state that goes with it.
+func (s *session) restore() error {
+	client, err := s.env.Kafka()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	var last *checkpoint
+	applies := false
+	err = readState(s.ctx, client, s.stateTopic(), true, func(rd *records.Reader, all records.Range) error {
+		topics, err := s.owner.Metadata(s.ctx, []string{s.stateTopic()})
+		if err == nil {
+			s.stateID, err = topics[s.stateTopic()].ID, topics[s.stateTopic()].Err
+		}
+		if err == nil {
+			last, err = lastCheckpoint(s.ctx, rd, all)
+		}
+		if err != nil || last == nil {
+			return err
+		}
+		applies = last.appliesTo(s.spec.From, s.input.id, s.stateID)
+		return rd.Scan(s.ctx, &all, func(r *records.Record) error { return s.restoreEntry(r, applies) })
+	})
+	if err != nil {
+		return fmt.Errorf("load the state: %w", err)
+	}
+	occupied, err := s.child.Measure()
+	if err != nil {
+		return fmt.Errorf("load the state: %w", err)
+	}
+	if limit := s.node.limits.ChildBytes; occupied > limit/2 { // otherwise innocent records would crash the child
+		return task.Permanent(fmt.Errorf("the state and the models take %d MiB, more than half of the child's %d MiB: lower max_keys, or raise the setting memory", occupied>>20, limit>>20))
+	}
+	return s.position(last, applies)
+}
+
+// restoreEntry passes an entry of the state to the child, or deletes it if it belongs to another input.
+func (s *session) restoreEntry(r *records.Record, applies bool) error {
+	partition, key, ok := parseEntryKey(r.Key)
+	switch {
+	case r.Unreadable != "":
+		return errors.New(r.Unreadable)
+	case ok && applies:
+		s.child.Restore(partition, key, r.Value)
+	case ok && r.Value != nil:
+		return s.saveEntry(partition, key, nil)
+	}
+	return nil
+}
+
+// position sets the offsets at which the session starts.
+func (s *session) position(last *checkpoint, applies bool) error {
+	fresh := s.input.partitions
+	if last != nil {
+		s.totals, s.saved = last.Totals, last.Totals
+	}
+	if applies {
+		for i := range min(len(fresh), len(last.Offsets)) {
+			p := s.input.partitions[i]
+			p.offset, p.committed, p.records, p.waiting = last.Offsets[i], last.Offsets[i], last.Records[i], s.spec.Outline.Stateful()
+			fresh = fresh[1:]
+		}
+		if len(last.Offsets) > len(s.input.partitions) {
+			return errRestart // the metadata is older than the checkpoint
+		}
+	} else {
+		clear(s.suspects)
+	}
+	if last != nil && !applies {
+		s.env.Log.Warn("the input of a transform is a different topic now; discarding the state", "topic", s.spec.From)
+	}
+	start := int64(kafkaclient.Earliest)
+	if s.spec.Latest && (last == nil || last.Topic != s.spec.From) {
+		start = kafkaclient.Latest
+	}
+	offsets, err := s.input.lookup(s.ctx, fresh, start)
+	if err != nil {
+		return err
+	}
+	for i, p := range fresh {
+		p.offset, p.committed = offsets[i], offsets[i]
+	}
+	s.status.commit(s.totals)
+	if len(fresh) > 0 || string(last.StateID) != string(s.stateID[:]) {
+		return s.commit() // a crash must not make the next session choose other offsets
+	}
+	s.keep()
+	return nil
+}
