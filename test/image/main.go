@@ -48,6 +48,7 @@ var parts = []part{
 	{"recovery", (*suite).recovery, false, false},
 	{"three", (*suite).three, false, false},
 	{"tutorial", (*suite).logTutorial, false, false},
+	{"transform", (*suite).transform, false, false},
 	{"cuts", (*suite).cuts, false, false},
 	{"blackouts", (*suite).blackouts, false, false},
 	{"moments", (*suite).moments, false, false},

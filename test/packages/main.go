@@ -51,6 +51,7 @@ var cases = []struct {
 	{"archive", "the archive's installer installs, upgrades and removes", (*suite).archive},
 	{"tutorial", "the tutorial on logs works word for word", (*suite).logTutorial},
 	{"rights", "the doctor prints the drop-in with which connectors get port 514, the journal and files", (*suite).logRights},
+	{"transform", "a transform's child runs in the unit's sandbox, and its limits hold there", (*suite).transform},
 	{"kubernetes", "three pods of the manifests run from the image, and one comes back with another address", (*suite).kubernetes},
 }
 
