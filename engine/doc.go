@@ -143,6 +143,7 @@
 //	internal/audit          audit trails: Merkle trees, checkpoints and their znodes; pure
 //	internal/budget         one memory limit per node for producer, transaction and group state
 //	internal/hold           retention holds: what they cover, and how losses are counted; pure
+//	internal/keyindex       a partition's index of keys, and the conditions of appends
 //	internal/journal        the files of a log directory's commit journal, and the pacing of commits
 //	internal/scrub          periodically verifies all files, at a limited rate
 //	internal/logrepair      repairs a partition's log in place, from the other replicas
@@ -207,7 +208,8 @@
 //     requests in order (replica/shard.go:settle).
 //
 // With acks=all, step 5 also waits for the followers (see "Replication"), and step 3 may wait
-// briefly for more small batches (replica/gather.go).
+// briefly for more small batches (replica/gather.go). In a topic with conditional appends, step 3
+// first checks the batch against the key index (replica/keys.go:checkConditions).
 //
 // # Fetching
 //

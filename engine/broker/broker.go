@@ -277,7 +277,7 @@ func (b *Broker) openLogs() error {
 	followCommitInterval(b)
 	shards := replica.ShardsConfig{
 		Count: max(b.cfg.CPUs, 1), QueueMax: b.cfg.Limits.Storage.ShardQueueMax,
-		StageBytesMax: b.cfg.Limits.Storage.StageBytesMax, WaitersMax: b.cfg.Limits.Storage.WaitersMax,
+		StageBytesMax: b.cfg.Limits.Storage.StageBytesMax, WaitersMax: b.cfg.Limits.Storage.WaitersMax, KeyIndex: limits.KeyIndexOf(b.cfg.Limits.Memory),
 	}
 	if b.cfg.Adjust.Shards != nil {
 		b.cfg.Adjust.Shards(&shards)

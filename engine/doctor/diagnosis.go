@@ -85,6 +85,8 @@ type Facts struct {
 	// transactional IDs and groups use on each broker that responded.
 	Limits      []Limit
 	ClientState []budget.Usage
+	// KeyIndexes lists the key indexes on this node that need attention.
+	KeyIndexes []KeyIndex
 	// Connectors holds the findings of the connector runtime.
 	Connectors []Finding
 }
@@ -115,6 +117,7 @@ func Diagnose(f *Facts) []Finding {
 	if f.Long.Count > 0 {
 		d.addf(Note, "read_committed consumers are blocked by %s open for over a minute: %s", plural.Count(f.Long.Count, "transaction"), f.Long)
 	}
+	d.keyIndexes(f.KeyIndexes)
 	d.found = append(d.found, f.Connectors...)
 	d.security(f.Security)
 	d.settings(f)

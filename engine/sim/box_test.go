@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cairn/engine/broker"
+	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
 	"cairn/engine/broker/topics"
 	"cairn/engine/ensemble"
@@ -200,6 +201,9 @@ func (w *world) nodeConfig(b *box) node.Config {
 	if w.kafka != nil {
 		adjust.Broker.Topics = func(c *topics.Config) { c.RetentionInterval = time.Second }
 		w.kafka.outages.configure(&cfg, &adjust)
+	}
+	if w.cfg.events {
+		adjust.Broker.Shards = func(c *replica.ShardsConfig) { c.KeyIndex = tinyKeyIndex }
 	}
 	w.churn.configure(&cfg, &adjust)
 	if w.cfg.bug != nil {

@@ -29,6 +29,7 @@ type kafka struct {
 	admin        *admin
 	journals     *journals
 	outages      *outages         // nil in a run without
+	events       *events          // nil in a run without conditional appends
 	ids          map[int64]string // whose a producer id is
 	looked       map[*replica.Replica]*replica.View
 	all          []*replica.Replica // of the present look
@@ -123,12 +124,14 @@ func (k *kafka) start() {
 	}
 	k.reader = newReader(k.w, 0)
 	k.outages.start()
+	k.events = startEvents(k.w)
 }
 
 // drain has nothing new begin.
 func (k *kafka) drain() {
 	k.admin.calm = true
 	k.outages.drain()
+	k.events.drain()
 	for _, p := range k.producers {
 		p.draining = true
 	}
@@ -371,7 +374,7 @@ func (k *kafka) whole() bool {
 func (k *kafka) inSync() bool { return k.lacks(false) == "" }
 
 // describe says what is missing for everybody to have everything.
-func (k *kafka) describe() string { return k.lacks(true) + k.outages.lacks() }
+func (k *kafka) describe() string { return k.lacks(true) + k.outages.lacks() + k.events.lacks() }
 
 func (k *kafka) lacks(records bool) string {
 	var lacks []string
@@ -416,6 +419,7 @@ func (k *kafka) lacks(records bool) string {
 func (k *kafka) judge() {
 	k.judgeTransactions()
 	k.outages.judge()
+	k.events.judge()
 	for _, p := range k.partitions {
 		var boxes []uint64
 		var start int64 // from where on all have it

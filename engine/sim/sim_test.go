@@ -78,7 +78,7 @@ func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]in
 	if cfg.founds && n == seedsDefault {
 		n = foundingSeeds
 	}
-	if testing.Short() && cfg.journal {
+	if testing.Short() && (cfg.journal || cfg.events) {
 		n = min(n, 2)
 	} else if testing.Short() {
 		n = min(n, shortSeeds)
@@ -109,6 +109,8 @@ func (w *world) testName() string {
 	switch {
 	case w.cfg.journal:
 		return "TestJournal"
+	case w.cfg.events:
+		return "TestConditionalAppends"
 	case w.kafka != nil:
 		return "TestBrokers"
 	case w.founding != nil:

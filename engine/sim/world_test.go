@@ -93,6 +93,8 @@ type config struct {
 	journal bool
 	// outages: nodes also stay away for long, while compaction purges. See kafkaoutage_test.go.
 	outages bool
+	// events: writers also race on a topic with conditional appends. See kafkaevents_test.go.
+	events bool
 	// founds: the boxes know a secret and how many they are, and found a cluster.
 	founds bool
 	// began is what the clocks say at first; zero: a time before the binary's day, at which they

@@ -51,6 +51,16 @@ func (r *Record) Headers() []HeaderField {
 	return fields
 }
 
+// EachHeader calls f for each header in order, without allocating. A nil value is null.
+func (r *Record) EachHeader(f func(key, value []byte)) {
+	p := parser{b: r.headers}
+	for range r.headerCount {
+		key, _ := p.bytes()
+		value, _ := p.bytes()
+		f(key, value)
+	}
+}
+
 // Timestamp returns the record's timestamp in Unix milliseconds, given the header of its batch.
 func (r *Record) Timestamp(h *Header) int64 {
 	if h.Attributes.LogAppendTime() {

@@ -88,7 +88,8 @@ func (s *Server) takeProduce(r *request) *produce {
 // release returns p to the pool after its response has been sent.
 func (p *produce) release() {
 	for _, a := range p.appends[:p.used] {
-		a.Batch, a.Behind, a.leader, a.topic, a.in, a.out, a.Err = nil, nil, nil, nil, nil, nil, nil
+		a.Conditions.Release()
+		a.Batch, a.Behind, a.leader, a.topic, a.in, a.out, a.Err, a.Conditions = nil, nil, nil, nil, nil, nil, nil, nil
 	}
 	p.r, p.req, p.snap, p.used = nil, nil, nil, 0
 	p.failed.Store(false)
@@ -209,6 +210,9 @@ func (p *produce) prepare() {
 				continue
 			}
 			transactional, err := p.s.checkProduced(a.Batch, topic, p.r.version, now)
+			if err == nil && topic.Settings.KeyIndex {
+				err = a.readKeys()
+			}
 			if err != nil {
 				a.fail(produceCode(p.s, err), err)
 			} else if transactional && p.req.TransactionID == nil {
@@ -231,6 +235,10 @@ func grow[T any](s []T, n int) []T {
 func (a *produceAppend) done(*replica.AppendRequest) {
 	a.out.LogStartOffset = a.LogStart
 	if a.Err != nil {
+		if errors.Is(a.Err, replica.ErrRejected) && a.p.s.deps.Recent != nil {
+			a.confirmRejection()
+			return
+		}
 		a.fail(produceCode(a.p.s, a.Err), a.Err)
 	} else {
 		a.out.BaseOffset, a.out.LogAppendTime = a.BaseOffset, a.LogAppendTime
@@ -260,7 +268,7 @@ func (a *produceAppend) fail(code int16, err error) {
 			kmsg.ProduceResponseTopicPartitionErrorRecord{RelativeOffset: int32(record.Index), ErrorMessage: &text})
 	case errors.Is(err, seglog.ErrFull):
 		err = errDiskFull
-	case errors.Is(err, partition.ErrProducerStateFull):
+	case errors.Is(err, partition.ErrProducerStateFull), code == kerr.PolicyViolation.Code && err != nil:
 	case err != nil && (code == kerr.InvalidRecord.Code || code == kerr.InvalidTimestamp.Code || code == kerr.MessageTooLarge.Code):
 	default:
 		return

@@ -28,6 +28,8 @@ import (
 //
 // The handler runs on the connection's reader goroutine. It reads the indexes and, for a timestamp,
 // part of the log.
+//
+// A request with a tagged field of cairn's own queries the key index instead (keys.go).
 
 const (
 	timestampLatest               int64 = -1
@@ -46,6 +48,10 @@ var specialSince = map[int64]int16{
 
 func (s *Server) handle02ListOffsets(r *request) {
 	req := r.body.(*kmsg.ListOffsetsRequest)
+	if query := taggedQuery(req); query != nil {
+		s.findKey(r, req, query)
+		return
+	}
 	snap := s.deps.Catalog.Current()
 	resp := kmsg.NewPtrListOffsetsResponse()
 	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, 0, len(req.Topics))

@@ -46,6 +46,10 @@ var errorCodes = []struct {
 	{replica.ErrClosed, kerr.NotLeaderForPartition.Code},
 	{replica.ErrTooLarge, kerr.MessageTooLarge.Code},
 
+	{replica.ErrRejected, kerr.PolicyViolation.Code},
+	{replica.ErrKeyQuery, kerr.InvalidRequest.Code},
+	{replica.ErrKeyIndex, kerr.KafkaStorageError.Code},
+
 	{seglog.ErrOutOfRange, kerr.OffsetOutOfRange.Code},
 	{partition.ErrNoCommonEpoch, kerr.OffsetOutOfRange.Code},
 	// A full disk gets the same code as in Kafka. Unlike in Kafka, the log directory stays online,

@@ -238,7 +238,7 @@ func (r *rig) lead(name string) {
 		set := t.Settings
 		rep, err := r.shards.Open(log, 0, &replica.Config{
 			Log: seglog.DefaultConfig(), Durability: partition.Flushed, InSyncMin: 1, BatchBytesMax: int(set.MaxMessageBytes),
-			Compact: set.Compact, LogAppendTime: set.TimestampType == 1, ProducersMax: 1000,
+			Compact: set.Compact, LogAppendTime: set.TimestampType == 1, ProducersMax: 1000, KeyIndex: set.KeyIndex, Conditional: set.Conditional,
 		})
 		if err != nil {
 			r.t.Fatal(err)

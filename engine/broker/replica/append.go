@@ -9,6 +9,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/keyindex"
 )
 
 // write processes a replica's queued appends in order. It validates each append and assigns its
@@ -43,15 +44,25 @@ func (s *shard) write(r *Replica) {
 		if len(staged) > 0 && (stagedBytes+len(a.Batch) > s.cfg.StageBytesMax || s.startsSegment(r, a, at, stagedBytes)) {
 			flush(i)
 		}
+		conditional := o.config.Conditional || a.Conditions != nil
+		if conditional && !s.checkConditions(r, a, at) {
+			flush(i + 1)
+			continue
+		}
 		rolls := len(staged) == 0 && s.startsSegment(r, a, at, 0)
 		if rolls {
 			o.before = o.state.Producers.MarshalSnapshot(nil)
 		}
 		retry, err := s.prepare(r, a, at)
-		if retry && len(staged) > 0 {
-			// This batch is a duplicate, but the original may still be buffered, and its write may
-			// fail. Write the buffered appends first, then check for a duplicate again.
+		if (retry || conditional && errors.Is(err, keyindex.ErrRejected)) && len(staged) > 0 {
+			// This batch is a duplicate, or conflicts with a record. The other batch may still be
+			// buffered, and its write may fail. Write the buffered appends first, then check again.
+			expected := at
 			flush(i)
+			if conditional && at != expected && !s.checkConditions(r, a, at) {
+				flush(i + 1)
+				continue
+			}
 			retry, err = s.prepare(r, a, at)
 		}
 		if err != nil || retry {
@@ -107,13 +118,19 @@ func (o *owned) producersAt(end int64) []byte {
 }
 
 // refuseOrRepeat handles an append that will not be written. If err is set, the append fails at
-// once. Otherwise it duplicates an earlier batch, and waits until that batch is acknowledged.
+// once, unless its conditions were rejected. Otherwise it duplicates an earlier batch, and waits
+// until that batch is acknowledged.
 func (s *shard) refuseOrRepeat(r *Replica, a *AppendRequest, err error) {
-	if err != nil {
+	if a.rejection = err; err != nil {
 		s.refused.Inc()
-		a.LogStart = r.own.state.Start()
-		a.finish(err)
-		return
+		if !errors.Is(err, keyindex.ErrRejected) {
+			a.LogStart = r.own.state.Start()
+			a.finish(err)
+			return
+		}
+		// The record that this append conflicts with could still be lost in a leader change.
+		s.rejected.Inc()
+		a.end = r.own.state.End()
 	}
 	s.activate(r) // timeouts are checked only for active partitions
 	s.park(r, a)
@@ -180,6 +197,11 @@ func (s *shard) prepare(r *Replica, a *AppendRequest, at int64) (retry bool, err
 			}
 			o.state.Producers.Heard(h.ProducerID, s.now.Mono)
 			return true, nil
+		} else if a.rejection != nil {
+			// An unknown producer may start at any sequence. Its batches in flight must fail as they
+			// do for a known producer, because the client may reuse their sequence numbers.
+			o.state.Producers.Refused(h, s.now.Mono)
+			return false, a.rejection
 		} else if err := s.checkNew(r, a, h); err != nil {
 			return false, err
 		}
@@ -190,6 +212,9 @@ func (s *shard) prepare(r *Replica, a *AppendRequest, at int64) (retry bool, err
 		}
 		o.state.Stamp(b, h, at)
 		at = h.NextOffset()
+		if a.Conditions != nil {
+			o.keys.index.Add(a.Conditions, h, a.LogAppendTime)
+		}
 		if !h.Attributes.Control() {
 			o.state.Producers.AppendedAt(h, s.now.Mono)
 		}
@@ -338,6 +363,7 @@ func (s *shard) commitFailed(r *Replica, staged []*AppendRequest, cause error) {
 		s.fail(r, errors.Join(cause, err))
 	}
 	o.state.Producers.PassedHighWatermark(o.state.HighWatermark())
+	o.rewindKeys()
 	for _, a := range staged {
 		if o.err == nil && a.end <= end {
 			s.park(r, a)
@@ -366,14 +392,18 @@ func (s *shard) park(r *Replica, a *AppendRequest) {
 		a.finish(nil)
 		return
 	}
-	timeout := a.Timeout
-	if timeout <= 0 {
-		timeout = acksTimeoutDefault
-	}
-	a.deadline = s.now.Mono + timeout
+	a.deadline = s.deadlineOf(a)
 	if a.Acks == 1 {
 		o.written.put(a)
 		return
 	}
 	o.parked.put(a)
+}
+
+// deadlineOf returns when an append that begins to wait now times out.
+func (s *shard) deadlineOf(a *AppendRequest) time.Duration {
+	if a.Timeout <= 0 {
+		return s.now.Mono + acksTimeoutDefault
+	}
+	return s.now.Mono + a.Timeout
 }

@@ -323,6 +323,7 @@ func (s *shard) reload(r *Replica) error {
 		o.state.Truncated(end, view.LatestEpoch())
 	}
 	o.log.SetHighWatermark(o.state.HighWatermark())
+	defer o.rewindKeys() // with the last stable offset that the producer state gives
 	if err := loadProducers(&o.state.Producers, o.log, anyRow); err != nil {
 		s.fail(r, err)
 		return err

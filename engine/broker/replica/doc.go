@@ -11,6 +11,9 @@
 //  3. It completes the request when the flush has finished and, with acks=all, when every in-sync
 //     replica has reported the batch as durable.
 //
+// In a topic with conditional appends, step 1 also checks the batch against the partition's key
+// index. If that needs the disk, the append waits while another goroutine reads it (keys.go).
+//
 // A fetch that finds no records registers a Waiter, which is woken when the View changes.
 //
 // A follower replicates in these steps (copy.go):

@@ -10,6 +10,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/keyindex"
 )
 
 // Errors of this package. It also returns errors from packages partition, seglog and batch.
@@ -53,6 +54,10 @@ type AppendRequest struct {
 	// rejected before it reached this partition, and must be appended first. See
 	// partition.Producers.Refused.
 	Behind *batch.Header
+	// Conditions must be set for a client's append to a topic with conditional appends, and only
+	// then. Batch must be a single batch. A rejection wraps keyindex.ErrRejected. It is reported when
+	// the records that were appended before it are acknowledged, so that the client can read them.
+	Conditions *keyindex.Conditions
 	// Verified is the token that partition.Producers.Verify returned for a transactional batch. It
 	// shows that the transaction coordinator was asked whether the partition is in the transaction.
 	Verified uint64
@@ -80,10 +85,15 @@ type AppendRequest struct {
 
 	end      int64 // offset after the last record; acks=all completes when the high watermark reaches it
 	deadline time.Duration
+	// rejection is the result of shard.checkConditions.
+	rejection error
 }
 
 func (a *AppendRequest) finish(err error) {
-	a.Err = err
+	if err == nil {
+		err = a.rejection
+	}
+	a.Err, a.rejection, a.deadline = err, nil, 0
 	if err != nil {
 		a.BaseOffset = -1
 	}
@@ -111,6 +121,7 @@ type owned struct {
 	lineage        partition.Lineage
 	account        producerAccount
 	config         *Config
+	keys           *keyed           // nil without a key index
 	err            error            // why the partition is unusable
 	incoming       []*AppendRequest // appends received and not yet written
 	gathering      gathering

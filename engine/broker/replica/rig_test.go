@@ -60,7 +60,7 @@ func start(t testing.TB, fs *vfs.Mem, seed uint64, cfg *Config) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g.shards = NewShards(ShardsConfig{Count: 1, QueueMax: 1000, StageBytesMax: 2048, WaitersMax: 100}, Deps{
+	g.shards = NewShards(ShardsConfig{Count: 1, QueueMax: 1000, StageBytesMax: 2048, WaitersMax: 100, KeyIndex: tinyKeyIndex}, Deps{
 		Runtime: g.sched, Vouched: func(*Replica) { g.vouched++ },
 	})
 	hw, _ := dir.HighWatermark(tp)

@@ -8,6 +8,7 @@ import (
 
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/keyindex"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
@@ -36,6 +37,7 @@ const (
 	msgTrim
 	msgReplace
 	msgCompacted
+	msgKeys
 	msgClose
 )
 
@@ -92,20 +94,19 @@ type shard struct {
 	tick      time.Duration
 	aging     aging
 	evictor   *evictor
+	keys      *keyindex.Pool
 
-	appends, bytes, refused *observe.Counter
+	appends, bytes, refused, rejected *observe.Counter
 }
 
 func newShard(n int, cfg ShardsConfig, deps Deps) *shard {
-	if deps.Observer == nil {
-		deps.Observer = observe.Discard()
-	}
 	m := deps.Observer.Metrics
 	s := &shard{
 		cfg: cfg, deps: deps,
-		appends: m.Counter("cairn_partition_append_requests_total"),
-		bytes:   m.Counter("cairn_partition_append_bytes_total"),
-		refused: m.Counter("cairn_partition_append_refused_total"),
+		appends:  m.Counter("cairn_partition_append_requests_total"),
+		bytes:    m.Counter("cairn_partition_append_bytes_total"),
+		refused:  m.Counter("cairn_partition_append_refused_total"),
+		rejected: m.Counter("cairn_conditional_append_rejected_total"),
 	}
 	s.inbox = mailbox.New(deps.Runtime, fmt.Sprint("shard ", n), max(cfg.QueueMax, 64), s)
 	return s
@@ -188,6 +189,8 @@ func (s *shard) handle(m *message) {
 		s.onRemove(r, m)
 	case msgReplace, msgCompacted:
 		s.onCompaction(r, m)
+	case msgKeys:
+		s.onKeys(r)
 	case msgClose:
 		s.onClose(r, m.good, time.Duration(m.offset), m.closed)
 	}
@@ -216,6 +219,9 @@ func (s *shard) settle(r *Replica) {
 	}
 	if o.changed {
 		r.publish()
+	}
+	if o.keys != nil {
+		s.awaitKeys(r)
 	}
 	s.complete(r)
 	s.evictor.update(r, s.now.Mono)
@@ -251,6 +257,10 @@ func (r *Replica) publish() {
 	}
 	if offset, ok := r.shard.durableOffset(o); ok {
 		v.Vouches = offset
+	}
+	if o.keys != nil {
+		v.Keys = o.keys.index
+		v.Keys.Publish(keyindex.Log{View: v.Log, Stable: v.LastStable})
 	}
 	r.view.Store(v)
 	if old == nil {
@@ -329,6 +339,9 @@ func (s *shard) fail(r *Replica, err error) {
 // refuse fails all appends that are queued or waiting for acknowledgement with err.
 func (s *shard) refuse(r *Replica, err error) {
 	o := &r.own
+	if o.keys != nil {
+		o.resumeWaiting()
+	}
 	for _, a := range o.incoming {
 		a.finish(err)
 	}
@@ -403,11 +416,15 @@ func (s *shard) onResign(r *Replica, epoch int32) {
 		r.own.leadStart = -1
 	}
 	s.refuse(r, partition.ErrNotLeader)
+	if r.own.keys != nil {
+		r.own.keys.index.Resign()
+	}
 }
 
 func (s *shard) onConfig(r *Replica, c *Config) {
 	o := &r.own
 	o.config, o.changed = c, true
+	s.configureKeys(r)
 	before := o.state.HighWatermark()
 	o.state.SetDurability(c.Durability)
 	if o.err == nil && o.state.HighWatermark() > before { // the durability requirement was relaxed
@@ -478,6 +495,7 @@ func (s *shard) onClose(r *Replica, remove bool, until time.Duration, done func(
 	s.refuse(r, ErrClosed)
 	s.refuseStarts(r, ErrClosed)
 	s.forget(r)
+	o.closeKeys(false)
 	failed := o.err
 	o.err, o.changed = ErrClosed, true
 	r.publish()
@@ -527,6 +545,9 @@ func (s *shard) onTick() {
 		o.parked.timeOut(s.now.Mono)
 		s.flushIfDue(r)
 		o.idle++
+		if o.keys != nil {
+			s.tickKeys(r)
+		}
 		if o.startDue && o.err == nil {
 			if err := s.followStart(r); err != nil {
 				s.fail(r, err)

@@ -10,6 +10,8 @@ import (
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
 	"cairn/engine/internal/budget"
+	"cairn/engine/internal/keyindex"
+	"cairn/engine/limits"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 )
@@ -25,6 +27,8 @@ type ShardsConfig struct {
 	// WaitersMax limits the long polls parked on one partition. At the limit, the oldest is woken
 	// early.
 	WaitersMax int
+	// KeyIndex bounds the key indexes of all partitions. Default: the limits of the smallest node.
+	KeyIndex limits.KeyIndex
 
 	bugs bugs // see WithBug
 }
@@ -59,6 +63,7 @@ type Deps struct {
 // shard.
 type Shards struct {
 	shards []*shard
+	keys   *keyindex.Pool
 }
 
 // NewShards starts the shards.
@@ -69,10 +74,17 @@ func NewShards(cfg ShardsConfig, deps Deps) *Shards {
 	if deps.Budget == nil {
 		deps.Budget = budget.Unlimited()
 	}
-	s := &Shards{}
+	if deps.Observer == nil {
+		deps.Observer = observe.Discard()
+	}
+	if cfg.KeyIndex == (limits.KeyIndex{}) {
+		cfg.KeyIndex = limits.KeyIndexOf(limits.MemoryMin)
+	}
+	s := &Shards{keys: keyindex.NewPool(cfg.KeyIndex, deps.Runtime, deps.Observer)}
 	for i := range max(cfg.Count, 1) {
 		s.shards = append(s.shards, newShard(i, cfg, deps))
 		s.shards[i].evictor = &evictor{budget: deps.Budget, shards: s}
+		s.shards[i].keys = s.keys
 	}
 	return s
 }
@@ -82,6 +94,7 @@ func (s *Shards) Close() {
 	for _, sh := range s.shards {
 		sh.inbox.Close()
 	}
+	s.keys.Close()
 }
 
 // Open creates a replica from an open log, and loads its producer state up to the log end offset.
@@ -103,6 +116,7 @@ func (s *Shards) Open(log *seglog.Log, highWatermark int64, cfg *Config) (*Repli
 	// Transactions that ended below the high watermark must no longer hold back the last stable
 	// offset. Release them now rather than at the next append, which may be a long time away.
 	r.own.state.Producers.PassedHighWatermark(r.own.state.HighWatermark())
+	r.shard.configureKeys(r)
 	r.publish()
 	r.shard.evictor.opened(r)
 	return r, nil

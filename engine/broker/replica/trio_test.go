@@ -41,7 +41,8 @@ type trio struct {
 	brokerEpochs                        int64
 	vouched                             map[int32]int64 // by box: the most that it ever said
 
-	adjust func(*Config) // the settings; nil leaves them
+	adjust func(*Config)        // the settings; nil leaves them
+	send   func(leader *holder) // replaces the plain producer, if set
 	sent   []*sent
 	next   int32
 	cuts   int // truncations
@@ -102,7 +103,7 @@ func (c *trio) open(id int32) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	h.shards = NewShards(ShardsConfig{Count: 1, QueueMax: 1000, StageBytesMax: 2048, WaitersMax: 100}, Deps{
+	h.shards = NewShards(ShardsConfig{Count: 1, QueueMax: 1000, StageBytesMax: 2048, WaitersMax: 100, KeyIndex: tinyKeyIndex}, Deps{
 		Runtime: c.sched, LagMax: 200 * time.Millisecond,
 		Propose: func(_ *Replica, epoch, partitionEpoch int32, isr []partition.Member, done func(bool)) {
 			if !h.failed {
@@ -257,6 +258,10 @@ func (c *trio) carryVoucher(h *holder) {
 func (c *trio) produce() {
 	leader := c.boxes[c.leader]
 	if leader == nil {
+		return
+	}
+	if c.send != nil {
+		c.send(leader)
 		return
 	}
 	s := &sent{pid: -1, seq: c.next, n: 1 + c.rng.IntN(5)}

@@ -6,6 +6,7 @@ import (
 
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/keyindex"
 )
 
 // Config holds the settings of one partition, derived from its topic's settings. It must not be
@@ -35,6 +36,8 @@ type Config struct {
 	ProducersMax int
 	// Internal marks a topic that only coordinators write.
 	Internal bool
+	// KeyIndex is cairn.key.index. Conditional is cairn.append=conditional, and implies KeyIndex.
+	KeyIndex, Conditional bool
 }
 
 // View is an immutable snapshot of a partition's state. A new View is published after each change.
@@ -62,6 +65,8 @@ type View struct {
 	// Log gives read access to the records.
 	Log    seglog.View
 	Config *Config
+	// Keys is the partition's key index, or nil if it has none.
+	Keys *keyindex.Index
 
 	purges *purges
 }

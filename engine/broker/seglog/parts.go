@@ -14,6 +14,11 @@ func (v View) FlushedEnd() int64 { return v.log.FlushedEnd() }
 // Dir is the log directory that the log is in.
 func (v View) Dir() *Dir { return v.log.dir }
 
+// Files returns what is needed to keep derived files in the partition's directory, whose path is the
+// last result. The log ignores files with names that it does not know, and deletes them with the
+// partition.
+func (v View) Files() (vfs.FS, *vfs.Cache, string) { return v.log.dir.fs, v.log.dir.files, v.log.path }
+
 // Cleaned returns the current value of Log.Cleaned.
 func (v View) Cleaned() int64 { return v.log.Cleaned() }
 

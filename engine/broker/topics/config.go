@@ -41,6 +41,8 @@ func (o *owner) configOf(t *catalog.Topic) *replica.Config {
 		ProducerExpiration: producerExpiration,
 		ProducersMax:       o.cfg.ProducersMax,
 		Internal:           t.Internal(),
+		KeyIndex:           s.KeyIndex,
+		Conditional:        s.Conditional,
 	}
 	if !s.Flushed {
 		c.Durability = partition.Replicated

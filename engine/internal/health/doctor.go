@@ -44,7 +44,7 @@ func (r *Reporter) Facts() *doctor.Facts {
 	}
 	f.Unkept, f.Limits = slices.Clone(r.cfg.Ignored), r.limits()
 	if b := d.Broker; b != nil {
-		f.Catalog, f.ClientState = b.Catalog(), b.ClientState()
+		f.Catalog, f.ClientState, f.KeyIndexes = b.Catalog(), b.ClientState(), keyIndexes(b)
 		f.Unkept = append(f.Unkept, b.Unkept()...)
 		held := b.HeldBack(doctor.LongTransaction)
 		f.Late, f.Long = held.Late, held.Long

@@ -240,7 +240,20 @@ func (p *pass) partition(ctx context.Context, tp seglog.TopicPartition, offset i
 		}
 		offset = next
 	}
-	return first
+	if first != nil {
+		return first
+	}
+	return p.keyIndex(ctx, tp)
+}
+
+// keyIndex verifies a partition's key index, if it has one. The index rebuilds corrupt files itself.
+func (p *pass) keyIndex(ctx context.Context, tp seglog.TopicPartition) error {
+	if r, err := p.deps.Kafka.Topics.Lookup(tp.Topic, tp.Partition); err == nil {
+		if index := r.View().Keys; index != nil {
+			return index.Verify(func(bytes int64) error { return p.pace(ctx, bytes) })
+		}
+	}
+	return nil
 }
 
 // attempt calls verify with a snapshot of the partition's log. If verify finds damage or the log

@@ -1,0 +1,24 @@
+package health
+
+import (
+	"slices"
+	"strings"
+
+	"cairn/engine/broker"
+	"cairn/engine/broker/replica"
+	"cairn/engine/doctor"
+)
+
+// keyIndexes lists the key indexes that are failing or far behind, by partition.
+func keyIndexes(b *broker.Broker) (list []doctor.KeyIndex) {
+	topics, _ := broker.TopicsOf(b)
+	topics.All(func(r *replica.Replica) {
+		if index := r.View().Keys; index != nil {
+			if s := index.Status(); s.Err != nil || s.Behind > 0 {
+				list = append(list, doctor.KeyIndex{Partition: r.TopicPartition().String(), Behind: s.Behind, Err: s.Err})
+			}
+		}
+	})
+	slices.SortFunc(list, func(a, b doctor.KeyIndex) int { return strings.Compare(a.Partition, b.Partition) })
+	return list
+}
