@@ -67,6 +67,10 @@ func advice(err error) string {
 // explainRefusal adds the likely reason why a broker rejected record r. The client exposes only the
 // error code, not the broker's message.
 func explainRefusal(ctx context.Context, client *kgo.Client, r *kgo.Record, err error) error {
+	if errors.Is(err, kerr.PolicyViolation) {
+		return fmt.Errorf("%w In a topic with cairn.append=conditional, each record needs a key, a unique header cairn-id, "+
+			"and a header cairn-after with the cairn-id of the key's last record (empty for a new key): see `cairn get TOPIC KEY --json`", err)
+	}
 	if r == nil || len(r.Key) > 0 || !errors.Is(err, kerr.InvalidRecord) {
 		return err
 	}

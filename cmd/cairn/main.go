@@ -61,7 +61,7 @@ func rootCommand() *cobra.Command {
 	}
 	root.PersistentFlags().Bool("json", false, "print machine-readable JSON, one value per line")
 	root.SetFlagErrorFunc(flagError)
-	root.AddCommand(startCommand(), topicCommand(), groupCommand(), produceCommand(), consumeCommand(), zkCommand(), clusterCommand(), machineCommand(), joinCommand(), securityCommand(), userCommand(), aclCommand(), quotaCommand(), clientConfigCommand(),
+	root.AddCommand(startCommand(), topicCommand(), groupCommand(), produceCommand(), consumeCommand(), getCommand(), zkCommand(), clusterCommand(), machineCommand(), joinCommand(), securityCommand(), userCommand(), aclCommand(), quotaCommand(), clientConfigCommand(),
 		brokerCommand(), transactionCommand(), tokenCommand(), contextCommand(), connectCommand(), transformCommand(), modelCommand(), logsCommand(),
 		auditCommand(), dataCommand(), dumpCommand(), backupCommand(), restoreCommand(), doctorCommand(), scrubCommand(), probeCommand(), tuneCommand(), kubernetesCommand(), versionCommand())
 	group(root)

@@ -28,6 +28,8 @@ var kafkaRows = []row{
 	{ID: "produceValue", Path: "/topics/roles/value", Body: `{"t":1}`, Want: reading, Prepare: prepareTopic},
 	{ID: "produceRecords", Path: "/topics/roles/records", Body: `{"records":[{"value":{"text":"1"}}]}`, Want: reading, Prepare: prepareTopic},
 	{ID: "readRecords", Path: "/topics/roles/records", Want: reading, Prepare: prepareTopic},
+	{ID: "getKey", Path: "/topics/roles-keys/key?key=k", Want: reading, Prepare: prepareKeys},
+	{ID: "getKeyHistory", Path: "/topics/roles-keys/key/history?key=k", Want: reading, Prepare: prepareKeys},
 	{ID: "readSeries", Path: "/topics/roles/series", Want: reading, Prepare: prepareTopic},
 	{ID: "tailRecords", Path: "/topics/roles/tail", Want: reading, Prepare: prepareTopic},
 	{ID: "readLogs", Path: "/topics/roles/logs", Want: reading, Prepare: prepareTopic},

@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"mime"
+	"net/http"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/internal/services/api"
@@ -165,6 +167,9 @@ func (s *service) produce(ctx context.Context, client *kgo.Client, name string, 
 // records are stored, because a script that only checks the status would overlook a 207.
 func produceProblem(outcomes []records.Outcome, first error) error {
 	p := *api.ProblemOf(first)
+	if errors.Is(first, kerr.PolicyViolation) { // a conditional append has lost
+		p.Status = http.StatusConflict
+	}
 	uncertain := 0
 	for i, o := range outcomes {
 		if o.Err == nil {

@@ -77,6 +77,7 @@ func recordRoutes(t *api.Table, s *service) {
 	handle(t, route("readRecords", "GET", "/records", "Read or search records",
 		"One request of a search reads for less than a second. Follow the cursor to continue, and stop following it to cancel."), s.readRecords)
 	handle(t, route("readSeries", "GET", "/series", "Read a numeric JSON field over time", "Reduces the values to points for a plot, by the records' timestamps."), s.readSeries)
+	keyRoutes(t, s)
 	logRoutes(t, s)
 	stream := routesOf("Records")
 	api.HandleStream(t, stream("tailRecords", "GET", "/topics/{topic}/tail", "Follow new records", "Streams until the client disconnects."), s.tailRecords)

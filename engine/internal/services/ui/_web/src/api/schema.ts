@@ -53,6 +53,8 @@ export type GroupPartition = { committed_offset?: string; end_offset?: string; l
 export type HangingTransaction = { partition: number; start_offset: string | number }
 export type KafkaACL = { host?: string; operation: "all" | "read" | "write" | "create" | "delete" | "alter" | "describe" | "cluster_action" | "describe_configs" | "alter_configs" | "idempotent_write" | "create_tokens" | "describe_tokens" | "two_phase_commit"; pattern?: "literal" | "prefixed"; permission?: "allow" | "deny"; principal: string; resource_name?: string; resource_type: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user" }
 export type KafkaACLs = { acls: Array<KafkaACL> }
+export type KeyHistory = { items: Array<Record>; next?: string }
+export type KeyRecord = { other_partitions: Array<number>; record: Record }
 export type LagHistory = { interval_seconds: number; now: number; peak_interval_seconds: number; times: Array<number>; topics: Array<LagSeries>; untracked: Array<string> }
 export type LagSeries = { topic: string; values: Array<number | null> }
 export type LogEntry = { app?: string; fields?: { [key: string]: string }; host?: string; message: Bytes; offset: string; partition: number; pid?: string; severity?: string; timestamp_ms: string; truncated?: boolean; unreadable?: string }
@@ -234,6 +236,8 @@ export interface Routes {
   "GET /topics/{topic}/audit/{partition}/proof": { args: { path: { topic: string; partition: number | string }; query: { size?: number | string; offset: number | string } }; result: AuditProof }
   "GET /topics/{topic}/audit/{partition}/tree": { args: { path: { topic: string; partition: number | string } }; result: AuditTree }
   "GET /topics/{topic}/export": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; format?: "jsonl" | "csv"; fields?: Array<string> } }; result: undefined }
+  "GET /topics/{topic}/key": { args: { path: { topic: string }; query: { key: string; base64?: boolean; at?: string; partition?: Array<number | string>; truncate?: number | string } }; result: KeyRecord }
+  "GET /topics/{topic}/key/history": { args: { path: { topic: string }; query: { key: string; base64?: boolean; at?: string; partition?: Array<number | string>; truncate?: number | string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: KeyHistory }
   "GET /topics/{topic}/logs": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; to_time?: string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: LogPage }
   "GET /topics/{topic}/logs/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; last?: number | string; after?: string } }; result: LogTailEvent }
   "POST /topics/{topic}/partitions": { args: { path: { topic: string }; body: PartitionCountChange }; result: undefined }
