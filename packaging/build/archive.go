@@ -122,9 +122,14 @@ func (r *release) writeImage() error {
 		if err != nil {
 			return err
 		}
+		licences, err := os.ReadFile(filepath.Join(r.work, "licences.gz"))
+		if err != nil {
+			return err
+		}
 		var layer bytes.Buffer
 		if err := r.writeTar(&layer, []entry{
 			{name: "cairn", mode: 0o755, body: binary},
+			{name: "licences.gz", mode: 0o644, body: licences},
 			{name: "data/", mode: 0o750, owner: imageUser},
 		}); err != nil {
 			return err
