@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn-image/disk"
+	"cairn/cmd/cairn-image/fat"
 	"cairn/cmd/cairn-image/initramfs"
 	"cairn/platform/appliance/bundle"
 )
@@ -101,7 +102,11 @@ func (o *buildOptions) run(out io.Writer) error {
 	if warning := staleness(o.packages, b, time.Now()); warning != "" {
 		_, _ = fmt.Fprintln(out, "warning:", warning)
 	}
-	s, err := assemble(b, o.packages, cairn, identity)
+	licences, compressed, err := o.licences(out, b, cairn)
+	if err != nil {
+		return err
+	}
+	s, err := assemble(b, o.packages, cairn, append(identity, compressed))
 	if err != nil {
 		return err
 	}
@@ -119,6 +124,7 @@ func (o *buildOptions) run(out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	files = append(files, fat.File{Name: licencesName, Data: licences})
 	image := disk.Layout{Version: o.version, Board: b.name, Index: o.index, Time: written, Boot: files, Hybrid: b.name == "pi"}
 	if settings != nil {
 		addSettings(&image, settings)

@@ -26,7 +26,16 @@ const fileBytesMax = 256 << 20
 // such as usr/lib/firmware/tigon/tg3.bin. A symbolic link counts as a copy of its target, provided
 // that both are wanted. Files reads the whole package, so corruption anywhere is an error.
 func Files(pkg io.Reader, want func(path string) bool) (map[string][]byte, error) {
-	compressed, err := member(bufio.NewReaderSize(pkg, 1<<20), "data.tar")
+	return extract(pkg, "data.tar", want)
+}
+
+// Control returns a package's control files, such as control and md5sums, by name.
+func Control(pkg io.Reader) (map[string][]byte, error) {
+	return extract(pkg, "control.tar", func(string) bool { return true })
+}
+
+func extract(pkg io.Reader, archiveName string, want func(path string) bool) (map[string][]byte, error) {
+	compressed, err := member(bufio.NewReaderSize(pkg, 1<<20), archiveName)
 	if err != nil {
 		return nil, err
 	}
