@@ -178,7 +178,7 @@ func TestPowerCutsDuringMoves(t *testing.T) {
 	systems := []*machine.Drive{nvme("one", used(t)), nvme("two", blank(gigabyte))}
 	stores := []*machine.Drive{nvme("three", blank(gigabyte)), nvme("four", used(t))}
 	drives := slices.Concat([]*machine.Drive{stick}, systems, stores)
-	v := newVM(t, machine.Config{Drives: drives})
+	v := newVM(t, machine.Config{Drives: drives, Memory: roomy})
 	v.on()
 	v.serves()
 	v.use("-keep", "kept")

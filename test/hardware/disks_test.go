@@ -25,6 +25,9 @@ const (
 	saysWaiting   = "the node does not start without its data disk"
 )
 
+// roomy is the memory of these machines, in MB. The firmware needs some for each disk controller.
+const roomy = 512
+
 // used returns a disk with another system's files.
 func used(t *testing.T) *disk.Disk {
 	file := filepath.Join(scratch(t), "used")
@@ -77,7 +80,7 @@ func TestDisksInstall(t *testing.T) {
 	stick, ssd := usb("stick", flashed(t, settings)), nvme("ssd", used(t))
 	drives := []*machine.Drive{stick, ssd}
 	ssd.Disk.Record()
-	v := newVM(t, machine.Config{Drives: drives})
+	v := newVM(t, machine.Config{Drives: drives, Memory: roomy})
 	v.on()
 	v.serves()
 	v.use("-keep", "before")
@@ -127,7 +130,7 @@ func TestMovesFromSettings(t *testing.T) {
 	drives := []*machine.Drive{stick, ssd, store, later}
 	later.Unplugged = true
 	later.Disk.Record()
-	v := newVM(t, machine.Config{Drives: drives})
+	v := newVM(t, machine.Config{Drives: drives, Memory: roomy})
 	v.on()
 	v.serves()
 	v.use("-keep", "kept")
@@ -162,7 +165,7 @@ func TestDisksDataDisk(t *testing.T) {
 	spare.Device += ",bootindex=1"
 	spare.Unplugged = true
 	drives := []*machine.Drive{stick, store, spare}
-	v := newVM(t, machine.Config{Drives: drives})
+	v := newVM(t, machine.Config{Drives: drives, Memory: roomy})
 	v.on()
 	v.serves()
 	v.use("-keep", "before")
