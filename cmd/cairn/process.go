@@ -81,7 +81,9 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 		Dial:      l.site.DialContext, Host: host.This, Tight: l.keeper.Tight, Networks: discovery.OwnNetworks, Sections: machineSections, UpdateKept: machineUpdateKept,
 		Find: func(found func(cluster string, node uint64, address string)) {
 			go findNodes(ctx, l.site, found)
-			if l.cfg.SecretFile != "" {
+			// Each address found here is tried for every node, at the cost of a TLS handshake. With
+			// link-advertise that is wasted, because the other nodes can still reach this one.
+			if l.cfg.SecretFile != "" && l.cfg.LinkAdvertise == "" {
 				go lookUp(ctx, l.site, l.cfg.Join, func(address string) { found("", 0, address) })
 			}
 		},
