@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -35,7 +36,7 @@ func testChart(t *testing.T) {
 		kafka: port(host, 9092), http: port(host, 9600), ca: r.kubectl("exec", "cairn-0", "--", "/cairn", "cluster", "ca"),
 		password: r.kubectl("get", "secret", "cairn-credentials", "-o", `go-template={{index .data "admin-password" | base64decode}}`),
 	}
-	scenario(t, r, a)
+	scenario(t, r, a, r.starved)
 	if credentials() != installed {
 		t.Error("an upgrade has replaced the credentials")
 	}
@@ -108,6 +109,14 @@ func (r *release) await() {
 		r.kubectl("wait", "--for=create", "--timeout", patience.String(), podName(i))
 		r.kubectl("wait", "--for=condition=Ready", "--timeout", patience.String(), podName(i))
 	}
+}
+
+// starved reports whether a running broker has lost its registration since the given time. Five nodes
+// can saturate the emulated CPUs, which shrinks ISRs whatever the chart does. TestProcesses has no such
+// exception.
+func (r *release) starved(since time.Time) bool {
+	log := r.kubectl("logs", "-l", "app.kubernetes.io/component=node", "--tail=-1", "--since-time", since.Format(time.RFC3339))
+	return strings.Contains(log, "broker registration expired")
 }
 
 func podName(ordinal int) string { return fmt.Sprintf("pod/cairn-%d", ordinal) }

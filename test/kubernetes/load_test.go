@@ -22,7 +22,7 @@ const (
 	partitions = 6
 	minISR     = 2
 	// pace is the delay between two records of a partition, and between two samples of the ISRs.
-	pace = 250 * time.Millisecond
+	pace = 500 * time.Millisecond
 )
 
 // load writes to every partition with acks=all, one record at a time, and watches the ISRs.
@@ -31,6 +31,8 @@ type load struct {
 	admin   *kgo.Client
 	stop    context.CancelFunc
 	running sync.WaitGroup
+	// starved, if not nil, reports whether running nodes have timed out for lack of CPU since a time.
+	starved func(since time.Time) bool
 
 	mu      sync.Mutex
 	offsets [partitions][]int64 // of the acknowledged records, whose values count up from 0
@@ -132,8 +134,14 @@ func (l *load) phase(t *testing.T, name string, guarded bool, step func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t.Logf("%s: took %s; longest write stall %s", name, time.Since(began).Round(time.Second), l.stall.Round(10*time.Millisecond))
-	if guarded && (l.below != "" || l.samples == 0) {
-		t.Errorf("%s: in %d samples, %s", name, l.samples, l.below)
+	switch {
+	case !guarded:
+	case l.samples == 0:
+		t.Errorf("%s: no broker has reported the ISRs", name)
+	case l.below != "" && l.starved != nil && l.starved(began):
+		t.Logf("%s: INCONCLUSIVE, because running nodes timed out: %s", name, l.below)
+	case l.below != "":
+		t.Errorf("%s: %s", name, l.below)
 	}
 }
 

@@ -50,7 +50,7 @@ func newProcesses(t *testing.T) (*processes, access) {
 
 func TestProcesses(t *testing.T) {
 	s, a := newProcesses(t)
-	scenario(t, s, a)
+	scenario(t, s, a, nil)
 
 	// Three nodes cannot spare one, and a refused drain leaves the node as it was.
 	if _, err := try("", s.exec(2, "cluster", "drain")...); err == nil || !strings.Contains(err.Error(), "only 2 nodes would remain") {

@@ -2,7 +2,10 @@
 
 package kubernetes
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // statefulSet runs the nodes of a cluster. Every pod that starts gets a new IP address. Each method
 // returns once the surplus pods are gone, and the others pass their readiness probe.
@@ -15,10 +18,12 @@ type statefulSet interface {
 	loseVolume(ordinal int)
 }
 
-// scenario takes a new cluster of three nodes through its life, under load.
-func scenario(t *testing.T, set statefulSet, a access) {
+// scenario takes a new cluster of three nodes through its life, under load. The last argument is
+// load.starved.
+func scenario(t *testing.T, set statefulSet, a access, starved func(time.Time) bool) {
 	a.checkClosed(t)
 	l := startLoad(t, a)
+	l.starved = starved
 	whole := func(n int, spread bool) {
 		t.Helper()
 		eventually(t, "all members", func() error { return a.checkMembers(n) })
