@@ -2,15 +2,15 @@
 // root, and is behind the build tag kubernetes. The script run starts it in network and mount
 // namespaces of its own, which have no route to another machine:
 //
-//	test/kubernetes/run -skip TestKubernetes
-//	test/kubernetes/run -run TestKubernetes
+//	test/kubernetes/run                        # TestKubernetes
+//	test/kubernetes/run -skip TestKubernetes   # the other tests
 //
 // TestKubernetes runs a real control plane, and the kubelet in a virtual machine, because the kubelet
 // changes sysctls and cgroups. TestProcesses follows the same scenario (scenario_test.go) with plain
 // processes, which is much faster. To boot Kubernetes only once for many runs:
 //
 //	TEST_CLUSTER=/tmp/cluster test/kubernetes/run -run TestHold -timeout 0 &
-//	TEST_CLUSTER=/tmp/cluster test/kubernetes/run -run TestKubernetes
+//	TEST_CLUSTER=/tmp/cluster test/kubernetes/run
 //
 // TEST_PACKAGES names the output of `make packages`, to use instead of a new build.
 package kubernetes

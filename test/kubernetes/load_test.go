@@ -22,7 +22,7 @@ const (
 	partitions = 6
 	minISR     = 2
 	// pace is the delay between two records of a partition, and between two samples of the ISRs.
-	pace = 500 * time.Millisecond
+	pace = 250 * time.Millisecond
 )
 
 // load writes to every partition with acks=all, one record at a time, and watches the ISRs.
