@@ -273,7 +273,7 @@ func drainPath(node int64) string { return path.Join(catalog.DrainsPath, strconv
 // holding summarizes the partition replicas that are assigned to a node.
 type holding struct {
 	replicas int
-	factor   int    // the highest replication factor of tpromote partitions
+	factor   int    // the highest replication factor of their partitions
 	widest   string // a partition with that factor
 }
 
