@@ -15,6 +15,8 @@ type board struct {
 	machine elf.Machine
 	cmdline string
 	boot    bootFiles // nil if the board has no disk image and boots only with qemu's -kernel
+	// stable selects Debian's stable kernel even if the backported one has been downloaded too.
+	stable bool
 }
 
 // bootFiles returns the files of the boot partition, with the system installed in the first of the
@@ -27,11 +29,18 @@ type bootFiles func(b board, packages string, s *system, version, cmdline string
 //   - gpt makes the kernel use the backup partition table if the primary one is damaged.
 //   - rootfstype=ramfs lets the initramfs use more than half of the memory on a small machine
 //     (init/do_mounts.c, init_rootfs).
+//   - hugepages=0 is the default, but naming it makes the EFI stub put the kernel at a fixed physical
+//     address (drivers/firmware/efi/libstub/x86-stub.c). A random one can split 256 MB so that the
+//     initramfs no longer fits. The kernel's virtual address stays random.
+//   - cma lowers the 64 MiB that the kernel reserves for video devices, which have no drivers here.
+//
+// The arm64 image has the stable kernel, because Debian does not compress arm64 kernels and UEFI
+// cannot load the larger backported one in 256 MB.
 var boards = []board{
-	{"amd64", "amd64", elf.EM_X86_64, "console=tty0 console=ttyS0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs", efi("x64")},
-	{"arm64", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyAMA0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs", efi("aa64")},
-	{"pi", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyAMA10,115200 console=ttyS1,115200 panic=10 loglevel=6 gpt rootfstype=ramfs iomem=relaxed", raspberryPi},
-	{"armv7", "armhf", elf.EM_ARM, "console=tty0 console=ttyAMA0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs", nil},
+	{"amd64", "amd64", elf.EM_X86_64, "console=tty0 console=ttyS0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs hugepages=0", efi("x64"), false},
+	{"arm64", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyAMA0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs cma=16M", efi("aa64"), true},
+	{"pi", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyAMA10,115200 console=ttyS1,115200 panic=10 loglevel=6 gpt rootfstype=ramfs iomem=relaxed", raspberryPi, false},
+	{"armv7", "armhf", elf.EM_ARM, "console=tty0 console=ttyAMA0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs", nil, true},
 }
 
 func boardOf(name string) (board, error) {

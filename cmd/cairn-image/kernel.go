@@ -22,7 +22,8 @@ import (
 //     usr/lib/modules/RELEASE/vmlinuz.
 func readKernel(packages string, b board) (*system, map[string][]byte, error) {
 	names := []string{"linux-image-"}
-	if split, _ := filepath.Glob(filepath.Join(packages, b.arch, "linux-binary-*.deb")); len(split) > 0 { // readPackage reports a bad pattern
+	split, _ := filepath.Glob(filepath.Join(packages, b.arch, "linux-binary-*.deb")) // readPackage reports a bad pattern
+	if len(split) > 0 && !b.stable {
 		names = []string{"linux-base-", "linux-binary-", "linux-modules-"}
 	}
 	files := map[string][]byte{}

@@ -43,6 +43,22 @@ func TestKernelLayouts(t *testing.T) {
 	}
 }
 
+func TestBoardsOfOneArchitectureHaveDifferentKernels(t *testing.T) {
+	dir := t.TempDir()
+	kernelPackages(t, dir, "arm64", nil)
+	write(t, filepath.Join(dir, "arm64", "linux-image-6.12_1.deb"),
+		specimen.Package(map[string]string{"boot/vmlinuz-6.12": "kernel", "usr/lib/modules/6.12/modules.builtin": "a.ko"}))
+	for name, want := range map[string]string{"arm64": "6.12", "pi": "7.3-arm64"} {
+		b, err := boardOf(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s, _, err := readKernel(dir, b); err != nil || s.release != want {
+			t.Errorf("%s: read %+v, %v, want %s", name, s, err, want)
+		}
+	}
+}
+
 func TestOnlyRequestedFirmwareIsIncluded(t *testing.T) {
 	files, err := readFirmware(packages(t), boards[0], []string{"rtl_nic/link.fw", "rtl_nic/unreleased.fw"})
 	if err != nil || len(files) != 1 || files[0].Path != "/lib/firmware/rtl_nic/link.fw.zst" {

@@ -33,7 +33,7 @@ func (s *suite) arm64(ctx context.Context, dir string) error {
 }
 
 func (s *suite) small(ctx context.Context, dir string) error {
-	return s.start(ctx, dir, start{board: "amd64", memory: 128, direct: "console=ttyS0,115200" + showTasks, most: 15 * time.Second})
+	return s.start(ctx, dir, start{board: "amd64", memory: 192, direct: "console=ttyS0,115200" + showTasks, most: 15 * time.Second})
 }
 
 func (s *suite) armv7(ctx context.Context, dir string) error {

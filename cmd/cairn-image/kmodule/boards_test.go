@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -26,98 +27,123 @@ var packagesFlag = flag.String("packages", "", "directory into which cmd/cairn-i
 // consequences.
 var withoutDriver = []string{"fsl,imx8mm-tmu", "fsl,imx8mp-tmu"}
 
-// TestSupportedBoards checks the device tree of each board in the manual against the modules of an
-// arm64 image. test/image/boards runs it.
-func TestSupportedBoards(t *testing.T) {
-	files, release := kernelFiles(t)
-	tree, err := NewTree(release, files)
-	if err != nil {
-		t.Fatal(err)
-	}
-	image, err := tree.Choose("arm64")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name := range tree.files {
-		if _, err := tree.parse(name); err != nil {
-			t.Fatal(err)
-		}
-	}
-	k := drivers{image: image, debian: tree.index(slices.Collect(maps.Keys(tree.files))), kernel: files[Directory+release+"/vmlinuz"]}
+// generic matches the nodes that need no driver of their own: parts of their parent, standard
+// Ethernet PHYs, and USB hubs.
+var generic = regexp.MustCompile(`^(snps,dwmac-mdio|arm,scpi-dvfs-clocks|ethernet-phy-ieee802\.3-c22|usb424,9514)$`)
 
+// TestSupportedBoards checks the device tree of each board in the manual against the modules of the
+// board's image. test/image/boards runs it.
+func TestSupportedBoards(t *testing.T) {
 	manual, err := os.ReadFile("../../../docs/hardware.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	boards := regexp.MustCompile("`([a-z]+/[a-z0-9-]+\\.dtb)`").FindAllSubmatch(manual, -1)
-	if len(boards) < 10 {
-		t.Fatalf("the manual names only %d device trees", len(boards))
-	}
-	lacking := func(t *testing.T, k drivers, board string) (problems []string) {
-		t.Helper()
-		fdt, err := dt.ReadFDT(bytes.NewReader(files[Directory+release+"/dtb/"+board]))
-		if err != nil {
-			t.Fatalf("read the device tree: %v", err)
-		}
-		var disk, usb bool
-		for _, node := range needed(fdt.RootNode) {
-			disk, usb = disk || kind(node) == "mmc", usb || kind(node) == "usb"
-			if problem := k.lack(node); problem != "" {
-				problems = append(problems, node.Name+": "+problem)
+	treeName := regexp.MustCompile(`[a-z]+/[a-z0-9-]+\.dtb`)
+	for image, packages := range map[string]string{"arm64": "linux-image-*.deb", "pi": "linux-[bm]*.deb"} {
+		t.Run(image, func(t *testing.T) {
+			t.Parallel()
+			var boards []string
+			for line := range strings.Lines(string(manual)) {
+				if strings.HasPrefix(line, "| `"+image+"` |") {
+					boards = append(boards, treeName.FindAllString(line, -1)...)
+				}
 			}
-		}
-		if !disk || !usb {
-			t.Errorf("found an SD or eMMC controller: %v; found a USB controller: %v", disk, usb)
-		}
-		return problems
-	}
-	for _, board := range boards {
-		t.Run(string(board[1]), func(t *testing.T) {
-			for _, problem := range lacking(t, k, string(board[1])) {
-				t.Error(problem)
+			if len(boards) == 0 {
+				t.Fatal("the manual names no device tree")
+			}
+			k := readDrivers(t, packages)
+			for _, board := range boards {
+				for _, problem := range k.problems(board) {
+					t.Errorf("%s: %s", board, problem)
+				}
+			}
+			if image != "pi" {
+				return
+			}
+			// The check itself must notice a missing module that only other devices depend on.
+			k.image.Modules = slices.DeleteFunc(k.image.Modules, func(m kmodule.Module) bool { return m.Name == "clk_rp1" })
+			if problems := k.problems("broadcom/bcm2712-rpi-5-b.dtb"); len(problems) != 1 || !strings.Contains(problems[0], "clk_rp1") {
+				t.Errorf("without clk_rp1: problems %q", problems)
 			}
 		})
 	}
-	t.Run("a missing supplier is noticed", func(t *testing.T) {
-		k.image = &kmodule.Index{Modules: slices.DeleteFunc(slices.Clone(image.Modules), func(m kmodule.Module) bool { return m.Name == "clk_rp1" })}
-		if problems := lacking(t, k, "broadcom/bcm2712-rpi-5-b.dtb"); len(problems) != 1 || !strings.Contains(problems[0], "clk_rp1") {
-			t.Errorf("problems %q", problems)
-		}
-	})
 }
 
-// kernelFiles returns the kernel, modules and device trees of the arm64 packages.
-func kernelFiles(t *testing.T) (files map[string][]byte, release string) {
+// readDrivers reads the arm64 kernel in the packages whose names match a pattern.
+func readDrivers(t *testing.T, pattern string) (k drivers) {
 	t.Helper()
-	names, err := filepath.Glob(filepath.Join(*packagesFlag, "arm64", "linux-*.deb"))
-	if err != nil || len(names) == 0 {
-		t.Fatalf("no kernel packages in -packages %q: %v", *packagesFlag, err)
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
-	files = map[string][]byte{}
+	names, err := filepath.Glob(filepath.Join(*packagesFlag, "arm64", pattern))
+	check(err)
+	files := map[string][]byte{}
 	for _, name := range names {
 		pkg, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		check(err)
 		more, err := debian.Files(bytes.NewReader(pkg), func(file string) bool {
-			if dir, ok := strings.CutSuffix(file, "/vmlinuz"); ok {
-				release = strings.TrimPrefix(dir, Directory)
-				return true
-			}
-			return InTree(file) || strings.HasSuffix(file, ".dtb")
+			return InTree(file) || strings.HasSuffix(file, ".dtb") || strings.HasPrefix(path.Base(file), "vmlinuz")
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		check(err)
 		maps.Copy(files, more)
 	}
-	return files, release
+	// Decompressing modules is slow, and no device tree refers to those in these directories.
+	unrelated := regexp.MustCompile(`/kernel/(fs|net|lib|drivers/(scsi|md|nvme|hid|input|block|comedi|net/ethernet/(mellanox|intel|qlogic|chelsio)))/`)
+	var release string
+	var related []string
+	k.trees = map[string][]byte{}
+	for file, body := range files {
+		switch base := path.Base(file); {
+		case base == "modules.builtin":
+			release = path.Base(path.Dir(file))
+		case strings.HasPrefix(base, "vmlinuz"):
+			k.kernel = body
+		case strings.HasSuffix(base, ".dtb"):
+			k.trees[path.Base(path.Dir(file))+"/"+base] = body
+		case !unrelated.MatchString(file):
+			related = append(related, underscored(strings.TrimSuffix(base, suffix)))
+		}
+	}
+	tree, err := NewTree(release, files)
+	check(err)
+	k.image, err = tree.Choose("arm64")
+	check(err)
+	for _, name := range related {
+		_, err := tree.parse(name)
+		check(err)
+	}
+	k.debian = tree.index(related)
+	return k
 }
 
-// drivers holds the modules of the image, all of Debian's modules, and the uncompressed kernel.
+// drivers holds the modules of the image, Debian's modules, the uncompressed kernel and the device
+// trees.
 type drivers struct {
 	image, debian *kmodule.Index
 	kernel        []byte
+	trees         map[string][]byte
+}
+
+// problems lists the devices of a board for which the image has no driver.
+func (k drivers) problems(board string) (problems []string) {
+	fdt, err := dt.ReadFDT(bytes.NewReader(k.trees[board]))
+	if err != nil {
+		return []string{"read the device tree: " + err.Error()}
+	}
+	var disk, usb bool
+	for _, node := range needed(fdt.RootNode) {
+		disk, usb = disk || kind(node) == "mmc", usb || kind(node) == "usb"
+		if problem := k.lack(node); problem != "" {
+			problems = append(problems, node.Name+": "+problem)
+		}
+	}
+	if !disk || !usb {
+		problems = append(problems, fmt.Sprintf("found an SD or eMMC controller: %v; found a USB controller: %v", disk, usb))
+	}
+	return problems
 }
 
 // lack says why the image has no driver for a node, or returns "" if it has one or needs none.
@@ -137,9 +163,8 @@ func (k drivers) lack(node *dt.Node) string {
 		return fmt.Sprintf("%s needs one of the modules %v", compatible[0], available)
 	}
 	// Built-in drivers need not declare aliases, but the kernel contains the strings that they match.
-	// Two nodes only describe a part of their parent, and have no driver of their own.
 	for _, c := range compatible {
-		if bytes.Contains(k.kernel, []byte(c+"\x00")) || slices.Contains([]string{"snps,dwmac-mdio", "arm,scpi-dvfs-clocks"}, c) {
+		if bytes.Contains(k.kernel, []byte(c+"\x00")) || generic.MatchString(c) {
 			return ""
 		}
 	}
@@ -150,8 +175,9 @@ func (k drivers) lack(node *dt.Node) string {
 // (drivers/of/module.c, and the buses that identify their devices themselves).
 func modaliases(kind string, compatible []string) []string {
 	var vendor, product uint32
+	own := "of:N" + kind + "T(null)C" + strings.Join(compatible, "C")
 	if n, _ := fmt.Sscanf(compatible[0], "usb%x,%x", &vendor, &product); n == 2 {
-		return []string{fmt.Sprintf("usb:v%04Xp%04Xd0000dc00dsc00dp00ic00isc00ip00in00", vendor, product)}
+		return []string{own, fmt.Sprintf("usb:v%04Xp%04Xd0000dc00dsc00dp00ic00isc00ip00in00", vendor, product)}
 	}
 	if n, _ := fmt.Sscanf(compatible[0], "pci%x,%x", &vendor, &product); n == 2 {
 		return []string{fmt.Sprintf("pci:v%08Xd%08Xsv00000000sd00000000bc00sc00i00", vendor, product)}
@@ -160,5 +186,5 @@ func modaliases(kind string, compatible []string) []string {
 		return []string{fmt.Sprintf("mdio:%016b%016b", vendor, product)}
 	}
 	_, model, _ := strings.Cut(compatible[0], ",")
-	return []string{"of:N" + kind + "T(null)C" + strings.Join(compatible, "C"), "i2c:" + model, "spi:" + model}
+	return []string{own, "i2c:" + model, "spi:" + model}
 }

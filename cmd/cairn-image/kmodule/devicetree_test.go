@@ -11,7 +11,7 @@ import (
 )
 
 // used matches the generic node names of the devices that an appliance uses.
-var used = regexp.MustCompile(`^(mmc|sata|pcie|usb|hub|ethernet|ethernet-phy|mdio|watchdog|rtc|rng|cpu|io-domains|leds|.*fan)$`)
+var used = regexp.MustCompile(`^(mmc|sata|pcie|usb|hub|ethernet|ethernet-phy|mdio|watchdog|rtc|rng|io-domains|leds|.*fan)$`)
 
 // supplierCells maps each property that lists other nodes to the property of such a node that says
 // how many cells follow its phandle. Linux probes a device only after these suppliers
@@ -69,7 +69,7 @@ func needed(root *dt.Node) (all []*dt.Node) {
 		}
 	}
 	for _, n := range enabled {
-		if used.MatchString(kind(n)) || len(cells(n, "thermal-sensors")) > 0 {
+		if used.MatchString(kind(n)) || slices.Contains(texts(n, "device_type"), "cpu") || len(cells(n, "thermal-sensors")) > 0 {
 			add(n)
 		}
 	}
