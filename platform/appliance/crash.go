@@ -48,9 +48,11 @@ func (m *machine) recordCrashes() {
 }
 
 // reportCrash logs the beginning of a stack trace, and writes all of it to the boot partition.
+// Later failure reports of this process repeat the trace, because they replace the file.
 func (m *machine) reportCrash(trace string) {
 	const what = "cairn crashed, and the machine rebooted"
 	m.log.Error(what + "; the full stack trace is in " + reportName + " on the boot partition")
+	m.crash = trace + "\n\n"
 	lines := strings.Split(trace, "\n")
 	for _, line := range lines[:min(len(lines), crashLinesShown)] {
 		if line = strings.TrimSpace(line); line != "" {
@@ -58,7 +60,7 @@ func (m *machine) reportCrash(trace string) {
 		}
 	}
 	if why := what + ": " + lines[0]; !repeatsReport(filepath.Join(bootDir, reportName), why, time.Now()) {
-		m.writeReport(m.boot, why+"\n\n"+trace)
+		m.writeReport(m.boot, why)
 	}
 }
 

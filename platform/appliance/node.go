@@ -231,7 +231,7 @@ func (m *machine) writeReport(boot *bootPartition, why string) {
 	if err != nil {
 		m.log.Error("cannot read the kernel log", "error", err)
 	}
-	text = append([]byte(why+"\n\n"), text[max(len(text)-reportBytes, 0):]...)
+	text = append([]byte(why+"\n\n"+m.crash), text[max(len(text)-reportBytes, 0):]...)
 	err = boot.change(func() error {
 		f, err := os.Create(filepath.Join(bootDir, reportName))
 		if err != nil {

@@ -116,6 +116,18 @@ func isButton(event []byte) bool {
 // unmountTimeout is how long shutDown waits for the disks to be flushed and unmounted.
 const unmountTimeout = 30 * time.Second
 
+// unmount retries for two seconds while a file system is busy, because a background task, such as
+// saving a DHCP lease or trimming, may briefly have a file open.
+func unmount(dir string) (err error) {
+	for range 20 {
+		if err = unix.Unmount(dir, 0); !errors.Is(err, unix.EBUSY) {
+			break
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	return err
+}
+
 // shutDown unmounts dirs, and then reboots or powers off the machine. It does not return.
 func shutDown(how exitAction, dirs []string, log *slog.Logger) {
 	done := make(chan struct{})
@@ -128,7 +140,7 @@ func shutDown(how exitAction, dirs []string, log *slog.Logger) {
 		showCrashes() // closes the crash file, which would keep the data partition busy
 		unix.Sync()
 		for _, dir := range dirs {
-			if err := unix.Unmount(dir, 0); err != nil && !errors.Is(err, unix.EINVAL) { // EINVAL: not mounted
+			if err := unmount(dir); err != nil && !errors.Is(err, unix.EINVAL) { // EINVAL: not mounted
 				// Continue anyway: journal replay repairs the file system at the next boot.
 				log.Warn("cannot unmount a file system", "directory", dir, "error", err)
 			}

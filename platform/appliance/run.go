@@ -58,6 +58,7 @@ type machine struct {
 	settingsStore *settingsStore
 	moves         mover
 	began         time.Time
+	crash         string // stack trace of the crash that ended the previous boot, or ""
 	reported      string // uptime at which an earlier process last wrote a failure report, or ""
 
 	mu      sync.Mutex // protects service; no other lock is taken while it is held
