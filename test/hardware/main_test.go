@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -47,6 +49,21 @@ test/check/need /usr/share/OVMF/OVMF_CODE_4M.fd ovmf
 // prepare adds a script to preparations. Call it from an init function.
 func prepare(script string) { preparations = append(preparations, script) }
 
+// ownPreparations are the preparations that only one test needs, by the name of that test.
+var ownPreparations = map[string]string{}
+
+// neededPreparations returns the scripts for the tests that -test.run selects.
+func neededPreparations() []string {
+	scripts := preparations
+	pattern, _, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
+	for test, script := range ownPreparations {
+		if selected, err := regexp.MatchString(pattern, test); selected || err != nil {
+			scripts = append(scripts, script)
+		}
+	}
+	return scripts
+}
+
 func TestMain(m *testing.M) {
 	flag.Parse()
 	var err error
@@ -79,7 +96,7 @@ func runIsolated() (err error) {
 	if err := linkBuilt(); err != nil {
 		return err
 	}
-	for _, script := range preparations {
+	for _, script := range neededPreparations() {
 		c := exec.Command("bash", "-euo", "pipefail", "-c", script, "prepare", built(""))
 		c.Dir, c.Stdout, c.Stderr = "../..", os.Stderr, os.Stderr
 		if err := c.Run(); err != nil {
