@@ -5,7 +5,9 @@ import type { TopicDetail } from '../../api/schema'
 import { count } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
 import { Button, confirm, Empty, Load, Menu, Page, SettingsTable, Stat, Stats, Tabs, toast } from '../../ui'
+import { Audit } from './Audit'
 import { TopicGroups } from './Groups'
+import { Key } from './Key'
 import { Logs } from './Logs'
 import { Partitions } from './Partitions'
 import { Plot } from './Plot'
@@ -16,7 +18,7 @@ import { AddPartitions, ChangeReplication, TrimTopic } from './TopicChanges'
 import { TopicHealth } from './Topics'
 import { TopicTransactions } from './Transactions'
 
-const tabs = ['Records', 'Plot', 'Logs', 'Partitions', 'Groups', 'Transactions', 'Settings']
+const tabs = ['Records', 'Key', 'Plot', 'Logs', 'Partitions', 'Groups', 'Transactions', 'Audit', 'Settings']
 const dialogs = { 'Add partitions': AddPartitions, 'Change replication factor': ChangeReplication, 'Delete old records': TrimTopic }
 
 /** What the tabs that read records get. They do not wait for the description, which is slow while a node fails. */
@@ -65,11 +67,13 @@ export function TopicPage({ params }: PageProps) {
   const reader = { name, topic, version }
   const views: Record<string, () => preact.JSX.Element> = {
     records: () => <Records {...reader} />,
+    key: () => <Key {...reader} />,
     plot: () => <Plot {...reader} />,
     logs: () => <Logs {...reader} />,
     partitions: () => <Load query={query}>{(t) => <Partitions topic={t} />}</Load>,
     groups: () => <TopicGroups topic={name} />,
     transactions: () => <TopicTransactions topic={name} />,
+    audit: () => <Audit topic={name} />,
     settings: () => <TopicSettings topic={name} />,
   }
   const Change = dialog && dialog !== 'produce' ? dialogs[dialog] : undefined
