@@ -8,9 +8,9 @@ BUILD    := CGO_ENABLED=0 $(GO) build -trimpath -tags nethttpomithttp2 -ldflags 
 PACKAGES := ./cmd/... ./configs/... ./engine/... ./platform/... ./test/...
 FUZZTIME ?= 20s
 BOARDS   ?= amd64 arm64 pi
-# `make image` first downloads Debian's newest kernel, from backports or stable, unless FETCH is no.
+# `make image` first downloads Debian's newest kernel, from stable or backports, unless FETCH is no.
 FETCH    := yes
-KERNEL   := backports
+KERNEL   := stable
 # Parallel tests per package. Those that call t.Parallel mostly wait for timers.
 PARALLEL := -parallel 8
 RACE     := -race -tags invariants -timeout 20m -parallel 4
@@ -60,7 +60,7 @@ image: ## Build the disk images in bin/images (BOARDS=pi for one board; UPDATE_K
 	set -e; export SOURCE_DATE_EPOCH=$$(packaging/version --epoch); for board in $(BOARDS); do \
 		arch=$$board; [ $$board != pi ] || arch=arm64; \
 		GOOS=linux GOARCH=$$arch $(BUILD) -buildvcs=true -tags appliance,nethttpomithttp2 -o bin/images/cairn-$$arch ./cmd/cairn; \
-		[ '$(FETCH)' = no ] || cmd/cairn-image/fetch $(if $(filter stable,$(KERNEL)),--stable) bin/debian $$arch || \
+		[ '$(FETCH)' = no ] || cmd/cairn-image/fetch $(if $(filter backports,$(KERNEL)),--backports) bin/debian $$arch || \
 			{ echo 'cannot check for a newer kernel; make image FETCH=no builds from the packages in bin/debian' >&2; exit 1; }; \
 		bin/cairn-image build --board $$board --version '$(VERSION)' --cairn bin/images/cairn-$$arch \
 			--packages bin/debian --out bin/images/cairn-$$board.img --trust '$(firstword $(UPDATE_KEY))' \

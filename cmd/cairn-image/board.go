@@ -34,10 +34,10 @@ type bootFiles func(b board, packages string, s *system, version, cmdline string
 //     initramfs no longer fits. The kernel's virtual address stays random.
 //   - cma lowers the 64 MiB that the kernel reserves for video devices, which have no drivers here.
 //
-// The arm64 image has the stable kernel, because Debian does not compress arm64 kernels and UEFI
-// cannot load the larger backported one in 256 MB.
+// Only the Raspberry Pi needs the backported kernel. It is larger, and UEFI cannot reliably load it in
+// 256 MB, where the boot loader, the stub and the kernel each hold a copy of the initramfs.
 var boards = []board{
-	{"amd64", "amd64", elf.EM_X86_64, "console=tty0 console=ttyS0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs hugepages=0", efi("x64"), false},
+	{"amd64", "amd64", elf.EM_X86_64, "console=tty0 console=ttyS0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs hugepages=0", efi("x64"), true},
 	{"arm64", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyAMA0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs cma=16M", efi("aa64"), true},
 	{"pi", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyAMA10,115200 console=ttyS1,115200 panic=10 loglevel=6 gpt rootfstype=ramfs iomem=relaxed", raspberryPi, false},
 	{"armv7", "armhf", elf.EM_ARM, "console=tty0 console=ttyAMA0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs", nil, true},

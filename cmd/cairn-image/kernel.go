@@ -22,8 +22,11 @@ import (
 //     usr/lib/modules/RELEASE/vmlinuz.
 func readKernel(packages string, b board) (*system, map[string][]byte, error) {
 	names := []string{"linux-image-"}
-	split, _ := filepath.Glob(filepath.Join(packages, b.arch, "linux-binary-*.deb")) // readPackage reports a bad pattern
-	if len(split) > 0 && !b.stable {
+	present := func(name string) bool {
+		found, _ := filepath.Glob(filepath.Join(packages, b.arch, name+"*.deb")) // readPackage reports a bad pattern
+		return len(found) > 0
+	}
+	if present("linux-binary-") && (!b.stable || !present("linux-image-")) {
 		names = []string{"linux-base-", "linux-binary-", "linux-modules-"}
 	}
 	files := map[string][]byte{}

@@ -17,8 +17,8 @@ func TestKernelLayouts(t *testing.T) {
 	}{
 		{"Debian 13", "6.12", map[string]map[string]string{"linux-image-6.12": {"boot/vmlinuz-6.12": "kernel", "usr/lib/modules/6.12/modules.builtin": "a.ko"}}},
 		{"backports", "7.3", map[string]map[string]string{
-			"linux-image-7.3": {}, "linux-modules-7.3": {},
-			"linux-binary-7.3": {"usr/lib/modules/7.3/vmlinuz": "kernel"}, "linux-base-7.3": {"usr/lib/modules/7.3/modules.builtin": "a.ko"},
+			"linux-modules-7.3": {},
+			"linux-binary-7.3":  {"usr/lib/modules/7.3/vmlinuz": "kernel"}, "linux-base-7.3": {"usr/lib/modules/7.3/modules.builtin": "a.ko"},
 		}},
 		{"Debian 12", "", map[string]map[string]string{"linux-image-6.1": {"boot/vmlinuz-6.1": "kernel", "lib/modules/6.1/modules.builtin": "a.ko"}}},
 		{"two releases mixed", "", map[string]map[string]string{

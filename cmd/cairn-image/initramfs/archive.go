@@ -18,8 +18,8 @@ import (
 )
 
 // windowBytes is the zstd window size. Linux accepts up to 8 MiB (lib/decompress_unzstd.c), but
-// allocates the whole window in addition to the unpacked files, which is too much for a machine
-// with 128 MB. The smaller window makes the archive about 1 % larger.
+// allocates the whole window in addition to the unpacked files, which a machine with little
+// memory cannot spare. The smaller window makes the archive about 1 % larger.
 const windowBytes = 1 << 20
 
 // File is a file in the archive.
