@@ -34,7 +34,7 @@ func secureBoard(board string) machine.Config {
 		return machine.Config{Board: board, Memory: 512, Firmware: machine.Firmware{Code: "/usr/share/AAVMF/AAVMF_CODE.ms.fd", Variables: "/usr/share/AAVMF/AAVMF_VARS.fd"}}
 	}
 	return machine.Config{
-		Memory:   384, // with 256 MB, this firmware has no room for the initramfs
+		Memory:   384, // this firmware leaves less room for the initramfs
 		Firmware: machine.Firmware{Code: "/usr/share/OVMF/OVMF_CODE_4M.secboot.fd", Variables: "/usr/share/OVMF/OVMF_VARS_4M.fd"},
 		More:     []string{"-M", "smm=on", "-global", "driver=cfi.pflash01,property=secure,value=on"},
 	}
