@@ -35,9 +35,18 @@ type = "jq"
 expr = ".count"
 `
 
-// The backup is taken while a window is open. The restored transform must complete that window.
+// logInAsAdmin creates an admin, as whom the further commands run.
+func (n *node) logInAsAdmin() {
+	password := writeFile(n.t, "password", "correct horse battery\n")
+	n.cairn("user", "create", "anna", "--role", "admin", "--password-file", password)
+	n.login = []string{"CAIRN_USER=anna", "CAIRN_PASSWORD_FILE=" + password}
+}
+
+// The backup is taken while a window is open. The restored transform must complete that window, and
+// must recognize its creator among the restored users.
 func TestBackupHasPositionStateAndModels(t *testing.T) {
 	n, file := startNode(t), filepath.Join(t.TempDir(), "all.backup")
+	n.logInAsAdmin()
 	n.createTopic("in", 1)
 	n.cairn("model", "upload", "ridge", ridgeModel)
 	n.cairn("transform", "create", "minutes", "--from", "in", "--to", "out", "--steps", writeFile(t, "steps.toml", minuteCounts))
@@ -50,6 +59,7 @@ func TestBackupHasPositionStateAndModels(t *testing.T) {
 	n.kill()
 
 	n = startNode(t)
+	n.logInAsAdmin()
 	n.cairn("restore", "--passphrase-file", passphrase, file)
 	n.produce(input[90:]...)
 	if s := n.status("minutes"); s.State != "PAUSED" || s.Progress == nil || s.Progress.Lag != 100 {

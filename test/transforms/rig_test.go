@@ -67,6 +67,7 @@ type node struct {
 	t           testing.TB
 	box         *box.Box
 	kafka, http string
+	login       []string // the environment with which commands authenticate
 }
 
 // startNode starts a standalone node that ends with the test.
@@ -131,6 +132,7 @@ func (n *node) try(stdin string, args ...string) (stdout, stderr string, err err
 	var out, errs bytes.Buffer
 	if args[0] != "start" { // it would take the variables for settings
 		cmd.Env = append(os.Environ(), "CAIRN_HTTP="+n.http, "CAIRN_BOOTSTRAP="+n.kafka, "CAIRN_SERVERS="+n.box.ZooKeeper)
+		cmd.Env = append(cmd.Env, n.login...)
 	}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &errs
 	err = cmd.Run()
