@@ -11,6 +11,8 @@ import { Acls } from './security/Acls'
 import { Clients } from './security/Clients'
 import { Quotas } from './security/Quotas'
 import { Users } from './security/Users'
+import { Transform } from './transforms/Transform'
+import { Transforms } from './transforms/Transforms'
 import { Znodes } from './znodes/Znodes'
 
 /** All pages, in the order of the navigation. */
@@ -30,6 +32,8 @@ export const routes: Route[] = [
     nav: { group: 'Kafka', label: 'Connectors', icon: 'connectors', shown: (caller) => caller.viewer },
   },
   { path: '/connectors/:name', page: Connector },
+  { path: '/transforms', page: Transforms, nav: { group: 'Kafka', label: 'Transforms', icon: 'transforms' } },
+  { path: '/transforms/:name', page: Transform },
   { path: '/settings', page: BrokerSettings, nav: { group: 'Kafka', label: 'Broker settings', icon: 'sliders' } },
   { path: '/znodes', page: Znodes, nav: { group: 'ZooKeeper', label: 'Znodes', icon: 'znodes' } },
   { path: '/users', page: Users, nav: { group: 'Access', label: 'Users', icon: 'users', shown: (caller) => caller.admin } },

@@ -11,6 +11,8 @@ export interface Series {
   values: (number | null)[]
   /** An index into the palette. The default is the series' own index. */
   color?: number
+  /** Draws the values as red dots, without a line. */
+  marks?: boolean
 }
 
 interface ChartProps {
@@ -30,7 +32,7 @@ interface ChartProps {
 }
 
 const paletteSize = 6
-const colorOf = (s: Series, i: number) => `--series-${(s.color ?? i) % paletteSize}`
+const colorOf = (s: Series, i: number) => (s.marks ? '--bad' : `--series-${(s.color ?? i) % paletteSize}`)
 
 function timeLabel(seconds: number, step: number): string {
   const text = dateTime(seconds * 1000, true)
@@ -88,6 +90,7 @@ function options(current: () => ChartProps, width: number, onHover: (index?: num
       ...series.map((s, i): uPlot.Series => {
         const stroke = color(colorOf(s, band?.includes(i) ? 0 : i))
         if (band?.includes(i)) return { stroke: `${stroke}55`, width: 0.5, points: { show: false } }
+        if (s.marks) return { stroke, paths: () => null, points: { show: true, size: 9, fill: stroke } }
         return {
           stroke,
           width: 1.5,

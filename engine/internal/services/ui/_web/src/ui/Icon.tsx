@@ -7,6 +7,7 @@ const paths = {
   topics: 'M12 3l9 4.5-9 4.5-9-4.5zM3 12l9 4.5 9-4.5M3 16.5l9 4.5 9-4.5',
   groups: 'M3 12h6M9 12c4 0 3-7 8-7M9 12h8M9 12c4 0 3 7 8 7M20.5 5h.01M20.5 12h.01M20.5 19h.01',
   transactions: 'M4 8h15l-4-4M20 16H5l4 4',
+  transforms: 'M4 5h16l-6 7.5V19l-4-2v-4.5z',
   connectors: 'M9 3v5M15 3v5M6 8h12v3a6 6 0 0 1-12 0zM12 17v4',
   znodes: 'M4 3h7v5H4zM14 10h6v4h-6zM14 17h6v4h-6zM7.5 8v11H14M7.5 12H14',
   users: 'M8 8a4 4 0 1 0 8 0a4 4 0 1 0-8 0M4.5 20.5c1-7 14-7 15 0',

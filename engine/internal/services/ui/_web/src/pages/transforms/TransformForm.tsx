@@ -1,0 +1,111 @@
+import { useState } from 'preact/hooks'
+import { api } from '../../api/client'
+import { useAction, useQuery } from '../../api/hooks'
+import type { Transform, TransformPreview } from '../../api/schema'
+import { Button, ErrorNotice, FormDialog, Row, Select, TextArea, TextField, toast } from '../../ui'
+import { fieldsOf, likelyMeasurement } from '../kafka/fields'
+import { Preview } from './Preview'
+import { stepTypes, withStep } from './templates'
+
+const previewRecords = 1000
+
+/** Guesses the main number in a topic's newest records. */
+async function measurementOf(topic: string) {
+  const query = { order: 'newest' as const, limit: 20, truncate: 64 << 10 }
+  const page = await api('GET /topics/{topic}/records', { path: { topic }, query }).catch(() => undefined)
+  return likelyMeasurement(fieldsOf(page?.items.map((r) => r.value?.text ?? '') ?? [], true))
+}
+
+interface Props {
+  existing?: Transform
+  onSaved: (name: string) => void
+  onClose: () => void
+}
+
+/** Creates a transform, or changes one. */
+export function TransformForm({ existing, onSaved, onClose }: Props) {
+  const topics = useQuery('GET /topics', {})
+  const names = topics.data?.items.map((t) => t.name).filter((name) => !name.startsWith('__'))
+  const [name, setName] = useState(existing?.name ?? '')
+  const [from, setFrom] = useState(existing?.from ?? '')
+  const [to, setTo] = useState(existing?.to ?? '')
+  const [start, setStart] = useState<Transform['start']>('earliest')
+  const [steps, setSteps] = useState(existing?.steps ?? '')
+  const [previewed, setPreviewed] = useState<{ of: string; result: TransformPreview }>()
+  const draft = { from: from.trim(), steps }
+  const preview = useAction(async () => {
+    setPreviewed(undefined)
+    const result = await api('POST /transform-previews', { body: { ...draft, limit: previewRecords } })
+    setPreviewed({ of: JSON.stringify(draft), result })
+  })
+  async function add(type: (typeof stepTypes)[number]) {
+    const field = names?.includes(draft.from) ? await measurementOf(draft.from) : undefined
+    setSteps((text) => withStep(text, type, field || undefined))
+  }
+  async function save() {
+    const body = { ...draft, to: to.trim() }
+    const saved = existing
+      ? await api('PATCH /transforms/{name}', { path: { name }, body })
+      : await api('POST /transforms', { body: { ...body, name: name.trim(), start } })
+    toast(`Saved transform ${saved.name}`)
+    onSaved(saved.name)
+  }
+  const restarts = existing && draft.from !== existing.from
+  return (
+    <FormDialog
+      wide
+      title={existing ? `Edit ${name}` : 'Create transform'}
+      submit={existing ? 'Save' : 'Create'}
+      onClose={onClose}
+      onSubmit={save}
+    >
+      {!existing && (
+        <Row>
+          <TextField label="Name" required value={name} onInput={setName} />
+          <Select
+            label="Start at"
+            value={start}
+            onChange={setStart}
+            options={[
+              ['earliest', 'The oldest record'],
+              ['latest', 'The next new record'],
+            ]}
+          />
+        </Row>
+      )}
+      <Row>
+        <TextField
+          label="Input topic"
+          required
+          suggestions={names}
+          hint={restarts && 'Another input discards the position and the state.'}
+          value={from}
+          onInput={setFrom}
+        />
+        <TextField label="Output topic" required suggestions={names} hint="It is created if it is missing." value={to} onInput={setTo} />
+      </Row>
+      <TextArea
+        label="Steps"
+        required
+        mono
+        rows={9}
+        placeholder="Add a step with the buttons below, or paste a steps file."
+        hint={existing?.step_types.includes('window') && "Changing a window's size, fields, key or time discards its open windows."}
+        value={steps}
+        onInput={setSteps}
+      />
+      <div class="inline">
+        <Button icon="play" busy={preview.busy} disabled={!draft.from || !steps.trim()} onClick={preview.run}>
+          Preview
+        </Button>
+        {stepTypes.map((type) => (
+          <Button key={type} kind="quiet" small icon="plus" label={`Add ${type} step`} onClick={() => add(type)}>
+            {type}
+          </Button>
+        ))}
+      </div>
+      <ErrorNotice error={preview.error} />
+      {previewed?.of === JSON.stringify(draft) && <Preview result={previewed.result} />}
+    </FormDialog>
+  )
+}
