@@ -57,6 +57,7 @@ func TestTransformHasItsCreatorsRights(t *testing.T) {
 	must(acls.DeleteACLs(t.Context(), deny))(t)
 	alice.do("POST", "/transforms/t/resume", nil).want(204)
 	c.wantCommitted("out", "1", "2", "3")
+	admin.awaitTransform("t", drained) // the marker of the state may follow that of the output
 
 	// A later user of the same name has the ACLs, but not the transform.
 	c.owner().released("POST", "/users/delete", node.UserChange{Name: "alice"}).want(200)

@@ -78,7 +78,9 @@ func (c *cluster) endOffset(topic string) int64 {
 
 // stateTopics returns the topics that hold the state of transforms.
 func (c *cluster) stateTopics() []string {
-	names := must(kadm.NewClient(c.kafka()).ListTopics(c.t.Context()))(c.t).Names()
+	client := c.kafka()
+	defer client.Close() // tests poll, and the node limits its connections
+	names := must(kadm.NewClient(client).ListTopics(c.t.Context()))(c.t).Names()
 	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, limits.TransformPrefix+".") })
 }
 
@@ -201,6 +203,7 @@ func TestTransformFollowsItsTopics(t *testing.T) {
 			t.Errorf("dead letter %d has the headers %s, want %q", i, r.Headers, want)
 		}
 	}
+	h.awaitTransform("t", drained) // the last record may be in a later commit
 
 	h.do("POST", "/transforms/t/pause", nil).want(204)
 	h.awaitTransform("t", func(s *transformapi.Transform) bool { return s.State == "PAUSED" })
@@ -268,7 +271,10 @@ func TestModelIsReplacedWhileRunning(t *testing.T) {
 	h, row := c.anonymous(), `{"a":1,"b":2,"c":3,"d":4,"e":5,"f":6}`
 	c.newTopic("in", 1)
 	create := fields{"name": "t", "from": "in", "to": "out", "steps": "[[step]]\ntype='model'\nmodel='m'\nfields=['a','b','c','d','e','f']"}
-	eventually(t, "node 1 knows the topic", func() bool { return h.do("GET", "/topics/in", nil).Status == 200 })
+	for id := 1; id <= 3; id++ { // a request may ask any broker for metadata
+		catalog := c.node(id).Rooms(t).Catalog
+		eventually(t, "every node knows the topic", func() bool { return catalog().Topic("in") != nil })
+	}
 	wantMessage(t, h.do("POST", "/transforms", create), 400, "invalid_transform", "no model")
 	h.do("PUT", "/models/m", "not a model").wantError(400, "invalid_model")
 

@@ -187,7 +187,7 @@ func TestRandomGraphs(t *testing.T) {
 			}
 		}
 	})
-	if loaded < 100 {
+	if loaded < 20 { // -short draws only 400
 		t.Errorf("only %d graphs were valid", loaded)
 	}
 }
