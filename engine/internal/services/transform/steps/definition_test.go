@@ -82,6 +82,7 @@ func TestErrorsNameTheCause(t *testing.T) {
 		{file(`type = “jq”`), "typographic quotes"},
 		{file(`type = "window"; size = 1m`), "single quotes"},
 		{"[{\n\"type\": jq}]", "line 2 is not valid JSON"},
+		{`[{"size":` + strings.Repeat("9", 5000) + "}]", "999…"},
 		{"[[step]]\n[[steps]]\n", "two spellings"},
 		{strings.Repeat("a.", 30000) + "a = 1", "more than 256 brackets and dots"},
 		{strings.Repeat("#", 70000), "at most 65536"},

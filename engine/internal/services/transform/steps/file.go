@@ -80,8 +80,10 @@ func readJSON(text string) (value any, err error) {
 	var syntax *json.SyntaxError
 	if err = json.Unmarshal([]byte(text), &value); errors.As(err, &syntax) {
 		return nil, syntaxError(text, 1+strings.Count(text[:max(syntax.Offset-1, 0)], "\n"), "JSON", syntax.Error())
+	} else if err != nil { // it quotes a number that is out of range
+		return nil, errors.New("the steps are not valid JSON: " + shorten(err.Error()))
 	}
-	return value, err
+	return value, nil
 }
 
 func readTOML(text string) (any, error) {
