@@ -112,7 +112,12 @@ func unboundPlatform(sys fs.FS) (all []Device) {
 		"ethernet": "Ethernet controller", "mmc": "SD card controller", "pcie": "PCIe controller", "sata": "storage controller", "usb": "USB controller",
 	}
 	for _, p := range devices(sys, "platform") {
-		if kind := kinds[p["OF_NAME"]]; kind != "" && p["DRIVER"] == "" {
+		kind := kinds[p["OF_NAME"]]
+		if kind == "" || p["DRIVER"] != "" {
+			continue
+		}
+		// A Raspberry Pi's second SD card controller serves only its Wi-Fi chip.
+		if wifi, _ := fs.Glob(sys, path.Join("bus/platform/devices", p["name"], "of_node/wifi*")); len(wifi) == 0 {
 			all = append(all, Device{kind, p["OF_COMPATIBLE_0"], p["name"], p["MODALIAS"]})
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestUnbound(t *testing.T) {
-	sys := fstest.MapFS{}
+	sys := fstest.MapFS{"bus/platform/devices/3f300000.mmc/of_node/wifi@1/name": {}}
 	for device, uevent := range map[string]string{
 		"pci/0000:00:02.0":           "PCI_CLASS=30000 PCI_ID=8086:46D1", // graphics
 		"pci/0000:00:0d.2":           "PCI_CLASS=C0340 PCI_ID=8086:463E", // USB4
@@ -25,6 +25,7 @@ func TestUnbound(t *testing.T) {
 		"usb/1-2:1.1":                "DRIVER=usbhid PRODUCT=46d/c52b/1 INTERFACE=3/1/1",
 		"usb/1-3:1.0":                "PRODUCT=8087/26/2 INTERFACE=224/1/1", // Bluetooth
 		"platform/30be0000.ethernet": "OF_NAME=ethernet OF_COMPATIBLE_0=fsl,imx8mp-fec",
+		"platform/3f300000.mmc":      "OF_NAME=mmc OF_COMPATIBLE_0=brcm,bcm2835-sdhci",
 		"platform/fe340000.mmc":      "DRIVER=sdhci-iproc OF_NAME=mmc OF_COMPATIBLE_0=brcm,bcm2711-emmc2",
 		"platform/fef00700.hdmi":     "OF_NAME=hdmi OF_COMPATIBLE_0=brcm,bcm2711-hdmi0",
 	} {
