@@ -251,7 +251,7 @@ func (h *holding) warn(t *tally) {
 	for _, name := range t.losers {
 		// Topic names contain no slash, so this key is distinct from the limiter's other keys.
 		if count, due := o.backdated.Due("unsent/"+t.tp.Topic+"/"+name, o.now.Mono); due {
-			o.deps.Observer.Log.Warn("records are deleted before a connector has confirmed their delivery; its status shows how many are lost",
+			o.deps.Observer.Log.Warn("records are deleted before a connector or an audit trail has processed them; its status shows how many are lost",
 				"connector", name, "cause", t.cause, "topic", t.tp.Topic, "partition", t.tp.Partition, "before_offset", t.to, "times", count)
 		}
 	}
