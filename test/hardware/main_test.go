@@ -32,7 +32,6 @@ var (
 
 // preparations are bash scripts that run in the repository's root before the tests, while there is
 // still a network. Each has the directory of built in $1, and must skip what is already there.
-// Test files add theirs with prepare.
 var preparations = []string{`
 for tool in ip:iproute2 dnsmasq:dnsmasq-base mcopy:mtools e2fsck:e2fsprogs openssl:openssl \
 	unshare:util-linux qemu-system-x86_64:qemu-system-x86; do
@@ -45,9 +44,6 @@ test/check/need /usr/share/OVMF/OVMF_CODE_4M.fd ovmf
 [ -e "$1/cairn" ] || [ "$(go env GOHOSTARCH)" != amd64 ] || ln -s cairn-amd64 "$1/cairn"
 [ -e "$1/cairn" ] || CGO_ENABLED=0 go build -trimpath -o "$1/cairn" ./cmd/cairn
 `}
-
-// prepare adds a script to preparations. Call it from an init function.
-func prepare(script string) { preparations = append(preparations, script) }
 
 // ownPreparations are the preparations that only one test needs, by the name of that test.
 var ownPreparations = map[string]string{}

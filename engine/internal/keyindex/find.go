@@ -167,11 +167,10 @@ func (s *search) collect(q Query) (offsets []int64) {
 			source = len(s.runs) - n
 		}
 		p := s.source(source, q.From, q.Before)
-		i, end, step := 0, p.below(q.Before), 1
-		if q.Newest {
-			i, step = end-1, -1
-		} else {
-			i = p.below(q.From)
+		end := p.below(q.Before)
+		i, step := end-1, -1
+		if !q.Newest {
+			i, step = p.below(q.From), 1
 		}
 		for ; i >= 0 && i < end && s.err == nil; i += step {
 			found := p.at(i)
