@@ -14,6 +14,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 )
 
 const (
@@ -82,7 +83,7 @@ func Write(w io.WriterAt, content *io.SectionReader, size int64) error {
 	for cluster := range f.end / clusterBytes {
 		binary.BigEndian.PutUint16(start[refcountBlockAt+2*cluster:], 1)
 	}
-	_, err := w.WriteAt(append(start, first...), 0)
+	_, err := w.WriteAt(slices.Concat(start, first), 0)
 	return err
 }
 
