@@ -80,6 +80,7 @@ func TestRaspberryPiImage(t *testing.T) {
 		"config.txt":                    raspberryConfig,
 		"tryboot.txt":                   raspberryConfig,
 		"firmware-licence.txt":          "who may copy it",
+		licencesName:                    "a text that names the version",
 		"bootcode.bin":                  "firmware bootcode.bin",
 		"start.elf":                     "firmware start.elf",
 		"fixup.dat":                     "firmware fixup.dat",
@@ -105,6 +106,9 @@ func TestRaspberryPiImage(t *testing.T) {
 	}
 	var files []slot.File // as PID 1 lists them
 	for _, f := range layout.Boot {
+		if f.Name == licencesName && strings.Contains(string(f.Data), "v1.2.3") {
+			want[f.Name] = string(f.Data)
+		}
 		if text, ok := want[f.Name]; !ok || text != string(f.Data) {
 			t.Errorf("%s has %d bytes that it should not have", f.Name, len(f.Data))
 		}
