@@ -21,7 +21,7 @@ import (
 func kernelPackages(t *testing.T, dir, arch string, trees map[string]string) {
 	t.Helper()
 	top := "usr/lib/modules/7.3-" + arch + "/"
-	base := map[string]string{top + "modules.builtin": strings.Replace(strings.Join(kmodule.Listed(arch, "7.3"), ".ko\n"), "r8169.ko", "", 1)}
+	base := map[string]string{top + "modules.builtin": strings.Replace(strings.Join(kmodule.ListedFor(arch, "7.3"), ".ko\n"), "r8169.ko", "", 1)}
 	for name, tree := range trees {
 		base[top+"dtb/"+name] = tree
 	}

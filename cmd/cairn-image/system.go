@@ -46,7 +46,7 @@ func assemble(b board, packages string, cairn []byte, more []initramfs.File) (*s
 	if err != nil {
 		return nil, err
 	}
-	content = append(content, initramfs.Modules(index, tree.File)...)
+	content = append(content, initramfs.PackedModules(index, tree.File)...)
 	content = append(content, initramfs.File{Path: "/init", Executable: true, Body: cairn})
 	var archive bytes.Buffer
 	if err := initramfs.Write(&archive, append(content, more...)); err != nil {

@@ -29,9 +29,23 @@ type File struct {
 	Body       []byte // borrowed until Write returns
 }
 
-// Modules returns the files for the kernel modules in index, and for the index itself. The bodies
+// Modules is PackedModules for uncompressed bodies, which it compresses with zstd.
+// Images do not use it, because Debian 13's kernel decompresses only xz modules.
+func Modules(index *kmodule.Index, body func(name string) []byte) ([]File, error) {
+	encoder, err := newEncoder(nil)
+	if err != nil {
+		return nil, err
+	}
+	files := PackedModules(index, func(name string) []byte { return encoder.EncodeAll(body(name), nil) })
+	for i := range files {
+		files[i].Path = strings.Replace(files[i].Path, ".ko.xz", ".ko.zst", 1)
+	}
+	return files, nil
+}
+
+// PackedModules returns the files for the kernel modules in index, and for the index itself. The bodies
 // are Debian's signed and compressed files, which the kernel decompresses when it loads them.
-func Modules(index *kmodule.Index, body func(name string) []byte) []File {
+func PackedModules(index *kmodule.Index, body func(name string) []byte) []File {
 	files := []File{{Path: kmodule.IndexFile(index.Release), Body: []byte(index.String())}}
 	for _, m := range index.Modules {
 		files = append(files, File{Path: kmodule.File(index.Release, m.Name), Body: body(m.Name)})

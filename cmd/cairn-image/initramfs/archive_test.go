@@ -109,7 +109,7 @@ func TestWindowIsWhatLinuxTakes(t *testing.T) {
 
 func TestModules(t *testing.T) {
 	index := &kmodule.Index{Release: "6.1", Modules: []kmodule.Module{{Name: "ext4"}, {Name: "vfat"}}}
-	files := Modules(index, func(name string) []byte { return []byte("module " + name) })
+	files := PackedModules(index, func(name string) []byte { return []byte("module " + name) })
 	if len(files) != 3 || files[0].Path != "/lib/modules/6.1/index" || string(files[0].Body) != index.String() {
 		t.Fatalf("files %v", files)
 	}

@@ -120,9 +120,12 @@ var onDemand = map[string][]string{
 	"tg3":             {"broadcom"},
 }
 
-// Listed returns the names of the modules that an image must include, given its architecture and
+// Listed is ListedFor with Debian's stable kernel.
+func Listed(arch string) []string { return ListedFor(arch, stableSeries) }
+
+// ListedFor returns the names of the modules that an image must include, given its architecture and
 // its kernel's release.
-func Listed(arch, release string) []string {
+func ListedFor(arch, release string) []string {
 	var names []string
 	for _, g := range groups {
 		if g.arches != "" && !slices.Contains(strings.Fields(g.arches), arch) {

@@ -131,7 +131,7 @@ func (t *Tree) Firmware(x *kmodule.Index) []string {
 func (t *Tree) Choose(arch string) (*kmodule.Index, error) {
 	chosen := map[string][]kmodule.Needed{}
 	var missing []string
-	for _, name := range Listed(arch, t.release) {
+	for _, name := range ListedFor(arch, t.release) {
 		if _, ok := t.files[name]; !ok {
 			if !t.builtin[name] {
 				missing = append(missing, name)

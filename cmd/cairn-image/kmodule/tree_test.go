@@ -16,7 +16,7 @@ func tree(t *testing.T, modules ...[]string) *Tree {
 	t.Helper()
 	files := map[string][]byte{}
 	var builtin strings.Builder
-	for _, name := range Listed("amd64", "7.3") {
+	for _, name := range ListedFor("amd64", "7.3") {
 		if !slices.ContainsFunc(modules, func(m []string) bool { return m[0] == "name="+name }) {
 			builtin.WriteString("kernel/" + name + ".ko\n")
 		}
@@ -123,7 +123,7 @@ func TestFirmwareOfChosenModules(t *testing.T) {
 
 func TestOnlyTheStableKernelMayLackRecentModules(t *testing.T) {
 	for release, want := range map[string]bool{"6.12.122+deb13-arm64": false, "7.3.8+deb13-arm64": true} {
-		if got := slices.Contains(Listed("arm64", release), "rp1_pci"); got != want {
+		if got := slices.Contains(ListedFor("arm64", release), "rp1_pci"); got != want {
 			t.Errorf("%s: rp1_pci is required: %v, want %v", release, got, want)
 		}
 	}
@@ -146,7 +146,7 @@ func TestInTree(t *testing.T) {
 
 func TestEveryNameIsListedOnce(t *testing.T) {
 	for _, arch := range []string{"amd64", "arm64", "armhf"} {
-		names := Listed(arch, "7.3")
+		names := ListedFor(arch, "7.3")
 		slices.Sort(names)
 		for i := range names[1:] {
 			if names[i] == names[i+1] {
