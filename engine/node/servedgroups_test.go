@@ -100,8 +100,8 @@ func beat(t *testing.T, c *kgo.Client, name, member string, epoch int32) (*kmsg.
 			err = kerr.ErrorForCode(r.ErrorCode)
 		}
 		switch {
-		case errors.Is(err, kerr.CoordinatorNotAvailable), errors.Is(err, kerr.NotCoordinator):
-			// until the groups' topic is there
+		case errors.Is(err, kerr.CoordinatorNotAvailable), errors.Is(err, kerr.NotCoordinator), errors.Is(err, kerr.CoordinatorLoadInProgress):
+			// until the groups' topic exists and is loaded
 		case r == nil:
 			t.Fatal(err)
 		default:
