@@ -36,7 +36,7 @@ test('events: a key, its history and an earlier time', async (t) => {
 })
 
 test('events: the audit state and its checkpoints', async (t) => {
-  const topic = t.unique('payments')
+  const topic = t.unique('receipts')
   await createReadings(t, topic, 30, 2)
   await t.open(`/topics/${topic}/audit`)
   await t.see('This topic is not audited')
