@@ -72,31 +72,39 @@ func (r *Record) Timestamp(h *Header) int64 {
 // parser reads the fields of a record and remembers the first error.
 type parser struct {
 	b   []byte
+	at  int // an index is faster than reslicing b, which needs a write barrier
 	bad string
 }
+
+func (p *parser) left() int { return len(p.b) - p.at }
 
 func (p *parser) fail(what string) {
 	if p.bad == "" {
 		p.bad = what
 	}
-	p.b = nil
+	p.at = len(p.b)
 }
 
 func (p *parser) varlong() int64 {
-	// Fast path: most varints are a single byte.
-	if len(p.b) > 0 && p.b[0] < 0x80 {
-		u := p.b[0]
-		p.b = p.b[1:]
-		return int64(u>>1) ^ -int64(u&1)
+	b := p.b[p.at:]
+	switch { // most varints have one or two bytes
+	case len(b) > 0 && b[0] < 0x80:
+		p.at++
+		return unzigzag(int64(b[0]))
+	case len(b) > 1 && b[1] < 0x80:
+		p.at += 2
+		return unzigzag(int64(b[0]&0x7f) | int64(b[1])<<7)
 	}
-	v, n := binary.Varint(p.b)
+	v, n := binary.Varint(b)
 	if n <= 0 {
 		p.fail("bad varint")
 		return 0
 	}
-	p.b = p.b[n:]
+	p.at += n
 	return v
 }
+
+func unzigzag(u int64) int64 { return u>>1 ^ -(u & 1) }
 
 func (p *parser) varint() int32 {
 	v := p.varlong()
@@ -109,16 +117,19 @@ func (p *parser) varint() int32 {
 
 // bytes reads a length-prefixed byte string. ok is false if it is null.
 func (p *parser) bytes() (b []byte, ok bool) {
-	n := p.varint()
-	switch {
-	case n == -1:
+	var n int
+	if p.at < len(p.b) && p.b[p.at]&0x81 == 0 { // a length below 64
+		n = int(p.b[p.at] >> 1)
+		p.at++
+	} else if n = int(p.varint()); n == -1 {
 		return nil, false
-	case n < 0 || int64(n) > int64(len(p.b)):
+	}
+	if n < 0 || n > p.left() {
 		p.fail("a field length is negative or exceeds the record")
 		return nil, false
 	}
-	b, p.b = p.b[:n:n], p.b[n:]
-	return b, true
+	p.at += n
+	return p.b[p.at-n : p.at : p.at], true
 }
 
 // ReadRecord reads the record at the beginning of b, which holds uncompressed records, and returns
@@ -127,21 +138,21 @@ func (p *parser) bytes() (b []byte, ok bool) {
 func ReadRecord(b []byte, r *Record) (int, error) {
 	p := parser{b: b}
 	length := p.varint()
-	if p.bad != "" || length < recordSizeMin-1 || int64(length) > int64(len(p.b)) {
-		return 0, fmt.Errorf("%w: invalid record length %d (remaining size %d)", ErrInvalid, length, len(p.b))
+	if p.bad != "" || length < recordSizeMin-1 || int(length) > p.left() {
+		return 0, fmt.Errorf("%w: invalid record length %d (remaining size %d)", ErrInvalid, length, p.left())
 	}
-	size := len(b) - len(p.b) + int(length)
-	p.b = p.b[1:length] // skips the attributes byte, which is unused
+	size := p.at + int(length)
+	p.b, p.at = b[:size], p.at+1 // skips the attributes byte, which is unused
 	r.TimestampDelta = p.varlong()
 	r.OffsetDelta = p.varint()
 	r.Key, _ = p.bytes()
 	r.Value, _ = p.bytes()
 	count := p.varint()
-	if count < 0 || int64(count)*2 > int64(len(p.b)) {
+	if count < 0 || int64(count)*2 > int64(p.left()) {
 		p.fail("invalid header count")
 		count = 0
 	}
-	r.headers, r.headerCount = p.b, int(count)
+	r.headers, r.headerCount = p.b[p.at:], int(count)
 	for range count {
 		if _, ok := p.bytes(); !ok {
 			p.fail("null header key")
@@ -152,8 +163,8 @@ func ReadRecord(b []byte, r *Record) (int, error) {
 	if p.bad != "" {
 		return 0, fmt.Errorf("%w: %s", ErrInvalid, p.bad)
 	}
-	if len(p.b) != 0 {
-		return 0, fmt.Errorf("%w: trailing data of size %d in a record of length %d", ErrInvalid, len(p.b), length)
+	if p.left() != 0 {
+		return 0, fmt.Errorf("%w: trailing data of size %d in a record of length %d", ErrInvalid, p.left(), length)
 	}
 	return size, nil
 }

@@ -161,18 +161,18 @@ type filter [][blockBytes]byte
 
 func (f filter) bytes() int64 { return int64(len(f)) * blockBytes }
 
-// filterBit returns the byte and the bit that a key sets in word i of its block.
-func filterBit(key Key, i int) (at int, bit byte) {
-	n := key.lo >> (5 * uint(i)) & 31
-	return 4*i + int(n/8), 1 << (n % 8)
+// filterBits returns the bits that a key sets in words 2i and 2i+1 of its block, read as one
+// little-endian number.
+func filterBits(key Key, i int) uint64 {
+	n := key.lo >> (10 * uint(i) & 63)
+	return 1<<(n&31) | 1<<(32+n>>5&31)
 }
 
 func (f filter) has(key Key) bool {
 	block := &f[key.bucket(int64(len(f)))]
-	missing := byte(0)
-	for i := range blockBytes / 4 { // without a branch, which would often be mispredicted
-		at, bit := filterBit(key, i)
-		missing |= bit &^ block[at]
+	missing := uint64(0)
+	for i := range blockBytes / 8 { // without a branch, which would often be mispredicted
+		missing |= filterBits(key, i) &^ binary.LittleEndian.Uint64(block[8*i:])
 	}
 	return missing == 0
 }

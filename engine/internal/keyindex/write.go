@@ -27,13 +27,21 @@ func (w *runWriter) addPosting(p posting) {
 	w.count++
 }
 
+// addEncodedPostings is addPosting for consecutive postings of another run.
+func (w *runWriter) addEncodedPostings(b []byte) {
+	for ; len(b) > 0; b = b[postingBytes:] {
+		*(*[postingBytes]byte)(w.postings.next()) = [postingBytes]byte(b)
+		w.count++
+	}
+}
+
 func (w *runWriter) addHead(key Key, last head) {
 	for block := key.bucket(w.blocks); w.blocksBegun <= block; w.blocksBegun++ {
 		w.block = w.filter.next()
 	}
-	for i := range blockBytes / 4 {
-		at, bit := filterBit(key, i)
-		w.block[at] |= bit
+	for i := range blockBytes / 8 {
+		words := w.block[8*i:]
+		binary.LittleEndian.PutUint64(words, binary.LittleEndian.Uint64(words)|filterBits(key, i))
 	}
 	for page := w.heads.first + key.bucket(w.buckets); w.heads.number < page; {
 		w.heads.endPage()
